@@ -8,9 +8,6 @@ import (
 	"innkeeper/cluster/wire"
 )
 
-// levelAttributes is the feature level from which a leader accepts Attributes in a renewal.
-const levelAttributes = 3
-
 // Role is the part that a node plays in the cluster.
 type Role string
 
@@ -21,7 +18,7 @@ const (
 )
 
 // Attributes are what a node's configuration declares about it. The node sends them with every lease renewal, and the leader commits
-// them with its membership. A leader below levelAttributes does not receive them; the next newer leader catches up.
+// them with its membership. A leader without protocol.MemberAttributes does not receive them; the next newer leader catches up.
 type Attributes struct {
 	Role   Role   `json:"role,omitempty"`
 	Region string `json:"region,omitempty"`

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/protocol"
 )
 
 // env is what all components of one boot share. It does not change after New.
@@ -43,9 +44,9 @@ func (e *env) server() Server { return Server{ID: e.me.Node, Addr: e.cfg.Cluster
 // gonePeers lists the peers whose addresses have refused connections for long enough to count as evidence of their death.
 func (e *env) gonePeers() []Peer { return convertPeers[Peer](e.links.Gone(e.cfg.RefusedFor)) }
 
-// supports reports whether this node and another one, which may be this node, both have a feature level.
-func (e *env) supports(node string, level int) bool {
-	return e.links.Level() >= level && (node == e.me.Node || e.links.PeerLevel(node) >= level)
+// supports reports whether this node and another one, which may be this node, both support a feature.
+func (e *env) supports(node string, f protocol.Feature) bool {
+	return f.SupportedBy(e.links.Level()) && (node == e.me.Node || f.SupportedBy(e.links.PeerLevel(node)))
 }
 
 // linkedCore lists the other core nodes to which a link is up, in order.

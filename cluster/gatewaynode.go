@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"innkeeper/cluster/gossip"
+	"innkeeper/cluster/protocol"
 )
 
 // kindMirror is the request with which a gateway node updates its mirror.
 const kindMirror = 0xf8
-
-// levelGateways is the feature level that core nodes need in order to serve gateway nodes.
-const levelGateways = 3
 
 // mirrorTimeout bounds one request for changes. It exceeds the time for which the source holds a request.
 const mirrorTimeout = 10 * time.Second
@@ -99,7 +97,7 @@ func (g *gatewayNode) poll(ctx context.Context, source string) error {
 	if source == "" {
 		return errors.New("no link with a core node")
 	}
-	if level := g.links.PeerLevel(source); level != 0 && level < levelGateways {
+	if level := g.links.PeerLevel(source); level != 0 && !protocol.GatewayNodes.SupportedBy(level) {
 		return fmt.Errorf("node %s runs an older version, which does not support gateway nodes; upgrade all core nodes first", source)
 	}
 	return g.cfg.Mirror.UpdateMirror(ctx, true, func(ctx context.Context, request []byte) ([]byte, error) {
@@ -118,7 +116,7 @@ func (g *gatewayNode) confirmGrant(ctx context.Context, _ answer, request reques
 
 // obstacle says why this node must not ask for a lease, or "" if it may.
 func (g *gatewayNode) obstacle(view *View) string {
-	if view.Level < levelGateways { // an older leader would add this node to the Raft group
+	if !protocol.GatewayNodes.SupportedBy(view.Level) { // an older leader would add this node to the Raft group
 		if failure := g.failure.Load(); failure != nil {
 			return *failure
 		}

@@ -7,12 +7,10 @@ import (
 
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/multicast"
+	"innkeeper/cluster/protocol"
 )
 
 const (
-	// levelMulticast is the feature level that brought the kind and the service below.
-	levelMulticast = 3
-
 	kindMulticast    = 0xf6 // message: a frame of package multicast
 	serviceMulticast = 'M'  // a forwarder's connection to another node of its region
 )
@@ -46,7 +44,7 @@ func (n multicastNetwork) Members() (members []multicast.Member) {
 // Session implements multicast.Network.
 func (n multicastNetwork) Session(peer multicast.Peer) uint64 {
 	s := n.links.Status(peer.Node)
-	if s.Boot != peer.Boot || min(n.links.Level(), s.Level) < levelMulticast {
+	if s.Boot != peer.Boot || !protocol.Multicast.SupportedBy(min(n.links.Level(), s.Level)) {
 		return 0
 	}
 	return s.Session

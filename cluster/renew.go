@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -230,7 +231,7 @@ func (r *renewer) memberFor(node string) Member {
 		Node: r.me.Node, Boot: r.me.Boot, State: Alive,
 		Cluster: r.cfg.ClusterAdvertise, Gossip: r.policy.gossipAddr(), Client: r.cfg.ClientAddr, Admin: r.cfg.AdminAddr,
 	}
-	if r.cfg.Attributes.Role != RoleCore || r.supports(node, levelAttributes) {
+	if r.cfg.Attributes.Role != RoleCore || r.supports(node, protocol.MemberAttributes) {
 		m.Attributes = r.cfg.Attributes
 	}
 	return m

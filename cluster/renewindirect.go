@@ -29,7 +29,7 @@ type indirectRenewals struct {
 // renewIndirectly sends a renewal through the neighbors if that is due. It returns when to check again, or the zero time.
 func (r *renewer) renewIndirectly(now time.Time) time.Time {
 	s, boottime := &r.indirect, r.cfg.Boottime()
-	if !r.cfg.Relay || r.links.Level() < protocol.Level4 || s.lastDirect == 0 || boottime-s.lastDirect > indirectFor ||
+	if !r.cfg.Relay || !protocol.IndirectRenewals.SupportedBy(r.links.Level()) || s.lastDirect == 0 || boottime-s.lastDirect > indirectFor ||
 		r.outcast || r.self.dead.Load() || r.self.stopping.Load() {
 		return time.Time{}
 	}

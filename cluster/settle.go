@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -51,7 +52,7 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 	for i := range seats {
 		seats[i].leads = seats[i].ID == leader
 	}
-	if !c.supports(leader, levelAttributes) {
+	if !c.supports(leader, protocol.MemberAttributes) {
 		view = view.withoutTopology() // do not wait for changes that an older leader never makes
 	}
 	if step, ok := nextVoteStep(seats, topologyOf(view.Members), awayFor); ok {

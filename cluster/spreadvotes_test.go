@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/topology"
 )
 
@@ -105,7 +106,7 @@ func TestZonesAreAdoptedNodeByNode(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		zones := map[string]string{}
-		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = levelAttributes, zones[c.NodeID] }
+		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = protocol.MemberAttributes.Level(), zones[c.NodeID] }
 		w.cluster(6)
 		ids := w.others("")
 		for i, zone := range strings.Fields("a a a b c b") {
@@ -128,7 +129,7 @@ func TestOlderLeaderGetsNoAttributes(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		w.cluster(3)
-		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = levelAttributes, "a" }
+		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = protocol.MemberAttributes.Level(), "a" }
 		n := w.start("n4", 0)
 		w.await(30*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3", "n4") })
 		if m, _ := w.raft.committed().Member("n4"); m.Attributes != (Attributes{}) || n.renew.memberFor("n4").Attributes.Zone != "a" {

@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -61,11 +62,11 @@ func (e *Events) SweepBelow() uint64 {
 	switch {
 	case active:
 		return 0
-	case s.levels.InForce() >= Level5:
+	case s.levels.Active(protocol.PerAppRetention):
 		return first - 1
 	}
 	lag := uint64(s.config.Retention / 2)
-	if s.levels.Understood(perAppRetention, Level5) != nil {
+	if !s.levels.Check(protocol.PerAppRetention).Usable() {
 		lag = min(lag, CursorReach)
 	}
 	below := max(last-min(lag, last), first-1)

@@ -11,12 +11,13 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
 // journalFile has the newest entries while a node runs, and after a crash. A clean stop leaves it empty. A directory that has no such
-// file was made by an earlier release, which may still need to open it, so it gets one only when Level4 is in force.
+// file was made by an earlier release, which may still need to open it, so it gets one only when protocol.Journal is active.
 const journalFile = "log.wal"
 
 // keyJournal of the meta bucket holds the encoded journal.Key.
@@ -53,7 +54,7 @@ func enableJournal(dir string) error {
 
 // allow lets the journal be used if the encoded level in force rules out a rollback.
 func (j *dirJournal) allow(level []byte) {
-	if Level(fsm.DecodeLevelRow(level).Level) >= Level4 {
+	if protocol.Journal.SupportedBy(fsm.DecodeLevelRow(level).Level) {
 		j.allowed.Store(true)
 	}
 }

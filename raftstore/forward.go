@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -69,8 +70,8 @@ func appendRefusal(dst []byte, err error) []byte {
 	if errors.As(err, &notLeader) {
 		return append(append(dst, statusNotLeader), notLeader.Leader...)
 	}
-	if older, ok := errors.AsType[*OlderError](err); ok {
-		return append(append(dst, statusOlder), older.Reason...)
+	if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok {
+		return append(append(dst, statusOlder), unsupported.Error()...)
 	}
 	text := err.Error()
 	return append(append(dst, statusUnknown), text[:min(len(text), fsm.MaxStringBytes)]...)
@@ -101,7 +102,7 @@ func decodeAnswer(b []byte) ([]fsm.RecordResult, error) {
 	case statusUnknown:
 		return nil, fmt.Errorf("%w: the leader reported: %s", ErrUnknownOutcome, d.Rest)
 	case statusOlder:
-		return nil, &OlderError{Reason: string(d.Rest)}
+		return nil, &protocol.UnsupportedError{Reason: string(d.Rest)}
 	default:
 		return nil, fmt.Errorf("%w: leader's answer has status %d", ErrUnknownOutcome, status)
 	}

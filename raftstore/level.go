@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
@@ -30,9 +29,11 @@ const (
 	Level3 Level = protocol.Level3
 	// Level4 is the level of the fourth release, commit b1188d1c.
 	Level4 Level = protocol.Level4
-	// Level5 is everything added since the fourth release.
+	// Level5 is the level of the fifth release, commit afab5115.
 	Level5 Level = protocol.Level5
-	// LevelNewest is what this version understands. Gate a feature on a numbered level, because this one changes with each release.
+	// Level6 is everything added since the fifth release.
+	Level6 Level = protocol.Level6
+	// LevelNewest is what this version understands.
 	LevelNewest Level = protocol.LevelNewest
 )
 
@@ -48,78 +49,55 @@ func checkSupported(inForce fsm.LevelRow, supported Level) error {
 		inForce.Level, supported, cmp.Or(inForce.Release, "of the other nodes"))
 }
 
-// Reader is a node that reads the log, now or when it comes back, with what it announced.
-type Reader struct {
-	Node    string
-	Level   Level
-	Release string // "" for a version that announces none
+// announcement is the row in which a node records its version.
+type announcement struct {
 	boot    string
+	level   Level
+	release string
 }
 
-func (r *Reader) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(wire.AppendBytes(dst, r.boot), uint64(r.Level))
-	return append(dst, r.Release...)
+func (a announcement) encode() []byte {
+	return append(binary.AppendUvarint(wire.AppendBytes(nil, a.boot), uint64(a.level)), a.release...)
 }
 
-// decodeReader reads the row of a node. One that a later version laid out otherwise counts as none.
-func decodeReader(node string, b []byte) (Reader, bool) {
+// decodeAnnouncement returns the zero value for a missing row, and for one that a later version laid out differently.
+func decodeAnnouncement(b []byte) announcement {
 	d := wire.Reader{Rest: b}
-	r := Reader{Node: node, boot: d.String(fsm.MaxStringBytes), Level: Level(d.Uvarint())}
-	r.Release = string(d.Rest)
-	return r, d.Err == nil && r.Level >= LevelReleased
+	a := announcement{boot: d.String(fsm.MaxStringBytes), level: Level(d.Uvarint())}
+	if d.Err != nil || a.level < LevelReleased {
+		return announcement{}
+	}
+	a.release = string(d.Rest)
+	return a
 }
 
-// readersOf lists all that read the log: members, and servers that are no members yet. A dead member reads it when it returns, as
-// long as it is a server; later it joins as a new node would, and is refused if it is too old. A member whose present boot has
-// announced nothing is a released one, whatever ran there before. linked is the level that a running process of a node said on
-// its link, 0 for none; the lower one counts.
-func readersOf(members []Member, servers []ServerInfo, announced func(node string) (Reader, bool), linked func(node string) Level) []Reader {
-	var list []Reader
-	add := func(node, boot string) {
-		r, ok := announced(node)
-		if !ok || boot != "" && r.boot != boot {
-			r = Reader{Node: node, Level: LevelReleased, boot: boot}
-		}
-		if l := linked(node); l != 0 && l < r.Level {
-			r.Level, r.Release = l, ""
-		}
-		list = append(list, r)
+// lastKnown returns the version of a node. linked is the level that a running process of the node has sent on its link, or 0. That is the
+// most recent evidence. Without a link, the last announcement counts, even one of an earlier boot: if the node has been rolled back since,
+// it is refused when it returns, like any node that was rolled back while it was stopped.
+func lastKnown(node string, announced announcement, linked Level) protocol.Node {
+	if linked != 0 && linked != announced.level {
+		return protocol.Node{ID: node, Level: int(linked)}
 	}
+	return protocol.Node{ID: node, Level: int(announced.level), Release: announced.release}
+}
+
+// readersOf lists the nodes that read the log: members, and servers that are not members yet. A dead member reads it when it returns, as
+// long as it is a server. After that it joins as a new node, and is refused if it is too old.
+func readersOf(members []Member, servers []ServerInfo, version func(node string) protocol.Node) []protocol.Node {
+	var list []protocol.Node
 	for _, m := range members {
 		if m.State != Dead || slices.ContainsFunc(servers, func(s ServerInfo) bool { return s.ID == m.Node }) {
-			add(m.Node, m.Boot)
+			n := version(m.Node)
+			n.Down = m.State == Dead
+			list = append(list, n)
 		}
 	}
 	for _, s := range servers {
 		if !slices.ContainsFunc(members, func(m Member) bool { return m.Node == s.ID }) {
-			add(s.ID, "")
+			list = append(list, version(s.ID))
 		}
 	}
 	return list
-}
-
-// OlderError refuses what some node would not understand. Nothing was done.
-type OlderError struct {
-	Reason string
-	// Pending means that those nodes have only not announced their level since they started, and probably support the feature.
-	Pending bool
-}
-
-func (e *OlderError) Error() string { return e.Reason }
-
-// refuseOlder is nil when all readers understand a level, which what needs.
-func refuseOlder(what string, level Level, readers []Reader) error {
-	var older []string
-	for _, r := range readers {
-		if r.Level < level {
-			older = append(older, fmt.Sprintf("node %s runs %s", r.Node, cmp.Or(r.Release, "an older version")))
-		}
-	}
-	if len(older) == 0 {
-		return nil
-	}
-	return &OlderError{Reason: fmt.Sprintf("%s, which does not support %s; upgrade it, or remove it from the cluster if it will not return",
-		strings.Join(older, ", "), what)}
 }
 
 func (v *View) levelRow() fsm.LevelRow {

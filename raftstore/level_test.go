@@ -6,10 +6,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -71,8 +73,16 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		boots := map[string]string{"n0": "a", "n1": "b", "n2": "c"}
 		old := map[string]bool{"n2": true}
+		var oldRuns atomic.Bool
+		oldRuns.Store(true)
 		c := newTestCluster(t, 3, func(c *Config) {
 			id := c.Disk.NodeID()
+			c.Linked = func(node string) Level {
+				if node == "n2" && oldRuns.Load() {
+					return LevelReleased
+				}
+				return 0
+			}
 			if old[id] {
 				c.Level = LevelReleased
 				return
@@ -87,7 +97,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		})
 		for _, id := range []string{"n0", "n1"} {
 			err := c.stores[id].putPlanted("early")
-			if older, ok := errors.AsType[*OlderError](err); !ok || !strings.HasPrefix(older.Reason, "node n2 runs an older version, which does not support the command planted; upgrade it") {
+			if older, ok := errors.AsType[*protocol.UnsupportedError](err); !ok || !strings.HasPrefix(older.Error(), "node n2 runs an older version, which does not support the command planted; upgrade it") {
 				t.Errorf("%s: got %v", id, err)
 			}
 			if got := c.stores[id].Levels().InForce(); got != LevelReleased {
@@ -98,6 +108,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		// Upgraded. The member of its boot before has still to be replaced.
 		c.kill("n2")
 		delete(old, "n2")
+		oldRuns.Store(false)
 		boots["n2"] = "d"
 		c.open("n2")
 		if err := c.stores["n0"].putPlanted("early"); err == nil {
@@ -105,7 +116,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		}
 		c.join(boots)
 		for id, s := range c.stores { // each of them checks its own copy of the log before it proposes
-			until(t, id+" sees that all understand the planted command", func() bool { return s.Levels().Understood("it", LevelNewest) == nil })
+			until(t, id+" sees that all understand the planted command", func() bool { return s.Levels().Check(protocol.AtLevel("it", protocol.LevelNewest)).Usable() })
 		}
 		if got := c.stores["n0"].Levels().InForce(); got != LevelReleased {
 			t.Errorf("level %d is in force although nobody needs it", got)
@@ -170,30 +181,21 @@ func TestOlderVersionSaysWhatItNeeds(t *testing.T) {
 
 func TestReaders(t *testing.T) {
 	members := []Member{{Node: "a", Boot: "1"}, {Node: "b", Boot: "2"}, {Node: "c", Boot: "3", State: Dead}, {Node: "d", Boot: "4"}, {Node: "f", Boot: "5", State: Dead}}
-	announced := map[string]Reader{
-		"a": {Node: "a", boot: "1", Level: 2, Release: "0.2.0"},
-		"b": {Node: "b", boot: "1", Level: 2, Release: "0.2.0"}, // before it went back
-		"c": {Node: "c", boot: "3", Level: 3, Release: "0.3.0"},
-		"d": {Node: "d", boot: "4", Level: 2, Release: "0.2.0"}, // runs another program by now
+	announced := map[string]announcement{
+		"a": {"1", 2, "0.2.0"},
+		"b": {"1", 2, "0.2.0"}, // before it restarted
+		"c": {"3", 3, "0.3.0"},
+		"d": {"4", 2, "0.2.0"},
 	}
-	readers := readersOf(members, []ServerInfo{{ID: "a"}, {ID: "c"}, {ID: "e"}}, func(node string) (Reader, bool) {
-		r, ok := announced[node]
-		return r, ok
-	}, func(node string) Level {
-		if node == "d" {
-			return 1
-		}
-		return 0
+	linked := map[string]Level{"a": 2, "d": 1, "g": 3} // d runs another program by now
+	got := readersOf(members, []ServerInfo{{ID: "a"}, {ID: "c"}, {ID: "e"}, {ID: "g"}}, func(node string) protocol.Node {
+		return lastKnown(node, announced[node], linked[node])
 	})
-	err := refuseOlder("it", 3, readers)
-	want := "node a runs 0.2.0, node b runs an older version, node d runs an older version, node e runs an older version, which does not support it"
-	if err == nil || !strings.HasPrefix(err.Error(), want) {
-		t.Errorf("got %v, want %s", err, want)
+	want := []protocol.Node{ // the dead member c may return; f is no longer a server
+		{ID: "a", Level: 2, Release: "0.2.0"}, {ID: "b", Level: 2, Release: "0.2.0"}, {ID: "c", Level: 3, Release: "0.3.0", Down: true},
+		{ID: "d", Level: 1}, {ID: "e"}, {ID: "g", Level: 3},
 	}
-	if len(readers) != 5 || readers[2].Level != 3 {
-		t.Errorf("got %+v; the dead member c may return, f is no server any more", readers)
-	}
-	if err := refuseOlder("it", 1, readers); err != nil {
-		t.Error(err)
+	if !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

@@ -2,11 +2,12 @@ package raftstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -19,7 +20,7 @@ const announceAgain = time.Second
 // requireWait is how long Require waits for the announcements of nodes that have just started.
 const requireWait = 5 * time.Second
 
-// Levels tracks the feature levels of all nodes, and raises the level in force.
+// Levels tracks the feature levels of all nodes, and raises the level in force. It implements protocol.Gate.
 type Levels struct {
 	store   *Store
 	stored  Level         // in force according to the disk; constant after the start
@@ -30,88 +31,80 @@ type Levels struct {
 // InForce is the level in force, as far as this node knows.
 func (l *Levels) InForce() Level { return max(l.stored, l.store.View().Level) }
 
-// Wait returns nil once the level in force is at least the given one.
-func (l *Levels) Wait(ctx context.Context, level Level) error {
-	return l.store.tables.await(ctx, func() bool { return l.InForce() >= level })
+// Active implements protocol.Gate.
+func (l *Levels) Active(f protocol.Feature) bool { return f.SupportedBy(int(l.InForce())) }
+
+// Wait returns nil once a feature is active.
+func (l *Levels) Wait(ctx context.Context, f protocol.Feature) error {
+	return l.store.tables.await(ctx, func() bool { return l.Active(f) })
 }
 
-// Readers lists the nodes that read the log, with what they announced.
-func (l *Levels) Readers() []Reader {
-	announced := func(node string) (Reader, bool) {
-		row, there := l.store.tables.Row(fsm.TableVersions, keyReader+node)
-		if !there {
-			return Reader{}, false
+// Readers lists the nodes that read the log, with their last known versions.
+func (l *Levels) Readers() []protocol.Node {
+	config := &l.store.config
+	return readersOf(l.store.View().Members, l.store.membership.Servers(), func(node string) protocol.Node {
+		if node == config.NodeID {
+			return protocol.Node{ID: node, Level: int(config.Level), Release: config.Release}
 		}
-		return decodeReader(node, row.Value)
-	}
-	return readersOf(l.store.View().Members, l.store.membership.Servers(), announced, l.store.config.Linked)
+		row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+node)
+		return lastKnown(node, decodeAnnouncement(row.Value), config.Linked(node))
+	})
 }
 
-// Understood is nil when something of a level may be proposed: features ask before they choose the new way. It is an
-// OlderError, which names the nodes that are in the way, when they have to go on in the old one.
-func (l *Levels) Understood(what string, level Level) error {
-	if level <= l.InForce() {
-		return nil
+// Check implements protocol.Gate.
+func (l *Levels) Check(f protocol.Feature) protocol.Support {
+	if l.Active(f) {
+		return protocol.Support{Feature: f}
 	}
-	readers := l.Readers()
-	var starting []string
-	for _, r := range readers {
-		if r.Level >= level {
-			continue
-		}
-		if !l.probablySupports(r, level) {
-			return refuseOlder(what, level, readers)
-		}
-		starting = append(starting, r.Node)
-	}
-	if starting == nil {
-		return nil
-	}
-	return &OlderError{Pending: true, Reason: fmt.Sprintf("node %s has not announced its version since it started, so %s is not available yet; retry, and start or remove the node if it is down",
-		strings.Join(starting, ", "), what)}
+	return protocol.Assess(f, l.Readers())
 }
 
-// probablySupports judges a node that has not announced itself since it started. The evidence is the node's link, or else the announcement
-// of its previous boot.
-func (l *Levels) probablySupports(r Reader, level Level) bool {
-	row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+r.Node)
-	last, announced := decodeReader(r.Node, row.Value)
-	probable := l.store.config.Linked(r.Node)
-	if probable == 0 && announced {
-		probable = last.Level
-	}
-	return probable >= level && !(announced && last.boot == r.boot)
-}
-
-// isPending reports whether an error of Understood will probably end without an operator's help.
-func isPending(err error) bool {
-	older, ok := errors.AsType[*OlderError](err)
-	return ok && older.Pending
-}
-
-// awaitUnderstood is Understood, but waits up to requireWait for nodes that have just started.
-func (l *Levels) awaitUnderstood(ctx context.Context, what string, level Level) error {
+// awaitSupport waits up to requireWait for nodes that are starting, and returns an error unless the feature is usable.
+func (l *Levels) awaitSupport(ctx context.Context, f protocol.Feature) error {
 	ctx, cancel := context.WithTimeout(ctx, requireWait)
 	defer cancel()
-	_ = l.store.tables.await(ctx, func() bool { return !isPending(l.Understood(what, level)) }) // after a timeout, Understood names the node
-	return l.Understood(what, level)
+	_ = l.store.tables.await(ctx, func() bool { return !l.Check(f).Pending() }) // after a timeout, the error below names the node
+	return l.Check(f).Err()
+}
+
+// commandFeature returns the feature that an encoded command needs.
+func commandFeature(b []byte) protocol.Feature {
+	return protocol.AtLevel("the command "+fsm.CommandName(b), fsm.CommandLevel(b))
 }
 
 // admit lets a command pass that all nodes understand. With the first one of a level it raises the level in force, which only a
 // leader can.
 func (l *Levels) admit(ctx context.Context, b []byte) error {
-	level := Level(fsm.CommandLevel(b))
-	if level <= l.InForce() {
+	if Level(fsm.CommandLevel(b)) <= l.InForce() {
 		return nil
 	}
-	return l.Require(ctx, "the command "+fsm.CommandName(b), level)
+	return l.Require(ctx, commandFeature(b))
 }
 
-// Require raises the level in force to need, if all nodes understand it. Features call it, on any node, before they write rows or
-// files that an older node would mishandle.
-func (l *Levels) Require(ctx context.Context, what string, need Level) error {
-	for need > l.InForce() {
-		if err := l.awaitUnderstood(ctx, what, need); err != nil {
+// checkCommand returns an error if some node, which may be the leader, does not know an encoded command.
+func (l *Levels) checkCommand(b []byte) error {
+	if Level(fsm.CommandLevel(b)) <= max(l.InForce(), LevelReleased) {
+		return nil
+	}
+	return l.Check(commandFeature(b)).Err()
+}
+
+// raiseForNewCluster raises the level of a cluster that this node has founded to the highest one that all founders support, but not above
+// Config.FoundingLevel. Such a cluster has no earlier version to return to.
+func (l *Levels) raiseForNewCluster(ctx context.Context) error {
+	level := int(l.store.config.FoundingLevel)
+	for _, n := range l.Readers() {
+		if n.Level != 0 { // otherwise Require waits for the node, or fails
+			level = min(level, n.Level)
+		}
+	}
+	return l.Require(ctx, protocol.AtLevel("a new cluster", level))
+}
+
+// Require implements protocol.Gate. It can be called on any node.
+func (l *Levels) Require(ctx context.Context, f protocol.Feature) error {
+	for !l.Active(f) {
+		if err := l.awaitSupport(ctx, f); err != nil {
 			return err
 		}
 		if l.store.View().ClusterID == "" { // the members are not known yet
@@ -121,12 +114,12 @@ func (l *Levels) Require(ctx context.Context, what string, need Level) error {
 		if row, there := l.store.tables.Row(fsm.TableVersions, fsm.KeyLevel); there {
 			was = row.Version
 		}
-		value := fsm.LevelRow{Level: int(need), Release: l.store.config.Release}.Encode()
+		value := fsm.LevelRow{Level: f.Level(), Release: l.store.config.Release}.Encode()
 		change := &fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: value}, Was: &was}
 		v, err := l.store.tables.write(ctx, change)
 		// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
-		if v.Version != 0 && !v.Exists || v.uncertain && l.InForce() >= need {
-			l.store.log.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", int(need), "feature", what)
+		if v.Version != 0 && !v.Exists || v.uncertain && l.Active(f) {
+			l.store.log.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", f.Level(), "feature", f.String())
 		}
 		if err != nil {
 			return err
@@ -140,8 +133,8 @@ func (l *Levels) checkRaise(c *fsm.TableChange) error {
 	if c.Table != fsm.TableVersions || c.Key != fsm.KeyLevel {
 		return nil
 	}
-	level := Level(fsm.DecodeLevelRow(c.Value).Level)
-	return l.Understood(fmt.Sprintf("feature level %d", level), level)
+	level := fsm.DecodeLevelRow(c.Value).Level
+	return l.Check(protocol.AtLevel(fmt.Sprintf("feature level %d", level), level)).Err()
 }
 
 // applied runs on raft's FSM goroutine when the level in force may have risen. From its return on nothing of this node
@@ -182,14 +175,14 @@ func (l *Levels) run(saved Level) {
 	}
 }
 
-// announce writes the row of this node once it is a member, and drops rows of nodes that are none any more.
+// announce writes the row of this node once it is a member, and on the leader removes the rows that no longer hold.
 func (l *Levels) announce() error {
 	view, self := l.store.View(), l.store.config.NodeID
 	for _, m := range view.Members {
 		if m.Node != self || m.Boot != l.store.config.Boot || m.State == Dead {
 			continue
 		}
-		value := (&Reader{boot: m.Boot, Level: l.store.config.Level, Release: l.store.config.Release}).append(nil)
+		value := announcement{m.Boot, l.store.config.Level, l.store.config.Release}.encode()
 		if row, there := l.store.tables.Row(fsm.TableVersions, keyReader+self); there && string(row.Value) == string(value) {
 			break
 		}
@@ -200,16 +193,26 @@ func (l *Levels) announce() error {
 	if !l.store.IsLeader() {
 		return nil
 	}
-	readers := map[string]bool{}
-	for _, r := range l.Readers() {
-		readers[r.Node] = true
-	}
+	return l.removeObsolete()
+}
+
+// removeObsolete removes the rows of former members, and of nodes that were rolled back to the first release, which cannot replace them.
+func (l *Levels) removeObsolete() error {
+	readers, members := l.Readers(), l.store.View().Members
 	rows, _ := l.store.tables.Rows(fsm.TableVersions)
 	for _, row := range rows {
-		if node, ok := strings.CutPrefix(row.Key, keyReader); ok && !readers[node] {
-			if _, err := l.store.tables.Delete(l.store.ctx, fsm.TableVersions, row.Key); err != nil {
-				return err
-			}
+		node, ok := strings.CutPrefix(row.Key, keyReader)
+		if !ok {
+			continue
+		}
+		boot := decodeAnnouncement(row.Value).boot
+		reads := slices.ContainsFunc(readers, func(n protocol.Node) bool { return n.ID == node })
+		current := slices.ContainsFunc(members, func(m Member) bool { return m.Node == node && m.Boot == boot })
+		if reads && (current || l.store.config.Linked(node) != LevelReleased) {
+			continue
+		}
+		if _, err := l.store.tables.Swap(l.store.ctx, Put{Table: fsm.TableVersions, Key: row.Key}, row.Version, true); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -183,11 +183,20 @@ func (m *Membership) dispensable() bool {
 const foundEvery = 100 * time.Millisecond
 
 // found gets the init command of a bootstrap into the log: as the leader, or through it, since leadership may have moved
-// before the command was committed. The first command counts, so it may be sent again.
+// before the command was committed. The first command counts, so it may be sent again. It then sets the cluster's feature level.
 func (m *Membership) found(init []byte) {
-	for m.store.View().ClusterID == "" {
-		if err := m.tryFound(init); err != nil {
-			m.store.log.Debug("cluster id not committed yet", "error", err)
+	for {
+		if m.store.View().ClusterID == "" {
+			if err := m.tryFound(init); err != nil {
+				m.store.log.Debug("cluster id not committed yet", "error", err)
+			}
+		}
+		if m.store.View().ClusterID != "" {
+			err := m.store.levels.raiseForNewCluster(m.store.ctx)
+			if err == nil {
+				break
+			}
+			m.store.log.Debug("feature level of the new cluster not committed yet", "error", err)
 		}
 		t := time.NewTimer(foundEvery)
 		select {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -38,7 +39,7 @@ func (m *Mirroring) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mirror request: %w: %w", ErrInvalid, err)
 	}
-	if err := m.store.levels.Require(ctx, "gateway nodes", Level3); err != nil {
+	if err := m.store.levels.Require(ctx, protocol.GatewayNodes); err != nil {
 		return nil, err
 	}
 	timeout := time.NewTimer(mirrorWait)

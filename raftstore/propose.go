@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"innkeeper/channel/event"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -18,8 +19,8 @@ import (
 //
 // What waits is kept in memory without a bound of its own: callers have few transitions per channel under way.
 func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
-	if t.Kind.HasUser() && c.store.levels.InForce() < Level3 { // an older leader would reject the whole batch
-		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, Level3))
+	if t.Kind.HasUser() && !c.store.levels.Active(protocol.MemberEvents) { // an older leader would reject the whole batch
+		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, protocol.MemberEvents.Level()))
 		return
 	}
 	c.proposer.propose(part, epoch, t, done)

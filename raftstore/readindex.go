@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -136,7 +137,7 @@ func (q *reads) ask(ctx context.Context) (uint64, error) {
 	if leader == "" || q.store.config.Forward == nil {
 		return 0, &NotLeaderError{Leader: leader}
 	}
-	if level := q.store.config.Linked(leader); level != 0 && level < Level3 {
+	if level := q.store.config.Linked(leader); level != 0 && !protocol.ReadIndex.SupportedBy(int(level)) {
 		// An older leader reports only its newest event. A write returns when it is applied here, and so is everything before it.
 		_, err := q.store.tables.Put(ctx, Put{Table: fsm.TableVersions, Key: keyReadBarrier})
 		return q.store.View().Index, err

@@ -4,11 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
-
-// perAppRetention names the feature in messages about the feature level.
-const perAppRetention = "event retention per app"
 
 // announceWait is how long the log may exceed its limits while restarted nodes have not announced their feature level.
 const announceWait = 30 * time.Second
@@ -31,7 +29,7 @@ func (t *trimmer) plan() fsm.Trim {
 		limits.AgeMs, nowMs = max(c.RetentionAge.Milliseconds(), 1), c.Clock.Earliest().UnixMilli()
 	}
 	return locked(t.store, func(s *fsm.State) fsm.Trim {
-		return s.Events().PlanTrim(limits, nowMs, t.store.levels.InForce() >= Level5, t.aging.Load())
+		return s.Events().PlanTrim(limits, nowMs, t.store.levels.Active(protocol.PerAppRetention), t.aging.Load())
 	})
 }
 
@@ -60,7 +58,7 @@ func (t *trimmer) foldOrSpill(fold fsm.Trim) fsm.Trim {
 	if !unfair {
 		return fold
 	}
-	if err := t.store.levels.Understood(perAppRetention, Level5); err != nil {
+	if err := t.store.levels.Check(protocol.PerAppRetention).Err(); err != nil {
 		if t.awaitsAnnouncement() {
 			return fsm.Trim{} // the next event tries again
 		}
@@ -71,10 +69,10 @@ func (t *trimmer) foldOrSpill(fold fsm.Trim) fsm.Trim {
 	return fold.AsSpill()
 }
 
-// awaitsAnnouncement reports whether the nodes that prevent a spill have only restarted, and probably still support it. They may have been
-// downgraded to a release that announces nothing, so the wait is bounded.
+// awaitsAnnouncement reports whether the nodes that prevent a spill are new, and have not announced their level yet. They may
+// never do so, so the wait is bounded.
 func (t *trimmer) awaitsAnnouncement() bool {
-	if !isPending(t.store.levels.Understood(perAppRetention, Level5)) {
+	if !t.store.levels.Check(protocol.PerAppRetention).Pending() {
 		t.postponed = time.Time{}
 		return false
 	}

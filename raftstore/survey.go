@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -176,7 +178,7 @@ func (v survey) askAll(ctx context.Context) (provedStale bool) {
 // ask returns an empty report for a running node of an older release, so that an upgrade does not delay elections.
 func (v survey) ask(ctx context.Context, node string) (peerReport, error) {
 	c := &v.store.config
-	if level := c.Linked(node); c.Forward == nil || c.Level < Level3 || level != 0 && level < Level3 {
+	if c.Forward == nil || !protocol.RaftReports.SupportedBy(int(min(c.Level, cmp.Or(c.Linked(node), c.Level)))) {
 		return peerReport{}, nil
 	}
 	answer, err := c.Forward.Forward(ctx, node, append([]byte{forwardReport, forwardVersion}, c.NodeID...))

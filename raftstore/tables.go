@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/backoff"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -170,10 +171,8 @@ func (t *Tables) write(ctx context.Context, c *fsm.TableChange) (result writeRes
 	if err := fsm.CheckCommand(b); err != nil {
 		return result, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if level := Level(fsm.CommandLevel(b)); level > LevelReleased { // the leader may be older
-		if err := t.store.levels.Understood("the command "+fsm.CommandName(b), level); err != nil {
-			return result, err
-		}
+	if err := t.store.levels.checkCommand(b); err != nil {
+		return result, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.store.config.ApplyTimeout)
 	defer cancel()
@@ -189,7 +188,7 @@ func (t *Tables) write(ctx context.Context, c *fsm.TableChange) (result writeRes
 		if errors.Is(err, ErrClosed) && t.store.ctx.Err() != nil {
 			return result, ErrClosed
 		}
-		if _, older := errors.AsType[*OlderError](err); older {
+		if _, older := errors.AsType[*protocol.UnsupportedError](err); older {
 			return result, err
 		}
 		timer := time.NewTimer(tablePause(try))

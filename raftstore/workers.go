@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/workers"
 )
@@ -40,10 +41,10 @@ func (l *WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 
 // usesLevel5 raises the feature level only for a command that gains from it, so a cluster with healthy workers can still be rolled back.
 func (l *WorkerLog) usesLevel5(c *workers.Command) (bool, error) {
-	if l.store.levels.InForce() < Level5 && !c.WantsLevel5() {
+	if !l.store.levels.Active(protocol.FinalRuns) && !c.WantsLevel5() {
 		return false, nil
 	}
-	err := l.store.levels.Understood("final runs", Level5)
+	err := l.store.levels.Check(protocol.FinalRuns).Err()
 	if err != nil && !c.FinalRun {
 		return false, nil
 	}
@@ -60,11 +61,6 @@ func (l *WorkerLog) Jobs(app, channel string) (jobs []workers.Job) {
 func (l *WorkerLog) Health() (list []workers.Health) {
 	l.Read(func(s *workers.State) { list = s.Health(l.store.config.Clock.Now().UnixMilli()) })
 	return list
-}
-
-// Supported returns an error that names the nodes that must be upgraded before worker groups can be used.
-func (l *WorkerLog) Supported() error {
-	return l.store.levels.Understood("worker groups", Level4)
 }
 
 // Confirm returns nil if a quorum confirms that this node leads. Unlike Store.Verify, it takes no priority from the leases of nodes.

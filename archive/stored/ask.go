@@ -25,7 +25,7 @@ const (
 	askSalvaged            // askArchive, also answered by a damaged store (level 3)
 	askErased              // which deletions are not yet erased from your files? (level 3)
 	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part (level 3)
-	askWatched             // for which publishes do you expect a retry? Then the first and the last hash (level 5)
+	askWatched             // for which publishes do you expect a retry? Then the first and the last hash (level 6)
 )
 
 // errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.

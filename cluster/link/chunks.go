@@ -6,9 +6,6 @@ import "fmt"
 // frameChunk frames, followed by the frameMessage that holds the last chunk. The frames of one message are adjacent on the link,
 // so messages keep their order.
 
-// levelChunks is the first feature level that understands frameChunk.
-const levelChunks = 3
-
 // chunkedRoom bounds the bytes of chunked messages that wait for one peer, as a multiple of Config.QueueBytes (1 GiB by
 // default). It is also the size limit of one message.
 const chunkedRoom = 16

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"innkeeper/cluster/protocol"
 )
 
 func TestOversizedMessagesArriveInOrder(t *testing.T) {
@@ -15,7 +17,9 @@ func TestOversizedMessagesArriveInOrder(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			p := newPair(t)
 			defer p.close()
-			tweak := func(c *Config) { c.Level, c.FrameMax, c.QueueBytes = levelChunks, frameMax, queueBytes }
+			tweak := func(c *Config) {
+				c.Level, c.FrameMax, c.QueueBytes = protocol.LargeFrames.Level(), frameMax, queueBytes
+			}
 			a, b := p.open("n1", "b1", "c", tweak), p.open("n2", "b1", "c", tweak)
 			var sent, received [][]byte
 			a.handlers[7] = func(_ Peer, m []byte) { received = append(received, m) }

@@ -17,9 +17,6 @@ import (
 // needs one in a session. Until it is established, and with older peers, they use the data connection.
 
 const (
-	// levelControl is the feature level that introduced serviceControl and kindQueueDelay.
-	levelControl = protocol.Level4
-
 	serviceControl = 'C' // followed by the boot IDs of both ends and the dialer's node ID; accepted with pongByte
 
 	// controlRetry is the pause after a control connection has failed.
@@ -50,12 +47,12 @@ type controlService struct {
 func (s controlService) connFor(node string, kind byte) *controlConn {
 	l := s.links
 	p := l.peer(node)
-	if p == nil || l.level < levelControl || kind != kindReach && kind != kindQueueDelay && !s.isControl(kind) {
+	if p == nil || !protocol.ControlLinks.SupportedBy(l.level) || kind != kindReach && kind != kindQueueDelay && !s.isControl(kind) {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.session != 0 && p.in.level >= levelControl && p.controlled != p.session {
+	if p.session != 0 && protocol.ControlLinks.SupportedBy(p.in.level) && p.controlled != p.session {
 		p.controlled = p.session
 		session, boot := p.lasts, p.out.boot
 		l.wg.Go(func() { p.keepControl(session, boot) }) // the session keeps run, and thereby wg, alive

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/cluster/protocol"
 )
 
 // narrowNet limits each connection that it dials to a rate, and can silently break the control connections that exist.
@@ -55,7 +57,7 @@ func narrowPair(t *testing.T, level int, f func(t *testing.T, a, b *end, network
 		p, network := newPair(t), &narrowNet{rate: 1 << 20}
 		defer time.Sleep(time.Second) // for writes that are under way
 		defer p.close()
-		a := p.open("n1", "b1", "c", func(c *Config) { c.Level, network.Net, c.Net = levelControl, c.Net, network })
+		a := p.open("n1", "b1", "c", func(c *Config) { c.Level, network.Net, c.Net = protocol.ControlLinks.Level(), c.Net, network })
 		b := p.open("n2", "b1", "c", func(c *Config) { c.Level = level })
 		for _, kind := range []byte{1, KindReserved} {
 			b.HandleRequest(kind, func(_ context.Context, _ Peer, m []byte) ([]byte, error) { return m, nil })
@@ -84,7 +86,7 @@ func timeRequest(t *testing.T, from *end, node string, kind byte) time.Duration 
 }
 
 func TestControlRequestsBypassTheBacklog(t *testing.T) {
-	narrowPair(t, levelControl, func(t *testing.T, a, _ *end, _ *narrowNet) {
+	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, _ *end, _ *narrowNet) {
 		session := a.Session("n2")
 		a.flood("n2", 10<<20)
 		if took := timeRequest(t, a, "n2", KindReserved); took > 10*time.Millisecond {
@@ -97,7 +99,7 @@ func TestControlRequestsBypassTheBacklog(t *testing.T) {
 }
 
 func TestOlderPeersKeepOneConnection(t *testing.T) {
-	narrowPair(t, levelControl-1, func(t *testing.T, a, _ *end, network *narrowNet) {
+	narrowPair(t, protocol.ControlLinks.Level()-1, func(t *testing.T, a, _ *end, network *narrowNet) {
 		a.flood("n2", 2<<20)
 		time.Sleep(time.Second)
 		if delay := a.Congestion.QueueDelay(t.Context(), "n2"); delay < 900*time.Millisecond {
@@ -110,7 +112,7 @@ func TestOlderPeersKeepOneConnection(t *testing.T) {
 }
 
 func TestSilentControlConnectionIsReplaced(t *testing.T) {
-	narrowPair(t, levelControl, func(t *testing.T, a, _ *end, network *narrowNet) {
+	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, _ *end, network *narrowNet) {
 		session, began := a.Session("n2"), time.Now()
 		network.severed.Store(1)
 		if _, err := a.Request(t.Context(), "n2", KindReserved, nil); err != ErrDown || time.Since(began) > 2*time.Second {
@@ -125,7 +127,7 @@ func TestSilentControlConnectionIsReplaced(t *testing.T) {
 }
 
 func TestBacklogIsMeasured(t *testing.T) {
-	narrowPair(t, levelControl, func(t *testing.T, a, b *end, _ *narrowNet) {
+	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, b *end, _ *narrowNet) {
 		a.flood("n2", 4<<20)
 		time.Sleep(2 * time.Second)
 		got := a.Congestion.Backlog("n2")
@@ -176,7 +178,7 @@ func TestPagesPauseAfterWaitingForOtherSenders(t *testing.T) {
 }
 
 func TestLargeResponsesArePaced(t *testing.T) {
-	narrowPair(t, levelControl, func(t *testing.T, a, b *end, _ *narrowNet) {
+	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, b *end, _ *narrowNet) {
 		var readers sync.WaitGroup
 		for range 50 { // 10 MB
 			readers.Go(func() { timeRequest(t, b, "n1", 1) })

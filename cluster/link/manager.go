@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/protocol"
 )
 
 // duplicateFor is how recently a boot must have been heard for another boot of the same node to be taken for a second
@@ -71,7 +72,7 @@ func New(cfg Config) *Manager {
 	l := &Manager{
 		me: cfg.Self, net: cfg.Net, log: cfg.Logger, count: new(counters), now: cfg.Boottime,
 		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore,
-		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && cfg.Level >= levelRelay,
+		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && protocol.Relays.SupportedBy(cfg.Level),
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.Timeout, frameMax: cfg.FrameMax, queueBytes: cfg.QueueBytes,
 	}
 	l.hello = func(want string) hello {
@@ -82,7 +83,7 @@ func New(cfg Config) *Manager {
 		l.kinds[kind] = since
 	}
 	l.Congestion = Congestion{l}
-	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, levelControl
+	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, protocol.ControlLinks.Level()
 	l.relaying = tunnels{l}.services()
 	l.requests = newRequests(l, cfg.IsControl)
 	l.local = newSelfLink(l)
@@ -454,7 +455,7 @@ const largeRoom = 2
 // limitOf is the largest payload that a peer takes.
 func (l *Manager) limitOf(p *peerLink, typ frameType) int {
 	switch level := p.level(); {
-	case level >= levelChunks && typ == frameMessage:
+	case protocol.LargeFrames.SupportedBy(level) && typ == frameMessage:
 		return chunkedRoom * l.queueBytes
 	case level > levelReleased:
 		return largeFrames * l.frameMax

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/backoff"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 )
 
@@ -141,7 +142,7 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	large := out.large + out.carried
 	waits, room := out.waiting(), p.links.queueBytes
 	isLarge := len(payload) > p.links.frameMax
-	chunked := isLarge && typ == frameMessage && p.in != nil && p.in.level >= levelChunks
+	chunked := isLarge && typ == frameMessage && p.in != nil && protocol.LargeFrames.SupportedBy(p.in.level)
 	switch {
 	case chunked:
 		waits, room = large, chunkedRoom*room

@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"innkeeper/cluster/memnet"
+	"innkeeper/cluster/protocol"
 )
 
 // mesh runs f on n linked nodes, n1 to nN, that relay for each other.
-func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) { meshAt(t, levelRelay, n, f) }
+func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) { meshAt(t, protocol.Relays.Level(), n, f) }
 
 // meshAt is mesh with a feature level.
 func meshAt(t *testing.T, level, n int, f func(p *pair, a, b *end)) {
@@ -87,7 +88,7 @@ func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
 
 // The link closes its outbound connection while it holds its mutex, so closing a relayed connection must not need that mutex.
 func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
-	meshAt(t, levelControl, 3, func(p *pair, a, _ *end) {
+	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, _ *end) {
 		p.cut("n1", "n2")
 		time.Sleep(3 * time.Second)
 		link := a.peer("n2")
@@ -110,7 +111,7 @@ func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
 
 // A peer that loses its membership behind a partial partition returns with a new boot ID. It must not wait for two searches in a row.
 func TestRelayedLinkOutlivesItsPeersMembership(t *testing.T) {
-	meshAt(t, levelControl, 3, func(p *pair, a, b *end) {
+	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, b *end) {
 		p.cut("n1", "n2")
 		time.Sleep(3 * time.Second)
 		link := a.peer("n2")
@@ -129,7 +130,7 @@ func TestRelayedLinkOutlivesItsPeersMembership(t *testing.T) {
 }
 
 func TestChangeOfPathEndsPendingDials(t *testing.T) {
-	meshAt(t, levelControl, 3, func(p *pair, a, _ *end) {
+	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, _ *end) {
 		p.cut("n1", "n2")
 		ctx, cancel := context.WithTimeout(a.ctx, dialTimeout)
 		defer cancel()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/backoff"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tick"
 )
 
@@ -191,7 +192,7 @@ func (f *relaySelector) findPath(node string) []string {
 func (f *relaySelector) candidates(node string) (paths [][]string) {
 	for id, p := range *f.links.peers.Load() {
 		p.mu.Lock()
-		usable, via := p.responsive() && p.in.level >= levelRelay, p.path.via
+		usable, via := p.responsive() && protocol.Relays.SupportedBy(p.in.level), p.path.via
 		p.mu.Unlock()
 		if usable && id != node && f.links.canRelay(id) && len(via) < hopsMax && !slices.Contains(via, node) {
 			paths = append(paths, append(slices.Clone(via), id))

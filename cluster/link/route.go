@@ -85,7 +85,7 @@ func (l *Manager) RequestIndirectly(ctx context.Context, node string, kind byte,
 // send starts a routed request, and returns the relays through which the first answer came.
 func (r router) send(ctx context.Context, target string, kind byte, payload []byte) (via []string, answer []byte, err error) {
 	l := r.links
-	if !l.relay || l.level < protocol.Level4 {
+	if !l.relay || !protocol.RoutedLinks.SupportedBy(l.level) {
 		return nil, nil, errNoRoute
 	}
 	body, err := r.spread(ctx, routedRequest{origin: l.me, target: target, kind: kind, relays: hopsMax, reached: []string{l.me.Node}, payload: payload})
@@ -128,7 +128,7 @@ func (r router) serve(ctx context.Context, _ Peer, body []byte) (answer []byte, 
 
 // isNeighbor reports whether this node has a working direct link with a node that understands routed requests.
 func (r router) isNeighbor(node string) bool {
-	return r.links.PeerLevel(node) >= protocol.Level4 && tunnels(r).directAddr(node) != ""
+	return protocol.RoutedLinks.SupportedBy(r.links.PeerLevel(node)) && tunnels(r).directAddr(node) != ""
 }
 
 // spread passes a request to the neighbors that have not received it, and returns the first answer.

@@ -61,7 +61,7 @@ func TestFloodEndsAfterOneHopInAFullMesh(t *testing.T) {
 
 // The return from a relay keeps the session and every message. With an older peer, it begins a new session.
 func TestReturnFromARelay(t *testing.T) {
-	for _, level := range []int{levelRelay, protocol.Level4} {
+	for _, level := range []int{protocol.Relays.Level(), protocol.Level4} {
 		meshAt(t, level, 3, func(p *pair, a, b *end) {
 			var received [2]atomic.Uint64
 			ends := [2]*end{a, b}

@@ -17,9 +17,6 @@ import (
 // and Raft run over such a connection unchanged. With a cluster secret, each hop is encrypted separately.
 
 const (
-	// levelRelay is the feature level that brought the services below and kindReach.
-	levelRelay = 3
-
 	kindReach = 0xf5 // request: node ID → whether the peer would relay to that node
 
 	serviceTunnel = 'T' // followed by the ID of the next node
@@ -36,7 +33,7 @@ type tunnels struct{ links *Manager }
 func (t tunnels) services() []Service {
 	l, moves := t.links, &moveAcceptor{links: t.links}
 	l.servers[kindReach], l.servers[kindRouted] = t.serveReach, router{l}.serve
-	l.kinds[kindReach], l.kinds[kindRouted] = levelRelay, protocol.Level4
+	l.kinds[kindReach], l.kinds[kindRouted] = protocol.Relays.Level(), protocol.RoutedLinks.Level()
 	return []Service{
 		{serviceTunnel, t.serveTunnel}, {serviceProbe, t.serveProbe}, {serviceMovable, moves.serveMovable}, {serviceMove, moves.serveMove},
 	}
@@ -87,7 +84,7 @@ func (t tunnels) directAddr(node string) string {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.responsive() || p.in.level < levelRelay {
+	if !p.responsive() || !protocol.Relays.SupportedBy(p.in.level) {
 		return ""
 	}
 	return cmp.Or(p.out.addr, p.path.movedTo)
@@ -147,7 +144,7 @@ func (t tunnels) serveProbe(conn net.Conn) {
 	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(pongTimeout))
 	answer := appendNodeID(nil, l.me.Node)
-	if l.level >= protocol.Level4 {
+	if protocol.RoutedLinks.SupportedBy(l.level) {
 		answer = append(answer, byte(l.level))
 	}
 	conn.Write(answer)
@@ -174,7 +171,7 @@ func (p *peerLink) probe(ctx context.Context, via []string) (err error) {
 		var level [1]byte
 		conn.Read(level[:]) // an older node closes the connection instead
 		p.mu.Lock()
-		p.path.movable = min(int(level[0]), p.links.level) >= protocol.Level4
+		p.path.movable = protocol.RoutedLinks.SupportedBy(min(int(level[0]), p.links.level))
 		p.mu.Unlock()
 	}
 	return err

@@ -1,5 +1,5 @@
-// Package protocol declares the feature levels and the kinds of frames that nodes exchange. It imports nothing, so that every
-// package can use it.
+// Package protocol declares the feature levels, the features that depend on them, and the kinds of frames that nodes exchange. It
+// imports only the standard library, so that every package can use it.
 //
 // Each release that changes what nodes exchange or store has a feature level one above that of the previous release. A node sends a
 // frame only to peers whose level includes it. See raftstore.Level for how the cluster agrees on the level in effect.
@@ -15,8 +15,10 @@ const (
 	Level3 = 3
 	// Level4 is the fourth release, commit b1188d1c.
 	Level4 = 4
-	// Level5 is everything added since the fourth release.
+	// Level5 is the fifth release, commit afab5115.
 	Level5 = 5
-	// LevelNewest is the level of this version. It changes with each release, so gate a feature on a numbered level.
-	LevelNewest = Level5
+	// Level6 is everything added since the fifth release.
+	Level6 = 6
+	// LevelNewest is the level of this version. It changes with each release, so a feature names a numbered level.
+	LevelNewest = Level6
 )

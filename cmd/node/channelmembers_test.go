@@ -84,6 +84,7 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 	configure := func(dir string) config.Config {
 		c := settings(dir)
 		c.StateEvents.RestartGrace = 200 * time.Millisecond
+		c.Cluster.FeatureLevel = int(raftstore.LevelReleased)
 		c.Apps[0].Rules = []config.Rule{{ID: "online", Source: "channel.members", Channels: "^chat:", Target: config.Target{URL: hook.URL}}}
 		return c
 	}

@@ -35,7 +35,9 @@ func TestFeaturesRaiseTheLevel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			leader := run(t, settings(t.TempDir())).ready()
+			founder := settings(t.TempDir())
+			founder.Cluster.FeatureLevel = int(raftstore.LevelReleased)
+			leader := run(t, founder).ready()
 			follower := run(t, joining(t.TempDir(), leader)).ready()
 			follower.until("the follower's level", func() bool { return len(leader.Status().Older)+len(follower.Status().Older) == 0 })
 			enable(follower)
@@ -56,6 +58,6 @@ func TestEditedFileAllowsRollback(t *testing.T) {
 	b := r.boot.Load()
 	r.until("applied apps", func() bool { return b.reconciler.Usage().Applied != nil })
 	if f, ok := compat.Required(b.reconciler.Usage()); ok {
-		t.Errorf("an edited file counts as %q", f.Name)
+		t.Errorf("an edited file counts as %q", f)
 	}
 }

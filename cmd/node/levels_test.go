@@ -15,7 +15,7 @@ func TestVersionsAreShown(t *testing.T) {
 	for _, r := range []*running{first, second} {
 		eventually(t, "the versions of both nodes", func() bool {
 			s := r.Status()
-			if len(s.Members) != 2 || s.Level != int(raftstore.LevelReleased) || len(s.Older) != 0 {
+			if len(s.Members) != 2 || s.Level != int(raftstore.LevelNewest) || len(s.Older) != 0 {
 				return false
 			}
 			return s.Members[0].Version == version.Current && s.Members[1].Version == s.Members[0].Version &&

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
@@ -64,7 +65,7 @@ func (f *plantedFeature) run(life context.Context) {
 func (f *plantedFeature) note(ctx context.Context) {
 	row := raftstore.Put{Table: "planted", Key: f.env.NodeID, Value: []byte(time.Now().Format(time.RFC3339Nano))}
 	way, err := "new", error(nil)
-	if f.view.Store.Levels().Understood("the planted feature", raftstore.LevelNewest) == nil {
+	if f.view.Store.Levels().Check(protocol.AtLevel("the planted feature", protocol.LevelNewest)).Usable() {
 		err = f.view.Store.Tables().PutPlanted(ctx, row)
 	} else {
 		way = "old"

@@ -114,7 +114,10 @@ func TestIdleRulesWriteNoEntries(t *testing.T) {
 }
 
 func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
-	smallLog := func(c *config.Config) { c.StateEvents.Retention, c.StateEvents.RetentionMax = 100, 400 }
+	smallLog := func(c *config.Config) {
+		c.StateEvents.Retention, c.StateEvents.RetentionMax = 100, 400
+		c.Cluster.FeatureLevel = int(raftstore.Level4) // as after an upgrade
+	}
 	nodetest.Run(t, nodetest.Options{Configure: smallLog}, func(c *nodetest.Cluster) {
 		small, idle, big := c.App(), c.App(), c.App().Create()
 		smallHook, idleHook := withStateHook(small), withStateHook(idle)

@@ -23,7 +23,7 @@ var released = struct {
 }
 
 // newer has what came later besides commands. Whoever adds to it makes sure that the code which writes it asks first: for frames of
-// snapshots Tables.Level, for the others Levels.Understood in raftstore.
+// snapshots Tables.Level, for the others Levels.Check in raftstore.
 var newer = struct{ kinds, notices, frames []byte }{
 	kinds:  []byte{byte(event.MemberAdded), byte(event.MemberRemoved), byte(event.RegionActive), byte(event.RegionInactive)},
 	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers},

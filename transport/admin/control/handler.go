@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/web/redact"
 )
@@ -282,6 +283,9 @@ func readBody(r *http.Request, most int64) ([]byte, error) {
 }
 
 func (h *handler) fail(w http.ResponseWriter, err error) {
+	if _, unsupported := errors.AsType[*protocol.UnsupportedError](err); unsupported {
+		err = Conflict("%v", err)
+	}
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
 		h.Logger.Warn("a request to the control API failed", "err", err)

@@ -120,7 +120,7 @@ func (s *checkpointStore) save(ctx context.Context, c checkpoint) (err error) {
 	if s.unsaved = nil; maps.Equal(c, s.stored.Marks) && (len(c) == 0 || now.Sub(time.UnixMilli(s.stored.WrittenMs)) < checkpointRenewal) {
 		return nil
 	}
-	if s.unsaved = maps.Clone(c); !s.host.Upgraded() {
+	if s.unsaved = maps.Clone(c); s.host.hasOlderNode() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout) // A consumer that is stopping still saves its work.

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables/tablestest"
 )
 
@@ -35,9 +36,9 @@ type table struct {
 	sent      int                  // bytes of payloads
 	bandwidth int                  // bytes per second, or 0
 
-	log    *tablestest.Log
-	memory *memory
-	legacy bool // an older node is a member
+	log      *tablestest.Log
+	memory   *memory
+	features protocoltest.Gate
 }
 
 func newTable() *table {
@@ -254,7 +255,7 @@ func (t *table) start(cfg Config, m *monitor, prepare func(_, _, _ string, _ []b
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	host := Host{
-		Prepare: prepare, Ready: func() bool { return true }, Upgraded: func() bool { return !t.legacy }, Log: t.log, Now: time.Now,
+		Prepare: prepare, Ready: func() bool { return true }, Features: &t.features, Log: t.log, Now: time.Now,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	running.Go(func() { newConsumer(cfg.withDefaults(), host, t, m, t.memory).run(ctx) })

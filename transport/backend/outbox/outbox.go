@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -43,10 +44,8 @@ type Host struct {
 	// Prepare decodes a row. key is the same whenever the row is read, and differs from that of every other row. It may be empty.
 	Prepare func(app, key, method string, payload []byte) Command
 	// Ready reports whether the node should take on rows.
-	Ready func() bool
-	// Upgraded reports whether all nodes support feature level 5. Until then, rows keep the keys that older nodes give them, and
-	// checkpoints stay in this node's memory.
-	Upgraded func() bool
+	Ready    func() bool
+	Features protocol.Gate
 	Log      Log
 	Now      func() time.Time // cluster time
 	Memory   *inflight.Pool   // may be nil
@@ -143,4 +142,10 @@ func signal(c chan<- struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
+}
+
+// hasOlderNode reports whether a member is known to lack checkpoints. Rows then keep the keys that such a node gives them, and checkpoints
+// stay in this node's memory. A member that has not announced its level does not count, because the keys must not change when a node joins.
+func (h *Host) hasOlderNode() bool {
+	return len(h.Features.Check(protocol.OutboxCheckpoints).Older) > 0
 }

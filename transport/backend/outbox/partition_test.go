@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -87,7 +88,8 @@ func TestOlderNodesShareKeysAndSeeNoCheckpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable()
 		table.insert(0, "1", "a")
-		table.legacy, table.protected = true, func(string) bool { return true }
+		table.features.SetOlder(protocol.Level4)
+		table.protected = func(string) bool { return true }
 		stop := table.start(Config{}, new(monitor), table.prepare)
 		time.Sleep(time.Minute)
 		stop()

@@ -21,7 +21,7 @@ const (
 type pipeline struct {
 	*partition
 	checkpoint checkpoint
-	legacyKeys bool            // see Host.Upgraded
+	legacyKeys bool            // see Host.hasOlderNode
 	inFlight   []*row          // oldest first
 	busy       map[string]bool // their channels
 	failed     bool            // a row has to be retried, so no later one may start
@@ -33,7 +33,7 @@ func (p *partition) execute(life context.Context, rows []row, c checkpoint, lock
 	end := time.Now().Add(roundTime)
 	ctx, cancel := context.WithDeadline(life, locked.Add(roundTime+commandTime))
 	defer cancel()
-	l := &pipeline{partition: p, checkpoint: c, legacyKeys: !p.host.Upgraded(), busy: map[string]bool{}}
+	l := &pipeline{partition: p, checkpoint: c, legacyKeys: p.host.hasOlderNode(), busy: map[string]bool{}}
 	inTime := func() bool { return ctx.Err() == nil && time.Now().Before(end) }
 	for rest, delay := rows, time.Duration(0); len(rest) > 0 && inTime(); {
 		l.pass(ctx, rest, inTime)

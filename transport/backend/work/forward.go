@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 )
 
@@ -35,7 +36,7 @@ func newTransport(dial func(ctx context.Context, node string) (net.Conn, error))
 
 // ServeHTTP serves the requests for which Serves is true.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := s.cfg.Log.Supported(); err != nil {
+	if err := s.cfg.Features.Check(protocol.WorkerGroups).Err(); err != nil {
 		s.cfg.Fail(w, r, unavailable(err))
 		return
 	}

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tick"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
@@ -39,7 +40,6 @@ type Log interface {
 	Read(func(*workers.State))
 	Changed(session uint64) <-chan struct{}
 	Apply(context.Context, workers.Command) error
-	Supported() error
 	Confirm(context.Context) error
 	ReadIndex(context.Context) error
 	IsLeader() bool
@@ -49,9 +49,10 @@ type Log interface {
 
 // Config is what a Service needs.
 type Config struct {
-	Log   Log
-	Keys  *auth.Keys
-	Gates *limits.Gates
+	Features protocol.Gate
+	Log      Log
+	Keys     *auth.Keys
+	Gates    *limits.Gates
 	// Reserved reports whether the groups of an app without keys must be kept. It may be nil.
 	Reserved func(app string) bool
 	// Mirror is set on gateway nodes, whose log has no worker groups.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/dispatch"
 )
 
@@ -153,7 +154,7 @@ func (w *work) onRetry(now time.Time, err error) {
 	retry, log := k.flying, w.config.Logger.With("app", w.rule.App, "rule", w.rule.ID)
 	c, first, last := retry.channel, retry.events[0].Seq, retry.events[len(retry.events)-1].Seq
 	if err != nil && !k.durable && w.config.Parked != nil {
-		k.durable = w.config.Parked.CanPark()
+		k.durable = w.config.Parked.Check(protocol.ParkedEvents).Usable()
 	}
 	confirms := w.pump.retried(now, err, w.config.Rand())
 	switch {

@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/dispatch"
@@ -27,9 +29,16 @@ type parkedLog struct {
 	older, broken atomic.Bool
 }
 
-func (l *parkedLog) CanPark() bool { return !l.older.Load() }
+func (l *parkedLog) Active(f protocol.Feature) bool { return l.Check(f).Usable() }
 
-func (l *parkedLog) RequireParking(context.Context) error {
+func (l *parkedLog) Check(f protocol.Feature) protocol.Support {
+	if l.older.Load() {
+		return protocoltest.WithOlder(protocol.Level2).Check(f)
+	}
+	return protocol.Support{}
+}
+
+func (l *parkedLog) Require(context.Context, protocol.Feature) error {
 	if l.broken.Load() {
 		return errors.New("no quorum")
 	}

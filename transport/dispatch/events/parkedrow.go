@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/event"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/wire"
 	"innkeeper/transport/dispatch"
@@ -23,10 +24,7 @@ type ParkedStore interface {
 	Row(table, key string) (tables.Row, bool)
 	Rows(table string) (rows []tables.Row, version uint64)
 	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-	// CanPark reports whether every node understands the table. An older leader would lose the events in it.
-	CanPark() bool
-	// RequireParking makes the cluster refuse nodes that do not understand the table.
-	RequireParking(ctx context.Context) error
+	protocol.Gate
 }
 
 // errRowChanged means that a write of an earlier leader or pass took effect after the row was read.
@@ -60,7 +58,7 @@ func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
 	if !write || bytes.Equal(value, r.saved) {
 		return nil
 	}
-	if err := r.store.RequireParking(ctx); err != nil {
+	if err := r.store.Require(ctx, protocol.ParkedEvents); err != nil {
 		return err
 	}
 	_, err := r.store.Swap(ctx, tables.Put{Table: ParkedTable, Key: r.key, Value: value}, row.Version, len(value) == 0)

@@ -19,6 +19,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
@@ -67,8 +68,6 @@ type Config struct {
 	ChannelsOf, ConnectionsOf func(app string) int64
 	// ActiveApps yields the apps that have channels or connections on this node. It may repeat an app.
 	ActiveApps iter.Seq[string]
-	// SparseSupported reports whether all nodes understand limits.Sync.Sparse. If it is nil, they do not.
-	SparseSupported func() bool
 	// Open is what each app has open in the cluster; whole says that all nodes have reported.
 	Open func() (apps map[string]meter.Now, whole bool)
 	// Retained returns the bytes that each app retains in the cluster.
@@ -76,12 +75,9 @@ type Config struct {
 	// Workers returns each app's usage of a limit on worker groups.
 	Workers func(n limits.Name) map[string]int64
 	// Month returns the counters of a series in the month that begins at startMs.
-	Month func(series string, startMs int64) meter.Counters
-	// RequireLevel makes the cluster refuse releases that know neither monthly limits nor plans. It fails while one is a member.
-	RequireLevel func(ctx context.Context, what string) error
-	// RequireLevel4 does the same for releases that do not accept large messages.
-	RequireLevel4 func(ctx context.Context, what string) error
-	Clock         *clock.Clock // nil: the local clock
+	Month    func(series string, startMs int64) meter.Counters
+	Features protocol.Gate
+	Clock    *clock.Clock // nil: the local clock
 	// Declared returns what the configuration in effect declares. Apply must be called when that changes. It may be nil.
 	Declared func() Declared
 	// Apps are the ids of all apps, in order.

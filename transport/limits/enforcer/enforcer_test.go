@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/limits"
@@ -71,7 +72,8 @@ func start(count int, newApps string) *nodes {
 		name := string(rune('a' + i))
 		n := &node{of: all, self: tables.Member{Node: name, Boot: name + "-boot"}}
 		n.Enforcer = enforcer.New(enforcer.Config{
-			Log: all.log, Cluster: n,
+			Features: new(protocoltest.Gate),
+			Log:      all.log, Cluster: n,
 			AskLeader: func(_ context.Context, leader string, request []byte) ([]byte, error) {
 				if leader != all.list[0].self.Node {
 					return nil, errors.New("no such node")

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -40,7 +41,7 @@ func (e *Enforcer) sync(ctx context.Context, whole bool) {
 
 // report begins a request to the leader. It returns false if the previous one has not ended.
 func (e *Enforcer) report(whole bool) (s *limits.Sync, ok bool) {
-	s = &limits.Sync{Declares: e.declares(), Sparse: e.Gates.Count() > denseScopesMax && e.SparseSupported != nil && e.SparseSupported()}
+	s = &limits.Sync{Declares: e.declares(), Sparse: e.Gates.Count() > denseScopesMax && e.Features.Check(protocol.SparseLimits).Usable()}
 	demands := e.Gates.Demands
 	if s.Sparse {
 		s.Version, demands = e.Gates.Version(), e.Gates.RecentDemands

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 )
@@ -188,15 +189,15 @@ func (e *Enforcer) keys() []limits.Scope {
 // monthly limit, so such nodes are ruled out first.
 func (e *Enforcer) Prepare(ctx context.Context, scope limits.Scope, entry limits.Entry) error {
 	if _, declared := e.InFile(limits.PlanScope(entry.Plan)); declared {
-		return e.RequireLevel4(ctx, "plans in the configuration file")
+		return e.Features.Require(ctx, protocol.DeclaredLimits)
 	}
 	if entry.Own.NeedsLevel4() {
-		return e.RequireLevel4(ctx, "retainedBytes, limits on workers, or a messageSize above 64 KiB")
+		return e.Features.Require(ctx, protocol.NewLimits)
 	}
 	if !scope.IsPlan() && entry.Plan == "" && !entry.Own.HasMonthly() {
 		return nil
 	}
-	return e.RequireLevel(ctx, "plans and monthly limits")
+	return e.Features.Require(ctx, protocol.Plans)
 }
 
 // LimitNewApp sets the limits of an app that was just created. All nodes have applied them when it returns.

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/telemetry/meter"
@@ -151,7 +152,8 @@ type meterLeader struct {
 func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	l = &meterLeader{dir: dir, log: tablestest.New(), board: meter.NewBoard()}
 	l.keeper = history.New(history.Config{
-		Log: l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Features: new(protocoltest.Gate),
+		Log:      l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	accounts := map[string]string{}
 	for _, app := range load.reports[0].Apps {
@@ -164,11 +166,10 @@ func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	return l, err
 }
 
-func (*meterLeader) Leads() bool                         { return true }
-func (*meterLeader) Term() uint64                        { return 1 }
-func (*meterLeader) Others() []string                    { return nil }
-func (*meterLeader) Voters() int                         { return 1 }
-func (*meterLeader) RequireBlocks(context.Context) error { return nil }
+func (*meterLeader) Leads() bool      { return true }
+func (*meterLeader) Term() uint64     { return 1 }
+func (*meterLeader) Others() []string { return nil }
+func (*meterLeader) Voters() int      { return 1 }
 func (*meterLeader) Ask(context.Context, string, []byte) ([]byte, error) {
 	return nil, errors.ErrUnsupported
 }

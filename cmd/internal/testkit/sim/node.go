@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/internal/testkit/writers"
 	"innkeeper/cmd/node"
@@ -141,6 +142,9 @@ func (n *Node) config() config.Config {
 	}
 	cfg.Cluster.Partitions = o.Partitions
 	cfg.Cluster.Relay = new(!o.NoRelay)
+	if n.sim.Seed%4 == 2 { // like an upgraded cluster, whose level rises when a feature needs it
+		cfg.Cluster.FeatureLevel = protocol.Level1
+	}
 	if n.sim.Seed%2 == 1 {
 		cfg.Cluster.Secrets = []string{"the-secret-of-simulated-clusters-0123456789"}
 	}

@@ -14,7 +14,6 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/work"
 	"innkeeper/transport/gateway"
@@ -85,7 +84,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
-		SparseSupported: func() bool { return view.Log.Understood("sparse limit reports", raftstore.Level5) == nil },
+		Features: view.Log,
 		Workers: func(n limits.Name) map[string]int64 {
 			return work.Usage(view.Store.Workers(), n, "")
 		},
@@ -93,12 +92,6 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 			settings := &env.Live.Load().Limits
 			own, err := settings.OfNewApps()
 			return limits.Entry{Plan: settings.NewAppsPlan, Own: own}, err
-		},
-		RequireLevel: func(ctx context.Context, feature string) error {
-			return view.Log.RequireForRequest(ctx, feature, raftstore.Level3)
-		},
-		RequireLevel4: func(ctx context.Context, feature string) error {
-			return view.Log.RequireForRequest(ctx, feature, raftstore.Level4)
 		},
 		Declared: func() enforcer.Declared { return terms.Limits(env.Live.Load()) },
 	})
@@ -120,7 +113,7 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnations) {
 	view := a.view
 	c := history.Config{
-		Log: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
+		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
 		Compacted: func() { a.Meter.Forget() }, Clock: view.Clock, Logger: env.Logger,
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
@@ -132,14 +125,10 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Gates.AccountID,
 		Incarnations: incarnations,
 
-		Host:       func() recorder.Host { return a.sources.Host },
-		Gateway:    func() recorder.Gateway { return a.sources.Gateway },
-		Requests:   func() map[string]meter.RequestCounts { return a.sources.Requests() },
-		Changes:    meterChanges{view.Store},
-		Understood: func(feature string) error { return view.Store.Levels().Understood(feature, raftstore.Level2) },
-		Require: func(ctx context.Context, feature string) error {
-			return view.Store.Levels().Require(ctx, feature, raftstore.Level2)
-		},
+		Host:     func() recorder.Host { return a.sources.Host },
+		Gateway:  func() recorder.Gateway { return a.sources.Gateway },
+		Requests: func() map[string]meter.RequestCounts { return a.sources.Requests() },
+		Features: view.Log,
 	})
 	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
 		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
@@ -147,19 +136,10 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return past.Files().Answer(request) })
 }
 
-// meterChanges implements recorder.Feature for the deltas of the meter's state.
-type meterChanges struct{ store *raftstore.Store }
-
-func (c meterChanges) InForce() bool { return c.store.Levels().InForce() >= raftstore.Level5 }
-
-func (c meterChanges) Require(ctx context.Context) error {
-	return c.store.Levels().Require(ctx, "incremental usage records", raftstore.Level5)
-}
-
 // regions returns the region of each member by boot ID, once all nodes support usage by region.
 func (a *Accounting) regions() map[string]string {
 	regions := attributes.Regions(a.view.Membership.View(), func(m cluster.Member) string { return m.Boot })
-	if len(regions) > 0 && a.view.Store.Levels().Understood("usage by region", raftstore.Level3) != nil {
+	if len(regions) > 0 && !a.view.Log.Check(protocol.UsageByRegion).Usable() {
 		return nil
 	}
 	return regions
@@ -182,8 +162,4 @@ func (h usageHolders) Voters() int      { return len(h.View.Voters()) }
 
 func (h usageHolders) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
 	return h.Cluster.Request(ctx, node, protocol.KindUsageFiles, request)
-}
-
-func (h usageHolders) RequireBlocks(ctx context.Context) error {
-	return h.Store.Levels().Require(ctx, "past usage on disk", raftstore.Level3)
 }

@@ -12,7 +12,6 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/tenancy"
 )
@@ -111,7 +110,7 @@ func (s *surveyor) served(ctx context.Context, app string) error {
 	if account, ok := files.Accounts[app]; ok && !s.cfg.Catalog.Incarnations.Of(app).Withholds(account) {
 		return control.Conflict("app %q is in the configuration; remove it from the file first, and run: innkeeper config apply FILE", app)
 	}
-	if files.Applied || s.cfg.View.Store.Levels().Understood(feature, raftstore.Level5) != nil { // with an older member, no removal begins
+	if files.Applied || !s.cfg.View.Log.Check(protocol.AppRemoval).Usable() { // with an older member, no removal begins
 		return nil
 	}
 	for _, node := range s.cfg.Catalog.NodesWithOtherApps() {

@@ -1,10 +1,7 @@
 package appdata
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel/host"
@@ -12,17 +9,12 @@ import (
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/gateway"
 )
-
-// feature names removals in errors about older nodes.
-const feature = "removing the data of deleted apps"
 
 // Config holds the components that hold the data of apps.
 type Config struct {
@@ -52,21 +44,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 			var app auth.App
 			return ok && (json.Unmarshal(row.Value, &app) != nil || app.Managed || !app.Extends)
 		},
-		Supported: func() bool { return store.Levels().Understood(feature, raftstore.Level5) == nil },
-		Require:   func(ctx context.Context) error { return requireRemovals(ctx, store.Levels()) },
-		Raised:    func() bool { return store.Levels().InForce() >= raftstore.Level5 },
-		Leads:     view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+		Features: view.Log,
+		Leads:    view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 	})
-}
-
-// requireRemovals raises the feature level. A node that has just started does not count as an old one, because that would postpone
-// the removal.
-func requireRemovals(ctx context.Context, levels *raftstore.Levels) error {
-	err := levels.Require(ctx, feature, raftstore.Level5)
-	if older, ok := errors.AsType[*raftstore.OlderError](err); ok && older.Pending {
-		return control.Conflict("%v", err)
-	} else if ok {
-		return fmt.Errorf("%w: %w", tenancy.ErrUnsupported, err)
-	}
-	return err
 }

@@ -65,7 +65,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 		BeginRemoval: c.beginRemoval, FormerAccount: func(app string) string { return c.Incarnations.Of(app).Account },
 	})
 	c.Applied = applied.New(applied.Config{
-		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Older: view.FirstReleaseNode,
+		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Features: view.Log,
 		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) },
 	})

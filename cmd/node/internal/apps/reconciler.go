@@ -9,6 +9,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/channel/host"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/compat"
@@ -101,11 +102,10 @@ func (r *Reconciler) Reloaded() { r.reloaded.Raise() }
 func (r *Reconciler) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	store := r.cfg.View.Store
 	tasks.Go(func() { r.gate.Run(ctx, r.cfg.View.Log, r.Usage, r.env.Logger) })
 	tasks.Go(func() { r.MemberEvents.Run(ctx) })
 	tasks.Go(func() {
-		if store.Levels().Wait(ctx, raftstore.Level3) == nil {
+		if r.cfg.View.Log.WaitActive(ctx, protocol.RegionEvents) == nil {
 			r.cfg.Host.Reconfigure() // Settings.RegionEvents depends on the level
 		}
 	})

@@ -2,9 +2,9 @@ package apps
 
 import (
 	"innkeeper/channel"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 )
@@ -21,7 +21,7 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 	r.cfg.Settings.Set(func(app, name string) channel.Settings {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
-		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().InForce() >= raftstore.Level3 // with ClosedWaits, the app has not asked for Lifecycle
+		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().Active(protocol.RegionEvents) // with ClosedWaits, the app has not asked for Lifecycle
 		if r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
 		}

@@ -64,5 +64,5 @@ func (r *Reconciler) needsHigherLevel(inFile []config.App, stored map[string]aut
 		usage.RegionEvents = usage.RegionEvents || r.env.Config.Node.Region != "" && rules.HasLifecycle(&app)
 	}
 	feature, needed := compat.Required(usage)
-	return needed && feature.Level > r.cfg.View.Log.Level()
+	return needed && !r.cfg.View.Log.Active(feature)
 }

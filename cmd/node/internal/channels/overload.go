@@ -15,7 +15,7 @@ func newShedder(cfg Config) *backpressure.Shedder {
 	c := cfg.View.Cluster
 	gateways, multicaster := cfg.Regional.ForHost()
 	return backpressure.New(backpressure.Config{Gateways: gateways, Multicaster: multicaster, Backlog: func(node string) (b backpressure.Backlog) {
-		if backlog := backpressure.Backlog(c.Congestion().Backlog(node)); backlog != b && c.PeerLevel(node) >= protocol.Level4 {
+		if backlog := backpressure.Backlog(c.Congestion().Backlog(node)); backlog != b && protocol.SkippedFrames.SupportedBy(c.PeerLevel(node)) {
 			return backlog
 		}
 		return b

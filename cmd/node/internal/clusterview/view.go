@@ -130,17 +130,6 @@ func (v *View) TooOld(node string, kind byte) bool {
 	return level != 0 && level < protocol.KindOf(kind).Level
 }
 
-// FirstReleaseNode returns another node that reads the partition log and has feature level 1, or "" if there is none.
-func (v *View) FirstReleaseNode() string {
-	for _, r := range v.Store.Levels().Readers() {
-		// A newer node announces its level on its link before it does so in the log.
-		if r.Level == raftstore.LevelReleased && r.Node != v.env.NodeID && v.Cluster.PeerLevel(r.Node) <= protocol.Level1 {
-			return r.Node
-		}
-	}
-	return ""
-}
-
 // Requester returns a function that sends requests of one kind to other nodes.
 func (v *View) Requester(kind byte) func(ctx context.Context, node string, request []byte) ([]byte, error) {
 	return func(ctx context.Context, node string, request []byte) ([]byte, error) {

@@ -175,23 +175,23 @@ func TestEveryFeatureHasAVersionDecision(t *testing.T) {
 
 func TestGatedFeaturesRequireTheirLevel(t *testing.T) {
 	for name, want := range gated {
-		if got, _ := Required(want.example); got.Level != want.level {
-			t.Errorf("%s requires level %d, want %d", name, got.Level, want.level)
+		if got, _ := Required(want.example); raftstore.Level(got.Level()) != want.level {
+			t.Errorf("%s requires level %d, want %d", name, got.Level(), want.level)
 		}
 	}
-	if got, _ := Required(Usage{RegionEvents: true}); got.Level != raftstore.Level3 {
-		t.Errorf("region events require level %d, want 3", got.Level)
+	if got, _ := Required(Usage{RegionEvents: true}); raftstore.Level(got.Level()) != raftstore.Level3 {
+		t.Errorf("region events require level %d, want 3", got.Level())
 	}
 	worker := auth.App{Keys: []auth.AppKey{{Capability: `{"feed:*":["work"]}`}}}
-	if got, _ := Required(Usage{RuntimeApps: map[string]auth.App{"shop": worker}}); got.Level != raftstore.Level4 {
-		t.Errorf("the work operation requires level %d, want 4", got.Level)
+	if got, _ := Required(Usage{RuntimeApps: map[string]auth.App{"shop": worker}}); raftstore.Level(got.Level()) != raftstore.Level4 {
+		t.Errorf("the work operation requires level %d, want 4", got.Level())
 	}
 	plain := fileNamespace(config.Namespace{MutableMessages: true})
 	plain.RuntimeApps = runtimeNamespace(auth.Namespace{MutableMessages: true}).RuntimeApps
 	if f, ok := Required(plain); ok {
-		t.Errorf("features of the first release require %q", f.Name)
+		t.Errorf("features of the first release require %q", f)
 	}
-	if !slices.IsSortedFunc(features, func(a, b Feature) int { return int(b.Level - a.Level) }) {
+	if !slices.IsSortedFunc(features, func(a, b gatedFeature) int { return b.Level() - a.Level() }) {
 		t.Error("features is not ordered by descending level")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
@@ -33,62 +34,51 @@ type Usage struct {
 	Requested raftstore.Level // by the setting cluster.feature_level; 0 if it is not set
 }
 
-// Feature is something that nodes below Level would mishandle.
-type Feature struct {
-	Name  string
-	Level raftstore.Level
+// gatedFeature is a feature that a configuration can use.
+type gatedFeature struct {
+	protocol.Feature
 	inUse func(Usage) bool
 }
 
 // features is ordered by descending level.
-var features = []Feature{
-	// An older node counts the clients of a passive key as subscribers, and cannot read a capability that names the work operation.
-	{"keys that are passive or have the work operation", raftstore.Level4, usesWorkerKeys},
-	// An older node cannot decode applied apps that have them.
-	{"apps with outboxes", raftstore.Level4, func(u Usage) bool {
+var features = []gatedFeature{
+	{protocol.WorkerKeys, usesWorkerKeys},
+	{protocol.Outboxes, func(u Usage) bool {
 		return slices.ContainsFunc(u.Apps, func(app config.App) bool { return len(app.Outboxes) > 0 })
 	}},
-	// An older node cannot decode applied apps that have limits, and does not enforce those of another node's file.
-	{"apps with limits in the configuration file", raftstore.Level4, usesDeclaredLimits},
-	// An older node cannot decode the section, and would show numeric user IDs as they are stored.
-	{"Pusher settings for origins, payloads or webhook filters", raftstore.Level4, usesLevel4Pusher},
-	// An older node stops at a member event in the partition log.
-	{"member events", raftstore.Level3, func(u Usage) bool { return u.MemberEvents }},
-	// The same holds for a region event.
-	{"lifecycle events in a cluster with regions", raftstore.Level3, func(u Usage) bool { return u.RegionEvents }},
-	// An older node does not serve the dialect, and cannot decode applied apps that have its section.
-	{"apps with the settings of a dialect", raftstore.Level3, usesDialects},
-	// An older node does not serve such a rule, and as leader it drops the rule's cursor.
-	{"rules with new targets, formats or sources", raftstore.Level3, usesLevel3Rules},
-	// An older owner or replica keeps messages in memory only, and acknowledges them all the same.
-	{"namespaces with persist", raftstore.Level2, usesPersist},
-	// An older node uses its own file, so it would accept keys that were removed.
-	{"apps applied with innkeeper config apply", raftstore.Level2, usesConfigApply},
+	{protocol.DeclaredLimits, usesDeclaredLimits},
+	{protocol.NewPusher, usesLevel4Pusher},
+	{protocol.MemberEvents, func(u Usage) bool { return u.MemberEvents }},
+	{protocol.RegionEvents, func(u Usage) bool { return u.RegionEvents }},
+	{protocol.DialectSettings, usesDialects},
+	{protocol.NewRules, usesLevel3Rules},
+	{protocol.StoredMessages, usesPersist},
+	{protocol.AppliedApps, usesConfigApply},
 }
 
 // Required returns the feature in use that has the highest level. It returns false if every release can serve the cluster.
-func Required(u Usage) (Feature, bool) {
+func Required(u Usage) (protocol.Feature, bool) {
 	for _, f := range features {
-		if f.Level >= u.Requested && f.inUse(u) {
-			return f, true
+		if f.Level() >= int(u.Requested) && f.inUse(u) {
+			return f.Feature, true
 		}
 	}
 	if u.Requested > raftstore.LevelReleased {
-		return Feature{Name: "the setting cluster.feature_level", Level: u.Requested}, true
+		return protocol.AtLevel("the setting cluster.feature_level", int(u.Requested)), true
 	}
-	return Feature{}, false
+	return protocol.Feature{}, false
 }
 
-// next returns the feature for which the level must be raised from current. The setting comes last, because an older node can prevent its
-// level while it permits the one that a feature needs.
-func next(u Usage, current raftstore.Level) (Feature, bool) {
+// next returns the feature for which the level must be raised. The setting comes last, because an older node can prevent its level while
+// it permits the one that a feature needs.
+func next(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
 	withoutSetting := u
 	withoutSetting.Requested = 0
-	if f, ok := Required(withoutSetting); ok && f.Level > current {
+	if f, ok := Required(withoutSetting); ok && !cluster.Active(f) {
 		return f, true
 	}
 	f, ok := Required(u)
-	return f, ok && f.Level > current
+	return f, ok && !cluster.Active(f)
 }
 
 func usesDialects(u Usage) bool {
@@ -155,12 +145,6 @@ func usesConfigApply(u Usage) bool {
 	return u.Applied != nil && !strings.HasPrefix(u.Applied.By, "the file of node ")
 }
 
-// Log is the part of the partition log that a Gate uses.
-type Log interface {
-	Level() raftstore.Level
-	Require(ctx context.Context, what string, level raftstore.Level) error
-}
-
 const (
 	retryInterval = 100 * time.Millisecond // while the level is too low for a feature in use
 	warnAfter     = 10 * time.Second       // nodes that have just started need a moment to announce their level
@@ -185,9 +169,9 @@ func (g *Gate) Changed() {
 }
 
 // Run raises the level whenever usage requires it, until ctx ends.
-func (g *Gate) Run(ctx context.Context, log Log, usage func() Usage, logger *slog.Logger) {
-	for log.Level() < features[0].Level {
-		if f, ok := next(usage(), log.Level()); ok {
+func (g *Gate) Run(ctx context.Context, log protocol.Gate, usage func() Usage, logger *slog.Logger) {
+	for newest := protocol.AtLevel("", protocol.LevelNewest); !log.Active(newest); {
+		if f, ok := next(usage(), log); ok {
 			g.raise(ctx, log, f, logger)
 			if ctx.Err() != nil {
 				return
@@ -203,16 +187,16 @@ func (g *Gate) Run(ctx context.Context, log Log, usage func() Usage, logger *slo
 }
 
 // raise retries until the level is high enough for f, the usage changes or ctx ends.
-func (g *Gate) raise(ctx context.Context, log Log, f Feature, logger *slog.Logger) {
+func (g *Gate) raise(ctx context.Context, log protocol.Gate, f protocol.Feature, logger *slog.Logger) {
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
 	for warnAt := time.Now().Add(warnAfter); ; {
-		err := log.Require(ctx, f.Name, f.Level)
+		err := log.Require(ctx, f)
 		if err == nil {
 			return
 		}
-		if _, older := errors.AsType[*raftstore.OlderError](err); older && time.Now().After(warnAt) {
-			logger.Warn("a feature is in use that some nodes do not support; its guarantees do not hold until they are upgraded", "feature", f.Name, "err", err)
+		if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok && !unsupported.Pending && time.Now().After(warnAt) {
+			logger.Warn("a feature is in use that some nodes do not support; its guarantees do not hold until they are upgraded", "feature", f.String(), "err", err)
 			warnAt = time.Now().Add(warnInterval)
 		}
 		select {

@@ -3,8 +3,8 @@ package compat
 import (
 	"testing"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 func TestNewPusherSettingsRequireLevel4(t *testing.T) {
@@ -12,8 +12,8 @@ func TestNewPusherSettingsRequireLevel4(t *testing.T) {
 		{AllowedOrigins: []string{"shop.example"}}, {Payloads: "soketi"},
 		{Webhooks: []config.PusherWebhook{{ChannelPrefix: "a"}}}, {Webhooks: []config.PusherWebhook{{ChannelSuffix: "a"}}},
 	} {
-		if got, _ := Required(Usage{Apps: []config.App{{Pusher: &p}}}); got.Level != raftstore.Level4 {
-			t.Errorf("%+v requires level %d, want 4", p, got.Level)
+		if got, _ := Required(Usage{Apps: []config.App{{Pusher: &p}}}); got.Level() != protocol.Level4 {
+			t.Errorf("%+v requires level %d, want 4", p, got.Level())
 		}
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 )
 
@@ -51,8 +51,8 @@ func TestNewTargetsAndFormatsRequireLevel3(t *testing.T) {
 			"file":        {Apps: []config.App{{Rules: []config.Rule{rule}}}},
 			"control API": {RuntimeApps: map[string]auth.App{"shop": {Rules: []auth.Rule{{Config: stored}}}}},
 		} {
-			if f, _ := Required(usage); (f.Level == raftstore.Level3) != c.gated {
-				t.Errorf("%+v from the %s requires level %d", c, origin, f.Level)
+			if f, _ := Required(usage); (f.Level() == protocol.Level3) != c.gated {
+				t.Errorf("%+v from the %s requires level %d", c, origin, f.Level())
 			}
 		}
 	}

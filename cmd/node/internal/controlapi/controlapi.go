@@ -11,7 +11,6 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/monitor"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/provision"
 	"innkeeper/transport/admin/control/tenancy"
@@ -41,12 +40,7 @@ func New(env *component.Env, cfg Config) *API { return &API{env, cfg} }
 func (a *API) Extend(ops map[string]control.Op) {
 	provisioning := a.newProvisioning()
 	maps.Copy(ops, provisioning.Ops())
-	maps.Copy(ops, provisioning.DialectOps(
-		terms.DialectSchema{File: a.env.Live.Apps(), Stored: a.cfg.Catalog.Authority.Apps},
-		func(ctx context.Context) error {
-			return a.cfg.View.Log.RequireForRequest(ctx, "dialect settings", raftstore.Level3)
-		},
-	))
+	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.Apps(), Stored: a.cfg.Catalog.Authority.Apps}))
 	ops["getUsage"] = a.newUsage(provisioning).Get
 	ops["getConfiguration"] = a.getConfiguration
 	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }
@@ -55,20 +49,13 @@ func (a *API) Extend(ops map[string]control.Op) {
 
 func (a *API) newProvisioning() *provision.Service {
 	view, store := a.cfg.View, a.cfg.View.Store
-	schema := terms.Schema{Apps: a.env.Live.AppIndex(), Older: view.FirstReleaseNode, Level3: a.supportsLevel3}
+	schema := terms.Schema{Apps: a.env.Live.AppIndex(), Features: view.Log}
 	return provision.New(provision.Config{
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured, IsConfigured: schema.Apps.Has,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, DialectRules: schema.DialectRules,
-		DisablesConfigured: func(ctx context.Context) error {
-			return view.Log.RequireForRequest(ctx, "disabling an app of the configuration", raftstore.Level5)
-		},
-		Blocks: provision.Blocks{
-			List: a.cfg.Catalog.Keys.Blocks,
-			Supported: func(ctx context.Context) error {
-				return view.Log.RequireForRequest(ctx, "blocked users", raftstore.Level4)
-			},
-		},
+		Features: view.Log,
+		Blocks:   provision.Blocks{List: a.cfg.Catalog.Keys.Blocks},
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: func(app string) bool { return store.Channels().HasOccupied(app) || store.Channels().HasMembers(app) },
 	})
@@ -86,9 +73,4 @@ func (a *API) newUsage(provisioning *provision.Service) *usage.Service {
 			return entry.Plan
 		},
 	}
-}
-
-// supportsLevel3 returns an error that names the nodes which are too old for a feature of level 3.
-func (a *API) supportsLevel3(feature string) error {
-	return a.cfg.View.Store.Levels().Understood(feature, raftstore.Level3)
 }

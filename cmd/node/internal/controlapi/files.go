@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
@@ -70,18 +70,19 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	if len(problems) > 0 {
 		return nil, control.Invalid(terms.Problems(problems)...)
 	}
-	if older := a.cfg.View.FirstReleaseNode(); older != "" {
-		return nil, control.Conflict("node %s runs an older version, which reads apps only from its own file; upgrade that node first, or change the file of each node and restart it", older)
+	features := a.cfg.View.Log
+	if err := features.Check(protocol.AppliedApps).Err(); err != nil {
+		return nil, control.Conflict("%v; until then, change the file of each node and restart it", err)
 	}
 	for _, app := range apps {
 		if app.Plan != "" || len(app.Limits) > 0 {
-			if err := a.cfg.View.Store.Levels().Understood("limits in the configuration file", raftstore.Level4); err != nil {
+			if err := features.Check(protocol.DeclaredLimits).Err(); err != nil {
 				return nil, control.Conflict("app %s: %v", app.ID, err)
 			}
 		}
 		for i := range app.Rules {
 			if feature := app.Rules[i].Level3Feature(); feature != "" {
-				if err := a.supportsLevel3(feature); err != nil {
+				if err := features.Check(protocol.NewRules.Named(feature)).Err(); err != nil {
 					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)
 				}
 			}

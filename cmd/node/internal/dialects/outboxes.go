@@ -1,11 +1,7 @@
 package dialects
 
 import (
-	"slices"
-	"sync/atomic"
-
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/raftstore"
 	"innkeeper/transport/backend/outbox"
 )
 
@@ -15,26 +11,11 @@ func newOutboxes(c *Centrifugo) *outbox.Set {
 		Prepare: func(app, key, method string, payload []byte) outbox.Command {
 			return c.server.PrepareCommand(app, key, method, payload)
 		},
-		Upgraded: upgraded(c.cfg.View.Store.Levels().Readers),
+		Features: c.cfg.View.Log,
 		Log:      c.cfg.View.Log, Now: c.cfg.View.Clock.Now, Memory: c.env.Resources.Inflight(),
 		Dial: c.env.Dial, Logger: c.env.Logger,
 		Ready: func() bool { return c.cfg.View.Standing().Known() == nil && c.cfg.Health.Unavailable() == "" },
 	})
-}
-
-// upgraded returns a function that reports whether all nodes support level 5. Its result selects the keys of rows, so it must not change
-// when a node restarts. Such a node counts as level 1 until it has announced its level; a cluster with outboxes has no real node below 4.
-func upgraded(readers func() []raftstore.Reader) func() bool {
-	var older atomic.Bool
-	return func() bool {
-		switch list := readers(); {
-		case slices.ContainsFunc(list, func(r raftstore.Reader) bool { return r.Level == raftstore.Level4 }):
-			older.Store(true)
-		case !slices.ContainsFunc(list, func(r raftstore.Reader) bool { return r.Level < raftstore.Level4 }):
-			older.Store(false)
-		}
-		return !older.Load()
-	}
 }
 
 // outboxesOf leaves out disabled apps, whose rows stay in their tables.

@@ -7,9 +7,9 @@ import (
 	"errors"
 
 	"innkeeper/channel/event"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 )
@@ -72,22 +72,20 @@ func (t Tables) WaitTable(ctx context.Context, table string, version uint64) err
 	return t.Store.Tables().Wait(ctx, table, version)
 }
 
-// Level returns the feature level in effect.
-func (t Tables) Level() raftstore.Level { return t.Levels().InForce() }
+// Active implements protocol.Gate.
+func (t Tables) Active(f protocol.Feature) bool { return t.Levels().Active(f) }
 
-// WaitLevel returns when a feature level is in effect.
-func (t Tables) WaitLevel(ctx context.Context, level raftstore.Level) error {
-	return t.Levels().Wait(ctx, level)
+// Check implements protocol.Gate.
+func (t Tables) Check(f protocol.Feature) protocol.Support { return t.Levels().Check(f) }
+
+// Require implements protocol.Gate.
+func (t Tables) Require(ctx context.Context, f protocol.Feature) error {
+	return t.Levels().Require(ctx, f)
 }
 
-// Understood returns an error that names the nodes that do not support a feature level.
-func (t Tables) Understood(feature string, level raftstore.Level) error {
-	return t.Levels().Understood(feature, level)
-}
-
-// Require raises the feature level, if all nodes support it.
-func (t Tables) Require(ctx context.Context, feature string, level raftstore.Level) error {
-	return t.Levels().Require(ctx, feature, level)
+// WaitActive returns when a feature is active.
+func (t Tables) WaitActive(ctx context.Context, f protocol.Feature) error {
+	return t.Levels().Wait(ctx, f)
 }
 
 // MemberPage implements memberevents.Log.
@@ -109,26 +107,6 @@ func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
 		n.Kind = event.LimitNear
 	}
 	return t.Events().Notify(ctx, n)
-}
-
-// parkingFeature names parked events in errors about older nodes.
-const parkingFeature = "parked events"
-
-// CanPark implements the dispatcher's store of parked events.
-func (t Tables) CanPark() bool { return t.Understood(parkingFeature, raftstore.Level3) == nil }
-
-// RequireParking implements the dispatcher's store of parked events.
-func (t Tables) RequireParking(ctx context.Context) error {
-	return t.Require(ctx, parkingFeature, raftstore.Level3)
-}
-
-// RequireForRequest raises the feature level for a request to the control API. It returns a conflict while an older node is a member.
-func (t Tables) RequireForRequest(ctx context.Context, feature string, level raftstore.Level) error {
-	err := t.Require(ctx, feature, level)
-	if _, older := errors.AsType[*raftstore.OlderError](err); older {
-		return control.Conflict("%v", err)
-	}
-	return err
 }
 
 // writeError makes an error of raftstore match its counterpart in package tables, without changing its text.

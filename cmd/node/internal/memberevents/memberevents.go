@@ -9,19 +9,17 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/errcode"
 )
 
-// Level is the feature level that member events require.
-const Level = raftstore.Level3
-
 // Log is the part of the partition log that a Switch uses.
 type Log interface {
-	Level() raftstore.Level
-	WaitLevel(ctx context.Context, level raftstore.Level) error
+	protocol.Gate
+	WaitActive(context.Context, protocol.Feature) error
 	MemberPage(raftstore.MemberQuery) ([]raftstore.ChannelMember, bool, error)
 }
 
@@ -70,11 +68,13 @@ func (s *Switch) apps() map[string]bool {
 func (s *Switch) InUse() bool { return len(s.apps()) > 0 }
 
 // Enabled reports whether owners have to record an app's members. It never blocks.
-func (s *Switch) Enabled(app string) bool { return s.apps()[app] && s.Log.Level() >= Level }
+func (s *Switch) Enabled(app string) bool {
+	return s.apps()[app] && s.Log.Active(protocol.MemberEvents)
+}
 
 // Run enables member events when the cluster reaches their feature level. It returns then, or when ctx ends.
 func (s *Switch) Run(ctx context.Context) {
-	if s.Log.WaitLevel(ctx, Level) == nil && s.InUse() {
+	if s.Log.WaitActive(ctx, protocol.MemberEvents) == nil && s.InUse() {
 		s.Changed()
 	}
 }
@@ -87,7 +87,7 @@ func (s *Switch) MemberEvents(app string) error {
 			"member events are off for app %q; set member_events: true for the app, or add a rule with the source channel.members", app)
 	case !s.Enabled(app):
 		return errcode.Errorf(errcode.Timeout,
-			"member events start when all nodes support feature level %d; retry, or upgrade the nodes that innkeeper cluster status lists as older", Level).
+			"member events start when all nodes support feature level %d; retry, or upgrade the nodes that innkeeper cluster status lists as older", protocol.MemberEvents.Level()).
 			WithStatus(http.StatusServiceUnavailable)
 	}
 	return nil

@@ -21,7 +21,6 @@ import (
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/cmd/node/internal/tlscerts"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/backend/outbox"
@@ -101,20 +100,21 @@ func (m *Monitor) Status() cluster.Status {
 	m.addDisks(&s)
 	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
 	s.Level, s.Differ = int(m.cfg.View.Store.Levels().InForce()), m.cfg.Catalog.DifferingFiles()
-	readers, newest := map[string]raftstore.Reader{}, raftstore.LevelReleased
+	readers, newest := map[string]protocol.Node{}, 0
 	for _, r := range m.cfg.View.Store.Levels().Readers() {
-		readers[r.Node] = r
+		readers[r.ID] = r
 		newest = max(newest, r.Level)
 	}
 	for _, node := range slices.Sorted(maps.Keys(readers)) {
-		if readers[node].Level < newest {
+		if level := readers[node].Level; level != 0 && level < newest {
 			s.Older = append(s.Older, node)
 		}
 	}
 	for i := range s.Members {
 		s.Members[i].Name = m.Overview.NameOf(s.Members[i].Node)
-		if r, ok := readers[s.Members[i].Node]; ok && s.Members[i].State != "joining" {
-			s.Members[i].Version, s.Members[i].Level = version.Of(r.Release, int(r.Level)), int(r.Level)
+		r := readers[s.Members[i].Node]
+		if name := version.Of(r.Release, r.Level); name != "" && s.Members[i].State != "joining" { // a link gives the level before the name
+			s.Members[i].Version, s.Members[i].Level = name, r.Level
 		}
 	}
 	return s

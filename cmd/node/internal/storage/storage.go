@@ -180,7 +180,7 @@ func (h holders) Nodes() (nodes []string) {
 }
 
 func (h holders) VerifiesMessages(node string) bool {
-	return h.Cluster.PeerLevel(node) >= protocol.Level3
+	return protocol.VerifiedMessages.SupportedBy(h.Cluster.PeerLevel(node))
 }
 func (h holders) IsLive(node string) bool        { return slices.Contains(h.Others(), node) }
 func (h holders) KeepsMessages(node string) bool { return !h.TooOld(node, protocol.KindStored) }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/provision"
@@ -19,10 +20,8 @@ import (
 
 // Schema has parts of apps that are made at run time read and checked as the configuration file is.
 type Schema struct {
-	Apps  AppIndex
-	Older func() string // a node of the first release, "" if there is none
-	// Level3 returns an error if some node does not support a feature of level 3. It may be nil.
-	Level3 func(feature string) error
+	Apps     AppIndex
+	Features protocol.Gate // needed by Namespace and Rule
 }
 
 // releasedTimeout is what targets' timeouts have to stay below for nodes of the first release. They do not serve a rule that they cannot
@@ -44,8 +43,8 @@ func (Schema) Capability(given any) (map[string][]string, []control.Problem) {
 func (s Schema) Namespace(app string, given map[string]any) (provision.Part, []control.Problem) {
 	n, problems := config.ReadNamespace(config.App{ID: app}, given)
 	if n.Persist != nil || n.PersistMessages != nil || n.PersistBytes != nil || n.PersistLast != nil {
-		if node := s.Older(); node != "" { // it would leave the whole namespace out
-			problems = append(problems, config.Problem{Key: "persist", Text: fmt.Sprintf("node %s runs an older version, which cannot store messages on disk; upgrade that node first", node)})
+		if err := s.Features.Check(protocol.StoredMessages).Err(); err != nil { // an older node would leave the whole namespace out
+			problems = append(problems, config.Problem{Key: "persist", Text: err.Error()})
 		}
 	}
 	return partOf(n.ID, n), Problems(problems)
@@ -61,13 +60,12 @@ func (Schema) KeptNamespace(n auth.Namespace) (provision.Part, error) {
 func (s Schema) Rule(app *auth.App, given map[string]any) (provision.Part, []control.Problem) {
 	r, problems := config.ReadRule(s.WithKeys(app), given)
 	if t := r.Target.Timeout; len(problems) == 0 && t != nil && *t >= releasedTimeout {
-		if node := s.Older(); node != "" {
-			problems = append(problems, config.Problem{Key: "target.timeout", Text: fmt.Sprintf(
-				"%v is too long for node %s, which runs an older version; upgrade that node, or set less than %v", *t, node, releasedTimeout)})
+		if err := s.Features.Check(protocol.LongTimeouts).Err(); err != nil {
+			problems = append(problems, config.Problem{Key: "target.timeout", Text: fmt.Sprintf("%v is too long: %v; until then, set less than %v", *t, err, releasedTimeout)})
 		}
 	}
-	if feature := r.Level3Feature(); len(problems) == 0 && feature != "" && s.Level3 != nil {
-		if err := s.Level3(feature); err != nil {
+	if feature := r.Level3Feature(); len(problems) == 0 && feature != "" {
+		if err := s.Features.Check(protocol.NewRules.Named(feature)).Err(); err != nil {
 			problems = append(problems, config.Problem{Key: "target", Text: err.Error()})
 		}
 	}

@@ -3,16 +3,19 @@ package terms
 import (
 	"testing"
 
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/transport/auth"
 )
 
 // TestTimeoutsForOlderNodes: a rule that nodes of the first release cannot read is refused while there are any.
 func TestTimeoutsForOlderNodes(t *testing.T) {
 	for _, tc := range []struct {
-		timeout, older string
-		refused        bool
-	}{{"10s", "n1", true}, {"4s", "n1", true}, {"3s", "n1", false}, {"10s", "", false}} {
-		s := Schema{Older: func() string { return tc.older }}
+		timeout string
+		older   int
+		refused bool
+	}{{"10s", protocol.Level1, true}, {"4s", protocol.Level1, true}, {"3s", protocol.Level1, false}, {"10s", 0, false}} {
+		s := Schema{Features: protocoltest.WithOlder(tc.older)}
 		_, problems := s.Rule(&auth.App{ID: "demo"}, map[string]any{
 			"id": "state", "source": "channel.state", "target": map[string]any{"url": "http://127.0.0.1:1", "timeout": tc.timeout},
 		})

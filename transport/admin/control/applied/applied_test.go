@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -46,7 +47,7 @@ func TestDecide(t *testing.T) {
 		"other files of nodes that are gone for good": {nil, map[string]string{"a": "1", "gone": "3"}, "2", "", true, true},
 	} {
 		s := State{Apps: c.apps, Files: c.files}
-		if got := s.decide("a", c.digest, members, c.older); got != c.want {
+		if got := s.decide("a", c.digest, members, c.older == ""); got != c.want {
 			t.Errorf("%s: applied %v, want %v", name, got, c.want)
 		}
 		if got := s.Own("a", c.digest); got != c.own {
@@ -109,7 +110,7 @@ func TestKeeper(t *testing.T) {
 			return nil
 		}
 		k := New(Config{
-			Log: log, Node: "a", Name: "fra-1", Members: func() []string { return []string{"a"} }, Older: func() string { return "" }, Logger: slog.New(slog.DiscardHandler),
+			Log: log, Node: "a", Name: "fra-1", Members: func() []string { return []string{"a"} }, Features: new(protocoltest.Gate), Logger: slog.New(slog.DiscardHandler),
 			Spread: func(context.Context, string, uint64) error { return nil },
 			File: func() File {
 				now := digest.Load().(string)

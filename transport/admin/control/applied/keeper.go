@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 )
 
@@ -55,11 +56,10 @@ type Config struct {
 	Members  func() []string // node ids of all members that are not dead
 	// AllNodes lists the ids of all members, including dead ones. The default is Members.
 	AllNodes func() []string
-	// Older names a node that reads the log and not Table; "" if there is none.
-	Older  func() string
-	Spread func(ctx context.Context, table string, version uint64) error
-	Logger *slog.Logger
-	Clock  *clock.Clock // nil: the local clock
+	Features protocol.Gate
+	Spread   func(ctx context.Context, table string, version uint64) error
+	Logger   *slog.Logger
+	Clock    *clock.Clock // nil: the local clock
 }
 
 // Keeper takes up the file of this node. It is safe for concurrent use.
@@ -149,9 +149,12 @@ func (k *Keeper) nowDeployed(s State, file File) bool {
 	return s.Files[k.Node] == file.Digest && s.rejected[k.Node] == s.rejection(file.Digest) && s.deployed(k.Node, file.Digest, k.allNodes())
 }
 
+// supported reports whether all nodes read Table.
+func (k *Keeper) supported() bool { return k.Features.Check(protocol.AppliedApps).Usable() }
+
 // rescues reports whether another node's file, or this one's, has lost the apps that this node serves.
 func (k *Keeper) rescues(s State) bool {
-	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members()) && k.Older() == ""
+	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members()) && k.supported()
 }
 
 func (k *Keeper) allNodes() []string {
@@ -173,7 +176,7 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 			k.Logger.Warn("this node's changed configuration file is stale and was not applied, because it would undo newer changes; "+
 				"update the file, or override with: innkeeper config apply FILE", "in_force", s.Apps.By)
 			err = k.note(ctx, keyRejected, s.rejection(file.Digest))
-		case s.decide(k.Node, file.Digest, k.Members(), k.Older()), k.nowDeployed(s, file):
+		case s.decide(k.Node, file.Digest, k.Members(), k.supported()), k.nowDeployed(s, file):
 			err = k.applyFile(ctx, s, file)
 		case s.loses(k.Node, file.Digest) && !slices.Contains(s.lost, s.Files[k.Node]):
 			if err = k.note(ctx, keyLost, s.Files[k.Node]); err == nil {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -40,7 +41,7 @@ func (f *fleet) start(id, keys string) {
 	n := &fleetNode{}
 	n.file.Store(keys)
 	n.Keeper = New(Config{
-		Log: f.log, Node: id, Name: id, Members: func() []string { return f.ids }, Older: func() string { return "" },
+		Log: f.log, Node: id, Name: id, Members: func() []string { return f.ids }, Features: new(protocoltest.Gate),
 		Spread: func(context.Context, string, uint64) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		File: func() File { return fileWith(n.file.Load().(string)) },
 	})

@@ -141,14 +141,14 @@ func (s State) Changed(node, digest string) bool {
 
 // decide reports whether the apps of a node's file are applied to the cluster. A file that has not changed is not, whatever is in force. As
 // long as nothing was applied, neither is one beside files that differed before: each node has its own apps then. members are the nodes
-// that count, older is one that would not take part.
-func (s State) decide(node, digest string, members []string, older string) bool {
+// that count, and supported is false if one would not take part.
+func (s State) decide(node, digest string, members []string, supported bool) bool {
 	switch {
 	case !s.Changed(node, digest):
 		return false
 	case s.Apps != nil:
 		return s.Apps.Digest != digest
-	case older != "":
+	case !supported:
 		return false
 	}
 	same := []string{"", noApps, s.Files[node], digest}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
@@ -197,7 +198,7 @@ func (s *Service) updateApp(r *control.Request) (any, error) {
 			return readOnly("app", app.ID)
 		}
 		if file != nil && *in.Status == "disabled" {
-			if err := s.c.DisablesConfigured(r.Context()); err != nil {
+			if err := s.c.Features.Require(r.Context(), protocol.DisabledFileApps); err != nil {
 				return err
 			}
 		}

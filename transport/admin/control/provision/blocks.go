@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
@@ -19,8 +20,6 @@ const maxBlocks = 10_000
 type Blocks struct {
 	// List returns the blocks of an app that this node has applied.
 	List func(app string) []auth.Block
-	// Supported fails while the cluster has a node that would ignore blocks.
-	Supported func(context.Context) error
 }
 
 type blockOps struct{ *Config }
@@ -60,7 +59,7 @@ func (b blockOps) set(r *control.Request) (any, error) {
 	if _, replaces := b.Log.Row(authority.TableBlocks, key); !replaces && len(b.Blocks.List(block.App)) >= maxBlocks {
 		return nil, control.Conflict("the app has %d blocked users, which is the maximum; delete some blocks, or give them a duration", maxBlocks)
 	}
-	if err := b.Blocks.Supported(r.Context()); err != nil {
+	if err := b.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
 		return nil, err
 	}
 	value, _ := json.Marshal(block) // plain data

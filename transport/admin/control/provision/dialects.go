@@ -1,11 +1,11 @@
 package provision
 
 import (
-	"context"
 	"encoding/json"
 	"maps"
 	"slices"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/web/redact"
@@ -21,16 +21,15 @@ type DialectSchema interface {
 	Check(app, name string, section map[string]any) []control.Problem
 }
 
-// DialectOps returns the operations on dialect sections. supported fails while the cluster has a node that would ignore them.
-func (s *Service) DialectOps(schema DialectSchema, supported func(context.Context) error) map[string]control.Op {
-	d := dialectOps{s, schema, supported}
+// DialectOps returns the operations on dialect sections.
+func (s *Service) DialectOps(schema DialectSchema) map[string]control.Op {
+	d := dialectOps{s, schema}
 	return map[string]control.Op{"listDialects": d.list, "getDialect": d.get, "setDialect": d.set, "updateDialect": d.update, "deleteDialect": d.remove}
 }
 
 type dialectOps struct {
 	*Service
-	schema    DialectSchema
-	supported func(context.Context) error
+	schema DialectSchema
 }
 
 type shownDialect struct {
@@ -120,7 +119,7 @@ func (d dialectOps) write(r *control.Request, next func(stored json.RawMessage, 
 		if problems := d.schema.Check(app.ID, name, section); len(problems) > 0 {
 			return control.Invalid(problems...)
 		}
-		if err := d.supported(r.Context()); err != nil {
+		if err := d.c.Features.Require(r.Context(), protocol.DialectSettings); err != nil {
 			return err
 		}
 		if app.Dialects == nil {

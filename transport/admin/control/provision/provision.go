@@ -19,6 +19,7 @@ import (
 	"net/http"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
@@ -112,8 +113,7 @@ type Config struct {
 	// Configured returns an app of the configuration, or nil. IsConfigured is a cheaper test for that.
 	Configured   func(id string) *App
 	IsConfigured func(id string) bool
-	// DisablesConfigured fails while the cluster has a node that would serve a disabled app of the configuration.
-	DisablesConfigured func(context.Context) error
+	Features     protocol.Gate
 	// DialectRules returns the rules that an app's dialect settings generate, without credentials. It may be nil.
 	DialectRules func(*auth.App) []Part
 	// Adopts says that apps which operators made stay in force when the configuration drops them: see authority.Reload.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/admin/control"
@@ -151,9 +152,9 @@ func newWorld(t *testing.T) *world {
 	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)
 	s := provision.New(provision.Config{
 		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
-		DisablesConfigured: func(context.Context) error { return nil },
-		Blocks:             provision.Blocks{List: auth.NewKeys(nil).Blocks, Supported: func(context.Context) error { return nil }},
-		IsConfigured:       func(id string) bool { return id == "demo" },
+		Features:     new(protocoltest.Gate),
+		Blocks:       provision.Blocks{List: auth.NewKeys(nil).Blocks},
+		IsConfigured: func(id string) bool { return id == "demo" },
 		Configured: func(id string) *provision.App {
 			if id != "demo" {
 				return nil

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tick"
 )
 
@@ -79,9 +80,9 @@ func forEach(apps []string, do func(app string)) {
 func (l *leader) review(ctx context.Context) error {
 	version := l.cfg.FilesVersion()
 	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, func(app string) bool {
-		return l.cfg.AtRunTime(app) || l.cfg.Records.Of(app).State == Deleted && l.cfg.Raised()
+		return l.cfg.AtRunTime(app) || l.cfg.Records.Of(app).State == Deleted && l.cfg.Features.Active(protocol.AppRemoval)
 	})
-	if !due || !l.cfg.Supported() {
+	if !due || !l.cfg.Features.Check(protocol.AppRemoval).Usable() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
@@ -126,7 +127,7 @@ func (l *leader) plan() (map[string]Record, error) {
 	changes := map[string]Record{}
 	l.unserved = nil
 	for app, r := range records {
-		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), raised: l.cfg.Raised(), now: l.cfg.Clock.Earliest()}
+		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), raised: l.cfg.Features.Active(protocol.AppRemoval), now: l.cfg.Clock.Earliest()}
 		if since, seen := l.missingSince[app]; r.State != Retained {
 			delete(l.missingSince, app)
 		} else if seen {
@@ -147,7 +148,7 @@ func (l *leader) plan() (map[string]Record, error) {
 
 func (l *leader) commit(ctx context.Context, app string, r Record) error {
 	if r.State == Removing {
-		if err := l.cfg.Require(ctx); err != nil {
+		if err := l.cfg.requireRemoval(ctx); err != nil {
 			return err
 		}
 	}

@@ -5,10 +5,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
 )
@@ -19,7 +21,7 @@ const (
 	admitPoll    = 100 * time.Millisecond
 )
 
-// ErrUnsupported is wrapped by the error of Config.Require while a node of an older release is a member.
+// ErrUnsupported is wrapped by the error of Begin while a node of an older release is a member.
 var ErrUnsupported = errors.New("app data cannot be removed yet")
 
 // Activity is what the members report about an app that is being removed.
@@ -47,16 +49,21 @@ type Config struct {
 	// AtRunTime reports whether the partition log has an app that was created through an API.
 	AtRunTime func(app string) bool
 
-	// Supported reports whether all members support Table. Require also makes the cluster refuse older nodes from then on, and Raised
-	// reports whether it does.
-	Supported func() bool
-	Require   func(context.Context) error
-	Raised    func() bool
-	Leads     func() bool
+	Features protocol.Gate
+	Leads    func() bool
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	Clock  *clock.Clock // nil: the local clock
 	Logger *slog.Logger
+}
+
+// requireRemoval raises the feature level. A node that is starting does not count as an older one, because that would postpone the removal.
+func (c *Config) requireRemoval(ctx context.Context) error {
+	err := c.Features.Require(ctx, protocol.AppRemoval)
+	if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok && !unsupported.Pending {
+		return fmt.Errorf("%w: %w", ErrUnsupported, err)
+	}
+	return err
 }
 
 // Service is safe for concurrent use.
@@ -99,7 +106,7 @@ func (s *Service) Begin(ctx context.Context, app string, confirm func() (account
 	if err := s.cfg.Served(ctx, app); err != nil {
 		return err
 	}
-	state, unsupported := Removing, s.cfg.Require(ctx)
+	state, unsupported := Removing, s.cfg.requireRemoval(ctx)
 	if unsupported != nil && (!errors.Is(unsupported, ErrUnsupported) || !s.cfg.AtRunTime(app)) {
 		return unsupported
 	} else if unsupported != nil {
@@ -127,7 +134,7 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 			return err
 		case r.State == Deleted && s.cfg.AtRunTime(app):
 			return control.Conflict("app %q exists", app)
-		case r.State == Retained || r.State == Deleted && !s.cfg.Supported() || time.Now().After(deadline):
+		case r.State == Retained || r.State == Deleted && !s.cfg.Features.Check(protocol.AppRemoval).Usable() || time.Now().After(deadline):
 			return control.Conflict("%s", r.Refusal(app))
 		case r.State == Deleted:
 			if err := s.resume(ctx, app, r); err != nil {
@@ -144,7 +151,7 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 
 // resume begins the removal of an app in the state Deleted. Another node may do so concurrently.
 func (s *Service) resume(ctx context.Context, app string, r Record) error {
-	err := s.cfg.Require(ctx)
+	err := s.cfg.requireRemoval(ctx)
 	if errors.Is(err, ErrUnsupported) {
 		return control.Conflict("%s", r.Refusal(app))
 	}

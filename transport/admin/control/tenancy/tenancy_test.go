@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -101,9 +102,7 @@ func newWorld(t *testing.T) *world {
 		FilesVersion: func() uint64 { return w.log.TableVersion(Table) },
 		Served:       func(context.Context, string) error { return nil },
 		AtRunTime:    func(string) bool { return false },
-		Supported:    func() bool { return true },
-		Require:      func(context.Context) error { return nil },
-		Raised:       func() bool { return true },
+		Features:     new(protocoltest.Gate),
 		Spread:       func(context.Context, string, uint64) error { return nil },
 		Leads: func() bool {
 			rows, _ := w.log.Rows(Table)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -44,14 +45,13 @@ type Cluster interface {
 	Voters() int
 	// Ask sends a request to another node's Keeper.Answer.
 	Ask(ctx context.Context, node string, request []byte) ([]byte, error)
-	// RequireBlocks makes the cluster refuse releases that cannot read blocks. It fails while such a node is a member.
-	RequireBlocks(context.Context) error
 }
 
 // Config configures a Keeper.
 type Config struct {
 	Log       Log
 	Cluster   Cluster
+	Features  protocol.Gate
 	Dir       string // "" on a node without a disk; blocks then stay in the log
 	Memory    int    // 0: DefaultMemory
 	Retention meter.Retention
@@ -146,7 +146,7 @@ func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 	if len(windows) == 0 || memory < k.c.Memory && k.c.Log.TableVersion(meter.TableBlocks) == 0 {
 		return nil
 	}
-	if err := k.c.Cluster.RequireBlocks(ctx); err != nil {
+	if err := k.c.Features.Require(ctx, protocol.UsageFiles); err != nil {
 		return err
 	}
 	defer k.c.Compacted()

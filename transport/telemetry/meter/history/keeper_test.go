@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/telemetry/meter"
@@ -19,10 +21,10 @@ import (
 // world is a cluster of three voters in which node a leads. The test calls Step itself.
 type world struct {
 	*testing.T
-	log     *tablestest.Log
-	keepers map[string]*Keeper
-	older   error
-	now     time.Time
+	log      *tablestest.Log
+	keepers  map[string]*Keeper
+	features protocoltest.Gate
+	now      time.Time
 }
 
 type member struct {
@@ -30,10 +32,9 @@ type member struct {
 	name string
 }
 
-func (m member) Leads() bool                         { return m.name == "a" }
-func (m member) Term() uint64                        { return 1 }
-func (m member) Voters() int                         { return 3 }
-func (m member) RequireBlocks(context.Context) error { return m.older }
+func (m member) Leads() bool  { return m.name == "a" }
+func (m member) Term() uint64 { return 1 }
+func (m member) Voters() int  { return 3 }
 
 func (m member) Others() (list []string) {
 	for name := range m.keepers {
@@ -62,7 +63,7 @@ func newWorld(t *testing.T, names ...string) *world {
 }
 
 func (w *world) start(name, dir string) {
-	w.keepers[name] = New(Config{
+	w.keepers[name] = New(Config{Features: &w.features,
 		Log: w.log, Cluster: member{w, name}, Dir: dir, Memory: 1, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 }
@@ -130,8 +131,9 @@ func TestNothingIsCompactedTooEarly(t *testing.T) {
 	w.keepers["a"].c.Memory = DefaultMemory
 	w.step("a")
 	w.where("row")
-	w.keepers["a"].c.Memory, w.older = 1, errors.New("node c runs an older release")
-	if err := w.keepers["a"].Step(t.Context(), w.now.Add(time.Hour)); !errors.Is(err, w.older) {
+	w.keepers["a"].c.Memory = 1
+	w.features.SetOlder(protocol.Level2)
+	if err := w.keepers["a"].Step(t.Context(), w.now.Add(time.Hour)); !errors.As(err, new(*protocol.UnsupportedError)) {
 		t.Errorf("got %v", err)
 	}
 	w.where("row")

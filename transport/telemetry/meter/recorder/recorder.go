@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/gateway"
@@ -53,13 +54,6 @@ type Gateway interface {
 	AnnounceKept(app, meta, event, id string, data any)
 }
 
-// Feature is a format that needs a feature level.
-type Feature interface {
-	InForce() bool
-	// Require raises the level, or returns an error that names the nodes that do not support it.
-	Require(context.Context) error
-}
-
 // Config is what a Recorder is made of.
 type Config struct {
 	Log     Log
@@ -79,14 +73,8 @@ type Config struct {
 	// Regions returns the region of each member that has one, by boot. It may be nil.
 	Regions func() map[string]string
 	// Spread returns when all nodes have a version of a table.
-	Spread func(ctx context.Context, table string, version uint64) error
-	// Understood is nil when all nodes know what is newer than the first release. Require has them know it from now on, on the leader;
-	// its error names the nodes that do not.
-	Understood func(what string) error
-	Require    func(ctx context.Context, what string) error
-
-	// Changes says whether the meter may write only the changes of its state. It may be nil.
-	Changes Feature
+	Spread   func(ctx context.Context, table string, version uint64) error
+	Features protocol.Gate
 
 	// History holds past usage that has left the log. It may be nil.
 	History *history.Keeper

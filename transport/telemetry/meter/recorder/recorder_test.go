@@ -2,7 +2,6 @@ package recorder_test
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -11,6 +10,8 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -21,12 +22,12 @@ import (
 
 // nodes are those of a cluster with one partition each.
 type nodes struct {
-	log    *tablestest.Log
-	mu     sync.Mutex
-	leader int
-	term   uint64
-	older  error // why not all nodes understand what is new
-	list   []*node
+	log      *tablestest.Log
+	mu       sync.Mutex
+	leader   int
+	term     uint64
+	features protocoltest.Gate
+	list     []*node
 }
 
 type node struct {
@@ -95,10 +96,9 @@ func start(count int) *nodes {
 			Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
 			Requests:        func() map[string]meter.RequestCounts { return map[string]meter.RequestCounts{"shop": {Others: 3}} },
 			RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {}, Account: func(string) string { return "acme" },
-			Spread:     func(context.Context, string, uint64) error { return nil },
-			Understood: func(string) error { return all.older },
-			Require:    func(context.Context, string) error { return all.older },
-			Retention:  meter.DefaultRetention, Logger: slog.New(slog.DiscardHandler),
+			Spread:    func(context.Context, string, uint64) error { return nil },
+			Features:  &all.features,
+			Retention: meter.DefaultRetention, Logger: slog.New(slog.DiscardHandler),
 		})
 		all.list = append(all.list, n)
 	}
@@ -117,14 +117,14 @@ func (all *nodes) find(t *testing.T, app string) []meter.Entry {
 
 // What all nodes have open is counted once, through a change of the leader too.
 func TestMinutesOfTheCluster(t *testing.T) {
-	t.Run("upgraded", func(t *testing.T) { minutesOfTheCluster(t, nil, meter.TablePacks) })
-	t.Run("with an old node", func(t *testing.T) { minutesOfTheCluster(t, errors.New("node c is older"), meter.TableRows) })
+	t.Run("upgraded", func(t *testing.T) { minutesOfTheCluster(t, 0, meter.TablePacks) })
+	t.Run("with an old node", func(t *testing.T) { minutesOfTheCluster(t, protocol.Level1, meter.TableRows) })
 }
 
-func minutesOfTheCluster(t *testing.T, older error, table string) {
+func minutesOfTheCluster(t *testing.T, olderLevel int, table string) {
 	synctest.Test(t, func(t *testing.T) {
 		all := start(2)
-		all.older = older
+		all.features.SetOlder(olderLevel)
 		ctx, end := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		for _, n := range all.list {

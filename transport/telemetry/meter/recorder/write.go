@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/telemetry/meter"
@@ -35,7 +36,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	if leading == nil || of != term {
 		return r.takeOver(ctx, term)
 	}
-	packs, changes := r.packs(), r.c.Changes != nil && r.c.Changes.InForce()
+	packs, changes := r.packs(), r.c.Features.Active(protocol.UsageChanges)
 	r.mu.Lock()
 	leading.Pack(packs)
 	if changes {
@@ -64,8 +65,8 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	if batch.Crowded {
 		r.split(ctx, leading, batch.Left)
 	}
-	if batch.Large && r.c.Changes != nil {
-		if err := r.c.Changes.Require(ctx); err != nil {
+	if batch.Large {
+		if err := r.c.Features.Require(ctx, protocol.UsageChanges); err != nil {
 			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
 		}
 	}
@@ -73,7 +74,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 }
 
 // packs says whether all nodes can read packs.
-func (r *Recorder) packs() bool { return r.c.Understood("usage of many apps in one row") == nil }
+func (r *Recorder) packs() bool { return r.c.Features.Check(protocol.PackedUsage).Usable() }
 
 // writers is how many rows are on their way to the log at once.
 const writers = 16
@@ -101,7 +102,7 @@ const warnAgain = time.Minute
 
 // split makes room for the state of more apps. left is how many series have none already.
 func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
-	err := r.c.Require(ctx, "usage of so many apps")
+	err := r.c.Features.Require(ctx, protocol.PackedUsage)
 	if err == nil {
 		r.mu.Lock()
 		done := leading.Split()

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -103,8 +104,7 @@ func (c *cluster) Term() uint64   { c.mu.Lock(); defer c.mu.Unlock(); return c.t
 func (c *cluster) Table() ring.Table {
 	return ring.Table{Slots: make([]ring.Slot, len(c.nodes))}
 }
-func (c *cluster) Voters() int                         { return len(c.nodes) }
-func (c *cluster) RequireBlocks(context.Context) error { return nil }
+func (c *cluster) Voters() int { return len(c.nodes) }
 
 func (n *node) Self() tables.Member {
 	return tables.Member{Node: fmt.Sprint(n.index), Boot: fmt.Sprint("boot", n.boot)}
@@ -155,17 +155,19 @@ func (c *cluster) start(index int) {
 	n := &node{cluster: c, index: index, boot: c.boots, apps: map[string]gateway.AppStats{}, channels: map[string]int64{}}
 	silent, account := slog.New(slog.DiscardHandler), func(app string) string { return accounts[app] }
 	n.keeper = history.New(history.Config{
-		Log: c, Cluster: n, Dir: filepath.Join(c.dir, fmt.Sprint(index)), Memory: 1, Retention: meter.DefaultRetention, Logger: silent,
+		Features: new(protocoltest.Gate),
+		Log:      c, Cluster: n, Dir: filepath.Join(c.dir, fmt.Sprint(index)), Memory: 1, Retention: meter.DefaultRetention, Logger: silent,
 		Compacted: func() { n.recorder.Forget() },
 	})
 	n.recorder = recorder.New(recorder.Config{
 		Log: c, Cluster: n, History: n.keeper, Retention: meter.DefaultRetention, Logger: silent, Account: account,
 		Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
 		Requests: func() map[string]meter.RequestCounts { return nil }, RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {},
-		Understood: func(string) error { return nil },
+		Features: new(protocoltest.Gate),
 	})
 	n.enforcer = enforcer.New(enforcer.Config{
-		Log: c, Cluster: n, Logger: silent, Open: n.recorder.Open, Month: n.recorder.Month, Changed: func() {},
+		Features: new(protocoltest.Gate),
+		Log:      c, Cluster: n, Logger: silent, Open: n.recorder.Open, Month: n.recorder.Month, Changed: func() {},
 		AskLeader: func(context.Context, string, []byte) ([]byte, error) { return []byte("{}"), nil },
 		Apps:      func() []string { return slices.Sorted(maps.Keys(accounts)) }, Accounts: func() func(string) string { return account },
 	})

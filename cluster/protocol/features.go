@@ -1,0 +1,51 @@
+package protocol
+
+// The features that nodes of an older release would mishandle. A name completes the sentence "node X does not support ...".
+//
+// Code asks about a feature, and never compares levels itself. A feature that depends on all members is checked with a Gate. A feature
+// that depends only on the receiver of a frame is checked with SupportedBy. The levels of encodings are declared with the encodings:
+// in kinds.go, in package frame and in package fsm.
+var (
+	AppliedApps    = Feature{"apps applied with innkeeper config apply", Level2} // an older node uses its own file, and so accepts removed keys
+	LongTimeouts   = Feature{"target timeouts of 4s or more", Level2}            // an older leader drops the rule's cursor
+	PackedUsage    = Feature{"usage of many apps in one row", Level2}
+	StoredMessages = Feature{"namespaces with persist", Level2} // an older node acknowledges messages that it keeps only in memory
+
+	DialectSettings  = Feature{"apps with the settings of a dialect", Level3} // an older node cannot decode applied apps that have them
+	GatewayNodes     = Feature{"gateway nodes", Level3}                       // an older leader adds them to the Raft group
+	LargeFrames      = Feature{"frames that are sent in chunks", Level3}
+	MemberAttributes = Feature{"zones, regions and roles of members", Level3}
+	MemberEvents     = Feature{"member events", Level3} // an older node stops at such an event in the partition log
+	Multicast        = Feature{"one copy of a delivery per region", Level3}
+	NewRules         = Feature{"rules with new targets, formats or sources", Level3} // an older leader drops the rule's cursor
+	ParkedEvents     = Feature{"parked events", Level3}                              // an older leader loses them
+	Plans            = Feature{"plans and monthly limits", Level3}                   // an older node ignores all limits of the scope
+	RaftReports      = Feature{"reports of a server's Raft state", Level3}
+	ReadIndex        = Feature{"requests for the read index", Level3}
+	RegionEvents     = Feature{"lifecycle events in a cluster with regions", Level3} // as MemberEvents
+	Relays           = Feature{"relayed links", Level3}
+	UsageByRegion    = Feature{"usage by region", Level3}
+	UsageFiles       = Feature{"past usage on disk", Level3}
+	VerifiedMessages = Feature{"verification of stored messages", Level3}
+
+	BlockedUsers     = Feature{"blocked users", Level4}
+	ControlLinks     = Feature{"a separate connection for leases", Level4}
+	DeclaredLimits   = Feature{"limits and plans in the configuration file", Level4} // an older node cannot decode applied apps that have them
+	IndirectRenewals = Feature{"lease renewals through another node", Level4}
+	Journal          = Feature{"the journal of the partition log", Level4} // an older node cannot open the data directory after a crash
+	NewLimits        = Feature{"retainedBytes, limits on workers, or a messageSize above 64 KiB", Level4}
+	NewPusher        = Feature{"Pusher settings for origins, payloads or webhook filters", Level4}
+	Outboxes         = Feature{"apps with outboxes", Level4}
+	RoutedLinks      = Feature{"routing of frames over faster links", Level4}
+	SkippedFrames    = Feature{"skipping deliveries on a congested link", Level4}
+	WorkerGroups     = Feature{"worker groups", Level4}
+	WorkerKeys       = Feature{"keys that are passive or have the work operation", Level4} // an older node counts their clients as subscribers
+
+	AppRemoval        = Feature{"removing the data of deleted apps", Level5}
+	DisabledFileApps  = Feature{"disabling an app of the configuration", Level5}
+	FinalRuns         = Feature{"final runs", Level5}
+	OutboxCheckpoints = Feature{"outbox checkpoints", Level5}
+	PerAppRetention   = Feature{"retention of events per app", Level5}
+	SparseLimits      = Feature{"sparse limit reports", Level5}
+	UsageChanges      = Feature{"incremental usage records", Level5}
+)
