@@ -58,8 +58,8 @@ type leadershipGate struct {
 	leads   func() bool // Raft's state is Leader
 }
 
-// SetHeartbeatHandler rejects the successor's heartbeats until Raft's main loop has stepped down. Raft handles heartbeats on the
-// transport's goroutines, and would change the term under a loop that still appends entries as the leader.
+// SetHeartbeatHandler rejects the successor's heartbeats until Raft's main loop has stepped down. That loop waits for the disk,
+// so the heartbeats would otherwise wait with it.
 func (g *leadershipGate) SetHeartbeatHandler(handle func(raft.RPC)) {
 	g.Transport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if g.closed.Load() && g.leads() {

@@ -96,5 +96,4 @@ func (f resendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
 	} else {
 		r.PrevLogEntry, r.PrevLogTerm, r.Entries = first, r.Entries[at].Term, r.Entries[at+1:]
 	}
-	r.LeaderCommitIndex = min(r.LeaderCommitIndex, last) // later entries of the log have not been compared
 }

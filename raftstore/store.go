@@ -182,14 +182,18 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	s.gate.Transport = newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
+	guarded := newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
 		if !s.started.Load() {
 			return raftProgress{}, false
 		}
 		return raftProgress{s.raft.CurrentTerm(), s.raft.AppliedIndex(), s.raft.LastIndex()}, true
 	}})
+	s.gate.Transport = guarded
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
 	s.calls.Transport = &s.gate
+	transport := orderedHeartbeats{Transport: s.calls, mainLoop: guarded.deliver, follows: func(term uint64) bool {
+		return s.started.Load() && term <= s.raft.CurrentTerm() && s.raft.State() == raft.Follower
+	}}
 	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
 	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
 	if err == nil {
@@ -197,7 +201,7 @@ func (s *Store) startRaft() error {
 	}
 	if err == nil {
 		err = snapshotError(s.disk.file(), guard(s.disk.file(), func() error {
-			s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, s.calls)
+			s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
 			return err
 		}))
 	}

@@ -121,6 +121,7 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 		}
 	case *raft.AppendEntriesRequest:
 		t.witness.saw(string(r.ID), r.LeaderCommitIndex)
+		r.LeaderCommitIndex = provenCommitIndex(r) // a leader of an earlier release has not limited it
 		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
 		if t.resends.rejectOldEntries(rpc, r) {
 			return
@@ -192,8 +193,13 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 }
 
 func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	t.votes.caughtUp(r.Term)           // only a leader sends entries
-	had := t.witness.index(string(id)) // read first: another request may raise it before this answer arrives
+	t.votes.caughtUp(r.Term)                                          // only a leader sends entries
+	had := t.witness.index(string(id))                                // read first: another request may raise it before this answer arrives
+	if proven := provenCommitIndex(r); proven < r.LeaderCommitIndex { // a follower of an earlier release does not limit it
+		limited := *r
+		limited.LeaderCommitIndex = proven
+		r = &limited
+	}
 	if err := t.Transport.AppendEntries(id, target, r, resp); err != nil {
 		return err
 	}
@@ -201,7 +207,7 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		t.witness.reportLoss(string(id), had, resp.LastLog)
 	}
 	if resp.Success {
-		t.witness.saw(string(id), min(r.PrevLogEntry+uint64(len(r.Entries)), r.LeaderCommitIndex))
+		t.witness.saw(string(id), r.LeaderCommitIndex)
 	}
 	return nil
 }

@@ -20,3 +20,10 @@
   run: TestVerifyOvertakesABusyLog
   in: ./raftstore
   says: the slowest check took
+- name: a follower commits entries that the request does not cover
+  file: safety.go
+  old: 'min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))'
+  new: r.LeaderCommitIndex
+  run: TestFollowerLimitsTheCommitIndex
+  in: ./raftstore
+  says: applied up to 4, want 1
