@@ -26,7 +26,7 @@ type layer struct {
 const dialects = "transport/ably/... transport/centrifugo/... transport/pusher/..."
 
 // testTooling is the code that only tests and their tools use.
-const testTooling = "cmd/internal/testkit/... cluster/memnet"
+const testTooling = "cmd/internal/testkit/... cluster/memnet cluster/protocol/protocoltest"
 
 // layers is ordered from the lowest layer to the highest. TestLayers enforces it.
 var layers = []layer{
@@ -36,6 +36,7 @@ var layers = []layer{
 	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
 	{path: "cluster/memnet", shared: true, standardOnly: true, reason: "every package's tests may import it"},
 	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
+	{path: "cluster/protocol/protocoltest", shared: true, reason: "every package's tests may import it"},
 	{path: "cluster/tick", shared: true, reason: "every package may import it"},
 	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
 	{path: "cluster/wire", shared: true, reason: "every package may import it"},
