@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -24,17 +25,25 @@ func TestBench(t *testing.T) {
 			t.Errorf("%v: %s, %v", args, out, err)
 		}
 	}
-	long := begin(t, env, nil, "bench", "--duration", "1h", "--rate", "1000")
-	for busy := ""; busy == ""; {
+	subscribed := func() (names []string) {
 		var list []cli.ChannelSummary
 		if err := json.Unmarshal([]byte(begin(t, env, nil, "channels", "list", "bench:", "--json").done()), &list); err != nil {
 			t.Fatal(err)
 		}
-		if len(list) > 0 && list[0].Subscribers > 0 { // those of the runs before are closed soon
-			busy = list[0].Channel
-			begin(t, env, nil, "subscribe", busy, "--count", "1").done()
+		for _, c := range list {
+			if c.Subscribers > 0 {
+				names = append(names, c.Channel)
+			}
 		}
+		return names
 	}
+	earlier := subscribed() // the node may not have noticed yet that the clients of the runs above are gone
+	long := begin(t, env, nil, "bench", "--duration", "1h", "--rate", "1000")
+	var busy []string
+	for len(busy) == 0 {
+		busy = slices.DeleteFunc(subscribed(), func(name string) bool { return slices.Contains(earlier, name) })
+	}
+	begin(t, env, nil, "subscribe", busy[0], "--count", "1").done()
 	long.signals <- syscall.SIGINT
 	if out := long.done(); !strings.Contains(out, "latency") {
 		t.Errorf("no summary: %s", out)
