@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/checker"
 )
 
@@ -101,16 +102,16 @@ func awaitEvents(ctx context.Context, p *proc, n int) (events []checker.Event, e
 	return events, nil
 }
 
-// raiseLevel deletes an app, which needs the newest feature level.
+// raiseLevel deletes an app, which needs a feature level above that of any release before 0.5.
 func raiseLevel(ctx context.Context, p *proc) error {
 	var err error
-	level, newest := 0, releases[len(releases)-1].level
+	level := 0
 	if !poll(ctx, 30*time.Second, func() bool { // the nodes learn each other's versions shortly after the last restart
 		_, created := p.control(ctx, "POST", "/accounts/default/apps", map[string]any{"id": "brief"})
 		_, deleted := p.control(ctx, "DELETE", "/apps/brief", nil)
 		st, asked := p.status()
 		err, level = errors.Join(created, deleted, asked), st.Level
-		return level > newest
+		return protocol.AppRemoval.SupportedBy(level)
 	}) {
 		return errors.Join(err, fmt.Errorf("the feature level stays at %d", level))
 	}

@@ -13,8 +13,8 @@ import (
 	"innkeeper/cmd/internal/version"
 )
 
-// previousRelease is the commit of version 0.4.
-const previousRelease = "b1188d1c"
+// previousRelease is the commit of version 0.5.
+const previousRelease = "afab5115"
 
 func run(t *testing.T, dir string, line ...string) {
 	t.Helper()
@@ -103,7 +103,7 @@ func TestFirstCluster(t *testing.T) {
 		expectOneCluster(t, hosts)
 	})
 
-	scenario("upgrade from 0.4", func(t *testing.T) {
+	scenario("upgrade from 0.5", func(t *testing.T) {
 		source := t.TempDir()
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
@@ -116,7 +116,7 @@ func TestFirstCluster(t *testing.T) {
 			h.program = current
 			restart(h)
 			awaitReady(hosts...)
-			h.await("status", 0, "healthy", []string{"0.4.0 on 2", "0.4.0 on 1", version.Current + " on 3"}[i])
+			h.await("status", 0, "healthy", []string{"0.5.0 on 2", "0.5.0 on 1", version.Current + " on 3"}[i])
 		}
 		if got := hosts[1].messages(""); !strings.Contains(got, "before the upgrade") {
 			t.Errorf("a message was lost: %s", got)
