@@ -18,8 +18,10 @@ import (
 // index is the page that leads to all others of the manual.
 const index = "docs/README.md"
 
+const upgradeGuide = "docs/operate/upgrading.md"
+
 // printed lists the pages and sections that released versions name in errors, help, alerts and the output of "config example".
-// When such a page moves, the table of former paths in the index leads to it.
+// When such a page moves, the table of former paths in the upgrade guide leads to it.
 var printed = []string{
 	"docs/access.md", "docs/compression.md", "docs/gateway-nodes.md", "docs/innkeeper.yaml", "docs/limits.md",
 	"docs/migrate/centrifugo.md", "docs/migrate/pusher.md", "docs/monitoring.md#traces", "docs/operations.md#quorum-loss",
@@ -153,13 +155,13 @@ func TestNamedPagesExist(t *testing.T) {
 func TestReleasedPathsStillWork(t *testing.T) {
 	files := texts(t)
 	moved := map[string]string{}
-	for _, row := range formerPath.FindAllStringSubmatch(files[index], -1) {
-		moved["docs/"+row[1]] = "docs/" + row[2]
+	for _, row := range formerPath.FindAllStringSubmatch(files[upgradeGuide], -1) {
+		moved["docs/"+row[1]] = path.Join(path.Dir(upgradeGuide), row[2])
 	}
 	for _, place := range printed {
 		name, anchor, _ := strings.Cut(cmp.Or(moved[place], place), "#")
 		if page, ok := files[cmp.Or(moved[name], name)]; !ok || anchor != "" && !anchors(page)[anchor] {
-			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, index)
+			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, upgradeGuide)
 		}
 	}
 }

@@ -1453,7 +1453,7 @@ paths:
                   type: boolean
                   description: >-
                     Take final runs. A vacated channel then gets one unless its job is released as finished. Applies when the worker joins.
-                    Returns 503 until all nodes support feature level 5.
+                    Returns 503 while a node runs a version before 0.5.
                 wait: {type: boolean, description: 'Wait for a change, for up to an eighth of the lease.'}
                 release:
                   type: array
