@@ -13,13 +13,23 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  parts:
+    runs-on: ubuntu-latest
+    outputs:
+      list: ${{ steps.list.outputs.list }}
+    steps:
+    - uses: actions/checkout@v4
+    - id: list
+      run: echo "list=$(scripts/test list ci | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
   test:
+    needs: parts
     runs-on: ubuntu-latest
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, go, sim, chaos, release, sdk, centrifugo, targets] # together, they are .ci/run
+        part: ${{ fromJSON(needs.parts.outputs.list) }} # together, they are .ci/run
     steps:
     - uses: actions/checkout@v4
       with:
@@ -34,4 +44,7 @@ jobs:
     - name: Test
       run: |
         sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-        sudo env "PATH=$PATH" CI=true scripts/test ${{ matrix.part }}
+        sudo env "PATH=$PATH" "GOCACHE=$(go env GOCACHE)" "GOMODCACHE=$(go env GOMODCACHE)" CI=true scripts/test ${{ matrix.part }}
+    - name: Let the cache step read what root has built
+      if: always()
+      run: sudo chown -R "$USER" "$(go env GOCACHE)" "$(go env GOMODCACHE)"

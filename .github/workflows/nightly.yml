@@ -3,6 +3,8 @@ name: Nightly
 on:
   schedule:
   - cron: "17 1 * * *"
+  push:
+    tags: [v*] # a release requires every part
   workflow_dispatch:
     inputs:
       seed:
@@ -13,9 +15,23 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  parts:
     runs-on: ubuntu-latest
-    timeout-minutes: 355
+    outputs:
+      list: ${{ steps.list.outputs.list }}
+    steps:
+    - uses: actions/checkout@v4
+    - id: list
+      run: echo "list=$(scripts/test list nightly | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+
+  test:
+    needs: parts
+    runs-on: ubuntu-latest
+    timeout-minutes: 75
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.parts.outputs.list) }}
     steps:
     - uses: actions/checkout@v4
       with:
@@ -23,16 +39,19 @@ jobs:
     - uses: actions/setup-go@v5
       with:
         go-version-file: go.mod
+    - uses: actions/setup-node@v4
+      with:
+        node-version: 20
     # The campaign creates network namespaces, which requires root.
     - name: Test
       env:
         NIGHTLY_SEED: ${{ inputs.seed }}
       run: |
         sudo git config --system --add safe.directory "$GITHUB_WORKSPACE"
-        sudo env "PATH=$PATH" CI=true "NIGHTLY_SEED=$NIGHTLY_SEED" scripts/test nightly
+        sudo env "PATH=$PATH" CI=true "NIGHTLY_SEED=$NIGHTLY_SEED" scripts/test ${{ matrix.part }}
     - name: Keep the inputs that fuzzers found
-      if: failure()
+      if: failure() && startsWith(matrix.part, 'fuzz')
       uses: actions/upload-artifact@v4
       with:
-        name: fuzz-inputs
+        name: fuzz-inputs-${{ matrix.part }}
         path: "**/testdata/fuzz"

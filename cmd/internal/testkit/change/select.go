@@ -1,0 +1,109 @@
+package main
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+const (
+	module = "innkeeper/"
+	kit    = "cmd/internal/testkit/"
+
+	// always runs for every change. The tests of "unit" include those of the manual.
+	always = "format vet unit"
+	// goCode runs for a change to any Go package.
+	goCode = "staticcheck race-changed planted-changed"
+	// node runs for a change to a package that nodes are built from.
+	node = goCode + " seeds-change chaos-smoke"
+	// everything is selected by a path that has no row.
+	everything = "all"
+)
+
+// stepsByPath has the further steps for each path prefix. The longest prefix that matches counts.
+var stepsByPath = map[string]string{
+	"CHANGELOG.md": "", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "", "docs/": "",
+	"README.md":      "integration",
+	"docs/start.md":  "integration",
+	"docs/deploy/":   "first-cluster sdk", // tests run the recipes
+	"docs/examples/": "staticcheck eslint integration",
+
+	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api",
+	"cmd/":           goCode + " integration",
+	"cmd/node/":      node + " api",
+	"cmd/innkeeper/": goCode + " integration first-cluster",
+
+	"transport/":                  node,
+	"transport/ably/":             node + " sdk",
+	"transport/admin/":            node + " sdk eslint",
+	"transport/backend/outbox/":   node + " targets",
+	"transport/centrifugo/":       node + " sdk flask centrifugo",
+	"transport/dispatch/":         node + " targets",
+	"transport/egress/":           node + " targets",
+	"transport/gateway/":          node + " sdk",
+	"transport/limits/resources/": node + " api",
+	"transport/pusher/":           node + " sdk",
+	"transport/ws/":               node + " sdk",
+
+	kit:                     goCode,
+	kit + "backends/":       goCode + " targets",
+	kit + "centrifugotest/": goCode + " flask centrifugo",
+	kit + "chaos/":          goCode + " chaos-quick",
+	kit + "checker/":        goCode + " scenarios seeds-change",
+	kit + "firstcluster/":   goCode + " first-cluster",
+	kit + "sim":             goCode + " scenarios seeds-change", // and simulate
+
+	"packaging/":      "alerts packages",
+	"packaging/helm/": "helm",
+	"scripts/api/":    "api",
+	"scripts/helm/":   "helm",
+	"scripts/image/":  "packages",
+	"scripts/release": "packages",
+	"scripts/sdk/":    "eslint sdk",
+}
+
+// selection is what runs for a change.
+type selection struct {
+	steps   []string
+	raced   []string // import paths of the changed packages and their direct importers
+	changed []string // directories of the changed packages
+}
+
+// selectTests chooses the tests for some changed paths. imports has the imports of each package, by import path.
+func selectTests(paths []string, imports map[string][]string) selection {
+	s := selection{steps: strings.Fields(always)}
+	changed := map[string]bool{}
+	for _, p := range paths {
+		for step := range strings.FieldsSeq(stepsOf(p)) {
+			if !slices.Contains(s.steps, step) {
+				s.steps = append(s.steps, step)
+			}
+		}
+		dir, _, _ := strings.Cut(path.Dir(p), "/testdata")
+		if _, isPackage := imports[module+dir]; isPackage && path.Ext(p) != ".md" {
+			changed[dir] = true
+		}
+	}
+	if slices.Contains(s.steps, everything) {
+		return selection{steps: []string{everything}}
+	}
+	isChanged := func(pkg string) bool { return changed[strings.TrimPrefix(pkg, module)] }
+	for _, pkg := range slices.Sorted(maps.Keys(imports)) {
+		if isChanged(pkg) || slices.ContainsFunc(imports[pkg], isChanged) {
+			s.raced = append(s.raced, pkg)
+		}
+	}
+	s.changed = slices.Sorted(maps.Keys(changed))
+	return s
+}
+
+func stepsOf(path string) string {
+	longest, steps := "", everything
+	for prefix, selected := range stepsByPath {
+		if strings.HasPrefix(path, prefix) && len(prefix) > len(longest) {
+			longest, steps = prefix, selected
+		}
+	}
+	return steps
+}
