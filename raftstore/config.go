@@ -27,8 +27,9 @@ type Config struct {
 	Boot    string // id of this start, as members have it; "": this node announces no level
 	Release string // version of this program, for people
 	Level   Level  // what this node understands; default LevelNewest. Less or more for tests
-	// FoundingLevel is the highest level at which a cluster starts that this node bootstraps. With 0, it starts at the first level.
-	FoundingLevel Level
+	// FoundingLevel returns the highest level at which a cluster may start that this node bootstraps. It has to consider the founders that are
+	// not Raft servers yet. If it is nil, the cluster starts at the first level.
+	FoundingLevel func() Level
 	// Linked is the level that a running process of another node said it understands, 0 while none is linked. Nil: nobody is.
 	Linked func(node string) Level
 	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.

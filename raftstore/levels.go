@@ -3,6 +3,7 @@ package raftstore
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -92,17 +93,24 @@ func (l *Levels) checkCommand(b []byte) error {
 // raiseForNewCluster raises the level of a cluster that this node has founded to the highest one that all founders support, but not above
 // Config.FoundingLevel. Such a cluster has no earlier version to return to.
 func (l *Levels) raiseForNewCluster(ctx context.Context) error {
-	level := int(l.store.config.FoundingLevel)
+	if l.store.config.FoundingLevel == nil {
+		return nil
+	}
+	level := int(l.store.config.FoundingLevel())
 	for _, n := range l.Readers() {
-		if n.Level != 0 { // otherwise Require waits for the node, or fails
+		if n.Level != 0 { // otherwise raise waits for the node, or fails
 			level = min(level, n.Level)
 		}
 	}
-	return l.Require(ctx, protocol.AtLevel("a new cluster", level))
+	return l.raise(ctx, protocol.AtLevel("a new cluster", level), slog.LevelDebug)
 }
 
 // Require implements protocol.Gate. It can be called on any node.
 func (l *Levels) Require(ctx context.Context, f protocol.Feature) error {
+	return l.raise(ctx, f, slog.LevelInfo)
+}
+
+func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Level) error {
 	for !l.Active(f) {
 		if err := l.awaitSupport(ctx, f); err != nil {
 			return err
@@ -119,7 +127,7 @@ func (l *Levels) Require(ctx context.Context, f protocol.Feature) error {
 		v, err := l.store.tables.write(ctx, change)
 		// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
 		if v.Version != 0 && !v.Exists || v.uncertain && l.Active(f) {
-			l.store.log.Info("feature level raised; nodes of older releases are refused from now on", "feature_level", f.Level(), "feature", f.String())
+			l.store.log.Log(ctx, severity, "feature level raised; nodes of older releases are refused from now on", "feature_level", f.Level(), "feature", f.String())
 		}
 		if err != nil {
 			return err

@@ -124,7 +124,7 @@ func TestNewClusterStartsAtTheLevelOfItsFounders(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				boots, third := map[string]string{"n0": "a", "n1": "b", "n2": "c"}, tc.third
 				c := newTestCluster(t, 3, func(c *Config) {
-					c.Boot, c.FoundingLevel = boots[c.Disk.NodeID()], tc.limit
+					c.Boot, c.FoundingLevel = boots[c.Disk.NodeID()], func() Level { return tc.limit }
 					if c.Disk.NodeID() == "n2" {
 						c.Level = third
 					}

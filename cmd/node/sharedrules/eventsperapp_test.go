@@ -87,6 +87,7 @@ func appliedEntries(a *nodetest.App) int {
 func TestIdleRulesWriteNoEntries(t *testing.T) {
 	const idle = 300
 	manyApps := func(c *config.Config) {
+		c.Cluster.FeatureLevel = int(raftstore.LevelReleased) // the counts below include the meter's entries at this level
 		for i := range idle {
 			target := config.Target{URL: "http://" + nodetest.BackendAddr + "/idle", Format: "innkeeper", Timeout: new(config.DefaultTargetTimeout)}
 			c.Apps = append(c.Apps, config.App{ID: fmt.Sprint("idle", i), Rules: []config.Rule{{ID: "state", Source: "channel.state", Target: target}}})

@@ -139,7 +139,11 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	defer c.ps.kill9(c.ps.procs...)
 	start, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := c.ps.startAll(start); err != nil {
+	var founding []string
+	if pl.nodeFaults { // as in an upgraded cluster, so that some downgrades are accepted
+		founding = []string{"--cluster.feature_level", "1"}
+	}
+	if err := c.ps.startAll(start, founding...); err != nil {
 		return err
 	}
 	return story(ctx)

@@ -74,13 +74,13 @@ func newProcesses(bin string, nodes []*process.Node, webhook string, delay, grac
 }
 
 // start runs one process.
-func (ps *processes) start(p *proc) error { return p.Start(ps.bin) }
+func (ps *processes) start(p *proc, flags ...string) error { return p.Start(ps.bin, flags...) }
 
 // startAll runs every process and waits until each is ready and all know that it owns partitions: those that come later get
 // theirs in steps.
-func (ps *processes) startAll(ctx context.Context) error {
+func (ps *processes) startAll(ctx context.Context, flags ...string) error {
 	for _, p := range ps.procs {
-		if err := ps.start(p); err != nil {
+		if err := ps.start(p, flags...); err != nil {
 			return err
 		}
 	}

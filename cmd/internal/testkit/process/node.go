@@ -93,9 +93,9 @@ func (n *Node) Edit(change func(text string) string) error {
 func (n *Node) config() string { return filepath.Join(n.Dir, "config.yaml") }
 
 // Start runs the node. Its output goes to the file log in its directory.
-func (n *Node) Start(bin string) error {
+func (n *Node) Start(bin string, flags ...string) error {
 	// "ip netns exec" in n.In becomes the program: the process is the node.
-	p, err := Start(filepath.Join(n.Dir, "log"), append(slices.Clone(n.In), bin, "serve", "--config", n.config())...)
+	p, err := Start(filepath.Join(n.Dir, "log"), slices.Concat(n.In, []string{bin, "serve", "--config", n.config()}, flags)...)
 	if err != nil {
 		return err
 	}

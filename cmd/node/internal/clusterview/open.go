@@ -3,6 +3,7 @@
 package clusterview
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,10 +62,21 @@ func Open(env *component.Env, cfg Config) (*View, error) {
 	return v, nil
 }
 
+// foundingLevel returns the level that a new cluster may start at. The founder has a link to every node that takes part in the bootstrap,
+// including those that get no vote at first.
+func (v *View) foundingLevel() raftstore.Level {
+	level := cmp.Or(v.env.Config.Cluster.FeatureLevel, protocol.LevelNewest)
+	for _, node := range v.Cluster.Linked() {
+		level = min(level, cmp.Or(v.Cluster.PeerLevel(node), level))
+	}
+	return raftstore.Level(level)
+}
+
 func (v *View) openLog(cfg Config) (err error) {
 	log := cfg.Log
 	log.Listener, log.DialNode, log.Forward, log.Clock = v.Cluster.RaftListener(), v.Cluster.DialRaft, forwarder{v.Cluster}, v.Clock
 	log.Linked = func(node string) raftstore.Level { return raftstore.Level(v.Cluster.PeerLevel(node)) }
+	log.FoundingLevel = v.foundingLevel
 	if cfg.AdjustLog != nil {
 		cfg.AdjustLog(&log)
 	}
