@@ -1,13 +1,13 @@
 // Package egress opens a node's connections to everything outside the cluster, with one policy for all protocols.
 //
 //   - Lookups are shared and outlive the request that started them, and the last known addresses stay in use while the name servers
-//     are slow or down (lookup.go).
+//     are slow or down (lookup.go). That also holds if only some queries of a lookup fail (answer.go, queries.go).
 //   - A name is looked up again while it has connections. A connection whose address has left the answer is replaced (conn.go).
 //   - A client whose request gets no response stops using all of its connections (renewer.go).
 //   - Connections can go through an HTTP proxy (proxy.go), and private addresses can be refused (policy.go).
 //
 // Clients receive only a [DialFunc]. What else the [Dialer] needs to know about a connection travels in the context, so that it passes
-// through the wrappers of client libraries; see [Trusted] and [Watch].
+// through the wrappers of client libraries; see [Trusted], [Watch] and [Rotation].
 package egress
 
 import (
@@ -37,7 +37,7 @@ var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interv
 // DialFunc opens a TCP connection to host:port.
 type DialFunc = func(ctx context.Context, addr string) (net.Conn, error)
 
-// Resolver looks up host names. *net.Resolver implements it.
+// Resolver looks up host names. *net.Resolver implements it. One that wraps a *net.Resolver should pass it through [Observed].
 type Resolver interface {
 	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
 }
@@ -67,6 +67,9 @@ type Dialer struct {
 // New returns a Dialer. It starts no goroutine before the first connection.
 func New(c Config) *Dialer {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	if r, ok := c.Resolver.(*net.Resolver); ok && r != nil {
+		c.Resolver = Observed(r)
+	}
 	d := &Dialer{cfg: c, names: map[string]*name{}}
 	d.life, d.stop = context.WithCancel(context.Background())
 	return d
@@ -99,8 +102,22 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	to := destination{host: host, port: port, trusted: ctx.Value(trustedKey{}) != nil}
+	rotation, _ := ctx.Value(rotationKey{}).(*Rotation)
+	if rotation == nil {
+		return d.dial(ctx, to, nil)
+	}
+	turn := rotation.turnOf(to)
+	if turn.exhausted {
+		return nil, errNoOtherAddress
+	}
+	return d.dial(context.WithValue(ctx, rotationKey{}, nil), to, turn) // it does not apply to the proxy's name
+}
+
+// dial connects to a destination. turn is nil without a Rotation.
+func (d *Dialer) dial(ctx context.Context, to destination, turn *turn) (net.Conn, error) {
+	host := to.host
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return d.dialFirst(ctx, to, []netip.Addr{ip.Unmap()}, nil)
+		return d.dialFirst(ctx, to, []netip.Addr{ip.Unmap()}, nil, nil)
 	}
 	switch {
 	case d.cfg.proxyResolves(to):
@@ -111,13 +128,16 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		}
 		ctx, cancel := context.WithTimeout(ctx, lookupTimeout+ConnectTimeout)
 		defer cancel()
-		return d.cfg.Dial(ctx, addr)
+		return d.cfg.Dial(ctx, net.JoinHostPort(host, to.port))
 	}
 	n, addrs, err := d.resolve(ctx, host)
 	if err != nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: d.cfg.explainLookup(to, err)}
 	}
-	return d.dialFirst(ctx, to, addrs, n)
+	if addrs = turn.allowed(addrs); len(addrs) == 0 {
+		return nil, errNoOtherAddress
+	}
+	return d.dialFirst(ctx, to, addrs, n, turn)
 }
 
 // attempt is the result of connecting to one address.
@@ -129,7 +149,7 @@ type attempt struct {
 
 // dialFirst returns the first connection that any address accepts. If the host is a name, addresses that a lookup finds meanwhile
 // are tried too.
-func (d *Dialer) dialFirst(ctx context.Context, to destination, addrs []netip.Addr, n *name) (net.Conn, error) {
+func (d *Dialer) dialFirst(ctx context.Context, to destination, addrs []netip.Addr, n *name, turn *turn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, ConnectTimeout)
 	results, running := make(chan attempt), 0
 	defer func() {
@@ -161,13 +181,14 @@ func (d *Dialer) dialFirst(ctx context.Context, to destination, addrs []netip.Ad
 			delay = nil
 		case <-lookup:
 			lookup = nil
-			for _, ip := range d.addresses(n) {
+			for _, ip := range turn.allowed(d.addresses(n)) {
 				if !slices.Contains(addrs, ip) {
 					addrs = append(addrs, ip)
 				}
 			}
 		case a := <-results:
 			if running--; a.err == nil {
+				turn.connected(d, n, a.ip)
 				return d.track(ctx, a, n), nil
 			}
 			if failure, delay = cmp.Or(failure, a.err), nil; ctx.Err() != nil {

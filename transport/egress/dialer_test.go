@@ -190,6 +190,26 @@ func TestPrivateAddresses(t *testing.T) {
 	}
 }
 
+func TestCloudHostAddressesArePrivate(t *testing.T) {
+	for service, list := range map[string]string{
+		"metadata of most clouds": "169.254.169.254 169.254.170.2 fd00:ec2::254 fd20:ce::254",
+		"Alibaba Cloud metadata":  "100.100.100.200",
+		"Azure's host agent":      "168.63.129.16 64:ff9b::168.63.129.16",
+		"IBM Cloud endpoints":     "161.26.0.10 166.8.0.1 166.11.255.254",
+	} {
+		for text := range strings.FieldsSeq(list) {
+			if !isPrivate(netip.MustParseAddr(text)) {
+				t.Errorf("%s: %s is not private", service, text)
+			}
+		}
+	}
+	for text := range strings.FieldsSeq("168.63.129.17 161.27.0.1 166.12.0.1") {
+		if isPrivate(netip.MustParseAddr(text)) {
+			t.Errorf("the neighbor %s is private", text)
+		}
+	}
+}
+
 func TestProxyResponses(t *testing.T) {
 	for reply, want := range map[string]string{
 		"HTTP/1.0 200 Connection established\r\n\r\nINFO":            "",

@@ -18,7 +18,7 @@ const (
 	staleWait = 250 * time.Millisecond
 	// slowLookup is the duration above which a lookup is logged.
 	slowLookup = 2 * time.Second
-	// maxAge is how long the addresses of a name are used after the last successful lookup.
+	// maxAge is how long an address is used after the last answer that contained it.
 	maxAge = 24 * time.Hour
 	// maxNames is the number of names above which those without connections are evicted.
 	maxNames = 4096
@@ -28,11 +28,10 @@ const (
 type name struct {
 	host string
 
-	addrs    []netip.Addr // the last answer; never modified
-	answered time.Time    // when addrs was received
-	err      error        // of the last lookup
-	checked  time.Time    // when the last lookup ended
-	degraded bool         // the last lookup failed or was slow
+	answer
+	err      error     // of the last lookup
+	checked  time.Time // when the last lookup ended
+	degraded bool      // the last lookup failed or was slow
 
 	pending   chan struct{} // closed when the running lookup ends; nil if there is none
 	timer     *time.Timer   // starts the next lookup while there are connections
@@ -56,9 +55,7 @@ func (d *Dialer) resolve(ctx context.Context, host string) (*name, []netip.Addr,
 		n = &name{host: host, conns: map[*conn]struct{}{}}
 		d.names[host] = n
 	}
-	if time.Since(n.answered) > maxAge {
-		n.addrs = nil
-	}
+	n.answer = n.unexpired(time.Now())
 	if len(n.addrs) == 0 || time.Since(n.checked) >= refreshInterval {
 		d.startLookup(n)
 	}
@@ -119,38 +116,28 @@ func (d *Dialer) startLookup(n *name) {
 		ctx, cancel := context.WithTimeout(d.life, lookupTimeout)
 		defer cancel()
 		began := time.Now()
-		addrs, err := d.cfg.Resolver.LookupNetIP(ctx, "ip", n.host)
-		if err == nil && len(addrs) == 0 {
-			err = &net.DNSError{Err: "no such host", Name: n.host, IsNotFound: true}
-		}
+		found := lookUp(ctx, d.cfg.Resolver, n.host)
 		took := time.Since(began)
-		if changed := d.finishLookup(n, addrs, err, took); changed && d.life.Err() == nil {
-			d.logLookup(n.host, err, took)
+		if changed := d.finishLookup(n, found, took); changed && d.life.Err() == nil {
+			d.logLookup(n.host, found.err, took)
 		}
 	})
 }
 
 // finishLookup stores a result, and reports whether lookups of the name have become degraded or have recovered.
-func (d *Dialer) finishLookup(n *name, addrs []netip.Addr, err error, took time.Duration) (changed bool) {
+func (d *Dialer) finishLookup(n *name, found result, took time.Duration) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	close(n.pending)
-	n.pending, n.err, n.checked = nil, err, time.Now()
-	if err == nil {
-		n.addrs, n.answered = make([]netip.Addr, len(addrs)), n.checked
-		for i, ip := range addrs {
-			n.addrs[i] = ip.Unmap()
+	n.pending, n.err, n.checked = nil, found.err, time.Now()
+	n.answer = n.unexpired(n.checked).updated(found, n.checked)
+	for c := range n.conns {
+		if len(n.addrs) > 0 && !slices.Contains(n.addrs, c.ip) {
+			c.retire()
 		}
-		for c := range n.conns {
-			if !slices.Contains(n.addrs, c.ip) {
-				c.retire()
-			}
-		}
-	} else if notFound(err) {
-		n.addrs = nil // they may belong to somebody else by now
 	}
 	d.scheduleLookup(n)
-	degraded := err != nil && !notFound(err) || took > slowLookup
+	degraded := found.err != nil && !notFound(found.err) || took > slowLookup
 	changed, n.degraded = degraded != n.degraded, degraded
 	return changed
 }

@@ -81,6 +81,11 @@ var nonPublic = []netip.Prefix{
 	netip.MustParsePrefix("2001::/32"),      // Teredo
 	netip.MustParsePrefix("2002::/16"),      // 6to4
 	netip.MustParsePrefix("fec0::/10"),      // site-local
+
+	// Public addresses that lead to a provider's own services, and only from inside its cloud.
+	netip.MustParsePrefix("168.63.129.16/32"), // Azure's host agent (WireServer)
+	netip.MustParsePrefix("161.26.0.0/16"),    // IBM Cloud's private infrastructure endpoints
+	netip.MustParsePrefix("166.8.0.0/14"),     // IBM Cloud's private service endpoints
 }
 
 var (

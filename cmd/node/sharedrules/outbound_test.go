@@ -25,6 +25,8 @@ import (
 	"innkeeper/transport/certs/certstest"
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/kinds"
+	"innkeeper/transport/egress"
+	"innkeeper/transport/egress/dnstest"
 )
 
 // connectionKind is one reason for which a node connects to something outside the cluster. docs/deploy/outbound.md has the same list.
@@ -149,6 +151,7 @@ type outside struct {
 	*nodetest.Cluster
 	kinds           []connectionKind
 	names           *nameServers
+	dns             dnstest.Server // replaces names if the setup has realResolver
 	primary, backup []*outsideServer
 	current         []*outsideServer // where the names point
 }
@@ -195,6 +198,7 @@ func (o *outside) pointAt(servers []*outsideServer) {
 	o.names.change(func() {
 		for _, s := range servers {
 			o.names.records[s.host] = s.ip
+			o.publishRecords(s)
 		}
 	})
 }
@@ -220,11 +224,12 @@ func (o *outside) await(limit time.Duration) (late []string) {
 
 // outboundSetup describes a node and its surroundings.
 type outboundSetup struct {
-	outbound   config.Outbound
-	network    string // the first three bytes of the primary servers' addresses; the default is public
-	noResolver bool   // the network resolves names, so the node cannot see addresses change
-	needsNode  bool   // selects the kinds
-	before     func(*outside)
+	outbound     config.Outbound
+	network      string // the first three bytes of the primary servers' addresses; the default is public
+	noResolver   bool   // the network resolves names, so the node cannot see addresses change
+	realResolver bool   // Go's resolver queries outside.dns
+	needsNode    bool   // selects the kinds
+	before       func(*outside)
 }
 
 const proxyIP = "10.0.1.2"
@@ -236,6 +241,8 @@ func (setup outboundSetup) run(t *testing.T, test func(*outside)) {
 	tune := func(_ int, options *node.Options) {
 		if options.Resolver = o.names; setup.noResolver {
 			options.Resolver, options.Net = nil, resolvingHost{o.Network.Host(nodetest.NodeIP(0)), o.names}
+		} else if setup.realResolver {
+			options.Resolver = dnstest.Search{Resolver: egress.Observed(o.dns.Resolver()), Domains: searchDomains}
 		}
 	}
 	nodetest.Run(t, nodetest.Options{Manual: true, Tune: tune}, func(c *nodetest.Cluster) {
@@ -323,13 +330,14 @@ func TestEveryOutgoingConnectionRecovers(t *testing.T) {
 		faults   []outboundFault
 	}{
 		"direct":         {config.Outbound{}, outboundFaults},
+		"dns":            {config.Outbound{}, dnsFaults()},
 		"proxy":          {config.Outbound{Proxy: proxy, NoProxy: exceptBackend}, []outboundFault{outboundFaults[0], outboundFaults[4], outboundFaults[6]}},
 		"proxy resolves": {config.Outbound{Proxy: proxy, NoProxy: exceptBackend, ProxyResolves: true}, outboundFaults[3:4]},
 	} {
 		for _, fault := range c.faults {
 			for _, needsNode := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s/%s/acme=%v", route, fault.name, needsNode), func(t *testing.T) {
-					outboundSetup{outbound: c.outbound, needsNode: needsNode, before: fault.before}.run(t, func(o *outside) {
+					outboundSetup{outbound: c.outbound, needsNode: needsNode, before: fault.before, realResolver: route == "dns"}.run(t, func(o *outside) {
 						if late := fault.late(o); late != nil {
 							o.T.Errorf("these have not recovered: %q", late)
 						}
