@@ -217,7 +217,7 @@ var thirdParty = []struct{ module, users, reason string }{
 	{"github.com/twmb", "transport/dispatch/target/kafka/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
 	{"github.com/nats-io", "transport/dispatch/target/nats/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
 	{"github.com/rabbitmq", "transport/dispatch/target/amqp/... cmd/internal/testkit/backends/...", "the dispatcher knows targets only through their interface"},
-	{"github.com/jackc", "transport/dispatch/target/postgres/... transport/backend/outbox/... cmd/internal/testkit/backends/...", "other packages know targets and outboxes only through interfaces"},
+	{"github.com/jackc", "transport/dispatch/target/postgres/... transport/backend/outbox/... transport/internal/pgclient cmd/internal/testkit/backends/...", "other packages know targets and outboxes only through interfaces"},
 	{"github.com/mholt/acmez", "transport/certs/issuance/...", "one package limits the requests to a CA"},
 	{"github.com/coreos/go-oidc", "transport/admin/signon/...", "one package talks to identity providers"},
 	{"github.com/pires/go-proxyproto", "transport/web/forwarded/...", "one package decides which proxies are trusted"},

@@ -48,4 +48,6 @@ var (
 	PerAppRetention   = Feature{"retention of events per app", Level5}
 	SparseLimits      = Feature{"sparse limit reports", Level5}
 	UsageChanges      = Feature{"incremental usage records", Level5}
+
+	StableOutboxRows = Feature{"outbox rows that keep their identity when they are updated", Level6}
 )

@@ -22,13 +22,13 @@ type largeRow struct {
 	until time.Time // then the table is read again, because the row may be gone
 }
 
-// read fills the batch with the first rows that fit into the window, or else with one large row. It reads none while too many executed
-// rows are waiting for their deletion, or if there is no memory for the first row.
+// read fills the batch with the first rows that fit into the window, or else with one large row. It reads none while too many rows
+// have to be skipped, or if there is no memory for the first row.
 func (b *batch) read(ctx context.Context, tx transaction, skip []string) error {
 	maxRows := min(b.window.rows, checkpointCapacity(b.cfg.Partitions)-len(skip))
 	if maxRows <= 0 {
 		b.more = true
-		b.monitor.explain(obstacle{blockedRow, b.number}, fmt.Sprintf("partition %d has stopped, because %d executed rows cannot be deleted", b.number, len(skip)))
+		b.monitor.explain(obstacle{blockedRow, b.number}, fmt.Sprintf("partition %d has stopped, because %d rows cannot be deleted or read", b.number, len(skip)))
 		return nil
 	}
 	// PostgreSQL has to convert a large row to measure it, so it is not asked again for each attempt to get the memory.

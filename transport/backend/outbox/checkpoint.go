@@ -37,11 +37,31 @@ type Log interface {
 // recognize. The checkpoint covers what they cannot: repetitions after they have forgotten a message, and commands that publish nothing.
 type checkpoint map[string]mark
 
-// mark is the state of one row. It applies only while the row has the fingerprint.
+// mark is the state of one row. It has either traits or, below feature level 6, a fingerprint.
 type mark struct {
-	Fingerprint string `json:"f"`
+	traits
+	Fingerprint string `json:"f,omitempty"`
 	Progress    string `json:"p,omitempty"` // of a Resumable; if it is empty, the row is done and only has to be deleted
 	Discarded   bool   `json:"d,omitempty"`
+}
+
+// of returns the mark with the current identity of a row.
+func (m mark) of(r *row, scheme keyScheme) mark {
+	if scheme == stableKeys {
+		m.traits, m.Fingerprint = r.traits(), ""
+	} else {
+		m.traits, m.Fingerprint = traits{}, r.fingerprint()
+	}
+	return m
+}
+
+// appliesTo reports whether a row with the mark's ID is the one that was marked. Progress also needs the same command.
+func (m mark) appliesTo(r *row) bool {
+	if m.Fingerprint != "" {
+		return m.Fingerprint == r.fingerprint()
+	}
+	now := r.traits()
+	return m.sameRow(now) && (m.Progress == "" || m.Content == now.Content)
 }
 
 // checkpointCapacity bounds the marks of a partition, so that they fit into a row of the log, and those of an outbox into a few megabytes.
@@ -57,20 +77,20 @@ func (c checkpoint) done() (ids []string) {
 	return ids
 }
 
-func (c checkpoint) markDone(r *row) {
-	c[r.id] = mark{Fingerprint: r.fingerprint(), Discarded: r.discarded}
+func (c checkpoint) markDone(r *row, scheme keyScheme) {
+	c[r.id] = mark{Discarded: r.discarded}.of(r, scheme)
 }
 
-func (c checkpoint) recordProgress(r *row) {
+func (c checkpoint) recordProgress(r *row, scheme keyScheme) {
 	if r.done {
 		delete(c, r.id)
 	} else if command, ok := r.command.(Resumable); ok && command.Progress() != "" {
-		c[r.id] = mark{Fingerprint: r.fingerprint(), Progress: command.Progress()}
+		c[r.id] = mark{Progress: command.Progress()}.of(r, scheme)
 	}
 }
 
 func (c checkpoint) resume(r *row) {
-	if m, marked := c[r.id]; marked && m.Fingerprint == r.fingerprint() {
+	if m, marked := c[r.id]; marked && m.appliesTo(r) {
 		if command, ok := r.command.(Resumable); ok {
 			command.Resume(m.Progress)
 		}

@@ -3,14 +3,11 @@ package outbox
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"io/fs"
 	"regexp"
-	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
+	"innkeeper/transport/internal/pgclient"
 )
 
 // The defaults and limits of a Config.
@@ -54,25 +51,13 @@ func CheckTable(name string) error {
 
 // CheckDSN reports what is wrong with a connection string, without repeating it.
 func CheckDSN(dsn string) error {
-	_, err := parseDSN(dsn)
+	_, err := pgclient.ParseDSN(dsn)
 	return err
-}
-
-func parseDSN(dsn string) (*pgconn.Config, error) {
-	config, err := pgconn.ParseConfig(strings.TrimSpace(dsn))
-	if file, ok := errors.AsType[*fs.PathError](err); ok {
-		return nil, fmt.Errorf("names a file that cannot be read: %w", file)
-	}
-	if err != nil || strings.TrimSpace(dsn) == "" { // The library's message may contain the password.
-		return nil, errors.New("must be a PostgreSQL connection string, such as postgres://USER:PASSWORD@host:5432/DATABASE?sslmode=require; " +
-			"check its port and sslmode, and percent-encode special characters in the password")
-	}
-	return config, nil
 }
 
 // Describe returns the server and database of a connection string, without credentials.
 func Describe(dsn string) string {
-	config, err := parseDSN(dsn)
+	config, err := pgclient.ParseDSN(dsn)
 	if err != nil {
 		return "an invalid DSN"
 	}

@@ -3,8 +3,6 @@ package outbox
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"errors"
 	"maps"
 	"net"
 	"strconv"
@@ -14,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"innkeeper/transport/egress"
+	"innkeeper/transport/internal/pgclient"
 )
 
 const (
@@ -38,7 +37,7 @@ func isDriverOption(name, _ string) bool {
 
 func poolSize(cfg Config) int {
 	size := defaultPoolSize
-	if config, err := parseDSN(cfg.DSN); err == nil {
+	if config, err := pgclient.ParseDSN(cfg.DSN); err == nil {
 		if n, _ := strconv.Atoi(config.RuntimeParams["pool_max_conns"]); n > 0 {
 			size = n
 		}
@@ -48,7 +47,7 @@ func poolSize(cfg Config) int {
 
 // connect opens a connection. Its user must replace it between two transactions once watch reports that its address is outdated.
 func (c connector) connect(ctx context.Context, dsn string, watch *egress.Watch, notified pgconn.NotificationHandler) (*pgconn.PgConn, error) {
-	config, err := parseDSN(dsn)
+	config, err := pgclient.ParseDSN(dsn)
 	if err != nil {
 		return nil, err
 	}
@@ -57,47 +56,14 @@ func (c connector) connect(ctx context.Context, dsn string, watch *egress.Watch,
 	config.RuntimeParams["client_encoding"] = "UTF8"
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second) // per server
 	config.OnNotification, config.DialFunc = notified, c.dialSocket
-	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // the dialer resolves it
-	if err := c.requireTLS(config); err != nil {
-		return nil, err
+	if c.cfg.TLS != nil {
+		settings, err := c.cfg.TLS.Config()
+		if err != nil {
+			return nil, err
+		}
+		config.RequireTLS(settings)
 	}
-	if config.ValidateConnect != nil {
-		config.ValidateConnect = withoutPanic(config.ValidateConnect)
-	}
-	return pgconn.ConnectConfig(watch.Context(ctx), config)
-}
-
-// withoutPanic guards the check of target_session_attrs, in which pgconn indexes the answer without checking that it has a row.
-func withoutPanic(validate pgconn.ValidateConnectFunc) pgconn.ValidateConnectFunc {
-	return func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-		defer func() {
-			if recover() != nil {
-				err = errors.New("the server did not say whether it is read-only; set target_session_attrs=any in the DSN to skip that check")
-			}
-		}()
-		return validate(ctx, conn)
-	}
-}
-
-// requireTLS applies Config.TLS, whatever the sslmode of the DSN is.
-func (c connector) requireTLS(config *pgconn.Config) error {
-	if c.cfg.TLS == nil {
-		return nil
-	}
-	base, err := c.cfg.TLS.Config()
-	if base == nil {
-		return err
-	}
-	forHost := func(host string) *tls.Config {
-		t := base.Clone()
-		t.ServerName = cmp.Or(t.ServerName, host)
-		return t
-	}
-	config.TLSConfig = forHost(config.Host)
-	for _, f := range config.Fallbacks {
-		f.TLSConfig = forHost(f.Host)
-	}
-	return nil
+	return pgclient.Connect(watch.Context(ctx), config.Resolved())
 }
 
 func (c connector) dialSocket(ctx context.Context, network, address string) (conn net.Conn, err error) {

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -36,8 +37,10 @@ type transaction interface {
 	readSmall(ctx context.Context, skip []string, rows int) (_ []row, foundLarge bool, _ error)
 	// load reads the payload of an unread row, in parts that follow the window.
 	load(ctx context.Context, r *row, w *window) error
-	// identify returns the fingerprints of the rows that exist, by ID, without reading their payloads.
-	identify(ctx context.Context, ids []string) (map[string]string, error)
+	// list returns the first IDs that are not in skip. It evaluates no other column.
+	list(ctx context.Context, skip []string, rows int) ([]string, error)
+	// identify returns rows with the digests of their payloads, but without the payloads.
+	identify(ctx context.Context, ids []string) (identified, error)
 	// confirm returns a recent time at which the lock was held.
 	confirm(ctx context.Context) (time.Time, error)
 	// delete removes rows. If the database refuses some, it spends up to patience on removing the others.
@@ -50,7 +53,18 @@ type transaction interface {
 type deletion struct {
 	kept   []string
 	reason error
+	// skipped has the kept rows that DELETE passed over without an error, as its triggers have left them.
+	skipped map[string]*row
 }
+
+// identified describes rows by ID. A row that is in neither map does not exist.
+type identified struct {
+	rows   map[string]*row
+	faults map[string]error // of the rows that cannot be read
+}
+
+// errNotTried is the fault of the rows that a search for failing rows had no time for.
+var errNotTried = errors.New("too many earlier rows have failed")
 
 // consumer consumes one table.
 type consumer struct {

@@ -125,7 +125,7 @@ func (t *tableTransaction) read(_ context.Context, skip []string, maxRows, maxBy
 		}
 	})
 	t.transfer(total)
-	return rows, nil
+	return rows, readError(rows)
 }
 
 func (t *tableTransaction) readSmall(_ context.Context, skip []string, maxRows int) (rows []row, foundLarge bool, _ error) {
@@ -146,7 +146,7 @@ func (t *tableTransaction) readSmall(_ context.Context, skip []string, maxRows i
 		}
 	})
 	t.transfer(total)
-	return rows, foundLarge, nil
+	return rows, foundLarge, readError(rows)
 }
 
 func (t *tableTransaction) load(_ context.Context, r *row, w *window) error {
@@ -159,14 +159,41 @@ func (t *tableTransaction) load(_ context.Context, r *row, w *window) error {
 	return nil
 }
 
-func (t *tableTransaction) identify(context.Context, []string) (map[string]string, error) {
-	fingerprints := map[string]string{}
+func (t *tableTransaction) list(_ context.Context, skip []string, maxRows int) (ids []string, _ error) {
 	t.change(func() {
 		for _, r := range t.rows[t.partition] {
-			fingerprints[r.id] = r.fingerprint()
+			if len(ids) < maxRows && !slices.Contains(skip, r.id) {
+				ids = append(ids, r.id)
+			}
 		}
 	})
-	return fingerprints, nil
+	return ids, nil
+}
+
+func (t *tableTransaction) identify(_ context.Context, ids []string) (identified, error) {
+	found := identified{map[string]*row{}, map[string]error{}}
+	t.change(func() {
+		for _, r := range t.rows[t.partition] {
+			switch {
+			case !slices.Contains(ids, r.id):
+			case r.method == unreadableMethod:
+				found.faults[r.id] = errPlanned
+			default:
+				found.rows[r.id] = &r
+			}
+		}
+	})
+	return found, nil
+}
+
+// unreadableMethod fails every read that includes its row.
+const unreadableMethod = "unreadable"
+
+func readError(rows []row) error {
+	if slices.ContainsFunc(rows, func(r row) bool { return r.method == unreadableMethod }) {
+		return errUnreadable
+	}
+	return nil
 }
 
 func (t *tableTransaction) confirm(context.Context) (time.Time, error) { return time.Now(), nil }

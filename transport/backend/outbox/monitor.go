@@ -46,6 +46,7 @@ const (
 	blockedRow obstacleKind = iota
 	lockedElsewhere
 	noMemory
+	unreadableRow
 	undeletedRow
 	strayRow
 	notReady

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -41,6 +42,8 @@ type partition struct {
 	window      window
 	large       largeRow
 	checkpoints checkpointStore
+	unreadable  unreadableRows
+	scheme      keyScheme // of the current round
 
 	stalled   string    // the ID of the row that was last retried; it runs alone, so that later rows do not keep overtaking it
 	swept     time.Time // see sweepInterval
@@ -51,6 +54,7 @@ func newPartition(c *consumer, number int) *partition {
 	return &partition{
 		consumer: c, number: number, window: newWindow(c.cfg.BatchSize),
 		checkpoints: checkpointStore{host: &c.host, key: CheckpointKey(c.cfg.App, c.cfg.ID, number)},
+		unreadable:  unreadableRows{faults: map[string]error{}},
 	}
 }
 
@@ -100,7 +104,7 @@ func (p *partition) round(ctx context.Context) (outcome, error) {
 		p.examineHolder(ctx)
 		return unavailable, nil
 	}
-	p.examineAt = time.Time{}
+	p.examineAt, p.scheme = time.Time{}, p.host.keyScheme()
 	p.monitor.clear(p.number, notReady, lockedElsewhere)
 
 	marks := p.checkpoints.load()
@@ -112,6 +116,9 @@ func (p *partition) round(ctx context.Context) (outcome, error) {
 	done, result, err := p.executeBatch(ctx, tx, marks)
 	if err != nil {
 		tx.abort()
+		if errors.Is(err, errUnreadable) && p.unreadable.widenSearch(p.window.rows) {
+			return advanced, nil
+		}
 		return 0, err
 	}
 	return result, p.finish(ctx, tx, marks, done, leftover)
@@ -135,7 +142,7 @@ func (p *partition) examineHolder(ctx context.Context) {
 	}
 }
 
-// sweep removes the marks of rows that are gone or have changed. It returns the executed rows whose deletion should be tried again.
+// sweep removes the marks of rows that are gone or were replaced. It returns the executed rows whose deletion should be tried again.
 func (p *partition) sweep(ctx context.Context, tx transaction, marks checkpoint) (leftover []string, err error) {
 	if len(marks) == 0 {
 		p.monitor.clear(p.number, undeletedRow)
@@ -148,7 +155,13 @@ func (p *partition) sweep(ctx context.Context, tx transaction, marks checkpoint)
 		return nil, err
 	}
 	p.swept = time.Now()
-	maps.DeleteFunc(marks, func(id string, m mark) bool { return current[id] != m.Fingerprint })
+	for id, m := range marks {
+		if r := current.rows[id]; r != nil && m.appliesTo(r) {
+			marks[id] = m.of(r, p.scheme) // so that successive changes do not add up
+		} else if current.faults[id] == nil {
+			delete(marks, id)
+		}
+	}
 	return marks.done(), nil
 }
 
@@ -156,9 +169,14 @@ func (p *partition) sweep(ctx context.Context, tx transaction, marks checkpoint)
 func (p *partition) executeBatch(ctx context.Context, tx transaction, marks checkpoint) (done []row, _ outcome, _ error) {
 	b := batch{partition: p}
 	defer b.release()
-	if err := b.read(ctx, tx, marks.done()); err != nil {
+	skip, err := p.skipUnreadable(ctx, tx, marks.done())
+	if err != nil {
 		return nil, 0, err
 	}
+	if err := b.read(ctx, tx, skip); err != nil {
+		return nil, 0, err
+	}
+	p.unreadable.search = 0
 	switch {
 	case len(b.rows) == 0 && b.more:
 		return nil, blocked, nil
@@ -185,14 +203,17 @@ func (p *partition) executeBatch(ctx context.Context, tx transaction, marks chec
 
 // finish deletes the rows that are done, and ends the transaction. Those that may still be in the table enter the checkpoint.
 func (p *partition) finish(ctx context.Context, tx transaction, marks checkpoint, done []row, leftover []string) error {
-	kept, err := p.delete(tx, done, leftover)
+	kept, skipped, err := p.delete(tx, done, leftover)
 	if err != nil {
 		tx.abort()
 	} else {
 		for i := range done {
 			if kept[done[i].id] {
-				marks.markDone(&done[i])
+				marks.markDone(&done[i], p.scheme)
 			}
+		}
+		for id, r := range skipped {
+			marks[id] = marks[id].of(r, p.scheme)
 		}
 		p.save(ctx, marks) // before the next holder of the lock reads it
 		err = tx.commit()
@@ -202,7 +223,7 @@ func (p *partition) finish(ctx context.Context, tx transaction, marks checkpoint
 			marks = p.checkpoints.load()
 		}
 		for i := range done {
-			marks.markDone(&done[i])
+			marks.markDone(&done[i], p.scheme)
 		}
 		p.save(ctx, marks)
 		return err
@@ -221,21 +242,23 @@ func (p *partition) finish(ctx context.Context, tx transaction, marks checkpoint
 	return nil
 }
 
-// delete returns the IDs of the rows that the database has kept. Leftovers are deleted separately, because they will probably fail again.
-func (p *partition) delete(tx transaction, done []row, leftover []string) (kept map[string]bool, _ error) {
+// delete returns the IDs of the rows that the database has kept, and deletion.skipped. Leftovers are deleted separately, because they
+// will probably fail again.
+func (p *partition) delete(tx transaction, done []row, leftover []string) (kept map[string]bool, skipped map[string]*row, _ error) {
 	ids := make([]string, len(done))
 	for i := range done {
 		ids[i] = done[i].id
 	}
-	kept = map[string]bool{}
+	kept, skipped = map[string]bool{}, map[string]*row{}
 	for _, group := range []struct {
 		ids      []string
 		patience time.Duration
 	}{{ids, roundTime}, {leftover, sweepTime}} {
 		d, err := tx.delete(group.ids, group.patience)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		maps.Copy(skipped, d.skipped)
 		for _, id := range d.kept {
 			kept[id] = true
 		}
@@ -245,7 +268,7 @@ func (p *partition) delete(tx transaction, done []row, leftover []string) (kept 
 				"partition", p.number, "id", d.kept[0], "rows", len(d.kept), "err", d.reason)
 		}
 	}
-	return kept, nil
+	return kept, skipped, nil
 }
 
 func (p *partition) save(ctx context.Context, marks checkpoint) {

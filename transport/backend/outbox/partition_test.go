@@ -81,9 +81,13 @@ func TestCheckpointIsBounded(t *testing.T) {
 }
 
 func TestOlderNodesShareKeysAndSeeNoCheckpoints(t *testing.T) {
-	r := decodeRow("7001", [][]byte{[]byte("12"), []byte("16384"), []byte("733"), []byte("time"), []byte("publish"), []byte("2")})
-	if want := shortHash([]byte("7001 16384 733 12")); r.key(true) != want {
-		t.Errorf("the key is %s, and older nodes use %s", r.key(true), want)
+	r := decodeRow("7001", "start", bytes.Fields([]byte("12 16384 733 time file created publish 2")))
+	for scheme, text := range map[keyScheme]string{
+		originKeys: "7001 16384 733 12", fingerprintKeys: "2 1217 7001 16384 733 124 time7 publish" + string(r.digest[:]),
+	} {
+		if want := shortHash([]byte(text)); r.key(scheme) != want {
+			t.Errorf("the key is %s, and older nodes use %s", r.key(scheme), want)
+		}
 	}
 	synctest.Test(t, func(t *testing.T) {
 		table := newTable()
@@ -99,19 +103,101 @@ func TestOlderNodesShareKeysAndSeeNoCheckpoints(t *testing.T) {
 	})
 }
 
-func TestEveryDifferenceChangesTheKey(t *testing.T) {
-	seen := map[string]bool{}
-	for changed := range bodyColumn + 2 {
-		columns := [][]byte{[]byte("1"), []byte("1"), []byte("1"), []byte("1"), []byte("1"), []byte("1"), []byte("1"), nil}
+func TestKeysCoverTheRowButNotItsVersion(t *testing.T) {
+	keyWith := func(changed int, scheme keyScheme) string {
+		columns := slices.Repeat([][]byte{[]byte("1")}, bodyColumn+2)
 		columns[changed] = []byte("2")
-		r := decodeRow("server", columns)
+		r := decodeRow("server", strconv.Itoa(changed), columns)
 		r.setPayload(columns[bodyColumn], true)
-		if key := r.key(false); changed != sizeColumn && seen[key] {
-			t.Errorf("column %d does not change the key", changed)
-		} else if changed != sizeColumn {
-			seen[key] = true
+		return r.key(scheme)
+	}
+	for scheme, covered := range map[keyScheme][]int{
+		fingerprintKeys: {idColumn, tableColumn, xminColumn, timesColumn, methodColumn, bodyColumn},
+		stableKeys:      {idColumn, fileColumn, createdColumn, methodColumn, bodyColumn},
+	} {
+		for column := range bodyColumn + 1 {
+			if changes := keyWith(column, scheme) != keyWith(bodyColumn+1, scheme); changes != slices.Contains(covered, column) {
+				t.Errorf("scheme %d: that column %d changes the key is %t", scheme, column, changes)
+			}
 		}
 	}
+}
+
+func TestMarksFollowTheirRow(t *testing.T) {
+	update := func(r *row) { r.origin, r.times = "later", "later" }
+	edit := func(r *row) { r.setPayload([]byte("other"), false) }
+	restart := func(r *row) { r.serverStart = "later" }
+	truncate := func(r *row) { r.storage = "other" }
+	redate := func(r *row) { r.created = "later" }
+	for name, c := range map[string]struct {
+		created string
+		changes []func(*row)
+		applies bool
+	}{
+		"an update and a restart":            {"1", []func(*row){update, restart}, true},
+		"the same without a creation time":   {"", []func(*row){update, restart}, true},
+		"a new payload":                      {"1", []func(*row){update, edit}, true},
+		"a new creation time":                {"1", []func(*row){update, redate}, true},
+		"a new payload without a time":       {"", []func(*row){edit}, false},
+		"a new row":                          {"1", []func(*row){edit, redate}, false},
+		"an equal command after a failover":  {"1", []func(*row){restart, redate}, false},
+		"an equal time after a failover":     {"1", []func(*row){restart, edit}, false},
+		"an equal command in an empty table": {"1", []func(*row){truncate, redate}, false},
+	} {
+		r := &row{id: "1", created: c.created}
+		m := mark{}.of(r, stableKeys)
+		for _, change := range c.changes {
+			change(r)
+		}
+		if m.appliesTo(r) != c.applies {
+			t.Errorf("%s: that the mark applies is not %t", name, c.applies)
+		}
+	}
+}
+
+func TestMarksOfLevel5AreConverted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, m := newTable(), new(monitor)
+		table.insert(0, "1", "a")
+		table.features.SetOlder(protocol.Level5)
+		table.protected = func(string) bool { return true }
+		table.replaceNodes(1, m, table.prepare)
+		if stored, _ := table.log.Rows(CheckpointTable); !bytes.Contains(stored[0].Value, []byte(`"1":{"f":"`+table.rows[0][0].fingerprint()+`"}`)) {
+			t.Errorf("an older node cannot use the checkpoint %s", stored[0].Value)
+		}
+		table.features.SetOlder(0)
+		table.replaceNodes(1, m, table.prepare)
+		table.rows[0][0].origin = "updated"
+		if table.replaceNodes(1, m, table.prepare); table.starts != 1 {
+			t.Errorf("the row was started %d times", table.starts)
+		}
+	})
+}
+
+func TestUnreadableRowsStopNoOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, m := newTable(), new(monitor)
+		table.fill(500, 10)
+		for i := 0; i < 500; i += 10 {
+			table.rows[0][i].method = unreadableMethod
+		}
+		defer table.start(Config{}, m, table.prepare)()
+		if time.Sleep(time.Second); len(table.delivered()) != 450 {
+			t.Errorf("%d of 450 rows were delivered", len(table.delivered()))
+		}
+		time.Sleep(2 * time.Minute)
+		if s := m.stats(); !s.Stalled || s.Failure != "" || s.Discarded != 0 || len(s.Causes) != 1 || !strings.Contains(s.Causes[0], "cannot be read: planned failure") {
+			t.Errorf("%+v", s)
+		}
+		table.change(func() {
+			for i := range table.rows[0] {
+				table.rows[0][i].method = "a"
+			}
+		})
+		if time.Sleep(4 * sweepInterval); len(table.delivered()) != 500 || m.stats().Stalled {
+			t.Errorf("%d of 500 rows were delivered after the correction; %+v", len(table.delivered()), m.stats())
+		}
+	})
 }
 
 // counting is a Resumable that takes one step for each attempt.

@@ -2,6 +2,7 @@ package outbox
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,7 +22,6 @@ const (
 type pipeline struct {
 	*partition
 	checkpoint checkpoint
-	legacyKeys bool            // see Host.hasOlderNode
 	inFlight   []*row          // oldest first
 	busy       map[string]bool // their channels
 	failed     bool            // a row has to be retried, so no later one may start
@@ -33,7 +33,7 @@ func (p *partition) execute(life context.Context, rows []row, c checkpoint, lock
 	end := time.Now().Add(roundTime)
 	ctx, cancel := context.WithDeadline(life, locked.Add(roundTime+commandTime))
 	defer cancel()
-	l := &pipeline{partition: p, checkpoint: c, legacyKeys: p.host.hasOlderNode(), busy: map[string]bool{}}
+	l := &pipeline{partition: p, checkpoint: c, busy: map[string]bool{}}
 	inTime := func() bool { return ctx.Err() == nil && time.Now().Before(end) }
 	for rest, delay := rows, time.Duration(0); len(rest) > 0 && inTime(); {
 		l.pass(ctx, rest, inTime)
@@ -46,7 +46,7 @@ func (p *partition) execute(life context.Context, rows []row, c checkpoint, lock
 		}
 	}
 	for i := range rows {
-		c.recordProgress(&rows[i])
+		c.recordProgress(&rows[i], p.scheme)
 	}
 	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !r.done })
 }
@@ -87,9 +87,11 @@ func (l *pipeline) prepare(r *row) {
 	switch {
 	case r.command != nil:
 	case r.oversized():
-		r.command = oversized{}
+		r.command = invalid{fmt.Errorf("the payload is larger than %d bytes", maxPayloadSize)}
+	case r.misencoded:
+		r.command = invalid{errors.New("the payload is not valid UTF-8; check the encoding of the client that inserted it")}
 	default:
-		r.command = l.host.Prepare(l.cfg.App, r.key(l.legacyKeys), r.method, r.payload)
+		r.command = l.host.Prepare(l.cfg.App, r.key(l.scheme), r.method, r.payload)
 		l.checkpoint.resume(r)
 	}
 }
@@ -120,12 +122,9 @@ func (l *pipeline) settle(ctx context.Context, r *row, retry bool, err error) {
 	r.done, r.discarded, r.command, r.payload = true, err != nil, nil, nil
 }
 
-// oversized is the command of a row whose payload was not read.
-type oversized struct{}
+// invalid is the command of a row whose payload cannot be decoded.
+type invalid struct{ reason error }
 
-func (oversized) Channel() string     { return "" }
-func (oversized) Wait() (bool, error) { return false, nil }
-
-func (oversized) Start(context.Context) (bool, error) {
-	return false, fmt.Errorf("the payload is larger than %d bytes", maxPayloadSize)
-}
+func (invalid) Channel() string                       { return "" }
+func (invalid) Wait() (bool, error)                   { return false, nil }
+func (c invalid) Start(context.Context) (bool, error) { return false, c.reason }

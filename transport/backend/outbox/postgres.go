@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -30,6 +31,10 @@ const (
 	tableLockTimeout = 5 * time.Second
 	// inspectInterval is how long a session may take to notice that the table was altered.
 	inspectInterval = 30 * time.Second
+
+	// rawEncoding is that of a database which accepts any bytes as text. PostgreSQL would fail a whole query for one invalid byte if the
+	// session asked for UTF-8, so the session takes the bytes as they are.
+	rawEncoding = "SQL_ASCII"
 )
 
 // database is a store in PostgreSQL. It uses no session state for rounds, so it works through PgBouncer's transaction pooling.
@@ -45,6 +50,7 @@ type session struct {
 	watch     *egress.Watch
 	inspected time.Time
 	server    string // identifies the database cluster, also after a failover
+	encoding  string // of the client
 }
 
 // openDatabase returns a database that stays usable for stopGrace after ctx has ended.
@@ -113,10 +119,16 @@ func (d *database) open(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &session{PgConn: conn, watch: watch}
+	s := &session{PgConn: conn, watch: watch, encoding: "UTF8"}
 	s.server, _ = s.value(ctx, "SELECT system_identifier FROM pg_control_system()") // Some services restrict the function.
-	// Rows that cannot be deleted, as on a standby, must not be executed.
-	if _, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false"); err != nil {
+	if conn.ParameterStatus("server_encoding") == rawEncoding {
+		s.encoding = rawEncoding
+		_, err = s.value(ctx, "SET client_encoding = "+rawEncoding)
+	}
+	if err == nil { // Rows that cannot be deleted, as on a standby, must not be executed.
+		_, err = s.value(ctx, "DELETE FROM "+d.cfg.Table+" WHERE false")
+	}
+	if err != nil {
 		disconnect(conn)
 		return nil, err
 	}
@@ -127,18 +139,23 @@ const hiddenByRowSecurity = `SELECT row_security_active($1::regclass::oid) AND N
 	SELECT FROM pg_policy, unnest(polroles) AS grantee WHERE polrelid = $1::regclass AND polpermissive AND polcmd IN ('r', '*')
 	AND CASE WHEN grantee = 0 THEN true ELSE pg_has_role(grantee, 'USAGE') END)`
 
+const optionalColumns = "SELECT string_agg(attnum::text, ' ') FROM pg_attribute WHERE attrelid = $1::regclass AND NOT attnotnull AND NOT atthasdef"
+
 // inspect adapts the session's statements to the columns of the table.
-func (s *session) inspect(ctx context.Context, table string) error {
-	isView := false
-	columns, err := s.columns(ctx, "SELECT *, tableoid, xmin FROM "+table)
+func (s *session) inspect(ctx context.Context, table string) (err error) {
+	var found schema
+	found.columns, err = s.columns(ctx, "SELECT *, tableoid, xmin FROM "+table)
 	switch sqlState(err) {
 	case undefinedColumn: // A view has no system columns.
-		isView = true
-		if columns, err = s.columns(ctx, "SELECT * FROM "+table); err != nil {
-			return err
-		}
+		found.isView = true
+		found.columns, err = s.columns(ctx, "SELECT * FROM "+table)
 	case insufficientPrivilege: // The role may have privileges on single columns.
-		columns, err = s.columns(ctx, "SELECT id, method, payload, tableoid, xmin FROM "+table)
+		found.columns, err = s.columns(ctx, "SELECT id, method, payload, tableoid, xmin FROM "+table)
+	}
+	if err == nil && !found.isView {
+		var numbers string
+		numbers, err = s.value(ctx, optionalColumns, table)
+		found.optional = strings.Fields(numbers)
 	}
 	if err != nil {
 		return err
@@ -147,7 +164,7 @@ func (s *session) inspect(ctx context.Context, table string) error {
 	if hidden == "t" {
 		return errors.New("row security hides all rows of the table; create a policy that lets the role select and delete them")
 	}
-	s.layout, s.inspected = newLayout(table, columns, isView), time.Now()
+	s.layout, s.inspected = newLayout(table, found, s.encoding), time.Now()
 	return err
 }
 
@@ -220,6 +237,7 @@ func (d *database) lockParams(partition int, more ...any) []any {
 }
 
 const tryLock = `SELECT CASE WHEN pg_try_advisory_xact_lock(` + tableLockKey + `, $3) THEN pg_try_advisory_xact_lock_shared(` + centrifugoLockKey + `) END,
+	extract(epoch FROM pg_postmaster_start_time()),
 	set_config('idle_in_transaction_session_timeout', $5, true), set_config('statement_timeout', $6, true), set_config('lock_timeout', $7, true)`
 
 // lock never waits, because a waiting node would hold a connection. The rows are read by a later statement, whose snapshot includes what
@@ -240,7 +258,8 @@ func (d *database) lock(ctx context.Context, partition int) (transaction, error)
 	case err != nil:
 		t.abort()
 		return nil, err
-	case len(results) == 2 && len(results[1].Rows) == 1 && string(results[1].Rows[0][0]) == "t":
+	case len(results) == 2 && len(results[1].Rows) == 1 && len(results[1].Rows[0]) > 1 && string(results[1].Rows[0][0]) == "t":
+		t.serverStart = string(results[1].Rows[0][1])
 		return t, nil
 	}
 	return nil, t.commit()
@@ -275,7 +294,8 @@ func (d *database) evict(ctx context.Context, partition int) (holder string, err
 
 func (d *database) bounds(ctx context.Context) (bounds, error) {
 	found, err := d.firstRow(ctx, fmt.Sprintf(
-		"SELECT id, (SELECT id FROM %s ORDER BY id DESC LIMIT 1), partition FROM (SELECT id, partition FROM %[1]s ORDER BY id LIMIT 1) oldest", d.cfg.Table))
+		"SELECT id, (SELECT id FROM %s WHERE id IS NOT NULL ORDER BY id DESC LIMIT 1), partition "+
+			"FROM (SELECT id, partition FROM %[1]s WHERE id IS NOT NULL ORDER BY id LIMIT 1) oldest", d.cfg.Table))
 	if found == nil {
 		return bounds{}, err
 	}

@@ -19,7 +19,7 @@ import (
 	"innkeeper/cmd/node/config"
 )
 
-var outboxChaos = flag.Bool("outbox-chaos", false, "run TestOutboxChaos and TestOutboxMemory, which take about six minutes")
+var outboxChaos = flag.Bool("outbox-chaos", false, "run TestOutboxChaos and TestOutboxMemory, which take about eight minutes")
 
 const (
 	chaosPartitions = 4
@@ -28,6 +28,18 @@ const (
 	// crashLoss is the usage that a failing node may take with it: its counts since its last report (guarantee G8).
 	crashLoss = 2 * chaosRate
 )
+
+// chaosSchema makes the database accept any bytes as text. Its trigger marks every 25th row as sent instead of deleting it, for 12 seconds.
+const chaosSchema = `UPDATE pg_database SET encoding = pg_char_to_encoding('SQL_ASCII') WHERE datname = current_database();
+	CREATE TABLE outbox (id bigserial PRIMARY KEY, method text, payload jsonb, partition integer, updates integer DEFAULT 0, sent_at timestamptz);
+	CREATE INDEX ON outbox (partition, id);
+	CREATE FUNCTION mark_sent() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		IF OLD.sent_at < now() - interval '12 s' THEN RETURN OLD; END IF;
+		UPDATE outbox SET sent_at = coalesce(sent_at, now()), updates = updates + 1 WHERE id = OLD.id;
+		RETURN NULL;
+	END $$;
+	CREATE TRIGGER mark_sent BEFORE DELETE ON outbox FOR EACH ROW WHEN (OLD.id % 25 = 0) EXECUTE FUNCTION mark_sent();
+	CREATE TABLE committed (n integer)`
 
 // outboxScenario inserts numbered rows, and records those that are committed in a second table, which survives a failover with them.
 type outboxScenario struct {
@@ -62,7 +74,7 @@ func (s *outboxScenario) start(db *Postgres) {
 	}
 }
 
-// startDatabases starts a primary and its asynchronous standby. The outbox has no timestamp column, which is the harder case.
+// startDatabases starts a primary and its asynchronous standby. The outbox has no creation time, which is the harder case.
 func (s *outboxScenario) startDatabases() {
 	for _, db := range []**Postgres{&s.primary, &s.standby} {
 		server, err := Start(s.t.Context(), "postgres")
@@ -72,8 +84,7 @@ func (s *outboxScenario) startDatabases() {
 		s.t.Cleanup(server.Close)
 		*db = server.(*Postgres)
 	}
-	s.query(s.primary, `CREATE TABLE outbox (id bigserial PRIMARY KEY, method text, payload jsonb, partition integer); CREATE INDEX ON outbox (partition, id);
-		CREATE TABLE committed (n integer)`)
+	s.query(s.primary, "%s", chaosSchema)
 	s.query(s.primary, "ALTER SYSTEM SET primary_conninfo = 'host=127.0.0.1 port=%d user=%s password=%s'", s.primary.ports[0], user, password)
 	s.primary.Crash()
 	s.standby.Crash()
@@ -113,7 +124,16 @@ func (s *outboxScenario) mustInsert(db *Postgres, rows, padding int) (xid int) {
 	return xid
 }
 
-// burst inserts many rows, and returns a node that is executing them.
+// disturb inserts a row with a Latin-1 byte, and updates the first rows. It keeps them locked for longer than a deletion waits.
+func (s *outboxScenario) disturb(rows int) error {
+	_, err := s.link.server.Load().Query(s.t.Context(), fmt.Sprintf(`INSERT INTO outbox (method, partition, payload)
+		VALUES ('publish', floor(random() * %d), jsonb_build_object('channel', 'orders:0', 'data', convert_from('\xe9', 'SQL_ASCII')));
+		UPDATE outbox SET updates = updates + 1 WHERE id IN (SELECT id FROM outbox WHERE sent_at IS NULL ORDER BY id LIMIT %d FOR UPDATE SKIP LOCKED);
+		SELECT pg_sleep(0.1)`, chaosPartitions, rows))
+	return err
+}
+
+// burst inserts many rows, and returns a node that is executing them. The rows that it has not deleted yet have been updated.
 func (s *outboxScenario) burst() (busy *process.Node) {
 	const published = `messages_total\{direction="in"`
 	before := map[*process.Node]float64{}
@@ -131,6 +151,9 @@ func (s *outboxScenario) burst() (busy *process.Node) {
 		}
 		return fmt.Errorf("no node executes the rows")
 	})
+	if err := s.disturb(5 * chaosRate); err != nil {
+		s.t.Fatal(err)
+	}
 	return busy
 }
 
@@ -144,9 +167,14 @@ func (s *outboxScenario) awaitStall(text string) {
 }
 
 // awaitDeleted waits until the rows that exist now are gone.
-func (s *outboxScenario) awaitDeleted() {
+func (s *outboxScenario) awaitDeleted() { s.awaitNone("true") }
+
+// awaitExecuted also accepts rows that are marked as sent.
+func (s *outboxScenario) awaitExecuted() { s.awaitNone("sent_at IS NULL") }
+
+func (s *outboxScenario) awaitNone(condition string) {
 	db := s.link.server.Load()
-	awaitQuery(s.t, db, "SELECT count(*) FROM outbox WHERE id <= "+s.query(db, "SELECT coalesce(max(id), 0) FROM outbox")[0], "0")
+	awaitQuery(s.t, db, "SELECT count(*) FROM outbox WHERE "+condition+" AND id <= "+s.query(db, "SELECT coalesce(max(id), 0) FROM outbox")[0], "0")
 }
 
 func (s *outboxScenario) awaitNodes() {
@@ -252,8 +280,8 @@ func (s *outboxScenario) promote() {
 	s.link.server.Store(s.standby)
 }
 
-// TestOutboxChaos inserts rows while nodes and the database fail. Every row that survives in the database must be delivered in order and
-// billed once, and the status must name each stall within a minute.
+// TestOutboxChaos inserts, updates and soft-deletes rows, some of them unreadable, while nodes and the database fail. Every valid row that
+// survives in the database must be delivered in order and billed once, and the status must name each stall within a minute.
 func TestOutboxChaos(t *testing.T) {
 	if !*outboxChaos {
 		t.Skip("needs -outbox-chaos")
@@ -271,6 +299,7 @@ func TestOutboxChaos(t *testing.T) {
 		for tick := time.Tick(250 * time.Millisecond); t.Context().Err() == nil; <-tick {
 			s.writing.Lock()
 			s.insert(s.link.server.Load(), 10, 0) // fails while the database is down
+			s.disturb(10)
 			s.writing.Unlock()
 		}
 	})
@@ -278,7 +307,7 @@ func TestOutboxChaos(t *testing.T) {
 	s.phase("a node is killed", crashLoss, func() {
 		busy := s.burst()
 		process.Kill(busy)
-		s.awaitDeleted()
+		s.awaitExecuted()
 		if err := busy.Start(s.bin); err != nil {
 			t.Fatal(err)
 		}
@@ -287,7 +316,7 @@ func TestOutboxChaos(t *testing.T) {
 		busy, began := s.burst(), time.Now()
 		busy.Signal(syscall.SIGSTOP)
 		defer busy.Signal(syscall.SIGCONT)
-		s.awaitDeleted()
+		s.awaitExecuted()
 		t.Logf("  the others had deleted its rows after %v", time.Since(began).Round(time.Second))
 	})
 	s.phase("the database crashes and restarts", 0, func() {

@@ -13,3 +13,10 @@
   run: TestRowsKeepTheirOrderThroughFailures
   in: ./transport/backend/outbox
   says: 'want ['
+- name: the key of an outbox row changes when the row is updated
+  file: identity.go
+  old: 'r.hashWithContent(r.id, r.storage, r.created)'
+  new: 'r.hashWithContent(r.id, r.storage, r.created, r.origin)'
+  run: TestKeysCoverTheRowButNotItsVersion
+  in: ./transport/backend/outbox
+  says: changes the key is true

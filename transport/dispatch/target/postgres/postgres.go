@@ -22,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/internal/pgclient"
 )
 
 // Kind writes each batch in one transaction.
@@ -130,7 +131,6 @@ func (d *database) connectConfig() (*pgconn.Config, error) {
 	if len(e.Servers) > 1 {
 		config.ConnectTimeout = d.config.Timeout / 2 // per server
 	}
-	config.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // the dialer resolves it
 	if d.config.TLS != nil {
 		secure := func(parsed *tls.Config, host string) *tls.Config {
 			if parsed == nil {
@@ -169,17 +169,7 @@ func (d *database) connect(ctx context.Context, sockets *target.Sockets) (*pgcon
 		return nil, err
 	}
 	config.DialFunc = sockets.Dial
-	if validate := config.ValidateConnect; validate != nil {
-		config.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) (err error) {
-			defer func() { // pgconn indexes the answer without checking that it has a row, and a rule can name any server
-				if recover() != nil {
-					err = errors.New("the server did not say whether it is read-only; set target_session_attrs=any in the URL to skip that check")
-				}
-			}()
-			return validate(ctx, conn)
-		}
-	}
-	conn, err := pgconn.ConnectConfig(ctx, config)
+	conn, err := pgclient.Connect(ctx, config)
 	if err != nil {
 		return nil, classify(err, nil)
 	}
