@@ -17,8 +17,8 @@ const (
 	// bufferBytes bounds a request that the loop serves, and maxBodyBytes leaves room for its header.
 	bufferBytes  = 8 << 10
 	maxBodyBytes = 6 << 10
-	// restTimeout is how long the loop waits for the rest of a request. After that, the timeouts of http.Server apply.
-	restTimeout = time.Second
+	// restTimeout is how long the loop waits for a body that follows its header. After that, the timeouts of http.Server apply.
+	restTimeout = 20 * time.Millisecond
 	// idleSlack is by how much the idle timeout may be late, so that its deadline is not moved for every request.
 	idleSlack = time.Second
 	// watchAfter is how long a handler runs before the loop watches whether its client is still connected.
@@ -135,39 +135,20 @@ func (c *conn) awaitRequest() bool {
 }
 
 // readRequest takes the next request from unread, and fills r. It returns nil, and takes nothing, unless the loop can serve the request.
+// It never waits for the rest of a header, because http.Server may find those bytes complete, as with bare line feeds, or invalid.
 func (c *conn) readRequest(r *http.Request) (body []byte) {
 	const headerEnd = lineEnd + lineEnd
-	waited := false
-	receiveRest := func() bool {
-		if !waited {
-			waited = true
-			c.setDeadline(deadline(restTimeout))
-		}
-		return c.receive() == nil
-	}
-	if n := min(len(c.unread), len(requestLineStart)); string(c.unread[:n]) != requestLineStart[:n] {
+	end := bytes.Index(c.unread, []byte(headerEnd)) + len(headerEnd)
+	if end < len(headerEnd) || !bytes.HasPrefix(c.unread, []byte(requestLineStart)) || !c.parser.parse(c.unread[:end], r) || !c.server.accepts(r) {
 		return nil
 	}
-	end := bytes.Index(c.unread, []byte(headerEnd))
-	for end < 0 {
-		searched := max(0, len(c.unread)-len(headerEnd))
-		if !receiveRest() {
-			return nil
+	if size := end + int(r.ContentLength); len(c.unread) < size {
+		c.setDeadline(deadline(restTimeout))
+		for len(c.unread) < size {
+			if c.receive() != nil {
+				return nil
+			}
 		}
-		if end = bytes.Index(c.unread[searched:], []byte(headerEnd)); end >= 0 {
-			end += searched
-		}
-	}
-	end += len(headerEnd)
-	if !c.parser.parse(c.unread[:end], r) || !c.server.accepts(r) {
-		return nil
-	}
-	for len(c.unread) < end+int(r.ContentLength) {
-		if !receiveRest() {
-			return nil
-		}
-	}
-	if waited {
 		c.setDeadline(time.Time{}) // for watch
 	}
 	body, c.unread = c.unread[end:][:r.ContentLength], c.unread[end+int(r.ContentLength):]

@@ -23,13 +23,16 @@ import (
 	"innkeeper/cluster/memnet"
 )
 
-const idleTimeout = time.Minute
+const idleTimeout, bodyTimeout = time.Minute, 30 * time.Second
 
 // echo describes the request that it receives. Its query selects the status and the size of the response.
 func echo(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
-	if err != nil || r.URL.Query().Has("panic") {
+	if r.URL.Query().Has("panic") {
 		panic(http.ErrAbortHandler)
+	} else if err != nil {
+		http.Error(w, fmt.Sprintf("%q: %v", body, err), http.StatusBadRequest)
+		return
 	}
 	w.Header().Set("X-Echo", r.URL.Query().Get("header"))
 	if r.URL.Query().Has("close") {
@@ -50,11 +53,15 @@ func echo(w http.ResponseWriter, r *http.Request) {
 func start(l net.Listener, h http.HandlerFunc, looped *atomic.Int32) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &http.Server{
-		Handler: h, IdleTimeout: idleTimeout, ReadHeaderTimeout: 10 * time.Second, ErrorLog: log.New(io.Discard, "", 0),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
+			h(w, r)
+		}),
+		IdleTimeout: idleTimeout, ReadHeaderTimeout: 10 * time.Second, ErrorLog: log.New(io.Discard, "", 0),
 		ConnContext: func(ctx context.Context, _ net.Conn) context.Context { return ctx },
 	}
 	c := Config{
-		Accepts: func(r *http.Request) bool { return looped != nil && r.URL.Path != "/other" }, BodyTimeout: time.Minute,
+		Accepts: func(r *http.Request) bool { return looped != nil && r.URL.Path != "/other" }, BodyTimeout: bodyTimeout,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			looped.Add(1)
 			h(w, r)
@@ -120,7 +127,7 @@ var (
 	run = strings.Repeat(plain, takeOverAfter+1)
 )
 
-// The loop must be invisible: whatever follows a run, the responses are those of http.Server.
+// The loop must be invisible: whatever follows any number of requests, the responses are those of http.Server.
 //
 //fuzz:preauth
 func FuzzSameResponsesAsHTTPServer(f *testing.F) {
@@ -155,23 +162,75 @@ func FuzzSameResponsesAsHTTPServer(f *testing.F) {
 		if responsesTo(run+input, 1<<20, &looped); looped.Load() != 2+inLoop {
 			f.Errorf("%.200q: the loop served %d requests, want %d", input, looped.Load(), 2+inLoop)
 		}
-		for _, piece := range []uint16{1, 7, 1 << 15} {
+		for _, piece := range []uint16{1, 7, uint16(len(plain)), 1 << 15} {
 			f.Add(input+run+plain, piece)
 		}
 	}
 	f.Add("PO", uint16(1))
+	f.Add(plain[:len(plain)-1], uint16(1000))
+	f.Add(plain[:len(plain)-4], uint16(1000))
 	twice := post("/", "Content-Length: 1\r\n", "x")
 	f.Add(twice+strings.Replace(twice, "1\r\nContent", "2\r\nContent", 1)+"x"+plain, uint16(1000))
 	f.Add(post("/?close", "", "x")+plain, uint16(1000))
 	f.Add(post("/?panic", "", "x")+plain, uint16(1000))
 	f.Fuzz(func(t *testing.T, input string, piece uint16) {
 		synctest.Test(t, func(t *testing.T) {
-			want, got := responsesTo(run+input, 1<<20, nil), responsesTo(run+input, max(1, int(piece)), new(atomic.Int32))
-			if strings.Join(got, "\n") != strings.Join(want, "\n") || len(want) <= takeOverAfter {
-				t.Errorf("the responses differ:\ngot  %.300q\nwant %.300q", got[min(len(got), takeOverAfter+1):], want[takeOverAfter+1:])
+			for _, before := range []int{takeOverAfter - 1, takeOverAfter + 1} { // It begins the loop, or arrives in it.
+				input := strings.Repeat(plain, before) + input
+				want, got := responsesTo(input, 1<<20, nil), responsesTo(input, max(1, int(piece)), new(atomic.Int32))
+				if strings.Join(got, "\n") != strings.Join(want, "\n") || len(want) < before {
+					t.Errorf("the responses differ after %d requests:\ngot  %.300q\nwant %.300q", before, got[min(len(got), before):], want[before:])
+				}
 			}
 		})
 	})
+}
+
+// The client stays connected, so a server that waits for further bytes answers late.
+func TestPositionChangesNeitherAnswerNorTime(t *testing.T) {
+	for _, request := range []string{
+		strings.ReplaceAll(plain, "\r\n", "\n"), strings.Replace(plain, "\r\n\r\n", "\r\n\n", 1), strings.Replace(plain, "\r\n\r\n", "\n\r\n", 1),
+		"POST /a b c\r\n", "POST / HTTP/1.1\r\nno colon\r\nA", plain[:len(plain)-1],
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			network := memnet.New(1)
+			defer time.Sleep(time.Second) // http.Server lingers after it has refused a request
+			defer network.Close()
+			l, err := network.Host("10.0.0.1").Listen(":80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer start(l, func(w http.ResponseWriter, r *http.Request) {
+				if _, err := io.ReadAll(r.Body); err != nil {
+					w.WriteHeader(http.StatusBadRequest)
+				}
+			}, new(atomic.Int32))()
+			answer := func(position int) (status int, took time.Duration) {
+				conn, err := network.Host("10.0.0.2").Dial(t.Context(), "10.0.0.1:80")
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer conn.Close()
+				c := &client{conn, t, bufio.NewReader(conn)}
+				for range position {
+					c.exchange(plain)
+				}
+				began := time.Now()
+				io.WriteString(c, request)
+				response, err := http.ReadResponse(c.in, nil)
+				if err != nil {
+					t.Fatalf("%q after %d requests: %v", request, position, err)
+				}
+				return response.StatusCode, time.Since(began).Round(100 * time.Millisecond)
+			}
+			want, wantTime := answer(0)
+			for position := range takeOverAfter + 2 {
+				if got, took := answer(position); got != want || took != wantTime {
+					t.Errorf("%q after %d requests: status %d in %v, want %d in %v", request, position, got, took, want, wantTime)
+				}
+			}
+		})
+	}
 }
 
 // client is a connection on which a run has been served.
@@ -219,7 +278,7 @@ func TestTimeoutsAndDisconnects(t *testing.T) {
 		},
 		"an incomplete header": func(t *testing.T, c *client, _ <-chan time.Time, _ func()) {
 			io.WriteString(c, "POST / HTTP/1.1\r\n")
-			if took := c.closedAfter(); took > restTimeout+11*time.Second {
+			if took := c.closedAfter(); took > 11*time.Second {
 				t.Errorf("closed after %v", took)
 			}
 		},

@@ -12,6 +12,7 @@
 package keepalive
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"io"
@@ -29,7 +30,7 @@ const takeOverAfter = 3
 type Config struct {
 	// Accepts reports whether the handler of a POST request neither streams its response nor hijacks the connection.
 	Accepts func(*http.Request) bool
-	// Handler serves those requests. Their bodies have arrived completely.
+	// Handler serves those requests. Reading their bodies does not block.
 	Handler http.Handler
 	// BodyTimeout is how long the body of the request with which the loop begins may take.
 	BodyTimeout time.Duration
@@ -124,8 +125,9 @@ func (s *server) enter() bool {
 func (s *server) takeOver(w http.ResponseWriter, r *http.Request) {
 	body, control := make([]byte, r.ContentLength), http.NewResponseController(w)
 	_ = control.SetReadDeadline(deadline(s.BodyTimeout)) // it fails only if the connection is closed
-	if _, err := io.ReadFull(r.Body, body); err != nil {
-		panic(http.ErrAbortHandler)
+	if n, err := io.ReadFull(r.Body, body); err != nil {
+		s.serveIncomplete(w, r, body[:n], err)
+		return
 	}
 	socket, buffered, err := control.Hijack()
 	if err != nil {
@@ -151,4 +153,25 @@ func (s *server) takeOver(w http.ResponseWriter, r *http.Request) {
 	if c.serve(r, body) {
 		closing = !s.returns.offer(&returnedConn{Conn: socket, unread: c.unread, tls: r.TLS})
 	}
+}
+
+// serveIncomplete lets the handler answer a request whose body has ended early. As in http.Server, the request's context ends when the
+// handler reaches the error.
+func (s *server) serveIncomplete(w http.ResponseWriter, r *http.Request, received []byte, err error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer cancel()
+	defer context.AfterFunc(s.ctx, cancel)()
+	r = r.WithContext(ctx)
+	r.Body = io.NopCloser(io.MultiReader(bytes.NewReader(received), failedReader{err, cancel}))
+	s.Handler.ServeHTTP(w, r)
+}
+
+type failedReader struct {
+	err     error
+	reached func()
+}
+
+func (f failedReader) Read([]byte) (int, error) {
+	f.reached()
+	return 0, f.err
 }
