@@ -2,17 +2,18 @@ package node
 
 import (
 	"context"
-	"errors"
-	"os"
 
+	"innkeeper/archive"
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/internal/attributes"
+	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/certs/issuance"
 	"innkeeper/transport/telemetry/meter/recorder"
 )
 
@@ -20,7 +21,7 @@ import (
 // user data. It runs before the node listens, so two nodes never give up their clusters for each other.
 func (n *Node) leaveUnusedCluster() error {
 	c := &n.cfg.Node
-	if c.BootstrapExpect == 1 || len(c.Join) == 0 || n.cfg.Cluster.ID != "" || !isEmptyDir(storage.MessagesDir(c.DataDir)) {
+	if c.BootstrapExpect == 1 || len(c.Join) == 0 || n.cfg.Cluster.ID != "" {
 		return nil
 	}
 	var former string
@@ -28,12 +29,18 @@ func (n *Node) leaveUnusedCluster() error {
 		if former = u.ClusterID; hasUserData(u.Rows) {
 			return false
 		}
-		if c.BootstrapExpect > 1 {
-			return true
+		if c.BootstrapExpect < 1 {
+			// This node cannot bootstrap again. Unless another cluster is running, it may be the one that the others are about to join.
+			if found := cluster.FindCluster(context.Background(), n.net, n.keys, c.Join); found == "" || found == former {
+				return false
+			}
 		}
-		// This node cannot bootstrap again. Unless another cluster is running, it may be the one that the others are about to join.
-		found := cluster.FindCluster(context.Background(), n.net, n.keys, c.Join)
-		return found != "" && found != former
+		// A namespace with persist creates the message store when the node starts. Even an empty one describes the former cluster's partitions.
+		removed, err := archive.RemoveUnused(storage.MessagesDir(c.DataDir))
+		if err != nil {
+			n.log.Warn("cannot check whether this node has stored messages; it stays in its single-node cluster", "err", err)
+		}
+		return removed
 	})
 	if done {
 		n.log.Info("left an unused single-node cluster to join the nodes in node.join", "former_cluster", former)
@@ -47,6 +54,7 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 		for _, row := range rows {
 			switch name {
 			case attributes.Table, audit.Table, replicas.Name, recorder.TableTaken:
+			case publicguard.Table, issuance.Table: // the settings of a file produce them
 			case tenancy.Table: // it only lists app IDs; whatever those apps own is in other tables
 			case applied.Table:
 				if !applied.FromFiles(row.Key, row.Value) {
@@ -58,10 +66,4 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 		}
 	}
 	return false
-}
-
-// isEmptyDir also reports true for a directory that does not exist.
-func isEmptyDir(path string) bool {
-	entries, err := os.ReadDir(path)
-	return errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0
 }

@@ -65,6 +65,21 @@ func TestFirstCluster(t *testing.T) {
 		expectOneCluster(t, hosts)
 	})
 
+	scenario("unused hosts that ran alone with persist", func(t *testing.T) {
+		hosts := install(t, current)
+		for _, h := range hosts {
+			h.write("innkeeper.yaml", h.read("innkeeper.yaml")+"  namespaces: [{id: chat, persist: 1h}]\n  pusher: {app_id: '1', key: key, secret: a-secret-for-pusher}\n")
+		}
+		restart(hosts...)
+		awaitReady(hosts...)
+		for _, h := range hosts {
+			must(os.Stat(h.dir + "/var/lib/innkeeper/messages"))
+		}
+		configure(hosts)
+		restart(hosts...)
+		expectOneCluster(t, hosts)
+	})
+
 	scenario("two hosts have data", func(t *testing.T) {
 		hosts := ranAlone(t, current)
 		hosts[0].await("apps create kept", 0)
