@@ -23,6 +23,8 @@ const cliHead = `# Command line
 
 Every command has ` + "`--help`" + ` with examples. ` + "`innkeeper completion`" + ` prints a completion script for bash, zsh or fish.
 
+Commands print control characters in names as escapes in the notation of JSON, also into pipes. JSON and YAML keep their values.
+
 ## Selecting a cluster
 
 Commands connect to the local node by default, and need no key for ` + "`innkeeper dev`" + `. These flags and environment variables select another

@@ -174,6 +174,7 @@ func run(args []string, env terminal.Env) (code int) {
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
+	env = env.Escaped()
 	parser := newParser(env, args[0])
 	if args[0] == completeCommand {
 		complete(env, parser.Model, args[1:])
@@ -191,7 +192,11 @@ func run(args []string, env terminal.Env) (code int) {
 		fmt.Fprintf(env.Stderr, "innkeeper: %v\nTry \"innkeeper --help\", or \"innkeeper COMMAND --help\".\n", err)
 		return terminal.ExitUsage
 	}
-	err = ctx.Run(env, newNode, cli.Kind(strings.Fields(ctx.Command())[0]))
+	command, commandEnv := strings.Fields(ctx.Command())[0], env
+	if command == "serve" || command == "dev" || command == "work" { // Their logs escape values, and a worker passes on its processes' output.
+		commandEnv.Stdout, commandEnv.Stderr = terminal.Raw(env.Stdout), terminal.Raw(env.Stderr)
+	}
+	err = ctx.Run(commandEnv, newNode, cli.Kind(command))
 	if err == nil || errors.Is(err, terminal.ErrReaderGone) {
 		return terminal.ExitOK
 	}

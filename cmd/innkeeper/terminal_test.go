@@ -243,3 +243,29 @@ func TestHarmless(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestNamesCannotControlTheTerminal(t *testing.T) {
+	t.Parallel()
+	const name = "a\u009b2J\x7f\u202e"
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	s.serve(t).ready(s)
+	output := func(args ...string) string {
+		text := begin(t, s.reach(), nil, args...).done()
+		if strings.ContainsAny(text, "\u009b\x7f\u202e\x1b") {
+			t.Errorf("%q prints %q", args, text)
+		}
+		return text
+	}
+	capability, _ := json.Marshal(map[string][]string{name: {"publish"}})
+	output("apps", "create", "shop", "--name", name+"\x1b[2J")
+	output("keys", "create", "shop", "--id", "web", "--capability", string(capability))
+	for _, args := range [][]string{{"keys", "list", "shop"}, {"apps", "list"}, {"apps", "list", "--json"}, {"usage", "--csv"}} {
+		if text := output(args...); !strings.Contains(text, `a\u009b2J`) {
+			t.Errorf("%q lacks the name: %s", args, text)
+		}
+	}
+	var keys []struct{ Capability map[string][]string }
+	if err := json.Unmarshal([]byte(output("keys", "list", "shop", "--json")), &keys); err != nil || len(keys) != 1 || keys[0].Capability[name] == nil {
+		t.Errorf("the JSON has the value %q: %v", keys, err)
+	}
+}

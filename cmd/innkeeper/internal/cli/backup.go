@@ -71,7 +71,7 @@ func (c BackupCmd) Run(env terminal.Env) error {
 	var info raftstore.BackupInfo
 	var state string // the temporary file; "" for standard output
 	if c.File == "-" {
-		if err := raftstore.CopyBackup(env.Stdout, resp.Body); err != nil {
+		if err := raftstore.CopyBackup(terminal.Raw(env.Stdout), resp.Body); err != nil {
 			return fmt.Errorf("the backup on standard output is incomplete: %s", err.Error()) // not wrapped: a closed pipe is a failure here
 		}
 	} else {

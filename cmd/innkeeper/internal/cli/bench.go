@@ -276,10 +276,10 @@ func (b *benchRun) progress(ctx context.Context) {
 		select {
 		case <-tick.C:
 			sent, got := b.total(), b.received.Total()
-			fmt.Fprintf(b.env.Stderr, "\r\x1b[K%3.0fs  %d messages/s  %d deliveries/s  p99 %v", time.Since(b.start).Seconds(), sent-in, got-out, rounded(b.latencies.Quantile(0.99)))
+			fmt.Fprintf(terminal.Raw(b.env.Stderr), "\r\x1b[K%3.0fs  %d messages/s  %d deliveries/s  p99 %v", time.Since(b.start).Seconds(), sent-in, got-out, rounded(b.latencies.Quantile(0.99)))
 			in, out = sent, got
 		case <-ctx.Done():
-			fmt.Fprint(b.env.Stderr, "\r\x1b[K")
+			fmt.Fprint(terminal.Raw(b.env.Stderr), "\r\x1b[K")
 			return
 		}
 	}

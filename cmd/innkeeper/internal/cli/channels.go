@@ -48,12 +48,12 @@ func (f watchFlags) run(env terminal.Env, draw func(ctx context.Context, out io.
 		if f.Watch && ctx.Err() != nil {
 			return nil
 		}
-		text := picture.String()
+		text := terminal.EscapeControls(picture.String())
 		seen = seen || text != ""
 		if f.Watch && terminal.IsTerminal(env.Stdout) {
 			text = "\x1b[H\x1b[2J" + text
 		}
-		if _, failed := io.WriteString(env.Stdout, text); failed != nil {
+		if _, failed := io.WriteString(terminal.Raw(env.Stdout), text); failed != nil {
 			return failed
 		}
 		said, refused := errors.AsType[*apiclient.Refusal](err)

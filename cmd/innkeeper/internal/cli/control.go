@@ -102,7 +102,7 @@ func cell(item map[string]any, path string) string {
 		return strconv.FormatFloat(v, 'f', -1, 64)
 	case map[string]any, []any:
 		b, _ := json.Marshal(v)
-		return string(b) // escapes what would do things to a terminal
+		return terminal.EscapeControls(string(b)) // before the width of the column is measured
 	}
 	return fmt.Sprint(v)
 }

@@ -108,10 +108,25 @@ func (c dialectDeleteCmd) Run(env terminal.Env) error {
 }
 
 func writeYAML(out io.Writer, v any) error {
+	var document yaml.Node
+	if err := document.Encode(v); err != nil {
+		return err
+	}
+	quoteControls(&document)
 	encoder := yaml.NewEncoder(out)
 	encoder.SetIndent(2)
-	if err := encoder.Encode(v); err != nil {
+	if err := encoder.Encode(&document); err != nil {
 		return err
 	}
 	return encoder.Close()
+}
+
+// quoteControls puts the strings that the output escapes into double quotes, where an escape keeps their value.
+func quoteControls(n *yaml.Node) {
+	if n.Value != terminal.EscapeControls(n.Value) {
+		n.Style = yaml.DoubleQuotedStyle
+	}
+	for _, child := range n.Content {
+		quoteControls(child)
+	}
 }

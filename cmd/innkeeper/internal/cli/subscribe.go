@@ -284,14 +284,14 @@ func (e *ChannelEvent) print(env terminal.Env, asJSON, raw bool) error {
 		if terminal.IsTerminal(env.Stdout) {
 			text = terminal.EscapeLines(text)
 		}
-		_, err = fmt.Fprintln(env.Stdout, text)
+		_, err = fmt.Fprintln(terminal.Raw(env.Stdout), text)
 	default:
 		colour := map[string]string{"message": "", "occupancy": terminal.Yellow, "leave": terminal.Red}
 		code, known := colour[e.Event]
 		if !known {
 			code = terminal.Green
 		}
-		kind := fmt.Sprintf("%-9s", e.Event)
+		kind := fmt.Sprintf("%-9s", terminal.Escape(e.Event))
 		if code != "" {
 			kind = env.Paint(code, kind)
 		}
@@ -301,7 +301,7 @@ func (e *ChannelEvent) print(env terminal.Env, asJSON, raw bool) error {
 				line = append(line, terminal.Escape(part))
 			}
 		}
-		_, err = fmt.Fprintln(env.Stdout, strings.Join(line, "  "))
+		_, err = fmt.Fprintln(terminal.Raw(env.Stdout), strings.Join(line, "  "))
 	}
 	return err
 }

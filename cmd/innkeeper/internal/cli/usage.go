@@ -64,7 +64,7 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	case c.CSV:
 		_, err = env.Stdout.Write(report.CSV())
 	case c.XLSX:
-		_, err = env.Stdout.Write(report.XLSX())
+		_, err = terminal.Raw(env.Stdout).Write(report.XLSX())
 	case c.JSON:
 		_, err = env.Stdout.Write(body)
 	default:

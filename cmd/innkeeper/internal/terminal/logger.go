@@ -23,7 +23,7 @@ func NewLogHandler(cfg config.Log, to io.Writer, level slog.Leveler) slog.Handle
 	opts := &slog.HandlerOptions{Level: level}
 	if cfg.Format == "json" {
 		opts.ReplaceAttr = spanAsText
-		return slog.NewJSONHandler(to, opts)
+		return slog.NewJSONHandler(&escaper{to: to}, opts)
 	}
 	return slog.NewTextHandler(to, opts)
 }

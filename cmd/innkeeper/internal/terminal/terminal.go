@@ -10,6 +10,9 @@ import (
 
 // fileOf is the file behind an output or input, nil for none.
 func fileOf(stream any) *os.File {
+	if e, ok := stream.(*escaper); ok {
+		stream = e.to
+	}
 	if o, ok := stream.(*Output); ok {
 		stream = o.To
 	}
@@ -47,7 +50,7 @@ func (env Env) Hint(format string, args ...any) {
 	}
 }
 
-// Paint gives text a colour (an SGR code) on a terminal, unless NO_COLOR forbids it.
+// Paint gives text a colour (an SGR code) on a terminal, unless NO_COLOR forbids it. The result must be written to Raw(env.Stdout).
 func (env Env) Paint(code, text string) string {
 	if text == "" || env.Variable("NO_COLOR") != "" || env.Variable("TERM") == "dumb" || !IsTerminal(env.Stdout) {
 		return text
