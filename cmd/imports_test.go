@@ -255,7 +255,7 @@ var calls = map[string]string{
 
 func TestLibrariesLeaveTheProcessToCmd(t *testing.T) {
 	for _, p := range packages(t) {
-		if path := strings.TrimPrefix(p.ImportPath, module); within(path, "cmd") || within(path, "docs/examples") {
+		if path := strings.TrimPrefix(p.ImportPath, module); withinAny(path, []string{"cmd", "docs/examples", "scripts/sdk/drivers"}) {
 			continue
 		}
 		for _, file := range p.GoFiles {

@@ -180,6 +180,8 @@ var layers = []layer{
 	},
 	{path: "transport/admin/audit", imports: "cluster/tables transport", reason: "audit entries are table rows; the node supplies the partition log"},
 
+	{path: "packaging/libraries/go/backend", shared: true, standardOnly: true, reason: "it is released without the rest of the module"},
+	{path: "scripts/sdk/drivers", standardOnly: true, reason: "the driver is built against the released library"},
 	{path: "docs", reason: "it is text that the commands embed"},
 	{path: "docs/examples", reason: "users copy the examples, so they reach a node only over HTTP"},
 	{

@@ -3,5 +3,5 @@
 //
 //	consumer -node http://127.0.0.1:8080,http://127.0.0.1:8081 -key-file key.txt -state table.json
 //
-// A line is one change: the seq, + or -, the channel. Package mirror is the part to copy; docs/backend/pulling.md explains it.
+// A line is one change: the seq, + or -, the channel. The program uses backend.Watch from the Go library.
 package main

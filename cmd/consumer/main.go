@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"innkeeper/cmd/consumer/mirror"
+	"innkeeper/packaging/libraries/go/backend"
 )
 
 // saveEvery is how often the file is written while there are changes. What the file lacks is read again.
@@ -44,41 +44,40 @@ func run(ctx context.Context, nodes []string, keyFile, state string) error {
 		return err
 	}
 	var saved time.Time
-	m := mirror.New(mirror.Config{
-		Nodes: nodes, Key: strings.TrimSpace(string(key)), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
-		Changed: func(t *mirror.Table, e *mirror.Event) {
-			show(t, e)
-			if state != "" && time.Since(saved) >= saveEvery {
-				if err := save(state, *t); err != nil {
-					slog.Error("the table is not saved", "err", err)
-				}
-				saved = time.Now()
+	checkpoint := func() {
+		if state != "" && time.Since(saved) >= saveEvery {
+			if err := save(state, table); err != nil {
+				slog.Error("the table is not saved", "err", err)
 			}
-		},
-	}, table)
-	if err := m.Run(ctx); err != nil {
+			saved = time.Now()
+		}
+	}
+	listed := func() {
+		fmt.Printf("%8d  = %d channels are occupied\n", table.Seq, len(table.Channels))
+		checkpoint()
+	}
+	err = backend.Watch(ctx, backend.WatchConfig{URLs: nodes, Key: string(key), Set: &table, OnSync: listed}, func(c backend.Change) {
+		if !table.Stale { // a listing is printed as one line
+			show(c)
+			checkpoint()
+		}
+	})
+	if err != nil || state == "" || table.Stale {
 		return err
 	}
-	last, _, ok := m.Table()
-	if state == "" || !ok {
-		return nil
-	}
-	return save(state, last)
+	return save(state, table)
 }
 
-func show(t *mirror.Table, e *mirror.Event) {
-	switch {
-	case e == nil:
-		fmt.Printf("%8d  = %d channels are occupied\n", t.Seq, len(t.Channels))
-	case e.Type == "occupied":
-		fmt.Printf("%8d  + %q\n", e.Seq, e.Channel)
-	case e.Type == "vacated":
-		fmt.Printf("%8d  - %q\n", e.Seq, e.Channel)
+func show(c backend.Change) {
+	sign := "-"
+	if c.Occupied {
+		sign = "+"
 	}
+	fmt.Printf("%8d  %s %q\n", c.Seq, sign, c.Channel)
 }
 
 // load reads a table. That there is none yet is no error; one that cannot be read is, since it may be somebody's file.
-func load(file string) (t mirror.Table, err error) {
+func load(file string) (t backend.Set, err error) {
 	if file == "" {
 		return t, nil
 	}
@@ -96,7 +95,7 @@ func load(file string) (t mirror.Table, err error) {
 }
 
 // save replaces the file at once: table and seq stay together whatever happens.
-func save(file string, t mirror.Table) error {
+func save(file string, t backend.Set) error {
 	text, err := json.Marshal(t)
 	if err != nil {
 		return err

@@ -1,2 +1,2 @@
-// Package workcmd implements innkeeper work, which runs a process for each assignment that package worker receives.
+// Package workcmd implements innkeeper work, which runs a process for each assignment that package backend receives.
 package workcmd

@@ -14,8 +14,8 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/subprocess"
-	"innkeeper/cmd/internal/worker"
 	"innkeeper/cmd/node/config"
+	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/transport/backend/work"
 )
 
@@ -37,7 +37,7 @@ var (
 )
 
 // environment is that of a process: the worker's own without its credentials, and the assignment.
-func (r *workRun) environment(job worker.Job) []string {
+func (r *workRun) environment(job *backend.Job) []string {
 	env := slices.DeleteFunc(slices.Clone(r.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		return slices.Contains([]string{config.KeyEnv, config.TokenEnv, config.ContextEnv, finalRunEnv}, strings.TrimSuffix(name, config.FileSuffix))
@@ -53,11 +53,11 @@ func (r *workRun) environment(job worker.Job) []string {
 		address = *proxy
 	}
 	return append(env, config.URLEnv+"="+address, config.EnvPrefix+"DIRECT_URL="+job.URL, apiclient.AssignmentTokenEnv+"="+job.Token,
-		config.EnvPrefix+"CHANNEL="+job.Channel, fmt.Sprint(apiclient.FencingTokenEnv, "=", job.FencingToken), fmt.Sprint(config.EnvPrefix, "SINCE_MS=", job.SinceMs))
+		config.EnvPrefix+"CHANNEL="+job.Channel, fmt.Sprint(apiclient.FencingTokenEnv, "=", job.FencingToken), fmt.Sprint(config.EnvPrefix, "SINCE_MS=", job.Since.UnixMilli()))
 }
 
 // runJob runs the command for one assignment, and logs how it ended.
-func (r *workRun) runJob(ctx context.Context, job worker.Job) error {
+func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun}
 	if job.FinalRun {
 		var cancel context.CancelFunc
@@ -88,18 +88,21 @@ func (r *workRun) runJob(ctx context.Context, job worker.Job) error {
 		}
 		if at := r.terminated.Load(); r.supervisor.Broadcasts() != broadcasts || at != nil && exited.Sub(*at) < signalWindow {
 			e.cause = errSignalled
-		} else if cause := context.Cause(ctx); cause == worker.ErrLeaseLost {
+		} else if cause := context.Cause(ctx); cause == backend.ErrLeaseLost {
 			e.cause = cause // the watchdog has stopped the process while the worker was suspended
 		}
 	}
 	message, err := e.outcome()
 	r.output.log(name, "%s", message)
+	if err == nil {
+		job.Finish()
+	}
 	return err
 }
 
 // stopTime is the time between SIGTERM and SIGKILL. The watchdog also kills all processes when --lease-grace has passed after the lease.
 func (c Cmd) stopTime(cause error) time.Duration {
-	if cause == worker.ErrLeaseLost && c.LeaseGrace > 0 {
+	if cause == backend.ErrLeaseLost && c.LeaseGrace > 0 {
 		return c.Lease/work.RenewalsPerLease + c.LeaseGrace
 	}
 	return c.StopTimeout
@@ -114,7 +117,7 @@ type jobEnd struct {
 	grace    time.Duration
 }
 
-// outcome returns the log message, and the result for worker.Config.Do.
+// outcome returns the log message, and the result for backend.Handler.
 func (e jobEnd) outcome() (message string, err error) {
 	if e.cause == nil {
 		if err = e.startErr; err == nil && !e.result.Success() {
@@ -128,7 +131,7 @@ func (e jobEnd) outcome() (message string, err error) {
 		}
 		return "finished; it is not restarted until the channel is next occupied", nil
 	}
-	if e.finalRun && e.cause == worker.ErrVacated {
+	if e.finalRun && e.cause == backend.ErrVacated {
 		e.cause = errOccupiedAgain
 	}
 	message, remedy := fmt.Sprintf("stopped, because %v", e.cause), ""
@@ -142,11 +145,11 @@ func (e jobEnd) outcome() (message string, err error) {
 		err = fmt.Errorf("the final run timed out (%v)", e.result)
 		remedy = "; it must save and exit when " + finalRunEnv + " is set"
 	case e.result.Success() || e.result.Terminated():
-		return message, worker.ErrInterrupted
+		return message, backend.ErrInterrupted
 	default:
 		err = errors.New(e.result.String())
 	}
-	if e.cause == worker.ErrLeaseLost && (e.result.Killed || e.result.Signal == syscall.SIGKILL) {
+	if e.cause == backend.ErrLeaseLost && (e.result.Killed || e.result.Signal == syscall.SIGKILL) {
 		remedy = "; to give it more time, raise --lease-grace"
 	}
 	return fmt.Sprintf("%s, and failed while stopping: %v%s", message, err, remedy), err

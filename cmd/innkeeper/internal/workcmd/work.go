@@ -2,14 +2,12 @@ package workcmd
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -21,10 +19,9 @@ import (
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/failover"
 	"innkeeper/cmd/internal/subprocess"
-	"innkeeper/cmd/internal/worker"
 	"innkeeper/cmd/node/config"
+	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/transport/backend/work"
-	"innkeeper/transport/errcode"
 )
 
 const (
@@ -93,24 +90,30 @@ func (c Cmd) Run(env terminal.Env) error {
 	if err := c.check(); err != nil {
 		return terminal.UsageError(err)
 	}
-	cfg := worker.Config{Group: c.Group, ID: newWorkerID(), Prefix: c.Prefix, Capacity: c.Capacity, Lease: c.Lease, FinalRun: c.FinalRun}
+	cfg := backend.WorkConfig{
+		Group: c.Group, Capacity: c.Capacity, Lease: c.Lease, FinalRuns: c.FinalRun,
+		StopTimeout: backend.NoTimeout, FinalRunTimeout: backend.NoTimeout, // the supervisor enforces these with signals
+	}
+	if c.Prefix != nil {
+		cfg.Prefix, cfg.AllChannels = *c.Prefix, *c.Prefix == ""
+	}
 	for _, address := range slices.Backward(strings.Split(c.URL, ",")) {
 		c.URL = strings.TrimSpace(address)
 		base, err := c.Open(env)
 		if err != nil {
 			return err
 		}
-		cfg.HTTP, cfg.Key, cfg.URLs = base.HTTP, base.Key, slices.Insert(cfg.URLs, 0, base.String())
+		cfg.HTTPClient, cfg.Key, cfg.URLs = base.HTTP, base.Key, slices.Insert(cfg.URLs, 0, base.String())
 	}
 	if !apiclient.IsKey(cfg.Key) {
 		return terminal.UsageError(errors.New("a worker needs an API key, not a token; pass one in $INNKEEPER_KEY, --key-file or --key"))
 	}
-	transport := cfg.HTTP.Transport.(*http.Transport)
+	transport := cfg.HTTPClient.Transport.(*http.Transport)
 	transport.MaxIdleConnsPerHost = transport.MaxIdleConns // the processes share these connections
 	transport.DisableCompression = true
 	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter} // hedged requests would share a dead connection
 	terminal.DetachOutput(env, config.Log{})
-	r := &workRun{cmd: c, environ: env.Environ, signals: env.Signals, id: cfg.ID, transport: transport, output: newWorkOutput(env)}
+	r := &workRun{cmd: c, environ: env.Environ, signals: env.Signals, transport: transport, output: newWorkOutput(env)}
 	defer r.output.close()
 	var err error
 	if r.supervisor, err = subprocess.Start(); err != nil {
@@ -123,16 +126,16 @@ func (c Cmd) Run(env terminal.Env) error {
 	drain := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
-	cfg.Do, cfg.Drain, cfg.Renewed, cfg.Failed, cfg.Learned = r.runJob, drain, r.renewed, r.failed, r.learned
-	cfg.Noticed = func(text string) { r.log("%s", text) }
-	err = worker.Run(ctx, cfg)
+	cfg.Drain, cfg.OnLease, cfg.OnError, cfg.OnNodes = drain, r.renewed, r.failed, r.learned
+	cfg.OnNotice = func(text string) { r.log("%s", text) }
+	err = backend.Work(ctx, cfg, r.runJob)
 	stop()
 	wg.Wait()
-	if said, ok := errors.AsType[*errcode.Error](err); ok {
+	if said, ok := errors.AsType[*backend.Error](err); ok {
 		if said.StatusCode == http.StatusNotFound && c.Prefix == nil {
 			said.Message += " with --prefix"
 		}
-		if strings.Contains(said.Message, `unknown field "final_run"`) {
+		if strings.Contains(said.Message, "does not support final runs") {
 			said.Message = "this cluster does not support --final-run; upgrade all its nodes first, or omit the flag"
 		}
 		return apiclient.ExplainKey(said.StatusCode, errors.New(said.Message), cfg.Key)
@@ -140,19 +143,11 @@ func (c Cmd) Run(env terminal.Env) error {
 	return err
 }
 
-// newWorkerID returns an ID that tells operators where the worker runs, and that no other process has.
-func newWorkerID() string {
-	host, _ := os.Hostname()
-	host = strings.Trim(regexp.MustCompile(`[^A-Za-z0-9.-]+`).ReplaceAllString(host[:min(len(host), 64)], "-"), ".-")
-	return strings.TrimPrefix(host+"-"+strings.ToLower(rand.Text()[:8]), "-")
-}
-
 // workRun is a run of innkeeper work.
 type workRun struct {
 	cmd        Cmd
 	environ    []string
 	signals    <-chan os.Signal
-	id         string
 	transport  *http.Transport
 	output     *workOutput
 	supervisor *subprocess.Supervisor
@@ -160,7 +155,7 @@ type workRun struct {
 	proxyURL   atomic.Pointer[string]    // nil while the worker knows only one address
 	terminated atomic.Pointer[time.Time] // when the worker received SIGTERM
 
-	// These belong to the goroutine of worker.Run.
+	// These belong to the goroutine of backend.Work.
 	proxy     *failover.Proxy
 	connected bool
 	warned    time.Time
@@ -213,18 +208,21 @@ func (r *workRun) awaitSignals(ctx context.Context, drain chan<- struct{}, stop 
 	}
 }
 
-func (r *workRun) renewed(until time.Time) {
-	r.supervisor.SetDeadline(until, r.cmd.LeaseGrace)
+func (r *workRun) renewed(lease backend.Lease) {
+	r.supervisor.SetDeadline(lease.Until, r.cmd.LeaseGrace)
 	if !r.connected {
-		r.log("connected to worker group %s as %s", r.cmd.Group, r.id)
+		r.log("connected to worker group %s as %s", r.cmd.Group, lease.WorkerID)
 	}
 	r.connected = true
 }
 
 func (r *workRun) failed(err error) {
-	said, refused := errors.AsType[*errcode.Error](err)
+	if _, ok := errors.AsType[*backend.JobError](err); ok {
+		return // runJob has logged it
+	}
+	said, refused := errors.AsType[*backend.Error](err)
 	switch {
-	case errors.Is(err, worker.ErrLeaseLost):
+	case errors.Is(err, backend.ErrLeaseLost):
 		r.log("%v; stopping all processes and joining again", err)
 	case time.Since(r.warned) < warnEvery:
 		return

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/load"
-	"innkeeper/cmd/internal/worker"
+	"innkeeper/packaging/libraries/go/backend"
 )
 
 // channelsPerConnection is the default of channels.per_connection.
@@ -51,7 +51,7 @@ func (b *bench) workers(ctx context.Context) error {
 	}
 	defer c.stop()
 
-	stop := c.startWorkers(ctx, "timed", 3, samples, func(job worker.Job) { starts <- arrival{job.Channel, time.Now()} })
+	stop := c.startWorkers(ctx, "timed", 3, samples, func(job *backend.Job) { starts <- arrival{job.Channel, time.Now()} })
 	err = b.assignmentLatency(ctx, c, samples, hooks, starts)
 	if stop(); err != nil {
 		return err
@@ -85,7 +85,7 @@ func (b *bench) workers(ctx context.Context) error {
 	}
 	var started atomic.Int64
 	began := time.Now()
-	defer c.startWorkers(ctx, "many", count, channels/count, func(worker.Job) { started.Add(1) })()
+	defer c.startWorkers(ctx, "many", count, channels/count, func(*backend.Job) { started.Add(1) })()
 	for started.Load() < int64(channels) {
 		if err := sleep(ctx, 10*time.Millisecond); err != nil {
 			return fmt.Errorf("only %d of %d channels were assigned: %w", started.Load(), channels, err)
@@ -136,19 +136,18 @@ func (b *bench) assignmentLatency(ctx context.Context, c *cluster, samples int, 
 }
 
 // startWorkers runs the workers of a group for the prefix "GROUP:", spread over the nodes. Their jobs do nothing.
-func (c *cluster) startWorkers(ctx context.Context, group string, count, capacity int, started func(worker.Job)) (stop func()) {
+func (c *cluster) startWorkers(ctx context.Context, group string, count, capacity int, started func(*backend.Job)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: count}}
 	var wg sync.WaitGroup
 	for i := range count {
 		wg.Go(func() {
-			worker.Run(ctx, worker.Config{
-				HTTP: web, URLs: []string{"http://" + c.client[i%len(c.client)]}, Key: key, Group: group, ID: fmt.Sprint("w", i), Prefix: new(group + ":"), Capacity: capacity,
-				Do: func(ctx context.Context, job worker.Job) error {
-					started(job)
-					<-ctx.Done()
-					return nil
-				},
+			backend.Work(ctx, backend.WorkConfig{
+				HTTPClient: web, URLs: []string{c.client[i%len(c.client)]}, Key: key, Group: group, WorkerID: fmt.Sprint("w", i), Prefix: group + ":", Capacity: capacity,
+			}, func(ctx context.Context, job *backend.Job) error {
+				started(job)
+				<-ctx.Done()
+				return nil
 			})
 		})
 	}

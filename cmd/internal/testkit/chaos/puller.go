@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"net"
@@ -10,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cmd/consumer/mirror"
 	"innkeeper/cmd/internal/testkit/checker"
+	"innkeeper/packaging/libraries/go/backend"
 )
 
 // puller is a consumer that keeps a table by pulling, from whichever node answers. Every life of it goes on with the table
@@ -21,11 +22,11 @@ type puller struct {
 	rng   *rand.Rand // of run
 
 	mu    sync.Mutex
-	table mirror.Table   // of the present life, as it was last
-	seen  []mirror.Table // some of all
-	lives int            // that began
-	lost  int            // of those, without a table
-	made  int            // tables made anew
+	table backend.Set   // of the present life, as it was last
+	seen  []backend.Set // some of all
+	lives int           // that began
+	lost  int           // of those, without a table
+	made  int           // tables made anew
 }
 
 const (
@@ -61,7 +62,7 @@ func (p *puller) live(ctx context.Context) error {
 	with := p.table
 	p.lives++
 	if p.rng.IntN(3) == 0 {
-		with = mirror.Table{}
+		with = backend.Set{}
 		p.lost++
 	}
 	p.mu.Unlock()
@@ -73,18 +74,26 @@ func (p *puller) live(ctx context.Context) error {
 		DialContext: (&net.Dialer{Timeout: dialMax}).DialContext, ResponseHeaderTimeout: dialMax,
 	}}
 	defer web.CloseIdleConnections()
-	return mirror.New(mirror.Config{Nodes: nodes, Key: demoKey, Client: web, Changed: p.note}, with).Run(ctx)
+	with.Channels = maps.Clone(with.Channels)
+	return backend.Watch(ctx, backend.WatchConfig{
+		URLs: nodes, Key: demoKey, HTTPClient: web, Set: &with, Logger: slog.New(slog.DiscardHandler), OnSync: func() { p.note(with, true) },
+	}, func(backend.Change) {
+		if !with.Stale {
+			p.note(with, false)
+		}
+	})
 }
 
-// note keeps the table, for the next life and for the judge.
-func (p *puller) note(t *mirror.Table, e *mirror.Event) {
+// note keeps an exact table, for the next life and for the judge.
+func (p *puller) note(t backend.Set, listed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.table = mirror.Table{Seq: t.Seq, Channels: maps.Clone(t.Channels)}
-	if e == nil {
+	t.Channels = maps.Clone(t.Channels)
+	p.table = t
+	if listed {
 		p.made++
 	}
-	if (e == nil || t.Seq%7 == 0) && len(p.seen) < seenMost {
+	if (listed || t.Seq%7 == 0) && len(p.seen) < seenMost {
 		p.seen = append(p.seen, p.table)
 	}
 }

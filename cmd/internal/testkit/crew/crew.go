@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"net/http"
@@ -20,7 +21,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/client"
-	"innkeeper/cmd/internal/worker"
+	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/backend/work"
 )
@@ -177,11 +178,12 @@ func (c *Crew) Restart(place int) {
 		urls = append(urls, "http://"+nodes[(place+i)%len(nodes)])
 	}
 	c.wg.Go(func() {
-		err := worker.Run(ctx, worker.Config{
-			HTTP: &http.Client{Transport: m}, URLs: urls, Key: c.cfg.Key, Group: Group, ID: m.id, Prefix: &c.cfg.Prefix, Capacity: c.cfg.Capacity, Do: m.do,
-			FinalRun: c.cfg.FinalRuns,
-			Renewed:  func(until time.Time) { c.locked(func() { m.leaseEnds = until.Add(-time.Second) }) },
-		})
+		err := backend.Work(ctx, backend.WorkConfig{
+			HTTPClient: &http.Client{Transport: m}, URLs: urls, Key: c.cfg.Key, Group: Group, WorkerID: m.id, Capacity: c.cfg.Capacity,
+			Prefix: c.cfg.Prefix, AllChannels: c.cfg.Prefix == "", FinalRuns: c.cfg.FinalRuns, Logger: slog.New(slog.DiscardHandler),
+			StopTimeout: backend.NoTimeout, FinalRunTimeout: backend.NoTimeout, // the record of a job must end before its release
+			OnLease: func(l backend.Lease) { c.locked(func() { m.leaseEnds = l.Until.Add(-time.Second) }) },
+		}, m.do)
 		if err != nil {
 			c.locked(func() {
 				c.observed.Problems = append(c.observed.Problems, fmt.Sprintf("worker %s was refused: %v", m.id, err))
@@ -209,7 +211,7 @@ func (m *member) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // do is a job. With faults, some jobs fail.
-func (m *member) do(ctx context.Context, job worker.Job) (err error) {
+func (m *member) do(ctx context.Context, job *backend.Job) (err error) {
 	c, index := m.crew, 0
 	c.locked(func() {
 		index, c.tokens[job.FencingToken] = len(c.observed.Runs), job.Token
@@ -234,7 +236,7 @@ func (m *member) do(ctx context.Context, job worker.Job) (err error) {
 	default:
 		<-ctx.Done()
 	}
-	if err == nil && context.Cause(ctx) == worker.ErrVacated {
+	if err == nil && context.Cause(ctx) == backend.ErrVacated {
 		m.stopSlowly()
 		saves = true
 	}
@@ -253,7 +255,7 @@ func (m *member) do(ctx context.Context, job worker.Job) (err error) {
 func (c *Crew) plansFailure() bool { return c.cfg.FaultEvery > 0 && c.random(8) == 0 }
 
 // publishFinalState reports whether the publish was fenced, although it ended within the lease.
-func (m *member) publishFinalState(job worker.Job) (refused bool) {
+func (m *member) publishFinalState(job *backend.Job) (refused bool) {
 	var leaseEnds time.Time
 	m.crew.locked(func() { leaseEnds = m.leaseEnds })
 	ctx, cancel := context.WithDeadline(m.crew.ctx, leaseEnds)

@@ -1,4 +1,4 @@
-package mirror
+package main
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/sim"
+	"innkeeper/packaging/libraries/go/backend"
 )
 
 // scene is a cluster under churn, a mirror, and the truth: every event there ever was.
@@ -25,14 +26,28 @@ type scene struct {
 	truth []sim.Event
 
 	mu    sync.Mutex
-	seen  []Table // what the mirror's table was, now and then
+	seen  []backend.Set // what the mirror's table was, now and then
 	drawn *rand.Rand
 }
 
-// lap is one life of a mirror.
+// lap is one run of backend.Watch.
 type lap struct {
-	*Mirror
-	stop func() Table // ends it and returns what it had
+	stop func() backend.Set // ends it and returns what it had
+
+	mu       sync.Mutex
+	table    backend.Set // the latest exact one
+	listings int
+}
+
+func (l *lap) state() (table backend.Set, listings int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.table, l.listings
+}
+
+func clone(s backend.Set) backend.Set {
+	s.Channels = maps.Clone(s.Channels)
+	return s
 }
 
 func newScene(t *testing.T) *scene {
@@ -49,7 +64,7 @@ func newScene(t *testing.T) *scene {
 
 // start begins a life with the table of another. What its table is counts from the moment on that it is trusted: at once,
 // or when it was made anew.
-func (sc *scene) start(with Table, trusted bool) lap {
+func (sc *scene) start(with backend.Set, trusted bool) *lap {
 	host := sc.sim.Net.Host(sc.ip)
 	web := &http.Client{Transport: &http.Transport{
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) },
@@ -58,35 +73,59 @@ func (sc *scene) start(with Table, trusted bool) lap {
 	for _, addr := range sc.sim.Addresses() {
 		nodes = append(nodes, "http://"+addr)
 	}
-	changed := func(t *Table, e *Event) {
-		if trusted = trusted || e == nil; trusted {
-			sc.note(t, e)
+	set, l := clone(with), &lap{table: with}
+	reported := map[string]bool{} // what a backend knows that only follows the changes
+	for channel := range with.Channels {
+		reported[channel] = true
+	}
+	note := func(listed bool) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.table = clone(set); listed {
+			l.listings++
+		}
+		if len(reported) != len(set.Channels) {
+			sc.t.Errorf("as of %d, %d channels were reported, and the set has %d", set.Seq, len(reported), len(set.Channels))
+		}
+		if trusted = trusted || listed; trusted {
+			sc.note(l.table, listed)
 		}
 	}
-	m := New(Config{Nodes: nodes, Key: sim.Key, Client: web, Changed: changed}, with)
+	changed := func(c backend.Change) {
+		if reported[c.Channel] == c.Occupied {
+			sc.t.Errorf("%+v changes nothing", c)
+		}
+		if delete(reported, c.Channel); c.Occupied {
+			reported[c.Channel] = true
+		}
+		if !set.Stale {
+			note(false)
+		}
+	}
+	cfg := backend.WatchConfig{URLs: nodes, Key: sim.Key, HTTPClient: web, Set: &set, OnSync: func() { note(true) }, OnError: func(error) {}}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if err := m.Run(ctx); err != nil {
+		if err := backend.Watch(ctx, cfg, changed); err != nil {
 			sc.t.Error(err)
 		}
 	}()
-	return lap{m, func() Table {
+	l.stop = func() backend.Set {
 		cancel()
 		<-done
 		web.CloseIdleConnections()
-		t, _, _ := m.Table()
-		return t
-	}}
+		return set
+	}
+	return l
 }
 
-// note keeps what the table is: whenever it was made anew, and now and then.
-func (sc *scene) note(t *Table, e *Event) {
+// note keeps every table from a listing, and a sample of the others.
+func (sc *scene) note(t backend.Set, listed bool) {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	if e == nil || sc.drawn.IntN(50) == 0 {
-		sc.seen = append(sc.seen, t.clone())
+	if listed || sc.drawn.IntN(50) == 0 {
+		sc.seen = append(sc.seen, t)
 	}
 }
 
@@ -158,28 +197,28 @@ func (sc *scene) until(what string, ok func() bool) {
 }
 
 // caughtUp says whether the mirror is, or nearly.
-func (sc *scene) caughtUp(l lap, since uint64) func() bool {
-	return func() bool { t, _, ok := l.Table(); return ok && t.Seq > since }
+func (sc *scene) caughtUp(l *lap, since uint64) func() bool {
+	return func() bool { t, _ := l.state(); return t.Seq > since }
 }
 
-// TestMirrorIsExact: whatever happens to the mirror, to its table and to the nodes it reads from, while clients come and go,
+// TestWatchIsExact: whatever happens to the mirror, to its table and to the nodes it reads from, while clients come and go,
 // the table is at every moment what the log says that it is as of its seq; and it is made anew only where it must be.
-func TestMirrorIsExact(t *testing.T) {
+func TestWatchIsExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sc := newScene(t)
 		defer sc.sim.Close()
 		stopRecord, recorded := make(chan struct{}), make(chan struct{})
 		go func() { defer close(recorded); sc.record(stopRecord) }()
-		empty := sc.start(Table{}, true) // from before the first event
+		empty := sc.start(backend.Set{}, true) // from before the first event
 		time.Sleep(time.Second)
 		stop := make(chan struct{})
 		flapped := sc.flap(stop)
 		time.Sleep(5 * time.Second)
 
-		anew := func(l lap) int { _, made, _ := l.Table(); return made }
-		step := func(what string, l lap, made int) {
+		anew := func(l *lap) int { _, made := l.state(); return made }
+		step := func(what string, l *lap, made int) {
 			t.Helper()
-			now, _, _ := l.Table()
+			now, _ := l.state()
 			sc.until("progress after: "+what, sc.caughtUp(l, now.Seq))
 			if anew(l) != made {
 				t.Errorf("%s: the table was made %d times, want %d", what, anew(l), made)
@@ -193,7 +232,7 @@ func TestMirrorIsExact(t *testing.T) {
 		step("restarted with its table", l, 0)
 		l.stop()
 
-		l = sc.start(Table{}, true)
+		l = sc.start(backend.Set{}, true)
 		time.Sleep(2 * time.Second)
 		step("lost its table", l, 1)
 
@@ -219,12 +258,12 @@ func TestMirrorIsExact(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		step("came back after a gap", l, 1)
 
-		nothing := sc.start(Table{Channels: map[string]uint64{}}, true) // a table as of 0, when the log was empty
+		nothing := sc.start(backend.Set{Channels: map[string]uint64{}}, true) // a table as of 0, when the log was empty
 		time.Sleep(2 * time.Second)
 		step("came back with a table of an empty log", nothing, 1)
 		nothing.stop()
 
-		wrong, _, _ := l.Table()
+		wrong, _ := l.state()
 		wrong.Channels = map[string]uint64{} // as if what it keeps it in had lost some
 		broken := sc.start(wrong, false)
 		time.Sleep(5 * time.Second)
@@ -252,34 +291,10 @@ func (sc *scene) judge() {
 			sc.t.Fatalf("the truth has %d as event %d", e.Seq, i+1)
 		}
 	}
-	bad := slices.IndexFunc(sc.seen, func(t Table) bool { return !maps.Equal(t.Channels, sc.asOf(t.Seq)) })
+	bad := slices.IndexFunc(sc.seen, func(t backend.Set) bool { return !maps.Equal(t.Channels, sc.asOf(t.Seq)) })
 	if bad >= 0 {
 		t := sc.seen[bad]
 		sc.t.Errorf("as of %d the table had %d channels, and %d were occupied", t.Seq, len(t.Channels), len(sc.asOf(t.Seq)))
 	}
 	sc.t.Logf("%d events, %d tables compared", len(sc.truth), len(sc.seen))
-}
-
-func TestTableKnowsWhatContradictsIt(t *testing.T) {
-	table := Table{Seq: 10, Channels: map[string]uint64{"a": 4}}
-	for _, test := range []struct {
-		e       Event
-		changes bool
-		err     bool
-	}{
-		{Event{Seq: 10, Channel: "a", Type: "vacated", Ends: 4}, false, false}, // had already
-		{Event{Seq: 11, Channel: "a", Type: "occupied"}, false, true},
-		{Event{Seq: 11, Channel: "a", Type: "vacated", Ends: 5}, false, true},
-		{Event{Seq: 11, Channel: "b", Type: "vacated", Ends: 5}, false, true},
-		{Event{Seq: 11, Channel: "b", Type: "renovated"}, true, false}, // of a later version
-		{Event{Seq: 12, Channel: "a", Type: "vacated", Ends: 4}, true, false},
-	} {
-		changed, err := table.Apply(test.e)
-		if changed != test.changes || err != nil != test.err {
-			t.Errorf("%+v: %v, %v", test.e, changed, err)
-		}
-	}
-	if table.Seq != 12 || len(table.Channels) != 0 {
-		t.Errorf("the table is %+v", table)
-	}
 }

@@ -1,0 +1,63 @@
+package backend
+
+// The limits of the worker API.
+const (
+	// renewalsPerLease determines how long a node holds a poll that waits.
+	renewalsPerLease = 8
+	// maxReleases keeps a poll below the size limit, even if every release has an error that needs escaping.
+	maxReleases   = 250
+	maxErrorBytes = 256
+)
+
+// poll is a worker's only request. Older nodes refuse unknown fields, so unused ones are omitted.
+type poll struct {
+	Cursor   uint64    `json:"cursor"`
+	Prefix   *string   `json:"prefix,omitempty"`
+	Capacity int       `json:"capacity,omitempty"`
+	LeaseMs  int64     `json:"lease_ms,omitempty"`
+	Draining bool      `json:"draining,omitempty"`
+	FinalRun bool      `json:"final_run,omitempty"`
+	Release  []release `json:"release,omitempty"`
+	Wait     bool      `json:"wait,omitempty"`
+}
+
+// update is the response to a poll.
+type update struct {
+	Cursor  uint64       `json:"cursor"`
+	LeaseMs int64        `json:"lease_ms"`
+	Start   []assignment `json:"start"`
+	Stop    []assignment `json:"stop"`
+	Nodes   []string     `json:"nodes"`
+	Notice  string       `json:"notice"`
+}
+
+type assignment struct {
+	Channel      string `json:"channel"`
+	FencingToken uint64 `json:"fencing_token"`
+	SinceMs      int64  `json:"since_ms"`
+	After        string `json:"after"`
+	Token        string `json:"token"`
+	FinalRun     bool   `json:"final_run"`
+}
+
+type release struct {
+	Token   uint64  `json:"fencing_token"`
+	Outcome outcome `json:"outcome,omitempty"`
+	Error   string  `json:"error,omitempty"`
+}
+
+type outcome string
+
+const (
+	released outcome = "" // the default
+	finished outcome = "finished"
+	failed   outcome = "failed"
+)
+
+func tokensOf(releases []release) map[uint64]bool {
+	tokens := make(map[uint64]bool, len(releases))
+	for _, r := range releases {
+		tokens[r.Token] = true
+	}
+	return tokens
+}

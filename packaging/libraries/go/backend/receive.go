@@ -1,0 +1,185 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const defaultMaxBodyBytes = 16 << 20
+
+// Event is an event of a rule in the innkeeper format. Ignore types that you do not recognize.
+type Event struct {
+	ID      string `json:"id"`
+	App     string `json:"app"`
+	Rule    string `json:"rule"`
+	Channel string `json:"channel"`
+	// Type is, for example, "occupied" or "vacated". The type "gap" means that events were lost.
+	Type string `json:"type"`
+	// Seq orders state, lifecycle, member and limit events. It is 0 for others.
+	Seq uint64 `json:"seq"`
+	// Ends is the Seq of the event that a "vacated", "closed" or "member_removed" event ends.
+	Ends   uint64 `json:"ends"`
+	TimeMs int64  `json:"time_ms"`
+	// User is the client ID of a member event.
+	User string `json:"user"`
+	// Raw is the whole event, including the fields that only some types have, such as "message".
+	Raw json.RawMessage `json:"-"`
+}
+
+// ReceiveConfig configures [Receive]. Only Secrets is required.
+type ReceiveConfig struct {
+	// Secrets are the rule's target.secrets. A request must be signed with one of them.
+	Secrets []string
+	// Positions replaces the default store, which keeps the 100,000 most recently active channels in memory. Use a database if several
+	// processes receive the rule's requests, or if duplicates must also be skipped after a restart.
+	Positions Positions
+	// MaxBodyBytes bounds a request. Nodes resend a larger one in smaller batches. The default is 16 MiB.
+	MaxBodyBytes int64
+	// Logger receives the errors of the handler and the store. The default is slog.Default().
+	Logger *slog.Logger
+}
+
+// Receive returns an HTTP handler for the webhooks of rules in the innkeeper format. It verifies each request, and calls handler for the
+// events that it has not handled yet. The calls for one channel are sequential and in order, with any number of lanes; those for different
+// channels can be concurrent.
+//
+// If handler returns an error, the node sends that event and the following ones again. Its context does not end when the node stops
+// waiting, so a slow handler still makes progress. Gaps and occupancy events have no order, so they can reach handler more than once. A
+// gap means that events were lost; use [Watch] if you need the exact set of occupied channels.
+func Receive(cfg ReceiveConfig, handler func(ctx context.Context, event Event) error) (http.Handler, error) {
+	if handler == nil {
+		return nil, errors.New("the handler is nil")
+	}
+	keys, err := parseSecrets(cfg.Secrets)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Positions == nil {
+		cfg.Positions = newMemoryPositions(maxMemoryPositions)
+	}
+	cfg.MaxBodyBytes, cfg.Logger = cmp.Or(cfg.MaxBodyBytes, defaultMaxBodyBytes), cmp.Or(cfg.Logger, slog.Default())
+	return &receiver{ReceiveConfig: cfg, keys: keys, handler: handler}, nil
+}
+
+type receiver struct {
+	ReceiveConfig
+	keys    signingKeys
+	handler func(context.Context, Event) error
+	busy    sync.Map // from each key that is being handled to a channel that is closed afterwards
+}
+
+// ServeHTTP explains refusals in the response, where the rule's status shows them.
+func (rc *receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	events, status, err := rc.read(w, r)
+	if err != nil {
+		http.Error(w, err.Error(), status)
+		return
+	}
+	for _, e := range events {
+		if err := rc.handle(r.Context(), e); err != nil {
+			if err != r.Context().Err() {
+				rc.Logger.Error("innkeeper event failed", "rule", e.Rule, "id", e.ID, "channel", e.Channel, "err", err)
+			}
+			http.Error(w, "the handler failed; see the receiver's log", http.StatusInternalServerError)
+			return
+		}
+	}
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// read returns the events of a verified request, or the status with which to refuse it.
+func (rc *receiver) read(w http.ResponseWriter, r *http.Request) (events []Event, status int, err error) {
+	if err := checkHeaders(r.Header, time.Now()); err != nil {
+		return nil, http.StatusUnauthorized, err
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, rc.MaxBodyBytes))
+	if _, tooLarge := errors.AsType[*http.MaxBytesError](err); tooLarge {
+		return nil, http.StatusRequestEntityTooLarge, fmt.Errorf("the body has more than %d bytes", rc.MaxBodyBytes)
+	} else if err != nil {
+		return nil, http.StatusBadRequest, err
+	}
+	if err := rc.keys.verify(r.Header, body); err != nil {
+		return nil, http.StatusUnauthorized, err
+	}
+	if events, err = decodeBatch(body); err != nil {
+		return nil, http.StatusBadRequest, errors.New("the body is not a batch of events; set the rule's target.format to innkeeper")
+	}
+	return events, 0, nil
+}
+
+func decodeBatch(body []byte) (events []Event, err error) {
+	var batch struct {
+		App, Rule string
+		Events    []json.RawMessage
+	}
+	if err := json.Unmarshal(body, &batch); err != nil {
+		return nil, err
+	}
+	if batch.Rule == "" { // the centrifugo format also has a field named events
+		return nil, errors.New("the batch names no rule")
+	}
+	for _, raw := range batch.Events {
+		e := Event{App: batch.App, Rule: batch.Rule, Raw: raw}
+		if err := json.Unmarshal(raw, &e); err != nil {
+			return nil, err
+		}
+		events = append(events, e)
+	}
+	return events, nil
+}
+
+// handle calls the handler unless the event is a duplicate. ctx ends only the wait for the event's channel.
+func (rc *receiver) handle(ctx context.Context, e Event) error {
+	key := positionKey(e)
+	unlock, err := rc.lock(ctx, key)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	ctx = context.WithoutCancel(ctx)
+	if positionOf(e.ID).origin == "" {
+		return rc.handler(ctx, e)
+	}
+	return rc.Positions.Update(ctx, key, func(ctx context.Context, stored string) (string, error) {
+		next, isNew := advancePosition(stored, e.ID)
+		if !isNew {
+			return stored, nil
+		}
+		return next, rc.handler(ctx, e)
+	})
+}
+
+// positionKey is a hash, because a channel's name can be long and can contain characters that databases refuse.
+func positionKey(e Event) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%s\x00%s", e.App, e.Rule, e.Channel))
+	return base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+// lock waits until no other request handles a key. A retry can arrive while the original is still being handled.
+func (rc *receiver) lock(ctx context.Context, key string) (unlock func(), err error) {
+	done := make(chan struct{})
+	for ctx.Err() == nil {
+		other, busy := rc.busy.LoadOrStore(key, done)
+		if !busy {
+			return func() {
+				rc.busy.Delete(key)
+				close(done)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+		}
+	}
+	return nil, ctx.Err()
+}

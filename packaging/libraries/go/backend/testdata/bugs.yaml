@@ -1,0 +1,22 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: a job that is stopped by a shutdown counts as finished
+  file: job.go
+  old: 'case cause == ErrShutdown || cause == ErrLeaseLost:'
+  new: 'case cause == ErrLeaseLost:'
+  run: TestOutcomes
+  in: ./packaging/libraries/go/backend
+  says: shutdown
+- name: a receiver has one position for all channels
+  file: receive.go
+  old: 'e.App, e.Rule, e.Channel))'
+  new: 'e.App, e.Rule, ""))'
+  run: TestReceiveHandlesEachEventOnceAndInOrder
+  in: ./packaging/libraries/go/backend
+  says: handled
+- name: a watcher continues after a gap
+  file: watch.go
+  old: 'if m.event == "gap" {'
+  new: 'if false {'
+  run: TestWatchReportsDifferences
+  in: ./packaging/libraries/go/backend
+  says: 'gap: '

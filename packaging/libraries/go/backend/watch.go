@@ -1,0 +1,234 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+const (
+	pageSize = 1000
+	// responseTimeout bounds a page of a listing, and the start of a stream.
+	responseTimeout = 15 * time.Second
+	// maxSilence ends a stream. Nodes send a heartbeat every 15 seconds.
+	maxSilence = 40 * time.Second
+	minBackoff = 100 * time.Millisecond
+	maxBackoff = 5 * time.Second
+)
+
+var errStale = errors.New("the set of occupied channels must be listed again")
+
+// WatchConfig configures [Watch]. All fields are optional.
+type WatchConfig struct {
+	// Prefix selects the channels whose names start with it.
+	Prefix string
+
+	// URLs are the client addresses of nodes or load balancers. The default is INNKEEPER_URL, a list separated by commas, or else
+	// http://127.0.0.1:8080.
+	URLs []string
+	// Key is an API key with the operation "channel-metadata" on all channels. The default is INNKEEPER_KEY.
+	Key string
+	// HTTPClient replaces the default client, for example to trust a private CA. Its Timeout must be 0, because Watch reads a stream.
+	HTTPClient *http.Client
+
+	// Set is updated before each change is reported. If it comes from an earlier run, Watch reports only the changes since then. Read it
+	// only in the callbacks, or after Watch has returned.
+	Set *Set
+
+	// OnSync is called when all changes from a listing have been reported: after the first one, and again after each gap or restore.
+	OnSync func()
+	// OnError receives the errors of requests that are retried, and the reason for each further listing.
+	OnError func(error)
+	// Logger receives errors if OnError is nil. The default is slog.Default().
+	Logger *slog.Logger
+}
+
+// Watch reports the channels that are occupied, and then each change. If it has missed events, it lists the channels again and reports the
+// differences. All callbacks run on the calling goroutine, and a slow one only delays the next.
+//
+// Watch returns nil when ctx ends. It returns an error if the configuration is invalid, or an [*Error] if the cluster refuses the key. An
+// unreachable cluster is retried indefinitely.
+func Watch(ctx context.Context, cfg WatchConfig, onChange func(Change)) (err error) {
+	if onChange == nil {
+		return errors.New("the handler is nil")
+	}
+	w := &watcher{WatchConfig: cfg, onChange: onChange}
+	if w.URLs, err = baseURLs(cfg.URLs); err != nil {
+		return err
+	}
+	if w.client, err = newClient(cfg.Key, cfg.HTTPClient); err != nil {
+		return err
+	}
+	defer w.client.close()
+	if w.OnError == nil {
+		w.OnError = errorLogger(cmp.Or(cfg.Logger, slog.Default()))
+	}
+	w.Set = cmp.Or(cfg.Set, &Set{})
+	w.Set.Stale = w.Set.Stale || w.Set.Channels == nil || w.Set.Prefix != cfg.Prefix
+	return w.run(ctx)
+}
+
+// watcher belongs to the goroutine of Watch.
+type watcher struct {
+	WatchConfig
+	client   *client
+	onChange func(Change)
+	node     int    // index in URLs
+	origin   string // the cluster prefix of the latest event
+}
+
+func (w *watcher) run(ctx context.Context) error {
+	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		before := w.Set.Seq
+		err := w.advance(ctx)
+		switch refusal, _ := errors.AsType[*Error](err); {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, errStale), refusal != nil && refusal.Code == codeExpired:
+			w.Set.Stale = true
+		case refusal != nil && refusal.permanent():
+			return err
+		default:
+			w.node = (w.node + 1) % len(w.URLs)
+		}
+		w.OnError(err)
+		if w.Set.Seq != before {
+			backoff = minBackoff
+		}
+		sleep(ctx, backoff)
+	}
+}
+
+// advance lists the channels if necessary, and then follows the events until an error occurs.
+func (w *watcher) advance(ctx context.Context) error {
+	if w.Set.Stale {
+		listing, err := w.list(ctx)
+		if err != nil {
+			return err
+		}
+		w.Set.replace(listing, w.onChange)
+		if w.OnSync != nil {
+			w.OnSync()
+		}
+	}
+	err := w.follow(ctx)
+	// A node before 0.6 waits for a position that a restored cluster has not reached. A listing shows whether the log has gone back.
+	if refusal, ok := errors.AsType[*Error](err); ok && refusal.StatusCode == http.StatusServiceUnavailable && w.Set.Cluster == "" {
+		if p, err := w.readPage(ctx, url.Values{"limit": {"1"}}); err == nil && p.AsOf < w.Set.Seq {
+			return fmt.Errorf("%w: the event log has gone back from seq %d to %d", errStale, w.Set.Seq, p.AsOf)
+		}
+	}
+	return err
+}
+
+// page is a response of GET /occupied.
+type page struct {
+	AsOf     uint64 `json:"as_of"`
+	Cluster  string `json:"cluster"`
+	Next     string `json:"next"`
+	Channels []struct {
+		Channel string `json:"channel"`
+		Seq     uint64 `json:"seq"`
+	} `json:"channels"`
+}
+
+// list reads all pages. They describe one position, even if different nodes serve them.
+func (w *watcher) list(ctx context.Context) (Set, error) {
+	listing := Set{Channels: map[string]uint64{}, Prefix: w.Prefix}
+	query := url.Values{"limit": {strconv.Itoa(pageSize)}, "prefix": {w.Prefix}}
+	for {
+		p, err := w.readPageFromAny(ctx, query)
+		if err != nil {
+			return Set{}, err
+		}
+		for _, c := range p.Channels {
+			listing.Channels[c.Channel] = c.Seq
+		}
+		if listing.Seq, listing.Cluster = p.AsOf, cmp.Or(listing.Cluster, p.Cluster); p.Next == "" {
+			return listing, nil
+		}
+		query.Set("cursor", p.Next)
+		if listing.Cluster != "" {
+			query.Set("cluster", listing.Cluster)
+		}
+	}
+}
+
+// readPageFromAny tries each node once, so that the failure of one does not restart a long listing.
+func (w *watcher) readPageFromAny(ctx context.Context, query url.Values) (p page, err error) {
+	for range w.URLs {
+		p, err = w.readPage(ctx, query)
+		if refusal, ok := errors.AsType[*Error](err); err == nil || ctx.Err() != nil || ok && refusal.permanent() {
+			break
+		}
+		w.node = (w.node + 1) % len(w.URLs)
+	}
+	return p, err
+}
+
+func (w *watcher) readPage(ctx context.Context, query url.Values) (p page, err error) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	err = w.client.call(ctx, http.MethodGet, w.URLs[w.node]+"/occupied?"+query.Encode(), nil, &p)
+	if err == nil && p.Channels == nil {
+		err = errUnexpected(w.URLs[w.node], http.StatusOK)
+	}
+	return p, err
+}
+
+// follow applies the stream of events after the set's position. It always returns an error.
+func (w *watcher) follow(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	base := w.URLs[w.node]
+	silence := time.AfterFunc(responseTimeout, func() { cancel(fmt.Errorf("the event stream from %s is silent", base)) })
+	defer silence.Stop()
+	address := base + "/events"
+	if w.Set.Cluster != "" {
+		address += "?cluster=" + url.QueryEscape(w.Set.Cluster)
+	}
+	// The parameter after=0 would start at the oldest retained event, and hide a gap.
+	header := http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": {strconv.FormatUint(w.Set.Seq, 10)}}
+	response, err := w.client.open(ctx, http.MethodGet, address, header, nil)
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), err)
+	}
+	defer response.Body.Close()
+	err = readStream(response.Body, func(m streamMessage) error {
+		silence.Stop() // a slow callback is not the node's silence
+		defer silence.Reset(maxSilence)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		return w.receive(m)
+	})
+	return cmp.Or(context.Cause(ctx), fmt.Errorf("reading events from %s: %w", base, err))
+}
+
+func (w *watcher) receive(m streamMessage) error {
+	if m.event == "gap" {
+		return fmt.Errorf("%w: the events after seq %d are no longer retained", errStale, w.Set.Seq)
+	}
+	if m.event == "" && len(m.data) > 0 {
+		var e Event
+		if err := json.Unmarshal(m.data, &e); err != nil {
+			return fmt.Errorf("invalid event %.100q: %w", m.data, err)
+		}
+		previous := w.origin
+		if w.origin = positionOf(e.ID).origin; w.Set.Cluster == "" && previous != "" && previous != w.origin {
+			return fmt.Errorf("%w: the cluster was restored or replaced", errStale)
+		}
+		if err := w.Set.apply(&e, w.onChange); err != nil {
+			return err
+		}
+	}
+	w.Set.Seq = max(w.Set.Seq, m.id) // a heartbeat passes the events of other apps
+	return nil
+}
