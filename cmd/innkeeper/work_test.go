@@ -3,6 +3,8 @@
 package main
 
 import (
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -143,6 +145,27 @@ func TestWork(t *testing.T) {
 		w.awaitOutput(`the final run timed out(?s:.*)finished its final run`)
 		w.awaitOutput(`final=1\.`)
 		s.runClient(t, "workers", "final").refused(terminal.ExitOK, "final:a", "exit status 3")
+	})
+
+	t.Run("no channel name makes a worker fail", func(t *testing.T) {
+		w := work(t, "name", `echo "length ${#INNKEEPER_CHANNEL}."; trap 'exit 0' TERM; sleep 1000 & wait`, "--final-run")
+		names := []string{"name:\x001", "name:\x002", "name:\x003", "name:\x1b=\t'", "name:" + strings.Repeat("<", 2000)}
+		response, err := http.Get(s.client + "/sse?key=demo.root:geheim&channels=" + url.QueryEscape(strings.Join(names, ",")))
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatal(response, err)
+		}
+		defer response.Body.Close()
+		w.awaitOutput(`(?s:(skipped, because.*){3})`)
+		w.awaitOutput(`length 9\.`)
+		w.awaitOutput(`length 2005\.`)
+		until(t, "three finished jobs", func() bool {
+			var group struct{ Finished int }
+			s.get(t, "/worker-groups/name", &group)
+			return group.Finished == 3
+		})
+		if strings.Contains(w.err.String(), "failed with") {
+			t.Errorf("a job has failed: %s", w.err.String())
+		}
 	})
 
 	t.Run("bad input", func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,7 +92,9 @@ func withProxy(t *testing.T, test func(f *fixture)) {
 		inner := &http.Transport{DialContext: dial}
 		defer inner.CloseIdleConnections()
 		defer f.outer.CloseIdleConnections()
-		p := NewProxy(listen(3), inner, []string{"http://" + address(1), "http://" + address(2)})
+		p := NewProxy(listen(3), inner, []string{"http://" + address(1), "http://" + address(2)}, Clients{
+			Trusted: func(r *http.Request) bool { return r.Header.Get("Authorization") == "job" }, MaxUntrusted: 8,
+		})
 		defer p.Close()
 		test(f)
 	})
@@ -223,6 +226,85 @@ func TestTransportHedges(t *testing.T) {
 		}
 		if body, _ := io.ReadAll(response.Body); response.StatusCode != 201 || string(body) != `{"data":"x"}` {
 			t.Errorf("the response is %d %s", response.StatusCode, body)
+		}
+	})
+}
+
+func TestProxyBuffersOnlyWithinItsBudgets(t *testing.T) {
+	for _, c := range []struct {
+		name, credential string
+		stalled          int // bytes that a slow request without a job's token has announced
+		size             int
+		repeated         bool
+	}{
+		{"small", "", 0, 10, true},
+		{"large", "", 0, untrustedBytes, false},
+		{"large, from a job", "job", 0, untrustedBytes, true},
+		{"behind a stalled request", "", untrustedBytes, 10, false},
+		{"from a job, behind a stalled request", "job", untrustedBytes, 10, true},
+	} {
+		withProxy(t, func(f *fixture) {
+			conn, _ := f.outer.DialContext(t.Context(), "tcp", address(3))
+			defer time.Sleep(time.Second) // the server lingers after an incomplete request
+			defer conn.Close()
+			fmt.Fprintf(conn, "PUT /x HTTP/1.1\r\nHost: proxy\r\nContent-Length: %d\r\n\r\n", c.stalled)
+			time.Sleep(probeEvery / 10) // a probe would move the proxy to the second node
+			body := `{"data":"` + strings.Repeat("x", c.size) + `"}`
+			f.a.set(false, 503)
+			_, line, _ := f.send("POST", "/channels/c/messages", body, "Authorization", c.credential)
+			if want := map[bool]string{false: "a", true: "b"}[c.repeated] + body; line != want {
+				t.Errorf("%s: the response is %.20q with %d bytes, want %.20q with %d", c.name, line, len(line), want, len(want))
+			}
+		})
+	}
+}
+
+func TestProxyStreamsPastADeadNode(t *testing.T) {
+	withProxy(t, func(f *fixture) {
+		synctest.Wait()
+		f.a.server.Close()
+		body := strings.Repeat("x", 2*unknownLengthBytes)
+		r, _ := http.NewRequest("POST", "http://"+address(3), io.MultiReader(strings.NewReader(body))) // of unknown length
+		response, err := f.outer.RoundTrip(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		if got, _ := io.ReadAll(response.Body); string(got) != "b"+body+"\n" {
+			t.Errorf("the response is %.80q with %d bytes", got, len(got))
+		}
+	})
+}
+
+func TestProxyClosesTheOldestUntrustedConnection(t *testing.T) {
+	withProxy(t, func(f *fixture) {
+		open := func(credential string) *atomic.Bool {
+			_, _, rest := f.send("GET", "/", "", "Connection", "Upgrade", "Upgrade", "websocket", "Authorization", credential)
+			closed := new(atomic.Bool)
+			go func() { io.Copy(io.Discard, rest); closed.Store(true) }()
+			return closed
+		}
+		idle := func() net.Conn {
+			conn, _ := f.outer.DialContext(t.Context(), "tcp", address(3))
+			time.Sleep(time.Second)
+			return conn
+		}
+		job, other := open("job"), open("")
+		for range 20 { // connections that have ended do not count
+			idle().Close()
+			conn := idle()
+			fmt.Fprint(conn, "GET / HTTP/1.1\r\nHost: proxy\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+			time.Sleep(time.Second)
+			conn.Close()
+		}
+		for i := range 8 {
+			if other.Load() {
+				t.Fatalf("a connection was closed beside %d others", i)
+			}
+			defer idle().Close()
+		}
+		if _, line, _ := f.send("GET", "/x", "", "Authorization", "job"); line != "a" || job.Load() || !other.Load() {
+			t.Errorf("the response is %q; closed are the job's connection: %v, the other: %v", line, job.Load(), other.Load())
 		}
 	})
 }

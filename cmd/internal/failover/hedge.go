@@ -15,6 +15,8 @@ const (
 	retryPause = 200 * time.Millisecond
 	// maxFailures is the number of failed attempts after which a hedged request gives up.
 	maxFailures = 5
+	// maxBodyBytes is above the largest request that a node accepts.
+	maxBodyBytes = 32 << 20
 	// maxResponseBytes bounds a response that Transport reads.
 	maxResponseBytes = 64 << 20
 )
@@ -68,7 +70,10 @@ var errUnavailable = errors.New("the node is unavailable")
 
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(in *http.Request) (*http.Response, error) {
-	r, err := buffer(in)
+	if in.Body != nil {
+		defer in.Body.Close()
+	}
+	r, err := buffer(in, maxBodyBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -50,18 +50,16 @@ type node struct {
 }
 
 // NewProxy serves on a listener until Close. It needs at least one base URL, and begins with the first.
-func NewProxy(l net.Listener, transport http.RoundTripper, urls []string) *Proxy {
+func NewProxy(l net.Listener, transport http.RoundTripper, urls []string, clients Clients) *Proxy {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &Proxy{transport: transport, stop: stop}
 	p.Add(urls)
 	silent := log.New(io.Discard, "", 0) // clients see their own errors
-	p.server = &http.Server{
-		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: silent, ReadHeaderTimeout: time.Minute,
-		Handler: &httputil.ReverseProxy{
-			Transport: roundTripper(p.roundTrip), FlushInterval: -1, ErrorLog: silent, ErrorHandler: refuse,
-			Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.RawQuery = r.In.URL.RawQuery },
-		},
-	}
+	p.server = newAdmission(clients).server(&httputil.ReverseProxy{
+		Transport: roundTripper(p.roundTrip), FlushInterval: -1, ErrorLog: silent, ErrorHandler: refuse,
+		Rewrite: func(r *httputil.ProxyRequest) { r.Out.URL.RawQuery = r.In.URL.RawQuery },
+	})
+	p.server.BaseContext, p.server.ErrorLog = func(net.Listener) context.Context { return ctx }, silent
 	p.wg.Go(func() { p.server.Serve(l) })
 	p.wg.Go(func() { p.watch(ctx) })
 	return p
@@ -115,7 +113,7 @@ func (p *Proxy) replace(from, to *node) {
 
 // roundTrip tries each node at most once, so that a request fails quickly when the whole cluster is down.
 func (p *Proxy) roundTrip(in *http.Request) (*http.Response, error) {
-	r, err := buffer(in)
+	r, err := buffer(in, bufferLimit(in.Context()))
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -14,25 +13,28 @@ import (
 	"innkeeper/transport/ably/wire"
 )
 
-// maxBodyBytes is above the largest request that a node accepts.
-const maxBodyBytes = 32 << 20
-
 var publishPath = regexp.MustCompile(`/channels/[^/]+/messages$`)
 
-// request is a request that can be sent several times.
+// request is a request that can be sent several times, unless it is streamed.
 type request struct {
 	*http.Request
 	body       []byte
-	idempotent bool // it may reach the cluster twice
+	stream     io.Reader // replaces body if that was too large to buffer
+	idempotent bool      // it may reach the cluster twice
 }
 
-// buffer reads and closes the body of a request, and makes the request idempotent if that is possible.
-func buffer(in *http.Request) (r request, err error) {
+// buffer reads the body of a request, and makes the request idempotent if that is possible. A body above the limit is streamed instead.
+// The caller closes the body.
+func buffer(in *http.Request, limit int64) (r request, err error) {
 	r.Request = in.Clone(in.Context())
+	if in.Body != nil && in.ContentLength > limit {
+		r.stream = in.Body
+		return r, nil
+	}
 	if in.Body != nil {
-		defer in.Body.Close()
-		if r.body, err = io.ReadAll(io.LimitReader(in.Body, maxBodyBytes+1)); len(r.body) > maxBodyBytes {
-			err = fmt.Errorf("the request has more than %d bytes", maxBodyBytes)
+		if r.body, err = io.ReadAll(io.LimitReader(in.Body, limit+1)); int64(len(r.body)) > limit {
+			r.stream = io.MultiReader(bytes.NewReader(r.body), in.Body)
+			return r, err
 		}
 	}
 	switch {
@@ -46,6 +48,10 @@ func buffer(in *http.Request) (r request, err error) {
 
 func (r request) clone(ctx context.Context) *http.Request {
 	out := r.Clone(ctx)
+	if r.stream != nil {
+		out.Body, out.GetBody = io.NopCloser(r.stream), nil // a node that refuses the connection has read nothing
+		return out
+	}
 	out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(r.body)), nil }
 	out.Body, out.ContentLength, out.TransferEncoding = http.NoBody, int64(len(r.body)), nil
 	if len(r.body) > 0 {

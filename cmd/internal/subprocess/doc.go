@@ -5,4 +5,5 @@
 //
 // A program that is killed cannot stop its children. A Supervisor therefore starts a second copy of the program as a watchdog, and
 // tells it about each command through a pipe. The watchdog kills the commands when the pipe closes, or when a deadline passes.
+// The Supervisor replaces a watchdog that has ended.
 package subprocess

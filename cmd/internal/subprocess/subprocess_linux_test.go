@@ -5,7 +5,9 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -23,7 +25,7 @@ func supervise(t *testing.T) *Supervisor {
 	if _, err := exec.LookPath("setsid"); err != nil {
 		t.Skip(err)
 	}
-	s, err := Start()
+	s, err := Start(func(message string) { t.Log(message) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,14 +131,90 @@ func TestWatchdogTerminatesAndThenKills(t *testing.T) {
 	until(t, "the end of the daemon", func() bool { return !exists(pid) })
 }
 
+func watchdogPID(s *Supervisor) int {
+	s.watchdog.mu.Lock()
+	defer s.watchdog.mu.Unlock()
+	return s.watchdog.current.pid
+}
+
+// awaitCommand waits for the order to add a command, which can follow the command's first output.
+func awaitCommand(t *testing.T, s *Supervisor) {
+	until(t, "the order", func() bool {
+		s.watchdog.mu.Lock()
+		defer s.watchdog.mu.Unlock()
+		return len(s.watchdog.commands) > 0
+	})
+}
+
 func TestWatchdogReportsSIGTERM(t *testing.T) {
 	s := supervise(t)
-	for _, p := range newTable(listProcesses(0)).byParent[os.Getpid()] {
-		if line, _ := os.ReadFile("/proc/" + strconv.Itoa(p.pid) + "/cmdline"); string(line) == watchdogName+"\x00" {
-			syscall.Kill(p.pid, syscall.SIGTERM)
+	syscall.Kill(watchdogPID(s), syscall.SIGTERM)
+	until(t, "the report", func() bool { return s.Broadcasts() == 1 })
+}
+
+func TestWatchdogIsReplaced(t *testing.T) {
+	warnings := make(chan string, 100)
+	s, err := Start(func(message string) { warnings <- message })
+	if err != nil {
+		t.Fatal(err)
+	}
+	sc := run(t, s, time.Hour, daemon+"exec sleep 1000")
+	pid := sc.line()
+	awaitCommand(t, s)
+	for _, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGSTOP} {
+		old := watchdogPID(s)
+		syscall.Kill(old, signal)
+		until(t, "a new watchdog", func() bool {
+			for range 100 { // fills the pipe of a suspended watchdog
+				s.SetDeadline(time.Now().Add(time.Hour), 0)
+			}
+			return watchdogPID(s) != old
+		})
+		if warning := <-warnings; !strings.Contains(warning, "watchdog") || !exists(pid) {
+			t.Errorf("after %v, the warning is %q; the daemon exists: %v", signal, warning, exists(pid))
 		}
 	}
-	until(t, "the report", func() bool { return s.Broadcasts() == 1 })
+	s.watchdog.close() // the watchdog sees the same when this process is killed
+	if r := <-sc.result; r.Signal != syscall.SIGKILL {
+		t.Errorf("the result is %+v, want SIGKILL", r)
+	}
+	until(t, "the end of the daemon", func() bool { return !exists(pid) })
+	s.Close()
+}
+
+func TestReplacementKeepsTheDeadline(t *testing.T) {
+	s := supervise(t)
+	sc := run(t, s, time.Hour, "echo ready; exec sleep 1000")
+	sc.line()
+	awaitCommand(t, s)
+	old := watchdogPID(s)
+	suspend(t, strconv.Itoa(old))
+	s.SetDeadline(time.Now(), 0)
+	syscall.Kill(old, syscall.SIGKILL)
+	if r := <-sc.result; r.Signal != syscall.SIGKILL {
+		t.Errorf("the result is %+v, want SIGKILL", r)
+	}
+}
+
+func suspend(t *testing.T, pid string) {
+	n, _ := strconv.Atoi(pid)
+	syscall.Kill(n, syscall.SIGSTOP)
+	until(t, "the suspension of "+pid, func() bool {
+		stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+		return slices.Contains(strings.Fields(string(stat)), "T")
+	})
+}
+
+func TestSuspendedProcessesCanSave(t *testing.T) {
+	const saves = `trap "echo saved; exit" TERM; echo $$; while :; do sleep 0.02; done`
+	sc := run(t, supervise(t), 30*time.Second, `setsid sh -c '`+saves+`' & `+saves)
+	for _, pid := range []string{sc.line(), sc.line()} {
+		suspend(t, pid)
+	}
+	sc.stop()
+	if r := <-sc.result; r.Killed || sc.line()+sc.line() != "savedsaved" {
+		t.Errorf("the result is %+v, or a process has not saved", r)
+	}
 }
 
 func FuzzParseStat(f *testing.F) {

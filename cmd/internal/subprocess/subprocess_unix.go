@@ -4,15 +4,12 @@ package subprocess
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"os/signal"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -27,34 +24,27 @@ const (
 
 // Supervisor runs commands. It is safe for concurrent use. A program can have only one at a time.
 type Supervisor struct {
-	orders     *os.File
-	broadcasts atomic.Uint64
-	scanner    scanner
-	closed     chan struct{}
+	watchdog *keeper
+	scanner  scanner
+	closed   chan struct{}
 
-	reader, reaper sync.WaitGroup
+	reaper sync.WaitGroup
 
 	mu    sync.Mutex            // held while a child is started or reaped
 	exits map[int]chan<- Result // by process ID
 }
 
-// Start starts the watchdog.
-func Start() (*Supervisor, error) {
+// Start starts the watchdog. If it has to be replaced later, warn receives a message for the operator.
+func Start(warn func(message string)) (*Supervisor, error) {
 	adoptOrphans()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // children inherit an ignored signal, but not a handled one
-	orders, reports, err := startWatchdog()
-	if err != nil {
+	s := &Supervisor{closed: make(chan struct{}), exits: map[int]chan<- Result{}}
+	var err error
+	if s.watchdog, err = keepWatchdog(&s.mu, warn); err != nil {
 		return nil, fmt.Errorf("cannot start the watchdog process: %w", err)
 	}
-	s := &Supervisor{orders: orders, closed: make(chan struct{}), exits: map[int]chan<- Result{}}
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
-	s.reader.Go(func() {
-		defer reports.Close()
-		for readReport(reports) == nil {
-			s.broadcasts.Add(1)
-		}
-	})
 	s.reaper.Go(func() {
 		defer signal.Stop(children)
 		for open := true; open; s.reap() {
@@ -66,41 +56,6 @@ func Start() (*Supervisor, error) {
 		}
 	})
 	return s, nil
-}
-
-func startWatchdog() (orders, reports *os.File, err error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, nil, err
-	}
-	stdin, orders, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer stdin.Close()
-	reports, stdout, err := os.Pipe()
-	if err != nil {
-		orders.Close()
-		return nil, nil, err
-	}
-	cmd := &exec.Cmd{Path: self, Args: []string{watchdogName}, Env: []string{}, Stdin: stdin, Stdout: stdout, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
-	err = cmd.Start()
-	stdout.Close()
-	if err == nil {
-		cmd.Process.Release()
-		err = readReport(reports)
-	}
-	if err != nil {
-		orders.Close()
-		reports.Close()
-		return nil, nil, err
-	}
-	return orders, reports, nil
-}
-
-func readReport(r io.Reader) error {
-	_, err := io.ReadFull(r, make([]byte, 1))
-	return err
 }
 
 // reap collects all children that have exited, including adopted orphans.
@@ -124,24 +79,18 @@ func (s *Supervisor) reap() {
 
 // Close kills the commands that are still running, and ends the watchdog.
 func (s *Supervisor) Close() {
-	s.orders.Close()
-	s.reader.Wait()
+	s.watchdog.close()
 	close(s.closed)
 	s.reaper.Wait()
 }
 
 // Broadcasts counts the SIGTERMs that the watchdog has received. The watchdog has its own process group, so each one shows that the signal
 // was sent to all processes of the service, as systemd does by default.
-func (s *Supervisor) Broadcasts() uint64 { return s.broadcasts.Load() }
+func (s *Supervisor) Broadcasts() uint64 { return s.watchdog.broadcasts.Load() }
 
 // SetDeadline replaces the time at which all commands receive SIGTERM, followed by SIGKILL after the grace period. It applies even if this
 // process is suspended. A command that is already stopping receives no second SIGTERM.
-func (s *Supervisor) SetDeadline(t time.Time, grace time.Duration) {
-	left := time.Until(t)
-	s.send(order{Verb: deadline, Term: left, Kill: left + grace})
-}
-
-func (s *Supervisor) send(o order) { json.NewEncoder(s.orders).Encode(o) }
+func (s *Supervisor) SetDeadline(t time.Time, grace time.Duration) { s.watchdog.setDeadline(t, grace) }
 
 // Run runs a command in a process group of its own, and returns when it and all its descendants have ended. When ctx ends or the command
 // exits, they receive SIGTERM, and SIGKILL after the period that grace then returns. The command's outputs must be files or nil. An error
@@ -151,14 +100,14 @@ func (s *Supervisor) Run(ctx context.Context, cmd *exec.Cmd, grace func() time.D
 	if err != nil {
 		return result, err
 	}
-	s.send(order{Verb: add, Tag: t.tag, Group: t.group})
-	defer s.send(order{Verb: remove, Tag: t.tag})
+	s.watchdog.command(order{Verb: add, Tag: t.tag, Group: t.group})
+	defer s.watchdog.command(order{Verb: remove, Tag: t.tag})
 	select {
 	case result = <-exit:
 		exit = nil
 	case <-ctx.Done():
 	}
-	s.send(order{Verb: stopping, Tag: t.tag})
+	s.watchdog.command(order{Verb: stopping, Tag: t.tag})
 	t.signal(s.scanner.scan(), syscall.SIGTERM)
 	killed, expired := false, time.After(grace())
 	for pause := firstPoll; exit != nil || !t.ended(&s.scanner); pause = min(2*pause, lastPoll) {

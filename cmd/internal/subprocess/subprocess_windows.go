@@ -13,7 +13,7 @@ var errUnsupported = errors.New("this command needs Unix process groups; run it 
 type Supervisor struct{}
 
 // Start returns an error.
-func Start() (*Supervisor, error) { return nil, errUnsupported }
+func Start(func(string)) (*Supervisor, error) { return nil, errUnsupported }
 
 // Close does nothing.
 func (*Supervisor) Close() {}

@@ -16,6 +16,9 @@ const tagLimit = unix.RLIMIT_LOCKS
 // adoptOrphans makes this process the parent of its children's orphans, so that it can reap them even in a container without an init.
 func adoptOrphans() { unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
+// runningProgram returns a path to this program's code, even if an upgrade has replaced or removed its file.
+func runningProgram(string) string { return "/proc/self/exe" }
+
 // groupAttributes also kills the child if the watchdog dies together with this process.
 func groupAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

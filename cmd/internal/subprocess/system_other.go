@@ -8,6 +8,8 @@ import "syscall"
 
 func adoptOrphans() {}
 
+func runningProgram(path string) string { return path }
+
 func groupAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 func setTag(uint64) (restore func()) { return func() {} }

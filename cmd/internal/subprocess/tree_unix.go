@@ -83,8 +83,17 @@ func (t *tree) update(in *table) {
 }
 
 // signal sends a signal to the group and to the members outside it. It reports whether the snapshot has any members.
+// SIGCONT follows SIGTERM, which a suspended process could not handle.
 func (t *tree) signal(in *table, signal syscall.Signal) bool {
 	t.update(in)
+	t.kill(signal)
+	if signal == syscall.SIGTERM {
+		t.kill(syscall.SIGCONT)
+	}
+	return len(t.known) > 0
+}
+
+func (t *tree) kill(signal syscall.Signal) {
 	if t.group != 0 {
 		syscall.Kill(-t.group, signal)
 	}
@@ -93,7 +102,6 @@ func (t *tree) signal(in *table, signal syscall.Signal) bool {
 			syscall.Kill(pid, signal)
 		}
 	}
-	return len(t.known) > 0
 }
 
 // ended reports whether all members have exited.

@@ -59,6 +59,13 @@ func (r *workRun) environment(job *backend.Job) []string {
 // runJob runs the command for one assignment, and logs how it ended.
 func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun}
+	if strings.ContainsRune(job.Channel, 0) { // a failure would let any client mark this worker as failing
+		r.output.log(name, "skipped, because an environment variable cannot hold the NUL character in its name")
+		job.Finish()
+		return nil
+	}
+	r.tokens.Store(job.Token, nil)
+	defer r.tokens.Delete(job.Token)
 	if job.FinalRun {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, r.cmd.FinalRunTimeout, errFinalRunTimeout)

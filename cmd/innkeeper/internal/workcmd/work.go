@@ -21,6 +21,7 @@ import (
 	"innkeeper/cmd/internal/subprocess"
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/work"
 )
 
@@ -31,6 +32,9 @@ const (
 	maxLeaseGrace = 24 * time.Hour
 	// pingAfter is the silence after which an HTTP/2 connection is tested, and also the time for the answer.
 	pingAfter = 2 * time.Second
+	// These bound the proxy's connections that have not presented a job's token. Jobs may use other credentials.
+	spareConnections  = 256
+	connectionsPerJob = 4
 )
 
 // Cmd is innkeeper work.
@@ -116,7 +120,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	r := &workRun{cmd: c, environ: env.Environ, signals: env.Signals, transport: transport, output: newWorkOutput(env)}
 	defer r.output.close()
 	var err error
-	if r.supervisor, err = subprocess.Start(); err != nil {
+	if r.supervisor, err = subprocess.Start(r.warn); err != nil {
 		return err
 	}
 	defer r.supervisor.Close()
@@ -127,7 +131,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
 	cfg.Drain, cfg.OnLease, cfg.OnError, cfg.OnNodes = drain, r.renewed, r.failed, r.learned
-	cfg.OnNotice = func(text string) { r.log("%s", text) }
+	cfg.OnNotice = r.warn
 	err = backend.Work(ctx, cfg, r.runJob)
 	stop()
 	wg.Wait()
@@ -152,6 +156,7 @@ type workRun struct {
 	output     *workOutput
 	supervisor *subprocess.Supervisor
 
+	tokens     sync.Map                  // the set of the running jobs' tokens
 	proxyURL   atomic.Pointer[string]    // nil while the worker knows only one address
 	terminated atomic.Pointer[time.Time] // when the worker received SIGTERM
 
@@ -162,6 +167,15 @@ type workRun struct {
 }
 
 func (r *workRun) log(format string, args ...any) { r.output.log("", format, args...) }
+
+func (r *workRun) warn(message string) { r.log("%s", message) }
+
+// fromJob reports whether a request to the proxy carries the token of a running job.
+func (r *workRun) fromJob(request *http.Request) bool {
+	credentials, _ := auth.FromRequest(request, request.URL.Query())
+	_, ok := r.tokens.Load(credentials.Token)
+	return ok
+}
 
 // learned starts the processes' proxy when there is a choice of nodes. A single address is a load balancer or the only node, so processes
 // use it directly. They also do if the worker has a client certificate, which the proxy would lend to every local user.
@@ -178,7 +192,7 @@ func (r *workRun) learned(urls []string) {
 		r.log("processes will depend on a single node, because their proxy cannot listen: %v", err)
 		return
 	}
-	r.proxy = failover.NewProxy(l, r.transport, urls)
+	r.proxy = failover.NewProxy(l, r.transport, urls, failover.Clients{Trusted: r.fromJob, MaxUntrusted: spareConnections + connectionsPerJob*r.cmd.Capacity})
 	r.proxyURL.Store(new("http://" + l.Addr().String()))
 }
 
