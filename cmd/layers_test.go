@@ -118,7 +118,7 @@ var layers = []layer{
 	},
 	{path: "transport/telemetry/tracing", imports: "channel/frame", reason: "spans are recorded and exported independently of the traced code"},
 	{
-		path: "transport", imports: `actor/turn channel channel/annotations channel/frame channel/history channel/host cluster/clock cluster/rawsocket
+		path: "transport", imports: `actor/turn channel channel/annotations channel/frame channel/history channel/host channel/serial cluster/clock cluster/rawsocket
 			cluster/ring cluster/tables cluster/topology raftstore/workers transport/egress transport/web/httpclient transport/telemetry/tracing`,
 		reason: "it reaches owners through an interface, and never uses gossip or Raft",
 	},

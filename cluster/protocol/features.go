@@ -50,4 +50,5 @@ var (
 	UsageChanges      = Feature{"incremental usage records", Level5}
 
 	StableOutboxRows = Feature{"outbox rows that keep their identity when they are updated", Level6}
+	CatchUp          = Feature{"the channel parameter after", Level6} // an older gateway ignores it, so a job would miss messages
 )

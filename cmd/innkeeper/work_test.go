@@ -52,10 +52,10 @@ func TestWork(t *testing.T) {
 	t.Run("a process runs while its channel is occupied", func(t *testing.T) {
 		const name = `feed:$(exit 1) "x"`
 		w := work(t, "feed", `trap 'echo ending >&2; exit' TERM; echo "key=$INNKEEPER_KEY."
-			`+beProgram+`=1 "$PROGRAM" publish "$INNKEEPER_CHANNEL" "from $INNKEEPER_FENCING_TOKEN since $INNKEEPER_SINCE_MS"; sleep 1000 & echo "child $!"; wait`)
+			`+beProgram+`=1 "$PROGRAM" publish "$INNKEEPER_CHANNEL" "from $INNKEEPER_FENCING_TOKEN since $INNKEEPER_SINCE_MS after $INNKEEPER_AFTER"; sleep 1000 & echo "child $!"; wait`)
 		watcher := s.runClient(t, "subscribe", "--passive", "--rewind", "1", name)
 		user := s.runClient(t, "subscribe", name)
-		watcher.awaitOutput(`from \d{16} since \d{13}`)
+		watcher.awaitOutput(`from \d{16} since \d{13} after \d{13}`)
 		child := w.awaitOutput(`\[.*feed:.*\] child (\d+)`)[1]
 		w.awaitOutput(`\] key=\.`)
 		s.runClient(t, "workers", "feed").refused(terminal.ExitOK, "running", "active")

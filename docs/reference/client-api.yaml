@@ -169,6 +169,11 @@ paths:
         description: Start with recent messages, by count (5) or age (2m).
         schema:
           type: string
+      - name: after
+        in: query
+        description: Start at a Unix time in milliseconds, or after the message with a serial. It overrides rewind.
+        schema:
+          type: string
       - name: enveloped
         in: query
         description: If false, send only the payload.
@@ -224,6 +229,11 @@ paths:
       - name: rewind
         in: query
         description: Start with recent messages, by count (5) or age (2m).
+        schema:
+          type: string
+      - name: after
+        in: query
+        description: Start at a Unix time in milliseconds, or after the message with a serial. It overrides rewind.
         schema:
           type: string
       - name: enveloped
@@ -1618,6 +1628,7 @@ components:
         final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and then exit, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
+        after: {type: string, description: 'The value of the channel parameter after that starts at since_ms. Only in start, and only if all nodes support feature level 6.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
     Message:
       type: object

@@ -41,6 +41,33 @@ describe('one cluster of three nodes', () => {
         link.close();
       });
 
+      test('the parameter after delivers a backlog and the live messages once, also across a reconnection', async () => {
+        const [size, backlog, total] = [50, 1500, 2000];
+        const rest = cluster.rest(1, { useBinaryProtocol }).channels.get(name('after'));
+        const publish = async (from, to) => {
+          for (let n = from; n < to; n += size) await rest.publish(Array.from({ length: size }, (_, i) => ({ data: String(n + i) })));
+        };
+        await publish(0, backlog);
+        const [, saved] = (await rest.history({ direction: 'forwards', limit: 2 })).items;
+        const link = await proxy(cluster.port(0));
+        const c = await connected(realtime(link.port, { useBinaryProtocol }));
+        const ch = c.channels.get(rest.name, { params: { after: saved.serial } });
+        const got = queue('message');
+        const live = publish(backlog, total - size);
+        const attached = await ch.subscribe((m) => got.push(m.data));
+        assert.ok(attached.resumed && !attached.reason, JSON.stringify(attached));
+        assert.equal(ch.params.after, saved.serial);
+        link.off();
+        await within(8000, 'disconnected', c.connection.once('disconnected'));
+        link.to(cluster.port(2));
+        await connected(c);
+        await live;
+        await publish(total - size, total);
+        for (let n = 2; n < total; n++) assert.equal(await got.next(), String(n));
+        await closed(c);
+        link.close();
+      });
+
       test('publishes that are sent again over a cut connection are not doubled', async () => {
         const link = await proxy(cluster.port(0));
         const p = await connected(realtime(link.port, { useBinaryProtocol }));

@@ -23,7 +23,7 @@ const (
 
 var (
 	// knownParams are the channel parameters that can have an effect. Others are not kept, since they can be as large as a frame.
-	knownParams = []string{"modes", "occupancy", "rewind", "rewindLimit", "delta", "appendMode", "echo"}
+	knownParams = []string{"modes", "occupancy", "rewind", "rewindLimit", "after", "delta", "appendMode", "echo"}
 	// ignoredWithFilter have no effect on a filtered channel.
 	ignoredWithFilter = []string{"rewind", "rewindLimit", "delta"}
 )
@@ -45,7 +45,9 @@ func AttachRequest(a *wire.Attach, noEcho bool) gateway.AttachRequest {
 	req.Modes = wire.RequestedModes(params, a.Flags).ChannelModes()
 	req.NoEcho = params["echo"] == "false" || noEcho && params["echo"] != "true"
 	if req.Rewind, req.Invalid = parseRewind(params); a.Flags.Has(wire.FlagAttachResume) {
-		req.Rewind = nil // the client has been attached before, and has had its rewind
+		req.Rewind = nil // the client has been attached before, and has had its rewind or catch-up
+	} else if req.From == "" && req.Options != nil && req.Options.CatchUp != nil {
+		req.From = req.Options.CatchUp.Position
 	}
 	return req
 }
@@ -82,6 +84,14 @@ func parseOptions(name channelname.Name, frameParams map[string]string) (*gatewa
 		for _, key := range ignoredWithFilter {
 			delete(params, key)
 		}
+	}
+	if text, ok := params["after"]; ok {
+		var err error
+		if o.CatchUp, err = gateway.ParseCatchUp(text); err != nil {
+			return nil, errcode.Errorf(errcode.BadParamValue, "channel parameter after is %.80q; %v", text, err)
+		}
+		delete(params, "rewind")
+		delete(params, "rewindLimit")
 	}
 	o.Deltas, o.WholeAppends = params["delta"] == "vcdiff", params["appendMode"] == "full"
 	o.Category, o.Occupancy = wire.ParseOccupancy(params["occupancy"])

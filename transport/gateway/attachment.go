@@ -62,6 +62,13 @@ func (s subscription) recovery() *Recovery {
 	return s.options.Recovery
 }
 
+func (s subscription) catchUp() *CatchUp {
+	if s.options == nil {
+		return nil
+	}
+	return s.options.CatchUp
+}
+
 func (s subscription) onLoss() LossPolicy {
 	if s.options == nil {
 		return LossReport

@@ -35,8 +35,24 @@ type replay struct {
 // canceled reports whether the attachment has been removed or requested again.
 func (r *replay) canceled() bool { return r.attachment.replay != r }
 
+func (r *replay) expired() *errcode.Error {
+	if r.attachment.granted.catchUp().startsAt(r.serial) {
+		return errcode.Errorf(errcode.PositionExpired, "the channel's history does not reach back to the parameter after, so messages may have been missed")
+	}
+	return errcode.Errorf(errcode.PositionExpired, "channelSerial %.60q has expired: messages published since then may have been missed", r.serial)
+}
+
 // start begins the replay for an attachment that the owner has confirmed.
-func (p *replayer) start(a *attachment, m *frame.Registered) { p.fetch(p.begin(a, m)) }
+func (p *replayer) start(a *attachment, m *frame.Registered) {
+	if !a.granted.catchUp().followsAll(a.resumeFrom, m.Serial) {
+		p.fetch(p.begin(a, m))
+		return
+	}
+	a.resumeFrom = m.Serial
+	r := p.begin(a, m)
+	p.answer(r, Attached{Serial: m.Serial, Resumed: true})
+	p.finish(r, m.Serial)
+}
 
 // begin marks an attachment as replaying.
 func (p *replayer) begin(a *attachment, m *frame.Registered) *replay {
@@ -103,8 +119,7 @@ func (p *replayer) resume(r *replay, page *frame.HistoryResult) {
 		if len(page.Deliveries) > 0 {
 			start = page.Deliveries[0].Prev
 		}
-		p.answer(r, Attached{Serial: start, HasBacklog: backlog, Err: errcode.Errorf(errcode.PositionExpired,
-			"channelSerial %.60q has expired: messages published since then may have been missed", r.serial)})
+		p.answer(r, Attached{Serial: start, HasBacklog: backlog, Err: r.expired()})
 		r.serial, a.resumeFrom = start, start
 		a.startAt(start)
 	} else if !r.answered {
@@ -188,8 +203,12 @@ func (p *replayer) answer(r *replay, m Attached) {
 
 func (p *replayer) send(r *replay, d *frame.Delivery) {
 	a := r.attachment
-	if a.receives() {
-		p.fanout.unicast(a, d)
+	rest := a.granted.catchUp().rest(d)
+	if rest != d {
+		a.appends.since = d.Serial // it may lack the beginning of an omitted message
+	}
+	if rest != nil && a.receives() {
+		p.fanout.unicast(a, rest)
 	}
 	r.serial, a.resumeFrom = d.Serial, d.Serial // a regrant continues from here
 }

@@ -44,7 +44,7 @@ const (
 // ofCommands are variables that are no settings.
 var ofCommands = []string{FileEnv, CentrifugoFileEnv, TokenEnv, TokenEnv + FileSuffix, CAEnv, ClientCertEnv, ClientKeyEnv,
 	ContextEnv, URLEnv, KeyEnv, KeyEnv + FileSuffix, AdminEnv, JSONEnv,
-	EnvPrefix + "CHANNEL", EnvPrefix + "FENCING_TOKEN", EnvPrefix + "SINCE_MS", EnvPrefix + "TOKEN", EnvPrefix + "DIRECT_URL", EnvPrefix + "FINAL_RUN", // set by innkeeper work
+	EnvPrefix + "CHANNEL", EnvPrefix + "FENCING_TOKEN", EnvPrefix + "SINCE_MS", EnvPrefix + "TOKEN", EnvPrefix + "DIRECT_URL", EnvPrefix + "FINAL_RUN", EnvPrefix + "AFTER", // set by innkeeper work
 }
 
 // FileSuffix ends the name of a variable that names a file with the value.

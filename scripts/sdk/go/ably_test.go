@@ -101,6 +101,43 @@ func TestQuickStart(t *testing.T) {
 	})
 }
 
+// A subscriber starts at a time or inside a batch, while publishes continue. The backlog has more than one page.
+func TestCatchUp(t *testing.T) {
+	formats(t, func(t *testing.T, name string, format ably.ClientOption) {
+		const batches, size = 40, 30
+		ctx := t.Context()
+		publisher := connect(t, format).Channels.Get(name)
+		echoed := make(chan *ably.Message, 2*batches*size)
+		try(publisher.SubscribeAll(ctx, func(m *ably.Message) { echoed <- m }))(t)
+		publish := func(from, to int) error {
+			for ; from < to; from++ {
+				var batch []*ably.Message
+				for i := range size {
+					batch = append(batch, &ably.Message{Data: strconv.Itoa(from*size + i)})
+				}
+				if err := publisher.PublishMultiple(ctx, batch); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		must(t, publish(0, batches))
+		first, second := next(t, echoed), next(t, echoed)
+		published := make(chan error, 1)
+		go func() { published <- publish(batches, batches+10) }()
+		for after, from := range map[string]int{strconv.FormatInt(first.Timestamp, 10): 0, second.Serial: 2} {
+			heard := make(chan *ably.Message, 2*batches*size)
+			try(connect(t, format).Channels.Get(name, ably.ChannelWithParams("after", after)).SubscribeAll(ctx, func(m *ably.Message) { heard <- m }))(t)
+			for want := from; want < (batches+10)*size; want++ {
+				if m := next(t, heard); m.Data != strconv.Itoa(want) {
+					t.Fatalf("after %s: got %v, want %d", after, m.Data, want)
+				}
+			}
+		}
+		must(t, next(t, published))
+	})
+}
+
 func history(t *testing.T, request ably.HistoryRequest) (data []any) {
 	t.Helper()
 	pages := try(request.Pages(t.Context()))(t)

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
@@ -56,6 +58,7 @@ type Assignment struct {
 	Channel      string `json:"channel"`
 	FencingToken uint64 `json:"fencing_token"`
 	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied, or the oldest occupancy that was not saved began
+	After        string `json:"after,omitempty"`    // the channel parameter that starts at SinceMs; empty unless all nodes support it
 	Token        string `json:"token,omitempty"`
 	FinalRun     bool   `json:"final_run,omitempty"` // the channel is vacant, so the job must save its work and end
 }
@@ -197,6 +200,11 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 		u.Start = append(u.Start, Assignment{
 			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, ch.Name, ch.Token, now), FinalRun: ch.FinalRun,
 		})
+	}
+	if len(u.Start) > 0 && c.cfg.Features.Check(protocol.CatchUp).Usable() {
+		for i := range u.Start {
+			u.Start[i].After = strconv.FormatInt(u.Start[i].SinceMs, 10)
+		}
 	}
 	for _, ch := range changes.Stop {
 		u.Stop = append(u.Stop, Assignment{Channel: ch.Name, FencingToken: ch.Token})

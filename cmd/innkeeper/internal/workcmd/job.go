@@ -19,7 +19,10 @@ import (
 	"innkeeper/transport/backend/work"
 )
 
-const finalRunEnv = config.EnvPrefix + "FINAL_RUN"
+const (
+	finalRunEnv = config.EnvPrefix + "FINAL_RUN"
+	afterEnv    = config.EnvPrefix + "AFTER"
+)
 
 const (
 	// signalDelay is how long the result of a process is held back. A supervisor signals the processes of a service one by one, so a
@@ -40,13 +43,16 @@ var (
 func (r *workRun) environment(job *backend.Job) []string {
 	env := slices.DeleteFunc(slices.Clone(r.environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
-		return slices.Contains([]string{config.KeyEnv, config.TokenEnv, config.ContextEnv, finalRunEnv}, strings.TrimSuffix(name, config.FileSuffix))
+		return slices.Contains([]string{config.KeyEnv, config.TokenEnv, config.ContextEnv, finalRunEnv, afterEnv}, strings.TrimSuffix(name, config.FileSuffix))
 	})
 	if r.cmd.CAFile != "" {
 		env = append(env, config.CAEnv+"="+r.cmd.CAFile)
 	}
 	if job.FinalRun {
 		env = append(env, finalRunEnv+"=1")
+	}
+	if after, err := job.After(""); err == nil {
+		env = append(env, afterEnv+"="+after)
 	}
 	address := job.URL
 	if proxy := r.proxyURL.Load(); proxy != nil {

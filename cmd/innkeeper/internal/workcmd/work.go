@@ -55,7 +55,7 @@ type Cmd struct {
 func (Cmd) Help() string {
 	return `Start several copies for failover and more capacity. Each occupied channel is assigned to one of them. The key needs the operation "work" on the prefix. --url accepts several addresses, separated by commas.
 
-Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied.
+Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_AFTER, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied.
 
 On SIGTERM, the worker takes no new channels and waits for --drain-timeout. On SIGINT or a second signal, it stops its processes immediately.
 

@@ -1,0 +1,72 @@
+package gateway
+
+import (
+	"errors"
+	"math"
+	"strconv"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
+)
+
+// The range of plausible Unix times in milliseconds. Times in seconds or microseconds lie outside it.
+const (
+	minCatchUpMs = 100_000_000_000
+	maxCatchUpMs = 10_000_000_000_000
+)
+
+// CatchUp is a starting point that a client has chosen: a time, or a message that it has already handled.
+//
+// The replay starts at a position that needs no retained publish, and omits what precedes the starting point. It also does so when the
+// client resumes, because the client may know only that position.
+type CatchUp struct {
+	Position string // the value for AttachRequest.From
+
+	publish serial.Stamp // zero for a time
+	index   int          // of the last handled message in that publish
+}
+
+// ParseCatchUp reads a Unix time in milliseconds, the serial of a message, or the serial of a publish.
+func ParseCatchUp(text string) (*CatchUp, error) {
+	if ms, err := strconv.ParseUint(text, 10, 64); err == nil {
+		if ms != 0 && (ms < minCatchUpMs || ms > maxCatchUpMs) {
+			return nil, errors.New("a Unix time must be in milliseconds")
+		}
+		return &CatchUp{Position: serial.Point(int64(ms) - 1).Position()}, nil
+	}
+	publish, index, ok := serial.SplitMessage(text)
+	if !ok {
+		publish = text
+	}
+	at := serial.Parse(publish)
+	switch {
+	case at.IsZero():
+		return nil, errors.New("it must be a Unix time in milliseconds, or the serial of a message")
+	case !ok:
+		return &CatchUp{Position: at.Position(), publish: at, index: math.MaxInt}, nil
+	}
+	return &CatchUp{Position: serial.Point(at.UnixMs() - 1).Position(), publish: at, index: index}, nil
+}
+
+// startsAt reports whether a replay from a serial is the catch-up itself, and not a later resume. c may be nil.
+func (c *CatchUp) startsAt(from string) bool { return c != nil && from == c.Position }
+
+// followsAll reports whether a replay starts at a time after the channel's latest serial. The owner would treat that as an unknown
+// position, although the channel has only been quiet.
+func (c *CatchUp) followsAll(from, latest string) bool {
+	return c.startsAt(from) && c.publish.IsZero() && newer(from, latest)
+}
+
+// rest returns the part of a delivery that follows the starting point, or nil. c may be nil.
+func (c *CatchUp) rest(d *frame.Delivery) *frame.Delivery {
+	if c == nil {
+		return d
+	}
+	switch at := serial.Parse(d.Serial); {
+	case c.publish.Less(at):
+		return d
+	case at == c.publish && c.index < len(d.Messages)-1:
+		return lastMessages(d, len(d.Messages)-1-c.index)
+	}
+	return nil
+}
