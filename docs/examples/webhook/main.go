@@ -1,197 +1,86 @@
-// Command webhook starts a worker when a channel is occupied, and stops it when the channel is vacated.
+// Command webhook starts a clock when a channel is occupied, and stops it when the channel is vacated.
+//
+// Its clocks end with the process. For jobs that must survive a restart, use a worker group, as the worker example does.
 package main
 
 import (
-	"bytes"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/json"
 	"fmt"
-	"io"
 	"log"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"innkeeper/packaging/libraries/go/backend"
 )
 
-// work is what runs while somebody is there, until ctx ends. Put your own here: this one publishes the time.
-func work(ctx context.Context, channel string) {
-	ticks := time.NewTicker(time.Second)
-	defer ticks.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticks.C:
-			body, _ := json.Marshal(map[string]string{"name": "time", "data": now.Format(time.TimeOnly)})
-			if err := call("POST", "/channels/"+url.PathEscape(channel)+"/messages", body, nil); err != nil {
-				log.Print(err)
-			}
-		}
-	}
-}
-
-// workers are those that run, and how far events were applied.
-type workers struct {
-	mu      sync.Mutex
-	stop    map[string]context.CancelFunc // by channel
-	last    uint64                        // seq of the last event that was applied
-	cluster string                        // where it came from: another cluster numbers its events anew
-}
-
-func (w *workers) started(channel string) {
-	if w.stop[channel] != nil {
-		return
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	w.stop[channel] = cancel
-	go work(ctx, channel)
-	fmt.Println("started", channel)
-}
-
-func (w *workers) stopped(channel string) {
-	if cancel := w.stop[channel]; cancel != nil {
-		cancel()
-		delete(w.stop, channel)
-		fmt.Println("stopped", channel)
-	}
-}
-
-// sync starts and stops workers as channels are occupied now: at the start, and when events were missed.
-func (w *workers) sync() error {
-	occupied := map[string]bool{}
-	for cursor := ""; ; {
-		var page struct {
-			AsOf     uint64 `json:"as_of"`
-			Channels []struct{ Channel string }
-			Next     string
-		}
-		if err := call("GET", "/occupied?prefix=clock:&cursor="+url.QueryEscape(cursor), nil, &page); err != nil {
-			return err
-		}
-		for _, item := range page.Channels {
-			occupied[item.Channel] = true
-		}
-		if cursor = page.Next; cursor == "" {
-			w.last = page.AsOf
-			break
-		}
-	}
-	for channel := range w.stop {
-		if !occupied[channel] {
-			w.stopped(channel)
-		}
-	}
-	for channel := range occupied {
-		w.started(channel)
-	}
-	return nil
-}
-
-var client = http.Client{Timeout: 10 * time.Second} // requests wait while sync does
-
-// call asks Innkeeper, and reads the answer into result unless that is nil.
-func call(method, path string, body []byte, result any) error {
-	r, err := http.NewRequest(method, os.Getenv("BROKER_URL")+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	name, secret, _ := strings.Cut(os.Getenv("BROKER_KEY"), ":")
-	r.SetBasicAuth(name, secret)
-	r.Header.Set("Content-Type", "application/json")
-	answer, err := client.Do(r)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode >= 300 {
-		text, _ := io.ReadAll(answer.Body)
-		return fmt.Errorf("%s %s: %s", method, path, text)
-	}
-	if result == nil {
-		return nil
-	}
-	return json.NewDecoder(answer.Body).Decode(result)
-}
-
-// verified checks a signature as Standard Webhooks defines it. Old requests are refused, so that nobody can replay them.
-func verified(h http.Header, body []byte) bool {
-	sent, err := strconv.ParseInt(h.Get("Webhook-Timestamp"), 10, 64)
-	if err != nil || time.Since(time.Unix(sent, 0)).Abs() > 5*time.Minute {
-		return false
-	}
-	key, _ := base64.StdEncoding.DecodeString(strings.TrimPrefix(os.Getenv("WEBHOOK_SECRET"), "whsec_"))
-	mac := hmac.New(sha256.New, key)
-	fmt.Fprintf(mac, "%s.%d.%s", h.Get("Webhook-Id"), sent, body)
-	expected := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
-	for _, given := range strings.Fields(h.Get("Webhook-Signature")) {
-		if hmac.Equal([]byte(given), []byte(expected)) {
-			return true
-		}
-	}
-	return false
-}
-
-func (w *workers) ServeHTTP(answer http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil || !verified(r.Header, body) {
-		answer.WriteHeader(http.StatusUnauthorized)
-		return
-	}
-	var batch struct {
-		Events []struct {
-			Seq               uint64
-			ID, Type, Channel string
-		}
-	}
-	if err := json.Unmarshal(body, &batch); err != nil {
-		http.Error(answer, err.Error(), http.StatusBadRequest)
-		return
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, event := range batch.Events {
-		from := event.ID[:max(0, strings.LastIndex(event.ID, "-"))]
-		if event.Type == "gap" || from != w.cluster {
-			if err := w.sync(); err != nil {
-				http.Error(answer, err.Error(), http.StatusServiceUnavailable) // the events come again
-				return
-			}
-		}
-		if event.Type == "gap" {
-			continue
-		}
-		w.cluster = from
-		if event.Seq <= w.last {
-			continue // sent again
-		}
-		switch event.Type {
-		case "occupied":
-			w.started(event.Channel)
-		case "vacated":
-			w.stopped(event.Channel)
-		}
-		w.last = event.Seq
-	}
-	answer.WriteHeader(http.StatusNoContent)
-}
+// clocks maps each occupied channel to the function that stops its clock. Different channels are handled concurrently.
+var clocks sync.Map
 
 func main() {
-	w := &workers{stop: map[string]context.CancelFunc{}}
-	if err := w.sync(); err != nil {
+	receiver, err := backend.Receive(backend.ReceiveConfig{Secrets: []string{os.Getenv("WEBHOOK_SECRET")}}, handle)
+	if err != nil {
 		log.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("PORT"))
+	listener, err := net.Listen("tcp", "127.0.0.1:"+os.Getenv("PORT"))
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println("ready")
-	log.Fatal(http.Serve(l, w))
+	server := &http.Server{Handler: receiver, ReadTimeout: time.Minute}
+	log.Fatal(server.Serve(listener))
+}
+
+func handle(_ context.Context, event backend.Event) error {
+	switch stop, running := clocks.Load(event.Channel); {
+	case event.Type == "occupied" && !running:
+		ctx, cancel := context.WithCancel(context.Background())
+		clocks.Store(event.Channel, cancel)
+		go clock(ctx, event.Channel)
+		fmt.Println("started", event.Channel)
+	case event.Type == "vacated" && running:
+		clocks.Delete(event.Channel)
+		stop.(context.CancelFunc)()
+		fmt.Println("stopped", event.Channel)
+	}
+	return nil
+}
+
+// clock runs until ctx ends. Replace it with your own job.
+func clock(ctx context.Context, channel string) {
+	for ctx.Err() == nil {
+		if err := publishTime(ctx, channel); err != nil && ctx.Err() == nil {
+			log.Print(err)
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+func publishTime(ctx context.Context, channel string) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	body := fmt.Sprintf(`{"name":"time","data":%q}`, time.Now().Format(time.TimeOnly))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv("BROKER_URL")+"/channels/"+url.PathEscape(channel)+"/messages", strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	name, secret, _ := strings.Cut(os.Getenv("BROKER_KEY"), ":")
+	request.SetBasicAuth(name, secret)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusCreated {
+		return fmt.Errorf("the publish was refused with status %s", response.Status)
+	}
+	return nil
 }
