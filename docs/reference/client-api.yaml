@@ -713,6 +713,7 @@ paths:
         description: The next value of the previous page.
         schema:
           type: string
+      - $ref: '#/components/parameters/cluster'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -732,6 +733,7 @@ paths:
                 - as_of
                 - channels
                 properties:
+                  cluster: {$ref: '#/components/schemas/ClusterPrefix'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -777,6 +779,7 @@ paths:
         description: The next value of the previous page.
         schema:
           type: string
+      - $ref: '#/components/parameters/cluster'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -796,6 +799,7 @@ paths:
                 - as_of
                 - members
                 properties:
+                  cluster: {$ref: '#/components/schemas/ClusterPrefix'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -851,6 +855,7 @@ paths:
         description: Comma-separated event types to include.
         schema:
           type: string
+      - $ref: '#/components/parameters/cluster'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -871,6 +876,7 @@ paths:
                 - last
                 - events
                 properties:
+                  cluster: {$ref: '#/components/schemas/ClusterPrefix'}
                   first:
                     type: integer
                     description: The seq from which all of the app's events are retained.
@@ -1456,7 +1462,7 @@ paths:
               properties:
                 cursor: {type: integer, description: 'The cursor of the last response, or 0 if the worker runs nothing.'}
                 prefix: {type: string, description: 'With cursor 0, creates the group or checks its prefix.'}
-                capacity: {type: integer, default: 100, minimum: 1, maximum: 100000}
+                capacity: {type: integer, default: 100, minimum: 1, maximum: 100000, description: 'With cursor 0, omitting it causes a notice.'}
                 lease_ms: {type: integer, default: 8000, minimum: 2000, maximum: 240000, description: Applies when the worker joins.}
                 draining: {type: boolean, description: Take no new assignments from now on.}
                 final_run:
@@ -1477,7 +1483,9 @@ paths:
                         type: string
                         enum: [released, finished, failed]
                         default: released
-                        description: After a stop or a final run, finished means that the job has saved its work, and failed is logged and counted.
+                        description: >-
+                          After a stop or a final run, finished means that the job has saved its work, and failed is logged and counted.
+                          With cursor 0, finished is treated as released.
                       error: {type: string, description: The first 256 bytes are kept.}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
@@ -1563,6 +1571,12 @@ components:
         minimum: 1
         maximum: 1000
         default: 100
+    cluster:
+      name: cluster
+      in: query
+      description: The cluster value of an earlier response. Another cluster, such as a restored one, refuses the request with code 40011.
+      schema:
+        type: string
     direction:
       name: direction
       in: query
@@ -1602,6 +1616,9 @@ components:
                   message:
                     type: string
   schemas:
+    ClusterPrefix:
+      type: string
+      description: The first 8 characters of the cluster ID, which changes with a restore. It is also in the header X-Innkeeper-Cluster.
     WorkerGroup:
       type: object
       required: [app, id, prefix, workers, capacity, assigned, waiting, total, finished, failed]

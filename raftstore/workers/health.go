@@ -123,6 +123,9 @@ func (t *task) crashes() bool {
 // reportedFor is how long a failing worker is a problem after its last failure. In an idle group, it has no way to recover.
 const reportedFor = 5 * time.Minute
 
+// StuckAfter is how long a worker may take to release a job after the request to stop it. Until then, the channel gets no other job.
+const StuckAfter = 5 * time.Minute
+
 // Health is a group with what the cluster's status needs to judge it.
 type Health struct {
 	Group
@@ -130,12 +133,36 @@ type Health struct {
 	Broken    int     // failing workers that have failed recently
 	Unclaimed int     // final runs that none of the workers would take
 	Last      Failure // of a job if one is listed, or else of a worker
+
+	Stuck       int     // jobs that were asked to stop more than StuckAfter ago
+	OldestStuck Channel // the first of them
 }
 
-// Health describes all groups. Its cost grows with the numbers of workers and of channels that have failed repeatedly.
+// findStuck counts the jobs that do not stop. For a request to stop that was loaded from a snapshot, the time counts from the first call.
+func (h *Health) findStuck(g *group, nowMs int64) {
+	var oldest *task
+	for t := range g.stopping {
+		if t.stopMs == 0 {
+			t.stopMs = nowMs
+		}
+		if nowMs-t.stopMs < StuckAfter.Milliseconds() {
+			continue
+		}
+		h.Stuck++
+		if oldest == nil || t.Changed < oldest.Changed {
+			oldest = t
+		}
+	}
+	if oldest != nil {
+		h.OldestStuck = oldest.describe()
+	}
+}
+
+// Health describes all groups. Its cost grows with the numbers of workers, of stopping jobs and of channels that have failed repeatedly.
 func (s *State) Health(nowMs int64) (list []Health) {
 	for _, g := range s.allGroups() {
 		h := Health{Group: g.summary()}
+		h.findStuck(g, nowMs)
 		for t := range g.crashing {
 			if t.worker == nil || nowMs-t.AssignedMs < provenAfter.Milliseconds() {
 				h.Crashing++

@@ -132,3 +132,28 @@ func TestNewWorkerEndsTheBackoffs(t *testing.T) {
 		t.Errorf("after the fix, got %+v", f.health())
 	}
 }
+
+func TestUnreleasedStopIsReported(t *testing.T) {
+	f := newFleet(t, nil)
+	f.join("w", 10)
+	f.occupy("feed:a", "feed:b")
+	f.Vacate([]byte("app"), []byte("feed:a"), f.nowMs)
+	f.nowMs += StuckAfter.Milliseconds() - 1
+	f.Occupy([]byte("app"), []byte("feed:a"), f.nowMs) // does not restart the time
+	if h := f.health(); h.Stuck != 0 {
+		t.Fatalf("reported too early: %+v", h)
+	}
+	f.nowMs++
+	h := f.health()
+	if h.Stuck != 1 || h.OldestStuck.Name != "feed:a" || h.OldestStuck.Worker != "w" {
+		t.Fatalf("not reported: %+v", h)
+	}
+	loaded := reload(t, f.State)
+	if loaded.Health(f.nowMs)[0].Stuck != 0 || loaded.Health(f.nowMs + StuckAfter.Milliseconds())[0].Stuck != 1 {
+		t.Error("a state from a snapshot does not count from the first call")
+	}
+	f.update("w", false, Release{Token: h.OldestStuck.Token})
+	if h := f.health(); h.Stuck != 0 {
+		t.Fatalf("reported after the release: %+v", h)
+	}
+}

@@ -47,6 +47,7 @@ type group struct {
 	waiting, backoff taskQueue
 	finals           taskQueue          // in FinalWaiting
 	crashing         map[*task]struct{} // see task.crashes
+	stopping         map[*task]struct{} // in Stopping or Reoccupied
 	counts           [phases]int
 	pools            []*pool // one for each of its Quotas
 }
@@ -88,6 +89,7 @@ type task struct {
 	worker  *worker       // while its phase is held
 	element *list.Element // in worker.tasks
 	index   int           // in the queue of its phase
+	stopMs  int64         // when its job was asked to stop; only for Health, and not stored in snapshots
 }
 
 type taskRecord struct {
@@ -166,7 +168,7 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 		}
 		if t.Phase == FinalRunning {
 			t.Missed = true
-			s.requestStop(t)
+			s.requestStop(t, timeMs)
 		}
 		g.enterPhase(t, Reoccupied)
 	}
@@ -183,7 +185,7 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 		switch g.owe(t); {
 		case t.worker != nil:
 			if t.Phase == Running {
-				s.requestStop(t)
+				s.requestStop(t, timeMs)
 			}
 			g.enterPhase(t, Stopping)
 		case t.Unsaved:
@@ -196,8 +198,8 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 }
 
 // requestStop makes the end of an assignment the newest change of its worker.
-func (s *State) requestStop(t *task) {
-	t.Changed = s.next()
+func (s *State) requestStop(t *task, nowMs int64) {
+	t.Changed, t.stopMs = s.next(), nowMs
 	t.worker.tasks.MoveToBack(t.element)
 	s.touch(t.worker)
 }
@@ -226,6 +228,12 @@ func (g *group) enterPhase(t *task, p Phase) {
 	if q := g.queueOf(p); q != nil {
 		heap.Push(q, t)
 	}
+	if p.stopping() {
+		if g.stopping == nil {
+			g.stopping = map[*task]struct{}{}
+		}
+		g.stopping[t] = struct{}{}
+	}
 	if t.crashes() {
 		if g.crashing == nil {
 			g.crashing = map[*task]struct{}{}
@@ -240,6 +248,7 @@ func (g *group) leavePhase(t *task) {
 		heap.Remove(q, t.index)
 	}
 	delete(g.crashing, t)
+	delete(g.stopping, t)
 	t.RetryMs = 0
 }
 

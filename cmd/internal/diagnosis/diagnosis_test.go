@@ -103,6 +103,9 @@ func TestAssess(t *testing.T) {
 			last := workers.Failure{Worker: "w", Channel: "bot:1", Error: "exit\nstatus 3"}
 			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Total: 5}, Crashing: 4, Last: last}}
 		}, "degraded workers_failing", `bots of app shop has failing jobs: the jobs of 4 of its 5 channels keep failing; last error on worker w: "exit\nstatus 3"`},
+		{"jobs that do not stop", func(f *Facts) {
+			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots"}, Stuck: 2, OldestStuck: workers.Channel{Name: "bot:1", Worker: "w"}}}
+		}, "degraded workers_failing", `of their stop: 2; their channels get no new job; the oldest is "bot:1" on worker w`},
 		{"final runs that no worker takes", func(f *Facts) {
 			f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "shop", ID: "bots", Capacity: 2, Waiting: 1}, Unclaimed: 1}}
 		}, "degraded workers_lacking", "has no worker for final runs"},

@@ -8,7 +8,7 @@ import (
 	"innkeeper/transport/admin"
 )
 
-// workerGroups reports groups whose jobs keep failing, and groups whose channels no worker can take. Channels also wait after a single
+// workerGroups reports groups whose jobs keep failing or do not stop, and groups whose channels no worker can take. Channels also wait after a single
 // failure or because of a limit, which is normal.
 func (a *assessment) workerGroups() {
 	for _, g := range a.WorkerGroups {
@@ -16,6 +16,14 @@ func (a *assessment) workerGroups() {
 		if g.Crashing > 0 || g.Broken > 0 {
 			a.add(workersFailing, admin.Problem{
 				App: g.App, Summary: name + " has failing jobs", Detail: describeFailures(g), Remedy: "see the workers' output, and run: innkeeper workers " + g.ID,
+			})
+		}
+		if g.Stuck > 0 {
+			a.add(workersFailing, admin.Problem{
+				App: g.App, Summary: name + " has jobs that do not stop",
+				Detail: fmt.Sprintf("jobs not released within %.0f minutes of their stop: %d; their channels get no new job; the oldest is %.100q on worker %s",
+					workers.StuckAfter.Minutes(), g.Stuck, g.OldestStuck.Name, g.OldestStuck.Worker),
+				Remedy: "restart that worker, and make it release every assignment that a response lists under stop",
 			})
 		}
 		switch {

@@ -118,6 +118,18 @@ func TestWorkerRequests(t *testing.T) {
 				a.Fatalf("the job runs again, but the status is %s", status)
 			}
 		})
+		c.Go("finished after a lost lease", func(a *nodetest.App) {
+			w := &apiWorker{App: a.CreateWithAllDialects(), id: "one"}
+			a.Expect(w.poll("").Notice, "at most 100 channels")
+			a.MustOpen("pusher/websocket", nodetest.Ann, "private:doc")
+			job := w.next().Start[0]
+			w.cursor = 0
+			u := w.release(job, "finished")
+			a.Expect(u.Notice, `treated as "released"`)
+			if len(u.Start) != 1 || u.Start[0].FencingToken <= job.FencingToken {
+				a.Fatalf("the occupied channel has no new job: %+v", u)
+			}
+		})
 		c.Go("Pusher's spelling", func(a *nodetest.App) {
 			put := func(group, prefix string) error {
 				_, err := a.Call("PUT", groupsURL(a, "/"+group), `{"prefix":"`+prefix+`"}`)
@@ -133,7 +145,7 @@ func TestWorkerRequests(t *testing.T) {
 				a.Refused(put("g", prefix), `use \"`+spelling+`\"`)
 			}
 			for i, prefix := range []string{"orders.", "private:orders.", "priv", ""} {
-				answer, err := a.Call("POST", groupsURL(a, fmt.Sprintf("/g%d/workers/w", i)), `{"prefix":"`+prefix+`"}`)
+				answer, err := a.Call("POST", groupsURL(a, fmt.Sprintf("/g%d/workers/w", i)), `{"capacity":5,"prefix":"`+prefix+`"}`)
 				a.Must(err)
 				if strings.Contains(answer, "notice") != (i == 0) || i == 0 && !strings.Contains(answer, "public:orders.") {
 					a.Fatalf("a worker with the prefix %q gets %s", prefix, answer)

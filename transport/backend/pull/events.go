@@ -14,9 +14,10 @@ const scanChunk = 1000
 
 // eventsAnswer is the body of GET /events.
 type eventsAnswer struct {
-	First  uint64           `json:"first"` // the app's events are complete from this seq on
-	Last   uint64           `json:"last"`  // newest; unless limit cut the answer short, it covers all up to here
-	Events []dispatch.Event `json:"events"`
+	First   uint64           `json:"first"` // the app's events are complete from this seq on
+	Last    uint64           `json:"last"`  // newest; unless limit cut the answer short, it covers all up to here
+	Events  []dispatch.Event `json:"events"`
+	Cluster string           `json:"cluster"`
 }
 
 func (h *Handler) events(r *http.Request, app string) (any, error) {
@@ -64,7 +65,7 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 
 // scan collects up to limit wanted events behind after, reading the log to its end if need be.
 func (h *Handler) scan(app string, want func(*dispatch.Event) bool, after uint64, limit int) (eventsAnswer, error) {
-	answer := eventsAnswer{Events: []dispatch.Event{}}
+	answer := eventsAnswer{Events: []dispatch.Event{}, Cluster: h.cluster()}
 	for at := after; ; {
 		first, last, events, err := h.source.Events(app, at, scanChunk)
 		if err != nil && at == 0 && first > 1 { // "the oldest you have"

@@ -42,6 +42,8 @@ func (s *fakeSource) Standing() standing.Standing {
 	return s.stands
 }
 
+func (s *fakeSource) ClusterID() string { return "c1" }
+
 func (s *fakeSource) stand(as standing.Standing) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -114,6 +114,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, answer func(r *h
 		return
 	}
 	app, _, err := h.authorize(r)
+	if err == nil {
+		err = h.checkCluster(r)
+	}
 	var v any
 	if err == nil {
 		ctx, done := h.inTouch(r)
@@ -126,6 +129,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, answer func(r *h
 		h.refuse(w, r, err)
 		return
 	}
+	w.Header().Set(clusterHeader, h.cluster())
 	respond(w, http.StatusOK, v)
 }
 

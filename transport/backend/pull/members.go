@@ -40,6 +40,7 @@ type membersAnswer struct {
 	AsOf    uint64   `json:"as_of"` // all pages of the listing reflect the events up to this seq
 	Members []Member `json:"members"`
 	Next    string   `json:"next,omitempty"` // cursor of the next page; absent on the last
+	Cluster string   `json:"cluster"`
 }
 
 func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
@@ -77,7 +78,7 @@ func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
 	case err != nil:
 		return nil, err
 	}
-	answer := membersAnswer{AsOf: c.asOf, Members: append([]Member{}, members...)}
+	answer := membersAnswer{AsOf: c.asOf, Cluster: h.cluster(), Members: append([]Member{}, members...)}
 	for i := range answer.Members {
 		answer.Members[i].User, _ = frame.SplitLoggedUser(members[i].User)
 	}

@@ -13,6 +13,7 @@ type occupiedAnswer struct {
 	AsOf     uint64         `json:"as_of"` // the seq that all pages of the listing are true for
 	Channels []occupiedItem `json:"channels"`
 	Next     string         `json:"next,omitempty"` // cursor of the next page; absent on the last
+	Cluster  string         `json:"cluster"`
 }
 
 type occupiedItem struct {
@@ -45,7 +46,7 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	case err != nil:
 		return nil, err
 	}
-	answer := occupiedAnswer{AsOf: c.asOf, Channels: make([]occupiedItem, 0, len(channels))}
+	answer := occupiedAnswer{AsOf: c.asOf, Cluster: h.cluster(), Channels: make([]occupiedItem, 0, len(channels))}
 	for _, o := range channels {
 		answer.Channels = append(answer.Channels, occupiedItem{o.Name, o.SinceMs, o.Seq})
 	}

@@ -15,6 +15,8 @@ var ErrCompacted = errors.New("pull: events since as_of are no longer retained")
 type Source interface {
 	// Standing says how far this copy can be trusted now.
 	Standing() standing.Standing
+	// ClusterID returns the ID of the cluster, or "" if this node does not know it yet.
+	ClusterID() string
 	// Events returns up to limit of an app's events with a seq greater than after, in order, and fewer only if there are no more. The
 	// app's events are complete from first on, and last is the newest seq of the log. Where after lies before first-1 it may return an
 	// error instead of the events; first and last are then true all the same.

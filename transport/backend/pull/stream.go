@@ -55,6 +55,9 @@ func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, e
 	if err != nil {
 		return nil, err
 	}
+	if err := h.checkCluster(r); err != nil {
+		return nil, err
+	}
 	q := r.URL.Query()
 	want, err := h.wanted(q, app)
 	if err != nil {
@@ -195,6 +198,7 @@ func (h *Handler) serveStream(w http.ResponseWriter, r *http.Request) {
 	}
 	header := w.Header()
 	header.Set("Content-Type", "text/event-stream")
+	header.Set(clusterHeader, h.cluster())
 	header.Set("Cache-Control", "no-store")
 	header.Set("X-Accel-Buffering", "no") // proxies that collect answers would hold events back
 	w.WriteHeader(http.StatusOK)

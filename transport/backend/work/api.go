@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -258,16 +257,6 @@ func (c *call) checkSpelling(prefix string) error {
 		return nil
 	}
 	return errcode.Errorf(errcode.BadParamValue, "the prefix %.100q matches no Pusher channel, because worker groups use Innkeeper's channel names; use %.120q", prefix, spelling)
-}
-
-// spellingNotice explains to a joining worker why it may get no channels. It returns "" if there is no doubt about the prefix.
-func (c *call) spellingNotice() string {
-	g, err := c.find(c.mayWork)
-	spelling, _ := c.cfg.PusherSpelling(c.id.App, g.Prefix)
-	if err != nil || spelling == "" {
-		return ""
-	}
-	return fmt.Sprintf("the prefix %.100q matches no Pusher channel; to serve the Pusher channels that start with it, use a group with the prefix %.120q", g.Prefix, spelling)
 }
 
 func (c *call) deleteGroup() (any, error) { return c.change(workers.OpDelete) }

@@ -82,6 +82,18 @@ func (p *Poll) validate() error {
 	return nil
 }
 
+// demoteFinished replaces the outcome finished with released if the cursor is 0, and returns how often it did. Such a worker has stopped
+// its jobs because it lost its lease, and finished would leave their occupied channels without a job.
+func (p *Poll) demoteFinished() (n int) {
+	for i := range p.Release {
+		if r := &p.Release[i]; p.Cursor == 0 && r.Outcome == workers.OutcomeFinished {
+			r.Outcome = workers.OutcomeReleased
+			n++
+		}
+	}
+	return n
+}
+
 // ClipError shortens the error of a release to what the cluster keeps.
 func ClipError(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
@@ -95,6 +107,7 @@ func (c *call) poll() (any, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
+	demoted := p.demoteFinished()
 	w, err := c.session(&p)
 	if err != nil {
 		return nil, err
@@ -114,7 +127,7 @@ func (c *call) poll() (any, error) {
 	}
 	u, err := c.update(changes, w)
 	if err == nil && p.Cursor == 0 {
-		u.Notice = c.spellingNotice()
+		u.Notice = c.notice(&p, w, demoted)
 	}
 	return u, err
 }
