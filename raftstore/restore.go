@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -50,7 +51,10 @@ func Restore(backup, dir string, add Additions) (Restored, error) {
 // RestoreStream is Restore for a backup that is not a file. It buffers the backup in memory. name identifies it in errors.
 func RestoreStream(name string, backup io.Reader, dir string, add Additions) (Restored, error) {
 	return restore(func() (info BackupInfo, s *fsm.State, err error) {
-		content, err := io.ReadAll(backup)
+		content, err := io.ReadAll(io.LimitReader(backup, int64(len(backupMagic))))
+		if err == nil && string(content) == backupMagic { // any other input is refused below, and may be endless
+			content, err = io.ReadAll(io.MultiReader(strings.NewReader(backupMagic), backup))
+		}
 		if err != nil {
 			return info, nil, fmt.Errorf("backup %s: %w", name, err)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -81,7 +80,7 @@ func readConfig(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("configuration: %w", err)
 	}
-	text, err := os.ReadFile(full)
+	text, err := readBoundedFile(full)
 	if err != nil {
 		return nil, fileError(path, nil, err)
 	}

@@ -3,7 +3,6 @@ package apiclient
 import (
 	"errors"
 	"net/http"
-	"os"
 	"strings"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -24,7 +23,7 @@ func (c ClientFlags) readKey() (string, error) {
 	case key != "" && c.KeyFile != "":
 		return "", terminal.UsageError(errors.New("--key and --key-file are both given; choose one"))
 	case c.KeyFile != "":
-		b, err := os.ReadFile(c.KeyFile)
+		b, err := terminal.ReadFile(c.KeyFile)
 		if err != nil {
 			return "", err
 		}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"golang.org/x/text/encoding/unicode"
@@ -58,7 +57,7 @@ func importPusher(env terminal.Env, path string, convert func(pusherimport.Sourc
 		if !filepath.IsAbs(name) {
 			name = filepath.Join(filepath.Dir(full), name)
 		}
-		return decodeText(os.ReadFile(name))
+		return decodeText(terminal.ReadFile(name))
 	}})
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)

@@ -21,10 +21,37 @@ func (env Env) HintInput(text string) {
 	}
 }
 
+// MaxInput bounds a file or a pipe that a command reads as a whole.
+const MaxInput = 64 << 20
+
+var errTooLarge = fmt.Errorf("the input has more than %d MiB; check that it is the right file or pipe", MaxInput>>20)
+
+// ReadFile is os.ReadFile with the limit MaxInput. A path can name a pipe or a device, which need not end.
+func ReadFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := readBounded(f)
+	if err == errTooLarge {
+		err = fmt.Errorf("%s: %w", path, err)
+	}
+	return b, err
+}
+
+func readBounded(r io.Reader) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, MaxInput+1))
+	if len(b) > MaxInput {
+		return nil, errTooLarge
+	}
+	return b, err
+}
+
 // Input reads a file; "-" is the standard input.
 func (env Env) Input(ctx context.Context, path string) ([]byte, error) {
 	if path != "-" {
-		return os.ReadFile(path)
+		return ReadFile(path)
 	}
 	if env.Stdin == nil {
 		return nil, errors.New("there is no standard input")
@@ -43,7 +70,7 @@ func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff"
 // SecretIn returns the key or token in a file's content.
 func SecretIn(text []byte) string { return string(bytes.TrimSpace(TrimBOM(text))) }
 
-// ReadAll reads until the end or until ctx ends.
+// ReadAll reads until the end or until ctx ends. It fails after MaxInput bytes.
 func ReadAll(ctx context.Context, r io.Reader) ([]byte, error) {
 	type result struct {
 		b   []byte
@@ -51,7 +78,7 @@ func ReadAll(ctx context.Context, r io.Reader) ([]byte, error) {
 	}
 	done := make(chan result, 1)
 	go func() {
-		b, err := io.ReadAll(r)
+		b, err := readBounded(r)
 		done <- result{b, err}
 	}()
 	select {
@@ -82,7 +109,11 @@ func (env Env) EachLine(ctx context.Context, most int, fn func(line []byte) erro
 				return
 			}
 		}
-		ended <- scan.Err()
+		if err := scan.Err(); errors.Is(err, bufio.ErrTooLong) {
+			ended <- fmt.Errorf("a line of the standard input has more than %d bytes; check that it is the right file, and that it has line breaks", most)
+		} else {
+			ended <- err
+		}
 	}()
 	for {
 		select {
@@ -100,8 +131,10 @@ func (env Env) EachLine(ctx context.Context, most int, fn func(line []byte) erro
 
 // ReadFileOrStdin reads a file, or standard input for "-".
 func ReadFileOrStdin(env Env, path string) ([]byte, error) {
-	if path == "-" && env.Stdin != nil {
-		return io.ReadAll(env.Stdin)
+	if path != "-" || env.Stdin == nil {
+		return ReadFile(path)
 	}
-	return os.ReadFile(path)
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	return env.Input(ctx, path)
 }
