@@ -176,7 +176,7 @@ func newOutage(t *testing.T, retentionMax int) *outage {
 	}
 	p := pull.New(pull.Config{
 		Source:    logadapter.PullSource{EventLog: logadapter.EventLog{Store: o.store}, NodeStanding: func() standing.Standing { return standing.InTouch }},
-		Authorize: func(*http.Request) (string, func() bool, error) { return "demo", func() bool { return false }, nil },
+		Authorize: func(*http.Request) (string, error) { return "demo", nil },
 	})
 	o.receiver = newReceiver(func(path string, query url.Values, into any) {
 		w := httptest.NewRecorder()

@@ -882,7 +882,7 @@ paths:
                     description: The seq from which all of the app's events are retained.
                   last:
                     type: integer
-                    description: The newest seq.
+                    description: The newest seq, or that of the last event if the page has reached about 2 MiB with fewer events than limit.
                   events:
                     type: array
                     items:
@@ -1367,7 +1367,7 @@ paths:
               schema:
                 $ref: '#/components/schemas/WorkerGroup'
         '404':
-          description: The group does not exist.
+          description: The group does not exist, or the credentials may not read it.
         default:
           $ref: '#/components/responses/Error'
     delete:
@@ -1441,7 +1441,7 @@ paths:
                         error: {type: string}
                         during: {type: string, enum: [stop, final_run], description: Present if the job failed while it was saving.}
         '404':
-          description: The group does not exist.
+          description: The group does not exist, or the credentials may not read it.
         default:
           $ref: '#/components/responses/Error'
   /worker-groups/{group}/workers/{worker}:

@@ -256,7 +256,7 @@ func (s *State) join(g *group, c *Command) error {
 	record := workerRecord{
 		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
 	}
-	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record})
+	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
 	g.followWorkers()
 	if !c.Draining {
 		g.retryFailed()

@@ -28,6 +28,14 @@ func (s *State) Check(token uint64) Validity {
 	return Ended
 }
 
+// CheckFor is Check for a token that an app presents. Any key can sign one, so the token of another app looks like one that has ended.
+func (s *State) CheckFor(app string, token uint64) Validity {
+	if t := s.held[token]; t != nil && t.worker.app != app {
+		return Ended
+	}
+	return s.Check(token)
+}
+
 // Group summarizes a group. Its JSON is that of the HTTP API.
 type Group struct {
 	App      string `json:"app"`

@@ -98,7 +98,7 @@ func (l *Loader) Load(b []byte) error {
 		l.group, l.sessions = &group{groupRecord: *p.Group, tasks: map[string]*task{}}, map[uint64]*worker{}
 		s.insert(l.group)
 		for _, record := range p.Workers {
-			l.sessions[record.Session] = &worker{workerRecord: record}
+			l.sessions[record.Session] = &worker{workerRecord: record, app: p.Group.App}
 			l.group.workers = append(l.group.workers, l.sessions[record.Session])
 		}
 	}

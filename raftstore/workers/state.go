@@ -68,6 +68,7 @@ type groupRecord struct {
 
 type worker struct {
 	workerRecord
+	app   string
 	tasks list.List // of *task, ordered by Changed
 }
 

@@ -49,8 +49,8 @@ func (i *Identity) Fence() uint64 {
 }
 
 // checkAssignment refuses the token of an assignment that has ended.
-func (k *Keys) checkAssignment(t *Token) *errcode.Error {
-	if ended := k.AssignmentEnded.Load(); t.fence != 0 && ended != nil && (*ended)(t.fence) {
+func (k *Keys) checkAssignment(app string, t *Token) *errcode.Error {
+	if ended := k.AssignmentEnded.Load(); t.fence != 0 && ended != nil && (*ended)(app, t.fence) {
 		return errcode.New(errcode.AssignmentEnded)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 func TestAssignmentToken(t *testing.T) {
 	key := Key{App: "demo", ID: "worker", Secret: "s", Capability: parse(t, `{"*":["work","publish","channel-metadata"]}`), Revocable: true}
 	keys, ended := NewKeys([]Key{key}), false
-	keys.AssignmentEnded.Store(new(func(token uint64) bool { return ended && token == 1<<52+1 }))
+	keys.AssignmentEnded.Store(new(func(_ string, token uint64) bool { return ended && token == 1<<52+1 }))
 	for _, channel := range []string{"feed:a", "feed:*", "*"} {
 		ended = false
 		credentials := Credentials{Token: AssignmentToken(&key, channel, 1<<52+1, time.Now().Add(-48*time.Hour))}

@@ -188,7 +188,7 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	if !t.ofIssuer {
 		id.secret = key.secret
 	}
-	if err := k.checkAssignment(t); err != nil {
+	if err := k.checkAssignment(key.App, t); err != nil {
 		return Identity{}, err
 	}
 	if r, found := k.Revoked(&id); found && r.AppliesAtMs <= now.UnixMilli() {

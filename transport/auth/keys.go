@@ -85,8 +85,8 @@ func ParseKey(text string) (app, id, secret string, err error) {
 type Keys struct {
 	// Clock is the time by which tokens are issued, revoked and expired; nil is the local clock. Set it before the first use.
 	Clock *clock.Clock
-	// AssignmentEnded reports whether the assignment with a fencing token is known to have ended. It may be nil.
-	AssignmentEnded atomic.Pointer[func(token uint64) bool]
+	// AssignmentEnded reports whether the assignment with a fencing token is known to have ended, or belongs to another app. It may be nil.
+	AssignmentEnded atomic.Pointer[func(app string, token uint64) bool]
 
 	set      atomic.Pointer[keySet]
 	revoked  atomic.Pointer[revocations]

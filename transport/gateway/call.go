@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/telemetry/tracing"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/standing"
 )
 
@@ -74,6 +75,11 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 			refusal = r.Info()
 		} else {
 			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, func() <-chan struct{} { return giveUp(ctx) })
+		}
+	}
+	if refusal == nil { // a hook, flow control or the earlier publishes of a batch may have taken long
+		if refusal = exchange.Check(ctx); refusal != nil {
+			held.release()
 		}
 	}
 	if refusal != nil {

@@ -51,7 +51,7 @@ func (s *State) CheckFence(app, name string, epoch, token uint64) workers.Validi
 	if len(s.slots) == 0 || s.slots[ring.Partition(ring.Hash(app, name), len(s.slots))].Epoch != epoch {
 		return workers.Unknown
 	}
-	return s.workers.Check(token)
+	return s.workers.CheckFor(app, token)
 }
 
 // Stats describes the size of a State.

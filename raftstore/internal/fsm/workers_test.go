@@ -36,6 +36,9 @@ func TestGoldenWorkers(t *testing.T) {
 	}
 
 	token, epoch := d.Channels[0].Token, r.slots[0].Epoch
+	if r.Workers().CheckFor("other", token) != workers.Ended {
+		t.Error("another app can use the fencing token")
+	}
 	if r.CheckFence("app", "feed:früh", epoch, token) != workers.Valid || r.CheckFence("app", "feed:früh", epoch+1, token) != workers.Unknown {
 		t.Error("violation of G13: a token must be valid for the owner of the current epoch, and for no other")
 	}

@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/cors"
+	"innkeeper/transport/web/exchange"
 )
 
 const (
@@ -56,6 +57,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
+	// The gateway checks the connection's credentials, which the client can renew while a poll waits.
+	exchange.Exempt(r.Context())
 	relay := h.Gateway.Relay()
 	key, operation, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, prefix), "/")
 	method := http.MethodGet

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/exchange"
 )
 
 // appReply is a provisioned app as test suites of SDKs read it.
@@ -48,6 +49,7 @@ type keyReply struct {
 
 // createApp serves POST /apps. It asks for no credentials: whether there is such a thing is the operator's choice.
 func (c *call) createApp() *errcode.Error {
+	exchange.Exempt(c.r.Context())
 	text, err := c.document()
 	if err != nil {
 		return err
@@ -121,6 +123,7 @@ func (c *call) deleteApp(escaped string) *errcode.Error {
 	case !id.Capability.AllowsEverywhere(auth.AllOps):
 		return auth.Denied(auth.AllOps, "*")
 	}
+	exchange.Exempt(c.r.Context()) // the deletion ends the request's own key
 	failure := c.cfg.Authority.DeleteApp(c.r.Context(), app)
 	switch {
 	case errors.Is(failure, auth.ErrNotProvisioned):

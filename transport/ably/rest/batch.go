@@ -16,6 +16,8 @@ import (
 const (
 	// batchBodyBytes is the longest body of a batch publish.
 	batchBodyBytes = 2 << 20
+	// refusedBatchBytes is the longest body that is read from a sender who may publish nowhere, to give each channel its own error.
+	refusedBatchBytes = 16 << 10
 	// batchAtOnce is how many of a batch's publishes are admitted at a time.
 	batchAtOnce = 16
 )
@@ -25,6 +27,9 @@ func (c *call) batch() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
+	}
+	if n := c.r.ContentLength; (n < 0 || n > refusedBatchBytes) && !id.Capability.AllowsSomewhere(auth.Publish|changeOps) {
+		return auth.Denied(auth.Publish, "*")
 	}
 	body, err := c.publishBody(id.App, batchBodyBytes)
 	if err != nil {

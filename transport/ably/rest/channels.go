@@ -11,6 +11,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/inflight"
 )
 
 const (
@@ -59,6 +60,13 @@ func (c *call) list() *errcode.Error {
 	items, next, failure := c.cfg.Backend.List(c.r.Context(), id.App, p.after, p.prefix, p.limit)
 	if failure != nil {
 		return c.backendError("list", failure)
+	}
+	size := 0
+	for i := range items {
+		size += len(items[i].Name)
+	}
+	if err := inflight.Charge(c.r.Context(), size); err != nil {
+		return err
 	}
 	c.pageLink("first", p, frame.Position{})
 	c.pageLink("current", p, p.after)

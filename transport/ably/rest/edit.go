@@ -148,7 +148,7 @@ func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ..
 // Up to 2.16, ably-js names no action but the serial: it sends updates there, and deletes as POST to …/delete. unnamed is the
 // action of such a message.
 func (c *call) change(serial string, name channelname.Name, unnamed wire.MessageAction) *errcode.Error {
-	id, body, format, err := c.toPublish(name)
+	id, body, format, err := c.toPublish(name, changeOps)
 	if err != nil {
 		return err
 	}
@@ -212,7 +212,7 @@ func (c *call) outcome(messages int, failure error) *errcode.Error {
 
 // annotate serves POST /channels/{c}/messages/{serial}/annotations: the body is an array of annotations.
 func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
-	id, body, format, err := c.toPublish(name)
+	id, body, format, err := c.toPublish(name, auth.AnnotationPublish)
 	if err != nil {
 		return err
 	}
@@ -257,12 +257,16 @@ func removalID(in []wire.Message, canonical []frame.Message) string {
 	return base64.RawURLEncoding.EncodeToString(h.Sum(nil)[:18])
 }
 
-// toPublish reads who sends something to be published, and the body.
-func (c *call) toPublish(name channelname.Name) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
+// toPublish reads who sends something to be published, and the body if the sender has one of ops.
+func (c *call) toPublish(name channelname.Name, ops auth.OpSet) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
 	if id, err = c.identify(c.r, c.query); err != nil {
 		return
 	}
 	if err = mayBePublishedOn(name); err != nil {
+		return
+	}
+	if id.Capability.Ops(name.Resource())&ops == 0 {
+		err = auth.Denied(ops, name.Resource())
 		return
 	}
 	if body, err = c.publishBody(id.App, c.cfg.MaxBodyBytes); err != nil {

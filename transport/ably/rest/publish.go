@@ -19,7 +19,7 @@ func (c *call) publish(given string, name channelname.Name) *errcode.Error {
 		return err
 	}
 	// Nobody's body is read who may do nothing with it.
-	if !id.Capability.Allows(name.Resource(), auth.Publish) && !mayChange(id, name) {
+	if id.Capability.Ops(name.Resource())&(auth.Publish|changeOps) == 0 {
 		return auth.Denied(auth.Publish, name.Resource())
 	}
 	if err := mayBePublishedOn(name); err != nil {
@@ -85,14 +85,8 @@ func (c *call) messages(app string) (in []wire.Message, tooMany bool, err *errco
 	return wire.DecodeMessages(format, body)
 }
 
-func mayChange(id auth.Identity, name channelname.Name) bool {
-	for _, op := range []auth.OpSet{auth.MessageUpdateOwn, auth.MessageUpdateAny, auth.MessageDeleteOwn, auth.MessageDeleteAny} {
-		if id.Capability.Allows(name.Resource(), op) {
-			return true
-		}
-	}
-	return false
-}
+// changeOps are the operations that change a message.
+const changeOps = auth.MessageUpdateOwn | auth.MessageUpdateAny | auth.MessageDeleteOwn | auth.MessageDeleteAny
 
 // readPublish makes an admitted publish of messages that were read, for one channel.
 func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (frame.Publish, *errcode.Error) {

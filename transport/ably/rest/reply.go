@@ -9,6 +9,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/internal/cors"
+	"innkeeper/transport/web/exchange"
 )
 
 // replyFormat chooses the format of the reply: what Accept names with the greatest weight, the first of equals; if it
@@ -90,6 +91,9 @@ func (c *call) reply(status int, body []byte) {
 		body = shaped
 	}
 	if c.wrapped {
+		if status >= http.StatusBadRequest && c.grant.handler == nil {
+			exchange.Exempt(c.r.Context()) // a refusal, although its status will be 200
+		}
 		status, body = http.StatusOK, wire.AppendEnvelope(nil, c.format, status, body, envelopeHeaders(head), relations(head))
 	}
 	head.Set("Content-Type", c.format.ContentType())

@@ -23,6 +23,7 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/tracing"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/redact"
 	"innkeeper/transport/web/standing"
 )
@@ -51,6 +52,8 @@ type Backend interface {
 type Config struct {
 	Backend Backend
 	Keys    *auth.Keys
+	// Incarnation numbers the successive apps that have used an ID. It may be nil.
+	Incarnation func(app string) int
 	// Authority issues and revokes tokens; nil serves neither.
 	Authority Authority
 	// Apps serves POST /apps and DELETE /apps/{id}: anybody may make an app. It needs an Authority.
@@ -113,6 +116,9 @@ func New(cfg Config) *Handler {
 	if cfg.Standing == nil {
 		cfg.Standing = func() standing.Standing { return standing.InTouch }
 	}
+	if cfg.Incarnation == nil {
+		cfg.Incarnation = func(string) int { return 0 }
+	}
 	cfg.Apps = cfg.Apps && cfg.Authority != nil
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -136,7 +142,7 @@ type call struct {
 	v3      bool        // an SDK of a protocol version before wire.VersionObject
 	wrapped bool        // the reply goes into an envelope
 
-	sender auth.Identity // once it is known
+	grant grant // once the sender is known
 
 	app      string // whom the request is counted for, once it is known
 	forToken bool
@@ -151,6 +157,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.requests.Add(1)
 	c, err := h.newCall(w, r)
 	if err == nil && !c.time() {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			exchange.Acknowledge(r.Context())
+		}
 		ctx, done := h.cfg.Watch.Context(r.Context())
 		defer done()
 		c.r = r.WithContext(ctx)
@@ -230,6 +239,7 @@ func (c *call) time() bool {
 	if c.r.URL.EscapedPath() != "/time" || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false
 	}
+	exchange.Exempt(c.r.Context())
 	c.reply(http.StatusOK, wire.AppendTime(nil, c.format, c.cfg.Keys.Clock.Now().UnixMilli()))
 	return true
 }
@@ -332,6 +342,8 @@ func (c *call) onChannel(escaped string, do func(given string, name channelname.
 // Authorize says who sends a request, for handlers that stand beside this one, if allowed says nothing against it. The request
 // does not count towards the app's apiRequestRate: a backend that pulls reads all pages of a listing in a row, and begins anew when
 // one is refused; and how often it polls depends on how much happens.
+//
+// It binds the request's exchange, which calls allowed again if the key's permissions change.
 func (h *Handler) Authorize(r *http.Request, allowed func(auth.Identity) *errcode.Error) (id auth.Identity, err *errcode.Error) {
 	err = h.trusted(func() (err *errcode.Error) {
 		if id, err = h.identify(r, r.URL.Query()); err == nil {
@@ -341,8 +353,10 @@ func (h *Handler) Authorize(r *http.Request, allowed func(auth.Identity) *errcod
 	})
 	if err != nil {
 		h.refused(r, id.App, err)
+		return id, err
 	}
-	return id, err
+	h.bind(r, &grant{allowed: allowed}, id)
+	return id, nil
 }
 
 func (h *Handler) identify(r *http.Request, query url.Values) (auth.Identity, *errcode.Error) {
@@ -359,10 +373,13 @@ func (c *call) allowed(op auth.OpSet, resource string) (auth.Identity, *errcode.
 	if err != nil {
 		return id, err
 	}
-	if !id.Capability.Allows(resource, op) {
-		return id, auth.Denied(op, resource)
+	c.grant.allowed = func(id auth.Identity) *errcode.Error {
+		if !id.Capability.Allows(resource, op) {
+			return auth.Denied(op, resource)
+		}
+		return nil
 	}
-	return id, nil
+	return id, c.grant.allowed(id)
 }
 
 // publishBody reads a body that carries messages. Its limit is base, or more if the app allows large messages.
@@ -387,13 +404,6 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 			return nil, c.refuseBody(limit)
 		}
 		return nil, errcode.Errorf(errcode.BadBody, "the request body cannot be read: %v", err)
-	}
-	// A body can take a minute to arrive.
-	if err := c.cfg.Keys.Lapsed(&c.sender); err != nil {
-		return nil, err
-	}
-	if c.cfg.Keys.Outdated(&c.sender) {
-		return nil, errcode.Errorf(errcode.Busy, "the permissions of the key have changed during the request; send it again")
 	}
 	if media, _ := mediaType(c.r.Header.Get("Content-Type")); isJSON(media) {
 		b = bytes.TrimPrefix(b, []byte("\ufeff")) // a byte order mark, with which some programs begin their JSON

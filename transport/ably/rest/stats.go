@@ -39,7 +39,9 @@ type requestsByApp = sync.Map
 // identify says who sends the request, and so for whom it is counted.
 func (c *call) identify(r *http.Request, query url.Values) (auth.Identity, *errcode.Error) {
 	id, err := c.Handler.identify(r, query)
-	c.sender = id
+	if err == nil {
+		c.bind(r, &c.grant, id)
+	}
 	if err == nil && c.app == "" {
 		c.app = id.App
 		err = c.spend()

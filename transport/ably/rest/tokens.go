@@ -10,6 +10,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/exchange"
 )
 
 // nonceLeeway is how much longer than needed a nonce is remembered: clocks of nodes differ.
@@ -87,6 +88,7 @@ func (c *call) requestToken(keyName string) *errcode.Error {
 		return err
 	}
 	if request.MAC != "" {
+		exchange.Exempt(c.r.Context()) // the token ends with the key that has signed the request
 		fresh, failure := c.cfg.Authority.ClaimNonce(c.r.Context(), keyName, request.Nonce, request.Timestamp, now.Add(2*auth.TimestampWindow+nonceLeeway))
 		switch {
 		case failure != nil:

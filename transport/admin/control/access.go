@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/transport/web/exchange"
 )
 
 // Access says who may do what on the admin listener.
@@ -32,6 +33,8 @@ type Access struct {
 	Trusted bool
 	// Clock is the time by which sessions expire; nil is the local clock.
 	Clock *clock.Clock
+	// Current returns the Access that is in effect now, for requests in progress. It may be nil if this one is never replaced.
+	Current func() *Access
 }
 
 // Credential is a token with a name and a role.
@@ -171,24 +174,40 @@ func checkLoopback(r *http.Request) error {
 func (a *Access) Guard(next http.Handler) http.Handler {
 	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		role := needed(r)
-		open := public(r) || role == Viewer && a.Anonymous.open(r) ||
-			!a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath && !isConsole(r)
-		if !open {
-			who, err := a.require(r, role)
-			if err != nil {
-				h.fail(w, err)
-				return
+		if public(r) {
+			if !strings.HasPrefix(r.URL.Path, Prefix+"/") {
+				exchange.Exempt(r.Context())
 			}
-			if !who.Until.IsZero() { // ends streams as well
-				ctx, cancel := context.WithDeadline(r.Context(), who.Until)
-				defer cancel()
-				if a.SignedOut != nil && r.URL.Path == livePath {
-					defer a.watch(ctx, cancel, who.session)()
-				}
-				r = r.WithContext(ctx)
-			}
+			next.ServeHTTP(w, r)
+			return
 		}
-		next.ServeHTTP(w, r)
+		who, err := a.admit(r)
+		if err != nil {
+			h.fail(w, err)
+			return
+		}
+		a.bind(r, who, func(current *Access) error {
+			_, err := current.admit(r)
+			return err
+		})
+		if who.Until.IsZero() {
+			next.ServeHTTP(w, r)
+			return
+		}
+		ctx, cancel := context.WithDeadline(r.Context(), who.Until) // ends streams as well
+		defer cancel()
+		if a.SignedOut != nil && r.URL.Path == livePath {
+			defer a.watch(ctx, cancel, who.session)()
+		}
+		next.ServeHTTP(w, r.WithContext(ctx))
 	})
+}
+
+// admit checks a request that is not public. It returns the zero Identity if anonymous clients may make it.
+func (a *Access) admit(r *http.Request) (Identity, error) {
+	role := needed(r)
+	if role == Viewer && a.Anonymous.open(r) || !a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath && !isConsole(r) {
+		return Identity{}, nil
+	}
+	return a.require(r, role)
 }

@@ -210,9 +210,14 @@ func New(c Config) (http.Handler, error) {
 
 func (h *handler) serve(route route, op Op) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		who, err := h.Access.require(r, neededFor(route.method, route.path))
+		role := neededFor(route.method, route.path)
+		who, err := h.Access.require(r, role)
 		var answer any
 		if err == nil {
+			h.Access.bind(r, who, func(current *Access) error {
+				_, err := current.require(r, role)
+				return err
+			})
 			request := &Request{Request: r, Token: who.Name, Role: who.Role}
 			if strings.HasPrefix(who.Name, unnamed) {
 				request.Token = "token"

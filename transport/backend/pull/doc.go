@@ -47,5 +47,5 @@
 //
 // None of its own: a request is served on the goroutine of its HTTP server. A long poll waits at most a minute and ends
 // with the request's context, as does a stream; a server that shuts down must end that. Answers hold at most 10,000
-// entries. A stream whose reader does not read is given up after 30 s.
+// entries and about 2 MiB. A stream whose reader does not read is given up after 30 s.
 package pull

@@ -47,7 +47,7 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	for {
-		answer, err := h.scan(app, want, after, int(limit))
+		answer, err := h.scan(r.Context(), app, want, after, int(limit))
 		if err == nil && len(answer.Events) == 0 && r.Context().Err() != nil {
 			return nil, r.Context().Err() // which is no proof that nothing happened
 		}
@@ -63,9 +63,11 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 	}
 }
 
-// scan collects up to limit wanted events behind after, reading the log to its end if need be.
-func (h *Handler) scan(app string, want func(*dispatch.Event) bool, after uint64, limit int) (eventsAnswer, error) {
+// scan collects up to limit wanted events behind after, reading the log to its end if need be. If their size ends the page early, Last is
+// the seq of the last one, so that a reader who continues from there misses nothing.
+func (h *Handler) scan(ctx context.Context, app string, want func(*dispatch.Event) bool, after uint64, limit int) (eventsAnswer, error) {
 	answer := eventsAnswer{Events: []dispatch.Event{}, Cluster: h.cluster()}
+	var size pageSize
 	for at := after; ; {
 		first, last, events, err := h.source.Events(app, at, scanChunk)
 		if err != nil && at == 0 && first > 1 { // "the oldest you have"
@@ -85,12 +87,17 @@ func (h *Handler) scan(app string, want func(*dispatch.Event) bool, after uint64
 			if !want(&events[i]) {
 				continue
 			}
+			size.add(events[i].Channel, events[i].User)
 			if answer.Events = append(answer.Events, events[i]); len(answer.Events) == limit {
-				return answer, nil
+				return answer, size.charge(ctx)
+			}
+			if size.full() {
+				answer.Last = at
+				return answer, size.charge(ctx)
 			}
 		}
-		if len(events) < scanChunk {
-			return answer, nil
+		if err := size.charge(ctx); err != nil || len(events) < scanChunk {
+			return answer, err
 		}
 	}
 }

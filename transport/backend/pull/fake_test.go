@@ -178,11 +178,11 @@ func (s *fakeSource) OccupiedPage(asOf uint64, app, prefix string, after *Positi
 }
 
 // as authorizes by a header that names the app.
-func as(r *http.Request) (string, func() bool, error) {
+func as(r *http.Request) (string, error) {
 	if app := r.Header.Get("App"); app != "" {
-		return app, func() bool { return false }, nil
+		return app, nil
 	}
-	return "", nil, errcode.New(errcode.Unauthorized)
+	return "", errcode.New(errcode.Unauthorized)
 }
 
 func handler(s *fakeSource) *Handler { return New(Config{Source: s, Authorize: as}) }

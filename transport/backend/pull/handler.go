@@ -28,9 +28,8 @@ const (
 type Config struct {
 	Source  Source
 	Members MemberSource // nil: GET /members is not served
-	// Authorize says which app's view the request may read. Its errors go out as errcode.From makes them. lapsed reports
-	// whether the credentials of the request have ended since; streams end then.
-	Authorize func(*http.Request) (app string, lapsed func() bool, err error)
+	// Authorize returns the app whose view the request may read, and binds the request's exchange.
+	Authorize func(*http.Request) (app string, err error)
 	// Rule returns what a rule of an app wants, for readers that ask for the events of a rule; ok is false if there is no
 	// such rule. Nil: there are none.
 	Rule func(app, id string) (want func(*dispatch.Event) bool, ok bool)
@@ -43,7 +42,7 @@ type Config struct {
 type Handler struct {
 	source    Source
 	members   MemberSource
-	authorize func(*http.Request) (string, func() bool, error)
+	authorize func(*http.Request) (string, error)
 	rule      func(app, id string) (func(*dispatch.Event) bool, bool)
 	watch     *standing.Watch
 	logger    *slog.Logger
@@ -113,7 +112,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request, answer func(r *h
 		refuse(w, errcode.Errorf(errcode.MethodNotAllowed, "method %s is not allowed here; use GET", r.Method))
 		return
 	}
-	app, _, err := h.authorize(r)
+	app, err := h.authorize(r)
 	if err == nil {
 		err = h.checkCluster(r)
 	}
@@ -139,7 +138,9 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		return
 	}
 	e := errcode.From(err)
-	if e.StatusCode >= 500 {
+	if e.Code == errcode.Busy {
+		w.Header().Set("Retry-After", "1")
+	} else if e.StatusCode >= 500 {
 		h.logger.Warn("cannot answer", "path", r.URL.Path, "err", err)
 	}
 	refuse(w, e)

@@ -52,7 +52,7 @@ func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q := MemberQuery{App: app, Channel: params.Get("channel"), Prefix: params.Get("prefix"), Limit: int(limit)}
+	q := MemberQuery{App: app, Channel: params.Get("channel"), Prefix: params.Get("prefix")}
 	if len(q.Channel) > cursorNameMax {
 		return nil, errcode.Errorf(errcode.BadParamValue, "parameter channel has %d bytes; no channel name is that long", len(q.Channel))
 	}
@@ -70,22 +70,34 @@ func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
 		}
 		q.AfterChannel, q.AfterUser = c.at.Name[:c.at.Hash], c.at.Name[c.at.Hash:]
 	}
-	members, more, err := h.members.MemberPage(q)
-	switch {
-	case errors.Is(err, ErrCompacted):
-		return nil, errcode.Errorf(errcode.StalePage,
-			"this listing has expired because the events after seq %d are no longer retained; start again without a cursor", c.asOf)
-	case err != nil:
-		return nil, err
+	answer := membersAnswer{AsOf: c.asOf, Cluster: h.cluster(), Members: []Member{}}
+	var size pageSize
+	for {
+		q.Limit = min(int(limit)-len(answer.Members), scanChunk)
+		members, more, err := h.members.MemberPage(q)
+		switch {
+		case errors.Is(err, ErrCompacted):
+			return nil, errcode.Errorf(errcode.StalePage,
+				"this listing has expired because the events after seq %d are no longer retained; start again without a cursor", c.asOf)
+		case err != nil:
+			return nil, err
+		}
+		for i, m := range members {
+			q.AfterChannel, q.AfterUser = m.Channel, m.User
+			m.User, _ = frame.SplitLoggedUser(m.User)
+			answer.Members = append(answer.Members, m)
+			if size.add(m.Channel, m.User); size.full() && i < len(members)-1 {
+				more = true
+				break
+			}
+		}
+		if err := size.charge(r.Context()); err != nil || !more {
+			return answer, err
+		}
+		if size.full() || len(answer.Members) == int(limit) {
+			c.at = Position{Hash: uint64(len(q.AfterChannel)), Name: q.AfterChannel + q.AfterUser}
+			answer.Next = c.text()
+			return answer, nil
+		}
 	}
-	answer := membersAnswer{AsOf: c.asOf, Cluster: h.cluster(), Members: append([]Member{}, members...)}
-	for i := range answer.Members {
-		answer.Members[i].User, _ = frame.SplitLoggedUser(members[i].User)
-	}
-	if more {
-		last := members[len(members)-1]
-		c.at = Position{Hash: uint64(len(last.Channel)), Name: last.Channel + last.User}
-		answer.Next = c.text()
-	}
-	return answer, nil
 }

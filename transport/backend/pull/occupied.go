@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 
+	"innkeeper/cluster/ring"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
 )
@@ -37,24 +38,34 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	if resumed {
 		after = &c.at
 	}
-	channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, int(limit))
-	switch {
-	case errors.Is(err, ErrCompacted):
-		return nil, errcode.Errorf(errcode.StalePage,
-			"this listing has expired: the state as of seq %d is no longer retained; "+
-				"start again without a cursor", c.asOf)
-	case err != nil:
-		return nil, err
+	answer := occupiedAnswer{AsOf: c.asOf, Cluster: h.cluster(), Channels: []occupiedItem{}}
+	var size pageSize
+	for {
+		channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, min(int(limit)-len(answer.Channels), scanChunk))
+		switch {
+		case errors.Is(err, ErrCompacted):
+			return nil, errcode.Errorf(errcode.StalePage,
+				"this listing has expired: the state as of seq %d is no longer retained; "+
+					"start again without a cursor", c.asOf)
+		case err != nil:
+			return nil, err
+		}
+		for i, o := range channels {
+			answer.Channels = append(answer.Channels, occupiedItem{o.Name, o.SinceMs, o.Seq})
+			if size.add(o.Name, ""); size.full() && i < len(channels)-1 {
+				next = &Position{Hash: ring.Hash(app, o.Name), Name: o.Name}
+				break
+			}
+		}
+		if err := size.charge(r.Context()); err != nil || next == nil {
+			return answer, err
+		}
+		if after = next; size.full() || len(answer.Channels) == int(limit) {
+			c.at = *next
+			answer.Next = c.text()
+			return answer, nil
+		}
 	}
-	answer := occupiedAnswer{AsOf: c.asOf, Cluster: h.cluster(), Channels: make([]occupiedItem, 0, len(channels))}
-	for _, o := range channels {
-		answer.Channels = append(answer.Channels, occupiedItem{o.Name, o.SinceMs, o.Seq})
-	}
-	if next != nil {
-		c.at = *next
-		answer.Next = c.text()
-	}
-	return answer, nil
 }
 
 // beginPage returns the cursor of the requested page of a listing, once this node can serve it. resumed is false for the first page.

@@ -13,12 +13,14 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/standing"
 )
 
 const (
 	beatEvery    = 15 * time.Second // a stream is never silent for longer: proxies and readers give up on silence
 	writeTimeout = 30 * time.Second // for a reader that does not read
+	streamChunk  = 32               // events in one write, which a slow reader keeps in memory
 	reconnectMs  = 1000             // what browsers wait before they come back
 )
 
@@ -37,7 +39,6 @@ type stream struct {
 	source Source
 	app    string
 	want   func(*dispatch.Event) bool
-	lapsed func() bool // the reader's credentials have ended
 	w      http.ResponseWriter
 	flush  *http.ResponseController
 
@@ -51,7 +52,7 @@ type stream struct {
 
 // openStream checks a request for a stream. Its errors go out as for any other request.
 func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, error) {
-	app, lapsed, err := h.authorize(r)
+	app, err := h.authorize(r)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, e
 	if err := h.catchUp(r.Context(), after); err != nil {
 		return nil, err
 	}
-	return &stream{source: h.source, app: app, want: want, lapsed: lapsed, w: w, flush: http.NewResponseController(w), at: after, told: after, exact: exact, stale: q.Get("consistency") == levelStale}, nil
+	return &stream{source: h.source, app: app, want: want, w: w, flush: http.NewResponseController(w), at: after, told: after, exact: exact, stale: q.Get("consistency") == levelStale}, nil
 }
 
 // streamAfter is where a stream begins. What a reader has seen counts more than what its URL says: browsers come back
@@ -99,8 +100,8 @@ func (s *stream) run(ctx context.Context) {
 	if s.send() != nil {
 		return
 	}
-	for ctx.Err() == nil && (s.stale || s.source.Standing() == standing.InTouch) && !s.lapsed() {
-		first, last, events, err := s.source.Events(s.app, s.at, scanChunk)
+	for ctx.Err() == nil && (s.stale || s.source.Standing() == standing.InTouch) && exchange.Check(ctx) == nil {
+		first, last, events, err := s.source.Events(s.app, s.at, streamChunk)
 		if first > s.at+1 {
 			s.gap(first)
 			continue
@@ -114,7 +115,7 @@ func (s *stream) run(ctx context.Context) {
 				s.event(e)
 			}
 		}
-		if len(events) < scanChunk {
+		if len(events) < streamChunk {
 			s.at = max(s.at, last)
 		}
 		if time.Since(s.spoke) >= beatEvery {
@@ -123,7 +124,7 @@ func (s *stream) run(ctx context.Context) {
 		if s.send() != nil {
 			return
 		}
-		if len(events) == scanChunk {
+		if len(events) == streamChunk {
 			continue
 		}
 		if err := s.wait(ctx); err != nil {

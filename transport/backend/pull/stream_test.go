@@ -21,6 +21,8 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/exchange"
 )
 
 // message is one thing that a stream said, as a browser takes it apart: by blank lines, then by fields.
@@ -258,9 +260,9 @@ func TestStreamEndsWithItsCredentials(t *testing.T) {
 	for _, busy := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newFakeSource()
-			var lapsed atomic.Bool
-			h := New(Config{Source: s, Authorize: func(*http.Request) (string, func() bool, error) { return "demo", lapsed.Load, nil }})
-			r := httptest.NewRequest("GET", "/events", nil).WithContext(t.Context())
+			var lapsed revocable
+			h := New(Config{Source: s, Authorize: func(*http.Request) (string, error) { return "demo", nil }})
+			r := httptest.NewRequest("GET", "/events", nil).WithContext(exchange.WithGrant(t.Context(), &lapsed))
 			r.Header.Set("Accept", "text/event-stream")
 			l, ended := &live{header: http.Header{}}, make(chan struct{})
 			go func() {
@@ -445,4 +447,14 @@ func TestStreamAcrossReconnects(t *testing.T) {
 			}
 		})
 	})
+}
+
+// revocable is a grant that ends when it is set.
+type revocable struct{ atomic.Bool }
+
+func (r *revocable) Check() *errcode.Error {
+	if r.Load() {
+		return errcode.New(errcode.KeyRevoked)
+	}
+	return nil
 }

@@ -17,7 +17,10 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/web/exchange"
 )
 
 // Path is the root of the API on the client listener.
@@ -25,6 +28,10 @@ const Path = "/worker-groups"
 
 const (
 	maxBodyBytes = 512 << 10
+	// maxBodyValues bounds the memory for decoding a body. A release has three values.
+	maxBodyValues = 8 * MaxChanges
+	// channelBytes is about what a channel takes in a response, apart from its name and its token.
+	channelBytes = 128
 	defaultLimit = 100
 	maxLimit     = 10_000
 )
@@ -42,6 +49,7 @@ type call struct {
 	id            auth.Identity
 	term          uint64
 	group, worker string
+	prefixes      []string        // for which the request has used its permission; see permitted
 	overLimit     *limits.Refusal // the app's request rate; see admit
 }
 
@@ -87,12 +95,7 @@ func (c *call) answer(w http.ResponseWriter) (any, error) {
 		return nil, errcode.Errorf(errcode.MethodNotAllowed, "method %s is not allowed here; use %s", c.r.Method, strings.Join(allowed, " or "))
 	}
 	var refusal *errcode.Error
-	c.id, refusal = c.cfg.Authorize(c.r, func(id auth.Identity) *errcode.Error {
-		if id.Token != nil && c.r.Method != http.MethodGet { // otherwise, every client whose token allows "*" could take assignments
-			return errcode.Errorf(errcode.BasicOnly, "workers must authenticate with an API key, not with a token")
-		}
-		return nil
-	})
+	c.id, refusal = c.cfg.Authorize(c.r, c.permitted)
 	switch {
 	case refusal != nil:
 		return nil, refusal
@@ -111,28 +114,16 @@ func (c *call) answer(w http.ResponseWriter) (any, error) {
 	if err := c.admit(); err != nil {
 		return nil, err
 	}
+	if c.group != "" && c.r.Method != http.MethodGet { // before the body is read
+		if _, err := c.find(); err != nil && !errors.Is(err, workers.ErrNoGroup) {
+			return nil, err
+		}
+	}
 	return route(c)
 }
 
 func errBadID(kind, id string) error {
 	return errcode.Errorf(errcode.BadParamValue, "the %s ID %.140q is invalid; use 1 to 128 letters, digits, dots, dashes and underscores, starting with a letter or digit", kind, id)
-}
-
-// mayWork checks that the key has the work operation on all channels with a prefix.
-func (c *call) mayWork(prefix string) error {
-	if c.id.Capability.AllowsPrefix(prefix, auth.Work) {
-		return nil
-	}
-	return errcode.Errorf(errcode.NoCapability, "the key %s lacks the operation \"work\" on the channels that start with %q; add %q: [\"work\"] to its capability",
-		c.id.KeyName, prefix, prefix[:strings.LastIndexByte(prefix, ':')+1]+"*")
-}
-
-// mayRead also accepts the operation that lists channels, so that an autoscaler needs no worker's key.
-func (c *call) mayRead(prefix string) error {
-	if c.id.Capability.AllowsPrefix(prefix, auth.ChannelMetadata) {
-		return nil
-	}
-	return c.mayWork(prefix)
 }
 
 // apply commits a command, unless it would change nothing or be refused.
@@ -142,6 +133,9 @@ func (c *call) apply(command workers.Command) (err error) {
 	c.cfg.Log.Read(func(s *workers.State) { preview, err = s.Prepare(&command) })
 	if err != nil || !preview.Changes {
 		return cmp.Or(c.confirm(c.ctx, c.term), err) // a deposed leader's state proves nothing
+	}
+	if refusal := exchange.Check(c.ctx); refusal != nil {
+		return refusal
 	}
 	defer c.agenda.add(command.App) // also after an error, because the outcome may be unknown
 	if err := c.cfg.Log.Apply(c.ctx, command); err != nil {
@@ -163,13 +157,13 @@ func (c *call) logFailedSaves(failures []workers.Failure) {
 	}
 }
 
-// find returns the group if the caller passes a check of its prefix.
-func (c *call) find(may func(prefix string) error) (g workers.Group, err error) {
+// find returns the group if the caller may use it.
+func (c *call) find() (g workers.Group, err error) {
 	c.cfg.Log.Read(func(s *workers.State) { g, err = s.Group(c.id.App, c.group) })
 	if err != nil {
 		return g, err
 	}
-	return g, may(g.Prefix)
+	return g, c.mayUse(g.Prefix)
 }
 
 func (c *call) listGroups() (any, error) {
@@ -178,7 +172,7 @@ func (c *call) listGroups() (any, error) {
 	}
 	var groups []workers.Group
 	c.cfg.Log.Read(func(s *workers.State) { groups = s.Groups(c.id.App) })
-	return map[string]any{"groups": slices.DeleteFunc(groups, func(g workers.Group) bool { return c.mayRead(g.Prefix) != nil })}, nil
+	return map[string]any{"groups": slices.DeleteFunc(groups, func(g workers.Group) bool { return !c.use(g.Prefix) })}, nil
 }
 
 // getGroup returns an error instead of counts that a quorum has not confirmed, because autoscalers act on them.
@@ -186,7 +180,7 @@ func (c *call) getGroup() (any, error) {
 	if err := c.confirm(c.ctx, c.term); err != nil {
 		return nil, err
 	}
-	return c.find(c.mayRead)
+	return c.find()
 }
 
 func (c *call) getDetails() (any, error) {
@@ -200,7 +194,15 @@ func (c *call) getDetails() (any, error) {
 	if _, err := c.getGroup(); err != nil {
 		return nil, err
 	}
-	return c.Details(c.id.App, c.group, query.Get("channel"), limit)
+	d, err := c.Details(c.id.App, c.group, query.Get("channel"), limit)
+	size := 0
+	for i := range d.Channels {
+		size += channelBytes + jsonscan.QuotedLen(d.Channels[i].Name) + jsonscan.QuotedLen(d.Channels[i].Error)
+	}
+	if refusal := inflight.Cover(c.ctx, size); refusal != nil { // before it is encoded
+		return nil, refusal
+	}
+	return d, err
 }
 
 func (c *call) putGroup() (any, error) {
@@ -230,10 +232,10 @@ func (c *call) ensureGroup(prefix string) error {
 	if err := c.checkSpelling(prefix); err != nil {
 		return err
 	}
-	if err := c.mayWork(prefix); err != nil {
+	if err := c.mayCreate(prefix); err != nil {
 		return err
 	}
-	switch g, err := c.find(c.mayWork); {
+	switch g, err := c.find(); {
 	case errors.Is(err, workers.ErrNoGroup):
 		create := workers.Command{Op: workers.OpCreate, Prefix: prefix, Quotas: c.quotas(c.id.App, limits.Assignments)}
 		return c.add(limits.WorkerGroups, create, func(s *workers.State) bool {
@@ -253,7 +255,7 @@ func (c *call) checkSpelling(prefix string) error {
 	if !evident {
 		return nil
 	}
-	if g, err := c.find(c.mayWork); err == nil && g.Prefix == prefix {
+	if g, err := c.find(); err == nil && g.Prefix == prefix {
 		return nil
 	}
 	return errcode.Errorf(errcode.BadParamValue, "the prefix %.100q matches no Pusher channel, because worker groups use Innkeeper's channel names; use %.120q", prefix, spelling)
@@ -263,7 +265,7 @@ func (c *call) deleteGroup() (any, error) { return c.change(workers.OpDelete) }
 func (c *call) leave() (any, error)       { return c.change(workers.OpLeave) }
 
 func (c *call) change(op workers.Op) (any, error) {
-	if _, err := c.find(c.mayWork); err != nil {
+	if _, err := c.find(); err != nil {
 		return nil, err
 	}
 	return struct{}{}, c.apply(workers.Command{Op: op})
@@ -275,6 +277,12 @@ func (c *call) decode(v any) error {
 	if len(body) > maxBodyBytes {
 		return errcode.Errorf(errcode.TooLarge, "the body has more than %d bytes; release fewer assignments per request", maxBodyBytes).
 			WithStatus(http.StatusRequestEntityTooLarge)
+	}
+	if refusal, ok := errors.AsType[*errcode.Error](err); ok {
+		return refusal
+	}
+	if _, values := jsonscan.Count(body); values > maxBodyValues {
+		return errcode.Errorf(errcode.BadParamValue, "the body has %d values; send at most %d releases per request", values, MaxChanges)
 	}
 	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); err == nil && len(body) > 0 {
 		d := json.NewDecoder(bytes.NewReader(body))

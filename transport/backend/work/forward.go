@@ -9,10 +9,12 @@ import (
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 	"time"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
+	"innkeeper/transport/web/exchange"
 )
 
 const (
@@ -45,6 +47,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.serve(w, r)
 		return
 	}
+	exchange.Exempt(r.Context()) // the leader checks the request
 	ctx, cancel := context.WithTimeout(r.Context(), maxWait+logTimeout)
 	defer cancel()
 	proxy := httputil.ReverseProxy{
@@ -60,17 +63,18 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // Forwarded returns a handler for the requests of other nodes. It passes those that do not concern workers to next.
 func (s *Service) Forwarded(next http.Handler) http.Handler {
+	serve := s.cfg.Exchange(http.HandlerFunc(s.serve))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case Serves(r.URL.Path):
-			s.serve(w, r)
+			serve.ServeHTTP(w, r)
 		case r.URL.Path == endedPath:
 			var tokens []uint64
 			if err := json.NewDecoder(io.LimitReader(r.Body, maxEndedBytes)).Decode(&tokens); err != nil {
 				http.Error(w, err.Error(), http.StatusBadRequest)
 				return
 			}
-			respond(w, s.ended(r.Context(), tokens))
+			respond(w, s.ended(r.Context(), r.URL.Query().Get("app"), tokens))
 		default:
 			next.ServeHTTP(w, r)
 		}
@@ -78,12 +82,12 @@ func (s *Service) Forwarded(next http.Handler) http.Handler {
 }
 
 // ended returns the fencing tokens whose assignments are known to have ended. A gateway node asks the leader. If that fails, it returns
-// none, which is safe because owners check every publish.
-func (s *Service) ended(ctx context.Context, tokens []uint64) (ended []uint64) {
+// none, which is safe because owners check every publish. Unless app is empty, the tokens of other apps count as ended.
+func (s *Service) ended(ctx context.Context, app string, tokens []uint64) (ended []uint64) {
 	if !s.cfg.Mirror {
 		s.cfg.Log.Read(func(state *workers.State) {
 			for _, token := range tokens {
-				if state.Check(token) == workers.Ended {
+				if state.Check(token) == workers.Ended || app != "" && state.CheckFor(app, token) == workers.Ended {
 					ended = append(ended, token)
 				}
 			}
@@ -93,7 +97,7 @@ func (s *Service) ended(ctx context.Context, tokens []uint64) (ended []uint64) {
 	ctx, cancel := context.WithTimeout(ctx, endedTimeout)
 	defer cancel()
 	body, _ := json.Marshal(tokens)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.cfg.Log.Leader()+endedPath, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.cfg.Log.Leader()+endedPath+"?app="+url.QueryEscape(app), bytes.NewReader(body))
 	if err != nil {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (c *call) admit() error {
 	var prefix string
 	var err error
 	c.cfg.Log.Read(func(s *workers.State) { w, prefix, err = s.Worker(c.id.App, c.group, c.worker) })
-	if err != nil || c.mayWork(prefix) != nil {
+	if err != nil || !c.allows(c.id, prefix) {
 		return c.overLimit.Info()
 	}
 	c.mu.Lock()

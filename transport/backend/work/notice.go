@@ -25,7 +25,7 @@ func (c *call) notice(p *Poll, w workers.Worker, demoted int) string {
 
 // spellingNotice explains to a joining worker why it may get no channels. It returns "" if there is no doubt about the prefix.
 func (c *call) spellingNotice() string {
-	g, err := c.find(c.mayWork)
+	g, err := c.find()
 	spelling, _ := c.cfg.PusherSpelling(c.id.App, g.Prefix)
 	if err != nil || spelling == "" {
 		return ""

@@ -12,7 +12,9 @@ import (
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/inflight"
 )
 
 // The bounds and defaults of a Poll.
@@ -29,6 +31,7 @@ const (
 	RenewalsPerLease = 8
 	maxWait          = MaxLease / RenewalsPerLease
 	maxErrorBytes    = 256
+	maxUpdateBytes   = 1 << 20
 )
 
 // Poll is a worker's only request. It joins the group, renews the lease, releases assignments and waits for changes.
@@ -148,7 +151,7 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 		}
 		return w, err
 	}
-	if err := c.mayWork(prefix); err != nil {
+	if err := c.mayUse(prefix); err != nil {
 		return w, err
 	}
 	switch {
@@ -182,7 +185,7 @@ func (c *call) awaitChanges(p *Poll, w workers.Worker) (changes workers.Changes,
 			if current, _, _ := s.Worker(c.id.App, c.group, c.worker); current.Session != w.Session {
 				err = workers.ErrNoSession // the lease that was renewed is not that of a later session
 			} else {
-				changes, err = s.Changes(c.id.App, c.group, c.worker, p.Cursor, MaxChanges)
+				changes, err = c.changes(s, p.Cursor)
 			}
 		})
 		if err != nil || !p.Wait || changes.Cursor != p.Cursor {
@@ -198,14 +201,27 @@ func (c *call) awaitChanges(p *Poll, w workers.Worker) (changes workers.Changes,
 	}
 }
 
+// changes returns as many changes as the node has memory for. A response that was refused as busy could cost the worker its lease.
+func (c *call) changes(s *workers.State, cursor uint64) (workers.Changes, error) {
+	for limit := MaxChanges; ; limit /= 2 {
+		changes, err := s.Changes(c.id.App, c.group, c.worker, cursor, limit)
+		size := 0
+		for _, ch := range changes.Start {
+			size += 4*channelBytes + 3*jsonscan.QuotedLen(ch.Name) // the token repeats the name, in base64
+		}
+		for _, ch := range changes.Stop {
+			size += channelBytes + jsonscan.QuotedLen(ch.Name)
+		}
+		if err != nil || limit == 1 || size <= maxUpdateBytes && inflight.Fits(c.ctx, size) {
+			return changes, err
+		}
+	}
+}
+
 func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error) {
 	key, ok := c.cfg.Keys.LookupName(c.id.KeyName)
 	if !ok {
 		return nil, errcode.New(errcode.KeyRevoked)
-	}
-	// A poll that has waited across a change of the secret must not get tokens that are signed with the new one.
-	if err := c.cfg.Keys.Lapsed(&c.id); err != nil {
-		return nil, err
 	}
 	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}}
 	now := c.cfg.Keys.Clock.Now()

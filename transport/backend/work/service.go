@@ -60,6 +60,8 @@ type Config struct {
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
 	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)
+	// Exchange wraps a handler as the client listener does. It is for the requests that other nodes forward.
+	Exchange func(http.Handler) http.Handler
 	// Dial connects to the listener on which another node serves Service.Forwarded.
 	Dial func(ctx context.Context, node string) (net.Conn, error)
 	// ClientAddresses returns the host:port at which each live node serves clients.
@@ -88,9 +90,9 @@ type Service struct {
 // New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1)}
-	cfg.Keys.AssignmentEnded.Store(new(func(token uint64) bool {
+	cfg.Keys.AssignmentEnded.Store(new(func(app string, token uint64) bool {
 		s.tokensSeen.Store(true)
-		return len(s.ended(context.Background(), []uint64{token})) > 0
+		return len(s.ended(context.Background(), app, []uint64{token})) > 0
 	}))
 	return s
 }
@@ -103,7 +105,7 @@ func (s *Service) Run(ctx context.Context) {
 	wg.Go(func() {
 		every(ctx, sweepEvery, func() {
 			if s.tokensSeen.Load() {
-				s.cfg.CloseEnded(func(tokens []uint64) []uint64 { return s.ended(ctx, tokens) })
+				s.cfg.CloseEnded(func(tokens []uint64) []uint64 { return s.ended(ctx, "", tokens) })
 			}
 		})
 	})

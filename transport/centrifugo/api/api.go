@@ -26,6 +26,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/exchange"
 )
 
 const (
@@ -80,6 +81,16 @@ type App struct {
 // revokedMeanwhile answers a request for which App.Revoked is true.
 const revokedMeanwhile = "the app was disabled or its API key was changed during the request"
 
+var errRevoked = errcode.Errorf(errcode.AppDisabled, revokedMeanwhile).WithStatus(http.StatusUnauthorized)
+
+// Check implements exchange.Grant for the app's requests.
+func (a *App) Check() *errcode.Error {
+	if a.Revoked != nil && a.Revoked() {
+		return errRevoked
+	}
+	return nil
+}
+
 // scope is the app and the format of one request.
 type scope struct {
 	*App
@@ -106,24 +117,24 @@ type method struct {
 }
 
 var methods = []method{
-	{"publish", "Publish", 4, 0, handle(publish)},
-	{"broadcast", "Broadcast", 5, 1, handle(broadcast)},
-	{"subscribe", "Subscribe", 6, 11, handle(subscribe)},
-	{"unsubscribe", "Unsubscribe", 7, 2, handle(unsubscribe)},
-	{"disconnect", "Disconnect", 8, 3, handle(disconnect)},
-	{"presence", "Presence", 9, 4, handle(presence)},
-	{"presence_stats", "PresenceStats", 10, 5, handle(presenceStats)},
-	{"history", "History", 11, 6, handle(history)},
-	{"history_remove", "HistoryRemove", 12, 7, handle(historyRemove)},
-	{"info", "Info", 13, 9, handle(info)},
-	{"rpc", "RPC", 14, 10, handle(rpc)},
-	{"refresh", "Refresh", 15, 12, handle(refresh)},
-	{"channels", "Channels", 16, 8, handle(channels)},
-	{"connections", "Connections", 17, 14, handle(connections)},
-	{"block_user", "BlockUser", 21, 18, handle(blockUser)},
-	{"unblock_user", "UnblockUser", 22, 19, handle(unblockUser)},
-	{"revoke_token", "RevokeToken", 23, 20, handle(revokeToken)},
-	{"invalidate_user_tokens", "InvalidateUserTokens", 24, 21, handle(invalidateUserTokens)},
+	{"publish", "Publish", 4, 0, handle(change(publish))},
+	{"broadcast", "Broadcast", 5, 1, handle(change(broadcast))},
+	{"subscribe", "Subscribe", 6, 11, handle(change(subscribe))},
+	{"unsubscribe", "Unsubscribe", 7, 2, handle(change(unsubscribe))},
+	{"disconnect", "Disconnect", 8, 3, handle(change(disconnect))},
+	{"presence", "Presence", 9, 4, handle(query(presence))},
+	{"presence_stats", "PresenceStats", 10, 5, handle(query(presenceStats))},
+	{"history", "History", 11, 6, handle(query(history))},
+	{"history_remove", "HistoryRemove", 12, 7, handle(change(historyRemove))},
+	{"info", "Info", 13, 9, handle(query(info))},
+	{"rpc", "RPC", 14, 10, handle(query(rpc))},
+	{"refresh", "Refresh", 15, 12, handle(change(refresh))},
+	{"channels", "Channels", 16, 8, handle(query(channels))},
+	{"connections", "Connections", 17, 14, handle(query(connections))},
+	{"block_user", "BlockUser", 21, 18, handle(change(blockUser))},
+	{"unblock_user", "UnblockUser", 22, 19, handle(change(unblockUser))},
+	{"revoke_token", "RevokeToken", 23, 20, handle(change(revokeToken))},
+	{"invalidate_user_tokens", "InvalidateUserTokens", 24, 21, handle(change(invalidateUserTokens))},
 }
 
 var publishMethod = &methods[0]
@@ -138,7 +149,42 @@ func findMethod(matches func(*method) bool) *method {
 	return nil
 }
 
-func handle[Request, Result any](f func(context.Context, scope, *Request) (*Result, error)) func(func(any) error) (call, error) {
+// MethodNames returns the names of all methods, as in HTTP paths.
+func MethodNames() (names []string) {
+	for i := range methods {
+		names = append(names, methods[i].name)
+	}
+	return names
+}
+
+// operation implements a method. The commands of a batch can run long after its authentication, so each one checks the request's grant.
+type operation[Request, Result any] struct {
+	run func(context.Context, scope, *Request) (*Result, error)
+}
+
+// change checks the grant before a method that changes something.
+func change[Request, Result any](f func(context.Context, scope, *Request) (*Result, error)) operation[Request, Result] {
+	return operation[Request, Result]{func(ctx context.Context, s scope, r *Request) (*Result, error) {
+		if refusal := exchange.Check(ctx); refusal != nil {
+			return nil, refusal
+		}
+		exchange.Acknowledge(ctx)
+		return f(ctx, s, r)
+	}}
+}
+
+// query checks the grant after a method that only reads.
+func query[Request, Result any](f func(context.Context, scope, *Request) (*Result, error)) operation[Request, Result] {
+	return operation[Request, Result]{func(ctx context.Context, s scope, r *Request) (*Result, error) {
+		result, err := f(ctx, s, r)
+		if refusal := exchange.Check(ctx); refusal != nil {
+			return nil, refusal
+		}
+		return result, err
+	}}
+}
+
+func handle[Request, Result any](op operation[Request, Result]) func(func(any) error) (call, error) {
 	return func(unmarshal func(any) error) (call, error) {
 		request := new(Request)
 		if err := unmarshal(request); errors.Is(err, pbstruct.ErrTooMany) {
@@ -153,7 +199,7 @@ func handle[Request, Result any](f func(context.Context, scope, *Request) (*Resu
 				s.reportCommand(request, refusal)
 				return respond[Result](nil, refusal)
 			}
-			result, err := f(ctx, s, request)
+			result, err := op.run(ctx, s, request)
 			s.noteOverload(err)
 			s.reportCommand(request, err)
 			answer := respond(result, err)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"innkeeper/transport/centrifugo/codes"
+	"innkeeper/transport/limits/inflight"
 )
 
 const (
@@ -67,18 +68,21 @@ func (b *batch) run(ctx context.Context, s scope) [][]byte {
 			heavy <- struct{}{}
 			defer func() { <-heavy }()
 		}
-		reply := b.encode(i, b.decode(c, size.Load())(ctx, s))
+		reply := b.encode(i, b.decode(ctx, c, size.Load())(ctx, s))
 		size.Add(int64(len(reply)))
 		return reply
 	})
 }
 
-func (b *batch) decode(c command, repliesSize int64) call {
+func (b *batch) decode(ctx context.Context, c command, repliesSize int64) call {
 	switch {
 	case c.method == nil:
 		return failing(errNotFound)
 	case repliesSize > maxRepliesSize:
 		return failing(errRepliesTooLarge)
+	}
+	if refusal := inflight.Cover(ctx, int(repliesSize)); refusal != nil {
+		return failing(refusal)
 	}
 	run, err := c.method.decode(b.decoder(c.params))
 	if err != nil {

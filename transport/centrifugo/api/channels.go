@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/streams"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits/inflight"
 )
 
 const (
@@ -214,9 +215,15 @@ func channels(ctx context.Context, s scope, r *channelsRequest) (*channelsResult
 		}
 		for _, ch := range page {
 			if n := ch.Counts[frame.Subscribers]; n > 0 && !gateway.IsMeta(ch.Name) && (r.Pattern == "" || pattern.Match(ch.Name)) {
+				if refusal := inflight.Charge(ctx, len(ch.Name)+listedBytes); refusal != nil {
+					return nil, refusal
+				}
 				result.Channels[ch.Name] = channelInfo{uint32(n)}
 			}
 		}
 	}
 	return result, nil
 }
+
+// listedBytes is what a channel in the result of channels is charged in addition to its name.
+const listedBytes = 32

@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/web/exchange"
 )
 
 const grpcPackage = "centrifugal.centrifugo.api"
@@ -62,11 +63,11 @@ func NewGRPCServer(authenticate GRPCAuthenticator, options ...grpc.ServerOption)
 			case app == nil:
 				return status.Error(grpccodes.Unauthenticated, "unauthenticated")
 			}
-			ctx, end := app.Inflight.Begin(ctx)
+			ctx, end := app.Inflight.Begin(exchange.WithGrant(ctx, app))
 			defer end()
 			answer, err := serve(ctx, scope{App: app}, func(request any) error {
 				err := stream.RecvMsg(request)
-				if err == nil && app.Revoked != nil && app.Revoked() {
+				if err == nil && app.Check() != nil {
 					return status.Error(grpccodes.Unauthenticated, revokedMeanwhile)
 				}
 				return err

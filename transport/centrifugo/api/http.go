@@ -17,6 +17,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/internal/jsonscan"
+	"innkeeper/transport/web/exchange"
 )
 
 // statuses are the HTTP statuses of errors in transport error mode. All others are 500.
@@ -61,6 +62,7 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			a.refuse(w, r, "the API key is missing or wrong; send http_api.key in the header X-API-Key", http.StatusUnauthorized)
 			return
 		}
+		exchange.Bind(r.Context(), a)
 		if r.Method != http.MethodPost {
 			w.Header().Set("Allow", http.MethodPost)
 			a.refuse(w, r, "the server API accepts only POST", http.StatusMethodNotAllowed)
@@ -72,12 +74,10 @@ func (a *App) handler(serve func(s scope, r *http.Request, body []byte) (output,
 			return
 		}
 		if refusal, ok := errors.AsType[*errcode.Error](err); ok {
-			w.Header().Set("Retry-After", "1")
-			a.refuse(w, r, refusal.Message, http.StatusServiceUnavailable)
-			return
-		}
-		if a.Revoked != nil && a.Revoked() {
-			a.refuse(w, r, revokedMeanwhile, http.StatusUnauthorized)
+			if refusal.Code == errcode.Busy {
+				w.Header().Set("Retry-After", "1")
+			}
+			a.refuse(w, r, refusal.Message, refusal.StatusCode)
 			return
 		}
 		var out output

@@ -13,6 +13,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/handshake"
 )
 
@@ -128,7 +129,8 @@ func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
 	serveEmpty(w, r)
 }
 
-func serveEmpty(w http.ResponseWriter, _ *http.Request) {
+func serveEmpty(w http.ResponseWriter, r *http.Request) {
+	exchange.Exempt(r.Context())
 	w.Header().Set("Content-Type", "application/json")
 	io.WriteString(w, "{}")
 }

@@ -68,3 +68,17 @@ func Len(value []byte) (n int) {
 	}
 	return n
 }
+
+// QuotedLen returns about how many bytes a text takes as a JSON string, in which an escaped byte takes up to six.
+func QuotedLen(text string) int {
+	n := len(text)
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c < ' ' || c == '<' || c == '>' || c == '&':
+			n += 5
+		case c == '"' || c == '\\':
+			n++
+		}
+	}
+	return n
+}

@@ -1,10 +1,9 @@
 // Package inflight bounds the memory of requests and responses in progress. A request is charged for its body as that arrives, and for
-// what it reads from channels. The charge ends with the request.
+// what it reads from channels or writes. The charge ends with the request.
 package inflight
 
 import (
 	"context"
-	"io"
 	"sync/atomic"
 
 	"innkeeper/transport/errcode"
@@ -24,6 +23,9 @@ var ErrExhausted = errcode.Errorf(errcode.Busy, "this node does not have enough 
 
 // Pool is the memory that the requests of one process share. The zero value and nil have no limit.
 type Pool struct {
+	// AdmitsOne lets a request exceed the pool while no other is charged. Set it before the first use.
+	AdmitsOne bool
+
 	size, used atomic.Int64
 }
 
@@ -41,7 +43,8 @@ func (p *Pool) Size() int64 {
 // Used returns the bytes that are charged now.
 func (p *Pool) Used() int64 { return p.used.Load() }
 
-type key struct{}
+// AccountKey is the context key of a request's *Account.
+type AccountKey struct{}
 
 // Account is the charge of one request. It must not be copied.
 type Account struct {
@@ -58,14 +61,31 @@ func (a *Account) Charge(bytes int) *errcode.Error {
 	}
 	cost := copies * int64(bytes)
 	used, held := a.Pool.used.Add(cost), a.held.Add(cost)
-	switch size := a.Pool.Size(); {
+	switch {
 	case held < 0:
 		a.Pool.used.Add(-cost)
-	case size > 0 && held > alpha*(size-used):
+	case !a.Pool.admits(held, used):
 		return ErrExhausted
 	}
 	return nil
 }
+
+// admits reports whether one request may hold that much while all requests use that much.
+func (p *Pool) admits(held, used int64) bool {
+	size := p.Size()
+	return size == 0 || held <= alpha*(size-used) || p.AdmitsOne && held == used
+}
+
+// Cover raises the request's bytes to at least that many. It is for a response, whose content may have been charged already.
+func (a *Account) Cover(bytes int) *errcode.Error {
+	if a == nil {
+		return nil
+	}
+	return a.Charge(max(bytes-int(a.bytes.Load()), 0))
+}
+
+// Holds reports whether the request holds a part of the pool.
+func (a *Account) Holds() bool { return a.held.Load() > 0 }
 
 // End releases the charge.
 func (a *Account) End() {
@@ -90,30 +110,29 @@ type accountContext struct {
 }
 
 func (c *accountContext) Value(k any) any {
-	if k == (key{}) {
+	if k == (AccountKey{}) {
 		return &c.account
 	}
 	return c.Context.Value(k)
 }
 
-// Charge adds bytes to the request of ctx. It does nothing for a context that does not come from Begin.
-func Charge(ctx context.Context, bytes int) *errcode.Error {
-	a, _ := ctx.Value(key{}).(*Account)
-	return a.Charge(bytes)
-}
+// Charge adds bytes to the request of ctx. It does nothing for a context without an account.
+func Charge(ctx context.Context, bytes int) *errcode.Error { return accountOf(ctx).Charge(bytes) }
 
-// Body charges the request of ctx for what is read from body. Reading fails with an *errcode.Error if the pool has no room.
-func Body(ctx context.Context, body io.ReadCloser) io.ReadCloser { return chargedBody{body, ctx} }
+// Cover is Account.Cover for the request of ctx.
+func Cover(ctx context.Context, bytes int) *errcode.Error { return accountOf(ctx).Cover(bytes) }
 
-type chargedBody struct {
-	io.ReadCloser
-	ctx context.Context
-}
-
-func (b chargedBody) Read(p []byte) (int, error) {
-	n, err := b.ReadCloser.Read(p)
-	if refusal := Charge(b.ctx, n); refusal != nil {
-		return 0, refusal
+// Fits reports whether Cover would succeed now. It charges nothing.
+func Fits(ctx context.Context, bytes int) bool {
+	a := accountOf(ctx)
+	if a == nil || a.Pool == nil {
+		return true
 	}
-	return n, err
+	cost := copies * (int64(bytes) - a.bytes.Load())
+	return bytes <= freeBytes || cost <= 0 || a.Pool.admits(a.held.Load()+cost, a.Pool.Used()+cost)
+}
+
+func accountOf(ctx context.Context) *Account {
+	a, _ := ctx.Value(AccountKey{}).(*Account)
+	return a
 }

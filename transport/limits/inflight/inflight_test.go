@@ -1,10 +1,6 @@
 package inflight
 
-import (
-	"io"
-	"strings"
-	"testing"
-)
+import "testing"
 
 func TestLargeRequestsFailFirst(t *testing.T) {
 	var p Pool
@@ -14,8 +10,8 @@ func TestLargeRequestsFailFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	second, endSecond := p.Begin(t.Context())
-	if _, err := io.ReadAll(Body(second, io.NopCloser(strings.NewReader(strings.Repeat("x", 4<<20))))); err != ErrExhausted {
-		t.Errorf("a body that does not fit is read with the error %v", err)
+	if err := Charge(second, 4<<20); err != ErrExhausted {
+		t.Errorf("a request that does not fit has the error %v", err)
 	}
 	small, endSmall := p.Begin(t.Context())
 	if err := Charge(small, freeBytes); err != nil {

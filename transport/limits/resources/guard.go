@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"net/http"
 	"runtime"
 	"runtime/debug"
 	"sync"
@@ -31,6 +32,9 @@ const (
 // Guard admits what the process has file descriptors and memory for. It is shared by the nodes of a process. Until Run it
 // admits everything, and so does a nil one.
 type Guard struct {
+	// BeforeResponse is exchange.Handler.BeforeResponse, for tests. Set it before a node starts.
+	BeforeResponse func(*http.Request)
+
 	// Static after New.
 	log         *slog.Logger
 	descriptors int   // limit
@@ -44,6 +48,8 @@ type Guard struct {
 	stats      atomic.Pointer[Stats]
 	share      atomic.Pointer[Memory]
 	unlimited  time.Time // when no control group had a limit; used by New and Run
+
+	operatorPool inflight.Pool // see OperatorBodies
 
 	mu       sync.Mutex
 	relieves map[int]func()      // guarded by mu; by a number that is not used again
@@ -62,7 +68,7 @@ type Stats struct {
 
 // New finds out what this process may use. It fails if that is too little for a node at all.
 func New(log *slog.Logger) (*Guard, error) {
-	g := &Guard{log: log}
+	g := &Guard{log: log, operatorPool: inflight.Pool{AdmitsOne: true}}
 	var err error
 	if g.descriptors, err = descriptorLimit(); err != nil {
 		return nil, err

@@ -2,9 +2,11 @@ package resources
 
 import (
 	"net/http"
+	"time"
 
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits/inflight"
+	"innkeeper/transport/web/exchange"
 )
 
 // Fail answers a request with an error.
@@ -25,9 +27,16 @@ func (g *Guard) Clients(next http.HandlerFunc, fail Fail) http.HandlerFunc {
 // bodyFree is what a request may carry however short of memory the node is: requests for tokens are smaller.
 const bodyFree = 16 << 10
 
-// Bodies refuses requests with large bodies, before they are read, while there is no memory for messages. It charges all other
-// requests to the pool of Inflight.
+// How long a reader of a large response may stall. An operator may pipe a download into a program that pauses.
+const clientStall, operatorStall = 30 * time.Second, 10 * time.Minute
+
+// Bodies serves requests as an exchange that is charged to the pool of Inflight. While there is no memory for messages, it refuses large
+// bodies before they are read.
 func (g *Guard) Bodies(next http.Handler, fail Fail) http.HandlerFunc {
+	h := exchange.Handler{Next: next, Fail: fail, Stall: clientStall}
+	if g != nil {
+		h.Pool, h.BeforeResponse = &g.inflight, g.BeforeResponse
+	}
 	return func(w http.ResponseWriter, r *http.Request) {
 		if (r.ContentLength > bodyFree || r.ContentLength < 0) && g.Short(Message) {
 			if refusal := g.Admit(Message, bodyFree); refusal != nil {
@@ -35,16 +44,17 @@ func (g *Guard) Bodies(next http.Handler, fail Fail) http.HandlerFunc {
 				return
 			}
 		}
-		ctx, end := g.Inflight().Begin(r.Context())
-		defer end()
-		if ctx != r.Context() {
-			r = r.WithContext(ctx)
-			if r.ContentLength > bodyFree || r.ContentLength < 0 {
-				r.Body = inflight.Body(ctx, r.Body)
-			}
-		}
-		next.ServeHTTP(w, r)
+		h.ServeHTTP(w, r)
 	}
+}
+
+// OperatorBodies is Bodies for the admin listener. Its requests have their own pool, so that apps cannot lock operators out.
+func (g *Guard) OperatorBodies(next http.Handler, fail Fail) http.Handler {
+	h := exchange.Handler{Next: next, Fail: fail, Stall: operatorStall}
+	if g != nil {
+		h.Pool, h.BeforeResponse = &g.operatorPool, g.BeforeResponse
+	}
+	return h
 }
 
 // Inflight returns the pool for requests and responses in progress.

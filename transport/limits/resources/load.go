@@ -72,6 +72,7 @@ func (g *Guard) sample(u usage) {
 	b.setLoad(load)
 	b.sample(u, b.limit)
 	g.inflight.Resize(b.inflightSize(g.inflight.Used()))
+	g.operatorPool.Resize(b.limit / 8)
 	n := int64(max(nodes, 1))
 	g.share.Store(&Memory{
 		Limit: b.limit / n, Capacity: max(b.percent(retainedAt)-b.other, 0) / n,

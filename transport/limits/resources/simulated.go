@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"math"
 	"time"
+
+	"innkeeper/transport/limits/inflight"
 )
 
 // Simulated returns a guard for a node in a simulation, which shares its process with others. The node uses base bytes plus what its
@@ -15,7 +17,7 @@ func Simulated(limit, base int64) (g *Guard, run func(context.Context)) {
 
 // SimulatedWith is Simulated for a node whose other memory changes, for example with its clients.
 func SimulatedWith(limit int64, other func() int64) (g *Guard, run func(context.Context)) {
-	g = &Guard{log: slog.New(slog.DiscardHandler)}
+	g = &Guard{log: slog.New(slog.DiscardHandler), operatorPool: inflight.Pool{AdmitsOne: true}}
 	g.socketsMax.Store(math.MaxInt64)
 	g.memory.limit = limit
 	var collections uint64

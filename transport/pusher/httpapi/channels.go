@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/wire"
@@ -17,6 +18,8 @@ const (
 	listPage = 1000
 	// maxListed bounds the answer of GET /channels, which has no pages.
 	maxListed = 200_000
+	// listedBytes is what a channel of that answer is charged in addition to its name.
+	listedBytes = 64
 )
 
 func listChannels(r *request) (any, error) {
@@ -68,6 +71,9 @@ func occupiedChannels(r *request, prefix string) (list []occupiedChannel, err er
 		for _, ch := range page {
 			subscribers := ch.Counts[frame.Subscribers]
 			if name, ok := names.FromChannel(ch.Name); ok && subscribers > 0 && strings.HasPrefix(name.Pusher, prefix) {
+				if refusal := inflight.Charge(r.Context(), len(ch.Name)+listedBytes); refusal != nil {
+					return nil, refusal
+				}
 				list = append(list, occupiedChannel{name, subscribers})
 			}
 		}

@@ -19,6 +19,7 @@ import (
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/redact"
 	"innkeeper/transport/web/standing"
 )
@@ -35,6 +36,8 @@ type Handler struct {
 	Apps     *pusher.Apps
 	Gateway  *gateway.Gateway
 	Standing func() standing.Standing
+	// Incarnation numbers the successive apps that have used an ID.
+	Incarnation func(app string) int
 	// Count meters an authenticated request. limited means that the app's request rate refused it.
 	Count func(app string, failed, limited bool)
 }
@@ -48,6 +51,18 @@ type request struct {
 	query   signature.Query
 	body    []byte
 	operand string // the channel name or user ID in the path
+
+	handler     *Handler
+	incarnation int
+}
+
+// Check implements exchange.Grant.
+func (r *request) Check() *errcode.Error {
+	now := r.apps.ByKey(r.app.Key)
+	if now == nil || now.ID != r.app.ID || now.Secret != r.app.Secret || now.Disabled || r.handler.Incarnation(now.ID) != r.incarnation {
+		return failure(http.StatusUnauthorized, "the app was disabled or its credentials were changed during the request")
+	}
+	return nil
 }
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -96,6 +111,11 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 	if req.app, err = h.authenticate(w, r, route, req.query); err != nil {
 		return nil, err
 	}
+	req.handler, req.incarnation = h, h.Incarnation(req.app.ID)
+	exchange.Bind(r.Context(), req)
+	if r.Method == http.MethodPost {
+		exchange.Acknowledge(r.Context())
+	}
 	if refusal := h.Gateway.Config().Gates.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
 		h.Count(req.app.ID, true, true)
 		return nil, refusal.Info()
@@ -111,10 +131,6 @@ func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error
 	}
 	if err := r.query.VerifyBody(r.body); err != nil {
 		return nil, failure(http.StatusUnauthorized, "%v", err)
-	}
-	// A body can take a minute to arrive.
-	if now := r.apps.ByKey(r.app.Key); now == nil || now.ID != r.app.ID || now.Secret != r.app.Secret || now.Disabled {
-		return nil, failure(http.StatusUnauthorized, "the app was disabled or its credentials were changed during the request")
 	}
 	return e.serve(r)
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"iter"
 	"net/http"
 	"net/url"
 	"strings"
@@ -22,6 +23,21 @@ var endpoints = []endpoint{
 	{http.MethodGet, "channels/", "", true, describeChannel},
 	{http.MethodPost, "users/", "/terminate_connections", true, confirmed(terminate)},
 	{http.MethodGet, "connections", "", false, countConnections},
+}
+
+// Routes yields the method and the path below /apps/{app_id}/ of each endpoint, with a given channel name or user ID.
+func Routes(operand string) iter.Seq2[string, string] {
+	return func(yield func(method, path string) bool) {
+		for _, e := range endpoints {
+			path := e.prefix
+			if e.hasOperand {
+				path += operand + e.suffix
+			}
+			if !yield(e.method, path) {
+				return
+			}
+		}
+	}
 }
 
 // confirmed replaces the empty answer of an operation with soketi's, for apps that want its forms.

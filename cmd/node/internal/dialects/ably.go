@@ -17,7 +17,6 @@ import (
 type Ably struct {
 	REST *rest.Handler
 
-	keys                       *auth.Keys
 	connect, stream, request   http.HandlerFunc
 	cometConnect, cometRequest http.HandlerFunc
 }
@@ -32,13 +31,13 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
 		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
 		Stats: cfg.Accounting.Meter.Archive, Gates: cfg.Accounting.Limits.Gates, Standing: view.Standing, Watch: view.Lease.Watch,
-		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer,
+		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
 	})
 	streams := eventstream.New(eventstream.Config{Gateway: cfg.Gateway, Authorize: handler.Authorize, Refuse: handler.Fail, Watch: view.Lease.Watch})
 	polling := &comet.Handler{Gateway: cfg.Gateway, Authorize: handler.Authorize}
 	fail, failPoll := reporting(cfg.Gateway, ably.Protocol, handler.Fail), reporting(cfg.Gateway, ably.Protocol, comet.Failing(handler.Fail))
 	return &Ably{
-		REST: handler, keys: keys,
+		REST:         handler,
 		connect:      guard.Clients(cfg.Gateway.WebSocketHandler(ably.Dialect{Keys: keys}), fail),
 		stream:       guard.Clients(streams.ServeHTTP, fail),
 		request:      guard.Bodies(handler, fail),
@@ -63,9 +62,8 @@ func (a *Ably) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// AuthorizeReader authorizes a consumer of an app's events, which needs the capability that lists the app's channels. lapsed reports
-// whether its key or token has expired, been revoked or lost that capability since, or its user was blocked.
-func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool, err error) {
+// AuthorizeReader authorizes a consumer of an app's events, which needs the capability that lists the app's channels.
+func (a *Ably) AuthorizeReader(r *http.Request) (app string, err error) {
 	id, refusal := a.REST.Authorize(r, func(id auth.Identity) *errcode.Error {
 		if !id.Capability.AllowsEverywhere(auth.ChannelMetadata) {
 			return auth.Denied(auth.ChannelMetadata, "*")
@@ -73,13 +71,7 @@ func (a *Ably) AuthorizeReader(r *http.Request) (app string, lapsed func() bool,
 		return nil
 	})
 	if refusal != nil {
-		return "", nil, refusal
+		return "", refusal
 	}
-	return id.App, func() bool {
-		if id = a.keys.Refreshed(id); !id.Capability.AllowsEverywhere(auth.ChannelMetadata) || a.keys.Blocked(id.App, id.ClientID) != nil {
-			return true
-		}
-		ends, _ := a.keys.Ends(&id)
-		return a.keys.Lapsed(&id) != nil || !ends.IsZero() && !a.keys.Clock.Now().Before(ends)
-	}, nil
+	return id.App, nil
 }

@@ -35,6 +35,8 @@ type Config struct {
 	Overview   *overview.Service
 }
 
+func (c Config) incarnation(app string) int { return c.Catalog.Incarnations.Of(app).Incarnation() }
+
 // Set is all dialects of a node. It implements apps.Dialects.
 type Set struct {
 	Ably       *Ably

@@ -51,7 +51,7 @@ func (p *Pusher) handler(next http.Handler, perAddress *peraddress.Limiter) http
 	dialect := &pusher.Dialect{
 		Apps: &p.apps, Gateway: p.cfg.Gateway, Logger: p.env.Logger, Starting: func() bool { return !view.Lease.CaughtUp() },
 	}
-	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count}
+	backend := &httpapi.Handler{Apps: &p.apps, Gateway: p.cfg.Gateway, Standing: view.Standing, Count: p.count, Incarnation: p.cfg.incarnation}
 	fail := reporting(p.cfg.Gateway, pusher.Protocol, httpapi.Fail)
 	connect := perAddress.Clients(guard.Clients(p.cfg.Gateway.WebSocketHandler(dialect), fail), fail)
 	request := perAddress.Clients(guard.Bodies(backend, fail), fail)

@@ -44,6 +44,7 @@ func (s *Server) RebuildAdmin() {
 	mutualTLS := s.env.Config.Node.AdminTLS.ClientCAFile != ""
 	access := AccessOf(settings)
 	access.Clock, access.SignedOut, access.Trusted = s.cfg.View.Clock, logadapter.SignedOut{Log: s.cfg.View.Log}, s.cfg.TrustAdmin || mutualTLS
+	access.Current = s.access.Load
 
 	mux, index := http.NewServeMux(), slices.Clip(endpoints)
 	for _, route := range s.adminRoutes {
@@ -57,11 +58,12 @@ func (s *Server) RebuildAdmin() {
 
 	// The PROXY protocol is not accepted here, because a client on the proxy's machine would appear to be local. A request with proxy
 	// headers never does.
-	h := dashboard.Welcome(dashboardPath, access.Guard(s.audit.Record(access.NameOf, s.wrapAdmin(mux))))
+	h := dashboard.Welcome(dashboardPath, s.env.Resources.OperatorBodies(access.Guard(s.audit.Record(access.NameOf, s.wrapAdmin(mux))), control.Fail))
 	h = s.proxies.Handler(control.Limit(s.perAddress.Operators(access, h)))
 	if mutualTLS {
 		h = s.cfg.Certs.RequireClientCertificate(h)
 	}
+	s.access.Store(access)
 	s.admin.Store(&h)
 }
 

@@ -26,6 +26,7 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/peraddress"
 	"innkeeper/transport/web/arrivals"
+	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/forwarded"
 	"innkeeper/transport/web/handshake"
 )
@@ -73,6 +74,7 @@ type Server struct {
 
 	clients http.Handler
 	admin   atomic.Pointer[http.Handler]
+	access  atomic.Pointer[control.Access] // of admin
 }
 
 type clientRoute struct {
@@ -104,7 +106,10 @@ func New(env *component.Env, cfg Config) *Server {
 	cfg.Keys.SetThrottle(s.perAddress)
 	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
 	s.Metrics.MustRegister(append(cfg.Monitor.Collectors(), admin.AddressCollector(s.perAddress.Stats))...)
-	s.HandleClient(Path(health.ClientPath), cfg.Health)
+	s.HandleClient(Path(health.ClientPath), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		exchange.Exempt(r.Context())
+		cfg.Health.ServeHTTP(w, r)
+	}))
 	s.HandleAdmin("GET "+control.AuditPath, http.HandlerFunc(s.audit.Serve),
 		admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameter limit"})
 	return s
@@ -121,9 +126,15 @@ func Path(path string) func(*http.Request) bool {
 	return func(r *http.Request) bool { return r.URL.Path == path && !handshake.Asked(r) }
 }
 
-// HandleClient adds a route to the client listener. It takes precedence over the Ably dialect, and per-address limits apply to it.
+// HandleClient adds a route to the client listener. It takes precedence over the Ably dialect, and per-address limits apply to it. Its
+// requests are exchanges, so h must authenticate them or declare them exempt.
 func (s *Server) HandleClient(matches func(*http.Request) bool, h http.Handler) {
-	s.clientRoutes = append(s.clientRoutes, clientRoute{matches, h})
+	s.clientRoutes = append(s.clientRoutes, clientRoute{matches, s.Exchange(h)})
+}
+
+// Exchange applies the rules of package exchange to a handler whose errors have the format of the REST API.
+func (s *Server) Exchange(h http.Handler) http.Handler {
+	return s.env.Resources.Bodies(h, s.cfg.Dialects.Ably.REST.Fail)
 }
 
 // HandleAdmin adds a route with a ServeMux pattern to the admin listener, behind its access control. GET / lists the index entries.

@@ -40,6 +40,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 		Log:      view.Store.Workers(), Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
+		Exchange: cfg.Server.Exchange,
 		PusherSpelling: func(app, prefix string) (string, bool) {
 			if !cfg.ServesPusher(app) {
 				return "", false
@@ -47,7 +48,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 			return names.TranslatePrefix(prefix)
 		},
 	})
-	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, env.Resources.Bodies(s, cfg.REST.Fail))
+	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
 	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
 	cfg.Server.HandleAdmin("GET "+admin.WorkersEndpoint.Path, operators, admin.WorkersEndpoint)
 	cfg.Server.Metrics.MustRegister(operators)
