@@ -26,6 +26,7 @@ type Settings struct {
 	MessageRate           int           // messages published per second; 0 is no limit
 	Mutable               bool          // messages may be changed and annotated
 	Persist               Persist       // publishes are kept on disk as well
+	Incarnation           int           // the label of the app's publishes; see serial.Labeled
 	Stream                Stream        // messages get offsets, and the latest ones are kept; it needs a Retention above 0
 
 	// A namespace or a limit has set VacateDelay or MembersMax, so a dialect's default does not replace it.

@@ -33,7 +33,7 @@ type Status struct {
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
-	AppsWithheld []string `json:"apps_withheld,omitempty"` // in the configuration, but not served: their IDs have another account's data
+	AppsWithheld []string `json:"apps_withheld,omitempty"` // in the configuration, but not served: their IDs may have another app's data
 	RemovalsLate []string `json:"removals_late,omitempty"` // deleted apps whose data should have been removed by now
 
 	PlansMissing map[string]string `json:"plans_missing,omitempty"` // by app/ID or account/ID: its plan, which does not exist on this node

@@ -29,7 +29,10 @@ type item struct {
 }
 
 // Counts is what a file has.
-type Counts struct{ Channels, Publishes int64 }
+type Counts struct {
+	Channels, Publishes int64
+	Skipped             int64 // further publishes, which Load has left out
+}
 
 // Writer writes a file.
 type Writer struct {
@@ -67,8 +70,9 @@ func (w *Writer) Close() error { return w.zip.Close() }
 // batchBytes is how much is written at a time.
 const batchBytes = 1 << 20
 
-// Load writes everything in a file to an archive, and returns when it is on disk.
-func Load(from io.Reader, into *archive.Store) (n Counts, err error) {
+// Load writes everything in a file to an archive, and returns when it is on disk. It leaves out the publishes that skip selects.
+// skip may be nil.
+func Load(from io.Reader, into *archive.Store, skip func(archive.Channel, archive.Entry) bool) (n Counts, err error) {
 	zip, err := gzip.NewReader(bufio.NewReader(from))
 	if err != nil {
 		return n, fmt.Errorf("not a message backup: %w", err)
@@ -115,6 +119,10 @@ func Load(from io.Reader, into *archive.Store) (n Counts, err error) {
 			}
 			at, keep, sent = *next.Channel, next.Keep, next.Sent
 			n.Channels++
+			continue
+		}
+		if skip != nil && skip(at, next.Entry) {
+			n.Skipped++
 			continue
 		}
 		batch = append(batch, next.Entry)

@@ -77,14 +77,14 @@ func TestDumpAndLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	if _, err := Load(bytes.NewReader(file.Bytes()[:file.Len()-20]), s); err == nil {
+	if _, err := Load(bytes.NewReader(file.Bytes()[:file.Len()-20]), s, nil); err == nil {
 		t.Error("a file without its end was taken")
 	}
-	if _, err := Load(strings.NewReader("something else"), s); err == nil {
+	if _, err := Load(strings.NewReader("something else"), s, nil); err == nil {
 		t.Error("another file was taken")
 	}
-	n, err := Load(&file, s)
-	if err != nil || n != (Counts{2, 60}) {
+	n, err := Load(&file, s, nil)
+	if err != nil || n != (Counts{Channels: 2, Publishes: 60}) {
 		t.Fatalf("loaded %+v: %v", n, err)
 	}
 	for _, c := range channels {

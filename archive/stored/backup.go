@@ -151,13 +151,3 @@ func (c ownedChannel) read(ctx context.Context, yield func(archive.Entry) error)
 	})
 	return errors.Join(err, failed, ctx.Err())
 }
-
-// Restore fills the directory of a node that was never started with the messages of a backup.
-func Restore(from io.Reader, dir string) (n dump.Counts, err error) {
-	s, err := archive.Open(archive.Options{Dir: dir, Now: func() int64 { return timeUnknownMs }})
-	if err != nil {
-		return n, err
-	}
-	n, err = dump.Load(from, s)
-	return n, errors.Join(err, s.Close())
-}

@@ -100,7 +100,7 @@ func (cat *catalog) Since(layout uint64, part uint32) channel.Stamp {
 
 // arriving counts the partitions of which live nodes have messages that this disk lacks.
 func (cat *catalog) arriving() (n int, why error) {
-	if cat.store.Load() == nil && cat.Known() {
+	if cat.store.Load() == nil && cat.noneStored() {
 		return 0, nil // no namespace keeps anything
 	}
 	cat.mu.RLock()
@@ -144,7 +144,7 @@ func (cat *catalog) readMarks(s *archive.Store) error {
 	cat.mu.Lock()
 	defer cat.mu.Unlock()
 	for at, p := range cat.parts { // served already, while nothing was kept here
-		if p.had = (archive.Serial{}); cat.Known() || len(p.lacks) == 0 {
+		if p.had = (archive.Serial{}); cat.noneStored() || len(p.lacks) == 0 {
 			*p = part{since: archive.Serial{Ms: cat.Clock.Now().UnixMilli()}}
 		}
 		if err := s.SetMark(at.mark(), p.encode(), nil); err != nil {

@@ -5,8 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/xid"
@@ -19,7 +21,8 @@ import (
 // Messages are deleted for good through a table of the partition log: each node applies its rows to what it has in memory and on disk, and one
 // that was down does so when it is back.
 
-// TableDeletions has a channel.Forgotten per row. They stay for as long as a node may have been away.
+// TableDeletions has a channel.Forgotten per row. They stay for as long as a node may have been away. A timeless purge stays until the next
+// one of its app ID, because it determines the label of the app's publishes.
 const (
 	TableDeletions = "forgotten"
 	deletionsKept  = 400 * 24 * time.Hour
@@ -36,12 +39,15 @@ const (
 type deletionLog struct {
 	*env
 	eraser *eraser
+
+	labels atomic.Pointer[labelCache]
 }
 
 // Delete has all nodes delete messages, and waits for those that can be reached: their memory has none of them then, and their disks follow.
 // An empty channel or client is any.
 func (dl *deletionLog) Delete(ctx context.Context, app, name, clientID string) error {
-	value, err := json.Marshal(channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: dl.Clock.Now().UnixMilli()})
+	f := channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: dl.Clock.Now().UnixMilli(), Incarnation: dl.Incarnation(app)}
+	value, err := json.Marshal(f)
 	if err != nil {
 		return err
 	}
@@ -51,10 +57,13 @@ func (dl *deletionLog) Delete(ctx context.Context, app, name, clientID string) e
 	if err != nil {
 		return err
 	}
+	if dl.Incarnation(app) != f.Incarnation { // this node was behind, so the row selects nothing of the current app
+		return fmt.Errorf("app %q was deleted and its ID may have a new app; repeat the request if it applies to that app", app)
+	}
 	rows, _ := dl.Log.Rows(TableDeletions)
 	for _, row := range rows {
 		var old channel.Forgotten
-		if json.Unmarshal(row.Value, &old) == nil && dl.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletionsKept {
+		if json.Unmarshal(row.Value, &old) == nil && !old.Timeless() && dl.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletionsKept {
 			_, _ = dl.Log.Delete(ctx, TableDeletions, row.Key) // the next deletion tries again
 		}
 	}

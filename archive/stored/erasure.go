@@ -33,7 +33,8 @@ type deletion struct {
 
 // erasure holds the deletions that this node knows.
 type erasure struct {
-	known atomic.Pointer[[]deletion] // sorted by UntilMs
+	known  atomic.Pointer[[]deletion]                   // sorted by UntilMs
+	purges atomic.Pointer[map[string]channel.Forgotten] // the latest timeless one of each app ID
 	// unerased includes every known deletion whose messages may still be on this disk.
 	unerased atomic.Pointer[[]deletion]
 	wake     chan struct{}
@@ -41,9 +42,24 @@ type erasure struct {
 
 func (e *erasure) set(list []deletion) {
 	slices.SortFunc(list, func(a, b deletion) int { return cmp.Compare(a.UntilMs, b.UntilMs) })
+	purges := map[string]channel.Forgotten{}
+	for _, d := range list {
+		if d.Timeless() && d.Incarnation > purges[d.App].Incarnation {
+			purges[d.App] = d.Forgotten
+		}
+	}
+	e.purges.Store(&purges)
 	e.known.Store(&list)
 	e.unerased.Store(&list)
 	notify(e.wake)
+}
+
+// purgeOf returns the latest timeless purge of an app ID.
+func (e *erasure) purgeOf(app string) (f channel.Forgotten, ok bool) {
+	if purges := e.purges.Load(); purges != nil {
+		f, ok = (*purges)[app]
+	}
+	return f, ok
 }
 
 func (e *erasure) list() []deletion {
@@ -79,7 +95,7 @@ func (e *erasure) redactor(c archive.Channel, remote bool) func(data []byte) []b
 }
 
 // filter implements archive.Options.Filter. It applies deletions to the publishes that a replica stream or a fetch delivers late. For a new
-// publish, it costs one comparison.
+// publish, it costs one comparison, unless the app's ID was used before.
 func (e *erasure) filter(c archive.Channel, entries []archive.Entry) {
 	list := e.list()
 	if len(list) == 0 {
@@ -92,8 +108,11 @@ func (e *erasure) filter(c archive.Channel, entries []archive.Entry) {
 		}
 	}
 	var matching []channel.Forgotten
+	if purge, ok := e.purgeOf(c.App); ok {
+		matching = append(matching, purge)
+	}
 	for i := len(list) - 1; i >= 0 && list[i].UntilMs+deleteSlack.Milliseconds() >= oldest; i-- {
-		if list[i].In(c.App, c.Name) {
+		if !list[i].Timeless() && list[i].In(c.App, c.Name) {
 			matching = append(matching, list[i].Forgotten)
 		}
 	}
@@ -205,8 +224,10 @@ func (er *eraser) erase(s *archive.Store, pending []deletion) error {
 	if err := cmp.Or(err, failed, er.life.Err(), s.Sync(er.life)); err != nil {
 		return err
 	}
-	for _, f := range list {
-		er.forgetInMemory(f) // a new owner may have read them from this disk meanwhile
+	for i, f := range list {
+		if er.isRecent(f) || f.Timeless() && channels[i] > 0 {
+			er.Forget(f) // a new owner may have read them from this disk meanwhile
+		}
 	}
 	if err := s.Purge(er.life); err != nil {
 		return err
@@ -276,17 +297,27 @@ func (er *eraser) ApplyDeletions(rows []tables.Row) {
 			er.Logger.Error("cannot decode a message deletion request", "key", row.Key, "err", err)
 			continue
 		}
-		er.forgetInMemory(d.Forgotten)
+		if er.mayBeInMemory(d.Forgotten) {
+			er.Forget(d.Forgotten)
+		}
 		list = append(list, d)
 	}
 	er.erasure.set(list)
 }
 
-// forgetInMemory deletes messages in memory, as long as that may have them.
-func (er *eraser) forgetInMemory(f channel.Forgotten) {
-	if er.Clock.Earliest().Sub(time.UnixMilli(f.UntilMs)) < er.Retention+time.Hour { // clocks differ
-		er.Forget(f)
+// mayBeInMemory reports whether channels may hold messages that a deletion selects. For a timeless purge, no clock decides that: a node has
+// no channels before it has joined, and after that it applies each new purge.
+func (er *eraser) mayBeInMemory(f channel.Forgotten) bool {
+	if !f.Timeless() {
+		return er.isRecent(f)
 	}
+	applied, _ := er.erasure.purgeOf(f.App)
+	return f.Incarnation > applied.Incarnation && (er.Cluster.Joined() || er.isRecent(f))
+}
+
+// isRecent reports whether memory retains messages from the time of a deletion.
+func (er *eraser) isRecent(f channel.Forgotten) bool {
+	return er.Clock.Earliest().Sub(time.UnixMilli(f.UntilMs)) < er.Retention+time.Hour // clocks differ
 }
 
 // logged are the deletions in the log.

@@ -50,8 +50,7 @@ func (bw *backupWriter) walkApp(ctx context.Context, app string, visit visitor) 
 	})
 }
 
-// confirmNoneStored fails if a live member has stored messages. A node opens its store only when a namespace sets persist, so one that has
-// joined since the last such namespace was removed has none.
+// confirmNoneStored fails if a live member has stored messages. This node may not have learned yet that it needs a store.
 func (bw *backupWriter) confirmNoneStored() error {
 	for _, node := range bw.Cluster.Nodes() {
 		if node == bw.Node || !bw.Cluster.IsLive(node) {

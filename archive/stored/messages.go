@@ -11,9 +11,11 @@
 //   - room.go, bounds.go: when no more can be kept, and how changed limits are applied.
 //   - damage.go, repair.go: which reads a damaged store may answer, and how it is repaired from other nodes.
 //   - deletions.go, erasure.go: how messages are deleted on all nodes, and erased from this node's files.
+//   - purge.go: how the messages of a deleted app are distinguished from those of the next app with its ID.
+//   - inuse.go: how a node learns that it needs a store although no namespace sets persist.
 //   - surplus.go: removal of the copies that this node no longer needs.
 //   - maintenance.go: the schedule of compaction and scrubbing.
-//   - backup.go: the messages of the whole cluster in one file.
+//   - backup.go, restore.go: the messages of the whole cluster in one file.
 package stored
 
 import (
@@ -54,6 +56,7 @@ type Cluster interface {
 // Log is what Messages need of the partition log.
 type Log interface {
 	Rows(table string) (rows []tables.Row, version uint64)
+	TableVersion(table string) uint64
 	Put(context.Context, tables.Put) (version uint64, err error)
 	Delete(ctx context.Context, table, key string) (version uint64, err error)
 }
@@ -170,7 +173,13 @@ func Open(c Config) (*Messages, error) {
 
 // Prepare makes the archive, unless a namespace keeps nothing there.
 func (m *Messages) Prepare(keep channel.Persist) {
-	if m.Dir == "" || keep == (channel.Persist{}) || m.store.Load() != nil {
+	if keep != (channel.Persist{}) {
+		m.ensureOpen()
+	}
+}
+
+func (m *Messages) ensureOpen() {
+	if m.Dir == "" || m.store.Load() != nil {
 		return
 	}
 	if err := m.open(); err != nil {
@@ -206,6 +215,7 @@ func (m *Messages) openArchive() error {
 	m.running.Go(func() { m.removeSurplus(s) })
 	m.running.Go(func() { m.reclaimSpace(s) })
 	m.running.Go(func() { m.scrub(s) })
+	m.running.Go(func() { m.recordUse(s) })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for at, p := range m.parts {

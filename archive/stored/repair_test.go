@@ -360,7 +360,7 @@ func TestDeletedTextIsNotReadBeforeItIsErased(t *testing.T) {
 		if err == nil {
 			err = write(&file)
 		}
-		if n, failed := Restore(&file, w.TempDir()); err != nil || failed != nil || n.Publishes != 20 {
+		if n, failed := Restore(&file, w.TempDir(), nil); err != nil || failed != nil || n.Publishes != 20 {
 			w.Errorf("the backup has %d publishes: %v, %v", n.Publishes, err, failed)
 		}
 	})

@@ -381,7 +381,7 @@ func TestBackup(t *testing.T) {
 	}
 
 	w.dirs["c"] = t.TempDir()
-	if n, err := Restore(&file, w.dirs["c"]); err != nil || n.Publishes != 5 {
+	if n, err := Restore(&file, w.dirs["c"], nil); err != nil || n.Publishes != 5 {
 		t.Errorf("restored %+v, %v", n, err)
 	}
 	w.start("c")
@@ -416,7 +416,7 @@ func TestBackupHasWhatLostPersist(t *testing.T) {
 	}
 
 	w.dirs["b"] = t.TempDir()
-	if n, err := Restore(&file, w.dirs["b"]); err != nil || n.Publishes != 5 {
+	if n, err := Restore(&file, w.dirs["b"], nil); err != nil || n.Publishes != 5 {
 		t.Errorf("restored %+v, %v", n, err)
 	}
 	if keep := boundsOf(t, w.start("b")); keep.Age != time.Hour {

@@ -232,7 +232,7 @@ func (vf *verifier) SetSince(layout uint64, number uint32, since channel.Stamp, 
 	at := place{layout, number}
 	vf.catalog.mu.Lock()
 	s := vf.store.Load() // readMarks writes down what came before
-	if s == nil && vf.Known() {
+	if s == nil && vf.noneStored() {
 		from = nil // no node keeps anything yet
 	}
 	removed, wasRemoved := vf.catalog.removed[at] // a surplus copy may have been removed while the replica was being sent

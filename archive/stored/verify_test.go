@@ -368,7 +368,7 @@ func TestBackupNeedsAVerifiedOwner(t *testing.T) {
 	if err := write(&file); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := Restore(&file, t.TempDir()); err != nil || n.Publishes != 3 {
+	if n, err := Restore(&file, t.TempDir(), nil); err != nil || n.Publishes != 3 {
 		t.Errorf("restored %+v, %v; want 3 publishes", n, err)
 	}
 	w.stop("a")

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 )
 
 // Forgotten selects messages to erase: those of a channel or an app, from one client or all, published up to a time. An erased publish keeps
@@ -15,7 +16,19 @@ type Forgotten struct {
 	UntilMs  int64  `json:"until_ms"`            // Unix time
 	// Purge marks the deletion of the app itself, which also removes streams and the IDs of publishes.
 	Purge bool `json:"purge,omitempty"`
+	// Incarnation is the highest label that a selected publish can have. No deletion affects a later app with the same ID.
+	Incarnation int `json:"incarnation,omitempty"`
 }
+
+// Timeless reports whether f selects everything of its incarnation and of earlier ones, regardless of UntilMs. All publishes of the next
+// app with the ID then have a higher label. A purge below feature level 6 has no incarnation, and relies on the time.
+func (f *Forgotten) Timeless() bool { return f.Purge && f.Incarnation > 0 }
+
+// spares reports whether a serial or a series belongs to a later incarnation.
+func (f *Forgotten) spares(text string) bool { return serial.Incarnation(text) > f.Incarnation }
+
+// precedes reports whether a publish is too late to be selected.
+func (f *Forgotten) precedes(timeMs int64) bool { return timeMs > f.UntilMs && !f.Timeless() }
 
 // In reports whether a channel may have selected messages.
 func (f *Forgotten) In(app, name string) bool {
@@ -24,9 +37,9 @@ func (f *Forgotten) In(app, name string) bool {
 
 // from returns what remains of a publish, which is d itself if nothing is erased.
 func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
-	late := d.TimeMs > f.UntilMs
+	late := f.precedes(d.TimeMs)
 	switch {
-	case late && !f.restored(d) || len(d.Messages)+len(d.Presence) == 0:
+	case f.spares(d.Serial), late && !f.restored(d) || len(d.Messages)+len(d.Presence) == 0:
 		return d
 	case late || f.ClientID == "":
 		return d.Light()
@@ -109,7 +122,7 @@ func repairEdits(d *frame.Delivery) *frame.Delivery {
 // forget erases messages and everything that was derived from them.
 func (b *buffer) forget(f *Forgotten) {
 	if f.Purge {
-		b.purge(f.UntilMs)
+		b.purge(f)
 	}
 	b.stream.forget(f)
 	changed, live := false, map[int]*frame.Delivery{}

@@ -84,6 +84,15 @@ func PublishIDOf(data []byte) (PublishID, bool) {
 	return PublishID{retryKey{strings.Clone(r.conn), strings.Clone(r.id)}, d.ConnID != ""}, true
 }
 
+// IncarnationOf returns the label of a stored publish, or 0 if it has none or cannot be decoded.
+func IncarnationOf(data []byte) int {
+	m, _ := frame.DecodeToGateway(data) // readers report a publish that cannot be decoded
+	if d, ok := m.(*frame.Delivery); ok && d != nil {
+		return serial.Incarnation(d.Serial)
+	}
+	return 0
+}
+
 // Rewrite applies erasures to a stored publish. It returns nil if the publish must be removed, and data itself if it is unchanged.
 func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	m, err := frame.DecodeToGateway(data)
@@ -96,7 +105,7 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	}
 	left := repairEdits(d)
 	for i := range deletions {
-		if deletions[i].Purge && d.TimeMs <= deletions[i].UntilMs {
+		if f := &deletions[i]; f.Purge && !f.precedes(d.TimeMs) && !f.spares(d.Serial) {
 			return nil, nil
 		}
 		left = deletions[i].from(left)

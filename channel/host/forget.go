@@ -27,14 +27,23 @@ func (r *replica) forget(f *channel.Forgotten) {
 // deletedKept is how long an erasure is applied to arriving histories. No node retains messages in memory for that long.
 const deletedKept = 3 * time.Hour
 
+// recentErasure is an erasure with the time at which this node applied it.
+type recentErasure struct {
+	channel.Forgotten
+	at time.Time
+}
+
 // Forget erases messages from this node's memory, in owned channels and in replicas. It also applies to histories that are in transit to this
 // node.
 func (h *Host) Forget(f channel.Forgotten) {
 	h.mu.Lock()
-	h.deleted = append(slices.DeleteFunc(h.deleted, func(old channel.Forgotten) bool {
-		return old == f || h.cfg.Clock.Earliest().Sub(time.UnixMilli(old.UntilMs)) > deletedKept
-	}), f)
+	h.deleted = append(slices.DeleteFunc(h.deleted, func(old recentErasure) bool {
+		return old.Forgotten == f || time.Since(old.at) > deletedKept
+	}), recentErasure{f, time.Now()})
 	h.mu.Unlock()
+	if f.Timeless() {
+		h.ReconfigureApps([]string{f.App}) // further publishes have the label of the next incarnation
+	}
 	for l := h.layout.Load(); l != nil; l = l.former.Load() {
 		for i := range l.parts {
 			l.parts[i].forgetMessages(&f)

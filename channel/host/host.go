@@ -48,8 +48,8 @@ type Host struct {
 
 	mu       sync.Mutex // the lock below partition.mu
 	profiles map[channel.Settings]*channel.Profile
-	floor    channel.Stamp       // greatest serial of any channel that was closed here
-	deleted  []channel.Forgotten // recent erasures; see replicationTerm.Adopt
+	floor    channel.Stamp   // greatest serial of any channel that was closed here
+	deleted  []recentErasure // recent erasures; see replicationTerm.Adopt
 
 	replication replication.Node
 	readers     readers
@@ -72,6 +72,7 @@ func New(cfg Config) *Host {
 	h := &Host{
 		cfg:      cfg,
 		log:      log,
+		floor:    cfg.Floor,
 		sys:      actor.NewSystem[channel.Input](cfg.Workers, cfg.Turns),
 		profiles: make(map[channel.Settings]*channel.Profile),
 	}
@@ -256,7 +257,7 @@ func (h *Host) now() channel.Stamp {
 
 // newState returns a channel's initial state. It copies the name, so that the frame that contains it can be freed.
 func (h *Host) newState(app, name string, since channel.Stamp) channel.State {
-	settings := h.cfg.Settings(app, name)
+	settings := h.ownerSettings(app, name)
 	unixMs := h.cfg.Clock.Now().UnixMilli()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -274,11 +275,20 @@ func (h *Host) raiseFloor(p channel.Stamp) {
 	}
 }
 
+// ownerSettings returns the settings of a channel that this node owns.
+func (h *Host) ownerSettings(app, name string) channel.Settings {
+	settings := h.cfg.Settings(app, name)
+	if h.cfg.Incarnation != nil {
+		settings.Incarnation = h.cfg.Incarnation(app)
+	}
+	return settings
+}
+
 // profile returns the shared profile with these settings. h.mu is held.
 func (h *Host) profile(settings channel.Settings) *channel.Profile {
 	profile := h.profiles[settings]
 	if profile == nil {
-		profile = &channel.Profile{Settings: settings, Series: h.cfg.Series}
+		profile = &channel.Profile{Settings: settings, Series: serial.Labeled(h.cfg.Series, settings.Incarnation)}
 		h.profiles[settings] = profile
 	}
 	return profile
@@ -315,7 +325,7 @@ func (h *Host) reloadSettings(a *activation) {
 	a.mu.Lock()
 	app, name, was := a.state.App(), a.state.Name(), a.state.Profile()
 	a.mu.Unlock()
-	settings := h.cfg.Settings(app, name)
+	settings := h.ownerSettings(app, name)
 	if settings == was.Settings {
 		return
 	}

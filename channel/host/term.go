@@ -25,7 +25,7 @@ func (t replicationTerm) Adopt(content replication.History, outdated bool) {
 	deleted := slices.Clone(h.deleted)
 	h.mu.Unlock()
 	for i := range deleted {
-		r.forget(&deleted[i])
+		r.forget(&deleted[i].Forgotten)
 	}
 }
 

@@ -1,8 +1,8 @@
 // Package serial defines positions in a channel, and the serials that clients see.
 //
 // A serial has the form "01726585978590-001@series". The part before "@" is the position: 14 digits of Unix milliseconds and a counter
-// of 3 digits. Positions sort as text. The series identifies the boot of the owner that assigned the serial. The serial of a message
-// appends ":" and its index within the publish.
+// of 3 digits. Positions sort as text. The series identifies the boot of the owner that assigned the serial and, if the app's ID was
+// used before, the app's incarnation. The serial of a message appends ":" and its index within the publish.
 package serial
 
 import (

@@ -31,6 +31,7 @@ func TestAppRemovalCommands(t *testing.T) {
 	}
 	s.expectOutput(t, "app shop is deleted", "apps", "delete", "shop", "--wait")
 	s.expectOutput(t, "[]", "apps", "removals", "--json")
+	s.expectOutput(t, "no kept data", "apps", "assign", "shop", "acme")
 	s.expectOutput(t, "is being removed", "apps", "purge", "shop")
 }
 

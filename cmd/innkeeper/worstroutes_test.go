@@ -170,6 +170,7 @@ func (w worstInput) adminBodies() {
 	// Each route gets many unknown fields, one long unknown field, and a long text, list and map in the field that does the most with them.
 	for _, c := range []struct{ path, field string }{
 		{"admin:/v1/accounts/made/apps", "name"},
+		{app + "/assign", "accountId"},
 		{"PATCH " + app, "name"},
 		{app + "/keys", "capability"},
 		{"PATCH " + app + "/keys/a", "capability"},

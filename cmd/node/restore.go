@@ -6,10 +6,13 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
 	"innkeeper/channel/replication/replicas"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
@@ -40,9 +43,14 @@ func restore(ctx context.Context, messages string, restoreState func(raftstore.A
 		}
 		defer from.Close()
 	}
-	r, err = restoreState(raftstore.Additions{Rows: restoredRows, Term: restoredTerm, Files: func(dir string) (err error) {
+	var labels stored.Labels
+	addRows := func(node string, rows func(table string) []raftstore.Row) []raftstore.Put { // called before Files
+		labels = stored.ReadLabels(tableRows(rows(stored.TableDeletions)))
+		return restoredRows(node, rows)
+	}
+	r, err = restoreState(raftstore.Additions{Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
 		if from != nil {
-			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir))
+			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir), labels)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -68,12 +76,13 @@ func (c cancelled) Read(b []byte) (int, error) {
 	return c.Reader.Read(b)
 }
 
-// restoredRows are what a new cluster has in other words than the backup: whose apps are in force, and who has stored messages.
+// restoredRows are what a new cluster has in other words than the backup: whose apps are in force, who owns their data, and who has stored messages.
 func restoredRows(node string, rows func(table string) []raftstore.Row) (puts []raftstore.Put) {
 	has := func(table, key string) bool {
 		return slices.ContainsFunc(rows(table), func(r raftstore.Row) bool { return r.Key == key })
 	}
-	for _, p := range applied.Restored(node, has) {
+	records := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, time.Now())
+	for _, p := range append(applied.Restored(node, has), records...) {
 		puts = append(puts, raftstore.Put(p))
 	}
 	for _, r := range rows(replicas.Name) {

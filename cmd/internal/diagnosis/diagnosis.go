@@ -247,8 +247,8 @@ func partitionsHave(n int) string {
 func (a *assessment) configuration() {
 	for _, app := range a.Cluster.AppsWithheld {
 		a.add(appWithheld, admin.Problem{
-			App: app, Summary: "app " + app + " is not served, because its ID has the data of another account",
-			Remedy: "set the account that innkeeper apps removals shows, or run: innkeeper apps purge " + app,
+			App: app, Summary: "app " + app + " is not served, because its ID has data that may belong to another app",
+			Remedy: "remove the data with: innkeeper apps purge " + app + ", or give it to the app with: innkeeper apps assign " + app + " ACCOUNT",
 		})
 	}
 	for _, scope := range slices.Sorted(maps.Keys(a.Cluster.PlansMissing)) {

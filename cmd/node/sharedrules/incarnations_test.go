@@ -383,6 +383,30 @@ func TestAppThatLeavesTheFileKeepsItsData(t *testing.T) {
 	})
 }
 
+func TestOperatorAssignsKeptData(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Configure: withShop("first")}, func(c *nodetest.Cluster) {
+		a, n := shopOf(c), c.Nodes[0]
+		a.must(a.rest("POST", shopHistory, `{"data":"`+former+`"}`))
+		_, err := a.Admin("POST", "/v1/apps/shop/assign", `{"accountId":"third"}`)
+		a.Refused(err, "409", "no kept data")
+		_, err = a.Admin("PUT", "/v1/configuration", `{"apps":[{"id":"shop","account":"third","keys":[{"key":"shop.root:other"}]}]}`)
+		a.Refused(err, "409", "account first", "keep one of its keys")
+		a.Must(n.Reload(withShop("second"))) // a move, because the key stays
+		time.Sleep(nodetest.Spread)
+		a.Expect(a.must(a.rest("GET", shopHistory, "")), former)
+
+		a.Must(n.Reload(withShop("")))
+		a.awaitAdmin("/v1/removals", `"accountId": "second"`, true)
+		_, err = a.Admin("DELETE", "/v1/apps/shop", "")
+		a.Refused(err, "404", "innkeeper apps purge shop")
+		a.Must(n.Reload(withShop("third")))
+		a.Expect(a.AwaitStatus("app_withheld", true), "innkeeper apps assign shop")
+		a.Change("POST", "/assign", `{"accountId":"third"}`)
+		a.awaitREST(shopHistory, former, true)
+		a.AwaitStatus("app_withheld", false)
+	})
+}
+
 func TestNoDataIsPurgedOnOneNodesWord(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 3, Manual: true}, func(c *nodetest.Cluster) {
 		withShop("first")(&c.Nodes[2].Config)
@@ -403,8 +427,7 @@ func TestAppThatIsDeletedDuringAnUpgradeReservesItsID(t *testing.T) {
 		return a.Admin("POST", "/v1/accounts/default/apps", `{"id":"`+a.ID+`"}`)
 	}
 	purge := func(a tenant) (string, error) { return a.Admin("POST", "/v1/apps/"+a.ID+"/purge", "") }
-	deleteAnother := func(a tenant) (string, error) { return a.Admin("DELETE", "/v1/apps/"+a.Cluster.App().Create().ID, "") }
-	for name, trigger := range map[string]func(tenant) (string, error){"purge": purge, "create": create, "raise the level": deleteAnother} {
+	for name, trigger := range map[string]func(tenant) (string, error){"purge": purge, "create": create} {
 		t.Run(name, func(t *testing.T) {
 			old := true
 			tune := func(i int, o *node.Options) {

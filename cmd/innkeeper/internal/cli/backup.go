@@ -229,6 +229,10 @@ func (c RestoreCmd) Run(env terminal.Env) (err error) {
 	if c.Messages != "" {
 		fmt.Fprintf(env.Stdout, "restored %d publishes on %d channels\n", n.Publishes, n.Channels)
 	}
+	if n.Skipped > 0 {
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d publishes were not restored, because they belong to apps that were created after %s was taken "+
+			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", n.Skipped, c.File)
+	}
 	fmt.Fprintf(env.Stdout, "%s holds node %s of the new cluster %s\nfrom %s\n", c.DataDir, r.NodeID, r.ClusterID, contents(r.Backup))
 	return nil
 }

@@ -175,6 +175,7 @@ type AppsCmd struct {
 	Data     appsDataCmd     `cmd:"" help:"Show how much data of each kind an app stores."`
 	Export   appsExportCmd   `cmd:"" help:"Export an app's data as JSON Lines."`
 	Purge    appsPurgeCmd    `cmd:"" help:"Remove the data of an app that is no longer in the configuration."`
+	Assign   appsAssignCmd   `cmd:"" help:"Give the kept data of an app ID to an account."`
 	Removals appsRemovalsCmd `cmd:"" help:"List the former apps that still have data."`
 }
 

@@ -39,6 +39,33 @@ func (c appsPurgeCmd) Run(env terminal.Env) error {
 	return deleted(env, "the data of app "+terminal.Printable(c.App), c.awaitRemoval(env, c.App))
 }
 
+type appsAssignCmd struct {
+	controlFlags
+	confirmFlags
+	App     string `arg:"" help:"App ID."`
+	Account string `arg:"" help:"Account ID."`
+}
+
+func (appsAssignCmd) Help() string {
+	return `An app is not served if its ID has data that may belong to another app, for example after a restore. Use this command if the data does belong to it. Otherwise, use innkeeper apps purge.
+
+Example:
+  innkeeper apps assign shop acme`
+}
+
+// Run gives the data to the account.
+func (c appsAssignCmd) Run(env terminal.Env) error {
+	app, account := terminal.Printable(c.App), terminal.Printable(c.Account)
+	if err := c.confirm(env, impactf("This lets account %s read the messages, events and all other data of the former app %s.", account, app)); err != nil {
+		return err
+	}
+	if _, err := c.steer(env, "POST", map[string]string{"accountId": c.Account}, "apps", c.App, "assign"); err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Stdout, "the data of app %s belongs to account %s\n", app, account)
+	return nil
+}
+
 // removalFlags are the flags of the commands that begin a removal.
 type removalFlags struct {
 	Wait bool `help:"Wait until the app's data is removed, and show the progress."`
@@ -47,7 +74,7 @@ type removalFlags struct {
 // removalPoll is the interval at which --wait asks for the progress.
 const removalPoll = 500 * time.Millisecond
 
-// awaitRemoval returns when an app's data is no longer being removed.
+// awaitRemoval returns when an app's data is no longer being removed. It fails if the removal was postponed.
 func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
@@ -60,9 +87,12 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 		if err != nil {
 			return fmt.Errorf("the removal continues, but its progress cannot be read: %w", err)
 		}
-		i := slices.IndexFunc(list, func(r tenancy.Reservation) bool { return r.App == app && r.State == tenancy.Removing })
+		i := slices.IndexFunc(list, func(r tenancy.Reservation) bool { return r.App == app })
 		if i < 0 {
 			return nil
+		}
+		if list[i].State != tenancy.Removing {
+			return fmt.Errorf("app %s is deleted, but its data is kept; upgrade or remove any older nodes, and then run: innkeeper apps purge %[1]s", terminal.Printable(app))
 		}
 		if list[i].Progress != reported {
 			reported = list[i].Progress
@@ -79,7 +109,7 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 type appsRemovalsCmd struct{ controlFlags }
 
 func (appsRemovalsCmd) Help() string {
-	return `The state is "retained" for an app that has disappeared from the configuration, and "removing" for one that was deleted or purged.
+	return `The state is "retained" for an app that has disappeared from the configuration or is withheld, and "removing" for one that was deleted or purged.
 It is "deleted" if the removal is postponed, because a node did not support it.
 
 Example:

@@ -20,14 +20,12 @@ type remover struct {
 }
 
 func (rm *remover) messages(ctx context.Context, r tenancy.Removal) error {
-	if err := r.Fence(); err != nil {
-		return err
-	}
-	version, err := rm.stored.Purge(ctx, r.App, r.EndMs)
+	version, err := rm.stored.Purge(ctx, r.App, r.Incarnation, r.EndMs, r.Fence)
 	if err != nil {
 		return err
 	}
-	// An owner that is behind would serve the messages to the next incarnation, whose clients reach it through other nodes.
+	// An owner that is behind would serve the messages to the next incarnation, whose clients reach it through other nodes. It would
+	// also give that incarnation's messages the previous label.
 	return rm.follower.Confirm(ctx, stored.TableDeletions, version)
 }
 

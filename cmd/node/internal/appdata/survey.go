@@ -107,7 +107,7 @@ func (s *surveyor) served(ctx context.Context, app string) error {
 	if err != nil {
 		return err
 	}
-	if account, ok := files.Accounts[app]; ok && !s.cfg.Catalog.Incarnations.Of(app).Withholds(account) {
+	if claim, ok := files.Apps[app]; ok && !s.cfg.Catalog.Incarnations.Of(app).Withholds(claim) {
 		return control.Conflict("app %q is in the configuration; remove it from the file first, and run: innkeeper config apply FILE", app)
 	}
 	if files.Applied || !s.cfg.View.Log.Check(protocol.AppRemoval).Usable() { // with an older member, no removal begins

@@ -42,7 +42,7 @@ type Catalog struct {
 	cfg        CatalogConfig
 	initial    *config.Config // when the Catalog was created; the Reconciler applies every later one
 	adopts     atomic.Bool
-	withheld   atomic.Pointer[[]string]
+	withheld   atomic.Pointer[map[string]tenancy.Claim] // by app ID
 	reconciler *Reconciler
 	tenancy    *tenancy.Service
 }
@@ -56,6 +56,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 		return nil, err
 	}
 	c := &Catalog{Keys: auth.NewKeys(static), Incarnations: &tenancy.Records{}, env: env, cfg: cfg, initial: initial}
+	c.withheld.Store(new(map[string]tenancy.Claim))
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
 	c.Authority = authority.New(authority.Config{

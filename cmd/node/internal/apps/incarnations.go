@@ -5,12 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 )
@@ -30,33 +31,47 @@ func (c *Catalog) beginRemoval(ctx context.Context, app string) error {
 	return err
 }
 
+// claimOf returns what identifies an app of a file.
+func claimOf(app *config.App) tenancy.Claim {
+	keys := make([]string, len(app.Keys))
+	for i := range app.Keys {
+		keys[i] = app.Keys[i].Key
+	}
+	return tenancy.NewClaim(cmp.Or(app.Account, authority.DefaultAccount), keys)
+}
+
 // Withholds reports whether an app of a file must not be served, because its ID has the data of another app.
 func (c *Catalog) Withholds(app config.App) bool {
-	return c.Incarnations.Of(app.ID).Withholds(cmp.Or(app.Account, authority.DefaultAccount))
+	return c.Incarnations.Of(app.ID).Withholds(claimOf(&app))
 }
 
 // withoutWithheld returns the apps that may be served, and records the others for Problems.
 func (c *Catalog) withoutWithheld(apps []config.App) []config.App {
-	var withheld []string
+	withheld := map[string]tenancy.Claim{}
 	for _, app := range apps {
 		if c.Withholds(app) {
-			withheld = append(withheld, app.ID)
+			withheld[app.ID] = claimOf(&app)
 			c.env.Logger.Warn("an app of the configuration is not served", "app", app.ID, "reason", c.Incarnations.Of(app.ID).Refusal(app.ID))
 		}
 	}
-	if c.withheld.Store(&withheld); withheld == nil {
+	if c.withheld.Store(&withheld); len(withheld) == 0 {
 		return apps
 	}
-	return slices.DeleteFunc(slices.Clone(apps), c.Withholds)
+	return slices.DeleteFunc(slices.Clone(apps), func(app config.App) bool {
+		_, found := withheld[app.ID]
+		return found
+	})
 }
 
-// Problems returns the apps of the configuration that are not served because of retained data, and the apps whose removal is late.
+// Problems returns the apps of the configuration that are not served because of kept data, and the apps whose removal is late.
 func (c *Catalog) Problems() (withheld, late []string) {
-	for _, app := range c.Incarnations.Reserved() {
-		switch r, list := c.Incarnations.Of(app), c.withheld.Load(); {
-		case r.State != tenancy.Removing && list != nil && slices.Contains(*list, app):
+	for _, app := range slices.Sorted(maps.Keys(*c.withheld.Load())) {
+		if c.Incarnations.Of(app).State != tenancy.Removing {
 			withheld = append(withheld, app)
-		case r.State == tenancy.Removing && c.cfg.View.Clock.Now().Sub(time.UnixMilli(r.SinceMs)) > removalLate:
+		}
+	}
+	for _, app := range c.Incarnations.Reserved() {
+		if r := c.Incarnations.Of(app); r.State == tenancy.Removing && c.cfg.View.Clock.Now().Sub(time.UnixMilli(r.SinceMs)) > removalLate {
 			late = append(late, app)
 		}
 	}
@@ -67,18 +82,38 @@ func (c *Catalog) Problems() (withheld, late []string) {
 // is committed.
 func (c *Catalog) Files() (tenancy.Files, error) {
 	s, err := c.Applied.State()
-	if err != nil || s.Apps == nil {
-		return tenancy.Files{Accounts: terms.Accounts(c.env.Live.LastFileApps())}, err
-	}
-	var list []struct{ ID, Account string }
-	if err := json.Unmarshal(s.Apps.Apps, &list); err != nil {
+	if err != nil {
 		return tenancy.Files{}, err
 	}
-	files := tenancy.Files{Accounts: map[string]string{}, Applied: true, Agreed: s.Agreed(c.allCoreNodes())}
-	for _, app := range list {
-		files.Accounts[app.ID] = cmp.Or(app.Account, authority.DefaultAccount)
+	if s.Apps != nil {
+		claims, err := AppliedClaims(s.Apps)
+		return tenancy.Files{Apps: claims, Applied: true, Agreed: s.Agreed(c.allCoreNodes())}, err
+	}
+	files := tenancy.Files{Apps: map[string]tenancy.Claim{}, Agreed: len(c.NodesWithOtherApps()) == 0}
+	for _, app := range c.env.Live.LastFileApps() {
+		files.Apps[app.ID] = claimOf(&app)
 	}
 	return files, nil
+}
+
+// AppliedClaims returns the claims of applied apps by ID. It ignores their other settings, which may be those of a later version.
+func AppliedClaims(apps *applied.Apps) (map[string]tenancy.Claim, error) {
+	var list []struct {
+		ID, Account string
+		Keys        []struct{ Key string }
+	}
+	if err := json.Unmarshal(apps.Apps, &list); err != nil {
+		return nil, err
+	}
+	claims := make(map[string]tenancy.Claim, len(list))
+	for _, entry := range list {
+		app := config.App{Account: entry.Account}
+		for _, k := range entry.Keys {
+			app.Keys = append(app.Keys, config.Key{Key: k.Key})
+		}
+		claims[entry.ID] = claimOf(&app)
+	}
+	return claims, nil
 }
 
 // NodesWithOtherApps returns the core members, including dead ones, that may serve other apps than those in this node's file.
@@ -87,25 +122,27 @@ func (c *Catalog) NodesWithOtherApps() []string {
 	return s.Replaced(c.env.NodeID, "", c.allCoreNodes())
 }
 
-// updateIncarnations withholds or releases the apps whose IDs have been reserved or freed.
+// updateIncarnations withholds or releases the apps whose records have changed.
 func (r *Reconciler) updateIncarnations(changes tables.Changes) {
 	changed := r.cfg.Catalog.Incarnations.Update(changes)
-	if len(changed) == 0 {
-		return
-	}
-	if changes.Complete || r.cfg.Catalog.inFiles(changed) {
+	if changes.Complete || r.cfg.Catalog.changesWithheld(changes.Written) {
 		r.applyClusterApps(nil)
 	}
-	r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
+	if len(changed) > 0 {
+		r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
+	}
 }
 
-// inFiles reports whether one of the IDs belongs to an app of the configuration, even to one that is withheld. It waits for a
+// changesWithheld reports whether one of the records withholds an app that is served, or releases one that is withheld. It waits for a
 // configuration that is being resolved, because that may have read older records.
-func (c *Catalog) inFiles(ids []string) (found bool) {
+func (c *Catalog) changesWithheld(records []tables.Row) (found bool) {
 	c.env.Live.Update(func(*config.Config) *config.Config {
-		withheld := c.withheld.Load()
-		found = slices.ContainsFunc(ids, func(id string) bool {
-			return c.env.Live.AppIndex().Has(id) || withheld != nil && slices.Contains(*withheld, id)
+		withheld := *c.withheld.Load()
+		found = slices.ContainsFunc(records, func(row tables.Row) bool {
+			if claim, ok := withheld[row.Key]; ok {
+				return !c.Incarnations.Of(row.Key).Withholds(claim)
+			}
+			return slices.ContainsFunc(c.env.Live.AppIndex().Only(row.Key), c.Withholds)
 		})
 		return nil
 	})

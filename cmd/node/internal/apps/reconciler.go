@@ -85,7 +85,7 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	cfg.View.Follow(
 		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
 		tables.Handler{Table: applied.Table, Apply: r.applyClusterApps},
-		tables.Handler{Table: authority.TableApps, After: []string{applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},
+		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},
 		tables.Handler{Table: authority.TableRevocations, Apply: cfg.Catalog.Authority.ApplyRevocations},
 		tables.Handler{Table: authority.TableBlocks, Apply: cfg.Catalog.Authority.ApplyBlocks},
 	)

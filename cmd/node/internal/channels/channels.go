@@ -101,6 +101,8 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Observer: cfg.Taps, Settings: cfg.Settings.Of,
+		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
+
 		CheckFence: fences{view.Store.Workers()}.check,
 		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget,
 		Logger: env.Logger, Turns: env.Turns,

@@ -245,14 +245,15 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	}
 	switch {
 	case was > 0 && control.IsNotFound(err): // what is left of an app of the configuration
+	case control.IsNotFound(err):
+		return nil, s.notDeleted(r.Context(), id, err)
 	case err != nil:
 		return nil, err
 	case file != nil:
 		return nil, readOnly("app", id)
-	default:
-		if err := s.beginRemoval(r.Context(), id, was); err != nil {
-			return nil, err
-		}
+	}
+	if err := s.beginRemoval(r.Context(), id, was); err != nil {
+		return nil, err
 	}
 	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
 	if errors.Is(err, tables.ErrExists) {

@@ -147,6 +147,7 @@ func (s *Service) Ops() map[string]control.Op {
 		"updateApp":           s.updateApp,
 		"deleteApp":           s.deleteApp,
 		"purgeApp":            s.purgeApp,
+		"assignApp":           s.assignApp,
 		"measureApp":          s.measureApp,
 		"exportApp":           s.exportApp,
 		"listRemovals":        s.listRemovals,
@@ -220,7 +221,7 @@ func (s *Service) lookInLog(id string, configured bool) (app auth.App, version u
 		err = control.NotFound("app", id)
 	case app.Extends && !(app.Managed && s.c.Adopts):
 		err = &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
-			"app %q is not in the configuration, so the objects added to it through the API are inactive; if it was removed permanently, delete them with: innkeeper apps delete %s", id, id)}
+			"app %q is not in the configuration, so the objects added to it through the API are inactive; if it was removed permanently, delete them and its data with: innkeeper apps delete %s", id, id)}
 	}
 	return app, version, err
 }

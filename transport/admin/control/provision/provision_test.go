@@ -18,6 +18,7 @@ import (
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/provision"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
@@ -147,6 +148,8 @@ type noData struct{ provision.Tenancy }
 
 func (noData) Admit(context.Context, string, string) error                 { return nil }
 func (noData) Begin(context.Context, string, func() (string, error)) error { return nil }
+
+func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { return nil, nil }
 
 func newWorld(t *testing.T) *world {
 	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)

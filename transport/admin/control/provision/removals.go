@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"slices"
 
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/tenancy"
@@ -15,6 +17,8 @@ import (
 type Tenancy interface {
 	Admit(ctx context.Context, app, account string) error
 	Begin(ctx context.Context, app string, confirm func() (account string, err error)) error
+	Purge(ctx context.Context, app string, confirm func() (account string, err error)) error
+	Assign(ctx context.Context, app, account string) error
 	Reservations(context.Context) ([]tenancy.Reservation, error)
 	Measure(ctx context.Context, app string) ([]tenancy.Size, error)
 	Export(ctx context.Context, app string, w io.Writer) error
@@ -53,7 +57,7 @@ func (s *Service) purgeApp(r *control.Request) (any, error) {
 	if text := s.c.Schema.CheckID(id); text != "" {
 		return nil, control.Invalid(control.Problem{Field: "app", Message: fmt.Sprintf("%.80q is not a valid id; %s", id, text)})
 	}
-	err := s.c.Tenancy.Begin(r.Context(), id, func() (string, error) {
+	err := s.c.Tenancy.Purge(r.Context(), id, func() (string, error) {
 		app, version, err := s.row(id)
 		if err == nil && version > 0 && (app.Managed || !app.Extends) {
 			err = control.Conflict("app %q exists; delete it, together with its data, with: innkeeper apps delete %[1]s", id)
@@ -64,6 +68,30 @@ func (s *Service) purgeApp(r *control.Request) (any, error) {
 		return nil, control.Conflict("%v", err)
 	}
 	return control.NoContent, err
+}
+
+// assignApp gives the kept data of an app ID to an account.
+func (s *Service) assignApp(r *control.Request) (any, error) {
+	var in struct {
+		Account string `json:"accountId"`
+	}
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	if text := s.c.Schema.CheckID(in.Account); text != "" {
+		return nil, control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", in.Account, text)})
+	}
+	return control.NoContent, s.c.Tenancy.Assign(r.Context(), r.Path("app"), in.Account)
+}
+
+// notDeleted returns the error for the deletion of an app that does not exist. It names the remedy if the ID still has data.
+func (s *Service) notDeleted(ctx context.Context, id string, notFound error) error {
+	reserved, _ := s.c.Tenancy.Reservations(ctx) // without them, the error only lacks the remedy
+	if !slices.ContainsFunc(reserved, func(r tenancy.Reservation) bool { return r.App == id && r.State != tenancy.Removing }) {
+		return notFound
+	}
+	return &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
+		"there is no app %q, but its data is kept; remove the data with: innkeeper apps purge %[1]s", id)}
 }
 
 func (s *Service) listRemovals(r *control.Request) (any, error) {

@@ -28,11 +28,24 @@ const (
 // leader is the state of one period of leadership. Nothing in it is needed to resume a removal.
 type leader struct {
 	*Service
-	endMs        sync.Map             // app ID to its Removal.EndMs, while the app is inactive
-	missingSince map[string]time.Time // by app ID in the state Retained
-	unserved     []string             // IDs with data but without an app, as of the last review. An app that is created at run time takes them over
+	ends         sync.Map           // app ID to its end, while the app is inactive
+	absences     map[string]absence // by reserved app ID that the configuration does not have
+	unserved     []string           // IDs with data but without an app, as of the last review. An app that is created at run time takes them over
 	filesVersion uint64
+	identity     bool // see sighting
 	reviewed     time.Time
+}
+
+// end is when the leader found an app inactive.
+type end struct {
+	clusterMs int64
+	seen      time.Time
+}
+
+// absence is since when the leader has seen one reservation of an ID unclaimed.
+type absence struct {
+	reservedMs int64
+	seen       time.Time
 }
 
 // Run follows the configuration and carries out removals whenever this node leads, until ctx ends.
@@ -45,6 +58,7 @@ func (s *Service) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		s.noteOlderMembers(ctx)
 		if !s.cfg.Leads() {
 			l = nil
 			continue
@@ -56,7 +70,7 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-func newLeader(s *Service) *leader { return &leader{Service: s, missingSince: map[string]time.Time{}} }
+func newLeader(s *Service) *leader { return &leader{Service: s, absences: map[string]absence{}} }
 
 func (l *leader) work(ctx context.Context) {
 	if err := l.review(ctx); err != nil {
@@ -78,16 +92,14 @@ func forEach(apps []string, do func(app string)) {
 
 // review updates the records of the apps that have entered or left the configuration.
 func (l *leader) review(ctx context.Context) error {
-	version := l.cfg.FilesVersion()
-	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, func(app string) bool {
-		return l.cfg.AtRunTime(app) || l.cfg.Records.Of(app).State == Deleted && l.cfg.Features.Active(protocol.AppRemoval)
-	})
+	version, identity := l.cfg.FilesVersion(), l.cfg.Features.Check(protocol.IdentityRecords).Usable()
+	due := version != l.filesVersion || identity != l.identity || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, l.cfg.AtRunTime)
 	if !due || !l.cfg.Features.Check(protocol.AppRemoval).Usable() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	l.reviewed = time.Time{} // until this review has succeeded
+	l.identity, l.reviewed = identity, time.Time{} // until this review has succeeded
 	if err := l.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
@@ -116,7 +128,7 @@ func (l *leader) plan() (map[string]Record, error) {
 		return nil, err
 	}
 	records := make(map[string]Record, len(rows))
-	for app := range files.Accounts {
+	for app := range files.Apps {
 		records[app] = Record{}
 	}
 	for _, row := range rows {
@@ -127,23 +139,33 @@ func (l *leader) plan() (map[string]Record, error) {
 	changes := map[string]Record{}
 	l.unserved = nil
 	for app, r := range records {
-		s := sighting{files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), raised: l.cfg.Features.Active(protocol.AppRemoval), now: l.cfg.Clock.Earliest()}
-		if since, seen := l.missingSince[app]; r.State != Retained {
-			delete(l.missingSince, app)
-		} else if seen {
-			s.missing = time.Since(since)
-		} else {
-			l.missingSince[app] = time.Now()
-		}
-		next := r.follow(app, s)
+		_, inFile := files.Apps[app]
+		next := r.follow(app, sighting{
+			files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), identity: l.identity,
+			unclaimed: l.unclaimed(app, r, inFile), now: l.cfg.Clock.Earliest(),
+		})
 		if next != r {
 			changes[app] = next
 		}
-		if account, inFile := files.Accounts[app]; next.State != Idle && next.State != Removing && (!inFile || r.Withholds(account)) {
+		if next.State != Idle && next.State != Removing && !inFile {
 			l.unserved = append(l.unserved, app)
 		}
 	}
 	return changes, nil
+}
+
+// unclaimed returns sighting.unclaimed.
+func (l *leader) unclaimed(app string, r Record, inFile bool) time.Duration {
+	if !r.Reserved() || inFile {
+		delete(l.absences, app)
+		return 0
+	}
+	a, ok := l.absences[app]
+	if !ok || a.reservedMs != r.SinceMs {
+		a = absence{r.SinceMs, time.Now()}
+		l.absences[app] = a
+	}
+	return time.Since(a.seen)
 }
 
 func (l *leader) commit(ctx context.Context, app string, r Record) error {
@@ -157,10 +179,10 @@ func (l *leader) commit(ctx context.Context, app string, r Record) error {
 	}
 	switch r.State {
 	case Retained:
-		l.cfg.Logger.Warn("an app is no longer in the configuration; add it again to get its data back, or remove the data with: innkeeper apps purge APP",
+		l.cfg.Logger.Warn("an app is not in the configuration for its account; add it again to get its data back, or remove the data with: innkeeper apps purge APP",
 			"app", app, "account", r.Account, "kept_until", r.KeptUntil())
 	case Removing:
-		l.cfg.Logger.Warn("removing the data of an app that was deleted earlier, or has not returned to the configuration", "app", app, "account", r.Account)
+		l.cfg.Logger.Warn("removing the data of an app whose ID has been unused for 7 days", "app", app, "account", r.Account)
 	}
 	return nil
 }
@@ -175,14 +197,17 @@ func (l *leader) advance(ctx context.Context, app string) {
 	if next.Progress = l.pass(ctx, app, r); next.Progress == (Progress{}) {
 		next = r.next(Idle, r.Account, 0)
 		next.Removals++
+		if files, err := l.cfg.Files(); err == nil { // an app that has waited for the ID is recorded before it is served
+			next = next.follow(app, sighting{files: files, identity: l.cfg.Features.Check(protocol.IdentityRecords).Usable()})
+		}
 	}
 	if next == r {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	if _, err := l.write(ctx, app, next); err == nil && next.State == Idle { // after an error, the next pass writes again
-		l.endMs.Delete(app)
+	if _, err := l.write(ctx, app, next); err == nil && next.State != Removing { // after an error, the next pass writes again
+		l.ends.Delete(app)
 		l.cfg.Logger.Info("the data of a deleted app was removed", "app", app, "account", r.Account, "incarnation", r.Incarnation())
 	}
 }
@@ -198,7 +223,9 @@ func (l *leader) pass(ctx context.Context, app string, r Record) Progress {
 		return nil
 	}}
 	steps := slices.Insert(slices.Clone(l.cfg.Stores), 1, Store{Name: "connections and channels", Remove: func(ctx context.Context, _ Removal) (err error) {
-		removal.EndMs, err = l.settle(ctx, app)
+		if removal.Incarnation, err = l.labeledIncarnation(ctx, r); err == nil {
+			removal.EndMs, err = l.settle(ctx, removal)
+		}
 		return err
 	}})
 	for i, step := range steps {
@@ -209,20 +236,29 @@ func (l *leader) pass(ctx context.Context, app string, r Record) Progress {
 	return Progress{}
 }
 
-// settle returns Removal.EndMs once the app has been inactive for settlePeriod on every member's clock.
-func (l *leader) settle(ctx context.Context, app string) (int64, error) {
-	activity, err := l.cfg.Survey(ctx, app)
+// labeledIncarnation returns Removal.Incarnation. It raises the feature level, because every later owner must label the next app's messages.
+func (l *leader) labeledIncarnation(ctx context.Context, r Record) (int, error) {
+	if support := l.cfg.Features.Check(protocol.IncarnationLabels); !support.Usable() && !support.Pending() {
+		return 0, nil
+	}
+	return r.Incarnation(), l.cfg.Features.Require(ctx, protocol.IncarnationLabels)
+}
+
+// settle returns Removal.EndMs once the app has been inactive for settlePeriod. If that time separates the incarnations, the period must
+// also have passed on every member's clock.
+func (l *leader) settle(ctx context.Context, r Removal) (int64, error) {
+	activity, err := l.cfg.Survey(ctx, r.App)
 	if err == nil && activity.Busy != "" {
 		err = errors.New(activity.Busy)
 	}
 	if err != nil {
-		l.endMs.Delete(app)
+		l.ends.Delete(r.App)
 		return 0, err
 	}
-	stored, _ := l.endMs.LoadOrStore(app, activity.LatestMs)
-	endMs := stored.(int64)
-	if activity.EarliestMs < endMs+settlePeriod.Milliseconds() {
+	stored, _ := l.ends.LoadOrStore(r.App, end{activity.LatestMs, time.Now()})
+	e := stored.(end)
+	if time.Since(e.seen) < settlePeriod || r.Incarnation == 0 && activity.EarliestMs < e.clusterMs+settlePeriod.Milliseconds() {
 		return 0, errors.New("waiting for the last usage reports")
 	}
-	return endMs, nil
+	return e.clusterMs, nil
 }

@@ -5,9 +5,11 @@
 // incarnation begin. An app that disappears from the configuration keeps its ID and its data for [RetentionPeriod].
 //
 //   - record.go: the row of an app ID, and each node's copy of all rows.
+//   - claim.go: whether an app of a file is the one whose data an ID has.
 //   - registry.go: the stores that hold an app's data.
 //   - service.go: the requests that begin a removal or wait for it.
-//   - files.go: the decisions about apps from configuration files.
+//   - files.go: the decisions about apps from configuration files, and the one rule for erasing data without a command.
+//   - restore.go: the records of a cluster that is restored from a backup.
 //   - leader.go: the leader's loop, which carries out removals.
 package tenancy
 
@@ -35,7 +37,7 @@ type State string
 const (
 	Idle       State = ""           // the ID is unused, or belongs to an app that was created at run time
 	Configured State = "configured" // the app is in the configuration
-	Retained   State = "retained"   // it has disappeared from the configuration, and its data is kept
+	Retained   State = "retained"   // its data is kept until the configuration has it again
 	Deleted    State = "deleted"    // it was deleted while a member did not support removals, so its data is still there
 	Removing   State = "removing"   // its data is being removed
 )
@@ -47,6 +49,12 @@ type Record struct {
 	Account  string   `json:"account,omitempty"`  // of the app, or of the previous incarnation while the state is Idle
 	SinceMs  int64    `json:"since_ms,omitempty"` // when the ID was reserved
 	Progress Progress `json:"progress,omitzero"`
+
+	// Keys is Claim.Keys of an app in the state Configured, if it is known.
+	Keys string `json:"keys,omitempty"`
+	// Unused means, in the state Deleted, that no app had the ID when all members supported removals, and that no older node has been a
+	// member since. Otherwise an older node, which ignores this table, may have served a new app with the ID.
+	Unused bool `json:"unused,omitempty"`
 
 	version uint64 // of the row
 }
@@ -72,11 +80,6 @@ func (r Record) Incarnation() int { return r.Removals + 1 }
 // Reserved reports whether the ID has data but no app.
 func (r Record) Reserved() bool {
 	return r.State == Retained || r.State == Deleted || r.State == Removing
-}
-
-// Withholds reports whether an app of an account must not be served under the ID, because it would find another app's data.
-func (r Record) Withholds(account string) bool {
-	return r.Reserved() && (r.State != Retained || r.Account != account)
 }
 
 // next returns the record in another state.
@@ -157,10 +160,10 @@ func (rs *Records) Reserved() []string {
 	return nil
 }
 
-// Configured returns the IDs in the state Configured, in any order.
+// Configured returns the IDs in the states Configured and Retained, in any order.
 func (rs *Records) Configured() (apps []string) {
 	for app, r := range rs.all.Range {
-		if r.(Record).State == Configured {
+		if state := r.(Record).State; state == Configured || state == Retained {
 			apps = append(apps, app.(string))
 		}
 	}

@@ -25,7 +25,9 @@ type Store struct {
 // Removal is the removal of one incarnation.
 type Removal struct {
 	App string
-	// EndMs separates the incarnations in cluster time: no message of this one is later, and every message of the next one is.
+	// Incarnation is the app's number if all members label messages with it, and otherwise 0.
+	Incarnation int
+	// EndMs is the cluster time after the app's last activity. It separates the incarnations only if Incarnation is 0.
 	EndMs int64
 	// Fence fails if the removal has ended. A former leader may continue after the next incarnation has begun, so a store first reads what
 	// it will delete, then calls Fence, and then deletes only what it has read.

@@ -90,8 +90,17 @@ func (s *Service) write(ctx context.Context, app string, r Record) (version uint
 // Begin commits the removal of an app and all its data, which the leader then carries out. It calls confirm after it has read the app's
 // record, and fails if that record changes before the commit. So it cannot remove a later incarnation than confirm has seen.
 //
-// While a member does not support removals, it returns ErrUnsupported. If the app exists, it has then reserved the ID for a later removal.
+// While a member does not support removals, it reserves the ID for a later removal, and returns ErrUnsupported.
 func (s *Service) Begin(ctx context.Context, app string, confirm func() (account string, err error)) error {
+	return s.begin(ctx, app, true, confirm)
+}
+
+// Purge is Begin for an app that no longer exists. If it returns ErrUnsupported, it has changed nothing.
+func (s *Service) Purge(ctx context.Context, app string, confirm func() (account string, err error)) error {
+	return s.begin(ctx, app, false, confirm)
+}
+
+func (s *Service) begin(ctx context.Context, app string, postpone bool, confirm func() (account string, err error)) error {
 	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
@@ -107,7 +116,7 @@ func (s *Service) Begin(ctx context.Context, app string, confirm func() (account
 		return err
 	}
 	state, unsupported := Removing, s.cfg.requireRemoval(ctx)
-	if unsupported != nil && (!errors.Is(unsupported, ErrUnsupported) || !s.cfg.AtRunTime(app)) {
+	if unsupported != nil && (!errors.Is(unsupported, ErrUnsupported) || !postpone) {
 		return unsupported
 	} else if unsupported != nil {
 		state = Deleted
@@ -130,11 +139,11 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 	for deadline := time.Now().Add(admitTimeout); ; {
 		r, err := s.read(app)
 		switch {
-		case err != nil || !r.Withholds(account):
+		case err != nil || r.State == Idle || (r.State == Configured || r.State == Retained) && r.Account == account:
 			return err
 		case r.State == Deleted && s.cfg.AtRunTime(app):
 			return control.Conflict("app %q exists", app)
-		case r.State == Retained || r.State == Deleted && !s.cfg.Features.Check(protocol.AppRemoval).Usable() || time.Now().After(deadline):
+		case r.State == Configured || r.State == Retained || r.State == Deleted && !s.cfg.Features.Check(protocol.AppRemoval).Usable() || time.Now().After(deadline):
 			return control.Conflict("%s", r.Refusal(app))
 		case r.State == Deleted:
 			if err := s.resume(ctx, app, r); err != nil {
@@ -151,6 +160,9 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 
 // resume begins the removal of an app in the state Deleted. Another node may do so concurrently.
 func (s *Service) resume(ctx context.Context, app string, r Record) error {
+	if err := s.cfg.Served(ctx, app); err != nil {
+		return err
+	}
 	err := s.cfg.requireRemoval(ctx)
 	if errors.Is(err, ErrUnsupported) {
 		return control.Conflict("%s", r.Refusal(app))
@@ -164,17 +176,45 @@ func (s *Service) resume(ctx context.Context, app string, r Record) error {
 	return err
 }
 
-// Refusal explains why the record withholds an app, and what to do about it.
-func (r Record) Refusal(app string) string {
-	if r.State == Removing {
-		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
+// Assign gives the kept data of an ID to an account, whose app with that ID is then served.
+func (s *Service) Assign(ctx context.Context, app, account string) error {
+	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+		return err
 	}
-	if r.State == Deleted {
-		return "the ID " + app + " still has the data of a deleted app, because a node did not support removing it; use another ID, " +
-			"or upgrade or remove the older nodes and run: innkeeper apps purge " + app
+	r, err := s.read(app)
+	switch {
+	case err != nil:
+		return err
+	case r.State == Removing:
+		return control.Conflict("%s", r.Refusal(app))
+	case r.State == Configured && r.Account == account: // an earlier attempt has succeeded
+		return nil
+	case !r.Reserved():
+		return control.Conflict("the ID %.80q has no kept data; innkeeper apps removals lists the IDs that do", app)
 	}
-	return "the ID " + app + " still has the data of an app of account " + r.Account + ", which is kept until " + r.KeptUntil().Format(time.RFC3339) +
-		"; use that account, or remove the data with: innkeeper apps purge " + app
+	version, err := s.write(ctx, app, r.next(Retained, account, s.cfg.Clock.Now().UnixMilli()))
+	if errors.Is(err, tables.ErrExists) {
+		return control.Conflict("app %q was changed concurrently; review it and try again", app)
+	}
+	if err != nil {
+		return err
+	}
+	return s.cfg.Spread(ctx, Table, version)
+}
+
+// noteOlderMembers clears Record.Unused after a rollback. Every node does so, because the leader may be one of the older nodes.
+func (s *Service) noteOlderMembers(ctx context.Context) {
+	if s.cfg.Features.Active(protocol.AppRemoval) {
+		return
+	}
+	for _, app := range s.cfg.Records.Reserved() {
+		if r := s.cfg.Records.Of(app); r.Unused && len(s.cfg.Features.Check(protocol.AppRemoval).Older) > 0 {
+			r.Unused = false
+			ctx, cancel := context.WithTimeout(ctx, passTimeout)
+			_, _ = s.write(ctx, app, r) // the next pass tries again
+			cancel()
+		}
+	}
 }
 
 // Reservation is an app ID that has data but no app, as the control API shows it.
@@ -204,7 +244,7 @@ func (s *Service) Reservations(ctx context.Context) ([]Reservation, error) {
 			continue
 		}
 		one := Reservation{App: row.Key, Account: r.Account, Incarnation: r.Incarnation(), State: r.State, Since: time.UnixMilli(r.SinceMs).UTC(), Progress: r.Progress}
-		if r.State == Retained {
+		if r.State != Removing {
 			one.KeptUntil = r.KeptUntil()
 		}
 		list = append(list, one)

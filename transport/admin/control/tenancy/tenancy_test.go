@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -17,13 +18,16 @@ import (
 
 func TestFollow(t *testing.T) {
 	now := time.UnixMilli(1_700_000_000_000)
-	configured := Record{State: Configured, Account: "a"}
-	retained := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod).UnixMilli()}
-	recent := Record{State: Retained, Account: "a", SinceMs: now.Add(-RetentionPeriod + time.Second).UnixMilli()}
-	deleted := Record{State: Deleted, Account: "a", SinceMs: now.UnixMilli()}
-	stale := Record{State: Deleted, Account: "a", SinceMs: now.Add(-time.Hour).UnixMilli()}
+	old, keys := now.Add(-RetentionPeriod).UnixMilli(), NewClaim("", []string{"shop.a:1", "shop.b:2"}).Keys
+	configured := Record{State: Configured, Account: "a", Keys: keys}
+	retained := Record{State: Retained, Account: "a", SinceMs: old}
+	recent := Record{State: Retained, Account: "a", SinceMs: old + 1000}
+	deleted := Record{State: Deleted, Account: "a", SinceMs: old}
+	unused := Record{State: Deleted, Account: "a", SinceMs: old, Unused: true}
 	gone := Files{Applied: true, Agreed: true}
-	of := func(account string) Files { return Files{Accounts: map[string]string{"shop": account}, Applied: true} }
+	of := func(account string, keys ...string) Files {
+		return Files{Apps: map[string]Claim{"shop": NewClaim(account, keys)}, Applied: true, Agreed: true}
+	}
 	for name, c := range map[string]struct {
 		record  Record
 		seen    sighting
@@ -31,21 +35,29 @@ func TestFollow(t *testing.T) {
 		account string
 	}{
 		"a new app":                        {Record{}, sighting{files: of("a")}, Configured, "a"},
-		"a move to another account":        {configured, sighting{files: of("b")}, Configured, "b"},
+		"new keys":                         {configured, sighting{files: of("a", "shop.a:3")}, Configured, "a"},
+		"a move to another account":        {configured, sighting{files: of("b", "shop.c:3", "shop.b:2")}, Configured, "b"},
+		"a move of an app without keys":    {configured, sighting{files: of("b")}, Configured, "b"},
+		"another account and other keys":   {configured, sighting{files: of("b", "shop.a:3")}, Retained, "a"},
 		"missing from the leader's file":   {configured, sighting{}, Configured, "a"},
 		"missing from the applied file":    {configured, sighting{files: gone}, Retained, "a"},
 		"also created at run time":         {configured, sighting{files: gone, atRunTime: true}, Idle, "a"},
-		"back for the same account":        {retained, sighting{files: of("a"), missing: witnessPeriod}, Configured, "a"},
-		"back for another account":         {recent, sighting{files: of("b")}, Retained, "a"},
-		"back at run time":                 {retained, sighting{files: gone, atRunTime: true, missing: witnessPeriod}, Idle, "a"},
-		"within the period":                {recent, sighting{files: gone, missing: witnessPeriod}, Retained, "a"},
-		"after the period":                 {retained, sighting{files: gone, missing: witnessPeriod}, Removing, "a"},
-		"after a restore or a clock jump":  {retained, sighting{files: gone, missing: time.Hour}, Retained, "a"},
-		"on the word of one node's file":   {retained, sighting{files: Files{Applied: true}, missing: witnessPeriod}, Retained, "a"},
-		"deleted during an upgrade":        {stale, sighting{files: of("a")}, Deleted, "a"},
-		"deleted, and the level is raised": {deleted, sighting{raised: true}, Removing, "a"},
-		"about to be deleted":              {deleted, sighting{raised: true, atRunTime: true}, Deleted, "a"},
-		"created again by an older node":   {stale, sighting{raised: true, atRunTime: true}, Idle, "a"},
+		"back for the same account":        {retained, sighting{files: of("a"), unclaimed: witnessPeriod}, Configured, "a"},
+		"back for another account":         {retained, sighting{files: of("b"), unclaimed: witnessPeriod}, Retained, "a"},
+		"restored at run time, and in use": {retained, sighting{files: of("b"), atRunTime: true}, Retained, "a"},
+		"back at run time":                 {retained, sighting{files: gone, atRunTime: true, unclaimed: witnessPeriod}, Idle, "a"},
+		"within the period":                {recent, sighting{files: gone, unclaimed: witnessPeriod}, Retained, "a"},
+		"after the period":                 {retained, sighting{files: gone, unclaimed: witnessPeriod}, Removing, "a"},
+		"after a restore or a clock jump":  {retained, sighting{files: gone, unclaimed: time.Hour}, Retained, "a"},
+		"on the word of one node's file":   {retained, sighting{files: Files{Applied: true}, unclaimed: witnessPeriod}, Retained, "a"},
+		"restored without a file":          {retained, sighting{files: Files{Agreed: true}, unclaimed: witnessPeriod}, Retained, "a"},
+		"deleted during an upgrade":        {deleted, sighting{files: gone}, Deleted, "a"},
+		"deleted, after the period":        {deleted, sighting{files: Files{Agreed: true}, unclaimed: witnessPeriod}, Removing, "a"},
+		"deleted, and in an older file":    {deleted, sighting{files: of("a")}, Configured, "a"},
+		"deleted, and in another's file":   {deleted, sighting{files: of("b"), unclaimed: witnessPeriod}, Deleted, "a"},
+		"deleted, and in a later file":     {unused, sighting{files: of("a"), unclaimed: witnessPeriod}, Deleted, "a"},
+		"about to be deleted":              {deleted, sighting{atRunTime: true}, Deleted, "a"},
+		"created again by an older node":   {deleted, sighting{files: gone, atRunTime: true, unclaimed: witnessPeriod}, Idle, "a"},
 		"back during its removal":          {Record{State: Removing, Account: "a"}, sighting{files: of("a")}, Removing, "a"},
 	} {
 		c.seen.now = now
@@ -153,7 +165,7 @@ func TestRemovalReportsResumesAndIsFenced(t *testing.T) {
 func TestRetainedDataOutlivesAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.files = Files{Accounts: map[string]string{"shop": "a"}}
+		w.files = Files{Apps: map[string]Claim{"shop": {Account: "a"}}}
 		w.lead(t, time.Minute)
 		w.files = Files{Applied: true, Agreed: true}
 		w.lead(t, time.Minute)
@@ -163,6 +175,67 @@ func TestRetainedDataOutlivesAnOutage(t *testing.T) {
 		}
 		if w.lead(t, witnessPeriod+time.Hour); w.hasData() {
 			t.Error("the data is never removed")
+		}
+	})
+}
+
+func TestPostponedDeletionAcrossARollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := newWorld(t), t.Context()
+		gate, confirm := w.cfg.Features.(*protocoltest.Gate), func() (string, error) { return "a", nil }
+		withholds := func() bool { return w.cfg.Leads() && w.cfg.Records.Of("shop").Withholds(Claim{Account: "a"}) }
+		w.files = Files{Agreed: true}
+		gate.SetOlder(protocol.Level4)
+		if err := w.Purge(ctx, "shop", confirm); !errors.Is(err, ErrUnsupported) || w.log.TableVersion(Table) != 0 {
+			t.Fatalf("a refused purge has returned %v, or has written a record", err)
+		}
+		if err := w.Begin(ctx, "shop", confirm); !errors.Is(err, ErrUnsupported) || withholds() {
+			t.Fatalf("the deletion has returned %v, or withholds an app that older nodes serve", err)
+		}
+		gate.SetOlder(0)
+		if w.lead(t, time.Hour); !withholds() || !w.hasData() {
+			t.Fatal("after the upgrade, a new app is served, or the data is gone")
+		}
+		gate.SetOlder(protocol.Level4)
+		if w.noteOlderMembers(ctx); withholds() {
+			t.Fatal("after the rollback, an app that older nodes serve is withheld")
+		}
+	})
+}
+
+func TestRemovalIgnoresClocksOnlyWithLabels(t *testing.T) {
+	for older, incarnation := range map[int]int{0: 1, protocol.Level5: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			w, offset := newWorld(t), 2*time.Hour
+			w.cfg.Features = protocoltest.WithOlder(older)
+			w.cfg.Survey = func(context.Context, string) (Activity, error) { // the clock is corrected after the first survey
+				ms := time.Now().Add(offset).UnixMilli()
+				offset = 0
+				return Activity{EarliestMs: ms, LatestMs: ms}, nil
+			}
+			if err := w.Begin(t.Context(), "shop", func() (string, error) { return "a", nil }); err != nil {
+				t.Fatal(err)
+			}
+			if w.lead(t, time.Minute); w.hasData() != (incarnation == 0) || w.removal.Incarnation != incarnation {
+				t.Errorf("with a member of level %d: data left: %v, removal %+v", older, w.hasData(), w.removal)
+			}
+		})
+	}
+}
+
+func TestWaitingAppIsRecordedWithTheEndOfTheRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, claim := newWorld(t), NewClaim("b", []string{"shop.a:1"})
+		if err := w.Begin(t.Context(), "shop", func() (string, error) { return "a", nil }); err != nil {
+			t.Fatal(err)
+		}
+		w.files = Files{Apps: map[string]Claim{"shop": claim}}
+		l := newLeader(w.Service)
+		l.advance(t.Context(), "shop")
+		time.Sleep(settlePeriod)
+		l.advance(t.Context(), "shop")
+		if r, _ := w.read("shop"); r.State != Configured || r.Account != "b" || r.Keys != claim.Keys || r.Incarnation() != 2 {
+			t.Errorf("the record is %+v", r)
 		}
 	})
 }

@@ -1,7 +1,7 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: a new app inherits the messages of a deleted one
   file: remove.go
-  old: 'rm.stored.Purge(ctx, r.App, r.EndMs)'
+  old: 'rm.stored.Purge(ctx, r.App, r.Incarnation, r.EndMs, r.Fence)'
   new: 'uint64(0), error(nil)'
   run: TestAccess
   want: G14

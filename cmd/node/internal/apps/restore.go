@@ -1,0 +1,32 @@
+package apps
+
+import (
+	"cmp"
+	"encoding/json"
+	"time"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+)
+
+// Restored returns the rows that reserve the data in a backup for the accounts that owned it. It skips definitions that cannot be read,
+// because their apps are not served either.
+func Restored(rows func(table string) []tables.Row, now time.Time) []tables.Put {
+	accounts := map[string]string{}
+	for _, row := range rows(authority.TableApps) {
+		var app auth.App
+		if json.Unmarshal(row.Value, &app) == nil && (app.Managed || !app.Extends) {
+			accounts[row.Key] = cmp.Or(app.Account(), authority.DefaultAccount)
+		}
+	}
+	if s, err := applied.Read(rows(applied.Table)); err == nil && s.Apps != nil {
+		claims, _ := AppliedClaims(s.Apps)
+		for id, claim := range claims {
+			accounts[id] = claim.Account
+		}
+	}
+	return tenancy.Restored(rows(tenancy.Table), accounts, now)
+}

@@ -1,0 +1,66 @@
+package tenancy
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strings"
+)
+
+// Claim describes an app that a configuration file defines under an ID.
+type Claim struct {
+	Account string
+	// Keys has a fingerprint of each of its keys, in order and separated by spaces.
+	Keys string
+}
+
+// NewClaim returns the claim of an app. keys include their secrets.
+func NewClaim(account string, keys []string) Claim {
+	fingerprints := make([]string, len(keys))
+	for i, key := range keys {
+		sum := sha256.Sum256([]byte(key))
+		fingerprints[i] = hex.EncodeToString(sum[:6])
+	}
+	slices.Sort(fingerprints)
+	return Claim{account, strings.Join(fingerprints, " ")}
+}
+
+// replacesKeys reports whether both apps have keys, and share none.
+func (c Claim) replacesKeys(recorded string) bool {
+	old := strings.Fields(recorded)
+	return len(old) > 0 && c.Keys != "" && !slices.ContainsFunc(strings.Fields(c.Keys), func(key string) bool {
+		_, found := slices.BinarySearch(old, key)
+		return found
+	})
+}
+
+// Withholds reports whether an app of a file must not be served, because it could find another app's data under its ID.
+func (r Record) Withholds(c Claim) bool {
+	switch r.State {
+	case Configured: // an app that moves to another account keeps a key
+		return r.Account != c.Account && c.replacesKeys(r.Keys)
+	case Retained:
+		return r.Account != c.Account
+	case Deleted:
+		return r.Account != c.Account || r.Unused
+	case Removing:
+		return true
+	}
+	return false
+}
+
+// Refusal explains why the record withholds an app, and what to do about it.
+func (r Record) Refusal(app string) string {
+	switch r.State {
+	case Removing:
+		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
+	case Deleted:
+		return "the ID " + app + " still has the data of a deleted app, because a node did not support removing it; use another ID, " +
+			"or upgrade or remove the older nodes and run: innkeeper apps purge " + app
+	case Configured:
+		return "the ID " + app + " has the data of an app of account " + r.Account + "; to move that app to another account, keep one of its keys. " +
+			"To start a new app, first remove the old one from the configuration and run: innkeeper apps purge " + app
+	}
+	return "the ID " + app + " still has the data of an app of account " + r.Account + "; use that account, give the data to another one with: " +
+		"innkeeper apps assign " + app + " ACCOUNT, or remove it with: innkeeper apps purge " + app
+}
