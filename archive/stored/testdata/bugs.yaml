@@ -12,3 +12,19 @@
   new: 'v := &verification{verified: true}'
   run: TestContainment/restore-all
   want: 'G10: kept:\d+: lost'
+- name: a new node opens no store while no namespace sets persist
+  file: inuse.go
+  old: 'return en.Log.TableVersion(TableInUse) > 0'
+  new: 'return true'
+  also:
+    - {file: inuse.go, old: '(en.Dir == "" || !en.inUse())', new: 'true'}
+  run: TestCustody/replaced-hosts
+  want: G10
+  says: has lost
+- name: a restore loads the messages of a later incarnation
+  file: restore.go
+  old: 'history.IncarnationOf(e.Data) > labels[c.App]'
+  new: 'false'
+  run: TestCustody/late-messages
+  want: G14
+  says: has read a message of customer

@@ -10,6 +10,7 @@
 // one connection that comes back wherever it is taken in and keeps its own account of what it was confirmed; Schedule is
 // what is done to them (schedule.go draws it, play.go does it); run.go is a run from start to verdict; scenario.go has
 // the runs that are no random schedule. access_test.go changes apps and keys under their clients, and check_access.go judges that.
+// custody_test.go passes app IDs from one customer to the next, and check_custody.go judges whose data each of them finds.
 //
 // # How to run it
 //

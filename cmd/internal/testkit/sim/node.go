@@ -183,6 +183,9 @@ func (n *Node) Start() {
 	if n.downgraded.Load() {
 		downgrade(&opts)
 	}
+	if tune := n.sim.Options.Tune; tune != nil {
+		tune(n, &opts)
+	}
 	guard, runGuard := n.limitMemory()
 	opts.Resources = guard
 	built, err := node.New(opts)

@@ -19,6 +19,7 @@ import (
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/dialects"
 	"innkeeper/cmd/internal/testkit/writers"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
@@ -52,8 +53,9 @@ type Options struct {
 	Workers      int           // of a worker group on the "fast:" channels in Run, with faults of their own
 	Log          io.Writer     // what nodes say about themselves; nil drops it
 
-	Memory    []int64              // the memory limit of each node, in bytes; nodes beyond the list have none
-	Configure func(*config.Config) // changes the configuration of every node; optional
+	Memory    []int64                    // the memory limit of each node, in bytes; nodes beyond the list have none
+	Configure func(*config.Config)       // changes the configuration of every node; optional
+	Tune      func(*Node, *node.Options) // changes the options of a node before each start; optional
 }
 
 func (o Options) withDefaults() Options {

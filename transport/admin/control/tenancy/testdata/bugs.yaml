@@ -1,0 +1,22 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: a purge separates incarnations by the clock
+  file: leader.go
+  old: 'return r.Incarnation(), l.cfg'
+  new: 'return 0, l.cfg'
+  run: TestCustody/clock
+  want: G10
+  says: has lost
+- name: a deletion before a rollback withholds the next app with the ID
+  file: claim.go
+  old: 'return r.Account != c.Account || r.Unused'
+  new: 'return true'
+  run: TestCustody/rollback
+  want: run
+  says: status 401
+- name: a restore takes another account's app for one that has moved
+  file: restore.go
+  old: 'return puts'
+  new: 'return nil'
+  run: TestCustody/restore
+  want: G14
+  says: has read a message of customer
