@@ -1,5 +1,7 @@
 package limits
 
+import "time"
+
 // Ledger is what a leader gave leave for, by boot. A boot's record is what it said last that it holds, and what it was given
 // since: the boot can have no more than that open. A new leader knows nothing and waits until every live boot has spoken.
 type Ledger struct{ boots map[string]map[Key]*record }
@@ -30,6 +32,10 @@ type Grant struct {
 	Unheard bool  `json:"unheard,omitempty"` // not every boot has spoken: nothing changes
 	Over    bool  `json:"over,omitempty"`    // more is open than may be: what closes stays closed
 	Full    bool  `json:"full,omitempty"`    // who still waits is to be refused: the limit is used up
+
+	// AgeMs is the age of the oldest report on which Full depends. A request that is younger may come from a client that one of these
+	// reports still counts. Older leaders omit it, and older nodes ignore it.
+	AgeMs int64 `json:"ageMs,omitempty"`
 }
 
 // spareMax bounds what a node may have in hand.
@@ -45,6 +51,8 @@ type Cluster struct {
 
 	// idle reports whether a boot without a hold for a limit knows that limit, and has omitted it because it is idle. It may be nil.
 	idle func(boot string, scope Scope) bool
+	// age returns the time since a boot's last report. It may be nil.
+	age func(boot string) time.Duration
 	// unlimited is nil while all limits come from the partition log, so that nodes disagree only for a moment. Otherwise each boot is
 	// served under its own threshold, and unlimited reports whether a boot without a hold for a limit does not have that limit.
 	unlimited func(boot string) bool
@@ -94,6 +102,7 @@ func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
 		return g // one of both has not heard of a change yet
 	}
 	var used, leave int64
+	var oldest time.Duration
 	for _, boot := range c.Live {
 		r := l.boots[boot][h.Key]
 		if r == nil && (c.unlimited != nil && c.unlimited(boot) || c.idle != nil && c.idle(boot, h.Scope)) {
@@ -104,6 +113,9 @@ func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
 			return g
 		}
 		used, leave = used+r.used, leave+r.leave
+		if r.used > 0 && h.Name == Connections && c.age != nil { // a channel does not reopen elsewhere when its node hangs
+			oldest = max(oldest, c.age(boot))
+		}
 	}
 	free := max(hard-max(leave, c.Open(h.Key)), 0)
 	g.Give = min(h.Want, free)
@@ -114,5 +126,8 @@ func (l *Ledger) grant(mine *record, h Hold, c Cluster) Grant {
 	g.Give += max(g.Spare-h.Keep, 0)
 	mine.leave += g.Give
 	g.Full, g.Over = h.Want > 0 && used >= hard, used > hard
+	if g.Full {
+		g.AgeMs = (oldest + time.Millisecond - 1).Milliseconds()
+	}
 	return g
 }

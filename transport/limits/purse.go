@@ -60,7 +60,7 @@ func (l *leave) under(hard int64) {
 type waiter struct {
 	name  Name
 	app   string
-	until time.Time
+	since time.Time
 	done  func(Verdict, Scope)
 }
 
@@ -93,7 +93,7 @@ func (p *Purse) Ask(now time.Time, n Name, app string, done func(Verdict, Scope)
 		done(Granted, "")
 		return
 	}
-	p.waiting = append(p.waiting, &waiter{name: n, app: app, until: now.Add(patienceMax), done: done})
+	p.waiting = append(p.waiting, &waiter{name: n, app: app, since: now, done: done})
 	p.mu.Unlock()
 	p.short()
 }
@@ -228,7 +228,7 @@ func (p *Purse) begin(scopes func() []*scope) (holds []Hold, ok bool) {
 
 // End takes in the leader's answer; nil grants: there was none.
 func (p *Purse) End(now time.Time, grants []Grant) {
-	full := map[Key]bool{}
+	full := map[Key]time.Duration{} // the limits that are used up, and the age of the oldest report that shows it
 	p.mu.Lock()
 	p.asking = false
 	for _, g := range grants {
@@ -241,18 +241,21 @@ func (p *Purse) End(now time.Time, grants []Grant) {
 				l.most = 0
 			}
 		}
-		full[g.Key] = g.Full
+		if g.Full {
+			full[g.Key] = time.Duration(g.AgeMs) * time.Millisecond
+		}
 	}
 	var told []func()
 	left := p.waiting[:0]
 	for _, w := range p.waiting {
 		short := p.take(w.name, w.app)
-		switch {
+		// A client that reconnects is refused only if every node has counted since. Its old connection may be on one that hangs.
+		switch age, isFull := full[Key{short, w.name}]; {
 		case short == "":
 			told = append(told, func() { w.done(Granted, "") })
-		case full[Key{short, w.name}]:
+		case isFull && age <= max(now.Sub(w.since), 0):
 			told = append(told, func() { w.done(Full, short) })
-		case !now.Before(w.until):
+		case now.Sub(w.since) >= patienceMax:
 			told = append(told, func() { w.done(Unknown, short) })
 		default:
 			left = append(left, w)

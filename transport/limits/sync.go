@@ -44,6 +44,7 @@ type member struct {
 	since time.Time // this leader has known it
 
 	// As in its last Sync.
+	reported         time.Time
 	declares, sparse bool
 	version          uint64
 }
@@ -67,6 +68,7 @@ func (l *Leader) Sync(now time.Time, boot string, s *Sync, c Cluster) *Answer {
 	c.idle = func(boot string, scope Scope) bool {
 		return l.members[boot].sparse && l.members[boot].version >= c.Since(scope)
 	}
+	c.age = func(boot string) time.Duration { return now.Sub(l.members[boot].reported) }
 	a := &Answer{Grants: l.ledger.Sync(boot, s.Holds, c)}
 	if len(s.Demands) > 0 {
 		d := demanded{at: now, rate: make(map[Key]float64, len(s.Demands))}
@@ -139,7 +141,7 @@ func (l *Leader) noteMembers(now time.Time, reporter string, s *Sync, live []str
 			m.since = now
 		}
 		if boot == reporter {
-			m.declares, m.sparse, m.version = s.Declares, s.Sparse, s.Version
+			m.reported, m.declares, m.sparse, m.version = now, s.Declares, s.Sparse, s.Version
 		}
 		members[boot], anyDeclares = m, anyDeclares || m.declares
 	}
