@@ -18,6 +18,7 @@ type extras struct {
 	recheckAt time.Duration
 	users     *occupancy.Members  // nil unless the channel has member events
 	active    *occupancy.Regions  // nil unless the log has active regions for the channel
+	returning *occupancy.Returns  // nil unless disconnected clients are expected back
 	rate      *tokenbucket.Bucket // nil unless publishes are limited
 	reported  *frame.Counts       // see State.SetReportedCounts
 	traffic   trafficCounter
@@ -37,6 +38,13 @@ func (e *extras) regions() *occupancy.Regions {
 	return e.active
 }
 
+func (e *extras) returns() *occupancy.Returns {
+	if e == nil {
+		return nil
+	}
+	return e.returning
+}
+
 func (e *extras) awaitsPermit() bool { return e != nil && e.admission != nil }
 func (e *extras) awaitsLease() bool  { return e != nil && len(e.unleased) > 0 }
 func (e *extras) awaitsFence() bool  { return e != nil && len(e.unchecked) > 0 }
@@ -47,7 +55,7 @@ func (e *extras) idle() bool {
 }
 
 func (e *extras) empty() bool {
-	return e == nil || e.idle() && e.users == nil && e.retryAt == 0 && e.rate == nil && e.reported == nil && e.traffic.end == 0
+	return e == nil || e.idle() && e.users == nil && e.returning == nil && e.retryAt == 0 && e.rate == nil && e.reported == nil && e.traffic.end == 0
 }
 
 // needExtras returns the channel's extras, and allocates them if necessary.

@@ -33,6 +33,7 @@ func (x *stepper) changePresence(in *Input) {
 	events = x.dropExcessLeaves(events)
 	s.extras.members().ExpectAck(in.From, c.Req)
 	s.extras.members().Claim(c.ConnID)
+	x.noteConnection(c.ConnID)
 	if len(events) == 0 {
 		x.send(in.From, &frame.Published{Req: c.Req, Refusal: refusal})
 	} else {
@@ -77,6 +78,7 @@ func (x *stepper) registerPresence(in *Input) {
 	s.presence.Register(x.now.time(), in.From, holds)
 	for i := range holds {
 		s.extras.members().Claim(holds[i].ConnID)
+		x.noteConnection(holds[i].ConnID)
 	}
 }
 

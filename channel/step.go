@@ -39,6 +39,10 @@ func (x *stepper) configure() {
 	if x.s.profile.NoReturn {
 		x.occupancy.Outage.Grace = 0
 	}
+	if e := x.s.extras; e != nil && (x.s.profile.NoReturn || e.returning.Over(x.now.Since)) {
+		e.returning = nil
+	}
+	x.occupancy.Returns = x.s.extras.returns()
 }
 
 func (x *stepper) send(to Gateway, m frame.ToGateway) {
@@ -78,6 +82,7 @@ func (x *stepper) apply(in *Input) {
 	case InBarrierPassed:
 		s.occupancy.FinishTakeover()
 		s.presence.FinishTakeover(x.now.time(), in.HistoryRestored && s.profile.Retention > 0)
+		x.noteLiveConnections()
 	case InPermit:
 		x.applyPermit(in.Refusal)
 	case InSettings:
@@ -135,10 +140,11 @@ func (x *stepper) serve(in *Input) {
 
 // register applies a gateway's counts, and the latest serial that it has seen.
 func (x *stepper) register(in *Input) {
-	t := &x.s.occupancy
+	t, before := &x.s.occupancy, x.s.Counts()
 	if !t.Register(&x.occupancy, in.From, in.Register, in.FullSync) {
 		return
 	}
+	x.countReturns(in, before)
 	switch x.s.history.Observe(&x.history, serial.Parse(in.Register.Serial), in.FullSync) {
 	case history.GatewayGap:
 		t.MarkGap(in.From)

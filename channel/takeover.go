@@ -39,6 +39,12 @@ func (s *State) Timers(now Moment) *frame.Remains {
 	var env occupancy.Env
 	s.fillOccupancyEnv(&env, &now)
 	r := s.occupancy.Timers(&env)
+	for _, d := range s.extras.returns().Remaining(now.time()) {
+		if r == nil {
+			r = &frame.Remains{VacateMs: -1, UsedMs: -1}
+		}
+		r.AddDepartures(d)
+	}
 	if r != nil {
 		r.App, r.Name = s.App(), s.name
 	}
@@ -50,6 +56,9 @@ func (s *State) InheritTimers(now Moment, r *frame.Remains) {
 	var env occupancy.Env
 	s.fillOccupancyEnv(&env, &now)
 	s.occupancy.InheritTimers(&env, r)
+	for _, d := range r.Departures() {
+		s.expect(&env, d)
+	}
 }
 
 // Remember notes that this owner or its predecessors have retained all publishes after a stamp, until their retention was over.

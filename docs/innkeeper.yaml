@@ -93,6 +93,10 @@ node:
   drain_timeout: 10s
   drain_spread: 3s
 
+  # Close each event stream after about this time. Clients that are still there resume it. Set it behind a proxy, which hides that a
+  # client has lost its network (docs/deploy/proxies.md). 0s means no limit.
+  stream_lifetime: 0s
+
 # Apps are cluster-wide. Apply changes to all nodes with "innkeeper config apply FILE", or send SIGHUP to one node (docs/operate/operations.md).
 # The list may be empty if you create apps at run time with "innkeeper apps create".
 apps:
@@ -172,6 +176,7 @@ apps:
   #   app_id: "4711"
   #   key: oldkey
   #   secret: change-me
+  #   previous_secret: old-one   # also accepted, during a rotation (docs/deploy/secrets.md)
   #   public_channels: true      # anyone who knows the key can subscribe to the namespace public
   #   client_events: false
   #   subscription_count: false
@@ -255,6 +260,8 @@ state_events:
   vacated_delay: 5s
   # How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect.
   restart_grace: 30s
+  # How long channels and members wait for a client that a node has asked to reconnect. The default is restart_grace.
+  # reconnect_grace: 2m
   # Number of events retained for GET /events and for replay.
   retention: 1000000
   # While a target is behind, more events are retained until one of these limits is reached. After that, the target receives a gap marker and

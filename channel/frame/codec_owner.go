@@ -10,6 +10,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 	w := writer(dst)
 	switch m := m.(type) {
 	case *Snapshot:
+		w.departuresOf(m)
 		withPassive := m.hasPassive()
 		if withPassive {
 			w.byte(frameSnapshotPassive)
@@ -30,6 +31,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 			}
 		}
 	case *Register:
+		w.departuresOf(m)
 		if m.Passive {
 			w.byte(frameRegisterPassive)
 		} else {
@@ -96,6 +98,8 @@ func DecodeToOwner(frame []byte) (ToOwner, error) {
 		return decodeTraced(frame, DecodeToOwner, traceToOwner)
 	case frameExtended:
 		return decodeExtended(frame, DecodeToOwner, (*reader).extendToOwner)
+	case frameDepartures:
+		return decodeWithDepartures(frame)
 	case frameSnapshot, frameSnapshotPassive:
 		r = newReader(frame)
 		m = r.snapshot(t == frameSnapshotPassive)

@@ -42,6 +42,8 @@ type Register struct {
 	Confirm   bool   // answer with Registered once the channel's state covers this version
 	Serial    string // the last channelSerial the gateway saw, "" if none; a new owner goes on above it
 	Holds     []Hold // connections with members: those of which something changed, in a Snapshot all
+
+	Departures *Departures // clients that were disconnected and are expected back, or nil; comes with Confirm; level 6
 }
 
 // Snapshot is everything a gateway holds in one partition. It opens a session: it replaces all the gateway registered

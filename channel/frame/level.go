@@ -9,6 +9,7 @@ const (
 	Level3        = protocol.Level3
 	Level4        = protocol.Level4
 	Level5        = protocol.Level5
+	Level6        = protocol.Level6
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its
@@ -26,6 +27,7 @@ var newerFrames = map[byte]int{
 	framePresenceCounts:  Level5,
 	frameSnapshotPassive: Level5,
 	frameRegisterPassive: Level5,
+	frameDepartures:      Level6,
 }
 
 // Level is what a node has to understand to read a frame.

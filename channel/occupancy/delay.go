@@ -37,6 +37,14 @@ func (d *Delay) ExtendForOutage(env *Env) {
 	}
 }
 
+// extendForReturn continues a delay that has ended, while a client is expected back until a deadline. It extends in short steps, because
+// the client may return at any time and then leave normally.
+func (d *Delay) extendForReturn(env *Env, deadline time.Duration) {
+	if !d.Pending(env) && deadline > env.Since {
+		d.set(min(deadline, env.Since+recheckReturns))
+	}
+}
+
 // Deadline returns when the delay ends, or 0 if it is not running.
 func (d *Delay) Deadline() time.Duration {
 	return time.Duration(binary.NativeEndian.Uint64(d.deadline[:]))

@@ -4,6 +4,7 @@
 //   - [Tracker] sums the counts of all gateways, and proposes occupied, vacated, opened and closed.
 //   - [Members] proposes member_added and member_removed, and [Regions] proposes region.active and region.inactive.
 //   - [Delay] is the vacate delay of all three.
+//   - [Returns] extends it for clients that their node has disconnected and asked to reconnect.
 //   - [Barrier] holds back a new owner until every live gateway has reported its counts.
 //
 // # Phases

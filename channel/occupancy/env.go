@@ -37,6 +37,7 @@ type Env struct {
 	input.Time
 	Outage  Outage // the latest one
 	Regions *GatewayRegions
+	Returns *Returns // may be nil
 }
 
 // Propose receives an event to propose. user is set for member and region events.

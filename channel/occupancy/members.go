@@ -234,7 +234,8 @@ func (t *Members) Reconcile(env *Env, set *presence.Set, propose Propose) {
 	for at := t.Deadline(); at > 0 && at <= env.Since; at = t.Deadline() {
 		u := heap.Pop(&t.removals).(removal).user
 		u.queued = false
-		switch u.delay.ExtendForOutage(env); {
+		u.delay.ExtendForOutage(env)
+		switch u.delay.extendForReturn(env, env.Returns.userDeadline(u.clientID())); {
 		case u.conns > 0: // returned within the delay
 		case u.delay.Pending(env):
 			t.enqueue(u)

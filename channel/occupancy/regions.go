@@ -152,7 +152,8 @@ func (rs *Regions) deactivate(env *Env, active []string, channelEnds bool, propo
 		if r.delay.Deadline() == 0 {
 			r.delay.Start(env)
 		}
-		if r.delay.ExtendForOutage(env); !r.delay.Pending(env) || channelEnds {
+		r.delay.ExtendForOutage(env)
+		if r.delay.extendForReturn(env, env.Returns.clientDeadline()); !r.delay.Pending(env) || channelEnds {
 			r.removing = true
 			rs.removals++
 			propose(event.RegionInactive, r.name)

@@ -115,6 +115,7 @@ func (t *Tracker) Advance(env *Env) {
 	}
 	if t.phase == delaying {
 		t.delay.ExtendForOutage(env)
+		t.delay.set(max(t.delay.Deadline(), env.Returns.clientDeadline())) // a return changes the phase, and the next leave restarts it
 	}
 	if g := t.gateways; g != nil && g.watching == 0 {
 		g.notifyAt = 0

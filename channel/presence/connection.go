@@ -214,6 +214,13 @@ func (p *Set) Expire(now input.Time) {
 	p.removeConnections(now, over...)
 }
 
+// RemoveLost removes a connection if it is in its grace period.
+func (p *Set) RemoveLost(now input.Time, conn string) {
+	if h := p.connections[conn]; h != nil && h.until != 0 {
+		p.removeConnections(now, conn)
+	}
+}
+
 // EndGrace removes all connections that are in their grace period.
 func (p *Set) EndGrace(now input.Time) {
 	if p.deadline == 0 {

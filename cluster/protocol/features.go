@@ -50,7 +50,8 @@ var (
 	UsageChanges      = Feature{"incremental usage records", Level5}
 
 	StableOutboxRows  = Feature{"outbox rows that keep their identity when they are updated", Level6}
-	CatchUp           = Feature{"the channel parameter after", Level6}                         // an older gateway ignores it, so a job would miss messages
-	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6} // an older node separates incarnations by time
-	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                     // an older leader drops them, which is harmless
+	CatchUp           = Feature{"the channel parameter after", Level6}                                    // an older gateway ignores it, so a job would miss messages
+	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6}            // an older node separates incarnations by time
+	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
+	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
 )

@@ -23,6 +23,7 @@ type attacher struct {
 	replayer   *replayer
 	rosters    *rosterKeeper
 	recoverer  *recoverer
+	departures *departureTracker
 
 	deadlines []attachDeadline // in order; settled ones are skipped
 	size      atomic.Int64     // attachments, for Stats
@@ -114,6 +115,7 @@ func (t *attacher) registered(ch *localChannel, m *frame.Registered) {
 	if ch == nil || m.Version < ch.snapshotVersion {
 		return
 	}
+	t.departures.answered(ch, m.Version)
 	ch.mayHaveMembers = m.Counts[frame.PresenceMembers] > 0
 	if ch.unverified {
 		t.rosters.reload(ch)
@@ -211,6 +213,7 @@ func (t *attacher) refused(ch *localChannel, m *frame.Refused) {
 	if ch == nil || m.Version < ch.snapshotVersion {
 		return
 	}
+	t.departures.answered(ch, m.Version)
 	d := Detached{Err: refusalError(t.cfg.Gates, m.App, m.Why), Permanent: m.Why == frame.TooManyChannels || m.Why == frame.AccountChannels}
 	for _, a := range slices.Clone(ch.unconfirmed[:ch.covered(m.Version)]) {
 		t.fail(a, d, false)
@@ -257,10 +260,12 @@ func (t *attacher) endLost() {
 func (t *attacher) fail(a *attachment, d Detached, keepMembers bool) {
 	d.Ref, d.Name, d.Options = a.ref, a.name, a.granted.options
 	reportDetached(a.conn, a, &d)
-	t.remove(a, keepMembers)
+	closes := !d.Permanent && a.granted.onLoss() == LossClose
+	placeholder := closes && t.departures.add(a, t.cfg.returnGrace(CloseContinuity))
+	t.remove(a, keepMembers || placeholder)
 	t.failures.Add(1)
 	a.markFailed()
-	if !d.Permanent && a.granted.onLoss() == LossClose {
+	if closes {
 		a.conn.disconnect(CloseContinuity, d.Err)
 		return
 	}

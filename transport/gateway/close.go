@@ -38,13 +38,15 @@ const (
 	CloseContinuity               // an attachment with LossClose may have missed messages, or could not be confirmed
 	CloseUnencodable              // the connection's format cannot carry data that the backend has addressed to it
 	CloseBackend                  // the app's backend ended the connection
+	CloseLifetime                 // a stream has reached Config.StreamLifetime
+	CloseRotated                  // the client was authorized with a previous secret, which was removed at the end of a rotation
 	numCloseReasons
 )
 
 var closeReasonNames = [numCloseReasons]string{
 	"running", "gone", "silent", "closed", "left", "refused", "protocol", "auth", "overflow", "fenced", "drained",
 	"expired", "revoked", "superseded", "limited", "flood", "operator", "recalled", "renew",
-	"login_timeout", "no_pong", "continuity", "unencodable", "backend",
+	"login_timeout", "no_pong", "continuity", "unencodable", "backend", "lifetime", "rotated",
 }
 
 func (r CloseReason) String() string { return closeReasonNames[r] }
@@ -73,7 +75,7 @@ func (r CloseReason) reachable() bool { return r != CloseGone && r != CloseSilen
 // Closure describes the end of a connection.
 type Closure struct {
 	Reason    CloseReason
-	Err       *errcode.Error // nil if the client asked for it, or has moved to another socket
+	Err       *errcode.Error // nil if the client asked for it, has moved to another socket, or only has to renew its stream
 	Reconnect bool           // the client should reconnect by itself
 
 	// Cause replaces Err in the debug console, for protocols that tell clients less.
@@ -131,7 +133,7 @@ func (c *Conn) release() {
 	g.announcer.connectionClosed(c)
 	attachments := c.attachments.takeAll()
 	chargeAttachments(c, len(attachments))
-	g.hub.connectionClosed(attachments)
+	g.hub.connectionClosed(attachments, reason)
 	g.users.index.remove(c)
 	if f, ok := c.handler.(Finalizer); ok {
 		f.Closed(c)

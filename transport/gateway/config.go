@@ -50,6 +50,12 @@ type Config struct {
 	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do
 	Grace     func() time.Duration                  // how long connections survive the loss of the lease; nil means not at all
 
+	// ReconnectGrace is how long channels and users wait for a client that this gateway has asked to reconnect. If it is 0, they wait
+	// only for their vacate delay.
+	ReconnectGrace time.Duration
+	// StreamLifetime is the longest time for which a stream stays open if its client cannot answer pings. 0 means no limit.
+	StreamLifetime time.Duration
+
 	// QueueDelay returns the longest queueing delay on the links to an owner and from there to its replicas. Optional.
 	QueueDelay func(ctx context.Context, node string) time.Duration
 	// Standing and Watch keep a node that has lost its lease from acting for callers other than connections. Optional.

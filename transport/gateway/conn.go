@@ -66,6 +66,8 @@ type link interface {
 	relax()
 	// alive reports whether the client has shown a sign of life since the previous call.
 	alive() bool
+	// backlogged reports whether output was waiting for the client at the latest call of alive.
+	backlogged() bool
 	// ping asks the client for a sign of life.
 	ping(b *ws.Batch)
 	// appendClose appends whatever ends the transport's output.

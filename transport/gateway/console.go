@@ -142,6 +142,7 @@ var closeTexts = map[CloseReason]string{
 	CloseRequested:  "the client closed the connection",
 	CloseLeft:       "the client disconnected and may resume",
 	CloseFenced:     "the node lost contact with the cluster",
+	CloseLifetime:   "the stream has reached node.stream_lifetime",
 	CloseDrained:    "the node is shutting down",
 	CloseSuperseded: "the client resumed on another socket",
 }

@@ -43,7 +43,8 @@ type Handshake struct {
 type PingPolicy struct {
 	Interval time.Duration // between two NoticeHeartbeats
 	// Timeout closes the connection with CloseNoPong unless Conn.Pong is called that soon after each heartbeat. If it is 0, dead
-	// clients are detected by the transport, for example with WebSocket pings.
+	// clients are detected by the transport, for example with WebSocket pings. A Timeout above Interval gives a paused client more time.
+	// The transport then still detects a lost network within two intervals.
 	Timeout time.Duration
 }
 

@@ -11,8 +11,8 @@ import (
 const (
 	// drainStep is how often Drain closes the next connections and checks whether all are gone.
 	drainStep = 20 * time.Millisecond
-	// maxDrainGap is the longest time between two closes, so that a few clients are not spread over seconds.
-	maxDrainGap = 10 * time.Millisecond
+	// departureTimeout is how long Drain waits for owners to confirm that they expect the clients back.
+	departureTimeout = 2 * time.Second
 )
 
 // Refuse makes new clients connect elsewhere. Open connections stay.
@@ -23,20 +23,19 @@ func (g *Gateway) Refuse() {
 	g.lobby.release()
 }
 
-// Drain refuses new clients and asks the connected ones to reconnect, evenly over spread or faster if there are few. It returns when
-// all connections are gone, or when ctx ends.
+// Drain refuses new clients and asks the connected ones to reconnect, the first immediately and the last after spread. It returns when
+// all connections are gone and the owners of their channels know why, or when ctx ends.
 func (g *Gateway) Drain(ctx context.Context, spread time.Duration) error {
 	g.Refuse()
 	var all []*Conn
 	g.conns.each(func(c *Conn) { all = append(all, c) })
-	spread = min(spread, time.Duration(len(all))*maxDrainGap)
 	ticker := time.NewTicker(drainStep)
 	defer ticker.Stop()
-	began, closed := time.Now(), 0
+	began, lastSeen, closed := time.Now(), time.Now(), 0
 	for {
 		due := len(all)
-		if elapsed := time.Since(began); elapsed < spread {
-			due = int(float64(len(all)) * float64(elapsed) / float64(spread))
+		if elapsed := time.Since(began); elapsed < spread && len(all) > 0 {
+			due = 1 + int(float64(len(all)-1)*float64(elapsed)/float64(spread))
 		}
 		for ; closed < due; closed++ {
 			all[closed].disconnect(CloseDrained, errDraining)
@@ -45,7 +44,9 @@ func (g *Gateway) Drain(ctx context.Context, spread time.Duration) error {
 		if closed == len(all) { // also close those that were still opening when the drain began
 			g.conns.each(func(c *Conn) { c.disconnect(CloseDrained, errDraining) })
 		}
-		if g.conns.len() == 0 {
+		if g.conns.len() > 0 {
+			lastSeen = time.Now()
+		} else if g.fenced.Load() || g.hub.departuresConfirmed() || time.Since(lastSeen) > departureTimeout {
 			return nil
 		}
 		select {

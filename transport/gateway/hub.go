@@ -172,10 +172,11 @@ func (h *hub) enqueue(r *request, inline bool) bool {
 }
 
 // connectionClosed removes the attachments of a closed connection.
-func (h *hub) connectionClosed(attachments []*attachment) {
+func (h *hub) connectionClosed(attachments []*attachment, reason CloseReason) {
 	if len(attachments) == 0 {
 		return
 	}
+	grace := h.cfg.returnGrace(reason)
 	byShard := make([][]*attachment, len(h.shards))
 	for _, a := range attachments {
 		i := ring.Partition(a.hash, len(h.shards))
@@ -187,7 +188,8 @@ func (h *hub) connectionClosed(attachments []*attachment) {
 		}
 		h.push(list[0].hash, func(s *shard) {
 			for _, a := range list {
-				s.attacher.remove(a, !a.conn.noResume && a.conn.closeReason().keepsMembers())
+				placeholder := s.departures.add(a, grace)
+				s.attacher.remove(a, placeholder || !a.conn.noResume && reason.keepsMembers())
 			}
 		})
 	}

@@ -24,6 +24,7 @@ type localChannel struct {
 	unregistered    int32         // how many at the end of unconfirmed have no version yet
 	snapshotVersion uint64        // confirmations of earlier versions belong to a previous session
 	unconfirmed     []*attachment // ordered by version
+	departures      *departures   // nil if the owner has confirmed all of them
 
 	// Delivery; see continuity.
 	serial     string                // the listeners have received everything up to here
@@ -46,7 +47,9 @@ type localChannel struct {
 // newer reports whether serial a is later than serial b.
 func newer(a, b string) bool { return frame.SerialPosition(a) > frame.SerialPosition(b) }
 
-func (ch *localChannel) empty() bool { return len(ch.attachments) == 0 && len(ch.presence) == 0 }
+func (ch *localChannel) empty() bool {
+	return len(ch.attachments) == 0 && len(ch.presence) == 0 && ch.departures == nil
+}
 
 func (ch *localChannel) sessionEnded() {
 	ch.registered = false
@@ -125,6 +128,9 @@ func (ch *localChannel) registration(version uint64, snapshot bool) frame.Regist
 	r := frame.Register{
 		App: ch.key.app, Name: ch.key.name, Version: version, Counts: ch.counts, Watchers: ch.watchers, Passive: ch.passive > 0,
 		Confirm: snapshot || ch.unregistered > 0, Serial: ch.serial,
+	}
+	if r.Departures = ch.departures.report(version, snapshot); r.Departures != nil {
+		r.Confirm = true
 	}
 	for _, a := range ch.unconfirmed[ch.versioned():] {
 		a.version = version

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,11 +19,11 @@ var (
 // Pong records the client's answer to a heartbeat of its PingPolicy. It reports whether one was unanswered.
 func (c *Conn) Pong() (expected bool) { return c.liveness.pongDue.Swap(false) }
 
-// ticks returns the policy in sweeper ticks. The timeout is at most the interval.
+// ticks returns the policy in sweeper ticks.
 func (p PingPolicy) ticks() (interval, timeout int) {
 	interval = max(int(min(p.Interval, maxIdleInterval)/sweepEvery), 1)
 	if p.Timeout > 0 {
-		timeout = min(int((p.Timeout+sweepEvery-1)/sweepEvery), interval)
+		timeout = int((min(p.Timeout, maxIdleInterval) + sweepEvery - 1) / sweepEvery)
 	}
 	return interval, timeout
 }
@@ -60,19 +61,40 @@ func (w *pingWheel) advance(scratch []*Conn, b *ws.Batch) []*Conn {
 		}
 	}
 	if w.timeout > 0 {
-		visit(w.timeout, checkPong)
+		rounds := (w.timeout - 1) / n // whole intervals that pass before the deadline
+		visit(w.timeout-rounds*n, func(c *Conn) { checkPong(c, rounds) })
 		visit(n/2, func(c *Conn) { c.link.relax() }) // far from both pongs, which would otherwise keep the read loop busy
+	}
+	if w.patient() {
+		visit(min(probeAfter, n-1), func(c *Conn) { probeTransport(c, b) })
 	}
 	visit(0, func(c *Conn) { w.ping(c, b) })
 	return scratch
 }
 
+// patient reports whether a pong may take longer than the interval. liveness.unanswered then counts the intervals since the ping.
+func (w *pingWheel) patient() bool { return w.timeout > len(w.slots) }
+
+// probeAfter is after how many ticks without a pong a patient wheel asks the transport for a sign of life. Healthy clients have answered
+// by then, so they cost only one exchange per interval.
+const probeAfter = 2
+
+func probeTransport(c *Conn, b *ws.Batch) {
+	if c.liveness.pongDue.Load() {
+		c.link.ping(b)
+	}
+}
+
 // checkPong spares a connection whose handler is blocked, for example by a hook, or whose publishes are being slowed down, because its pong
 // may not have been read yet.
-func checkPong(c *Conn) {
-	if !c.handling() && c.liveness.pongDue.Load() && !c.window.recentlyDelayed(2*c.g.cfg.RequestTimeout) {
+func checkPong(c *Conn, rounds int) {
+	if c.liveness.pongDue.Load() && int(c.liveness.unanswered) >= rounds && !inputDelayed(c) {
 		c.disconnect(CloseNoPong, errNoPong)
 	}
+}
+
+func inputDelayed(c *Conn) bool {
+	return c.handling() || c.window.recentlyDelayed(2*c.g.cfg.RequestTimeout)
 }
 
 func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
@@ -85,6 +107,17 @@ func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
 			return
 		}
 		c.link.ping(b)
+	}
+	if w.patient() {
+		switch alive := c.link.alive(); {
+		case !l.pongDue.Load() || alive && c.link.backlogged(): // a slow reader has not reached the ping yet
+			l.unanswered = 0
+		case !alive && !inputDelayed(c):
+			c.Close(Closure{Reason: CloseSilent})
+			return
+		case l.unanswered < math.MaxUint8:
+			l.unanswered++
+		}
 	}
 	if l.pongDue.Swap(true) && w.timeout > 0 {
 		return // the previous ping was spared; a second one would be answered by an unexpected pong

@@ -40,6 +40,7 @@ type pollLink struct {
 func (l *pollLink) kind() string       { return l.transport }
 func (l *pollLink) remoteAddr() string { return l.remote }
 func (l *pollLink) address() string    { return "" }
+func (l *pollLink) backlogged() bool   { return false }
 func (l *pollLink) relax()             {}
 func (l *pollLink) ping(*ws.Batch)     {} // polls are the sign of life
 func (l *pollLink) stop()              { go l.conn.release() }

@@ -41,6 +41,7 @@ type shard struct {
 	// Each component depends only on those above it.
 	partitions partitionTable
 	channels   channelRegistry
+	departures departureTracker
 	sequencer  sequencer
 	sender     sender
 	requests   requestTracker
@@ -66,6 +67,7 @@ func newShard(h *hub, index int) *shard {
 		onSendFailure: s.reopenLater,
 	}
 	s.channels = channelRegistry{hub: h, partitions: &s.partitions}
+	s.departures = departureTracker{channels: &s.channels}
 	s.sender = sender{hub: h, sequencer: &s.sequencer}
 	s.requests = requestTracker{hub: h, partitions: &s.partitions, channels: &s.channels, sender: &s.sender, byID: map[uint64]*request{}}
 	s.requests.reads.queues = map[readKey]*readQueue{}
@@ -85,7 +87,7 @@ func newShard(h *hub, index int) *shard {
 	s.recoverer = recoverer{cfg: h.cfg, fanout: &s.fanout, replayer: &s.replayer, onRefusal: s.attacher.fail}
 	s.attacher = attacher{
 		cfg: h.cfg, channels: &s.channels, sequencer: &s.sequencer, sender: &s.sender, presence: &s.presence, members: &s.members,
-		continuity: &s.continuity, replayer: &s.replayer, rosters: &s.rosters, recoverer: &s.recoverer,
+		continuity: &s.continuity, replayer: &s.replayer, rosters: &s.rosters, recoverer: &s.recoverer, departures: &s.departures,
 	}
 	return s
 }
@@ -234,7 +236,7 @@ func (s *shard) flush(writes int) (more bool) {
 	s.channels.flush()
 	more = s.sender.flush(writes)
 	pending := len(s.requests.byID) + len(s.attacher.deadlines) + len(s.members.postponed) + len(s.replayer.postponed) + len(s.replayer.pacer.sent) + len(s.throttle.pauses)
-	if pending > 0 && !s.ticking {
+	if pending+len(s.departures.waiting) > 0 && !s.ticking {
 		s.ticking = true
 		s.timer.Reset(tickEvery)
 	}
@@ -244,6 +246,7 @@ func (s *shard) flush(writes int) (more bool) {
 func (s *shard) tick(now time.Time) {
 	s.ticking = false
 	s.attacher.tick(now)
+	s.departures.tick(now)
 	s.throttle.tick(now)
 	s.members.tick()
 	s.replayer.tick()

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/sha256"
+	"math/rand/v2"
 	"net/http"
 	"time"
 
@@ -41,6 +42,12 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
 	defer stop()
 	l.conn.open(&h, r)
+	if lifetime := g.cfg.StreamLifetime; lifetime > 0 && h.Ping.Timeout == 0 {
+		// A proxy acknowledges data for a client that is long gone, so only a reconnect shows that the client is still there. The jitter
+		// spreads out clients that have connected together.
+		renewal := time.AfterFunc(lifetime-rand.N(lifetime/10+1), func() { l.conn.disconnect(CloseLifetime, nil) })
+		defer renewal.Stop()
+	}
 	<-ctx.Done()
 	l.conn.release()
 	return nil
@@ -80,6 +87,7 @@ type streamLink struct {
 func (l *streamLink) kind() string       { return l.stream.Kind() }
 func (l *streamLink) remoteAddr() string { return l.remote }
 func (l *streamLink) address() string    { return l.session }
+func (l *streamLink) backlogged() bool   { return l.lagging }
 func (l *streamLink) opened()            {}
 func (l *streamLink) relax()             {}
 func (l *streamLink) ping(*ws.Batch)     {} // the heartbeat gives the client's kernel something to acknowledge

@@ -91,6 +91,7 @@ func (l *socketLink) HandleEnd(err error) {
 func (l *socketLink) kind() string       { return "web_socket" }
 func (l *socketLink) remoteAddr() string { return l.socket.RemoteAddr().String() }
 func (l *socketLink) address() string    { return "" }
+func (l *socketLink) backlogged() bool   { return l.lagging }
 func (l *socketLink) opened()            {}
 func (l *socketLink) relax()             { l.socket.Relax() }
 func (l *socketLink) ping(b *ws.Batch)   { l.socket.Ping(b) }

@@ -17,6 +17,9 @@ type App struct {
 	Secret   string
 	Disabled bool
 
+	PreviousSecret string // also accepted, unless it is empty
+	retiredSecret  string // the latest PreviousSecret that was removed; set by Apps.Replace
+
 	PublicChannels    PublicAccess
 	PublicConflict    string // why PublicChannels is PublicOff although the operator did not set it, or ""
 	ClientEvents      bool
@@ -77,6 +80,7 @@ func (a *Apps) Replace(list []App) (ignored []App) {
 			ignored = append(ignored, app)
 			continue
 		}
+		app.succeed(a.ByID(app.ID))
 		index.byKey[app.Key], index.byID[app.ID] = &app, &app
 		if app.PublicChannels == PublicGuarded {
 			guarded = append(guarded, app.ID)

@@ -4,7 +4,6 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
-	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/pusher/wire"
 	"innkeeper/transport/telemetry/console"
 )
@@ -18,6 +17,6 @@ func (h *handler) SDK() string { return h.sdk.Value() }
 // report shows a refusal in the debug console. The message may quote what the client sent as its signature.
 func (h *handler) report(c *gateway.Conn, kind console.Type, channel string, status int, err error) {
 	gateway.ReportRefusal(c, kind, channel, func() *errcode.Error {
-		return &errcode.Error{StatusCode: status, Message: signature.Redact(err.Error(), h.app.Secret)}
+		return &errcode.Error{StatusCode: status, Message: h.dialect.Apps.Redact(h.app, err.Error())}
 	})
 }

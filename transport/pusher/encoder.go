@@ -117,11 +117,16 @@ func (encoder) AppendResults(dst []byte, run []gateway.Result) []byte {
 	return dst
 }
 
-func (encoder) AppendNotice(dst []byte, _ gateway.Notice) []byte { return dst }
+func (encoder) AppendNotice(dst []byte, n gateway.Notice) []byte {
+	if n != gateway.NoticeHeartbeat {
+		return dst
+	}
+	return wire.AppendPing(dst)
+}
 
 func (encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
 	code := closeCode(c)
-	if c.Err != nil && code != wire.CodeReconnect { // a planned reconnect is not an error for the application
+	if c.Err != nil && code != wire.CodeReconnect && code != wire.CodeNoPong { // an immediate reconnect is not an error for the application
 		dst = wire.AppendError(dst, code, c.Err.Message)
 	}
 	return dst, uint16(code), c.Reason.String()
@@ -136,6 +141,8 @@ func closeCode(c gateway.Closure) int {
 		return c.Err.Code
 	case c.Reason == gateway.CloseLimited && !c.Reconnect:
 		return wire.CodeOverQuota
+	case c.Reason == gateway.CloseNoPong:
+		return wire.CodeNoPong
 	case c.Reason == gateway.CloseOperator:
 		return wire.CodeUnauthorized
 	case c.Err != nil && c.Err.StatusCode == http.StatusServiceUnavailable:

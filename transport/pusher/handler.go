@@ -13,6 +13,9 @@ import (
 	"innkeeper/transport/telemetry/console"
 )
 
+// scriptPong is how pusher-js answers a ping. It is the only message of an idle client, so it is not decoded.
+const scriptPong = `{"event":"pusher:pong","data":{}}`
+
 // handler is the state of one connection.
 type handler struct {
 	dialect   *Dialect
@@ -21,10 +24,15 @@ type handler struct {
 	deadline  *time.Timer // see App.AuthorizeWithin; nil once the client has presented a valid signature
 	msgSerial int64
 	sdk       unique.Handle[string]
+	secrets   usedSecrets
 }
 
 // Receive implements gateway.Handler. A message that cannot be served is answered with an error, and never ends the connection.
 func (h *handler) Receive(c *gateway.Conn, message []byte) {
+	c.Pong() // every message shows that the client's script runs
+	if string(message) == scriptPong {
+		return
+	}
 	app := h.currentApp(c)
 	if app == nil {
 		return
@@ -85,9 +93,13 @@ func (h *handler) currentApp(c *gateway.Conn) *App {
 		return nil
 	}
 	originsChanged := len(app.AllowedOrigins) > 0 && !slices.Equal(app.AllowedOrigins, h.app.AllowedOrigins)
-	if app.ID != h.app.ID || app.Secret != h.app.Secret || app.PublicChannels < h.app.PublicChannels || originsChanged {
+	reason, withdrawn := h.secrets.withdrawn(app)
+	if app.ID != h.app.ID || app.PublicChannels < h.app.PublicChannels || originsChanged {
+		reason, withdrawn = gateway.CloseRevoked, true
+	}
+	if withdrawn {
 		err := closeError(wire.CodeOverCapacity, http.StatusUnauthorized, "the app's Pusher settings have changed; reconnect")
-		c.Close(gateway.Closure{Reason: gateway.CloseRevoked, Err: err, Reconnect: true})
+		c.Close(gateway.Closure{Reason: reason, Err: err, Reconnect: true})
 		return nil
 	}
 	return app

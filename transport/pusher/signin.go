@@ -25,7 +25,7 @@ const (
 var watchOptions = &gateway.AttachOptions{OnLoss: gateway.LossClose, Users: true, Hidden: true}
 
 func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
-	user, err := authenticate(wire.SocketID(c.ID()), app, req)
+	user, err := h.authenticate(c, app, req)
 	if refusal := h.throttle(c, req.Auth, err); refusal != nil {
 		err = errors.New(refusal.Err.Message)
 	}
@@ -64,8 +64,8 @@ func attachUserChannel(c *gateway.Conn, userID string) {
 	c.AwaitAttachment(name)
 }
 
-func authenticate(socketID string, app *App, req wire.Request) (wire.User, error) {
-	if err := signature.CheckAuth(app.Key, app.Secret, signature.SignIn(socketID, req.UserData), req.Auth); err != nil {
+func (h *handler) authenticate(c *gateway.Conn, app *App, req wire.Request) (wire.User, error) {
+	if err := h.checkAuth(c, app, signature.SignIn(wire.SocketID(c.ID()), req.UserData), req.Auth); err != nil {
 		return wire.User{}, err
 	}
 	return wire.ParseUserData(req.UserData)

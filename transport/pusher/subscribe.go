@@ -48,7 +48,7 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	if name.Kind == names.Public && !h.admitPublic(c, app, name) {
 		return nil
 	}
-	member, err := h.authorize(wire.SocketID(c.ID()), app, name, req)
+	member, err := h.authorize(c, app, name, req)
 	if name.Kind == names.Private || name.Kind == names.Presence {
 		if refusal := h.throttle(c, req.Auth, err); refusal != nil {
 			h.refuseSubscription(c, name.Pusher, refusal.Err.StatusCode, errors.New(refusal.Err.Message))
@@ -93,7 +93,7 @@ func (h *handler) refuseSubscription(c *gateway.Conn, channel string, status int
 }
 
 // authorize checks a subscription. For a presence channel, it returns the member.
-func (h *handler) authorize(socketID string, app *App, name names.Name, req wire.Request) (*wire.User, error) {
+func (h *handler) authorize(c *gateway.Conn, app *App, name names.Name, req wire.Request) (*wire.User, error) {
 	switch name.Kind {
 	case names.Public: // see admitPublic
 		return nil, nil
@@ -103,8 +103,8 @@ func (h *handler) authorize(socketID string, app *App, name names.Name, req wire
 		}
 		return nil, nil
 	}
-	text := signature.Subscription(socketID, name.Pusher, req.ChannelData)
-	switch err := signature.CheckAuth(app.Key, app.Secret, text, req.Auth); {
+	text := signature.Subscription(wire.SocketID(c.ID()), name.Pusher, req.ChannelData)
+	switch err := h.checkAuth(c, app, text, req.Auth); {
 	case err != nil || name.Kind == names.Private:
 		return nil, err
 	case req.ChannelData != "":
@@ -121,7 +121,7 @@ func (h *handler) authorize(socketID string, app *App, name names.Name, req wire
 // to decrypt them. Other SDKs are built on it, so only pusher-js is known to be safe.
 func (h *handler) receivesCounts(name names.Name) bool {
 	client, _, _ := strings.Cut(h.sdk.Value(), "/")
-	return !name.Encrypted || client == "js"
+	return !name.Encrypted || client == scriptClient
 }
 
 func (h *handler) attachRequest(app *App, name names.Name, member *wire.User) gateway.AttachRequest {

@@ -42,3 +42,9 @@
   new: "if t.users[m.ClientID] == nil {\n\t\t\tt.countConnection(env, set, m, propose)\n\t\t}\n\t}\n\tfor _, name :="
   run: TestDialectFailovers
   want: G11
+- name: a channel does not wait for the clients that a node has disconnected
+  file: tracker.go
+  old: 'max(t.delay.Deadline(), env.Returns.clientDeadline())'
+  new: 't.delay.Deadline()'
+  run: TestChannelWaitsForDisconnectedClients
+  in: ./channel

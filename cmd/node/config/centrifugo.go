@@ -71,9 +71,13 @@ func (c checker) centrifugo() {
 			}
 			routes[route] = app.ID
 		}
-		if key := s.GRPCAPI.Key; s.GRPCAPI.Enabled && key != "" {
-			if other := grpcKeys[key]; other != "" {
-				c.bad(at+".grpc_api.key", "app %q has the same key, but the key selects the app of a gRPC request; use different keys", other)
+		for _, field := range [][2]string{{"key", s.GRPCAPI.Key}, {"previous_key", s.GRPCAPI.PreviousKey}} {
+			key := field[1]
+			if !s.GRPCAPI.Enabled || key == "" {
+				continue
+			}
+			if other := grpcKeys[key]; other != "" && other != app.ID {
+				c.bad(at+".grpc_api."+field[0], "app %q has the same key, but the key selects the app of a gRPC request; use different keys", other)
 			}
 			grpcKeys[key] = app.ID
 		}

@@ -40,7 +40,9 @@ type Node struct {
 	OrderedStart    bool      `koanf:"ordered_start" help:"Report ready on /readyz while waiting for enough nodes to form a quorum. Intended for a StatefulSet with podManagementPolicy OrderedReady."`
 	// How a node stops.
 	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. With 0s, other nodes take them over after it exits."`
-	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients."`
+	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients, at an even rate."`
+	// For clients that cannot answer pings.
+	StreamLifetime time.Duration `koanf:"stream_lifetime" help:"Close each event stream after about this time, so that only clients that are still there resume it. Set it behind a proxy. 0s means no limit."`
 	// What other nodes are told instead of the listen addresses; needed when those are 0.0.0.0.
 	ClusterAdvertise string `koanf:"cluster_advertise" help:"Address that other nodes use to reach cluster_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7900"`
 	GossipAdvertise  string `koanf:"gossip_advertise" help:"Address that other nodes use to reach gossip_listen. Required if that is 0.0.0.0 or behind NAT." example:"10.0.0.1:7910"`
@@ -178,9 +180,10 @@ type TLS struct {
 
 // StateEvents sets when occupied and vacated are said.
 type StateEvents struct {
-	VacatedDelay time.Duration `koanf:"vacated_delay" help:"How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event." reload:"yes"`
-	RestartGrace time.Duration `koanf:"restart_grace" help:"How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect."`
-	Retention    int           `koanf:"retention" help:"Number of state events retained for GET /events and for replay."`
+	VacatedDelay   time.Duration  `koanf:"vacated_delay" help:"How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event." reload:"yes"`
+	RestartGrace   time.Duration  `koanf:"restart_grace" help:"How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect."`
+	ReconnectGrace *time.Duration `koanf:"reconnect_grace" help:"How long channels and members wait for a client that a node has asked to reconnect, for example while it drains. With 0s, only vacated_delay applies. Default: restart_grace." example:"2m"`
+	Retention      int            `koanf:"retention" help:"Number of state events retained for GET /events and for replay."`
 	// Bounds of what is kept while a sink is behind. Beyond them events are folded for it.
 	RetentionMax      int           `koanf:"retention_max" help:"Maximum number of state events retained while a target is behind."`
 	RetentionMaxBytes int           `koanf:"retention_max_bytes" help:"Maximum memory for state events retained while a target is behind."`

@@ -18,6 +18,7 @@ type Pusher struct {
 	AppID             string          `koanf:"app_id" help:"Pusher app ID, which backends put into the paths of the HTTP API." example:"\"4711\"" reload:"yes"`
 	Key               string          `koanf:"key" help:"Pusher key. It is public, identifies the app to clients, and must be unique in the cluster." example:"oldkey" reload:"yes"`
 	Secret            string          `koanf:"secret" help:"Pusher secret, which signs subscriptions, API requests and webhooks." example:"${PUSHER_SECRET}" reload:"yes"`
+	PreviousSecret    string          `koanf:"previous_secret" help:"A second secret that is accepted for subscriptions and API requests during a rotation. Removing it revokes it." example:"${PUSHER_OLD_SECRET}" reload:"yes"`
 	PublicChannels    *bool           `koanf:"public_channels" help:"Allow anyone who knows the key to subscribe to public channels, which are the namespace public. Default: true, unless the app used that namespace before Pusher was enabled." example:"false" reload:"yes"`
 	ClientEvents      bool            `koanf:"client_events" help:"Allow clients to send events on private and presence channels." reload:"yes"`
 	SubscriptionCount bool            `koanf:"subscription_count" help:"Send the number of subscribers to clients and webhooks, except on presence channels." reload:"yes"`
@@ -117,6 +118,13 @@ func (c checker) pusherOf(at string, app *App) {
 	case strings.TrimSpace(p.Secret) != p.Secret:
 		c.bad(at+".secret", "begins or ends with white space; remove it")
 	}
+	switch {
+	case p.PreviousSecret == "":
+	case p.PreviousSecret == p.Key:
+		c.bad(at+".previous_secret", "equals the key, which is public; remove it")
+	case strings.TrimSpace(p.PreviousSecret) != p.PreviousSecret:
+		c.bad(at+".previous_secret", "begins or ends with white space; remove it")
+	}
 	if d := p.AuthorizeWithin; d != nil && (*d < time.Second || *d > time.Hour) {
 		c.bad(at+".authorize_within", "%v is out of range; it must be from 1s to 1h, or left out for no limit", *d)
 	}
@@ -174,7 +182,7 @@ func (c checker) pusherWebhook(at string, app *App, index int) {
 
 func showPusher(a *App) map[string]any {
 	p := *a.Pusher
-	p.Secret, p.Webhooks = "", slices.Clone(p.Webhooks)
+	p.Secret, p.PreviousSecret, p.Webhooks = "", "", slices.Clone(p.Webhooks)
 	for i := range p.Webhooks {
 		w := &p.Webhooks[i]
 		w.URL, w.Headers = redact.URL(w.URL), maps.Clone(w.Headers)

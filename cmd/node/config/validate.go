@@ -217,6 +217,12 @@ func (c checker) durations() {
 	c.delay("node.drain_timeout", c.cfg.Node.DrainTimeout)
 	c.delay("node.drain_spread", c.cfg.Node.DrainSpread)
 	c.delay("state_events.restart_grace", s.RestartGrace)
+	if s.ReconnectGrace != nil {
+		c.delay("state_events.reconnect_grace", *s.ReconnectGrace)
+	}
+	if d := c.cfg.Node.StreamLifetime; d != 0 && (d < time.Second || d > 24*time.Hour) {
+		c.bad("node.stream_lifetime", "%v is out of range; it must be from 1s to 24h, or 0s for no limit", d)
+	}
 	c.delay("channels.idle_close", ch.IdleClose)
 	c.delay("channels.persist_wait", ch.PersistWait)
 	c.delay("channels.occupancy_interval", ch.OccupancyInterval)

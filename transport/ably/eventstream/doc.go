@@ -12,5 +12,6 @@
 //
 // # Liveness
 //
-// HTTP clients do not answer pings. A client counts as alive as long as its kernel acknowledges the keepalives.
+// HTTP clients do not answer pings. A client counts as alive as long as its kernel acknowledges the keepalives. A proxy acknowledges
+// them in its place, so the gateway can also end each stream after a lifetime, which only a live client resumes.
 package eventstream

@@ -63,6 +63,8 @@ func (e encoder) AppendDetached(dst []byte, d gateway.Detached) []byte {
 func (e encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
 	if c.Err != nil {
 		dst = endRecord(c.Err, c.Reconnect).appendTo(dst)
+	} else if c.Reconnect {
+		dst = record{kind: recordRenew}.appendTo(dst)
 	}
 	return dst, 0, ""
 }

@@ -24,6 +24,7 @@ const (
 	recordKeepalive                   // has no fields
 	recordRetry                       // ends the stream, and the client should reconnect; text is the error
 	recordFail                        // ends the stream permanently; text is the error
+	recordRenew                       // ends the stream without an error, and the client should reconnect immediately
 )
 
 func endRecord(err *errcode.Error, retry bool) record {

@@ -13,6 +13,8 @@ const (
 	maxHeldBytes = 1 << 20
 	// An EventSource reconnects after a random time in this range, so that the clients of a failed node do not all return at once.
 	minRetryMs, maxRetryMs = 500, 2500
+	// renewRetryMs replaces that when a stream has reached its lifetime.
+	renewRetryMs = 50
 )
 
 // response turns records into the body of one client's response, and tracks the client's position for the event IDs. It is not safe for
@@ -63,6 +65,8 @@ func (r *response) add(records []byte) {
 			r.keepalive()
 		case recordRetry, recordFail:
 			r.end(rec.err(), rec.kind == recordRetry)
+		case recordRenew:
+			r.renew()
 		case recordAttached, recordEvents:
 			if r.started {
 				r.addEvents(rec)
@@ -173,6 +177,20 @@ func (r *response) keepalive() {
 	default:
 		r.body = append(r.body, '\n')
 	}
+}
+
+// renew ends the stream with the client's position, which it may not have if there was no message.
+func (r *response) renew() {
+	switch {
+	case !r.started:
+		r.end(errcode.Errorf(errcode.Disconnected, "the channels were not attached within node.stream_lifetime; reconnect"), true)
+	case r.request.sse:
+		r.body = fmt.Appendf(r.body, "retry: %d\n", renewRetryMs)
+		r.body = r.request.appendEvent(r.body, r.id(r.skip), []byte("\n"))
+	default:
+		r.event(r.id(r.skip), r.request.event("heartbeat", nil))
+	}
+	r.ended = true
 }
 
 // end tells the client why the stream ends. With retry, it may reconnect at once.

@@ -228,6 +228,11 @@ var errNotFound = &codes.Error{Code: codes.MethodNotFound.Code, Message: "not fo
 // sameKey compares in constant time. An empty key matches nothing.
 func sameKey(key, given string) bool { return auth.SecretEqual(given, key) && key != "" }
 
+// eitherKey accepts the previous key too, during a rotation.
+func eitherKey(key, previous, given string) bool {
+	return sameKey(key, given) || previous != "" && sameKey(previous, given)
+}
+
 func info(ctx context.Context, s scope, _ *empty) (*infoResult, error) {
 	return &infoResult{s.Nodes(ctx)}, nil
 }

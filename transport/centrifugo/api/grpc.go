@@ -39,7 +39,7 @@ var grpcStatuses = map[uint32]grpccodes.Code{
 
 // HasGRPCKey reports whether key is the app's key for the gRPC API.
 func (a *App) HasGRPCKey(key string) bool {
-	return a.Settings.GRPCAPI.Enabled && sameKey(a.Settings.GRPCAPI.Key, key)
+	return a.Settings.GRPCAPI.Enabled && eitherKey(a.Settings.GRPCAPI.Key, a.Settings.GRPCAPI.PreviousKey, key)
 }
 
 // GRPCAuthenticator returns the app for a request's address, authority and API key, or nil. An error means that the caller should retry.

@@ -102,10 +102,10 @@ func (a *App) checkKey(r *http.Request) auth.Attempt {
 	if parts := strings.Fields(r.Header.Get("Authorization")); given == "" && len(parts) == 2 && strings.EqualFold(parts[0], "apikey") {
 		given = parts[1]
 	}
-	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given, Valid: o.Insecure || sameKey(o.Key, given)}
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given, Valid: o.Insecure || eitherKey(o.Key, o.PreviousKey, given)}
 	if r.URL.RawQuery != "" {
 		inQuery := r.URL.Query().Get("api_key")
-		attempt.Given, attempt.Valid = given+"\n"+inQuery, attempt.Valid || sameKey(o.Key, inQuery)
+		attempt.Given, attempt.Valid = given+"\n"+inQuery, attempt.Valid || eitherKey(o.Key, o.PreviousKey, inQuery)
 	}
 	return attempt
 }

@@ -54,7 +54,7 @@ func (x exchange) fail(err error) {
 
 // closeReasons classify disconnects for metrics and events. The others are decisions of the backend.
 var closeReasons = map[*codes.Disconnect]gateway.CloseReason{
-	codes.DisconnectShutdown:              gateway.CloseDrained,
+	codes.DisconnectShutdown:              gateway.CloseRevoked, // the app was disabled or removed
 	codes.DisconnectExpired:               gateway.CloseExpired,
 	codes.DisconnectSubExpired:            gateway.CloseExpired,
 	codes.DisconnectInsufficientState:     gateway.CloseContinuity,

@@ -85,7 +85,7 @@ func pingPolicy(c *settings.Client, codec *wire.Codec) (p gateway.PingPolicy) {
 	if c.PingInterval > 0 {
 		p.Interval = max(c.PingInterval.Truncate(time.Second), time.Second)
 		if c.PongTimeout > 0 && !codec.Unidirectional {
-			p.Timeout = max(c.PongTimeout, time.Second)
+			p.Timeout = min(max(c.PongTimeout, time.Second), p.Interval)
 		}
 	}
 	return p

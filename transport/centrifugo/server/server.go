@@ -154,7 +154,7 @@ func (s *Server) start(a, old *app) error {
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
 		Revoked: func() bool {
 			now := s.apps.Load().byID[a.ID] // it has the same clients unless the app was disabled or deleted in between
-			return now == nil || now.clients != clients || now.settings.HTTPAPI.Key != a.settings.HTTPAPI.Key || now.settings.GRPCAPI.Key != a.settings.GRPCAPI.Key
+			return now == nil || now.clients != clients || !now.settings.KeepsAPIKeys(a.settings)
 		},
 		Throttle: func() *errcode.Error {
 			if refusal := gw.Config().Gates.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {

@@ -165,6 +165,9 @@ func (v *validator) check() {
 		v.proxyReference(key+".proxy_name", n.ProxyEnabled, n.ProxyName, "rpc.proxy", &s.RPC.Proxy)
 	}
 
+	if s.GRPCAPI.Key == "" && s.GRPCAPI.PreviousKey != "" {
+		v.add("grpc_api.previous_key", "is set without grpc_api.key, so the API would need no key; set the new key too")
+	}
 	v.oneOf("http_api.error_mode", s.HTTPAPI.ErrorMode, "transport")
 	v.oneOf("grpc_api.error_mode", s.GRPCAPI.ErrorMode, "transport")
 	for i, t := range s.Client.ConnectCodeToUnidirectionalDisconnect.Transforms {

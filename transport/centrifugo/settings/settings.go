@@ -295,7 +295,8 @@ type HTTPAPI struct {
 	Disabled      bool   `key:"disabled"`
 	HandlerPrefix string `key:"handler_prefix" default:"/api"`
 	Key           string `key:"key" secret:"true"`
-	ErrorMode     string `key:"error_mode"` // "" or "transport"
+	PreviousKey   string `key:"previous_key" secret:"true"` // also accepted; Centrifugo has no such setting
+	ErrorMode     string `key:"error_mode"`                 // "" or "transport"
 	Insecure      bool   `key:"insecure"`
 	// External serves the API on the client listener although the node has an internal listener.
 	External bool `key:"external"`
@@ -303,9 +304,10 @@ type HTTPAPI struct {
 
 // GRPCAPI configures the server API over gRPC. The listener belongs to the node.
 type GRPCAPI struct {
-	Enabled   bool   `key:"enabled"`
-	Key       string `key:"key" secret:"true"`
-	ErrorMode string `key:"error_mode"`
+	Enabled     bool   `key:"enabled"`
+	Key         string `key:"key" secret:"true"`
+	PreviousKey string `key:"previous_key" secret:"true"` // as in HTTPAPI
+	ErrorMode   string `key:"error_mode"`
 }
 
 // WebSocketOptions are common to both WebSocket transports.

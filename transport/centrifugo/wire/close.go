@@ -20,6 +20,7 @@ var disconnects = map[gateway.CloseReason]*codes.Disconnect{
 	gateway.CloseRequested:    codes.DisconnectClosed,
 	gateway.CloseLeft:         codes.DisconnectClosed,
 	gateway.CloseFenced:       codes.DisconnectShutdown,
+	gateway.CloseLifetime:     codes.DisconnectShutdown,
 	gateway.CloseDrained:      codes.DisconnectShutdown,
 	gateway.CloseExpired:      codes.DisconnectExpired,
 	gateway.CloseOverflow:     codes.DisconnectSlow,

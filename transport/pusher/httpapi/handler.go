@@ -48,6 +48,7 @@ type request struct {
 	gateway *gateway.Gateway
 	apps    *pusher.Apps
 	app     *pusher.App
+	secret  string // the one that has signed it
 	query   signature.Query
 	body    []byte
 	operand string // the channel name or user ID in the path
@@ -59,7 +60,7 @@ type request struct {
 // Check implements exchange.Grant.
 func (r *request) Check() *errcode.Error {
 	now := r.apps.ByKey(r.app.Key)
-	if now == nil || now.ID != r.app.ID || now.Secret != r.app.Secret || now.Disabled || r.handler.Incarnation(now.ID) != r.incarnation {
+	if now == nil || now.ID != r.app.ID || !now.Accepts(r.secret) || now.Disabled || r.handler.Incarnation(now.ID) != r.incarnation {
 		return failure(http.StatusUnauthorized, "the app was disabled or its credentials were changed during the request")
 	}
 	return nil
@@ -89,7 +90,7 @@ func (h *Handler) report(r *http.Request, err *errcode.Error) {
 	route, _ := parseRoute(r.URL)
 	id, kind, shown := "", console.Request, *err
 	if app := h.Apps.ByKey(signature.ParseQuery(r.URL.RawQuery)["auth_key"]); app != nil {
-		id, shown.Message = app.ID, signature.Redact(err.Message, app.Secret)
+		id, shown.Message = app.ID, h.Apps.Redact(app, err.Message)
 	}
 	if route.endpoint != nil && strings.HasSuffix(route.endpoint.prefix, "events") {
 		kind = console.Publish
@@ -108,7 +109,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	req := &request{Request: r, gateway: h.Gateway, apps: h.Apps, query: signature.ParseQuery(r.URL.RawQuery), operand: route.operand}
 	var err error
-	if req.app, err = h.authenticate(w, r, route, req.query); err != nil {
+	if req.app, req.secret, err = h.authenticate(w, r, route, req.query); err != nil {
 		return nil, err
 	}
 	req.handler, req.incarnation = h, h.Incarnation(req.app.ID)
@@ -135,34 +136,34 @@ func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error
 	return e.serve(r)
 }
 
-func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route route, q signature.Query) (*pusher.App, error) {
+func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route route, q signature.Query) (_ *pusher.App, secret string, _ error) {
 	if err := h.Standing().Known(); err != nil { // the node may know only a secret that was replaced
-		return nil, err
+		return nil, "", err
 	}
 	app := h.Apps.ByKey(q["auth_key"])
 	switch {
 	case q["auth_key"] == "":
-		return nil, failure(http.StatusUnauthorized, "auth_key is missing; requests must be signed, as Pusher's server libraries do")
+		return nil, "", failure(http.StatusUnauthorized, "auth_key is missing; requests must be signed, as Pusher's server libraries do")
 	case app == nil:
-		return nil, failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", redact.KeyName(q["auth_key"]))
+		return nil, "", failure(http.StatusUnauthorized, "no app has the Pusher key %.80q; compare it with pusher.key of the app", redact.KeyName(q["auth_key"]))
 	}
 	keys := h.Gateway.Config().Auth
-	err := q.Verify(app.Secret, r.Method, route.signedPaths, keys.Clock.Now())
+	signedWith, err := app.Verify(func(secret string) error { return q.Verify(secret, r.Method, route.signedPaths, keys.Clock.Now()) })
 	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "pusher API " + app.ID, Given: q["auth_signature"], Signed: true, Valid: err == nil}
 	if refusal := keys.Judge(attempt); refusal != nil {
 		w.Header().Set("Retry-After", refusal.RetryAfter)
-		return nil, refusal.Err
+		return nil, "", refusal.Err
 	}
 	if err != nil {
-		return nil, failure(http.StatusUnauthorized, "%v", err)
+		return nil, "", failure(http.StatusUnauthorized, "%v", err)
 	}
 	switch {
 	case app.PusherID != route.appID:
-		return nil, failure(http.StatusUnauthorized, "the key %q belongs to the app ID %q, but the path has %.80q", app.Key, app.PusherID, route.appID)
+		return nil, "", failure(http.StatusUnauthorized, "the key %q belongs to the app ID %q, but the path has %.80q", app.Key, app.PusherID, route.appID)
 	case app.Disabled:
-		return nil, failure(http.StatusForbidden, "the app is disabled")
+		return nil, "", failure(http.StatusForbidden, "the app is disabled")
 	}
-	return app, nil
+	return app, *signedWith, nil
 }
 
 func readBody(w http.ResponseWriter, r *http.Request, limit int) ([]byte, error) {

@@ -64,7 +64,7 @@ func (q Query) Verify(secret, method string, paths []string, now time.Time) erro
 		return fmt.Errorf("auth_version is %.20q, but must be 1.0", version)
 	}
 	if !slices.ContainsFunc(paths, func(path string) bool { return Valid(secret, q.Text(method, path), q["auth_signature"]) }) {
-		return fmt.Errorf("invalid signature: expected the HMAC SHA256 hex digest of %.600q; check the app's secret", q.Text(method, paths[0]))
+		return fmt.Errorf("%w: expected the HMAC SHA256 hex digest of %.600q; check the app's secret", ErrInvalid, q.Text(method, paths[0]))
 	}
 	seconds, err := strconv.ParseInt(q["auth_timestamp"], 10, 64)
 	if skew := int64(MaxClockSkew.Seconds()); err != nil || seconds < now.Unix()-skew || seconds > now.Unix()+skew {

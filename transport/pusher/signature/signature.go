@@ -5,6 +5,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -12,6 +13,9 @@ import (
 
 	"innkeeper/transport/web/redact"
 )
+
+// ErrInvalid is wrapped by the error for a signature that does not match the secret.
+var ErrInvalid = errors.New("invalid signature")
 
 // Sign returns the signature of a text, in hexadecimal.
 func Sign(secret, text string) string { return hex.EncodeToString(sum(secret, text)) }
@@ -49,7 +53,7 @@ func CheckAuth(key, secret, text, auth string) error {
 	case givenKey != key:
 		return fmt.Errorf("auth was signed with the key %.80q, but the connection uses the key %q", givenKey, key)
 	case !Valid(secret, text, given):
-		return fmt.Errorf("invalid signature: expected the HMAC SHA256 hex digest of %.300q; check the app's secret", text)
+		return fmt.Errorf("%w: expected the HMAC SHA256 hex digest of %.300q; check the app's secret", ErrInvalid, text)
 	}
 	return nil
 }

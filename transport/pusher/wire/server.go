@@ -24,6 +24,7 @@ const (
 	CodeUnauthorized        = 4009
 	CodeOverCapacity        = 4100
 	CodeReconnect           = 4200
+	CodeNoPong              = 4201
 	CodeClientEventRate     = 4301
 	CodeWatchlistTooLong    = 4302
 )
@@ -43,6 +44,9 @@ func AppendEstablished(dst []byte, socketID string, activityTimeoutSeconds int) 
 	data := `{"socket_id":"` + socketID + `","activity_timeout":` + strconv.Itoa(activityTimeoutSeconds) + "}"
 	return AppendEvent(dst, "pusher:connection_established", "", data)
 }
+
+// AppendPing appends pusher:ping.
+func AppendPing(dst []byte) []byte { return AppendEvent(dst, EventPing, "", "{}") }
 
 // AppendPong appends the answer to pusher:ping.
 func AppendPong(dst []byte) []byte { return AppendEvent(dst, EventPong, "", "{}") }

@@ -266,6 +266,7 @@ func (n *Node) Stop() {
 	}
 	p.stop()
 	<-p.done
+	n.sim.drained.Store(new(time.Now()))
 	n.sim.Net.Exit(n.IP)
 }
 

@@ -153,6 +153,8 @@ type Sim struct {
 	end   context.CancelFunc
 	wg    sync.WaitGroup
 
+	drained atomic.Pointer[time.Time] // when the latest graceful stop ended; nil if there was none
+
 	mu       sync.Mutex
 	nodes    []*Node
 	clients  []*Client

@@ -3,6 +3,7 @@
 package channels
 
 import (
+	"cmp"
 	"context"
 
 	"innkeeper/channel/backpressure"
@@ -120,6 +121,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
+		ReconnectGrace: *cmp.Or(c.StateEvents.ReconnectGrace, &c.StateEvents.RestartGrace), StreamLifetime: c.Node.StreamLifetime,
 		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,

@@ -42,6 +42,7 @@ type gatedFeature struct {
 
 // features is ordered by descending level.
 var features = []gatedFeature{
+	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
 	{protocol.Outboxes, func(u Usage) bool {
 		return slices.ContainsFunc(u.Apps, func(app config.App) bool { return len(app.Outboxes) > 0 })

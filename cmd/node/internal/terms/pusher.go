@@ -26,7 +26,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 			continue
 		}
 		app := pusher.App{
-			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, Disabled: a.Disabled || a.Deleting,
+			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, PreviousSecret: p.PreviousSecret, Disabled: a.Disabled || a.Deleting,
 			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
 			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins,

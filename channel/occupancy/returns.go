@@ -1,0 +1,136 @@
+package occupancy
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/input"
+)
+
+// recheckReturns is how often a delay that is only extended for Returns checks whether that is still needed.
+const recheckReturns = time.Second
+
+// Returns tracks the clients of a channel that their node has disconnected and asked to reconnect. The delays of the channel, its
+// regions and these clients' users last until the clients are back or their time is over.
+//
+// Most clients come back under a new identity, so attachments are only counted: each new one stands for one that was expected. Users are
+// matched by their client ID. A nil Returns expects no client.
+type Returns struct {
+	clients  int32         // expected attachments of the kind that occupies the channel
+	deadline time.Duration // of the latest of them
+	users    map[string]*expectedUser
+	last     time.Duration // no deadline is later
+	pruneAt  int           // the number of users at which the overdue ones are removed
+}
+
+type expectedUser struct {
+	deadline     time.Duration
+	placeholders []string // one entry for each expected connection; see frame.DepartedMember
+}
+
+// Occupants returns how many of the attachments in counts occupy the channel.
+func (c *Config) Occupants(counts frame.Counts) int32 {
+	if c.ByConnections {
+		return counts[frame.Connections]
+	}
+	return counts[frame.Subscribers]
+}
+
+// Expect adds departures, and returns how many of their attachments have occupied the channel.
+func (r *Returns) Expect(env *Env, d *frame.Departures) (clients int32) {
+	deadline := env.Since + time.Duration(d.RemainMs)*time.Millisecond
+	r.last = max(r.last, deadline)
+	if clients = env.Occupants(frame.Counts{frame.Connections: d.Attachments, frame.Subscribers: d.Subscribers}); clients > 0 {
+		if r.clientDeadline() <= env.Since {
+			r.clients, r.deadline = 0, 0
+		}
+		r.clients, r.deadline = r.clients+clients, max(r.deadline, deadline)
+	}
+	if len(r.users) > r.pruneAt {
+		maps.DeleteFunc(r.users, func(_ string, u *expectedUser) bool { return u.deadline <= env.Since })
+		r.pruneAt = 2 * len(r.users)
+	}
+	for _, m := range d.Members {
+		u := r.users[m.ClientID]
+		if u == nil || u.deadline <= env.Since {
+			if r.users == nil {
+				r.users = make(map[string]*expectedUser)
+			}
+			u = &expectedUser{}
+			r.users[strings.Clone(m.ClientID)] = u
+		}
+		u.deadline, u.placeholders = max(u.deadline, deadline), append(u.placeholders, strings.Clone(m.Placeholder))
+	}
+	return clients
+}
+
+// Arrived notes that the channel has gained n attachments that occupy it. It ignores a negative n.
+func (r *Returns) Arrived(n int32) {
+	if r != nil && n > 0 {
+		r.clients = max(r.clients-n, 0)
+	}
+}
+
+// ExpectsUsers reports whether UserArrived could have an effect.
+func (r *Returns) ExpectsUsers() bool { return r != nil && len(r.users) > 0 }
+
+// UserArrived notes that a user has a new or a resumed connection. It returns the placeholder that this connection replaces, if any.
+func (r *Returns) UserArrived(clientID string) (placeholder string) {
+	u := r.users[clientID]
+	if u == nil {
+		return ""
+	}
+	if placeholder, u.placeholders = u.placeholders[0], u.placeholders[1:]; len(u.placeholders) == 0 {
+		delete(r.users, clientID)
+	}
+	return placeholder
+}
+
+// Over reports whether no client is expected any more.
+func (r *Returns) Over(now time.Duration) bool {
+	return r == nil || r.last <= now || r.clients == 0 && len(r.users) == 0
+}
+
+func (r *Returns) clientDeadline() time.Duration {
+	if r == nil || r.clients == 0 {
+		return 0
+	}
+	return r.deadline
+}
+
+func (r *Returns) userDeadline(clientID string) time.Duration {
+	if r == nil || r.users[clientID] == nil {
+		return 0
+	}
+	return r.users[clientID].deadline
+}
+
+// Remaining describes who is still expected, for the next owner's Expect.
+func (r *Returns) Remaining(now input.Time) (list []*frame.Departures) {
+	if r == nil {
+		return nil
+	}
+	if remain := r.clientDeadline() - now.Since; remain > 0 {
+		list = append(list, &frame.Departures{RemainMs: remain.Milliseconds(), Attachments: r.clients, Subscribers: r.clients})
+	}
+	bySecond := map[time.Duration]*frame.Departures{}
+	for _, clientID := range slices.Sorted(maps.Keys(r.users)) {
+		u := r.users[clientID]
+		if u.deadline <= now.Since {
+			continue
+		}
+		remain := (u.deadline - now.Since + time.Second - 1).Truncate(time.Second)
+		d := bySecond[remain]
+		if d == nil {
+			d = &frame.Departures{RemainMs: remain.Milliseconds()}
+			bySecond[remain], list = d, append(list, d)
+		}
+		for _, placeholder := range u.placeholders {
+			d.Members = append(d.Members, frame.DepartedMember{ClientID: clientID, Placeholder: placeholder})
+		}
+	}
+	return list
+}

@@ -1,0 +1,12 @@
+package compat
+
+import (
+	"slices"
+
+	"innkeeper/cmd/node/internal/terms"
+)
+
+func usesPreviousSecrets(u Usage) bool {
+	apps, _ := terms.DialectApps(u.Apps, u.RuntimeApps) // a section that cannot be decoded is not served
+	return slices.ContainsFunc(apps, func(app terms.DialectApp) bool { return app.HasPreviousSecrets() })
+}

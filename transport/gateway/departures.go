@@ -1,0 +1,163 @@
+package gateway
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"innkeeper/channel/frame"
+)
+
+const (
+	// streamRenewalGrace replaces a longer Config.ReconnectGrace for a stream that has reached its lifetime. Such a client reconnects
+	// immediately, with the credentials that it has, and the lifetime exists to find the clients that do not.
+	streamRenewalGrace = 10 * time.Second
+	// placeholderGrace is the longest time for which the member of a connection that cannot be resumed stays present. Owners allow no more.
+	placeholderGrace = 15 * time.Second
+)
+
+// returnGrace returns how long channels wait for a client whose connection was closed for a reason, or 0 if the vacate delay applies.
+// They wait only if the cause lies with the cluster, and the client has given no sign of leaving.
+func (cfg *Config) returnGrace(reason CloseReason) time.Duration {
+	switch reason {
+	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated:
+		return cfg.ReconnectGrace
+	case CloseLifetime:
+		return min(cfg.ReconnectGrace, streamRenewalGrace)
+	}
+	return 0
+}
+
+// departures holds the clients that this gateway has disconnected from one channel, until the owner has confirmed them or their time is
+// over. Unlike counts they are not absolute: one that a new session repeats can make the owner wait longer than needed, but never beyond
+// its deadline.
+type departures struct {
+	list []departedClient // in order of version, with the unregistered ones last
+	sent int              // how many have been part of a registration
+}
+
+type departedClient struct {
+	version    uint64
+	deadline   time.Time
+	attached   bool // it was in the channel's counts
+	subscriber bool
+	members    []frame.DepartedMember
+}
+
+// report describes the departures for a registration with a version: the new ones, or all for a snapshot. It returns nil if there are none.
+func (d *departures) report(version uint64, snapshot bool) (r *frame.Departures) {
+	if d == nil {
+		return nil
+	}
+	if snapshot {
+		d.sent = 0
+	}
+	for now := time.Now(); d.sent < len(d.list); d.sent++ {
+		one := &d.list[d.sent]
+		if one.version = version; r == nil {
+			r = &frame.Departures{}
+		}
+		r.RemainMs = max(r.RemainMs, one.deadline.Sub(now).Milliseconds())
+		r.Members = append(r.Members, one.members...)
+		if one.attached {
+			r.Attachments++
+		}
+		if one.subscriber {
+			r.Subscribers++
+		}
+	}
+	return r
+}
+
+// departureTracker reports disconnected clients to the owners of their channels, which then wait for them to return.
+type departureTracker struct {
+	channels *channelRegistry
+
+	waiting  map[*localChannel]struct{} // those that have departures
+	expireAt time.Time
+}
+
+// add records an attachment that is about to be removed. It reports whether the attachment's members stay present as placeholders, which
+// keeps clients that see users instead of connections from noticing the reconnect.
+func (t *departureTracker) add(a *attachment, grace time.Duration) (placeholder bool) {
+	ch := a.channel
+	if ch == nil || grace <= 0 {
+		return false
+	}
+	counts := a.granted.counts()
+	one := departedClient{deadline: time.Now().Add(grace), attached: counts[frame.Connections] > 0, subscriber: counts[frame.Subscribers] > 0}
+	if o := ch.presence[a.conn.session.id]; o != nil && o.conn == a.conn && a.has(frame.ModePresence) && a.use.withPresence == 1 {
+		var connID string
+		if placeholder = a.conn.noResume && a.entered && (a.granted.foldsUsers() || a.granted.hidden()); placeholder {
+			connID, o.grace = o.connID, min(grace, placeholderGrace)
+		}
+		for _, clientID := range slices.Sorted(maps.Keys(o.members)) {
+			one.members = append(one.members, frame.DepartedMember{ClientID: clientID})
+		}
+		for i := range o.entered {
+			one.members = append(one.members, frame.DepartedMember{ClientID: o.entered[i].ClientID, Placeholder: connID})
+		}
+	}
+	if !one.attached && len(one.members) == 0 {
+		return false
+	}
+	if ch.departures == nil {
+		if ch.departures = new(departures); t.waiting == nil {
+			t.waiting = make(map[*localChannel]struct{})
+		}
+		t.waiting[ch] = struct{}{}
+	}
+	ch.departures.list = append(ch.departures.list, one)
+	return placeholder
+}
+
+// answered drops the departures in the registrations up to a version.
+func (t *departureTracker) answered(ch *localChannel, version uint64) {
+	d := ch.departures
+	if d == nil {
+		return
+	}
+	n := 0
+	for n < d.sent && d.list[n].version <= version {
+		n++
+	}
+	t.dropFirst(ch, n)
+}
+
+// tick drops the departures whose time is over, once per second. They remain that long only if the owner cannot be reached.
+func (t *departureTracker) tick(now time.Time) {
+	if now.Before(t.expireAt) {
+		return
+	}
+	t.expireAt = now.Add(time.Second)
+	for ch := range t.waiting {
+		n := 0
+		for n < len(ch.departures.list) && !now.Before(ch.departures.list[n].deadline) {
+			n++
+		}
+		t.dropFirst(ch, n)
+	}
+}
+
+func (t *departureTracker) dropFirst(ch *localChannel, n int) {
+	d := ch.departures
+	if d.list, d.sent = d.list[n:], max(d.sent-n, 0); len(d.list) > 0 {
+		return
+	}
+	ch.departures = nil
+	if delete(t.waiting, ch); len(t.waiting) == 0 {
+		t.waiting = nil
+	}
+	if ch.empty() {
+		t.channels.touch(ch)
+	}
+}
+
+// departuresConfirmed reports whether the owners have confirmed all departures so far.
+func (h *hub) departuresConfirmed() bool {
+	confirmed := true
+	for _, s := range h.shards {
+		s.inspect(func() { confirmed = confirmed && len(s.departures.waiting) == 0 })
+	}
+	return confirmed
+}
