@@ -1,0 +1,251 @@
+// Measures the time from a person's departure to vacated, with Chromium, nginx and the official SDKs, and compares it with the table in
+// docs/concepts/departures.md. By default only the short cases run. DEPARTURES=all runs every cell of the table, which takes 15 minutes
+// and drops packets, so it needs a network namespace of its own: use scripts/departures.
+import { test, before, after, describe } from 'node:test';
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { secret, token } from './centrifuge-cluster.mjs';
+import { launchBrowser } from './devtools.mjs';
+import { eventually } from './faults.mjs';
+import { freeBase, key, serve } from './server.mjs';
+
+const all = process.env.DEPARTURES === 'all';
+const slackSeconds = all ? 5 : 20; // for a busy machine
+const manual = (...path) => readFile(join(import.meta.dirname, '..', '..', 'docs', ...path), 'utf8');
+const proxyPage = await manual('deploy', 'proxies.md');
+const printed = (language) => proxyPage.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];
+
+// The rows of the table. Each has a script that subscribes to the channel "public:" + id, with the variables of the page below.
+const ably = (options) => `new Ably.Realtime({ key, endpoint: host, port, tlsPort: port, tls, ...${JSON.stringify(options)} }).channels.get(channel).subscribe(() => {})`;
+const centrifuge = (transport, scheme) => `new Centrifuge([{ transport: '${transport}', endpoint: ${scheme} + '/connection/${transport}' }],
+  { token, emulationEndpoint: http + '/emulation' }).connect()`;
+const unidirectional = (type, scheme, path) => `new ${type}(${scheme} + '/connection/${path}?cf_connect=' + encodeURIComponent(JSON.stringify({ token })))`;
+const clients = {
+  'ably-js, WebSocket': ably({ transports: ['web_socket'] }),
+  'ably-js, WebSocket, `closeOnUnload: false`': ably({ transports: ['web_socket'], closeOnUnload: false }),
+  'ably-js, long polling': ably({ transports: ['xhr_polling'] }),
+  '`EventSource` on `/sse`': `Object.assign(new EventSource(http + '/sse?' + new URLSearchParams({ v: '1.2', key, channels: channel })),
+    { onmessage: (e) => received.push(JSON.parse(e.data).data), onopen: () => opens++ })`,
+  'centrifuge-js, WebSocket': centrifuge('websocket', 'ws'),
+  'centrifuge-js, SSE': centrifuge('sse', 'http'),
+  'centrifuge-js, HTTP streaming': centrifuge('http_stream', 'http'),
+  'Centrifugo, unidirectional WebSocket': unidirectional('WebSocket', 'ws', 'uni_websocket'),
+  'Centrifugo, unidirectional SSE': unidirectional('EventSource', 'http', 'uni_sse'),
+  'Centrifugo, unidirectional HTTP streaming': `(async () => {
+    for (;;) await fetch(http + '/connection/uni_http_stream', { method: 'POST', body: JSON.stringify({ token }) })
+      .then((r) => r.body.pipeTo(new WritableStream())).catch(() => new Promise((r) => setTimeout(r, 1000)));
+  })()`,
+  'pusher-js': `new Pusher('demo', { cluster: 'none', wsHost: host, wsPort: port, wssPort: port, forceTLS: tls, enabledTransports: ['ws'] }).subscribe(id)`,
+};
+const everyClient = Object.keys(clients), eventSource = '`EventSource` on `/sse`';
+
+// The columns of the table.
+const dropPackets = (page) => ['-s', '-d'].forEach((side) => execFileSync('iptables', ['-A', 'INPUT', side, page.hosts.join(), '-j', 'DROP']));
+const departures = {
+  'closes the tab': (page) => page.close(),
+  'follows a link': (page) => page.evaluate('document.querySelector("a").click()'),
+  'loses the network': dropPackets,
+  async sleeps(page) {
+    dropPackets(page);
+    await page.send('Page.setWebLifecycleState', { state: 'frozen' });
+  },
+};
+
+/** Returns the seconds that the manual promises. A cell has one figure, or "direct / behind nginx". */
+async function promised(client, departure, route) {
+  const row = (await manual('concepts', 'departures.md')).split('\n').find((line) => line.startsWith(`| ${client} |`));
+  assert.ok(row, `the manual has no row for ${client}`);
+  const figures = row.split('|')[2 + Object.keys(departures).indexOf(departure)].match(/\d+/g);
+  return Number(route === 'nginx' ? figures.at(-1) : figures[0]);
+}
+
+const libraries = { Ably: 'ably/build/ably.min.js', Centrifuge: 'centrifuge/dist/centrifuge.js', Pusher: 'pusher-js/dist/web/pusher.min.js' };
+const pages = new Map(); // HTML by path
+const events = new Map(); // the times of each channel's events, by "TYPE CHANNEL"
+const timesOf = (type, channel) => events.get(`${type} ${channel}`) ?? [];
+const routes = {};
+let dir, site, browser, nginx, lastID = 0;
+
+async function application(request, response) {
+  if (request.url === '/webhook') {
+    for (const e of JSON.parse(await text(request)).events) events.set(`${e.type} ${e.channel}`, [...timesOf(e.type, e.channel), e.time_ms]);
+    return response.end();
+  }
+  const library = libraries[request.url.slice(1)];
+  if (library) return response.setHeader('content-type', 'text/javascript').end(await readFile(join(import.meta.dirname, 'node_modules', library)));
+  response.setHeader('content-type', 'text/html').end(pages.get(request.url) ?? '<!doctype html><title>Another site</title>');
+}
+
+async function startNode(settings) {
+  const enabled = { enabled: true };
+  const node = await serve({
+    node: settings,
+    cluster: { partitions: 8 },
+    apps: [{
+      id: 'demo', keys: [{ key }],
+      rules: [{ id: 'state', source: 'channel.state', target: { url: `http://127.0.0.1:${site.address().port}/webhook`, format: 'innkeeper' } }],
+      pusher: { app_id: '1', key: 'demo', secret: 'secret', public_channels: true },
+      centrifugo: {
+        client: { token: { hmac_secret_key: secret }, allowed_origins: ['*'] }, channel: { namespaces: [{ name: 'public' }] },
+        sse: enabled, http_stream: enabled, uni_websocket: enabled, uni_sse: enabled, uni_http_stream: enabled,
+      },
+    }],
+  });
+  return { node, port: node.port(0), tls: false };
+}
+
+// startNginx runs the manual's configuration in front of a node.
+async function startNginx(upstream) {
+  const port = await freeBase([0]), file = (name) => join(dir, name);
+  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1', '-subj', '/CN=localhost',
+    '-keyout', file('site.key'), '-out', file('site.crt')], { stdio: 'pipe' });
+  const recipe = printed('nginx').replace('listen 443 ', `listen ${all ? '' : '127.0.0.1:'}${port} `).replaceAll('/etc/nginx', dir)
+    .replace('10.0.0.1:8080', `127.0.0.1:${upstream}`).replace(/server 10\.0\.0\.2.*/, '');
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${file(kind)};`).join(' ');
+  await writeFile(file('nginx.conf'), `daemon off; master_process off; pid ${file('nginx.pid')}; error_log stderr crit; events {}
+    http { access_log off; ${temporary} ${recipe} }`);
+  const child = spawn('nginx', ['-c', file('nginx.conf')], { stdio: 'inherit', env: { PATH: `${process.env.PATH}:/usr/sbin` } });
+  nginx = { child, exited: once(child, 'exit') };
+  await eventually('nginx listens', true, () => {
+    const socket = connect(port, '127.0.0.1');
+    return once(socket, 'connect').then(() => true, () => false).finally(() => socket.destroy());
+  }, 30_000);
+  return port;
+}
+
+before(async () => {
+  if (all) assert.doesNotMatch(execFileSync('ip', ['route'], { encoding: 'utf8' }), /\S/, 'this is not an isolated network; use scripts/departures');
+  dir = await mkdtemp(join(tmpdir(), 'innkeeper-departures-'));
+  site = createServer(application).listen(0, '127.0.0.1');
+  await once(site, 'listening');
+  const listen = all ? { listen: `0.0.0.0:${await freeBase([0])}` } : {}; // each client has an address of its own
+  routes.direct = await startNode(listen);
+  if (all) routes.direct.port = Number(listen.listen.split(':')[1]);
+  routes.nginx = await startNode({ stream_lifetime: printed('yaml').match(/stream_lifetime: (\S+)/)[1], trusted_proxies: ['127.0.0.1'] });
+  Object.assign(routes.nginx, { port: await startNginx(routes.nginx.port), tls: true });
+  routes.brief = await startNode({ stream_lifetime: '1s' });
+  browser = await launchBrowser('--ignore-certificate-errors', '--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/10');
+});
+
+after(async () => {
+  await browser?.close();
+  nginx?.child.kill('SIGKILL');
+  await nginx?.exited;
+  await Promise.all(Object.values(routes).map((r) => r.node.stop()));
+  site?.closeAllConnections();
+  site?.close();
+  await rm(dir, { recursive: true, force: true });
+});
+
+/** Opens a page with some clients, and waits until each has occupied its channel. */
+async function openPage(route, names) {
+  const { port, tls } = routes[route], hosts = [], channels = [], scripts = [];
+  for (const name of names) {
+    const id = `c${++lastID}`, channel = `public:${id}`, host = all && route !== 'brief' ? `127.0.1.${lastID}` : `${id}.test`;
+    const variables = { id, channel, host, port, tls, key, token: token({ sub: id, channels: [channel] }),
+      http: `http${tls ? 's' : ''}://${host}:${port}`, ws: `ws${tls ? 's' : ''}://${host}:${port}` };
+    scripts.push(`{ const { ${Object.keys(variables)} } = ${JSON.stringify(variables)}; kept.push(${clients[name]}); }`);
+    hosts.push(host);
+    channels.push(channel);
+  }
+  const path = `/page${lastID}`, sitePort = site.address().port, source = scripts.join('\n');
+  const tags = Object.keys(libraries).filter((name) => source.includes(`new ${name}`)).map((name) => `<script src="/${name}"></script>`);
+  pages.set(path, `<!doctype html><a href="http://elsewhere.test:${sitePort}/">link</a>${tags.join('')}
+    <script>var kept = [], received = [], opens = 0; ${source}</script>`);
+  const tab = await browser.open(`http://site${lastID}.test:${sitePort}${path}`);
+  const vacant = () => names.filter((_, i) => timesOf('occupied', channels[i]).length === timesOf('vacated', channels[i]).length);
+  await eventually('the clients that have not subscribed', [], vacant, 120_000);
+  await eventually('the page has loaded', 'complete', () => tab.evaluate('document.readyState'), 30_000);
+  const since = Date.now(); // on a busy machine, an SDK can time out and reconnect while its page starts
+  const vacatedAt = () => channels.map((channel) => timesOf('vacated', channel).find((at) => at > since) ?? Infinity);
+  return { ...tab, hosts, channels, vacatedAt, vacated: () => names.filter((_, i) => vacatedAt()[i] < Infinity) };
+}
+
+let latestVisit = Promise.resolve();
+
+/** Calls openPage when the earlier pages have started. Starting a page is the only part that needs much CPU time. */
+function visit(route, names) {
+  const page = latestVisit.then(() => openPage(route, names));
+  latestVisit = page.catch(() => {}); // its test reports the error
+  return page;
+}
+
+function measure(route, departure, names) {
+  test(`${route}: ${names.length > 1 ? 'a page with every client' : names[0]} ${departure}`, async (t) => {
+    const page = await visit(route, names), limits = await Promise.all(names.map((name) => promised(name, departure, route)));
+    if (all) await delay(15_000); // the connections become idle
+    assert.deepEqual(page.vacated(), [], 'vacated before the departure');
+    const left = Date.now();
+    await departures[departure](page);
+    const gone = Date.now(), deadline = gone + 1000 * (Math.max(...limits) + slackSeconds);
+    while (page.vacated().length < names.length && Date.now() < deadline) await delay(250);
+    const times = page.vacatedAt();
+    names.forEach((name, i) => t.diagnostic(`${name} | ${departure} | ${route} | ${((times[i] - left) / 1000).toFixed(1)} s, at most ${limits[i]} s`));
+    assert.deepEqual(names.filter((_, i) => times[i] > gone + 1000 * (limits[i] + slackSeconds)), [], 'later than the manual says');
+  });
+}
+
+describe('departures', { concurrency: true }, () => {
+  measure('direct', 'follows a link', ['pusher-js']);
+  measure('nginx', 'closes the tab', everyClient);
+
+  test('an EventSource resumes after each stream lifetime, without a gap or an event', async () => {
+    const page = await visit('brief', [eventSource]), channel = routes.brief.node.rest(0).channels.get(page.channels[0]), sent = [];
+    for (const end = Date.now() + 60_000; (await page.evaluate('opens')) < 5; await delay(20)) {
+      assert.ok(Date.now() < end, 'the stream is not renewed');
+      sent.push(String(sent.length));
+      await channel.publish('count', sent.at(-1));
+    }
+    await eventually('the messages', sent, () => page.evaluate('received'), 30_000);
+    assert.deepEqual(page.vacated(), []);
+    await page.close();
+  });
+
+  if (!all) return;
+  // The longest cases start first. Each has a page of its own, because one client can keep a page out of the back/forward cache.
+  const cachedLongest = (name) => /closeOnUnload|unidirectional WebSocket/.test(name);
+  for (const name of everyClient.toSorted((a, b) => cachedLongest(b) - cachedLongest(a))) {
+    if (name !== 'pusher-js') measure('direct', 'follows a link', [name]);
+    measure('nginx', 'follows a link', [name]);
+  }
+  measure('direct', 'closes the tab', everyClient);
+  for (const route of ['direct', 'nginx']) {
+    measure(route, 'loses the network', everyClient);
+    measure(route, 'sleeps', everyClient);
+
+    test(`${route}: a background tab with throttled timers has not left`, async (t) => {
+      const page = await visit(route, everyClient);
+      await browser.open('about:blank');
+      await page.evaluate('var ticks = 0; setInterval(() => ticks++, 100)');
+      await delay(300_000);
+      const [visibility, ticks] = await page.evaluate('[document.visibilityState, ticks]');
+      t.diagnostic(`a timer of 100 ms fired ${ticks} times in 300 s`);
+      assert.ok(visibility === 'hidden' && ticks < 400, `the tab is ${visibility}, and its timers are not throttled`);
+      assert.deepEqual(page.vacated(), []);
+    });
+
+    // Centrifugo's pong_timeout is 8 seconds, and a stream that reaches its lifetime has 10 seconds to return.
+    for (const [seconds, running, names] of [[5, 5, everyClient], [20, 1, ['pusher-js']]]) {
+      test(`${route}: a page whose script pauses for ${seconds} s at a time has not left`, async () => {
+        const page = await visit(route, names);
+        await page.send('Debugger.enable');
+        for (const end = Date.now() + 120_000; Date.now() < end; await delay(1000 * running)) {
+          const resumed = page.evaluate('debugger');
+          await delay(1000 * seconds);
+          await page.send('Debugger.resume');
+          await resumed;
+        }
+        await delay(10_000);
+        assert.deepEqual(page.vacated(), []);
+      });
+    }
+  }
+});
