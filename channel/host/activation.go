@@ -39,7 +39,7 @@ type activation struct {
 	holders uint32 // a Bloom filter of the gateways that may have a registration: bit g%32
 	mark    uint32 // the last Snapshot that named this channel
 
-	mu       sync.Mutex        // below partition.mu; nothing is called with it held but Admission.Settle and Observer.News
+	mu       sync.Mutex        // below partition.mu; nothing is called with it held but Admission.Settle and RuleNotifier.Changed
 	charged  channel.Footprint // what this channel adds to the host's accounting
 	counted  gauge             // what this channel adds to the host's gauges
 	retired  bool
@@ -86,7 +86,8 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	lent := host.scratch.Get().(*scratch)
 	now.Gated = host.cfg.Admission != nil && host.cfg.Admission.Limited(a.state.App())
 	now.Age = time.Duration(now.UnixMs-a.term.since.UnixMs()) * time.Millisecond
-	effects, next, to, news, from, stuck := a.step(now, batch, woken, lent)
+	result := a.step(now, batch, woken, lent)
+	effects, next, to := result.effects, result.next, result.routes
 	if t := a.term; a.sendCopies(effects, to, lent) {
 		a.perform(effects, to)
 		for i := range batch {
@@ -97,16 +98,16 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 				a.backlogSent(s, lent.caughtUp)
 			}
 		}
-		if !from.IsZero() {
-			to.sendCursor(a.state.App(), a.state.Name(), from.Position())
+		if !result.ruleCursor.IsZero() {
+			to.sendCursor(a.state.App(), a.state.Name(), result.ruleCursor.Position())
 		}
-		if news.What != 0 {
-			a.say(news)
+		if result.change.What != 0 {
+			a.notifyRules(result.change)
 		}
 	} else {
 		t.partition.refuseAll(unserved{epoch: t.epoch, inputs: batch})
 	}
-	if stuck {
+	if result.stalled {
 		a.term.partition.locked(a.term.sender.Stalled)
 	}
 	clear(effects)
@@ -118,14 +119,23 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	return next
 }
 
-// step applies a batch under a.mu. It also returns the routes that the effects refer to, the news for the Observer, the position at which a new
-// rule begins (or zero), and whether a publish waits for a lost replica. If a replica is catching up, it returns with term.sending held for
-// reading, which sendCopies releases.
-func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool, lent *scratch) (_ []channel.Effect, _ actor.Next, to *routes, _ News, from channel.Stamp, stuck bool) {
+// stepResult is what remains to be done after a batch, without the channel's lock.
+type stepResult struct {
+	effects    []channel.Effect
+	next       actor.Next
+	routes     *routes       // that the effects refer to
+	change     Change        // for the rules
+	ruleCursor channel.Stamp // at which a new rule begins, or zero
+	stalled    bool          // a publish waits for a lost replica
+}
+
+// step applies a batch under a.mu. If a replica is catching up, it returns with term.sending held for reading, which sendCopies releases.
+func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool, lent *scratch) stepResult {
+	var ruleCursor channel.Stamp
 	t, effects := a.term, lent.effects
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	to = t.routes.Load()
+	to := t.routes.Load()
 	for to.catchingUp {
 		a.mu.Unlock()
 		t.sending.RLock()
@@ -151,7 +161,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 			now.Replicas, now.Disk = to.Replicas, nil // what follows does not wait for the disk
 		}
 		if begin, changed := a.applyRuleSources(now); changed { // the rule receives the rest of the batch
-			from = serial.Max(from, begin)
+			ruleCursor = serial.Max(ruleCursor, begin)
 			effects = a.state.Step(now, channel.Input{Kind: channel.InTick}, effects)
 		}
 	}
@@ -172,8 +182,10 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		a.disk = &stored{}
 	}
 	lent.completeAfter = a.state.History().Bounds().CompleteAfter
-	stuck = to.blocked && a.state.History().Pending()
-	return effects, actor.Next{Wake: a.state.Wake(), Stop: a.state.Done()}, to, a.news(), from, stuck
+	return stepResult{
+		effects: effects, next: actor.Next{Wake: a.state.Wake(), Stop: a.state.Done()}, routes: to, change: a.change(), ruleCursor: ruleCursor,
+		stalled: to.blocked && a.state.History().Pending(),
+	}
 }
 
 // recount updates the host's gauges. a.mu is held.
@@ -352,8 +364,8 @@ func (a *activation) Stopped() {
 	}
 	p.mu.Unlock()
 	a.mu.Lock()
-	if a.disk != nil && !a.disk.over && a.progress != nil && !a.progress.told.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
-		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.progress.told), nil)
+	if a.disk != nil && !a.disk.over && a.progress != nil && !a.progress.delivered.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
+		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.progress.delivered), nil)
 	}
 	a.mu.Unlock()
 	a.retire()

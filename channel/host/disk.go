@@ -348,7 +348,7 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 	}
 	a.disk.given = serial.Max(a.disk.given, upTo)
 	if a.progress != nil {
-		list = withSent(list, a.progress.told)
+		list = withSent(list, a.progress.delivered)
 	}
 	a.disk.late.Add(late)
 	a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
@@ -365,7 +365,7 @@ func (a *activation) saveRest() {
 		list = append(list, a.term.partition.host.stored(e.Delivery))
 	}
 	if a.progress != nil {
-		list = withSent(list, a.progress.told)
+		list = withSent(list, a.progress.delivered)
 	}
 	if len(list) > 0 {
 		a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, nil)

@@ -8,7 +8,7 @@
 //   - activation.go is the actor of one channel: it steps the state and performs the effects. registry.go finds it by name.
 //   - term.go, routes.go, replica*.go and replicationhost.go implement the interfaces of package replication.
 //   - disk.go and held.go read and write persisted channels. storeclaim.go prepares the disk for a new term.
-//   - observer.go notifies message and occupancy rules. meter.go, accounting.go and stats.go count channels and memory.
+//   - rulenotifier.go notifies message and occupancy rules. meter.go, accounting.go and stats.go count channels and memory.
 //
 // # Locks and goroutines
 //

@@ -20,7 +20,7 @@ func (h *Host) DropIdle(apps map[string]history.Idle) (dropped int) {
 		p.channels.all(func(a *activation) bool {
 			a.mu.Lock()
 			s := &a.state
-			drop := a.disk == nil && !a.retired && due(s.App(), s.Footprint()) && (a.progress == nil || !awaitsRule(a.progress.what, s.History().Entries(a.progress.told)))
+			drop := a.disk == nil && !a.retired && due(s.App(), s.Footprint()) && (a.progress == nil || !awaitsRule(a.progress.what, s.History().Entries(a.progress.delivered)))
 			if drop {
 				s.History().Clear()
 				a.charge(s.Footprint())

@@ -58,7 +58,7 @@ func TestNextOwnerTellsCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		observer := &fakeObserver{}
 		h := newHouse(t, func(c *Config) {
-			c.Observer = observer
+			c.RuleNotifier = observer
 			c.Settings = func(string, string) channel.Settings {
 				s := standSettings
 				s.Lifecycle, s.ClosedWaits, s.RuleSources = true, true, channel.SourceOccupancy
@@ -111,7 +111,7 @@ func TestRuleThatIsGoneHoldsNothingOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		wanted := channel.SourceOccupancy
 		h := newHouse(t, func(c *Config) {
-			c.Observer = &fakeObserver{}
+			c.RuleNotifier = &fakeObserver{}
 			c.Settings = func(string, string) channel.Settings {
 				s := standSettings
 				s.Lifecycle, s.ClosedWaits, s.RuleSources = wanted != 0, wanted != 0, wanted

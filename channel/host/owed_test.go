@@ -14,16 +14,16 @@ func TestNewsThatAnotherOwnerMayBeTelling(t *testing.T) {
 		w, observers := observedPair(t, &wanted)
 		defer w.close()
 		told := w.publish(0, "told", "a")
-		w.hosts[0].Told(0, w.epoch, "app", "told", told)
+		w.hosts[0].Delivered(0, w.epoch, "app", "told", told)
 		w.publish(0, "untold", "a")
 		for _, n := range observers["n0"].take() {
-			if n.Owed {
+			if n.MayBeInFlight {
 				t.Errorf("there was no owner before: %+v", n)
 			}
 		}
 		w.move(1)
 		for _, n := range observers["n1"].take() {
-			if n.Owed != (n.Name == "untold") {
+			if n.MayBeInFlight != (n.Name == "untold") {
 				t.Errorf("after the move: %+v", n)
 			}
 		}
@@ -31,7 +31,7 @@ func TestNewsThatAnotherOwnerMayBeTelling(t *testing.T) {
 			w.publish(0, name, "b")
 		}
 		for _, n := range observers["n1"].take() {
-			if n.Owed {
+			if n.MayBeInFlight {
 				t.Errorf("of a publish of its own: %+v", n)
 			}
 		}

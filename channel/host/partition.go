@@ -270,8 +270,8 @@ func (p *partition) end() unserved {
 		return true
 	})
 	p.channels = newRegistry(len(p.of.parts))
-	if p.host.cfg.Observer != nil {
-		p.host.cfg.Observer.Over(p.id, p.term.epoch)
+	if p.host.cfg.RuleNotifier != nil {
+		p.host.cfg.RuleNotifier.TermEnded(p.id, p.term.epoch)
 	}
 	p.term, p.at = nil, away
 	return left
@@ -377,7 +377,7 @@ func (p *partition) activate(pos frame.Position, prepare func(*channel.State)) *
 		a.settling = true
 		p.term.tallies.settling.Add(1)
 	}
-	if a.state.Profile().RuleSources != 0 && p.host.cfg.Observer != nil {
+	if a.state.Profile().RuleSources != 0 && p.host.cfg.RuleNotifier != nil {
 		a.progress = &ruleProgress{what: a.state.Profile().RuleSources}
 		a.setReported(frame.Counts{})
 	}

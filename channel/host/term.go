@@ -147,7 +147,7 @@ func (a *activation) adopt(c *replicaChannel, outdated bool) {
 		a.disk.given = a.state.History().Bounds().Last
 	}
 	if a.progress != nil {
-		a.progress.told = c.told
+		a.progress.delivered = c.told
 	}
 }
 
@@ -164,7 +164,7 @@ func (a *activation) detach() *replicaChannel {
 	}
 	c := &replicaChannel{Replica: r, stored: stored}
 	if a.progress != nil {
-		c.told = a.progress.told
+		c.told = a.progress.delivered
 	}
 	return c
 }
@@ -186,7 +186,7 @@ func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	a.mu.Lock()
 	done, cursor := a.state.History().Joined(s.ID), channel.Stamp{}
 	if a.progress != nil {
-		cursor = a.progress.told
+		cursor = a.progress.delivered
 	}
 	a.mu.Unlock()
 	if done {

@@ -35,8 +35,7 @@
 //     appends the event.
 //  8. On the owner, the commit returns to the mailbox as InCommitted, and channel.State.committed calls [Tracker.Committed]. The channel
 //     is vacant. If a subscriber has arrived since step 5, [Tracker.Next] now returns Occupied, and the attach waits for that commit.
-//  9. On the leader, in transport/dispatch/events, each rule's work.read finds the event, pump.next puts it into a batch, and work.request
-//     calls dispatch.Sink.Send. webhook.Target.Send posts it. After the backend has accepted it, work.commit stores the rule's cursor.
+//  9. The leader delivers the event to the app's rules, and stores their cursors. The documentation of transport/dispatch continues here.
 //
 // # The same with a failover
 //

@@ -140,7 +140,7 @@ func (b *boot) addChannels() error {
 	b.group.Go(b.brake.Run)
 	b.plane = channels.New(b.env, channels.Config{
 		View: b.view, Regional: b.regional, Storage: b.storage, Settings: b.settings, Keys: b.catalog.Keys, Limits: b.accounting.Limits, Budget: b.accounting.Budget,
-		Brake: b.brake, Taps: b.delivery.Taps, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console,
+		Brake: b.brake, Rules: b.delivery.Messages, Hooks: b.delivery.Hooks, Lifecycle: b.delivery.Lifecycle, Console: b.console,
 		Log: wrapped[host.Log](hooks.log, logadapter.ChannelLog{Store: store}), WrapOwner: hooks.owner,
 	})
 	b.group.Go(b.plane.Shedder.Run)
@@ -184,7 +184,7 @@ func (b *boot) addReconciler() error {
 	b.catalog.Bind(b.reconciler)
 	b.accounting.Bind(accounting.Sources{
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
-		Deliveries: b.delivery.Dispatcher.Memory,
+		Deliveries: b.delivery.Memory,
 	})
 	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}
 	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: erasers.Erase})
@@ -209,7 +209,9 @@ func (b *boot) addServer() error {
 		Dialects: b.dialects, Monitor: b.monitor, Operator: b.operator, Certs: n.certs, Security: n.security, TrustAdmin: n.opts.TrustAdmin,
 		HasApp: b.catalog.Authority.HasApp,
 	})
-	controlAPI := controlapi.New(b.env, controlapi.Config{View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy})
+	controlAPI := controlapi.New(b.env, controlapi.Config{
+		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
+	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"net/url"
 	"reflect"
@@ -24,7 +25,7 @@ import (
 const (
 	SourceChannelState     = "channel.state"     // occupied and vacated
 	SourceChannelLifecycle = "channel.lifecycle" // opened and closed
-	SourceChannelMessage   = "channel.message"   // what is published; this and the next two are for Taps
+	SourceChannelMessage   = "channel.message"   // what is published; package messages serves this and the next two
 	SourceChannelPresence  = "channel.presence"  // who enters, updates and leaves
 	SourceChannelOccupancy = "channel.occupancy" // counts, when they change
 	SourceChannelMembers   = "channel.members"   // users that join and leave a presence set
@@ -112,7 +113,7 @@ type Rule struct {
 	// GapFrom, when not 0, is where the rule was switched off before it was switched on again behind After: the sink is told of a
 	// gap from here to After, and sent nothing of it, before anything else. It is not above After.
 	GapFrom uint64
-	// Since is for Taps what After is for events: when a rule was made at run time, in Unix ms. Its target is sent nothing older; 0: all that is
+	// Since is for messages what After is for events: when a rule was made at run time, in Unix ms. Its target is sent nothing older; 0: all that is
 	// kept and untold.
 	Since int64
 
@@ -128,6 +129,25 @@ type Rule struct {
 
 // Cursor is the name of the rule's cursor in the log.
 func (r *Rule) Cursor() string { return r.App + "/" + r.ID }
+
+// ByApp groups rules by their app, in the order in which the apps first appear.
+func ByApp(rules []Rule) iter.Seq2[string, []Rule] {
+	return func(yield func(string, []Rule) bool) {
+		var apps []string
+		groups := map[string][]Rule{}
+		for _, r := range rules {
+			if groups[r.App] == nil {
+				apps = append(apps, r.App)
+			}
+			groups[r.App] = append(groups[r.App], r)
+		}
+		for _, app := range apps {
+			if !yield(app, groups[app]) {
+				return
+			}
+		}
+	}
+}
 
 // Matches says whether the rule wants the event.
 func (r *Rule) Matches(e *Event) bool {

@@ -52,10 +52,10 @@ func (*scripted) Close() error { return nil }
 func scriptedSet(t *testing.T, r dispatch.Rule, responses ...string) (*Set, *scripted) {
 	s, backend := NewSet(Config{Site: func() string { return "here" }}), &scripted{responses: responses}
 	r.ID, r.App, r.URL = "check", "demo", "http://hook.test/"
-	if err := s.Replace([]dispatch.Rule{r}); err != nil {
+	if err := s.Replace(r.App, []dispatch.Rule{r}); err != nil {
 		t.Fatal(err)
 	}
-	(*s.byApp.Load())["demo"][0].backend = backend
+	s.of("demo")[0].backend = backend
 	return s, backend
 }
 
@@ -237,7 +237,7 @@ func TestHTTPAndLambdaInAChain(t *testing.T) {
 	defer server.Close()
 	s := NewSet(Config{})
 	defer s.Close()
-	err := s.Replace([]dispatch.Rule{
+	err := s.Replace("demo", []dispatch.Rule{
 		{
 			ID: "http", App: "demo", URL: server.URL, Timeout: dispatch.HookMaxTimeout, Headers: map[string]string{"X-Key": "hidden-header"},
 			Secrets: []string{"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"},

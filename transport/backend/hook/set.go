@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"innkeeper/cluster/clock"
 	"innkeeper/transport/auth"
@@ -32,7 +32,7 @@ type Config struct {
 // Set holds the hooks of all apps. It is safe for concurrent use, except that calls of Replace must not overlap.
 type Set struct {
 	config Config
-	byApp  atomic.Pointer[map[string]chain] // never modified once stored
+	byApp  sync.Map // app ID → chain, which is never modified once stored
 }
 
 // NewSet returns an empty Set.
@@ -48,40 +48,47 @@ func NewSet(c Config) *Set {
 	if c.Site == nil {
 		c.Site = func() string { return "" }
 	}
-	s := &Set{config: c}
-	s.byApp.Store(&map[string]chain{})
-	return s
+	return &Set{config: c}
 }
 
-// Replace activates the given rules, in order. Unchanged rules keep their connections and counters, and calls in progress finish.
+// Replace activates the rules of an app, in order. Unchanged rules keep their connections and counters, and calls in progress finish.
 // A rule that cannot be opened is reported, and its failure policy then applies to every publish.
-func (s *Set) Replace(rules []dispatch.Rule) (err error) {
-	before, next := *s.byApp.Load(), map[string]chain{}
+func (s *Set) Replace(app string, rules []dispatch.Rule) (err error) {
+	var next chain
+	before := s.of(app)
 	for _, r := range rules {
 		r = withDefaults(r)
-		h := before[r.App].find(r.ID)
+		h := before.find(r.ID)
 		if h == nil || !h.rule.Same(&r) {
 			var unopened error
 			h, unopened = open(&s.config, r)
 			err = errors.Join(err, unopened)
 		}
-		next[r.App] = append(next[r.App], h)
+		next = append(next, h)
 	}
-	s.byApp.Store(&next)
-	for app, hooks := range before {
-		for _, h := range hooks {
-			if !slices.Contains(next[app], h) {
-				h.backend.Close()
-			}
+	if next == nil {
+		s.byApp.Delete(app)
+	} else {
+		s.byApp.Store(app, next)
+	}
+	for _, h := range before {
+		if !slices.Contains(next, h) {
+			h.backend.Close()
 		}
 	}
 	return err
 }
 
+func (s *Set) of(app string) chain {
+	found, _ := s.byApp.Load(app)
+	hooks, _ := found.(chain)
+	return hooks
+}
+
 // Close releases the idle connections of all hooks. The hooks stay active, so that no publish passes unchecked during a shutdown.
 func (s *Set) Close() {
-	for _, hooks := range *s.byApp.Load() {
-		for _, h := range hooks {
+	for _, hooks := range s.byApp.Range {
+		for _, h := range hooks.(chain) {
 			h.backend.Close()
 		}
 	}
@@ -90,7 +97,7 @@ func (s *Set) Close() {
 // For returns the hooks of a channel, or nil if it has none.
 func (s *Set) For(app, channel string) gateway.PublishHook {
 	var matching chain
-	for _, h := range (*s.byApp.Load())[app] {
+	for _, h := range s.of(app) {
 		if h.matches(channel) {
 			matching = append(matching, h)
 		}
@@ -103,8 +110,8 @@ func (s *Set) For(app, channel string) gateway.PublishHook {
 
 // Status returns the counters of all hooks on this node.
 func (s *Set) Status() (list []dispatch.RuleStatus) {
-	for _, hooks := range *s.byApp.Load() {
-		for _, h := range hooks {
+	for _, hooks := range s.byApp.Range {
+		for _, h := range hooks.(chain) {
 			list = append(list, h.monitor.snapshot())
 		}
 	}
@@ -113,7 +120,7 @@ func (s *Set) Status() (list []dispatch.RuleStatus) {
 
 // Probe returns nil if there is no such hook.
 func (s *Set) Probe(app, id string) *dispatch.Probe {
-	h := (*s.byApp.Load())[app].find(id)
+	h := s.of(app).find(id)
 	if h == nil {
 		return nil
 	}

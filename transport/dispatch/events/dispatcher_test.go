@@ -124,7 +124,7 @@ func TestTargetWithAStuckLaneHasNotRecovered(t *testing.T) {
 		})
 		var said []error
 		d := build(t, Config{
-			Log: log, Client: clientOf(sink), Rules: []dispatch.Rule{rule()}, Complain: func(_, _ string, failure error) { said = append(said, failure) },
+			Log: log, Client: clientOf(sink), Rules: []dispatch.Rule{rule()}, Report: func(_, _ string, failure error) { said = append(said, failure) },
 		})
 		d.Lead(true)
 		for range 60 {
@@ -409,7 +409,7 @@ func TestPutOfTheSameRule(t *testing.T) {
 		for range 5 {
 			time.Sleep(time.Second)
 			r.Channels = regexp.MustCompile("^chat:")
-			if err := d.Put(r); err != nil {
+			if err := d.Replace("demo", []dispatch.Rule{r}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -419,10 +419,10 @@ func TestPutOfTheSameRule(t *testing.T) {
 			t.Errorf("counted anew: %+v after %d requests", n, sink.count())
 		}
 		r.Batch = 1
-		if err := d.Put(r); err != nil {
+		if err := d.Replace("demo", []dispatch.Rule{r}); err != nil {
 			t.Fatal(err)
 		}
-		if d.senders()[0].rule.Batch != 1 {
+		if d.runtime.All()[0].Rule.Batch != 1 {
 			t.Error("a change was not taken")
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/transport/dispatch"
 )
 
 // A rule that comes back while the log refuses to drop its cursor keeps the cursor.
@@ -25,9 +27,9 @@ func TestRuleThatComesBackKeepsItsCursor(t *testing.T) {
 		d := start(t, log, sink, rule())
 		last := log.occupy(names(10)...)
 		eventually(t, "committed", func() bool { return log.cursor("demo/state") == last })
-		d.Remove("demo", "state")
+		d.Replace("demo", nil)
 		time.Sleep(time.Second)
-		if err := d.Put(rule()); err != nil {
+		if err := d.Replace("demo", []dispatch.Rule{rule()}); err != nil {
 			t.Fatal(err)
 		}
 		refusing.Store(false)
@@ -52,9 +54,9 @@ func TestRuleGetsAnotherCursor(t *testing.T) {
 			time.Sleep(3 * time.Millisecond)
 			return nil
 		}
-		d.Remove("demo", "state")
+		d.Replace("demo", nil)
 		time.Sleep(time.Millisecond)
-		if err := d.Put(rule()); err != nil {
+		if err := d.Replace("demo", []dispatch.Rule{rule()}); err != nil {
 			t.Fatal(err)
 		}
 		for range 20 {

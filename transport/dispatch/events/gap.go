@@ -4,68 +4,47 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
-// gap is what a pass knows about events that the log gave up, or that came while the rule was off. The sink is told of the whole range, alone, before it is
-// sent anything of it; meanwhile nothing is read. Lanes go on with what is from before.
+// gap is the part of the queue that reports events which expired, or which occurred while the rule was disabled. The target receives a
+// marker for the whole range, alone, before any event in it. Meanwhile, the lanes continue with earlier events.
 type gap struct {
-	to       uint64          // the sink was told of gaps up to here
-	marker   *dispatch.Event // it is to be told of this one; nil when there is none
-	flying   bool            // a request is under way
-	failures int             // in a row
-	at       time.Time       // not before
-	since    time.Time       // when marker was found
+	reported uint64          // the target knows of all gaps up to this seq
+	marker   *dispatch.Event // that it has not accepted yet; may be nil
+	sinceMs  int64           // when that gap was found
+	inFlight bool
+	backoff  health.Backoff
 }
 
-// told says whether the sink knows that the range of g is not whole.
-func (g *gap) told(e *dispatch.Event) bool { return e.To <= g.to }
+// covers reports whether the target already knows of a gap.
+func (g *gap) covers(marker *dispatch.Event) bool { return marker.To <= g.reported }
 
-func (g *gap) open(e *dispatch.Event, app string, now time.Time) {
-	marker := *e
+func (g *gap) open(now time.Time, marker dispatch.Event, app string) {
 	marker.App = app
-	*g = gap{to: g.to, marker: &marker, at: now, since: now}
+	*g = gap{reported: g.reported, marker: &marker, sinceMs: now.UnixMilli(), backoff: health.Backoff{Until: now}}
 }
 
-// waits says whether there is something to do when the time comes.
-func (g *gap) waits() bool { return g.marker != nil && !g.flying }
+func (g *gap) waiting() bool { return g.marker != nil && !g.inFlight }
 
-// tellGap sends the marker if it is time to. The formats of others have no word for it: there it is only noted.
-func (w *work) tellGap(now time.Time) {
-	g := &w.gap
-	if !g.waits() || now.Before(g.at) || !w.pump.hold.Allows(now, w.pump.inFlight()) {
-		return
+// nextGap returns the marker if it is due, or nil. It is in flight until gapDone is called.
+func (q *queue) nextGap(now time.Time) *dispatch.Event {
+	if !q.gap.waiting() || now.Before(q.gap.backoff.Until) || !q.target.Pause.Allows(now, q.inFlight()) {
+		return nil
 	}
-	if g.failures == 0 {
-		w.config.Logger.Warn("events skipped for a target: they expired before it accepted them, or its rule was disabled",
-			"app", w.rule.App, "rule", w.rule.ID, "from", g.marker.From, "to", g.marker.To)
-	}
-	g.flying = true
-	if !w.rule.Format.MarksGaps() {
-		w.reports <- gapDone{}
-		return
-	}
-	w.tally.Attempt()
-	batch := []dispatch.Event{*g.marker}
-	w.helpers.Go(func() { w.reports <- gapDone{w.sink.Send(w.ctx, batch)} })
+	q.gap.inFlight = true
+	return q.gap.marker
 }
 
-func (w *work) onGapTold(now time.Time, err error) {
-	g := &w.gap
-	g.flying = false
-	if err == nil {
-		w.tally.Gap()
-		*g = gap{to: g.marker.To}
-		w.pump.hold.Accepted(now)
-		w.recovered()
+// gapDone records the result of a marker. sent is false if the rule's format has no markers.
+func (q *queue) gapDone(now time.Time, sent bool, err error, jitter float64) {
+	if err != nil {
+		q.gap.inFlight = false
+		q.target.Failed(now, &q.gap.backoff, health.Request{}, err, jitter)
 		return
 	}
-	if w.ctx.Err() != nil {
-		return // cancelled by us
+	q.gap = gap{reported: q.gap.marker.To}
+	if sent {
+		q.accepted(now, health.Request{}, false)
 	}
-	g.failures++
-	if g.at = now.Add(policy.Backoff(g.failures, w.config.Rand())); w.pump.hold.Refused(now, err, policy.MaxEventPause) {
-		g.at = w.pump.hold.Until
-	}
-	w.complain(now, err)
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
 // A target that asks for a pause gets it, from all lanes; then one request asks whether it is over.
@@ -24,7 +24,7 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 		"seconds":                  {429, func() string { return "90" }, 90 * time.Second},
 		"date":                     {503, func() string { return time.Now().Add(90 * time.Second).UTC().Format(http.TimeFormat) }, 90 * time.Second},
 		"shorter than the backoff": {429, func() string { return "1" }, time.Second},
-		"too long":                 {503, func() string { return "86400" }, policy.MaxEventPause},
+		"too long":                 {503, func() string { return "86400" }, health.MaxEventPause},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -157,7 +157,7 @@ func TestGoneTargetThatComesBack(t *testing.T) {
 		last := log.occupy(names(100)...)
 		time.Sleep(time.Second)
 		sink.set(nil)
-		time.Sleep(policy.MaxEventPause)
+		time.Sleep(health.MaxEventPause)
 		if s := d.Status().Rules[0]; s.Paused || s.Cursor != last {
 			t.Errorf("status = %+v", s)
 		}

@@ -5,81 +5,56 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/target"
 )
 
-// This file has the part of the pump that finds the channel whose event makes a target reject a batch, and parks it.
+// This file has the part of the queue that finds the channel whose event makes a target reject a batch, and parks it.
 
 // rejectionsBeforeSplit is how often a batch is rejected unchanged before the lane looks for the cause in its events.
 const rejectionsBeforeSplit = 3
-
-// outliersBeforeSplit is how often a lane fails while others succeed before its errors count as rejections, whatever their class.
-const outliersBeforeSplit = 3
 
 // streakMax is how many channels a lane parks in a row before it needs new evidence that the target works.
 const streakMax = 16
 
 // ordered reports whether the rule promises a total order. Then a parked event blocks all later ones, and is parked only so that an
 // operator can see and skip it.
-func (p *pump) ordered() bool { return len(p.lanes) == 1 }
-
-// failsAlone records a failure that is not a rejection, and reports whether to treat it as one. No list of a system's errors is complete, so
-// without this rule one event with an unforeseen error would block its lane, and then the whole rule.
-func (p *pump) failsAlone(l *lane, err error) bool {
-	if !policy.MayBeContent(err) {
-		return false
-	}
-	if l.failures > 1 && p.accepts > l.seen {
-		l.outliers++
-	}
-	l.seen = p.accepts
-	return l.outliers >= outliersBeforeSplit
-}
+func (q *queue) ordered() bool { return len(q.lanes) == 1 }
 
 // isolate handles a rejected batch. It bisects the batch until one channel remains, and parks that channel.
-func (p *pump) isolate(now time.Time, l *lane, err error, jitter float64) {
-	if l.suspects == 0 {
-		if l.rejections++; l.rejections == 1 {
-			l.accepts = p.accepts
-		}
-		if l.rejections < rejectionsBeforeSplit {
-			return
-		}
-	}
-	targetWorks := p.accepts > l.accepts
+func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jitter float64) {
 	soon := now // both bisecting and parking take a bounded number of steps, so they need no growing backoff
 	if !targetWorks {
-		soon = now.Add(policy.Backoff(min(l.failures, rejectionsBeforeSplit), jitter))
+		soon = now.Add(health.Delay(min(l.backoff.Failures, rejectionsBeforeSplit), jitter))
 	}
-	batch, ok := p.decode(l.queue[:l.tried])
+	batch, ok := q.decode(l.seqs[:l.retry])
 	if !ok {
 		return
 	}
-	name, found := p.culprit(batch, err)
+	name, found := q.culprit(batch, err)
 	switch {
 	case !found:
-		l.suspects, l.tried, l.ready = l.tried, 0, soon
-	case !p.parking.admits(targetWorks):
-		p.probe(l, jitter)
+		l.bisecting, l.retry, l.backoff.Until = l.retry, 0, soon
+	case !q.parking.admits(targetWorks):
+		q.probe(l, jitter)
 	default:
-		p.park(now, l, name, err, jitter)
-		l.ready, l.tried = soon, 0
+		q.park(now, l, name, err, jitter)
+		l.backoff.Until, l.retry = soon, 0
 		l.streak++
 		switch {
-		case p.ordered() || len(l.queue) == 0 || targetWorks && l.streak >= streakMax:
-			l.failures, l.rejections, l.suspects, l.streak, l.outliers = 0, 0, 0, 0, 0
+		case q.ordered() || len(l.seqs) == 0 || targetWorks && l.streak >= streakMax:
+			l.backoff.Failures, l.suspect, l.bisecting, l.streak = 0, health.Suspect{}, 0, 0
 		case targetWorks: // rejected channels often come in runs, so try the next event alone
-			l.failures, l.suspects = 0, 1
+			l.backoff.Failures, l.bisecting = 0, 1
 		default:
-			p.probe(l, jitter)
+			q.probe(l, jitter)
 		}
 	}
 }
 
 // culprit returns the channel that caused the rejection of a batch, if that is known.
-func (p *pump) culprit(batch []dispatch.Event, err error) (name string, found bool) {
-	if p.ordered() {
+func (q *queue) culprit(batch []dispatch.Event, err error) (name string, found bool) {
+	if q.ordered() {
 		return batch[0].Channel, len(batch) == 1
 	}
 	if record := target.Classify(err).Record; record != nil {
@@ -91,105 +66,84 @@ func (p *pump) culprit(batch []dispatch.Event, err error) (name string, found bo
 }
 
 // park moves a channel's events out of its lane.
-func (p *pump) park(now time.Time, l *lane, name string, err error, jitter float64) {
-	c := &parkedChannel{
-		name: name, sinceMs: now.UnixMilli(), accepts: l.accepts, batch: 1, failures: rejectionsBeforeSplit, lastError: err.Error(),
-		ready: now.Add(policy.Backoff(rejectionsBeforeSplit, jitter)), unclassified: !policy.IsRejection(err),
-	}
+func (q *queue) park(now time.Time, l *lane, name string, err error, jitter float64) {
+	c := &parkedChannel{name: name, sinceMs: now.UnixMilli(), suspect: l.suspect, batch: 1, lastError: err.Error()}
+	c.backoff.Failures = rejectionsBeforeSplit - 1
+	c.backoff.Fail(now, jitter)
 	if l.streak > 0 {
-		c.accepts = p.accepts
+		q.target.DiscardEvidence(&c.suspect)
 	}
-	queued, ok := p.decode(l.queue)
+	queued, ok := q.decode(l.seqs)
 	if !ok {
 		return
 	}
-	var rest []uint64
+	l.seqs = nil
 	for i, e := range queued {
-		if e.Channel == name && (i == 0 || !p.ordered()) {
+		if e.Channel == name && (i == 0 || !q.ordered()) {
 			c.events = append(c.events, e)
 		} else {
-			rest = append(rest, e.Seq)
+			l.seqs = append(l.seqs, e.Seq)
 		}
 	}
-	l.queue = rest
-	if l.clear.After(p.parking.clear) {
-		p.parking.clear = l.clear
-	}
-	p.parking.add(c)
+	q.parking.takeover = health.Later(q.parking.takeover, l.takeover)
+	q.parking.add(c)
 }
 
 // probe makes the lane's next request a single event of another channel, to find out whether the target accepts anything. It alternates
 // between the newest channel and a random one, so that a run of rejected channels cannot hide the others.
-func (p *pump) probe(l *lane, jitter float64) {
-	queued, ok := p.decode(l.queue)
+func (q *queue) probe(l *lane, jitter float64) {
+	queued, ok := q.decode(l.seqs)
 	if !ok {
 		return
 	}
-	pick := len(l.queue) - 1
-	if l.failures%2 == 0 {
-		pick = int(jitter * float64(len(l.queue)))
+	pick := len(l.seqs) - 1
+	if l.backoff.Failures%2 == 0 {
+		pick = int(jitter * float64(len(l.seqs)))
 	}
 	name := queued[pick].Channel
 	first := slices.IndexFunc(queued, func(e dispatch.Event) bool { return e.Channel == name })
-	copy(l.queue[1:], l.queue[:first])
-	l.queue[0], l.tried, l.suspects, l.reordered = queued[first].Seq, 0, 1, true
-}
-
-// wakeProbes ends the backoff of lanes that were waiting to learn whether the target accepts anything.
-func (p *pump) wakeProbes(now time.Time) {
-	for i := range p.lanes {
-		if l := &p.lanes[i]; l.suspects > 0 && l.accepts == p.accepts-1 && l.ready.After(now) {
-			l.ready = now
-		}
-	}
+	copy(l.seqs[1:], l.seqs[:first])
+	l.seqs[0], l.retry, l.bisecting, l.reordered = queued[first].Seq, 0, 1, true
 }
 
 // divert adds an event to the parked set if its channel is parked.
-func (p *pump) divert(e *dispatch.Event) bool {
-	c := p.parking.byName[e.Channel]
-	if c == nil || p.ordered() {
+func (q *queue) divert(e *dispatch.Event) bool {
+	c := q.parking.byName[e.Channel]
+	if c == nil || q.ordered() {
 		return false
 	}
 	c.events = append(c.events, *e)
-	p.parking.store(c, p.prefix.finish)
+	q.parking.store(c, q.prefix.finish)
 	return true
 }
 
-// nextRetry returns the retry of a parked channel that is due, or nil. It is in flight until retried is called.
-func (p *pump) nextRetry(now time.Time) *parkedRetry {
-	c, at := p.parking.due()
-	if c == nil || now.Before(at) || p.saturated() || !p.hold.Allows(now, p.inFlight()) {
+// nextRetry returns the retry of a parked channel that is due, or nil. It is in flight until retryAccepted or retryFailed is called.
+func (q *queue) nextRetry(now time.Time) *parkedRetry {
+	c, at := q.parking.due()
+	if c == nil || now.Before(at) || q.saturated() || !q.target.Pause.Allows(now, q.inFlight()) {
 		return nil
 	}
-	return p.parking.begin(c, p.batch.Current)
+	return q.parking.begin(now, c, q.target.Events.Current)
 }
 
-// retried handles the result of a retry. It returns true if a failure confirms that the channel is the cause.
-func (p *pump) retried(now time.Time, err error, jitter float64) (confirms bool) {
-	c := p.parking.flying.channel
-	if err == nil {
-		if !p.parking.flying.silent {
-			p.accepted(now, !c.confirmed)
-		}
-		p.parking.delivered(now, p.prefix.finish)
-		p.delivered = true
-		return false
+func (q *queue) retryAccepted(now time.Time) {
+	if retry := q.parking.inFlight; !retry.silent {
+		q.accepted(now, q.request(retry.size(), now.Sub(retry.sentAt)), !retry.channel.confirmed)
 	}
-	accepts := p.accepts
-	if p.ordered() {
-		accepts = 0
-	}
-	confirms = p.parking.failed(now, err, accepts, jitter)
-	p.hold.Refused(now, err, policy.MaxEventPause)
-	p.parking.store(c, p.prefix.finish)
-	return confirms
+	q.parking.delivered(now, q.prefix.finish)
+	q.delivered = true
 }
 
-// hurry ends every backoff and every pause that the target asked for.
-func (p *pump) hurry(now time.Time) {
-	p.hold = policy.Breaker{}
-	p.wakeLanes(now)
-	for _, c := range p.parking.channels {
-		p.parking.hurry(now, c)
+// retryFailed schedules the next attempt of a parked channel. It reports whether the channel is known to have caused this failure.
+func (q *queue) retryFailed(now time.Time, err error, jitter float64) (blamed bool) {
+	retry := q.parking.inFlight
+	c := retry.channel
+	q.target.Failed(now, &c.backoff, q.request(retry.size(), 0), err, jitter)
+	blame := q.target.Blame(&c.suspect, err)
+	if q.ordered() { // no other request can show that the target works
+		blame = min(blame, health.Suspected)
 	}
+	blamed = q.parking.failed(now, err, blame, jitter)
+	q.parking.store(c, q.prefix.finish)
+	return blamed
 }

@@ -343,7 +343,7 @@ func TestRemovingARuleDropsItsParkedEvents(t *testing.T) {
 		if row, _ := w.store.Row(ParkedTable, "demo/state"); OldestParked(row.Value) != 1 {
 			t.Fatalf("the row is %x", row.Value)
 		}
-		w.leader.Remove("demo", "state")
+		w.leader.Replace("demo", nil)
 		eventually(t, "dropped", func() bool { return !w.hasRow() })
 	})
 }

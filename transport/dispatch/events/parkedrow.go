@@ -27,10 +27,10 @@ type ParkedStore interface {
 	protocol.Gate
 }
 
-// errRowChanged means that a write of an earlier leader or pass took effect after the row was read.
+// errRowChanged means that a write of an earlier leader or session took effect after the row was read.
 var errRowChanged = errors.New("the parked events were changed by an earlier write")
 
-// parkedRow reads and writes the row of one rule during one pass. It is not safe for concurrent use.
+// parkedRow reads and writes the row of one rule during one session. It is not safe for concurrent use.
 type parkedRow struct {
 	store ParkedStore // nil: nothing is stored
 	key   string
@@ -66,22 +66,6 @@ func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
 		r.saved = value
 	}
 	return err
-}
-
-// dropOrphanedRow deletes the parked events of a rule that has no cursor any more.
-func (d *Dispatcher) dropOrphanedRow(ctx context.Context, key string) {
-	store := d.config.Parked
-	if store == nil {
-		return
-	}
-	insist(ctx, &d.config, "drop parked events", func(ctx context.Context) error {
-		row, exists := store.Row(ParkedTable, key)
-		if _, hasCursor := d.config.Log.Cursor(key); !exists || hasCursor || d.serves(key) {
-			return nil
-		}
-		_, err := store.Swap(ctx, tables.Put{Table: ParkedTable, Key: key}, row.Version, true)
-		return err
-	})
 }
 
 // OldestParked returns the lowest sequence number in a row of ParkedTable, or 0 if it has none.

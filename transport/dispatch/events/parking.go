@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
 // Bounds of one rule's parked set.
@@ -29,23 +29,16 @@ type parkedChannel struct {
 	skipped int              // leading events to replace with a gap marker
 	silent  bool             // the marker is not sent
 
-	accepts      uint64 // pump.accepts at the first rejection
-	confirmed    bool   // it was rejected again after the target had accepted another request
-	unclassified bool   // it was parked for an error that the target reports as temporary; see pump.failsAlone
+	suspect   health.Suspect
+	confirmed bool // it was rejected again after the target had accepted another request
 
 	batch          int // events in the next retry
-	failures       int // consecutive
+	backoff        health.Backoff
 	markerRejected bool
-	ready          time.Time
 	lastError      string
 }
 
-// rejectedWith reports whether a failed retry counts against the channel rather than against the target.
-func (c *parkedChannel) rejectedWith(err error) bool {
-	return policy.IsRejection(err) || c.unclassified && policy.MayBeContent(err)
-}
-
-// parking is the dead-letter queue of one rule. It retries one channel at a time. Like pump, it does no I/O.
+// parking is the dead-letter queue of one rule. It retries one channel at a time. It is part of the queue.
 //
 // Events of a confirmed channel become stored while there is room. Stored events count as finished, so the cursor passes them. That is safe
 // because every commit writes the row before it moves the cursor.
@@ -60,10 +53,9 @@ type parking struct {
 	full        bool // a confirmed channel has events that do not fit
 	unconfirmed int  // channels
 
-	flying   *parkedRetry
-	failures int       // consecutive failed retries that the channel does not explain
-	resume   time.Time // no retry before
-	clear    time.Time // no retry before, even on request; see overlap
+	inFlight *parkedRetry
+	backoff  health.Backoff // of all retries; it counts the failures that no channel explains
+	takeover time.Time      // no retry before, even on request
 }
 
 // parkedRetry is one attempt to deliver the leading events of a parked channel.
@@ -72,6 +64,15 @@ type parkedRetry struct {
 	events  []dispatch.Event
 	skip    bool // send a gap marker for the events instead
 	silent  bool // with skip: send nothing
+	sentAt  time.Time
+}
+
+// size returns the number of events in the request.
+func (r *parkedRetry) size() int {
+	if r.skip {
+		return 1
+	}
+	return len(r.events)
 }
 
 // admits reports whether another channel may be parked.
@@ -103,12 +104,12 @@ func (k *parking) restore(channels []*parkedChannel, cursor uint64, wanted func(
 			continue
 		}
 		c.stored, c.skipped, c.confirmed, c.batch = len(c.events), 0, true, 1
-		c.unclassified = true // the row does not record the class of the error
 		for i := range c.events {
 			if c.events[i].Seq <= lastSkipped {
 				c.skipped++
 			}
 		}
+		c.suspect = health.RestoredSuspect()
 		k.add(c)
 		k.events, k.bytes, k.durable = k.events+c.stored, k.bytes+c.storedSize(), true
 	}
@@ -130,27 +131,27 @@ func (k *parking) store(c *parkedChannel, finish func(seq uint64)) {
 
 // due returns the channel that is retried next, and when. It returns nil if there is none or a retry is in flight.
 func (k *parking) due() (next *parkedChannel, at time.Time) {
-	if k.flying != nil || len(k.channels) == 0 {
+	if k.inFlight != nil || len(k.channels) == 0 {
 		return nil, at
 	}
-	next = slices.MinFunc(k.channels, func(a, b *parkedChannel) int { return a.ready.Compare(b.ready) })
-	return next, slices.MaxFunc([]time.Time{next.ready, k.resume, k.clear}, time.Time.Compare)
+	next = slices.MinFunc(k.channels, func(a, b *parkedChannel) int { return a.backoff.Until.Compare(b.backoff.Until) })
+	return next, health.Later(health.Later(next.backoff.Until, k.backoff.Until), k.takeover)
 }
 
 // begin starts a retry of a channel with at most batch events.
-func (k *parking) begin(c *parkedChannel, batch int) *parkedRetry {
+func (k *parking) begin(now time.Time, c *parkedChannel, batch int) *parkedRetry {
 	n := c.skipped
 	if n == 0 {
 		n = min(len(c.events), c.batch, batch)
 	}
-	k.flying = &parkedRetry{channel: c, events: c.events[:n:n], skip: c.skipped > 0, silent: c.silent}
-	return k.flying
+	k.inFlight = &parkedRetry{channel: c, events: c.events[:n:n], skip: c.skipped > 0, silent: c.silent, sentAt: now}
+	return k.inFlight
 }
 
 // delivered removes the events of the retry in flight. A channel without events is no longer parked.
 func (k *parking) delivered(now time.Time, finish func(seq uint64)) {
-	c, n := k.flying.channel, len(k.flying.events)
-	k.flying, k.failures, k.resume = nil, 0, now
+	c, n := k.inFlight.channel, len(k.inFlight.events)
+	k.inFlight, k.backoff = nil, health.Backoff{Until: now}
 	stored := min(n, c.stored)
 	for _, e := range c.events[stored:n] {
 		finish(e.Seq)
@@ -158,7 +159,7 @@ func (k *parking) delivered(now time.Time, finish func(seq uint64)) {
 	k.bytes -= c.storedSize()
 	c.events, c.stored, c.skipped = c.events[n:], c.stored-stored, max(c.skipped-n, 0)
 	k.events, k.bytes, k.dirty = k.events-stored, k.bytes+c.storedSize(), k.dirty || stored > 0
-	c.batch, c.failures, c.ready, c.silent, c.markerRejected = parkedEventsMax, 0, now, false, false
+	c.batch, c.backoff, c.silent, c.markerRejected = parkedEventsMax, health.Backoff{Until: now}, false, false
 	if len(c.events) == 0 {
 		k.channels = slices.DeleteFunc(k.channels, func(other *parkedChannel) bool { return other == c })
 		delete(k.byName, c.name)
@@ -174,55 +175,51 @@ func (k *parking) delivered(now time.Time, finish func(seq uint64)) {
 	}
 }
 
-// failed schedules the next attempt after a failed retry. It returns true if the failure confirms that the channel is the cause.
-func (k *parking) failed(now time.Time, err error, accepts uint64, jitter float64) (confirms bool) {
-	c := k.flying.channel
-	rejected := c.rejectedWith(err)
-	c.markerRejected = c.markerRejected || rejected && k.flying.skip
-	c.batch, c.failures, c.lastError = 1, c.failures+1, err.Error()
-	if c.skipped == 0 || k.flying.skip { // a skip that arrived meanwhile takes effect immediately
-		c.ready = now.Add(policy.Backoff(c.failures, jitter))
+// failed records that the retry in flight has failed. It reports whether the channel is known to be the cause.
+func (k *parking) failed(now time.Time, err error, blame health.Blame, jitter float64) (blamed bool) {
+	c, wasMarker, rejected := k.inFlight.channel, k.inFlight.skip, blame >= health.Suspected
+	k.inFlight = nil
+	c.batch, c.lastError, c.markerRejected = 1, err.Error(), c.markerRejected || rejected && wasMarker
+	if c.skipped > 0 && !wasMarker { // a skip that arrived meanwhile takes effect immediately
+		c.backoff.Expedite(now)
 	}
-	k.flying = nil
-	if confirms = rejected && !c.confirmed && accepts > c.accepts; confirms {
+	if blame == health.Confirmed && !c.confirmed {
 		c.confirmed = true
 		k.unconfirmed--
 	}
-	if rejected && c.confirmed {
-		k.failures, k.resume = 0, now.Add(parkedInterval)
-	} else {
-		k.failures++
-		k.resume = now.Add(policy.Backoff(k.failures, jitter))
+	if !rejected || !c.confirmed {
+		k.backoff.Fail(now, jitter)
+		return false
 	}
-	return confirms
+	k.backoff = health.Backoff{Until: now.Add(parkedInterval)}
+	return true
 }
 
 // targetAccepted makes unconfirmed channels due, because their next retry shows whether they or the target were the cause.
 func (k *parking) targetAccepted(now time.Time) {
-	if k.failures > 0 {
-		k.failures, k.resume = 0, now.Add(parkedInterval)
+	if k.backoff.Failures > 0 {
+		k.backoff = health.Backoff{Until: now.Add(parkedInterval)}
 	}
 	if k.unconfirmed == 0 {
 		return
 	}
 	for _, c := range k.channels {
-		if !c.confirmed && c.ready.After(now) {
-			c.ready = now
+		if !c.confirmed {
+			c.backoff.Expedite(now)
 		}
 	}
 }
 
-// hurry makes a channel due before all others.
-func (k *parking) hurry(now time.Time, c *parkedChannel) {
-	c.ready, c.failures = now.Add(-policy.RetryMax), 0
-	k.failures, k.resume = 0, now
+// expedite makes a channel due before all others.
+func (k *parking) expedite(now time.Time, c *parkedChannel) {
+	c.backoff, k.backoff = health.Backoff{Until: now.Add(-health.RetryMax)}, health.Backoff{Until: now}
 }
 
 // skip replaces all events of a channel with a gap marker. If the target has rejected the marker of an earlier skip, none is sent.
 func (k *parking) skip(now time.Time, c *parkedChannel) {
 	c.skipped, c.silent = len(c.events), c.markerRejected
 	k.dirty = k.dirty || c.stored > 0
-	k.hurry(now, c)
+	k.expedite(now, c)
 }
 
 // size returns the number of parked events, stored or not.

@@ -9,48 +9,51 @@ import (
 // readMax is how many events are read from the log in one call.
 const readMax = 1000
 
-// read gives the pump the app's new events, as far as its window and its reach allow. The position does not move for the events of
-// other apps, so an idle rule commits nothing.
-func (w *work) read(now time.Time) {
-	for w.changed == nil && w.gap.marker == nil && w.pump.room() > 0 {
-		w.readOnce(now, min(w.pump.room(), readMax))
+// read gives the queue the app's new events, as far as its window and its reach allow. The position passes the events of other apps only
+// during a sweep, so an idle rule commits nothing.
+func (d *driver) read(now time.Time, woken bool) {
+	d.unread = d.unread || woken
+	if woken && d.queue.committed < d.term.sweepBelow.Load() {
+		_, d.advanceTo, _ = d.config.Log.Read(d.Rule.App, 0, 0)
+	}
+	for d.unread && d.queue.room() > 0 {
+		d.readOnce(now, min(d.queue.room(), readMax))
 	}
 }
 
-func (w *work) readOnce(now time.Time, limit int) {
-	log, after := w.config.Log, w.pump.position()
-	changed := log.Changed(w.rule.App)
-	floor, last, events := log.Read(w.rule.App, after, limit)
+func (d *driver) readOnce(now time.Time, limit int) {
+	q, log, after := d.queue, d.config.Log, d.queue.position()
+	floor, last, events := log.Read(d.Rule.App, after, limit)
 	if len(events) > 0 {
-		w.lastUsed = now
+		d.Touch(now)
 	}
 	end, inGap := after, after < floor
 	switch {
 	case inGap:
-		if gap := log.Gap(after+1, floor); !w.gap.told(&gap) { // the marker precedes all events of its range
-			w.gap.open(&gap, w.rule.App, now)
+		if marker := log.Gap(after+1, floor); !q.gap.covers(&marker) { // the marker precedes all events of its range
+			q.gap.open(now, marker, d.Rule.App)
 			return
 		}
 		if events, _ = splitAbove(events, floor); len(events) < limit {
 			end = floor
 		}
 	case len(events) < limit:
-		end, w.changed = min(w.advanceTo, last), changed
+		end, d.unread = min(d.advanceTo, last), false
 	}
-	events, beyond := splitAbove(events, w.pump.reach())
+	events, beyond := splitAbove(events, q.reach())
 	if len(beyond) > 0 { // the cursor must be committed before the next event may be sent
-		end, w.changed = beyond[0].Seq-1, nil
+		end, d.unread = beyond[0].Seq-1, true
 	}
 	for i := range events {
-		if e := &events[i]; e.Seq > w.skip && w.rule.Matches(e) {
-			w.pump.take(now, *e)
+		if e := &events[i]; e.Seq > d.skip && d.Rule.Matches(e) {
+			q.take(now, *e)
 		} else {
-			w.pump.drop(e.Seq)
+			q.drop(e.Seq)
 		}
 	}
-	w.pump.drop(end)
+	q.drop(end)
 	if inGap {
-		w.tally.Skip(w.pump.position() - after - uint64(len(events)))
+		d.CountSkipped(q.position() - after - uint64(len(events)))
 	}
 }
 

@@ -14,7 +14,7 @@ func TestScripts(t *testing.T) {
 	dispatchtest.RunScripts(t, func(t *testing.T, env dispatchtest.Env) dispatchtest.Engine {
 		s := &scripted{t: t, log: newFakeLog()}
 		s.log.dated = true
-		s.config = Config{Log: s.log, Parked: &parkedLog{Log: tablestest.New()}, Client: env.Client, Logger: env.Logger, Complain: env.Report, Rand: env.Rand}
+		s.config = Config{Log: s.log, Parked: &parkedLog{Log: tablestest.New()}, Client: env.Client, Logger: env.Logger, Report: env.Report, Rand: env.Rand}
 		s.elect()
 		return s
 	})
@@ -35,7 +35,7 @@ func (s *scripted) elect() {
 
 func (s *scripted) SetRule(r dispatch.Rule) {
 	s.config.Rules = []dispatch.Rule{r}
-	if err := s.leader.Put(r); err != nil {
+	if err := s.leader.Replace("demo", []dispatch.Rule{r}); err != nil {
 		s.t.Fatal(err)
 	}
 }

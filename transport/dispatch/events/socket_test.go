@@ -10,7 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -77,7 +77,7 @@ func TestTargetSwitchesProtocols(t *testing.T) {
 	}
 	defer sink.Close()
 	err = sink.Send(t.Context(), []dispatch.Event{{ID: "1", Channel: "chat:1"}})
-	if err == nil || !strings.Contains(err.Error(), `answered 101 and switched to the protocol "websocket"`) || target.StageOf(err) != target.Response || !policy.NeedsChange(err) {
+	if err == nil || !strings.Contains(err.Error(), `answered 101 and switched to the protocol "websocket"`) || target.StageOf(err) != target.Response || !health.NeedsChange(err) {
 		t.Errorf("got %v", err)
 	}
 	if err := <-closed; err != io.EOF {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/runner"
 )
 
 // rulesOfApps returns one rule for each of n apps other than demo.
@@ -102,11 +103,11 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 		log.occupy(names(2000)...)
 		d := start(t, log, sink, append(rules, rulesOfApps(1)...)...)
 		rest(time.Second)
-		if n, most := sink.inFlight(), 60+flyingMax/(dispatch.DefaultBatch*flyingEventBytes); n < 60 || n > most {
+		if n, most := sink.inFlight(), 60+runner.InFlightMax/(dispatch.DefaultBatch*inFlightEventBytes); n < 60 || n > most {
 			t.Errorf("%d requests are in flight, want 60 to %d", n, most)
 		}
-		if memory := d.Memory(); len(memory) != 1 || memory["demo"] < flyingMax/2 || memory["demo"] > 2*flyingMax {
-			t.Errorf("the charges are %v, want about %d for demo only", memory, flyingMax)
+		if memory := d.Memory(); len(memory) != 1 || memory["demo"] < runner.InFlightMax/2 || memory["demo"] > 2*runner.InFlightMax {
+			t.Errorf("the charges are %v, want about %d for demo only", memory, runner.InFlightMax)
 		}
 		before := sink.inFlight()
 		log.occupyIn("app0", names(100)...)
@@ -114,8 +115,8 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 			t.Errorf("another app has %d requests in flight, want one per lane", sink.inFlight()-before)
 		}
 		d.Close()
-		if len(d.memory.apps) != 0 {
-			t.Errorf("charges remain after the term: %v", d.memory.apps)
+		if len(d.Memory()) != 0 {
+			t.Errorf("charges remain after the term: %v", d.Memory())
 		}
 	})
 }
@@ -129,7 +130,7 @@ func TestIdleRulesHoldNoGoroutine(t *testing.T) {
 				rest(wait)
 				var stacks strings.Builder
 				pprof.Lookup("goroutine").WriteTo(&stacks, 2)
-				return strings.Count(stacks.String(), "(*sender).run(")
+				return strings.Count(stacks.String(), "(*Worker).run(")
 			}
 			atStart = count(time.Second)
 			for round := range uint64(2) {
@@ -137,7 +138,7 @@ func TestIdleRulesHoldNoGoroutine(t *testing.T) {
 					log.occupyIn(fmt.Sprint("app", i), "room")
 				}
 				active = count(time.Second)
-				afterwards = count(2 * suspendAfter)
+				afterwards = count(2 * runner.SuspendAfter)
 				if got := sink.take(); len(got) != 10*int(round+1) || log.cursor("app9/state") != 10*(round+1) {
 					t.Fatalf("round %d: %d events were delivered and the cursor is %d", round, len(got), log.cursor("app9/state"))
 				}
@@ -159,7 +160,7 @@ func TestEventDuringSuspensionIsDeliveredOnce(t *testing.T) {
 		start(t, log, sink, rule())
 		for range 200 {
 			log.occupy("room")
-			time.Sleep(suspendAfter)
+			time.Sleep(runner.SuspendAfter)
 		}
 		expectOnce(t, sink.take(), 200)
 	})
@@ -170,16 +171,16 @@ func TestSuspendedRuleServesCommands(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		d := start(t, log, sink, rule())
 		log.occupy("room")
-		rest(2 * suspendAfter)
+		rest(2 * runner.SuspendAfter)
 		if _, err := d.Parked(t.Context(), "demo", "state"); err != nil {
 			t.Fatal(err)
 		}
-		rest(2 * suspendAfter)
+		rest(2 * runner.SuspendAfter)
 		if err := d.Replay(t.Context(), "demo", "state", 1); err != nil {
 			t.Fatal(err)
 		}
-		rest(2 * suspendAfter)
-		d.Remove("demo", "state")
+		rest(2 * runner.SuspendAfter)
+		d.Replace("demo", nil)
 		log.occupy("room")
 		if rest(time.Second); len(log.Cursors()) != 0 || sink.count() != 2 {
 			t.Errorf("the cursors are %v and %d events were sent, want none and the first event twice", log.Cursors(), sink.count())

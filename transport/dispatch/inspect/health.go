@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"innkeeper/transport/dispatch"
@@ -46,6 +47,14 @@ func (s *Service) addHealth(ctx context.Context, app string, rules ...map[string
 			Requests: sum.Attempts, Failures: sum.Failures, LastError: sum.LastError, LastErrorTime: sum.ErrorTime, Unsigned: s.unsigned(app, id),
 		}
 	}
+}
+
+// Undelivered reports whether some node holds undelivered events for an app's rules, or does not respond.
+func (s *Service) Undelivered(ctx context.Context, app string) bool {
+	responses, silent := s.askAll(ctx, request{Op: opStatus, App: app})
+	return len(silent) > 0 || slices.ContainsFunc(responses, func(r response) bool {
+		return slices.ContainsFunc(r.Rules, func(rule dispatch.RuleStatus) bool { return rule.Held > 0 })
+	})
 }
 
 func (s *Service) unsigned(app, id string) bool {

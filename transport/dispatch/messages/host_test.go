@@ -21,7 +21,7 @@ import (
 type hostWorld struct {
 	*tapWorld // the backend
 	host      *host.Host
-	served    *Taps
+	served    *Engine
 	epoch     uint64
 
 	mu      sync.Mutex
@@ -37,11 +37,11 @@ var hostGateway = frame.GatewayID{Node: "n", Boot: "b"}
 func newHostWorld(t *testing.T, persist channel.Persist, rules ...dispatch.Rule) *hostWorld {
 	w := &hostWorld{tapWorld: newTapWorld(t), answers: map[uint64]chan frame.ToGateway{}, disk: map[frame.Position][]channel.Stored{}}
 	w.served = New(Config{Source: w, Client: &http.Client{Transport: w.tapWorld}})
-	if err := w.served.Set(rules); err != nil {
+	if err := w.served.Replace("demo", rules); err != nil {
 		t.Fatal(err)
 	}
 	w.host = host.New(host.Config{
-		Log: w, Gateways: w, Lease: w, Archive: w, Observer: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
+		Log: w, Gateways: w, Lease: w, Archive: w, RuleNotifier: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
 		Settings: func(string, string) channel.Settings {
 			return channel.Settings{IdleClose: time.Minute, Retention: 2 * time.Minute, Known: 3 * time.Minute, RuleSources: channel.SourceHistory, Persist: persist}
 		},
@@ -214,8 +214,8 @@ func (w *hostWorld) History(ctx context.Context, app, name string, q frame.Histo
 }
 
 // Told implements ChannelSource.
-func (w *hostWorld) Told(part uint32, epoch uint64, app, name, serial string) {
-	w.host.Told(part, epoch, app, name, serial)
+func (w *hostWorld) Delivered(part uint32, epoch uint64, app, name, serial string) {
+	w.host.Delivered(part, epoch, app, name, serial)
 }
 
 // SentOnDisk implements ChannelSource.

@@ -176,16 +176,16 @@ func TestOversized(t *testing.T) {
 	var o oversized
 	now := time.Unix(0, 0)
 	for i, step := range []struct {
-		v    verdict
+		v    sizeVerdict
 		want string
 	}{
-		{verdict{alone: "a"}, ""}, {verdict{}, ""}, {verdict{alone: "a"}, ""}, {verdict{alone: "b"}, ""}, {verdict{alone: "a"}, ""},
-		{verdict{alone: "a"}, ""}, {verdict{alone: "a"}, "a"}, {verdict{}, "a"}, {verdict{gap: true}, ""}, {verdict{alone: "a"}, ""},
-		{verdict{alone: "c", last: 1}, ""}, {verdict{alone: "c", last: 1}, ""}, {verdict{alone: "c", last: 1}, "c"},
-		{verdict{alone: "d"}, ""}, {verdict{alone: "d"}, ""}, {verdict{alone: "d"}, "d"}, // behind one that was replaced
+		{sizeVerdict{alone: "a"}, ""}, {sizeVerdict{}, ""}, {sizeVerdict{alone: "a"}, ""}, {sizeVerdict{alone: "b"}, ""}, {sizeVerdict{alone: "a"}, ""},
+		{sizeVerdict{alone: "a"}, ""}, {sizeVerdict{alone: "a"}, "a"}, {sizeVerdict{}, "a"}, {sizeVerdict{gap: true}, ""}, {sizeVerdict{alone: "a"}, ""},
+		{sizeVerdict{alone: "c", last: 1}, ""}, {sizeVerdict{alone: "c", last: 1}, ""}, {sizeVerdict{alone: "c", last: 1}, "c"},
+		{sizeVerdict{alone: "d"}, ""}, {sizeVerdict{alone: "d"}, ""}, {sizeVerdict{alone: "d"}, "d"}, // behind one that was replaced
 	} {
-		o.refused(now, step.v)
-		if got := o.skip(now); got != step.want {
+		o.rejected(now, step.v)
+		if got := o.toReplace(now); got != step.want {
 			t.Errorf("after step %d: skips %q, want %q", i+1, got, step.want)
 		}
 		now = now.Add(oversizedFor / 2)
@@ -199,15 +199,15 @@ func TestVerdictOn(t *testing.T) {
 	for _, c := range []struct {
 		it   dispatch.Item
 		err  error
-		want verdict
+		want sizeVerdict
 	}{
-		{one, large, verdict{alone: "s:0"}},
-		{many, large, verdict{split: "s"}},
-		{one, &target.Error{}, verdict{}},
-		{one, &target.Error{Class: target.TooLarge, RetryAfter: time.Second}, verdict{}}, // it says itself that this passes
-		{dispatch.Item{ID: "gap-s:0", Of: "s:0"}, &target.Error{}, verdict{gap: true}},
+		{one, large, sizeVerdict{alone: "s:0"}},
+		{many, large, sizeVerdict{split: "s"}},
+		{one, &target.Error{}, sizeVerdict{}},
+		{one, &target.Error{Class: target.TooLarge, RetryAfter: time.Second}, sizeVerdict{}}, // it says itself that this passes
+		{dispatch.Item{ID: "gap-s:0", Of: "s:0"}, &target.Error{}, sizeVerdict{gap: true}},
 	} {
-		if got := verdictOn(&c.it, c.err); got != c.want {
+		if got := verdictOn(&c.it, c.err, 0); got != c.want {
 			t.Errorf("%+v with %+v: %+v, want %+v", c.it, c.err, got, c.want)
 		}
 	}

@@ -3,334 +3,329 @@ package messages
 import (
 	"cmp"
 	"slices"
+	"sort"
 	"time"
 
-	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/runner"
 )
 
-// tapKey is a channel of an app.
-type tapKey struct{ app, channel string }
+const (
+	batchChannelsMax   = 50      // that one job reads
+	waitingChannelsMax = 200_000 // per rule, which is far more than a healthy target ever has
+)
 
-// tapEntry is a channel with something to tell to one rule.
-type tapEntry struct {
-	part   uint32
-	epoch  uint64
-	cursor string // position up to which this rule was told; "": unknown
-	partly string // id of the last item behind it that was accepted; "": none
-	origin origin
-	what   channel.RuleSources
-	queued bool
-	busy   bool      // in flight
-	over   bool      // the tenure ended while it was
-	rested bool      // it was told a moment ago, and is in resting, or it is in owed
-	clear  time.Time // not before: see tapQueue.await and rejectionTracker
-
-	refused int  // requests in a row
-	noted   bool // the log says so
-	large   oversized
-	split   string // serial of a publish that is told message by message, as it is too large for one item; "": none
-	bare    bool   // the next turn leaves out the gap that it begins with: see telling.passes
+// limits bound what one rule does simultaneously.
+type limits struct {
+	lanes    int // jobs in flight, each with one request at a time
+	batch    int // events in a request
+	channels int // that wait
+	timeout  time.Duration
+	linger   time.Duration // least time between two jobs
+	debounce time.Duration // least time between two deliveries of a channel; set only for occupancy, which has no position
+	takeover time.Duration // see health.TakeoverDelay
 }
 
-// tapRest is a channel that is not told again before a time.
-type tapRest struct {
-	key   tapKey
-	until time.Time
+// position is where a rule continues to deliver a channel.
+type position struct {
+	part     uint32
+	epoch    uint64
+	cursor   string // all publishes up to it are delivered; "" if that is unknown
+	lastItem string // the ID of the last delivered item of the next publish; "" if there is none
+	origin   origin // used without a cursor
+	split    string // the serial of a publish that is too large for one item
+	omitGap  bool   // the next attempt leaves out its leading gap item; see job.abandonsGap
 }
 
-// tapTurn is a channel whose news are to be told now.
-type tapTurn struct {
-	tapKey
-	part   uint32
-	epoch  uint64
-	cursor string
-	partly string // of a tapDone: behind told
-	origin origin
-	what   channel.RuleSources
-	split  string // of a tapEntry
-	skip   string // id of an item that is too large for the target; "": none
+// phase says where a channel is in the queue.
+type phase uint8
 
-	refusals int  // of requests in a row, before this turn
-	bare     bool // of a tapEntry
+const (
+	idle     phase = iota // only its position is kept
+	ready                 // it is in queue.ready
+	delayed               // it is in queue.delays
+	inFlight              // a job has it
+)
+
+// entry is a channel in a queue.
+type entry struct {
+	position
+	phase     phase
+	pending   bool      // it has changed since a job last took it
+	ended     bool      // its ownership term ended while it was in flight
+	notBefore time.Time // while it is delayed
+	oversized oversized
 }
 
-// tapDone is how a turn ended.
-type tapDone struct {
-	tapTurn
-	told string // position up to which it was told now
-	more bool   // there is more behind it
-	ok   bool   // all that was read was accepted
-
-	accepted, refused bool // a request with something of it
-	size              verdict
-	passes            bool // the next turn is bare
-
-	counts frame.Counts // that were read, of a turn that tells them
+// delay is a channel that waits until a time.
+type delay struct {
+	channel string
+	until   time.Time
 }
 
-// tapQueue is what there is to know about telling one rule's target: which channels have news, how far each was told,
-// what is in flight, when to try again. A channel has one turn at a time, so its news stay in order. It is pure: it is told
-// the time and what happened, and asked what to do.
-type tapQueue struct {
-	lanes    int           // turns in flight at most, each with one request at a time
-	turns    int           // channels in a turn at most
-	rest     time.Duration // least time between two turns of a channel; 0: none
-	slow     time.Duration // how long the target may work on a request that was given up; 0: it is not slow
-	entries  map[tapKey]*tapEntry
-	ready    []tapKey
-	resting  []tapRest // by time
-	owed     []tapRest // by time; see await
-	inFlight int       // turns
-	failures int       // in a row
-	retryAt  time.Time // not before; then one request at a time until one is accepted
-	jumped   bool      // the last of these was out of order: see prefer
-	hold     policy.Breaker
-	rejectionTracker
-	crowd
+// Each cause of a delay has its own list, so that new elements are nearly always appended.
+const (
+	forDebounce = iota
+	forTakeover
+	forRejection
+	delayCauses
+)
+
+// task is the part of a job that concerns one channel. The job advances its position, and fills in the results.
+type task struct {
+	position
+	channel  string
+	replace  string // the ID of an oversized item, which is replaced by a gap
+	failures int    // consecutive, before this task
+
+	stored string       // the cursor that the queue knows
+	end    string       // the cursor after all that was read
+	more   bool         // the history continues after end
+	counts frame.Counts // that were read, for an occupancy rule
+
+	complete           bool // all that was read is delivered
+	accepted, rejected bool // a request with some of its items was
+	size               sizeVerdict
+	omitNextGap        bool
 }
 
-func newTapQueue(lanes, turns int, rest time.Duration) *tapQueue {
-	return &tapQueue{lanes: lanes, turns: turns, rest: rest, entries: make(map[tapKey]*tapEntry), crowd: crowd{most: tapChannelsMax}}
+// batch is the work and the result of one job.
+type batch struct {
+	tasks         []*task
+	events, bytes int // limits of a request
+
+	accepted []health.Request
+	failed   health.Request // the last one, if the job has failed
 }
 
-// news takes in that a channel has some.
-func (q *tapQueue) news(n *host.News, what channel.RuleSources) {
-	key := tapKey{n.App, n.Name}
-	e := q.entries[key]
+// queue is the undelivered work of one rule: which channels have changed, how far each was delivered, which are in flight, and when to
+// retry. A channel is in one job at a time, which keeps its events in order. The queue is pure. The driver passes in the time and the
+// results, and runs the batches that it returns.
+type queue struct {
+	limits    limits
+	throttled bool // at most one job may be in flight
+	target    health.Target
+
+	entries  map[string]*entry
+	ready    []string             // oldest first; it may name channels that have left that phase
+	delays   [delayCauses][]delay // by time; likewise
+	inFlight int                  // jobs
+	linger   time.Time            // no job before
+	dropped  int                  // channels that exceeded the limit and have not been counted yet
+
+	// See rejections.go.
+	backoff  health.Backoff // while it has failures, one channel is sent at a time
+	suspects map[string]*suspect
+	jumped   bool // the last attempt was out of order
+}
+
+func newQueue(l limits) *queue {
+	return &queue{limits: l, target: health.NewTarget(l.batch, l.timeout, health.MaxMessagePause), entries: map[string]*entry{}, suspects: map[string]*suspect{}}
+}
+
+// reconfigure applies the limits of a changed rule, which may have another target.
+func (q *queue) reconfigure(now time.Time, l limits) {
+	q.limits, q.target = l, health.NewTarget(l.batch, l.timeout, health.MaxMessagePause)
+	q.resetBackoff(now)
+}
+
+// add records a change. If too many channels wait, it drops and returns the oldest ones, whose events would also expire first.
+func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
+	e := q.entries[c.Name]
 	switch {
 	case e == nil:
-		e = newTapEntry(n)
-		q.entries[key] = e
-	case e.epoch == n.Epoch && n.Began == "" && q.idle(key):
+		e = &entry{position: firstPosition(c)}
+		q.entries[c.Name] = e
+	case c.Epoch < e.epoch:
+		return nil
+	case e.epoch == c.Epoch && c.Began == "" && q.upToDate(c.Name):
 		// The target has all earlier messages. With an older cursor, those that expired would look like a gap. On disk they did not expire.
-		e.cursor = max(e.cursor, n.Prev)
+		e.cursor = max(e.cursor, c.Prev)
 	}
-	if n.Epoch < e.epoch {
-		return
+	e.part, e.epoch, e.cursor, e.pending, e.ended = c.Part, c.Epoch, max(e.cursor, c.Delivered), true, false
+	if c.MayBeInFlight && q.limits.takeover > 0 && e.phase != inFlight {
+		q.delay(forTakeover, c.Name, now.Add(q.limits.takeover))
+	} else if e.phase == idle {
+		q.release(c.Name, e)
 	}
-	e.part, e.epoch, e.over = n.Part, n.Epoch, false
-	e.cursor = max(e.cursor, n.Told)
-	e.what |= what
-	q.enqueue(key, e)
-}
-
-// await has a channel wait that the owner before may still have been telling. A slow target is sent it when it must have finished what it
-// was sent, for the reason that overlap gives.
-func (q *tapQueue) await(now time.Time, key tapKey) {
-	e := q.entries[key]
-	if q.slow == 0 || e == nil || e.busy {
-		return
-	}
-	e.queued, e.rested, e.clear = false, true, now.Add(q.slow)
-	q.owed = append(q.owed, tapRest{key, e.clear})
-}
-
-// rise queues the channels of a list whose time has come.
-func (q *tapQueue) rise(now time.Time, list []tapRest) []tapRest {
-	for len(list) > 0 && !now.Before(list[0].until) {
-		key := list[0].key
-		list = list[1:]
-		if e := q.entries[key]; e != nil && e.rested && !now.Before(e.clear) {
-			e.rested = false
-			q.keep(key, e)
+	for ; len(q.ready) > q.limits.channels; q.ready = q.ready[1:] {
+		if name := q.ready[0]; q.isReady(name) {
+			q.remove(name)
+			dropped = append(dropped, name)
 		}
 	}
-	return list
+	q.dropped += len(dropped)
+	return dropped
 }
 
-func (q *tapQueue) enqueue(key tapKey, e *tapEntry) {
-	if !e.queued && !e.busy && !e.rested {
-		e.queued = true
-		q.ready = append(q.ready, key)
+// release queues a channel that has changed. Another one becomes idle, or is removed if it has no position to remember.
+func (q *queue) release(name string, e *entry) {
+	e.phase = idle
+	if e.pending {
+		e.phase, q.ready = ready, append(q.ready, name)
+	} else if q.limits.debounce > 0 {
+		q.remove(name)
 	}
 }
 
-// end forgets the channels of a tenure that is over.
-func (q *tapQueue) end(part uint32, epoch uint64) {
-	for key, e := range q.entries {
+func (q *queue) delay(cause int, name string, until time.Time) {
+	e, list := q.entries[name], q.delays[cause]
+	e.phase, e.notBefore = delayed, until
+	q.delays[cause] = slices.Insert(list, sort.Search(len(list), func(i int) bool { return list[i].until.After(until) }), delay{name, until})
+}
+
+func (q *queue) remove(name string) {
+	delete(q.entries, name)
+	delete(q.suspects, name)
+}
+
+func (q *queue) isReady(name string) bool {
+	e := q.entries[name]
+	return e != nil && e.phase == ready
+}
+
+// upToDate reports whether a channel has nothing to deliver.
+func (q *queue) upToDate(name string) bool {
+	e := q.entries[name]
+	return e == nil || !e.pending && e.phase != inFlight
+}
+
+// owns reports whether a channel in flight still belongs to this node.
+func (q *queue) owns(name string) bool {
+	e := q.entries[name]
+	return e != nil && !e.ended
+}
+
+// advance records the progress of a channel in flight.
+func (q *queue) advance(name, cursor string) {
+	if e := q.entries[name]; e != nil {
+		e.cursor = max(e.cursor, cursor)
+	}
+}
+
+// endTerm removes the channels of a partition that this node no longer owns, and reports whether there were any.
+func (q *queue) endTerm(part uint32, epoch uint64) (found bool) {
+	for name, e := range q.entries {
 		if e.part != part || e.epoch > epoch {
 			continue
 		}
-		if e.over = e.busy; !e.busy {
-			delete(q.entries, key) // in ready it is passed over
+		e.ended, found = true, true
+		if e.phase != inFlight {
+			q.remove(name)
 		}
 	}
+	return found
 }
 
-// next returns the channels of a turn that is to begin now; none when there is nothing to do.
-func (q *tapQueue) next(now time.Time) []tapTurn {
-	q.resting, q.owed, q.apart = q.rise(now, q.resting), q.rise(now, q.owed), q.rise(now, q.apart)
-	if q.inFlight >= q.lanes || q.failures > 0 && (q.inFlight > 0 || now.Before(q.retryAt)) || !q.hold.Allows(now, q.inFlight) {
-		return nil
+// nextStart returns when the next job may begin. ok is false if there is none, or if it has to wait for one in flight.
+func (q *queue) nextStart() (at time.Time, ok bool) {
+	alone := q.throttled || q.backoff.Failures > 0 || q.target.Pause.Open
+	if len(q.ready) == 0 || q.inFlight >= q.limits.lanes || alone && q.inFlight > 0 {
+		return time.Time{}, false
 	}
-	most := q.turns
-	if q.failures > 0 {
-		most = 1
-		q.prefer()
-	}
-	var turns []tapTurn
-	for len(q.ready) > 0 && len(turns) < most {
-		key := q.ready[0]
-		e := q.entries[key]
-		if e != nil && e.queued && e.refused > 0 {
-			if most = 1; turns != nil {
-				break // it has the next turn for itself
+	return q.target.Pause.Earliest(health.Later(q.linger, q.backoff.Until), q.inFlight), true
+}
+
+// next returns a batch that is due, or nil. It is in flight until done is called.
+func (q *queue) next(now time.Time) *batch {
+	for cause, list := range q.delays {
+		for ; len(list) > 0 && !now.Before(list[0].until); list = list[1:] {
+			if e := q.entries[list[0].channel]; e != nil && e.phase == delayed && !now.Before(e.notBefore) {
+				q.release(list[0].channel, e)
 			}
 		}
-		q.ready = q.ready[1:]
-		if e == nil || !e.queued {
+		q.delays[cause] = list
+	}
+	if at, ok := q.nextStart(); !ok || now.Before(at) {
+		return nil
+	}
+	size := min(batchChannelsMax, q.target.Events.Current)
+	if q.backoff.Failures > 0 {
+		size = 1
+		q.preferUnsuspected()
+	}
+	var tasks []*task
+	for ; len(q.ready) > 0 && len(tasks) < size; q.ready = q.ready[1:] {
+		name, failures := q.ready[0], 0
+		if !q.isReady(name) {
 			continue
 		}
-		turns = append(turns, tapTurn{key, e.part, e.epoch, e.cursor, e.partly, e.origin, e.what, e.split, e.large.skip(now), e.refused, e.bare})
-		e.queued, e.busy, e.what = false, true, 0
+		if s := q.suspects[name]; s != nil { // it is sent alone, so that a failure shows whether it is the cause
+			if tasks != nil {
+				break
+			}
+			size, failures = 1, s.Failures
+		}
+		e := q.entries[name]
+		e.phase, e.pending = inFlight, false
+		tasks = append(tasks, &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), failures: failures, stored: e.cursor})
 	}
 	if len(q.ready) == 0 {
 		q.ready = nil
 	}
-	if turns != nil {
-		q.inFlight++
+	if tasks == nil {
+		return nil
 	}
-	return turns
+	q.inFlight++
+	q.linger = now.Add(q.limits.linger)
+	return &batch{tasks: tasks, events: q.target.Events.Current, bytes: q.target.Bytes.Current}
 }
 
-// prefer moves the first channel that was never refused to the front of the queue. While the target refuses everything it gets one request per
-// backoff, and such a channel is the most likely to be accepted. Every second attempt keeps the order, so that a stream of new channels that
-// are refused cannot starve those that wait.
-func (q *tapQueue) prefer() {
-	i := slices.IndexFunc(q.ready, func(key tapKey) bool {
-		e := q.entries[key]
-		return e != nil && e.queued && e.refused == 0
-	})
-	if q.jumped = i > 0 && !q.jumped; q.jumped {
-		key := q.ready[i]
-		copy(q.ready[1:i+1], q.ready[:i])
-		q.ready[0] = key
-	}
-}
-
-// advance takes in how far a channel was told while its turn goes on.
-func (q *tapQueue) advance(key tapKey, told string) {
-	if e := q.entries[key]; e != nil {
-		e.cursor = max(e.cursor, told)
-	}
-}
-
-// over says whether a channel whose turn goes on is another owner's business by now.
-func (q *tapQueue) over(key tapKey) bool {
-	e := q.entries[key]
-	return e == nil || e.over
-}
-
-// done takes in how a turn ended. failure is why the target did not accept all of it. blamed is the channel that is the reason, nil when it
-// seems to be the target.
-func (q *tapQueue) done(now time.Time, turns []tapDone, failure error, jitter float64) (blamed *tapEntry) {
+// done records the result of a batch. If one channel is known to have caused err, it returns its name, and whether that is news.
+func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed string, first bool) {
 	q.inFlight--
-	q.credit(turns)
-	if anyAccepted(turns) { // a turn may have had nothing to send
-		q.failures, q.jumped = 0, false
-		q.hold.Accepted(now)
+	for _, r := range b.accepted {
+		q.target.Accepted(now, r)
+		q.backoff, q.jumped = health.Backoff{}, false
 	}
-	if failure != nil {
-		asked := q.hold.Refused(now, failure, policy.MaxMessagePause)
-		if blamed = q.blame(turns); asked || blamed == nil {
-			blamed = nil
-			q.failures++
-			q.retryAt = now.Add(policy.Backoff(q.failures, jitter))
+	for _, t := range b.tasks {
+		if t.complete || t.accepted {
+			delete(q.suspects, t.channel)
 		}
-		if asked {
-			q.retryAt = q.hold.Until
-		}
-		turns = append(turns[1:len(turns):len(turns)], turns[0]) // one that is never accepted must not keep the others from their turn
 	}
-	for _, d := range turns {
-		e := q.entries[d.tapKey]
-		if e == nil {
+	tasks := b.tasks
+	if err != nil {
+		blamed, first = q.failed(now, b, err, jitter)
+		tasks = slices.Concat(tasks[1:], tasks[:1]) // a channel that always fails must not stay first
+	}
+	for _, t := range tasks {
+		e := q.entries[t.channel]
+		if e.ended {
+			q.remove(t.channel)
 			continue
 		}
-		e.busy = false
-		if e.over {
-			delete(q.entries, d.tapKey)
-			continue
+		if t.accepted && t.replace == "" || t.complete && !t.more {
+			e.oversized = oversized{} // the target accepted the item after all, or everything after its gap
 		}
-		e.split = cmp.Or(d.size.split, e.split)
-		if d.accepted && d.skip == "" || d.ok && !d.more {
-			e.large = oversized{} // the target took what was too large, or all there was behind its gap
-		}
-		e.large.refused(now, d.size)
-		e.cursor, e.partly, e.bare = max(e.cursor, d.told), d.partly, d.passes
-		if !d.ok || d.more {
-			e.what |= d.what
-		}
-		if e == blamed {
-			q.setApart(now, d.tapKey, e)
-			continue
-		}
-		if q.rest > 0 && d.ok {
-			e.rested = true
-			q.resting = append(q.resting, tapRest{d.tapKey, now.Add(q.rest)})
-			continue
-		}
-		q.keep(d.tapKey, e)
-	}
-	return blamed
-}
-
-// anyAccepted says whether the target accepted a request.
-func anyAccepted(turns []tapDone) bool {
-	return slices.ContainsFunc(turns, func(d tapDone) bool { return d.accepted })
-}
-
-// inBackoff says whether something waits since the target refused it.
-func (q *tapQueue) inBackoff() bool {
-	return q.failures > 0 && (q.inFlight > 0 || len(q.ready) > 0) || len(q.apart) > 0
-}
-
-// keep queues a channel that has something to tell. One that has not is forgotten where there is no position to remember;
-// else it is idle until forget.
-func (q *tapQueue) keep(key tapKey, e *tapEntry) {
-	switch {
-	case e.what != 0:
-		q.enqueue(key, e)
-	case q.rest > 0:
-		delete(q.entries, key)
-	}
-}
-
-// idle says whether there is nothing to tell of a channel.
-func (q *tapQueue) idle(key tapKey) bool {
-	e := q.entries[key]
-	return e == nil || e.what == 0 && !e.busy
-}
-
-// forget drops an idle channel: its position is kept elsewhere.
-func (q *tapQueue) forget(key tapKey) { delete(q.entries, key) }
-
-// told is how far a channel was told, where that is remembered here.
-func (q *tapQueue) told(key tapKey) (cursor string, known bool) {
-	if e := q.entries[key]; e != nil {
-		return e.cursor, true
-	}
-	return "", false
-}
-
-// wake is when next may have something to do without anything else happening; the zero time if never.
-func (q *tapQueue) wake() time.Time {
-	var at time.Time
-	if q.inFlight == 0 && len(q.ready) > 0 {
-		if q.failures > 0 {
-			at = q.retryAt
-		}
-		if q.hold.Open && q.hold.Until.After(at) {
-			at = q.hold.Until
+		e.oversized.rejected(now, t.size)
+		e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
+		e.pending = e.pending || !t.complete || t.more
+		switch {
+		case e.phase == delayed: // by failed
+		case q.limits.debounce > 0 && t.complete:
+			q.delay(forDebounce, t.channel, now.Add(q.limits.debounce))
+		default:
+			q.release(t.channel, e)
 		}
 	}
-	for _, list := range [][]tapRest{q.resting, q.owed, q.apart} {
-		if len(list) > 0 && (at.IsZero() || list[0].until.Before(at)) {
-			at = list[0].until
+	return blamed, first
+}
+
+// deadline returns when next may have work without another call, or zero.
+func (q *queue) deadline() time.Time {
+	at, _ := q.nextStart()
+	for _, list := range q.delays {
+		if len(list) > 0 {
+			at = health.Sooner(at, list[0].until)
 		}
 	}
 	return at
+}
+
+// progress describes the queue for the rule's status.
+func (q *queue) progress() runner.Progress {
+	failing := q.backoff.Failures > 0 && (q.inFlight > 0 || len(q.ready) > 0) || len(q.suspects) > 0
+	return runner.Progress{Held: len(q.entries), InFlight: q.inFlight, InBackoff: failing, Failing: failing, Pause: q.target.Pause}
 }

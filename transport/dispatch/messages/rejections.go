@@ -4,79 +4,72 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
-// rejectionTracker tells a target that is down from one that refuses the messages of some channel. The first makes the whole queue wait, the second
-// only that channel. Channels of a refused request are sent alone until they are accepted, so that the others get through.
-type rejectionTracker struct {
-	unsure bool      // since the target accepted something, it refused a channel that it had not refused before
-	last   tapKey    // the channel that was refused last, if it was alone
-	apart  []tapRest // refused channels, by time
+// This file has the part of the queue that handles failures. If the target is the cause, the whole queue waits. If one channel is, only that
+// channel does. The channels of a failed request are suspects, and are sent alone until they are accepted.
+
+// suspect is a channel whose last request has failed.
+type suspect struct {
+	health.Suspect
+	reported bool // it has been logged as the cause
 }
 
-// credit takes in what was accepted.
-func (q *tapQueue) credit(turns []tapDone) {
-	for i := range turns {
-		d := &turns[i]
-		q.unsure = q.unsure && !d.accepted
-		if e := q.entries[d.tapKey]; e != nil && (d.ok || d.accepted) {
-			e.refused, e.noted = 0, false // another message is the first now
+// failed schedules the next attempt after the last request of a batch has failed. See done for its results.
+func (q *queue) failed(now time.Time, b *batch, err error, jitter float64) (blamed string, first bool) {
+	var name string
+	var s *suspect
+	var blame health.Blame
+	channels := 0
+	for _, t := range b.tasks {
+		if t.rejected {
+			name, s = t.channel, q.suspects[t.channel]
+			if s == nil {
+				s = &suspect{}
+				q.suspects[name] = s
+			}
+			blame = q.target.Blame(&s.Suspect, err)
+			channels++
 		}
 	}
+	if channels != 1 || s.Failures == 1 || blame == health.Unrelated || q.target.Widespread() {
+		q.target.Failed(now, &q.backoff, b.failed, err, jitter)
+		return "", false
+	}
+	own := health.Backoff{Failures: s.Failures - 1}
+	q.target.Failed(now, &own, b.failed, err, 1) // without jitter, most delays are appended to their list
+	q.delay(forRejection, name, own.Until)
+	if blame != health.Confirmed {
+		return "", false
+	}
+	first, s.reported = !s.reported, true
+	return name, first
 }
 
-// blame counts the refusals of channels. It returns the one that was refused alone, and not for the first time, unless others were, too:
-// then the target may be down.
-func (q *tapQueue) blame(turns []tapDone) *tapEntry {
-	var only *tapEntry
-	var key tapKey
-	n, fresh := 0, false
-	for i := range turns {
-		if e := q.entries[turns[i].tapKey]; e != nil && turns[i].refused {
-			fresh = fresh || e.refused == 0
-			e.refused++
-			only, key = e, turns[i].tapKey
-			n++
-		}
+// preferUnsuspected moves the first channel that has not failed to the front. A failing target gets one request per backoff, and such a
+// channel is the most likely to be accepted. Every second attempt keeps the order, so that new channels that fail cannot starve the others.
+func (q *queue) preferUnsuspected() {
+	i := slices.IndexFunc(q.ready, func(name string) bool { return q.isReady(name) && q.suspects[name] == nil })
+	q.jumped = i > 0 && !q.jumped
+	if q.jumped {
+		name := q.ready[i]
+		copy(q.ready[1:i+1], q.ready[:i])
+		q.ready[0] = name
 	}
-	if n != 1 {
-		only, key = nil, tapKey{}
-	}
-	if fresh || q.unsure && q.last != key {
-		only = nil
-	}
-	q.unsure, q.last = q.unsure || fresh, key
-	return only
 }
 
-// refusedOf is the channel that was refused.
-func refusedOf(turns []tapDone) string {
-	for i := range turns {
-		if turns[i].refused {
-			return turns[i].channel
-		}
-	}
-	return ""
-}
-
-// setApart has a channel wait for its next attempt while the others go on.
-func (q *tapQueue) setApart(now time.Time, key tapKey, e *tapEntry) {
-	e.rested, e.clear = true, now.Add(policy.Backoff(e.refused, 1)) // without jitter most are appended
-	i, _ := slices.BinarySearchFunc(q.apart, e.clear, func(r tapRest, at time.Time) int { return r.until.Compare(at) })
-	q.apart = slices.Insert(q.apart, i, tapRest{key, e.clear})
-}
-
-// pardon forgets all refusals: the target may be another.
-func (q *tapQueue) pardon(now time.Time) {
-	q.failures, q.hold, q.unsure = 0, policy.Breaker{}, false
+// resetBackoff forgets all failures, and ends the pause that the target asked for.
+func (q *queue) resetBackoff(now time.Time) {
+	q.backoff, q.target.Pause = health.Backoff{}, health.Pause{}
+	clear(q.suspects)
 	for _, e := range q.entries {
-		e.refused, e.noted, e.large, e.split, e.bare = 0, false, oversized{}, "", false
+		e.oversized, e.split, e.omitGap = oversized{}, "", false
 	}
-	for i := range q.apart {
-		if e := q.entries[q.apart[i].key]; e != nil && e.clear.Equal(q.apart[i].until) {
-			e.clear = now
+	for _, d := range q.delays[forRejection] {
+		if e := q.entries[d.channel]; e != nil && e.phase == delayed && e.notBefore.Equal(d.until) {
+			q.release(d.channel, e)
 		}
-		q.apart[i].until = now
 	}
+	q.delays[forRejection] = nil
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
 // TestRefusedMessageHoldsItsChannelAlone has a target that refuses each request with one message: the other channels go on at once, whether
@@ -51,7 +51,7 @@ func TestRefusedMessageHoldsItsChannelAlone(t *testing.T) {
 			w.mu.Lock()
 			w.bad = ""
 			w.mu.Unlock()
-			rest(policy.RetryMax + time.Second)
+			rest(health.RetryMax + time.Second)
 			if got := w.texts("/all"); !slices.Equal(got[len(got)-2:], []string{"poison", "behind"}) {
 				t.Errorf("%d: at last %v", status, got)
 			}
@@ -75,7 +75,7 @@ func TestTargetThatIsDownIsLeftAlone(t *testing.T) {
 		w.mu.Lock()
 		w.status = 0
 		w.mu.Unlock()
-		rest(policy.RetryMax + 2*time.Second)
+		rest(health.RetryMax + 2*time.Second)
 		if got := len(w.texts("/all")); got != 300 {
 			t.Errorf("told %d", got)
 		}
@@ -87,23 +87,21 @@ func TestNothingSentIsNothingAccepted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
 		defer w.taps.Close()
-		var said []string
-		w.taps.cfg.Complain = func(_, _ string, failure error) { said = append(said, fmt.Sprint(failure)) }
 		w.status = http.StatusInternalServerError
 		w.publish("room", "a")
 		for range 300 {
 			w.publish("other", "")
 			rest(time.Second)
 		}
-		if s := w.taps.Status()[0]; s.Attempts > 40 || !s.InBackoff || len(said) != 1 {
-			t.Errorf("complaints %q, status %+v", said, s)
+		if s := w.taps.Status()[0]; s.Attempts > 40 || !s.InBackoff || len(w.reports) != 1 {
+			t.Errorf("complaints %q, status %+v", w.reports, s)
 		}
 		w.mu.Lock()
 		w.status = 0
 		w.mu.Unlock()
-		rest(policy.RetryMax)
-		if s := w.taps.Status()[0]; s.InBackoff || len(said) != 2 || said[1] != "<nil>" {
-			t.Errorf("at last complaints %q, status %+v", said, s)
+		rest(health.RetryMax)
+		if s := w.taps.Status()[0]; s.InBackoff || len(w.reports) != 2 || w.reports[1] != "<nil>" {
+			t.Errorf("at last complaints %q, status %+v", w.reports, s)
 		}
 	})
 }
@@ -113,8 +111,6 @@ func TestRuleThatIsEditedWhileItFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
 		defer w.taps.Close()
-		var said []string
-		w.taps.cfg.Complain = func(_, _ string, failure error) { said = append(said, fmt.Sprint(failure)) }
 		w.refuse["/all"] = 1
 		w.publish("room", "a")
 		rest(10 * time.Millisecond)
@@ -125,11 +121,12 @@ func TestRuleThatIsEditedWhileItFails(t *testing.T) {
 		if s := w.taps.Status()[0]; s.InFlight != 1 {
 			t.Fatalf("no request to give up: %+v", s)
 		}
-		if err := w.taps.Set(nil); err != nil {
+		if err := w.taps.Replace("demo", nil); err != nil {
 			t.Fatal(err)
 		}
-		if len(said) != 1 {
-			t.Errorf("complaints %q", said)
+		rest(2 * time.Second)
+		if len(w.reports) != 1 {
+			t.Errorf("complaints %q", w.reports)
 		}
 	})
 }

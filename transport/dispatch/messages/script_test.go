@@ -19,7 +19,7 @@ func TestScripts(t *testing.T) {
 	dispatchtest.RunScripts(t, func(t *testing.T, env dispatchtest.Env) dispatchtest.Engine {
 		s := &scripted{w: newTapWorld(t)}
 		s.w.page = 100
-		s.config = Config{Source: s.w, Client: env.Client, Logger: env.Logger, Complain: env.Report, Rand: env.Rand}
+		s.config = Config{Source: s.w, Client: env.Client, Logger: env.Logger, Report: env.Report, Rand: env.Rand}
 		s.restart()
 		return s
 	})
@@ -41,7 +41,7 @@ func (s *scripted) restart() {
 func (s *scripted) SetRule(r dispatch.Rule) {
 	r.Source = cmp.Or(r.Source, dispatch.SourceChannelMessage)
 	s.rule = r
-	if err := s.w.taps.Set([]dispatch.Rule{r}); err != nil {
+	if err := s.w.taps.Replace("demo", []dispatch.Rule{r}); err != nil {
 		s.w.t.Fatal(err)
 	}
 }
@@ -64,7 +64,7 @@ func (s *scripted) TakeOver() {
 	defer w.mu.Unlock()
 	w.epoch++
 	for _, name := range slices.Sorted(maps.Keys(w.kept)) {
-		w.taps.News(host.News{Epoch: w.epoch, App: "demo", Name: name, Told: w.told[name], What: channel.SourceHistory, Owed: true})
+		w.taps.Changed(host.Change{Epoch: w.epoch, App: "demo", Name: name, Delivered: w.told[name], What: channel.SourceHistory, MayBeInFlight: true})
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
 // add makes a rule at run time, with the path "/all", beside those that are served already.
@@ -16,7 +16,7 @@ func (w *hostWorld) add(served ...dispatch.Rule) {
 	w.t.Helper()
 	r := tapRule("all", dispatch.SourceChannelMessage)
 	r.Since = time.Now().UnixMilli()
-	if err := w.served.Set(append(served, r)); err != nil {
+	if err := w.served.Replace("demo", append(served, r)); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -57,7 +57,7 @@ func TestNewRuleOwesNothingOfOthers(t *testing.T) {
 		w.add(other)
 		w.say("b")
 		w.refuseFrom("/other", false)
-		rest(policy.RetryMax + time.Second)
+		rest(health.RetryMax + time.Second)
 		if got := fmt.Sprint(w.texts("/all"), w.texts("/other")); got != "[b] [a b]" {
 			t.Errorf("the new rule and the other were sent %s, want [b] [a b]", got)
 		}
@@ -101,7 +101,7 @@ func TestEditedRuleFromANodeWithAnotherClock(t *testing.T) {
 		w.say("a")
 		rest(3 * sinceSlack)
 		r.Timeout = time.Second
-		if err := w.served.Set([]dispatch.Rule{r}); err != nil {
+		if err := w.served.Replace("demo", []dispatch.Rule{r}); err != nil {
 			t.Fatal(err)
 		}
 		w.down(false)

@@ -27,21 +27,17 @@ func newSwapWorld(t *testing.T) *tapWorld {
 	return w
 }
 
-// edit gives the rule "behind" another target, while its request goes on. It returns at 700 ms, when the other rule has been
-// told of d and nobody yet serves the new target; what is returned waits until somebody does.
-func (w *tapWorld) edit() (wait func()) {
+// edit gives the rule "behind" another target while its request is in flight. It returns at 700 ms, when the other rule has delivered d
+// and the new target is still waiting for that request to end.
+func (w *tapWorld) edit() {
 	edited := tapRule("behind", dispatch.SourceChannelMessage)
 	edited.URL = "http://backend/edited"
-	done := make(chan error, 1)
-	go func() { done <- w.taps.Set([]dispatch.Rule{tapRule("well", dispatch.SourceChannelMessage), edited}) }()
-	rest(200 * time.Millisecond)
-	if got := fmt.Sprint(w.texts("/well")); got != "[a b c d]" || len(done) > 0 {
-		w.t.Errorf("the other rule was told %s, rules changed: %v", got, len(done) > 0)
+	if err := w.taps.Replace("demo", []dispatch.Rule{tapRule("well", dispatch.SourceChannelMessage), edited}); err != nil {
+		w.t.Fatal(err)
 	}
-	return func() {
-		if err := <-done; err != nil {
-			w.t.Error(err)
-		}
+	rest(200 * time.Millisecond)
+	if got := fmt.Sprint(w.texts("/well"), w.texts("/edited")); got != "[a b c d] []" {
+		w.t.Errorf("the targets received %s", got)
 	}
 }
 
@@ -50,12 +46,11 @@ func TestEditedRuleKeepsWhatItOwes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwapWorld(t)
 		defer w.taps.Close()
-		wait := w.edit()
+		w.edit()
 		if w.told["room"] != "01726585978590-001" {
 			t.Errorf("told up to %v though one rule was not", w.told)
 		}
 		w.publish("room", "e")
-		wait()
 		rest(time.Minute)
 		if got := fmt.Sprint(w.texts("/edited")); got != "[b c d e]" {
 			t.Errorf("told %v", got)
@@ -71,9 +66,8 @@ func TestTenureEndsWhileARuleChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwapWorld(t)
 		defer w.taps.Close()
-		wait := w.edit()
-		w.taps.Over(0, 1)
-		wait()
+		w.edit()
+		w.taps.TermEnded(0, 1)
 		rest(time.Hour)
 		if got := fmt.Sprint(w.texts("/edited")); got != "[]" {
 			t.Errorf("told %v after the end", got)
@@ -97,7 +91,7 @@ func TestEditedRuleIsNotToldAgain(t *testing.T) {
 		rest(time.Second)
 		edited := tapRule("well", dispatch.SourceChannelMessage)
 		edited.URL = "http://backend/edited"
-		if err := w.taps.Set([]dispatch.Rule{edited, tapRule("behind", dispatch.SourceChannelMessage)}); err != nil {
+		if err := w.taps.Replace("demo", []dispatch.Rule{edited, tapRule("behind", dispatch.SourceChannelMessage)}); err != nil {
 			t.Fatal(err)
 		}
 		w.publish("room", "e")

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/dispatch/internal/policy"
+	"innkeeper/transport/dispatch/internal/health"
 )
 
 // TestLingerEndsWhileAChannelIsRefused publishes a message while the rule waits for more to batch and a refused channel waits for its next
@@ -78,7 +78,7 @@ func TestNewChannelOvertakesRefusedOnes(t *testing.T) {
 		}
 		rest(5 * time.Minute)
 		w.publish("room", "good")
-		rest(policy.RetryMax + time.Second)
+		rest(health.RetryMax + time.Second)
 		if got := fmt.Sprint(w.texts("/all")); got != "[good]" {
 			t.Errorf("accepted %s", got)
 		}

@@ -118,8 +118,8 @@ func (l *Lifecycle) publish(ctx context.Context, e *dispatch.Event) error {
 	return l.Gateway().PublishMeta(ctx, e.App, gateway.MetaChannelLifecycle, "channel."+e.Kind.String(), e.ID, d)
 }
 
-// Complain reports on an app's [meta]log that one of its rules fails; nil: that it no longer does.
-func (l *Lifecycle) Complain(app, rule string, failure error) {
+// ReportRule reports on an app's [meta]log that one of its rules fails; nil: that it no longer does.
+func (l *Lifecycle) ReportRule(app, rule string, failure error) {
 	if app == "" {
 		return
 	}

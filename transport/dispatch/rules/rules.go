@@ -1,192 +1,150 @@
-// Package rules supplies a node's dispatcher and taps with the integration rules of all apps: those of the configuration and
-// those made at run time, as they change. It also brings what rules and channels go through to the apps' metachannels.
+// Package rules supplies a node's delivery engines with the rules of all apps: those of the configuration and those created at run time, as
+// they change. It also publishes the lifecycle of channels and the failures of rules on the apps' metachannels.
 //
 //   - rules.go: which rules are served.
-//   - lifecycle.go: openings and closings of channels, and failing rules, on metachannels.
+//   - lifecycle.go: the metachannels.
 package rules
 
 import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 )
 
-// Dispatcher serves the rules about events in the log.
-type Dispatcher interface {
-	Put(dispatch.Rule) error
-	Remove(app, id string)
+// Engines serve the rules of all sources. Calls do not overlap.
+type Engines interface {
+	// Replace sets all rules of an app.
+	Replace(app string, rules []dispatch.Rule) error
+	// Pause stops the rules of an app until the next Replace, and keeps their undelivered events.
+	Pause(app string)
 }
 
-// Config is what a Set is made of.
+// Config holds the dependencies of a Set.
 type Config struct {
-	// Dispatcher is called once Begin was.
-	Dispatcher func() Dispatcher
-	// Taps serve the rules about messages, presence and occupancy.
-	Taps interface{ Set([]dispatch.Rule) error }
-	// Configured are the rules of the configuration.
+	Engines Engines
+	// Configured returns the rules of the configuration.
 	Configured func() []dispatch.Rule
-	// Made are the rules of an app in the log that are on and can be served.
-	Made      func(*auth.App) []dispatch.Rule
+	// Made returns the rules of an app in the log that are enabled and can be served.
+	Made func(*auth.App) []dispatch.Rule
+	// Retained reports whether an app has disappeared from the configuration, and its data is kept.
+	Retained  func(app string) bool
 	Lifecycle *Lifecycle
 	Logger    *slog.Logger
 }
 
-// Set is what rules a node serves. It is safe for concurrent use after Begin.
+// Set holds the rules that a node serves, by app. It is safe for concurrent use.
 type Set struct {
-	c       Config
-	feeding atomic.Bool // the rule of Lifecycle is served
+	c Config
 
-	changing   sync.Mutex // held by Apply and Reload
-	configured []ruleName // of the configuration, those that the dispatcher serves, without the rule of Lifecycle
-
-	configuredTaps []dispatch.Rule
-	storedTaps     map[string][]dispatch.Rule // by app in the log
+	mu                 sync.Mutex
+	configured, stored map[string][]dispatch.Rule
+	paused             map[string]bool
+	feeding            bool // the rule of Lifecycle is served
 }
 
-type ruleName struct{ app, id string }
-
-func namesOf(rules []dispatch.Rule) (names []ruleName) {
-	for i := range rules {
-		if r := &rules[i]; r.Deliver == nil { // apps in the log may need the feed even if the configuration does not
-			names = append(names, ruleName{r.App, r.ID})
-		}
-	}
-	return names
+// New returns a Set that serves no rules before the first Reload.
+func New(c Config) *Set {
+	return &Set{c: c, configured: map[string][]dispatch.Rule{}, stored: map[string][]dispatch.Rule{}, paused: map[string]bool{}}
 }
 
-// New makes a Set.
-func New(c Config) *Set { return &Set{c: c, storedTaps: map[string][]dispatch.Rule{}} }
-
-// Begin has the taps serve the rules of the configuration, and returns those that the dispatcher begins with.
-func (s *Set) Begin() (events []dispatch.Rule, err error) {
-	configured := s.c.Configured()
-	if s.c.Lifecycle.configured() {
-		configured = append(configured, s.c.Lifecycle.Feed())
-		s.feeding.Store(true)
-	}
-	taps, events := split(configured)
-	s.configured, s.configuredTaps = namesOf(events), taps
-	return events, s.c.Taps.Set(taps)
-}
-
-// Reload serves the rules that the configuration has now. A rule that is gone loses its cursor, as after a restart.
+// Reload serves the current rules of the configuration, and those of the stored apps, which keys of the configuration may sign.
 func (s *Set) Reload(stored func() map[string]auth.App) (err error) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	configured := s.c.Configured()
-	if s.c.Lifecycle.configured() {
-		configured = append(configured, s.c.Lifecycle.Feed())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := slices.Concat(slices.Collect(maps.Keys(s.configured)), slices.Collect(maps.Keys(s.stored)), slices.Collect(maps.Keys(s.paused)))
+	clear(s.configured)
+	clear(s.stored)
+	var apps []string // in the order of the configuration, which the status shows
+	for app, rules := range dispatch.ByApp(s.c.Configured()) {
+		apps, s.configured[app] = append(apps, app), rules
 	}
-	taps, events := split(configured)
-	there := map[ruleName]bool{}
-	for _, r := range events {
-		there[ruleName{r.App, r.ID}] = true
-		if r.Deliver != nil && s.feeding.Swap(true) {
-			continue
-		}
-		err = errors.Join(err, s.c.Dispatcher().Put(r))
-	}
-	for _, name := range s.configured {
-		if !there[name] {
-			s.c.Dispatcher().Remove(name.app, name.id)
-		}
-	}
-	s.configured, s.configuredTaps = namesOf(events), taps
-	clear(s.storedTaps)
 	for id, app := range stored() {
-		taps, made := split(s.c.Made(&app)) // keys of the configuration may sign them
-		s.storeTaps(id, taps)
-		for _, r := range made {
-			err = errors.Join(err, s.c.Dispatcher().Put(r))
+		if rules := s.c.Made(&app); len(rules) > 0 {
+			apps, s.stored[id] = append(apps, id), rules
 		}
 	}
-	s.setTaps()
-	return err
-}
-
-// split separates the rules that taps serve from those of the dispatcher.
-func split(rules []dispatch.Rule) (taps, events []dispatch.Rule) {
-	for _, r := range rules {
-		if dispatch.OnEveryNode(r.Source) {
-			taps = append(taps, r)
-		} else {
-			events = append(events, r)
+	done := map[string]bool{}
+	for _, app := range append(apps, before...) {
+		if !done[app] {
+			done[app], err = true, errors.Join(err, s.serve(app))
 		}
 	}
-	return taps, events
+	return errors.Join(err, s.feed(s.c.Lifecycle.configured()))
 }
 
 // Apply serves what has changed between two states of apps in the log. Both maps may omit the apps that have not changed. It reports
 // whether a rule has changed that needs channels to record or report something.
 func (s *Set) Apply(before, now map[string]auth.App) (affectsChannels bool) {
-	s.changing.Lock()
-	defer s.changing.Unlock()
-	tapped := false
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.feed(!s.feeding && anyLifecycle(now))
 	for id := range union(before, now) {
 		was, is := before[id], now[id]
-		if sameRules(&was, &is) {
+		if sameRules(&was, &is) && !s.paused[id] {
 			continue
 		}
 		rulesBefore, rulesNow := s.c.Made(&was), s.c.Made(&is)
-		affectsChannels = affectsChannels || slices.ContainsFunc(rulesBefore, needsChannels) || slices.ContainsFunc(rulesNow, needsChannels)
-		tapsNow, events := split(rulesNow)
-		s.storeTaps(id, tapsNow)
-		there := map[string]bool{} // with the dispatcher
-		for _, r := range events {
-			there[r.ID] = true
-			if err := s.c.Dispatcher().Put(r); err != nil {
-				s.c.Logger.Error("a rule cannot be served", "app", r.App, "rule", r.ID, "err", err)
-			}
+		affectsChannels = affectsChannels || s.paused[id] || slices.ContainsFunc(slices.Concat(rulesBefore, rulesNow), needsChannels)
+		if len(rulesBefore)+len(rulesNow)+len(s.stored[id]) == 0 && !s.paused[id] {
+			continue
 		}
-		tapsBefore, events := split(rulesBefore)
-		for _, r := range append(events, tapsBefore...) {
-			if !there[r.ID] {
-				s.c.Dispatcher().Remove(r.App, r.ID)
-			}
+		s.stored[id] = rulesNow
+		if len(rulesNow) == 0 {
+			delete(s.stored, id)
 		}
-		tapped = tapped || len(tapsNow) > 0 || len(tapsBefore) > 0
+		err = errors.Join(err, s.serve(id))
 	}
-	if tapped {
-		s.setTaps()
-	}
-	if !s.feeding.Load() && anyLifecycle(now) {
-		if err := s.c.Dispatcher().Put(s.c.Lifecycle.Feed()); err != nil {
-			s.c.Logger.Error("lifecycle events cannot be announced", "err", err)
-			return affectsChannels
-		}
-		s.feeding.Store(true)
+	if err != nil {
+		s.c.Logger.Error("some rules could not be activated", "err", err)
 	}
 	return affectsChannels
+}
+
+// Release discards the paused rules of those among some apps that are no longer retained.
+func (s *Set) Release(apps []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, app := range apps {
+		if s.paused[app] {
+			s.serve(app) // it has no rules that could be invalid
+		}
+	}
+}
+
+// serve passes the rules of an app to the engines. A stored rule replaces one of the configuration that has its ID.
+func (s *Set) serve(app string) error {
+	rules := slices.DeleteFunc(slices.Clone(s.configured[app]), func(r dispatch.Rule) bool {
+		return slices.ContainsFunc(s.stored[app], func(other dispatch.Rule) bool { return other.ID == r.ID })
+	})
+	rules = append(rules, s.stored[app]...)
+	if len(rules) == 0 && s.c.Retained(app) {
+		s.paused[app] = true
+		s.c.Engines.Pause(app)
+		return nil
+	}
+	delete(s.paused, app)
+	return s.c.Engines.Replace(app, rules)
+}
+
+// feed starts the rule of Lifecycle when it is first needed. It never stops, because apps in the log may need it later.
+func (s *Set) feed(needed bool) error {
+	if s.feeding || !needed {
+		return nil
+	}
+	err := s.c.Engines.Replace(dispatch.AllApps, []dispatch.Rule{s.c.Lifecycle.Feed()})
+	s.feeding = err == nil
+	return err
 }
 
 // needsChannels is false for the sources whose events the log records in any case.
 func needsChannels(r dispatch.Rule) bool {
 	return r.Source != dispatch.SourceChannelState && r.Source != dispatch.SourceLimits
-}
-
-func (s *Set) storeTaps(app string, taps []dispatch.Rule) {
-	if len(taps) == 0 {
-		delete(s.storedTaps, app)
-	} else {
-		s.storedTaps[app] = taps
-	}
-}
-
-// setTaps has the taps serve all rules that are theirs, of the configuration and of the log.
-func (s *Set) setTaps() {
-	taps := slices.Clone(s.configuredTaps)
-	for _, own := range s.storedTaps {
-		taps = append(taps, own...)
-	}
-	if err := s.c.Taps.Set(taps); err != nil {
-		s.c.Logger.Error("some message, presence or occupancy rules could not be activated", "err", err)
-	}
 }
 
 func union(a, b map[string]auth.App) map[string]bool {

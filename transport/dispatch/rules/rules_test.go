@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -17,31 +19,30 @@ import (
 
 // node has what a Set and a Lifecycle need of one.
 type node struct {
-	dispatcher, taps []string // ids of rules
-	apps             map[string]auth.App
+	served     map[string]string // by app
+	calls      int               // of Replace
+	configured []dispatch.Rule
+	retained   bool
+	apps       map[string]auth.App
 
 	mu        sync.Mutex
 	published []string
 	fail      error
 }
 
-func (n *node) Put(r dispatch.Rule) error {
-	n.Remove(r.App, r.ID)
-	n.dispatcher = append(n.dispatcher, r.ID)
-	return nil
-}
-
-func (n *node) Remove(_, id string) {
-	n.dispatcher = slices.DeleteFunc(n.dispatcher, func(one string) bool { return one == id })
-}
-
-func (n *node) Set(list []dispatch.Rule) error {
-	n.taps = nil
+func (n *node) Replace(app string, list []dispatch.Rule) error {
+	n.served[app] = ""
 	for _, r := range list {
-		n.taps = append(n.taps, r.ID)
+		n.served[app] += r.ID + ":" + strings.TrimPrefix(r.Source, "channel.") + ";"
 	}
+	if len(list) == 0 {
+		delete(n.served, app)
+	}
+	n.calls++
 	return nil
 }
+
+func (n *node) Pause(app string) { n.served[app] = "paused" }
 
 func (n *node) QueryRegion(context.Context, string, string, string) (r frame.QueryResult, err error) {
 	return r, n.fail
@@ -60,7 +61,7 @@ func (n *node) Announce(app, meta, event string, _ any) {
 
 // start makes the rules of a node whose configuration has the rules given, all of the app demo.
 func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
-	n := &node{}
+	n := &node{served: map[string]string{}, configured: configured}
 	l := &rules.Lifecycle{
 		Configured: map[string]bool{"demo": false}, Apps: func() map[string]auth.App { return n.apps },
 		App: func(id string) (auth.App, bool) {
@@ -70,8 +71,8 @@ func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
 		Gateway: func() rules.Gateway { return n }, Site: func() string { return "site" },
 	}
 	return n, rules.New(rules.Config{
-		Dispatcher: func() rules.Dispatcher { return n }, Taps: n, Lifecycle: l, Logger: slog.New(slog.DiscardHandler),
-		Configured: func() []dispatch.Rule { return configured },
+		Engines: n, Retained: func(string) bool { return n.retained }, Lifecycle: l, Logger: slog.New(slog.DiscardHandler),
+		Configured: func() []dispatch.Rule { return n.configured },
 		Made: func(app *auth.App) (list []dispatch.Rule) {
 			for _, r := range app.Rules {
 				var kept struct{ Source string }
@@ -84,12 +85,24 @@ func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
 	}), l
 }
 
-func TestRulesFollowTheLog(t *testing.T) {
-	n, set, _ := start(dispatch.Rule{ID: "state", Source: "channel.state"}, dispatch.Rule{ID: "said", Source: "channel.message"})
-	events, err := set.Begin()
-	if err != nil || len(events) != 1 || events[0].ID != "state" || !slices.Equal(n.taps, []string{"said"}) {
-		t.Fatalf("begins with %+v and the taps %q: %v", events, n.taps, err)
+func (n *node) expect(t *testing.T, want string) {
+	t.Helper()
+	if got := fmt.Sprint(n.served); got != want {
+		t.Errorf("the engines serve %s, want %s", got, want)
 	}
+}
+
+func (n *node) reload(t *testing.T, set *rules.Set) {
+	t.Helper()
+	if err := set.Reload(func() map[string]auth.App { return n.apps }); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestRulesFollowTheLog(t *testing.T) {
+	n, set, _ := start(dispatch.Rule{ID: "said", App: "demo", Source: "channel.message"})
+	n.reload(t, set)
+	n.expect(t, "map[demo:said:message;]")
 	made := func(list ...auth.Rule) map[string]auth.App {
 		return map[string]auth.App{"shop": {ID: "shop", Rules: list}}
 	}
@@ -98,23 +111,44 @@ func TestRulesFollowTheLog(t *testing.T) {
 	}
 	off := rule("two", "channel.message")
 	off.Disabled = true
-	states := []struct {
-		apps             map[string]auth.App
-		dispatcher, taps []string
+	for _, s := range []struct {
+		apps  map[string]auth.App
+		want  string
+		calls int // only for the app that has changed, and once for the feed
 	}{
-		{made(rule("one", "channel.state"), rule("two", "channel.message")), []string{"one"}, []string{"said", "two"}},
-		{made(rule("one", "channel.message"), off), nil, []string{"said", "one"}},
-		{made(rule("one", "channel.lifecycle")), []string{"one", "[meta]channel.lifecycle"}, []string{"said"}},
-		{nil, []string{"[meta]channel.lifecycle"}, []string{"said"}},
-	}
-	for i, s := range states {
+		{made(rule("one", "channel.state"), rule("two", "channel.message")), "map[demo:said:message; shop:one:state;two:message;]", 1},
+		{made(rule("one", "channel.message"), off), "map[demo:said:message; shop:one:message;]", 1},
+		{made(rule("one", "channel.lifecycle")), "map[:[meta]channel.lifecycle:lifecycle; demo:said:message; shop:one:lifecycle;]", 2},
+		{nil, "map[:[meta]channel.lifecycle:lifecycle; demo:said:message;]", 1},
+	} {
 		before := n.apps
-		n.apps = s.apps
+		n.apps, n.calls = s.apps, 0
 		set.Apply(before, n.apps)
-		if !slices.Equal(n.dispatcher, s.dispatcher) || !slices.Equal(n.taps, s.taps) {
-			t.Errorf("state %d: the dispatcher has %q and the taps %q, want %q and %q", i, n.dispatcher, n.taps, s.dispatcher, s.taps)
+		n.expect(t, s.want)
+		if n.calls != s.calls {
+			t.Errorf("%s took %d calls, want %d", s.want, n.calls, s.calls)
 		}
 	}
+}
+
+func TestRulesOfARetainedAppArePaused(t *testing.T) {
+	rule := dispatch.Rule{ID: "said", App: "demo", Source: "channel.message"}
+	n, set, _ := start(rule)
+	n.reload(t, set)
+	for _, returns := range []bool{true, false} {
+		n.configured, n.retained = nil, true
+		n.reload(t, set)
+		set.Release([]string{"demo"})
+		n.expect(t, "map[demo:paused]")
+		n.retained = false
+		if returns {
+			n.configured = []dispatch.Rule{rule}
+			n.reload(t, set)
+			n.expect(t, "map[demo:said:message;]")
+		}
+	}
+	set.Release([]string{"demo"})
+	n.expect(t, "map[]")
 }
 
 func TestLifecycleOnMetachannels(t *testing.T) {
@@ -140,9 +174,9 @@ func TestLifecycleOnMetachannels(t *testing.T) {
 
 func TestFailingRulesAreReported(t *testing.T) {
 	n, _, l := start()
-	l.Complain("demo", "hook", errors.New("503"))
-	l.Complain("demo", "hook", nil)
-	l.Complain("", "hook", nil)
+	l.ReportRule("demo", "hook", errors.New("503"))
+	l.ReportRule("demo", "hook", nil)
+	l.ReportRule("", "hook", nil)
 	if want := []string{"demo log rule.failed", "demo log rule.recovered"}; !slices.Equal(n.published, want) {
 		t.Errorf("published %q, want %q", n.published, want)
 	}

@@ -129,6 +129,7 @@ func (r *Reconciler) updateIncarnations(changes tables.Changes) {
 		r.applyClusterApps(nil)
 	}
 	if len(changed) > 0 {
+		r.cfg.Rules.Set.Release(changed)
 		r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
 	}
 }

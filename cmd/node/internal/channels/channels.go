@@ -44,7 +44,7 @@ type Config struct {
 	Limits    *enforcer.Enforcer
 	Budget    *budget.Manager
 	Brake     *brake.Controller
-	Taps      *messages.Taps
+	Rules     *messages.Engine
 	Hooks     *hook.Set
 	Lifecycle *rules.Lifecycle
 	Console   *console.Hub
@@ -101,7 +101,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd,
-		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, Observer: cfg.Taps, Settings: cfg.Settings.Of,
+		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
 		CheckFence: fences{view.Store.Workers()}.check,

@@ -25,6 +25,8 @@ type Config struct {
 	Accounting *accounting.Accounting
 	Monitor    *monitor.Monitor
 	Tenancy    *tenancy.Service
+	// Undelivered implements provision.Config.Undelivered.
+	Undelivered func(ctx context.Context, app string) bool
 }
 
 // API provides the operations on apps, limits, usage and configuration files.
@@ -57,7 +59,7 @@ func (a *API) newProvisioning() *provision.Service {
 		Features: view.Log,
 		Blocks:   provision.Blocks{List: a.cfg.Catalog.Keys.Blocks},
 		Cluster:  func() string { return store.View().ClusterID },
-		Occupied: func(app string) bool { return store.Channels().HasOccupied(app) || store.Channels().HasMembers(app) },
+		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
 	})
 }
 

@@ -1,5 +1,5 @@
-// Package delivery connects the rules of all apps to the engines that serve them: the dispatcher for events in the partition log, the taps
-// for channel messages, and the before-publish hooks.
+// Package delivery connects the rules of all apps to the engines that serve them: one for the events in the partition log, one for
+// channel messages, and the before-publish hooks.
 package delivery
 
 import (
@@ -17,6 +17,7 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
@@ -39,7 +40,7 @@ type Config struct {
 // Delivery is needed by the data plane and also reads from it, so Bind must be called before the cluster starts.
 type Delivery struct {
 	Lifecycle *rules.Lifecycle
-	Taps      *messages.Taps
+	Messages  *messages.Engine
 	Hooks     *hook.Set
 	Rules     *rules.Set
 
@@ -63,14 +64,14 @@ func New(env *component.Env, cfg Config) *Delivery {
 		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps, App: cfg.Catalog.Authority.App,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
 	}
-	d.Taps = messages.New(messages.Config{
-		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Complain: d.Lifecycle.Complain,
+	d.Messages = messages.New(messages.Config{
+		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})
 	d.Rules = rules.New(rules.Config{
-		Dispatcher: func() rules.Dispatcher { return d.Dispatcher }, Taps: d.NodeRules(), Lifecycle: d.Lifecycle, Logger: env.Logger,
-		Configured: d.source.configured, Made: d.source.stored,
+		Engines: engines{d}, Lifecycle: d.Lifecycle, Logger: env.Logger,
+		Configured: d.source.configured, Made: d.source.stored, Retained: d.source.retained,
 	})
 	return d
 }
@@ -79,16 +80,16 @@ func New(env *component.Env, cfg Config) *Delivery {
 func (d *Delivery) Bind(plane *channels.Plane) error {
 	env, view := d.env, d.cfg.View
 	d.local = localChannels{plane.Client(), plane.Host}
-	eventRules, err := d.Rules.Begin()
-	if err != nil {
-		return err
-	}
+	var err error
 	d.Dispatcher, err = events.New(events.Config{
-		Log: d.cfg.Events, Rules: eventRules, Parked: view.Log, Settled: d.source.settled, Unserved: d.source.unserved,
-		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Complain: d.Lifecycle.Complain,
+		Log: d.cfg.Events, Parked: view.Log, Settled: d.source.settled, Keep: d.source.keepsCursor,
+		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Report: d.Lifecycle.ReportRule,
 		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: d.cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	if err != nil {
+		return err
+	}
+	if err := d.Rules.Reload(func() map[string]auth.App { return nil }); err != nil { // the reconciler adds the stored apps
 		return err
 	}
 	view.OnLeadership(d.Dispatcher.Lead)
@@ -105,13 +106,22 @@ func (d *Delivery) Close() {
 	if d.Dispatcher != nil {
 		d.Dispatcher.Close()
 	}
-	d.Taps.Close()
+	d.Messages.Close()
 	d.Hooks.Close()
 }
 
 // ForReconciler returns what the reconciler needs to change the rules. Call it after Bind.
 func (d *Delivery) ForReconciler() apps.Rules {
-	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Taps.Wants, MemberApps: d.Dispatcher.MemberApps}
+	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, MemberApps: d.Dispatcher.MemberApps}
+}
+
+// Memory returns the bytes that deliveries charge to each app.
+func (d *Delivery) Memory() map[string]int64 {
+	apps := d.Dispatcher.Memory()
+	for app, bytes := range d.Messages.Memory() {
+		apps[app] += bytes
+	}
+	return apps
 }
 
 // retention returns how long a channel keeps messages for rules. Zero means as long as there is room.
@@ -134,8 +144,8 @@ func (c *localChannels) counts(ctx context.Context, app, name string) (frame.Cou
 	return r.Counts, err
 }
 
-func (c *localChannels) Told(part uint32, epoch uint64, app, name, serial string) {
-	c.host.Told(part, epoch, app, name, serial)
+func (c *localChannels) Delivered(part uint32, epoch uint64, app, name, serial string) {
+	c.host.Delivered(part, epoch, app, name, serial)
 }
 
 func (c *localChannels) SentOnDisk(app, name string) string { return c.host.SentOnDisk(app, name) }

@@ -13,6 +13,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/hook"
@@ -83,6 +84,21 @@ func (s *ruleSource) unserved(cursor string) bool {
 	return err != nil
 }
 
+// retained reports whether an app has disappeared from the configuration, and its data is kept. The record of such an app is Configured
+// until the leader has noticed that it is missing.
+func (s *ruleSource) retained(id string) bool {
+	state := s.catalog.Incarnations.Of(id).State
+	stored, ok := s.catalog.Authority.App(id)
+	defined := s.env.Live.AppIndex().Has(id) || ok && (stored.Managed || !stored.Extends)
+	return !defined && (state == tenancy.Configured || state == tenancy.Retained)
+}
+
+// keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
+func (s *ruleSource) keepsCursor(cursor string) bool {
+	app, _, _ := strings.Cut(cursor, "/")
+	return s.retained(app) || s.unserved(cursor)
+}
+
 // ignoredRules returns the rules that are enabled but still cannot be served, as failing.
 func (s *ruleSource) ignoredRules() (list []dispatch.RuleStatus) {
 	for cursor, status := range s.ignored.Range {
@@ -100,7 +116,7 @@ func (s *ruleSource) settled(ctx context.Context) error {
 	if err := s.view.Store.ReadIndex(ctx); err != nil {
 		return err
 	}
-	for _, table := range []string{applied.Table, authority.TableApps} {
+	for _, table := range []string{applied.Table, authority.TableApps, tenancy.Table} {
 		if version := s.view.Store.Tables().Version(table); version > 0 {
 			if err := s.view.Tables.Wait(ctx, table, version); err != nil {
 				return err
@@ -110,32 +126,51 @@ func (s *ruleSource) settled(ctx context.Context) error {
 	return nil
 }
 
+// engines passes each rule to the engine for its source. It implements rules.Engines.
+type engines struct{ d *Delivery }
+
+func (e engines) Replace(app string, rules []dispatch.Rule) error {
+	var events, messages, hooks []dispatch.Rule
+	for _, r := range rules {
+		switch {
+		case dispatch.IsTap(r.Source):
+			messages = append(messages, r)
+		case r.Source == dispatch.SourceBeforePublish:
+			hooks = append(hooks, r)
+		default:
+			events = append(events, r)
+		}
+	}
+	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
+}
+
+// Pause removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
+func (e engines) Pause(app string) {
+	e.d.Hooks.Replace(app, nil)
+	e.d.Messages.Pause(app)
+	e.d.Dispatcher.Replace(app, nil)
+}
+
 // NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
 type NodeRules struct {
-	taps   *messages.Taps
-	hooks  *hook.Set
-	source *ruleSource
+	messages *messages.Engine
+	hooks    *hook.Set
+	source   *ruleSource
 }
 
 // NodeRules returns the rules that every node serves.
-func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Taps, d.Hooks, d.source} }
-
-func (n NodeRules) Set(rules []dispatch.Rule) error {
-	hooks := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return dispatch.IsTap(r.Source) })
-	taps := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return !dispatch.IsTap(r.Source) })
-	return errors.Join(n.hooks.Replace(hooks), n.taps.Set(taps))
-}
+func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Messages, d.Hooks, d.source} }
 
 func (n NodeRules) Status() []dispatch.RuleStatus {
-	return slices.Concat(n.taps.Status(), n.hooks.Status(), n.source.ignoredRules())
+	return slices.Concat(n.messages.Status(), n.hooks.Status(), n.source.ignoredRules())
 }
 
 func (n NodeRules) Retry(app, id string) bool {
-	return n.taps.Retry(app, id) || n.hooks.Probe(app, id) != nil
+	return n.messages.Retry(app, id) || n.hooks.Probe(app, id) != nil
 }
 
 func (n NodeRules) Probe(app, id string) *dispatch.Probe {
-	if p := n.taps.Probe(app, id); p != nil {
+	if p := n.messages.Probe(app, id); p != nil {
 		return p
 	}
 	return n.hooks.Probe(app, id)

@@ -235,7 +235,7 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 		return nil, err
 	}
 	file, app, was, err := s.look(id)
-	if err == nil && file == nil && len(stateRules(&app)) > 0 && s.c.Occupied != nil {
+	if err == nil && file == nil && s.needsRetiring(&app) {
 		if err := s.retire(r.Context(), id); err != nil {
 			return nil, err
 		}

@@ -123,9 +123,11 @@ type Config struct {
 	Node   string
 	// Cluster is the id of the cluster, "" while the node belongs to none.
 	Cluster func() string
-	// Occupied reports whether an app has occupied channels. If it is nil, deleting an app does not wait for its last events.
+	// Occupied reports whether an app has occupied or open channels in the log. If it is nil, deleting an app does not wait for its last events.
 	Occupied func(app string) bool
 	Logger   *slog.Logger // required with Occupied
+	// Undelivered reports whether a node may hold undelivered messages, presence changes or counts for an app's rules. It may be nil.
+	Undelivered func(ctx context.Context, app string) bool
 }
 
 // Service does the operations. It is safe for concurrent use.

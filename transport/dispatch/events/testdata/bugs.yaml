@@ -7,8 +7,8 @@
   in: ./cmd/node
   says: was never received
 - name: what a receiver refused is passed over
-  file: pump.go
-  old: 'l.busy, l.tried = 0, l.busy'
-  new: 'p.sent(now, lane)'
+  file: queue.go
+  old: 'l.inFlight, l.retry = 0, l.inFlight'
+  new: 'q.sent(now, lane); if err != nil { return }'
   run: TestAllKilled
   want: G4

@@ -1,0 +1,79 @@
+package events
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/dispatch/internal/runner"
+)
+
+// cleanupInterval is how often the leader checks whether the cursors that Config.Keep has protected are still needed.
+const cleanupInterval = time.Minute
+
+// cleanUp drops the cursors and parked events of rules that no longer exist, because a cursor keeps the log from discarding events.
+func (t *term) cleanUp() {
+	if !t.awaitRules() {
+		return
+	}
+	for name := range t.config.Log.Cursors() {
+		t.dropUnused(name)
+	}
+	if t.config.Parked != nil {
+		rows, _ := t.config.Parked.Rows(ParkedTable)
+		for _, row := range rows {
+			t.dropUnused(row.Key)
+		}
+	}
+	for runner.Sleep(t.Ctx, cleanupInterval) {
+		for name := range t.kept.Range {
+			if name := name.(string); t.serves(name) || !t.config.Keep(name) && t.awaitRules() {
+				t.kept.Delete(name)
+				t.dropUnused(name)
+			}
+		}
+	}
+}
+
+// awaitRules waits until this node knows all existing rules. It returns false if the term ends first.
+func (t *term) awaitRules() bool {
+	return t.config.Settled == nil || t.config.retry(t.Ctx, "know all rules", t.config.Settled) == nil
+}
+
+// serves reports whether a rule has a cursor of that name.
+func (t *term) serves(cursor string) bool {
+	app, _, _ := strings.Cut(cursor, "/")
+	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Cursor() == cursor })
+}
+
+// dropUnused drops a cursor and then its parked events, unless they are needed. It checks that before each attempt.
+func (t *term) dropUnused(name string) {
+	c := t.config
+	c.retry(t.Ctx, "drop cursor", func(ctx context.Context) error {
+		if _, exists := c.Log.Cursor(name); !exists || ctx.Err() != nil || t.serves(name) {
+			return nil
+		}
+		if c.Keep != nil && c.Keep(name) {
+			t.kept.Store(name, nil)
+			return nil
+		}
+		err := c.Log.DropCursor(ctx, name)
+		if err == nil {
+			c.Logger.Info("dropped the cursor of a removed rule", "cursor", name)
+		}
+		return err
+	})
+	if c.Parked == nil {
+		return
+	}
+	c.retry(t.Ctx, "drop parked events", func(ctx context.Context) error {
+		row, exists := c.Parked.Row(ParkedTable, name)
+		if _, hasCursor := c.Log.Cursor(name); !exists || hasCursor || t.serves(name) {
+			return nil
+		}
+		_, err := c.Parked.Swap(ctx, tables.Put{Table: ParkedTable, Key: name}, row.Version, true)
+		return err
+	})
+}

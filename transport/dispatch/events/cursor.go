@@ -1,0 +1,125 @@
+package events
+
+import (
+	"context"
+	"time"
+
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/runner"
+)
+
+// origin is where the next session of a rule begins.
+type origin struct {
+	after    uint64 // the position of a new cursor
+	gapFrom  uint64 // if not 0, the target first receives a marker for the events from here to after
+	replayed bool   // the cursor was moved back, and the events within the gap are sent too
+	current  bool   // the local copy of the cursor is up to date, so the log need not confirm it
+
+	mayBeInFlight bool     // the target may still be working on requests of another node or an earlier session
+	takeover      takeover // the remaining delay of a session that was idle
+}
+
+// start runs a rule during a term.
+func (t *term) start(w, predecessor *runner.Worker, current bool) {
+	from := origin{after: w.Rule.After, gapFrom: w.Rule.GapFrom, current: current, mayBeInFlight: true}
+	w.Start(t.Group, predecessor, func(s *runner.Session) (idle bool) {
+		d := &driver{Session: s, config: t.config, term: t, row: parkedRow{store: t.config.Parked, key: s.Rule.Cursor()}}
+		missed, err := d.open(from)
+		if err != nil {
+			return false
+		}
+		idle = s.Run(d)
+		from = d.close(idle, missed)
+		return idle
+	})
+	w.Wake()
+}
+
+// open creates the queue from the rule's cursor and parked events. It returns the gap with which the queue begins, whose To is 0 if there is
+// none. It fails only if the worker is stopped.
+func (d *driver) open(from origin) (missed dispatch.Event, err error) {
+	c, rule := d.config, &d.Rule
+	cursor, created, missed, err := d.findCursor(from)
+	if err != nil {
+		return missed, err
+	}
+	q := newQueue(limits{
+		lanes: rule.Lanes, batch: rule.Batch, window: c.Window, timeout: rule.Timeout, linger: max(rule.Linger, 0),
+		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach,
+	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
+	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
+	if delay := health.TakeoverDelay(rule.Timeout, c.LeaseTTL); delay > 0 && from.mayBeInFlight && !created {
+		_, last, _ := c.Log.Read(rule.App, cursor, 0)
+		q.takeover = takeover{last: last, until: time.Now().Add(delay)}
+	}
+	q.parking.takeover = q.takeover.until
+	if missed.To > 0 {
+		q.gap.open(time.Now(), missed, rule.App)
+	}
+	if !from.replayed {
+		d.skip = missed.To
+	}
+	return missed, c.retry(d.Parent, "read parked events", func(context.Context) error {
+		channels, err := d.row.load(rule.App)
+		if created { // the row is left over from before the rule was disabled or deleted
+			q.parking.dirty = d.row.saved != nil
+			return nil
+		}
+		q.parking.restore(channels, cursor, rule.Matches)
+		return err
+	})
+}
+
+// findCursor returns the rule's cursor, which it creates if there is none, and the gap that the target must learn of first.
+//
+// Until the target has accepted the marker, the cursor stands one event before the end of the gap. That is how the next leader knows of it.
+func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed dispatch.Event, err error) {
+	name, log, after := d.Rule.Cursor(), d.config.Log, from.after
+	if from.gapFrom > 0 {
+		after--
+	}
+	cursor, existed := log.Cursor(name)
+	err = d.config.retry(d.Parent, "ensure cursor", func(ctx context.Context) (err error) {
+		if existed && from.current {
+			return nil
+		}
+		cursor, err = log.EnsureCursor(ctx, name)
+		if err != nil || existed || after <= cursor {
+			return err
+		}
+		cursor = after
+		return log.SetCursor(ctx, name, after)
+	})
+	switch {
+	case err != nil:
+	case from.gapFrom > 0 && (!existed || cursor == after || from.replayed):
+		missed = log.Gap(from.gapFrom, max(from.after, cursor))
+	case !existed && 0 < after && after < cursor: // events expired before the cursor was created
+		if position, _ := log.Progress(d.Rule.App, after); position < cursor {
+			missed = log.Gap(after+1, cursor)
+		}
+	}
+	return cursor, !existed, missed, err
+}
+
+// close performs a requested replay, now that no commit is in flight, and returns where the next session begins.
+func (d *driver) close(idle bool, missed dispatch.Event) origin {
+	q, next := d.queue, origin{after: d.Rule.After, gapFrom: d.Rule.GapFrom}
+	switch {
+	case idle:
+		return origin{after: max(next.after, q.committed), current: true, takeover: q.takeover}
+	case d.replay != nil:
+		next = origin{after: next.after, replayed: true}
+		if !q.gap.covers(&missed) {
+			next.after, next.gapFrom = missed.To, missed.From
+		}
+		d.replay.done <- bounded(d.Parent, func(ctx context.Context) error {
+			return d.config.Log.RewindCursor(ctx, d.Rule.Cursor(), d.replay.cursor)
+		})
+	case d.dropped > next.after:
+		next = origin{after: d.dropped}
+	}
+	next.mayBeInFlight = q.inFlight() > 0 || time.Now().Before(q.takeover.until) // canceled requests remain in flight
+	return next
+}

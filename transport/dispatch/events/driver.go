@@ -1,0 +1,216 @@
+package events
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/runner"
+)
+
+// Estimates of what a rule holds, in bytes. The log has the only copy of a waiting event, so a rule holds just its seq.
+const (
+	waitingEventBytes  = 20  // in a lane and in the prefix, with spare capacity
+	parkedEventBytes   = 250 // a decoded copy
+	inFlightEventBytes = 700 // decoded, and encoded as an item and in a request body
+)
+
+// errNoLease means that a request was not made. The term is about to end.
+var errNoLease = errors.New("this node does not hold its lease")
+
+// driver performs the reads, requests and commits of one queue. A queue only moves forward, so a replay needs a new driver.
+type driver struct {
+	*runner.Session
+	config *Config
+	term   *term
+	queue  *queue
+	row    parkedRow // used by the one commit in flight
+
+	unread    bool   // the app may have events after the queue's position
+	advanceTo uint64 // the position may move here although the app has no event here
+	skip      uint64 // events up to here belong to a gap of which nothing is sent
+	exhausted bool   // a full parked set has been logged
+
+	// Each of these ends the session.
+	replay  *replay
+	dropped uint64 // the seq whose commit found that the cursor is gone
+	stale   bool   // someone else has changed the row
+}
+
+// Step implements runner.Driver.
+func (d *driver) Step(now time.Time, woken bool) runner.Next {
+	q := d.queue
+	if d.replay != nil || d.dropped > 0 || d.stale || q.lost {
+		return runner.Next{Stop: true}
+	}
+	d.read(now, woken)
+	if marker := q.nextGap(now); marker != nil {
+		d.sendGap(*marker)
+	}
+	if retry := q.nextRetry(now); retry != nil {
+		d.sendRetry(retry)
+	}
+	for {
+		q.throttled = d.SetWaitingBytes(waitingEventBytes*q.prefix.held() + parkedEventBytes*q.parking.size())
+		lane, batch, ok := q.next(now)
+		if !ok {
+			break
+		}
+		d.sendBatch(lane, batch)
+	}
+	if seq, ok := q.commit(now); ok {
+		d.commit(seq)
+	}
+	progress := q.progress()
+	d.SetProgress(progress)
+	if progress.ParkedFull && !d.exhausted {
+		d.Warn("the parked set is full, so rejected events will block other channels; fix the target or run innkeeper rules skip",
+			"channels", progress.ParkedChannels, "events", progress.ParkedEvents)
+	}
+	d.exhausted = progress.ParkedFull
+	return runner.Next{Deadline: q.deadline(), Idle: !d.unread && q.idle(), Stop: q.lost}
+}
+
+// send starts a request, unless this node has lost its lease or the batch is empty. done is not called if the session has canceled it.
+func (d *driver) send(batch []dispatch.Event, done func(now time.Time, err error)) {
+	bytes := 0
+	for i := range batch {
+		bytes += inFlightEventBytes + 4*(len(batch[i].Channel)+len(batch[i].User)+len(batch[i].Limit))
+	}
+	d.AddInFlightBytes(bytes)
+	d.Go(func() error {
+		if len(batch) == 0 {
+			return nil
+		}
+		if d.config.Holds != nil && !d.config.Holds() {
+			return errNoLease
+		}
+		d.CountAttempt()
+		return d.Sink.Send(d.Ctx, batch)
+	}, func(now time.Time, err error) {
+		d.AddInFlightBytes(-bytes)
+		if err == nil || d.Ctx.Err() == nil {
+			done(now, err)
+		}
+	})
+}
+
+func (d *driver) sendBatch(lane int, batch []dispatch.Event) {
+	d.send(batch, func(now time.Time, err error) {
+		switch err {
+		case nil:
+			d.queue.sent(now, lane)
+			d.CountSent(len(batch), batch[len(batch)-1].Seq)
+		case errNoLease:
+			d.queue.aborted(now, lane, d.config.Rand())
+		default:
+			d.queue.failed(now, lane, err, d.config.Rand())
+		}
+		d.report(now, err)
+	})
+}
+
+// sendGap sends the marker of a gap. With a format that has none, the gap is only logged and counted.
+func (d *driver) sendGap(marker dispatch.Event) {
+	if d.queue.gap.backoff.Failures == 0 {
+		d.Warn("events skipped for a target: they expired before it accepted them, or its rule was disabled", "from", marker.From, "to", marker.To)
+	}
+	var batch []dispatch.Event
+	if d.Rule.Format.MarksGaps() {
+		batch = append(batch, marker)
+	}
+	d.send(batch, func(now time.Time, err error) {
+		d.queue.gapDone(now, batch != nil, err, d.config.Rand())
+		if err == nil {
+			d.CountGap()
+		}
+		d.report(now, err)
+	})
+}
+
+// sendRetry sends the leading events of a parked channel, or the marker that replaces them.
+func (d *driver) sendRetry(retry *parkedRetry) {
+	c, batch := retry.channel, retry.events
+	first, last := batch[0].Seq, batch[len(batch)-1].Seq
+	retry.silent = retry.skip && (retry.silent || !d.Rule.Format.MarksGaps())
+	if retry.silent {
+		batch = nil
+	} else if retry.skip {
+		batch = []dispatch.Event{d.config.Log.Gap(first, last)}
+		batch[0].App = d.Rule.App
+	}
+	d.send(batch, func(now time.Time, err error) {
+		if err != nil {
+			d.retryFailed(now, c, err)
+			return
+		}
+		d.queue.retryAccepted(now)
+		if retry.skip {
+			d.CountSkipped(uint64(len(retry.events)))
+			d.CountGap()
+			d.Warn("parked events skipped by an operator", "channel", c.name, "events", len(retry.events), "from", first, "to", last, "gap_marker", !retry.silent)
+		} else {
+			d.CountSent(len(batch), last)
+		}
+		if !retry.skip && len(c.events) == 0 && c.confirmed {
+			d.config.Logger.Info("parked events delivered", "app", d.Rule.App, "rule", d.Rule.ID, "channel", c.name)
+		}
+		d.report(now, nil)
+	})
+}
+
+func (d *driver) retryFailed(now time.Time, c *parkedChannel, err error) {
+	k, wasConfirmed := &d.queue.parking, c.confirmed
+	if !k.durable && d.config.Parked != nil {
+		k.durable = d.config.Parked.Check(protocol.ParkedEvents).Usable()
+	}
+	if !d.queue.retryFailed(now, err, d.config.Rand()) {
+		d.report(now, err)
+		return
+	}
+	d.CountFailure(now, err)
+	if !wasConfirmed {
+		d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", c.name, "err", err)
+	}
+	d.report(now, nil) // the target itself works
+}
+
+// report passes the result of a request to the session, after the queue has processed it.
+func (d *driver) report(now time.Time, err error) {
+	if q := d.queue; err == nil {
+		d.ReportSuccess(q.failing(), len(q.parking.channels) > 0)
+	} else if err != errNoLease {
+		d.ReportFailure(now, err, q.target.Pause, "from", q.prefix.cursor()+1)
+	}
+}
+
+// commit saves the parked set and then moves the cursor, so that the stored set is never older than the cursor.
+func (d *driver) commit(seq uint64) {
+	k := &d.queue.parking
+	var row []byte
+	save := k.dirty
+	if save {
+		row, k.dirty = k.encode(), false
+	}
+	d.Go(func() error {
+		// The end of the session does not cancel it, because it must not take effect after a replay has moved the cursor back.
+		return bounded(d.Parent, func(ctx context.Context) error {
+			if err := d.row.save(ctx, row, save); err != nil {
+				return err
+			}
+			return d.config.Log.SetCursor(ctx, d.Rule.Cursor(), seq)
+		})
+	}, func(now time.Time, err error) {
+		d.queue.commitDone(now, seq, err, d.config.Rand())
+		k.dirty = k.dirty || save && err != nil
+		d.stale = errors.Is(err, errRowChanged)
+		if errors.Is(err, dispatch.ErrNoCursor) {
+			d.dropped = seq
+		}
+		if err != nil && d.Ctx.Err() == nil {
+			d.config.Logger.Warn("cannot commit a cursor; retrying", "cursor", d.Rule.Cursor(), "seq", seq, "err", err)
+		}
+	})
+}

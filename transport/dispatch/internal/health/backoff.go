@@ -1,0 +1,52 @@
+package health
+
+import (
+	"time"
+
+	"innkeeper/cluster/backoff"
+)
+
+// The delay before a retry starts at RetryMin and doubles up to RetryMax.
+const (
+	RetryMin = 100 * time.Millisecond
+	RetryMax = 20 * time.Second
+)
+
+// Delay returns the delay after a number of consecutive failures. jitter is in [0, 1].
+func Delay(failures int, jitter float64) time.Duration {
+	return backoff.Jitter(backoff.After(failures, RetryMin, RetryMax), jitter)
+}
+
+// Backoff schedules the attempts of one operation. The zero value allows an attempt now.
+type Backoff struct {
+	Failures int       // consecutive
+	Until    time.Time // no attempt before
+}
+
+// Fail records a failed attempt.
+func (b *Backoff) Fail(now time.Time, jitter float64) {
+	b.Failures++
+	b.Until = now.Add(Delay(b.Failures, jitter))
+}
+
+// Expedite allows the next attempt now. If it fails, the delay continues to grow.
+func (b *Backoff) Expedite(now time.Time) {
+	if b.Until.After(now) {
+		b.Until = now
+	}
+}
+
+// DefaultLeaseTTL is how long a node may act without contact with the cluster.
+const DefaultLeaseTTL = 4 * time.Second
+
+// TakeoverDelay returns how long a node waits before it repeats a request that its predecessor may have had in flight.
+//
+// A target can keep working on an abandoned request for as long as its timeout. If it recognized the repeated request and accepted it at
+// once, the channel's next event could overtake the first. With a timeout below the lease, the target has finished before a crashed node
+// is replaced. After a planned move it may not have, but waiting would delay the events of every move.
+func TakeoverDelay(timeout, leaseTTL time.Duration) time.Duration {
+	if timeout < leaseTTL {
+		return 0
+	}
+	return timeout
+}

@@ -1,0 +1,115 @@
+// Package runner runs the rules of a delivery engine. It owns their goroutines, connections, status, memory accounts and failure reports. The
+// engine supplies a [Driver], which connects one rule's queue to a [Session].
+//
+// A [Runtime] has a [Worker] for each rule, indexed by app. A worker has a goroutine from [Worker.Wake] until it has been idle for
+// [SuspendAfter]. That goroutine calls the driver, and each job that the driver starts has a goroutine of its own.
+package runner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"innkeeper/transport/dispatch"
+)
+
+// Config is what the rules of one engine share.
+type Config struct {
+	Sink     dispatch.SinkConfig
+	Defaults dispatch.Defaults
+	// Report is called when a rule's target begins to fail, and with nil when it has recovered. It must not block. Optional.
+	Report func(app, rule string, failure error)
+}
+
+// Runtime holds the rules of all apps. It is safe for concurrent use, except that calls of Replace must not overlap.
+type Runtime struct {
+	config Config
+	memory memoryAccounts
+	added  int // workers that Replace has created
+
+	mu   sync.RWMutex
+	apps map[string][]*Worker // the slices are immutable
+}
+
+// New returns a Runtime without rules.
+func New(c Config) *Runtime {
+	c.Sink.Logger = cmp.Or(c.Sink.Logger, slog.New(slog.DiscardHandler))
+	return &Runtime{config: c, apps: map[string][]*Worker{}, memory: memoryAccounts{apps: map[string]usage{}}}
+}
+
+// Replace sets the rules of an app, and returns its workers before and after. An unchanged rule keeps its worker, and so does one whose new
+// version is invalid. Replace stops the other workers without waiting for them. The caller starts the new ones.
+func (r *Runtime) Replace(app string, rules []dispatch.Rule) (before, after []*Worker, err error) {
+	before = r.Workers(app)
+	for _, rule := range rules {
+		rule = rule.WithDefaults(r.config.Defaults)
+		w := Find(before, rule.ID)
+		if w == nil || !w.Rule.Same(&rule) {
+			created, invalid := r.newWorker(rule)
+			w, err = cmp.Or(created, w), errors.Join(err, invalid)
+		}
+		if w != nil {
+			after = append(after, w)
+		}
+	}
+	r.mu.Lock()
+	r.apps[app] = after
+	if len(after) == 0 {
+		delete(r.apps, app)
+	}
+	r.mu.Unlock()
+	for _, w := range before {
+		if !slices.Contains(after, w) {
+			w.stop()
+		}
+	}
+	return before, after, err
+}
+
+func (r *Runtime) newWorker(rule dispatch.Rule) (*Worker, error) {
+	if err := rule.Validate(); err != nil {
+		return nil, err
+	}
+	sink, err := dispatch.OpenSink(&r.config.Sink, &rule, nil) // report bad settings now instead of at the first event
+	if err != nil {
+		return nil, fmt.Errorf("dispatch: rule %q of app %q: %w", rule.ID, rule.App, err)
+	}
+	sink.Close()
+	rule.WarnOfSecrets(r.config.Sink.Logger)
+	r.added++
+	w := &Worker{Rule: rule, runtime: r, order: r.added, wake: make(chan struct{}, 1), commands: make(chan func(Driver))}
+	w.counters = dispatch.RuleStatus{App: rule.App, Rule: rule.ID, Format: rule.Format, Target: rule.Destination()}
+	return w, nil
+}
+
+// Workers returns the workers of an app. The caller must not modify the slice.
+func (r *Runtime) Workers(app string) []*Worker {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.apps[app]
+}
+
+// Worker returns the worker of a rule, or nil.
+func (r *Runtime) Worker(app, id string) *Worker { return Find(r.Workers(app), id) }
+
+// All returns the workers of all apps, in the order of their creation.
+func (r *Runtime) All() (all []*Worker) {
+	r.mu.RLock()
+	for _, workers := range r.apps {
+		all = append(all, workers...)
+	}
+	r.mu.RUnlock()
+	slices.SortFunc(all, func(a, b *Worker) int { return cmp.Compare(a.order, b.order) })
+	return all
+}
+
+// Find returns the worker with a rule ID, or nil.
+func Find(workers []*Worker, id string) *Worker {
+	if i := slices.IndexFunc(workers, func(w *Worker) bool { return w.Rule.ID == id }); i >= 0 {
+		return workers[i]
+	}
+	return nil
+}

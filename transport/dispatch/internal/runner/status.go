@@ -1,0 +1,123 @@
+package runner
+
+import (
+	"time"
+
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
+)
+
+// Progress is the part of a rule's status that describes its queue. See dispatch.RuleStatus for the fields.
+type Progress struct {
+	Cursor                       uint64
+	Held, InFlight               int
+	ParkedEvents, ParkedChannels int
+	ParkedFull                   bool
+	InBackoff, Failing           bool
+	Pause                        health.Pause
+	OldestMs                     int64 // when the oldest undelivered event occurred; 0 if there is none or it is unknown
+}
+
+// SetProgress stores the state of the queue until the worker's goroutine ends.
+func (w *Worker) SetProgress(p Progress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.progress = p
+}
+
+func (w *Worker) clearProgress() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.progress, w.backgroundFails = Progress{}, false
+}
+
+// Progress returns the last value of SetProgress.
+func (w *Worker) Progress() Progress {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.progress
+}
+
+// Status combines the rule's counters with the state of its queue.
+func (w *Worker) Status(p Progress) dispatch.RuleStatus {
+	w.mu.Lock()
+	s := w.counters
+	s.Failing = p.Failing || w.backgroundFails
+	w.mu.Unlock()
+	s.Cursor, s.Held, s.InFlight, s.InBackoff = p.Cursor, p.Held, p.InFlight, p.InBackoff
+	s.ParkedEvents, s.ParkedChannels, s.ParkedFull = p.ParkedEvents, p.ParkedChannels, p.ParkedFull
+	s.Paused, s.NextTry = p.Pause.Gone, p.Pause.Until
+	if p.OldestMs != 0 { // the clock that dated the event may be ahead of ours
+		s.LagSeconds = max(w.runtime.config.Sink.Clock.Now().Sub(time.UnixMilli(p.OldestMs)), 0).Seconds()
+	}
+	return s
+}
+
+func (w *Worker) count(update func(*dispatch.RuleStatus)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	update(&w.counters)
+}
+
+// CountAttempt counts a request.
+func (w *Worker) CountAttempt() { w.count(func(s *dispatch.RuleStatus) { s.Attempts++ }) }
+
+// CountGap counts a gap.
+func (w *Worker) CountGap() { w.count(func(s *dispatch.RuleStatus) { s.Gaps++ }) }
+
+// CountSkipped counts events that will never be delivered.
+func (w *Worker) CountSkipped(n uint64) { w.count(func(s *dispatch.RuleStatus) { s.Skipped += n }) }
+
+// CountSent counts n delivered events, of which the last has the given sequence number.
+func (w *Worker) CountSent(n int, last uint64) {
+	w.count(func(s *dispatch.RuleStatus) { s.Sent, s.LastSent = s.Sent+uint64(n), max(s.LastSent, last) })
+}
+
+// CountFailure counts a failed request without reporting it.
+func (w *Worker) CountFailure(now time.Time, err error) {
+	w.count(func(s *dispatch.RuleStatus) { s.CountFailure(now, err) })
+}
+
+// backgroundDone records the result of a step of the target's background work, such as a snapshot of the occupied channels.
+func (w *Worker) backgroundDone(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.backgroundFails = err != nil
+	if err != nil {
+		w.counters.Attempts++
+		w.counters.CountFailure(time.Now(), err)
+	}
+}
+
+// Warn logs a warning about the rule.
+func (w *Worker) Warn(message string, attrs ...any) {
+	w.runtime.config.Sink.Logger.Warn(message, append([]any{"app", w.Rule.App, "rule", w.Rule.ID}, attrs...)...)
+}
+
+// ReportFailure counts a failure for which no channel is to blame, and reports it if it is news. attrs describe where a paused rule stands.
+func (s *Session) ReportFailure(now time.Time, err error, pause health.Pause, attrs ...any) {
+	s.CountFailure(now, err)
+	report := s.reporter.Failed(err, pause)
+	if report.Paused {
+		s.Warn("rule paused because its target answered 410 Gone; its events are retained until they expire; to resume now, run innkeeper rules retry",
+			append(attrs, "next_attempt", pause.Until)...)
+	}
+	if report.Error {
+		s.Warn("target does not accept events; retrying", "err", err)
+	}
+	if notify := s.runtime.config.Report; report.Began && notify != nil {
+		notify(s.Rule.App, s.Rule.ID, err)
+	}
+}
+
+// ReportSuccess reports that the target has recovered, if a successful request shows that. See health.Reporter.Accepted.
+func (s *Session) ReportSuccess(failing, isolated bool) (recovered bool) {
+	if !s.reporter.Accepted(failing, isolated) {
+		return false
+	}
+	s.runtime.config.Sink.Logger.Info("target accepts events again", "app", s.Rule.App, "rule", s.Rule.ID)
+	if notify := s.runtime.config.Report; notify != nil {
+		notify(s.Rule.App, s.Rule.ID, nil)
+	}
+	return true
+}

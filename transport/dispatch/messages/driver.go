@@ -1,0 +1,140 @@
+package messages
+
+import (
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/runner"
+	"innkeeper/transport/pusher/webhook"
+)
+
+// waitingChannelBytes estimates the memory of a channel in a queue.
+const waitingChannelBytes = 400
+
+// rule is one version of a rule.
+type rule struct {
+	*runner.Worker
+	cfg    *Config
+	app    *app
+	source channel.RuleSources
+	since  int64  // see sinceOf
+	queue  *queue // guarded by app.mu
+
+	overflowed bool // dropped channels have been logged during this outage; belongs to the worker's goroutine
+}
+
+// start runs a new version of a rule. previous may be nil. a.mu is held.
+//
+// The new version takes over the queue immediately. If it seemed to have nothing to deliver even briefly, the app's other rules would advance
+// the stored positions past its messages.
+func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
+	r := &rule{Worker: w, cfg: &e.cfg, app: a, source: channel.SourceHistory, since: sinceOf(&w.Rule, time.Now())}
+	l := limits{
+		lanes: w.Rule.Lanes, batch: w.Rule.Batch, channels: waitingChannelsMax, timeout: w.Rule.Timeout, linger: w.Rule.Linger,
+		takeover: health.TakeoverDelay(w.Rule.Timeout, e.cfg.LeaseTTL),
+	}
+	if w.Rule.Source == dispatch.SourceChannelOccupancy {
+		r.source, l.debounce = channel.SourceOccupancy, e.cfg.Debounce
+	}
+	r.queue = newQueue(l)
+	var predecessor *runner.Worker
+	inherited := previous != nil && previous.Rule.Source == w.Rule.Source
+	if inherited {
+		r.queue, predecessor = previous.queue, previous.Worker
+		if previous.Rule.Since == w.Rule.Since {
+			r.since = previous.since // Since may have been ahead of the clock then; see sinceOf
+		}
+	}
+	reconfigure := inherited
+	w.Start(e.group, predecessor, func(s *runner.Session) (idle bool) {
+		if reconfigure { // the predecessor's last results are in
+			a.mu.Lock()
+			r.queue.reconfigure(time.Now(), l)
+			a.mu.Unlock()
+			reconfigure = false
+		}
+		return s.Run(&driver{r, s})
+	})
+	if inherited {
+		r.queue.limits.takeover = l.takeover
+		w.Wake()
+	}
+	return r
+}
+
+// watches reports whether the rule delivers one of some sources for a channel of its app.
+func (r *rule) watches(sources channel.RuleSources, name string) bool {
+	if r.Rule.Format == dispatch.Pusher && r.source == channel.SourceOccupancy && !r.Rule.Pusher.Wants(webhook.SubscriptionCount, name) {
+		return false
+	}
+	return r.source&sources != 0 && (r.Rule.Channels == nil || r.Rule.Channels.MatchString(name))
+}
+
+// driver starts the jobs of a rule's queue, and passes their results back.
+type driver struct {
+	*rule
+	session *runner.Session
+}
+
+// Step implements runner.Driver.
+func (d *driver) Step(now time.Time, _ bool) runner.Next {
+	q := d.queue
+	d.app.mu.Lock()
+	q.throttled = d.session.SetWaitingBytes(waitingChannelBytes * len(q.entries))
+	for b := q.next(now); b != nil; b = q.next(now) {
+		j := &job{driver: d, batch: b, until: now.Add(d.cfg.LeaseTTL - d.Rule.Timeout)}
+		d.session.Touch(now)
+		d.session.Go(j.run, func(now time.Time, err error) { d.finish(now, b, err) })
+	}
+	deadline, dropped := q.deadline(), q.dropped
+	q.dropped = 0
+	d.app.mu.Unlock()
+	if dropped > 0 {
+		d.reportDropped(dropped)
+	}
+	return runner.Next{Deadline: deadline, Idle: true}
+}
+
+func (d *driver) reportDropped(channels int) {
+	d.CountSkipped(uint64(channels))
+	if !d.overflowed {
+		d.Warn("too many channels are waiting for a target; dropping the events of the longest-waiting channels", "channels_max", waitingChannelsMax)
+	}
+	d.overflowed = true
+}
+
+// finish processes the result of a job. err is the error of its last request.
+func (d *driver) finish(now time.Time, b *batch, err error) {
+	a, q := d.app, d.queue
+	var counted []*task
+	a.counting.Lock()
+	a.mu.Lock()
+	blamed, first := q.done(now, b, err, d.cfg.Rand())
+	pause, isolated := q.target.Pause, len(q.suspects) > 0
+	for _, t := range b.tasks {
+		a.forget(t.channel)
+		if t.complete && d.source == channel.SourceOccupancy && a.delivered(d.source, t.channel) {
+			counted = append(counted, t)
+		}
+	}
+	a.mu.Unlock()
+	for _, t := range counted {
+		d.cfg.Source.Counted(t.part, t.epoch, d.Rule.App, t.channel, t.counts)
+	}
+	a.counting.Unlock()
+
+	switch {
+	case blamed != "":
+		d.CountFailure(now, err)
+		if first {
+			d.Warn("target rejects the events of one channel but accepts others; retrying until they expire", "channel", blamed, "err", err)
+		}
+	case err != nil:
+		d.session.ReportFailure(now, err, pause)
+	case len(b.accepted) > 0:
+		recovered := d.session.ReportSuccess(false, isolated)
+		d.overflowed = d.overflowed && !recovered
+	}
+}

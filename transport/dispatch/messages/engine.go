@@ -1,0 +1,228 @@
+// Package messages delivers the messages, presence changes and occupancy of channels. It runs on the owner of each channel, reads from the
+// channel's history, and stores its position with that history and its replicas. The documentation of package dispatch follows one message
+// through it.
+//
+// [Engine] receives the host's notifications. A rule has a queue of channels, which is pure (queue.go, rejections.go and oversize.go), and
+// a driver, which starts a job for each batch of channels (driver.go, job.go and read.go).
+package messages
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
+	"innkeeper/cluster/clock"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/runner"
+	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/tracing"
+)
+
+// ChannelSource gives rules access to the channels of a node.
+type ChannelSource interface {
+	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
+	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
+	// Delivered stores the position up to which all rules have delivered a channel. It never blocks.
+	Delivered(part uint32, epoch uint64, app, name, position string)
+	// SentOnDisk returns that position for a channel that has left memory, or "" if it is unknown.
+	SentOnDisk(app, name string) string
+	// Counted stores the latest counts that all rules have delivered. It never blocks.
+	Counted(part uint32, epoch uint64, app, name string, counts frame.Counts)
+}
+
+// Config holds the dependencies and settings of an Engine. Only Source is required.
+type Config struct {
+	Source ChannelSource
+	// Keeps returns how long a channel retains messages. Zero means longer than an oversized message waits.
+	Keeps    func(app, channel string) time.Duration
+	Debounce time.Duration // least time between two deliveries of a channel's occupancy; 1 s when zero
+
+	// See events.Config.
+	LeaseTTL time.Duration
+	Report   func(app, rule string, failure error)
+	Rand     func() float64
+	Dial     dispatch.DialFunc
+	Client   *http.Client
+	Site     func() string
+	Clock    *clock.Clock
+	Console  *console.Hub
+	Tracer   *tracing.Tracer
+	Logger   *slog.Logger
+}
+
+// Engine serves the rules of the channels that this node owns. It implements host.RuleNotifier. Its methods may be called from any
+// goroutine, except that calls of Replace and Pause must not overlap. Only Close blocks.
+type Engine struct {
+	cfg     Config
+	runtime *runner.Runtime
+	group   *runner.Group
+	apps    sync.Map // app ID → *app
+}
+
+// New returns an Engine without rules.
+func New(c Config) *Engine {
+	c.LeaseTTL, c.Debounce = cmp.Or(c.LeaseTTL, health.DefaultLeaseTTL), cmp.Or(c.Debounce, time.Second)
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
+	if c.Rand == nil {
+		c.Rand = rand.Float64
+	}
+	return &Engine{cfg: c, group: runner.NewGroup(), runtime: runner.New(runner.Config{
+		Report: c.Report, Defaults: dispatch.Defaults{Lanes: dispatch.DefaultLanes, Batch: dispatch.DefaultBatch},
+		Sink: dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger},
+	})}
+}
+
+// Replace sets the rules of an app. A changed rule continues with its undelivered channels after its canceled requests have ended.
+func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
+	_, workers, err := e.runtime.Replace(id, rules)
+	found, _ := e.apps.LoadOrStore(id, &app{})
+	a := found.(*app)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	next := make([]*rule, len(workers))
+	for i, w := range workers {
+		next[i] = a.rule(w.Rule.ID)
+		if next[i] == nil || next[i].Worker != w {
+			next[i] = e.start(a, w, next[i])
+		}
+	}
+	a.rules = next
+	if len(next) == 0 {
+		e.apps.Delete(id)
+	}
+	return err
+}
+
+// Pause stops the rules of an app until the next Replace. Their queues remain, and its channels keep their positions.
+func (e *Engine) Pause(id string) { e.runtime.Replace(id, nil) }
+
+// withApp calls f with the lock of an app, if it has rules.
+func (e *Engine) withApp(id string, f func(*app)) {
+	if found, ok := e.apps.Load(id); ok {
+		a := found.(*app)
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		f(a)
+	}
+}
+
+// Wants returns what the rules watch in a channel.
+func (e *Engine) Wants(id, name string) (sources channel.RuleSources) {
+	e.withApp(id, func(a *app) {
+		for _, r := range a.rules {
+			if r.watches(r.source, name) {
+				sources |= r.source
+			}
+		}
+	})
+	return sources
+}
+
+// Changed implements host.RuleNotifier.
+func (e *Engine) Changed(c host.Change) {
+	e.withApp(c.App, func(a *app) {
+		for _, r := range a.rules {
+			if !r.watches(c.What, c.Name) {
+				continue
+			}
+			for _, dropped := range r.queue.add(time.Now(), &c) {
+				a.forget(dropped)
+			}
+			r.Wake()
+		}
+	})
+}
+
+// TermEnded implements host.RuleNotifier.
+func (e *Engine) TermEnded(part uint32, epoch uint64) {
+	for id := range e.apps.Range {
+		e.withApp(id.(string), func(a *app) {
+			for _, r := range a.rules {
+				if r.queue.endTerm(part, epoch) {
+					r.Wake() // to release the memory that is charged for the queue
+				}
+			}
+		})
+	}
+}
+
+// Retry ends the backoffs and pauses of a rule on this node. It reports whether the rule exists.
+func (e *Engine) Retry(id, ruleID string) (found bool) {
+	e.withApp(id, func(a *app) {
+		if r := a.rule(ruleID); r != nil {
+			r.queue.resetBackoff(time.Now())
+			r.Wake()
+			found = true
+		}
+	})
+	return found
+}
+
+// Status describes all rules on this node that are not paused.
+func (e *Engine) Status() (list []dispatch.RuleStatus) {
+	for _, w := range e.runtime.All() {
+		e.withApp(w.Rule.App, func(a *app) {
+			if r := a.rule(w.Rule.ID); r != nil {
+				list = append(list, r.Status(r.queue.progress()))
+			}
+		})
+	}
+	return list
+}
+
+// Memory returns the bytes that are charged to each app.
+func (e *Engine) Memory() map[string]int64 { return e.runtime.Memory() }
+
+// Close cancels all requests and waits for them.
+func (e *Engine) Close() { e.group.Close() }
+
+// app holds the rules of one app. A channel has one stored position, so they must agree on how far it was delivered.
+type app struct {
+	counting sync.Mutex // taken before mu; it keeps the calls of ChannelSource.Counted in order
+	mu       sync.Mutex // guards the rules and their queues; the host calls in with its own locks held
+	rules    []*rule
+}
+
+func (a *app) rule(id string) *rule {
+	if i := slices.IndexFunc(a.rules, func(r *rule) bool { return r.Rule.ID == id }); i >= 0 {
+		return a.rules[i]
+	}
+	return nil
+}
+
+// delivered reports whether all rules of a source are up to date with a channel.
+func (a *app) delivered(source channel.RuleSources, name string) bool {
+	return !slices.ContainsFunc(a.rules, func(r *rule) bool { return r.source == source && !r.queue.upToDate(name) })
+}
+
+// position returns how far all rules have delivered a channel's history, given that one has reached a position.
+func (a *app) position(name, reached string) string {
+	for _, r := range a.rules {
+		if e := r.queue.entries[name]; e != nil && r.source == channel.SourceHistory && r.watches(r.source, name) {
+			reached = min(reached, e.cursor)
+		}
+	}
+	return reached
+}
+
+// forget drops a channel that all rules have delivered, because the host then has their position. Until then, each rule remembers its own,
+// so that one failing target causes no duplicates for the others.
+func (a *app) forget(name string) {
+	if !a.delivered(channel.SourceHistory, name) {
+		return
+	}
+	for _, r := range a.rules {
+		if r.source == channel.SourceHistory {
+			r.queue.remove(name)
+		}
+	}
+}

@@ -1,0 +1,206 @@
+package messages
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/runner"
+	"innkeeper/transport/dispatch/target"
+)
+
+const (
+	// itemBytes is an upper bound of what a batched request contains for an item besides its data.
+	itemBytes = 512
+	// readRetry is the delay after a channel could not be read.
+	readRetry = 250 * time.Millisecond
+	// gapRejections is how often a channel fails before its messages are tried without their leading gap, which takes half a minute.
+	gapRejections = 8
+)
+
+// item is an encoded event that waits for its request.
+type item struct {
+	dispatch.Item
+	task *task
+	upTo string // the channel's cursor after this item; "" if its publish has more items
+	last bool   // of what was read from the channel
+}
+
+// job reads the channels of a batch, and sends their items in consecutive requests. An accepted request counts even if a later one fails.
+type job struct {
+	*driver
+	*batch
+	until   time.Time // only the first request begins later, because a request must end within the lease
+	waiting []item
+	err     error // of the last request
+}
+
+// run returns the error of the last request, unless that was canceled. Whatever it has not delivered is left to another job.
+func (j *job) run() error {
+	for _, t := range j.tasks {
+		if !j.maySend() {
+			break
+		}
+		items, err := j.read(t)
+		if err != nil {
+			if j.session.Ctx.Err() == nil {
+				j.cfg.Logger.Debug("cannot read a channel for a rule", "app", j.Rule.App, "channel", t.channel, "rule", j.Rule.ID, "err", err)
+			}
+			runner.Sleep(j.session.Ctx, readRetry)
+			continue
+		}
+		if len(items) == 0 {
+			t.finish()
+			j.storePosition(t)
+		}
+		j.enqueue(t, items)
+		j.send(false)
+	}
+	j.send(true)
+	if j.session.Ctx.Err() != nil {
+		return nil
+	}
+	if j.err != nil && j.abandonsGap() {
+		j.CountFailure(time.Now(), j.err)
+		return nil // the next attempt begins immediately
+	}
+	return j.err
+}
+
+// finish records that all that was read from a channel is delivered.
+func (t *task) finish() { t.complete, t.cursor, t.lastItem = true, cmp.Or(t.end, t.cursor), "" }
+
+func (j *job) maySend() bool {
+	return j.err == nil && j.session.Ctx.Err() == nil && (len(j.accepted) == 0 || !time.Now().After(j.until))
+}
+
+// enqueue adds the items of a channel. A cursor always follows a whole publish.
+func (j *job) enqueue(t *task, items []dispatch.Item) {
+	for i := range items {
+		it := item{Item: items[i], task: t, last: i+1 == len(items)}
+		if !it.last && (it.Name != dispatch.GapName || it.Of != "") && it.Serial != items[i+1].Serial {
+			it.upTo = frame.SerialPosition(it.Serial)
+		}
+		j.waiting = append(j.waiting, it)
+	}
+}
+
+// fill returns how many items fit into a request with the given limits, which is at least one. full is set if no further item would.
+func fill(items []item, events, bytes int) (n int, full bool) {
+	for ; n < len(items); n++ {
+		events -= max(items[n].Count, 1)
+		bytes -= len(items[n].Data) + itemBytes
+		if n > 0 && (events < 0 || bytes < 0) {
+			return n, true
+		}
+	}
+	return n, events <= 0 || bytes <= 0
+}
+
+// send makes the requests that are full, or all requests.
+func (j *job) send(all bool) {
+	for len(j.waiting) > 0 && j.maySend() {
+		j.app.mu.Lock()
+		j.waiting = slices.DeleteFunc(j.waiting, func(it item) bool { return !j.queue.owns(it.task.channel) })
+		j.app.mu.Unlock()
+		n, full := fill(j.waiting, j.events, j.bytes)
+		if n == 0 || !full && !all {
+			return
+		}
+		r, err := j.request(j.waiting[:n], full)
+		if err != nil {
+			j.failed, j.err = r, err
+			j.itemsRejected(j.waiting[:n])
+			return
+		}
+		j.accepted = append(j.accepted, r)
+		j.itemsAccepted(j.waiting[:n])
+		j.waiting = j.waiting[n:]
+	}
+}
+
+func (j *job) request(waiting []item, full bool) (health.Request, error) {
+	r := health.Request{Divisible: len(waiting) > 1, Full: full}
+	items, ids := make([]dispatch.Item, len(waiting)), make([]dispatch.Event, len(waiting))
+	for i := range waiting {
+		it := &waiting[i].Item
+		items[i], ids[i] = *it, dispatch.Event{ID: it.Channel + "/" + it.ID, Channel: it.Channel, Trace: it.Trace}
+		r.Events, r.Bytes = r.Events+max(it.Count, 1), r.Bytes+len(it.Data)+itemBytes
+	}
+	j.session.AddInFlightBytes(r.Bytes)
+	defer j.session.AddInFlightBytes(-r.Bytes)
+	j.CountAttempt()
+	began := time.Now()
+	err := j.session.Sink.Deliver(j.session.Ctx, items, ids)
+	r.Took = time.Since(began)
+	return r, err
+}
+
+// itemsAccepted advances the channels of a successful request.
+func (j *job) itemsAccepted(items []item) {
+	j.CountSent(len(items), 0)
+	for i := range items {
+		it, t := &items[i], items[i].task
+		if it.Name == dispatch.GapName {
+			j.CountGap()
+		} else if t.omitGap {
+			t.omitGap = false
+			j.CountSkipped(1)
+			j.Warn("target rejects gap items but accepts the messages after them; make it respond with 2xx to items named channel.gap", "channel", t.channel)
+		}
+		if it.Of != "" {
+			j.Warn("message skipped because the target rejects it as too large; raise the target's limit on request bodies", "channel", t.channel, "message", it.Of)
+		}
+		t.accepted, t.lastItem = true, cmp.Or(it.Of, it.ID)
+		if it.last {
+			t.finish()
+		} else if it.upTo != "" {
+			t.cursor, t.lastItem = it.upTo, ""
+		}
+		if i+1 == len(items) || items[i+1].task != t {
+			j.storePosition(t)
+		}
+	}
+}
+
+// itemsRejected marks the channels of a failed request.
+func (j *job) itemsRejected(items []item) {
+	for i := range items {
+		items[i].task.rejected = true
+	}
+	if it, t := &items[0].Item, items[0].task; len(items) == 1 {
+		t.size = verdictOn(it, j.err, t.failures)
+		if t.size.alone != "" && j.cfg.Keeps != nil {
+			if kept := j.cfg.Keeps(j.Rule.App, t.channel); kept > 0 {
+				t.size.last = it.TimestampMs + (kept / oversizedPart).Milliseconds()
+			}
+		}
+	}
+}
+
+// storePosition passes a channel's cursor to the queue, and the lowest cursor of all rules to the host.
+func (j *job) storePosition(t *task) {
+	if t.cursor == t.stored {
+		return
+	}
+	t.stored = t.cursor
+	j.app.mu.Lock()
+	j.queue.advance(t.channel, t.cursor)
+	lowest := j.app.position(t.channel, t.cursor)
+	j.app.mu.Unlock()
+	if lowest != "" {
+		j.cfg.Source.Delivered(t.part, t.epoch, j.Rule.App, t.channel, lowest)
+	}
+}
+
+// abandonsGap decides whether the next attempt leaves out the gap item that has failed. A gap never expires, so a receiver that rejects
+// such items would get nothing more from the channel. If the next attempt fails too, the target is down, and the gap is sent again.
+func (j *job) abandonsGap() bool {
+	it, e := &j.waiting[0], target.Classify(j.err)
+	answered := e.RetryAfter == 0 && (e.Stage == target.Response || e.Stage == target.Broken)
+	it.task.omitNextGap = answered && it.Name == dispatch.GapName && it.Of == "" && !it.last && it.task.failures >= gapRejections
+	return it.task.omitNextGap
+}

@@ -1,0 +1,151 @@
+package messages
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
+	"innkeeper/transport/dispatch"
+)
+
+// readMax is how many publishes a job reads from one channel.
+const readMax = 100
+
+// read returns the undelivered items of a channel, and notes in the task where they end.
+func (j *job) read(t *task) ([]dispatch.Item, error) {
+	ctx, cancel := context.WithTimeout(j.session.Ctx, j.Rule.Timeout)
+	defer cancel()
+	if j.source == channel.SourceHistory {
+		return j.readHistory(ctx, t)
+	}
+	r, err := j.cfg.Source.Query(ctx, j.Rule.App, t.channel)
+	if err := readError(r.Refusal, err); err != nil {
+		return nil, err
+	}
+	t.counts = r.Counts
+	return []dispatch.Item{j.session.Sink.Occupancy(t.channel, j.cfg.Clock.Now().UnixMilli(), r.Active, &r.Counts)}, nil
+}
+
+func readError(refusal frame.Refusal, err error) error {
+	if err == nil && refusal != frame.Accepted {
+		return fmt.Errorf("the channel refused the read: %v", refusal)
+	}
+	return err
+}
+
+func (j *job) history(ctx context.Context, t *task, q frame.History) (frame.HistoryResult, error) {
+	q.Raw = true
+	r, err := j.cfg.Source.History(ctx, j.Rule.App, t.channel, q)
+	return r, readError(r.Refusal, err)
+}
+
+func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error) {
+	if err := j.findCursor(ctx, t); err != nil {
+		return nil, err
+	}
+	q, sink := frame.History{After: t.cursor, Limit: readMax, Of: frame.OnlyMessages}, j.session.Sink
+	if j.Rule.Source == dispatch.SourceChannelPresence {
+		q.Of = frame.OnlyPresence
+	}
+	if j.predates(t.cursor) {
+		q.StartMs = j.since
+	}
+	r, err := j.history(ctx, t, q)
+	if err != nil {
+		return nil, err
+	}
+	gap := !r.Complete && t.cursor != ""
+	if gap && j.predates(t.cursor) {
+		oldest, err := j.history(ctx, t, frame.History{StartMs: j.since, Limit: 1})
+		if err != nil {
+			return nil, err
+		}
+		gap = j.missed(&oldest)
+	}
+	first, last := r.Serial, r.Serial
+	if n := len(r.Deliveries); n > 0 {
+		first = r.Deliveries[0].Serial
+		if r.More {
+			last = r.Deliveries[n-1].Serial
+		}
+	}
+	t.end, t.more = frame.SerialPosition(last), r.More
+	items := sink.Deliveries(r.Deliveries, t.split)
+	if gap && (!t.omitGap || len(items) == 0) {
+		marker := sink.Gap(t.channel, t.cursor, "")
+		marker.Rename(marker.ID + "-" + first) // a gap that has grown since it was accepted gets another ID
+		items = slices.Insert(items, 0, marker)
+	}
+	if t.lastItem != "" {
+		items = items[slices.IndexFunc(items, func(it dispatch.Item) bool { return it.ID == t.lastItem })+1:]
+	}
+	for i := range items {
+		if it := &items[i]; t.replace != "" && it.ID == t.replace {
+			marker := sink.Gap(t.channel, t.cursor, "too large: the target answered 413")
+			marker.Rename("gap-" + it.ID)
+			marker.Serial, marker.Of = it.Serial, it.ID
+			*it = marker
+		}
+	}
+	return items, nil
+}
+
+// origin says where the undelivered messages of a persisted channel begin if its owner has no position. See host.Change for the fields.
+// The zero origin is the oldest retained message.
+type origin struct{ prev, began string }
+
+// firstPosition begins at the stored position, or else with the messages in memory. For a persisted channel, findCursor decides.
+func firstPosition(c *host.Change) position {
+	switch {
+	case c.Delivered != "":
+		return position{cursor: c.Delivered}
+	case c.Began == "":
+		return position{cursor: c.Prev}
+	}
+	return position{origin: origin{c.Prev, c.Began}}
+}
+
+// findCursor resolves an origin. If the last message before those in memory was published in this ownership term, it was delivered, or the
+// channel would still be in the queue with a cursor. If it is older, the previous owner may have left it undelivered, and the disk has the
+// position. If the disk has none, all stored messages are sent again, which is better than losing one.
+func (j *job) findCursor(ctx context.Context, t *task) error {
+	if t.cursor != "" || t.origin == (origin{}) {
+		return nil
+	}
+	r, err := j.history(ctx, t, frame.History{Until: t.origin.prev, Backwards: true, Limit: 1})
+	if err != nil {
+		return err
+	}
+	t.cursor = t.origin.prev
+	if len(r.Deliveries) > 0 && frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began {
+		t.cursor = j.cfg.Source.SentOnDisk(j.Rule.App, t.channel)
+	}
+	j.app.mu.Lock()
+	defer j.app.mu.Unlock()
+	j.queue.advance(t.channel, t.cursor)
+	return nil
+}
+
+// sinceSlack allows for the differences between the clocks of nodes, so that a new rule misses no message.
+const sinceSlack = 10 * time.Second
+
+// sinceOf returns the Unix time in ms of the oldest publish that a rule may deliver, or 0. No rule was created later than now, whatever the
+// clock of the node that created it showed.
+func sinceOf(r *dispatch.Rule, now time.Time) int64 {
+	return max(min(r.Since, now.UnixMilli())-sinceSlack.Milliseconds(), 0)
+}
+
+// predates reports whether a position is from before the rule was created. It is then the position of other rules.
+func (r *rule) predates(position string) bool { return position < fmt.Sprintf("%014d", r.since) }
+
+// missed reports whether publishes since the creation of the rule have expired, given the oldest one that is left.
+func (r *rule) missed(oldest *frame.HistoryResult) bool {
+	if len(oldest.Deliveries) > 0 {
+		return !r.predates(oldest.Deliveries[0].Prev)
+	}
+	return oldest.Serial == "" || !r.predates(oldest.Serial)
+}
