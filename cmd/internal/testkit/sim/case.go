@@ -74,6 +74,7 @@ func (c Case) Options() Options {
 	o.Gateways, o.Overload = c.Gateways, slices.ContainsFunc(c.NodeFaults, NodeFault.overloads)
 	// Chosen by digits of the seed that have nothing to do with each other.
 	o.Hasty = c.Seed%4 == 3
+	o.ChannelRules = len(c.NodeFaults) == 0
 	if len(c.NodeFaults) > 0 {
 		o.Persist, o.Hasty, o.Clients, o.Channels = true, true, 6, 12 // G10's time limit assumes real election timeouts
 	}

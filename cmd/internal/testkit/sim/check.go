@@ -19,6 +19,7 @@ var Checkers = []struct {
 	{"orphans", CheckOrphans},
 	{"false vacated", CheckFalseVacated},
 	{"delivery", CheckDelivery},
+	{"channel rules", CheckChannelRules},
 	{"pull", CheckPull},
 	{"counts", CheckCounts},
 	{"continuity", CheckContinuity},

@@ -161,11 +161,16 @@ type History struct {
 	Holds       func(channel string, m Mode) bool // whether an attachment with these modes occupies the channel
 	Partitions  int
 	Gentle      bool            // no node was hurt soon after another one
-	OtherApps   map[uint64]bool // the seq of each event of another app
+	OtherApps   map[uint64]bool // the seq of each event of another app, and of each opened and closed
 	Bounded     bool            // events may be forgotten before they are delivered
 	Began       time.Time
 	Quiet       time.Time // after this nothing was done to the cluster, nor by the clients
 	End         time.Time
+
+	// See Options.ChannelRules.
+	ChannelRules  []string
+	ChannelEvents []ChannelEvent // in the order of acceptance
+	Retained      []Retained
 }
 
 // Want is one channel that a client wants to be attached to, and how.

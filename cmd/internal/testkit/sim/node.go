@@ -127,6 +127,7 @@ func (n *Node) config() config.Config {
 			Target: config.Target{URL: hookURL + r.id, Format: r.format, Timeout: new(config.DefaultTargetTimeout)},
 		})
 	}
+	app.Rules = append(app.Rules, o.channelRules()...)
 	if o.Dialects > 0 {
 		enableDialects(&app, o)
 	}

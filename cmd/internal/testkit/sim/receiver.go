@@ -70,22 +70,19 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	if err != nil {
 		return
 	}
-	var batch struct {
-		Events []Event `json:"events"`
-	}
-	if err := json.Unmarshal(body, &batch); err != nil {
-		http.Error(w, err.Error(), http.StatusBadRequest)
-		return
-	}
-	for i, e := range batch.Events {
-		batch.Events[i] = e.AsState()
-	}
 	r.mu.Lock()
 	mode := r.mode
 	r.mu.Unlock()
-	r.rec.record(func(h *History) {
-		h.Receipts = append(h.Receipts, Receipt{At: time.Now(), Rule: path.Base(req.URL.Path), Events: batch.Events, Accepted: mode == HookOK})
-	})
+	switch rule := path.Base(req.URL.Path); {
+	case rule != messageRule && rule != presenceRule && rule != occupancyRule:
+		err = r.recordReceipt(rule, body, mode == HookOK)
+	case mode == HookOK:
+		err = r.recordChannelEvents(rule, body)
+	}
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
 	switch mode {
 	case HookOK:
 		w.Header().Set("Content-Type", "application/json")
@@ -100,4 +97,21 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case HookCut:
 		panic(http.ErrAbortHandler)
 	}
+}
+
+// recordReceipt adds a request with state or member events to the history.
+func (r *Receiver) recordReceipt(rule string, body []byte, accepted bool) error {
+	var batch struct {
+		Events []Event `json:"events"`
+	}
+	if err := json.Unmarshal(body, &batch); err != nil {
+		return err
+	}
+	for i, e := range batch.Events {
+		batch.Events[i] = e.AsState()
+	}
+	r.rec.record(func(h *History) {
+		h.Receipts = append(h.Receipts, Receipt{At: time.Now(), Rule: rule, Events: batch.Events, Accepted: accepted})
+	})
+	return nil
 }

@@ -127,6 +127,7 @@ func (s *Sim) Finish() (*History, []Violation) {
 	}
 	s.finishDialects()
 	s.finishCrew()
+	s.finishChannelRules()
 	s.drain()
 	h := s.collect()
 	return h, append(Check(h), s.Failures()...)
@@ -195,6 +196,7 @@ func (s *Sim) collect() *History {
 		s.Reader.recordMembers(s.ctx, n.Index, 2)
 	}
 	s.recordOverloadEvents()
+	s.recordLifecycleEvents()
 	wanted := make(map[int][]Want)
 	for _, c := range s.Clients() {
 		wanted[c.ID] = c.Wants()

@@ -43,6 +43,7 @@ type Options struct {
 	Lifecycle    bool          // the app has lifecycle events
 	Overload     bool          // the cluster has the apps of package overload
 	NoHooks      bool          // no webhook rules
+	ChannelRules bool          // the app has a message, a presence and an occupancy rule, which Finish checks
 	Retention    int           // events kept for readers; as nodes do by default
 	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
 	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
