@@ -1,0 +1,168 @@
+// The public API. "tsc --strict" checks the implementation in src against these declarations. All durations are in milliseconds.
+
+export interface ConnectionOptions {
+  /** Base URLs of nodes or of a load balancer. A string may list several, separated by commas. Default: INNKEEPER_URL, or http://127.0.0.1:8080. */
+  urls?: string | readonly string[] | undefined;
+  /** An API key, as APP.KEY:SECRET. Default: INNKEEPER_KEY. */
+  key?: string | undefined;
+  /** Ends the call, which then resolves. */
+  signal?: AbortSignal | undefined;
+  /** Receives the errors from which the library recovers, and the cluster's warnings. Default: console.error. */
+  onError?: ((error: Error) => void) | undefined;
+}
+
+/** An error that a node has returned. */
+export class InnkeeperError extends Error {
+  constructor(message: string, code: number, status: number);
+  /** Innkeeper's error code, such as 40160. */
+  readonly code: number;
+  /** The HTTP status. */
+  readonly status: number;
+}
+
+export interface WorkOptions extends ConnectionOptions {
+  /** The worker group. Each channel is assigned to one of its workers. */
+  group: string;
+  /** Creates the group for the channels that start with this text. Omit it to join an existing group. */
+  prefix?: string | undefined;
+  /** The most jobs that this worker runs at a time. Default: 1,000. */
+  capacity?: number | undefined;
+  /** How long the cluster waits for a silent worker before it moves its channels, from 2,000 to 240,000. Default: 8,000. */
+  lease?: number | undefined;
+  /** Also run the handler for vacated channels whose last job did not finish. Default: false. */
+  finalRuns?: boolean | undefined;
+  /** How long a final run may take. Default: 60,000. */
+  finalRunTimeout?: number | undefined;
+  /** How long jobs keep running after a shutdown has begun. Default: 0. */
+  drainTimeout?: number | undefined;
+  /** How long a handler may take to return after its job was stopped. Default: 5,000. */
+  stopTimeout?: number | undefined;
+  /** Shut down on SIGTERM and SIGINT. Default: true. */
+  handleSignals?: boolean | undefined;
+}
+
+export type StopReason = 'vacated' | 'shutdown' | 'lease-lost' | 'unreachable' | 'timeout';
+
+/** Options for the constructors of ably-js. */
+export interface ClientOptions {
+  token: string;
+  endpoint?: string;
+  restHost?: string;
+  realtimeHost?: string;
+  tls: boolean;
+  port: number;
+  tlsPort: number;
+  fallbackHosts: string[];
+  connectivityCheckUrl: string;
+  wsConnectivityCheckUrl: string;
+  disconnectedRetryTimeout: number;
+}
+
+export interface Job {
+  readonly channel: string;
+  /** A passive token for this channel, which is valid until the job has ended. */
+  readonly token: string;
+  /** Increases with each assignment of the channel. */
+  readonly fencingToken: number;
+  /** When the channel became occupied, in Unix milliseconds. With final runs, this is the oldest occupancy that was not saved. */
+  readonly sinceMs: number;
+  /** The channel is vacant, so the handler must save its work and return without waiting for a stop. */
+  readonly finalRun: boolean;
+  /** The base URL of the node that the worker currently uses. Read it again for each request. */
+  readonly url: string;
+  readonly clientOptions: ClientOptions;
+  /** Aborted when the job must stop. */
+  readonly signal: AbortSignal;
+  /** Resolves when the job must stop. It never rejects. */
+  readonly stopped: Promise<StopReason>;
+  /** Undefined until the job must stop. */
+  readonly reason: StopReason | undefined;
+  /**
+   * Returns channel parameters with which a subscriber receives the messages since `sinceMs`, or after a message's serial, and then the live ones.
+   * Throws if the cluster has a node older than 0.6.
+   */
+  params(serial?: string): { after: string };
+  /** Declares that the work is complete, so that the handler may return before a stop. The channel gets no job until it is next occupied. */
+  finish(): void;
+}
+
+/**
+ * Runs the handler for each channel that is assigned to this process. Resolves after a shutdown, and rejects if the cluster refuses the worker.
+ * An unreachable cluster is retried indefinitely.
+ */
+export function work(options: WorkOptions, handler: (job: Job) => unknown): Promise<void>;
+
+export interface Change {
+  type: 'occupied' | 'vacated';
+  channel: string;
+  /** The seq of the event that began this occupancy. */
+  seq: number;
+}
+
+/** Maps each occupied channel to the seq of the event that occupied it. The library keeps updating it. */
+export type Occupied = ReadonlyMap<string, number>;
+
+export interface WatchOptions extends ConnectionOptions {
+  /** Only the channels that start with this text. Default: all. */
+  prefix?: string | undefined;
+  /** Called after all differences of a listing were reported: at the start, and after a gap or a restore. */
+  onSync?: ((occupied: Occupied) => unknown) | undefined;
+}
+
+/**
+ * Reports the occupied channels, and then each change, one call at a time. Rejects if the cluster refuses the key or a callback throws.
+ * An unreachable cluster is retried indefinitely.
+ */
+export function watch(options: WatchOptions, onChange: (change: Change, occupied: Occupied) => unknown): Promise<void>;
+
+/** An event in the innkeeper format. Its other fields depend on its type. */
+export interface WebhookEvent {
+  id: string;
+  app: string;
+  /** Such as occupied, vacated or gap. Ignore types that you do not recognize. */
+  type: string;
+  /** Absent from limit events, and from gaps in state events. */
+  channel?: string;
+  seq?: number;
+  time_ms?: number;
+  /** In a vacated event, the seq of the matching occupied event. */
+  ends?: number;
+  [field: string]: unknown;
+}
+
+/** Stores how far the events of each app, rule and channel have been handled. */
+export interface Positions {
+  /**
+   * Calls `handle` with the key's position, if it has one, and stores the result. If `handle` rejects, so must this.
+   * A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does.
+   */
+  update(key: string, handle: (position: string | null | undefined) => Promise<string>): Promise<unknown>;
+}
+
+/** Keeps the most recently updated positions in memory. */
+export class MemoryPositions implements Positions {
+  /** @param limit Default: 100,000. */
+  constructor(limit?: number);
+  update(key: string, handle: (position: string | undefined) => Promise<string>): Promise<void>;
+}
+
+export interface ReceiveOptions {
+  /** The rule's secrets. A signature with any of them is accepted. */
+  secrets: string | readonly string[];
+  /** Default: one MemoryPositions for the whole process. */
+  positions?: Positions | undefined;
+}
+
+/** The headers of node:http or of the Fetch API. */
+export type RequestHeaders = { get(name: string): string | null } | Record<string, string | string[] | undefined>;
+
+/** A request is not authentic, or is too old. Respond with status 401. */
+export class SignatureError extends Error {}
+
+/**
+ * Verifies a webhook request, and calls the handler for each new event, in order for each channel. Respond with 2xx if it resolves.
+ * It rejects with a SignatureError, or with the handler's error.
+ */
+export function receive(
+  body: string | Uint8Array | ArrayBuffer, headers: RequestHeaders, options: ReceiveOptions, handler: (event: WebhookEvent) => unknown,
+): Promise<void>;

@@ -1,0 +1,4 @@
+export { InnkeeperError } from './src/client.js';
+export { MemoryPositions, SignatureError, receive } from './src/receive.js';
+export { watch } from './src/watch.js';
+export { work } from './src/worker.js';

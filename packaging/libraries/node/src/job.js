@@ -1,0 +1,159 @@
+// One assignment: the handler's view of it, its deadlines and its outcome.
+import { describe } from './client.js';
+
+/** @import { ClientOptions, Job, StopReason } from '../index.js' */
+/** @import { Client } from './client.js' */
+
+/** @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string }} Assignment */
+/** @typedef {{ outcome: 'finished' | 'released' } | { outcome: 'failed', error: unknown }} Result */
+
+/** @typedef {{ client: Client, stopTimeout: number, finalRunTimeout: number, onEnd: (run: Run, result: Result) => void }} Environment */
+
+/** The worker's side of a job. */
+export class Run {
+  /** @type {StopReason | undefined} */
+  reason;
+  /**
+   * The node that the job's SDK uses, if the SDK cannot fall back to all other nodes.
+   * @type {string | undefined}
+   */
+  pinnedTo;
+  finished = false;
+  controller = new AbortController();
+  /** @type {(reason: StopReason) => void} */
+  #resolveStopped = () => {};
+  /** @type {Promise<StopReason>} */
+  stopped = new Promise((resolve) => (this.#resolveStopped = resolve));
+  /** @type {NodeJS.Timeout | undefined} */
+  #deadline;
+  #ended = false;
+
+  /**
+   * @param {Assignment} assignment
+   * @param {Environment} environment
+   */
+  constructor(assignment, environment) {
+    this.assignment = assignment;
+    this.environment = environment;
+  }
+
+  /** @param {(job: Job) => unknown} handler */
+  start(handler) {
+    if (this.assignment.final_run) this.#deadline = setTimeout(() => this.stop('timeout'), this.environment.finalRunTimeout);
+    Promise.resolve(new JobView(this)).then(handler).then(() => this.#end(this.#returned()), (error) => this.#end(this.#threw(error)));
+  }
+
+  /** @param {StopReason} reason */
+  stop(reason) {
+    if (this.reason || this.#ended) return;
+    this.reason = reason;
+    const { stopTimeout } = this.environment;
+    clearTimeout(this.#deadline);
+    this.#deadline = setTimeout(() => this.#end(failure(`the handler did not return within stopTimeout (${stopTimeout} ms)`)), stopTimeout);
+    this.#resolveStopped(reason);
+    this.controller.abort(new DOMException(`the job was stopped: ${reason}`, 'AbortError'));
+  }
+
+  /** @returns {Result} */
+  #returned() {
+    if (this.reason === 'vacated') return { outcome: 'finished' };
+    if (this.reason) return this.#interrupted();
+    if (this.finished || this.assignment.final_run) return { outcome: 'finished' };
+    return failure('the handler returned before the job was stopped; await job.stopped, or call job.finish() first');
+  }
+
+  /**
+   * @param {unknown} error
+   * @returns {Result}
+   */
+  #threw(error) {
+    const { reason } = this.controller.signal;
+    const cancelled = this.reason && error instanceof Error && (error.name === 'AbortError' || error.cause === reason);
+    return cancelled ? this.#interrupted() : { outcome: 'failed', error };
+  }
+
+  /** @returns {Result} */
+  #interrupted() {
+    if (this.reason !== 'timeout') return { outcome: 'released' };
+    return failure(`the final run did not return within finalRunTimeout (${this.environment.finalRunTimeout} ms); it must not wait for job.stopped`);
+  }
+
+  /** @param {Result} result */
+  #end(result) {
+    if (this.#ended) return;
+    this.#ended = true;
+    clearTimeout(this.#deadline);
+    if (result.outcome === 'failed') {
+      const message = `the job for ${JSON.stringify(this.assignment.channel)} failed: ${describe(result.error)}`;
+      this.environment.client.report(new Error(message, typeof result.error === 'string' ? {} : { cause: result.error }));
+    }
+    this.controller.abort(new DOMException('the job has ended', 'AbortError')); // ends what the handler has left running
+    this.environment.onEnd(this, result);
+  }
+}
+
+/**
+ * @param {string} error
+ * @returns {Result}
+ */
+const failure = (error) => ({ outcome: 'failed', error });
+
+/** @implements {Job} */
+class JobView {
+  #run;
+
+  /** @param {Run} run */
+  constructor(run) {
+    this.#run = run;
+    this.channel = run.assignment.channel;
+    this.token = run.assignment.token ?? '';
+    this.fencingToken = run.assignment.fencing_token;
+    this.sinceMs = run.assignment.since_ms ?? 0;
+    this.finalRun = run.assignment.final_run ?? false;
+    this.signal = run.controller.signal;
+    this.stopped = run.stopped;
+  }
+
+  get reason() {
+    return this.#run.reason;
+  }
+
+  get url() {
+    return this.#run.environment.client.url;
+  }
+
+  /** @returns {ClientOptions} */
+  get clientOptions() {
+    const { url, urls } = this.#run.environment.client;
+    const { hostname, port, protocol } = new URL(url);
+    const others = urls.filter((other) => other !== url).map((other) => new URL(other));
+    const fallbacks = others.filter((other) => other.port === port && other.protocol === protocol); // SDKs use one port for all hosts
+    if (fallbacks.length < others.length) this.#run.pinnedTo = url;
+    const checked = fallbacks[0]?.origin ?? url; // the SDK checks its connectivity when the first host has failed, by default with Ably's servers
+    return {
+      token: this.token,
+      // The SDK treats an endpoint without a dot as a region of Ably's own service.
+      ...(hostname.includes('.') ? { endpoint: hostname } : { restHost: hostname, realtimeHost: hostname }),
+      tls: protocol === 'https:',
+      port: Number(port || 80),
+      tlsPort: Number(port || 443),
+      fallbackHosts: fallbacks.map((other) => other.hostname),
+      connectivityCheckUrl: `${checked}/time`,
+      wsConnectivityCheckUrl: checked.replace(/^http/, 'ws'),
+      disconnectedRetryTimeout: 2000,
+    };
+  }
+
+  /** @param {string} [serial] */
+  params(serial) {
+    const { after } = this.#run.assignment;
+    if (!after) {
+      throw new Error('job.params() needs the channel parameter "after", which this cluster lacks; upgrade all nodes to 0.6 or later, or read the history');
+    }
+    return { after: serial || after };
+  }
+
+  finish() {
+    this.#run.finished = true;
+  }
+}

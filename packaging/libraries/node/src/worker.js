@@ -1,0 +1,422 @@
+// The worker protocol: a lease that hedged requests renew, and one job for each assignment.
+import { randomUUID } from 'node:crypto';
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Client, InnkeeperError, describe, isPermanent } from './client.js';
+import { Run } from './job.js';
+
+/** @import { Job, StopReason, WorkOptions } from '../index.js' */
+/** @import { Assignment, Environment, Result } from './job.js' */
+
+/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string }} Release */
+/** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string }} Update */
+/** @typedef {'polling' | 'releasing'} Lane */
+/**
+ * @typedef {object} Poll
+ * @property {Lane} lane
+ * @property {string} url
+ * @property {number} epoch
+ * @property {number} cursor
+ * @property {boolean} draining
+ * @property {Release[]} releases
+ * @property {number} sent
+ * @property {AbortController} controller
+ * @property {NodeJS.Timeout} lateTimer
+ */
+
+const WORKER_GONE = 41000;
+const RETRY_PAUSE = 200;
+/** A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains. */
+const RENEWAL = 1 / 8;
+/** After this fraction of the lease, a request is late, and another one is sent. */
+const HEDGE = 1 / 16;
+// A late request stays open within these bounds. Its response still counts, and a load balancer that prefers the node with the fewest
+// connections stops choosing a frozen node.
+const MAX_OPEN_REQUESTS = 32;
+const MAX_OPEN_TIME = 60_000;
+const MAX_RELEASES = 250;
+const MAX_ERROR_LENGTH = 256;
+const MAX_TIMER = 2 ** 31 - 1;
+
+/** @type {typeof import('../index.js').work} */
+export async function work(options, handler) {
+  const worker = new Worker(options, handler);
+  const { signal, handleSignals = true } = options;
+  if (signal?.aborted) return;
+  const signals = handleSignals ? ['SIGTERM', 'SIGINT'] : [];
+  const shutDown = () => {
+    for (const name of signals) process.off(name, shutDown); // a second signal ends the process
+    worker.shutDown();
+  };
+  for (const name of signals) process.on(name, shutDown);
+  signal?.addEventListener('abort', shutDown);
+  try {
+    await worker.run();
+  } finally {
+    for (const name of signals) process.off(name, shutDown);
+    signal?.removeEventListener('abort', shutDown);
+  }
+}
+
+/**
+ * @param {string} name
+ * @param {number} value
+ * @param {number} min
+ * @param {number} max
+ */
+function inRange(name, value, min, max) {
+  if (!Number.isInteger(value) || value < min || value > max) {
+    throw new RangeError(`the option ${name} is ${value}; it must be a whole number from ${min} to ${max}`);
+  }
+  return value;
+}
+
+class Worker {
+  #options;
+  #handler;
+  #client;
+  #path;
+  #capacity;
+  #lease;
+  #drainTimeout;
+  /** @type {Environment} */
+  #environment;
+
+  #cursor = 0;
+  /** Counts the resets of the cursor. Responses from earlier epochs are ignored. */
+  #epoch = 0;
+  /** @type {Map<number, Run>} */
+  #jobs = new Map();
+  /** @type {Map<number, Release>} */
+  #releases = new Map();
+  #draining = false;
+  #drainAnnounced = false;
+  /** The last request succeeded in time. */
+  #healthy = false;
+  #answeredAt = performance.now();
+  #awakeAt = performance.now();
+  /** When the jobs must be stopped, or 0 without a lease. */
+  #stopAt = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #stopTimer;
+  /** @type {NodeJS.Timeout | undefined} */
+  #drainTimer;
+
+  /**
+   * One request waits for changes, and another carries releases meanwhile. A lane is free when its request is answered or late.
+   * @type {Map<Lane, Poll>}
+   */
+  #lanes = new Map();
+  /**
+   * Oldest first, including late ones.
+   * @type {Set<Poll>}
+   */
+  #open = new Set();
+  /** @type {unknown} */
+  #refusal;
+  #wake = () => {};
+
+  /**
+   * @param {WorkOptions} options
+   * @param {(job: Job) => unknown} handler
+   */
+  constructor(options, handler) {
+    if (!options?.group || typeof handler !== 'function') throw new TypeError('work needs a group and a handler: work({ group, prefix }, handler)');
+    this.#options = options;
+    this.#handler = handler;
+    this.#client = new Client(options);
+    // Processes that share an ID would receive the same fencing tokens.
+    const id = `${hostname().replace(/[^A-Za-z0-9]+/g, '-').replace(/^-/, '').slice(0, 64) || 'node'}-${randomUUID().slice(-12)}`;
+    this.#path = `/worker-groups/${encodeURIComponent(options.group)}/workers/${id}`;
+    this.#capacity = inRange('capacity', options.capacity ?? 1000, 1, 100_000);
+    this.#lease = inRange('lease', options.lease ?? 8000, 2000, 240_000);
+    this.#drainTimeout = inRange('drainTimeout', options.drainTimeout ?? 0, 0, MAX_TIMER);
+    this.#environment = {
+      client: this.#client,
+      stopTimeout: inRange('stopTimeout', options.stopTimeout ?? 5000, 1, MAX_TIMER),
+      finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
+      onEnd: (run, result) => this.#ended(run, result),
+    };
+  }
+
+  async run() {
+    const running = new AbortController();
+    const probing = this.#probePinnedNodes(running.signal);
+    try {
+      while (!this.#draining || this.#jobs.size > 0) {
+        if (this.#refusal) throw this.#refusal;
+        this.#checkLease();
+        this.#send();
+        await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+        await new Promise(setImmediate); // jobs that end together share a request
+      }
+    } finally {
+      running.abort();
+      clearTimeout(this.#stopTimer);
+      clearTimeout(this.#drainTimer);
+      for (const poll of this.#open) this.#abandon(poll);
+      await probing;
+    }
+    await this.#leave();
+  }
+
+  shutDown() {
+    if (this.#draining) return;
+    this.#draining = true;
+    this.#drainTimer = setTimeout(() => this.#stopJobs('shutdown'), this.#drainTimeout);
+    this.#wake();
+  }
+
+  /** Starts the requests that are due. After a reset, the worker is silent until its jobs have ended. */
+  #send() {
+    if (this.#cursor === 0 && this.#jobs.size > 0) return;
+    if (!this.#lanes.has('polling')) this.#start('polling', []);
+    const announce = this.#draining && !this.#drainAnnounced;
+    if (!this.#lanes.has('releasing') && this.#cursor !== 0 && (this.#releases.size > 0 || announce)) {
+      this.#start('releasing', [...this.#releases.values()].slice(0, MAX_RELEASES));
+    }
+  }
+
+  /**
+   * @param {Lane} lane
+   * @param {Release[]} releases
+   */
+  #start(lane, releases) {
+    if (this.#open.size === MAX_OPEN_REQUESTS) this.#abandon([...this.#open][0]);
+    const wait = lane === 'polling' && this.#healthy; // after a failure, an immediate response renews the lease sooner
+    const due = this.#lease * (wait ? RENEWAL + HEDGE : HEDGE);
+    /** @type {Poll} */
+    const poll = {
+      lane, releases, url: this.#client.url, epoch: this.#epoch, cursor: this.#cursor, draining: this.#draining,
+      sent: performance.now(), controller: new AbortController(), lateTimer: setTimeout(() => this.#hedge(poll), due),
+    };
+    this.#lanes.set(lane, poll);
+    this.#open.add(poll);
+    // Nodes reject fields that they do not know, so unused ones are omitted.
+    const body = {
+      cursor: poll.cursor, capacity: this.#capacity, lease_ms: this.#lease, prefix: poll.cursor === 0 ? this.#options.prefix : undefined,
+      wait: wait || undefined, draining: poll.draining || undefined, final_run: this.#options.finalRuns || undefined,
+      release: releases.length > 0 ? releases : undefined,
+    };
+    const { signal } = poll.controller;
+    this.#client.request('POST', poll.url, this.#path, { body, timeout: due + MAX_OPEN_TIME, signal })
+      .then((update) => this.#receive(poll, asUpdate(update, poll.url), undefined))
+      .catch(async (error) => {
+        await sleep(RETRY_PAUSE, undefined, { signal }).catch(() => {});
+        this.#receive(poll, undefined, error);
+      });
+  }
+
+  /** @param {Poll} poll */
+  #abandon(poll) {
+    this.#open.delete(poll);
+    this.#freeLane(poll);
+    poll.controller.abort();
+  }
+
+  /**
+   * Returns false if the request was late.
+   * @param {Poll} poll
+   */
+  #freeLane(poll) {
+    clearTimeout(poll.lateTimer);
+    this.#wake();
+    return this.#lanes.get(poll.lane) === poll && this.#lanes.delete(poll.lane);
+  }
+
+  /**
+   * Frees the lane of a late request, so that another one is sent, to the next node if there are several.
+   * @param {Poll} poll
+   */
+  #hedge(poll) {
+    this.#checkLease();
+    if (performance.now() - this.#answeredAt >= this.#lease / 2) this.#client.reportRetry(new Error(`no response from ${poll.url}`));
+    this.#avoid(poll.url);
+    this.#freeLane(poll);
+  }
+
+  /** @param {string} url */
+  #avoid(url) {
+    this.#healthy = false;
+    this.#client.avoid(url);
+  }
+
+  /**
+   * @param {Poll} poll
+   * @param {Update | undefined} update
+   * @param {unknown} error
+   */
+  #receive(poll, update, error) {
+    if (!this.#open.delete(poll)) return;
+    const late = !this.#freeLane(poll);
+    this.#checkLease();
+    // A repeated join may belong to another session.
+    if (poll.epoch !== this.#epoch || (poll.cursor === 0 && this.#cursor !== 0)) return;
+    if (update) {
+      this.#healthy = true;
+      this.#answeredAt = performance.now();
+      this.#drainAnnounced ||= poll.draining;
+      for (const release of poll.releases) this.#releases.delete(release.fencing_token);
+      this.#apply(poll, update);
+    } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
+      this.#reset('the cluster has ended the session');
+    } else if (this.#cursor === 0 && isPermanent(error)) {
+      this.#refusal = error;
+    } else if (!late || error instanceof InnkeeperError) {
+      this.#answeredAt = performance.now();
+      this.#client.reportRetry(error);
+      if (!late) this.#avoid(poll.url);
+    }
+  }
+
+  /** Runs before every decision, because after a suspension, other events can be handled before the lease's timer. */
+  #checkLease() {
+    const now = performance.now();
+    const pause = Math.round(now - this.#awakeAt);
+    this.#awakeAt = now;
+    if (this.#stopAt === 0 || now < this.#stopAt) return;
+    this.#reset(pause > this.#lease / 2 ? `the process was suspended or its event loop was blocked for ${pause} ms` : 'no node renewed it in time');
+  }
+
+  /** Node's timers can fire slightly early, so this one repeats until the lease is renewed or lost. */
+  #watchLease() {
+    clearTimeout(this.#stopTimer);
+    this.#stopTimer = setTimeout(() => {
+      this.#checkLease();
+      if (this.#stopAt !== 0) this.#watchLease();
+    }, Math.max(1, this.#stopAt - performance.now()));
+  }
+
+  /**
+   * Acts on an update. Those of concurrent requests can overlap, and arrive in any order.
+   * @param {Poll} poll
+   * @param {Update} update
+   */
+  #apply(poll, update) {
+    this.#lease = update.lease_ms;
+    const stopAt = poll.sent + this.#lease * (1 - RENEWAL);
+    if (stopAt > this.#stopAt) {
+      if (performance.now() >= stopAt) return; // the response took so long that the assignments may have moved
+      this.#stopAt = stopAt;
+      this.#watchLease();
+    }
+    this.#client.learn(poll.url, update.nodes ?? []);
+    if (update.notice) this.#client.report(new Error(update.notice));
+    for (const assignment of update.start) {
+      const token = assignment.fencing_token;
+      if (token <= this.#cursor || this.#releases.has(token)) continue;
+      if (this.#draining) {
+        this.#releases.set(token, { fencing_token: token, outcome: 'released' });
+      } else {
+        const run = new Run(assignment, this.#environment);
+        this.#jobs.set(token, run);
+        run.start(this.#handler);
+      }
+    }
+    for (const { fencing_token: token } of update.stop) {
+      const run = this.#jobs.get(token);
+      if (run) run.stop('vacated');
+      else if (!this.#releases.has(token)) this.#releases.set(token, { fencing_token: token, outcome: 'released' });
+    }
+    this.#cursor = Math.max(this.#cursor, update.cursor);
+  }
+
+  /**
+   * @param {Run} run
+   * @param {Result} result
+   */
+  #ended(run, result) {
+    this.#checkLease();
+    const token = run.assignment.fencing_token;
+    this.#jobs.delete(token);
+    this.#wake();
+    if (result.outcome === 'failed') {
+      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH) });
+    } else if (this.#cursor !== 0 || run.reason === 'vacated') {
+      this.#releases.set(token, { fencing_token: token, outcome: result.outcome });
+    } // Otherwise the lease is lost. If the session has survived, the job starts again.
+  }
+
+  /** @param {StopReason} reason */
+  #stopJobs(reason) {
+    for (const run of this.#jobs.values()) run.stop(reason);
+  }
+
+  /**
+   * Stops all jobs. The worker joins again when they have ended.
+   * @param {string} cause
+   */
+  #reset(cause) {
+    const hadLease = this.#cursor !== 0;
+    clearTimeout(this.#stopTimer);
+    this.#cursor = this.#stopAt = 0;
+    this.#healthy = false;
+    this.#epoch++;
+    this.#wake();
+    if (hadLease) this.#client.report(new Error(`the worker has lost its lease and stops its jobs, because ${cause}`));
+    this.#stopJobs('lease-lost');
+  }
+
+  /**
+   * Restarts the jobs whose SDK is tied to a node that has failed two probes in a row, while the worker uses another one.
+   * @param {AbortSignal} signal
+   */
+  async #probePinnedNodes(signal) {
+    /** @type {Set<string | undefined>} */
+    let suspects = new Set();
+    while (await sleep(this.#lease * RENEWAL, true, { signal }).catch(() => false)) {
+      const failed = new Set();
+      for (const url of new Set([...this.#jobs.values()].map((run) => run.pinnedTo))) {
+        if (!url || url === this.#client.url) continue;
+        await this.#client.request('GET', url, '/time', { timeout: this.#lease / 4, signal }).catch((error) => error instanceof InnkeeperError || failed.add(url));
+      }
+      for (const run of this.#jobs.values()) {
+        if (this.#healthy && failed.has(run.pinnedTo) && suspects.has(run.pinnedTo)) run.stop('unreachable');
+      }
+      suspects = failed;
+    }
+  }
+
+  /** Reports the last outcomes and ends the session, so that the channels move immediately. If that fails, they move when the lease ends. */
+  async #leave() {
+    const deadline = performance.now() + this.#lease / 2;
+    const releases = this.#cursor === 0 ? [] : [...this.#releases.values()].filter((release) => release.outcome !== 'released');
+    while (releases.length > 0) {
+      const body = { cursor: this.#cursor, draining: true, release: releases.splice(0, MAX_RELEASES) };
+      if (!await this.#hedged('POST', body, deadline)) break;
+    }
+    await this.#hedged('DELETE', undefined, deadline);
+  }
+
+  /**
+   * Sends a request to one node after the other, without waiting for late ones. Returns whether it succeeded before the deadline.
+   * @param {string} method
+   * @param {object | undefined} body
+   * @param {number} deadline
+   */
+  async #hedged(method, body, deadline) {
+    const settled = new AbortController();
+    const { signal } = settled;
+    let succeeded = false;
+    while (!signal.aborted && performance.now() < deadline) {
+      const { url } = this.#client;
+      this.#client.request(method, url, this.#path, { body, timeout: this.#lease, signal }).then(() => {
+        succeeded = true;
+        settled.abort();
+      }, (error) => isPermanent(error) && settled.abort());
+      await sleep(this.#lease * HEDGE, undefined, { signal }).then(() => this.#client.avoid(url), () => {});
+    }
+    settled.abort();
+    return succeeded;
+  }
+}
+
+/**
+ * @param {unknown} response
+ * @param {string} url
+ */
+function asUpdate(response, url) {
+  const update = /** @type {Update} */ (response);
+  if (update.lease_ms > 0 && Array.isArray(update.start) && Array.isArray(update.stop)) return update;
+  throw new Error(`unexpected response from ${url}; is it the client address of a node?`);
+}

@@ -1,0 +1,25 @@
+"""Run a function while a channel of Innkeeper is occupied, watch the occupied channels, and receive webhooks.
+
+All durations are in seconds. Problems from which the library recovers go to the logger "innkeeper", or to `on_error`.
+"""
+
+from ._client import InnkeeperError
+from ._job import ClientOptions, Job, StopReason
+from ._receive import Event, MemoryPositions, Positions, SignatureError, receive
+from ._watch import Change, watch
+from ._worker import work
+
+__all__ = [
+    "Change",
+    "ClientOptions",
+    "Event",
+    "InnkeeperError",
+    "Job",
+    "MemoryPositions",
+    "Positions",
+    "SignatureError",
+    "StopReason",
+    "receive",
+    "watch",
+    "work",
+]

@@ -1,0 +1,379 @@
+"""The worker protocol: a lease that hedged requests renew, and one job for each assignment."""
+
+import asyncio
+import contextlib
+import itertools
+import math
+import re
+import secrets
+import socket
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any, Literal
+from urllib.parse import quote
+
+from ._client import Client, InnkeeperError, OnError, is_permanent
+from ._job import Environment, Handler, Outcome, Run, StopReason
+from ._signals import on_termination
+
+WORKER_GONE = 41000
+RETRY_PAUSE = 0.2
+RENEWAL = 1 / 8
+"""A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains."""
+HEDGE = 1 / 16
+"""After this fraction of the lease, a request is late, and another one is sent."""
+# A late request stays open within these bounds. Its response still counts, and a load balancer that prefers the node with the fewest
+# connections stops choosing a frozen node.
+MAX_OPEN_REQUESTS = 32
+MAX_OPEN_TIME = 60.0
+MAX_RELEASES = 250
+MAX_ERROR_BYTES = 256
+
+Lane = Literal["polling", "releasing"]
+Release = dict[str, Any]
+
+
+async def work(
+    handler: Handler,
+    *,
+    group: str,
+    prefix: str | None = None,
+    urls: str | Sequence[str] | None = None,
+    key: str | None = None,
+    capacity: int = 1000,
+    lease: float = 8,
+    final_runs: bool = False,
+    final_run_timeout: float = 60,
+    drain_timeout: float = 0,
+    stop_timeout: float = 5,
+    handle_signals: bool = True,
+    on_error: OnError | None = None,
+) -> None:
+    """Run the handler for each channel that is assigned to this process, until SIGTERM, SIGINT or cancellation shuts the worker down.
+
+    An unreachable cluster is retried indefinitely. If the cluster refuses the worker, this raises InnkeeperError.
+
+    Args:
+        group: The worker group. Each channel is assigned to one of its workers.
+        prefix: Creates the group for the channels that start with this text. Omit it to join an existing group.
+        urls: Base URLs of nodes or of a load balancer. Default: INNKEEPER_URL, or http://127.0.0.1:8080.
+        key: An API key, as APP.KEY:SECRET. Default: INNKEEPER_KEY.
+        capacity: The most jobs that this worker runs at a time.
+        lease: How long the cluster waits for a silent worker before it moves its channels.
+        final_runs: Also run the handler for vacated channels whose last job did not finish.
+        final_run_timeout: How long a final run may take.
+        drain_timeout: How long jobs keep running after a shutdown has begun.
+        stop_timeout: How long a handler may take to return after its job was stopped.
+        handle_signals: Set this to False if a framework handles the signals, and cancel the task instead.
+        on_error: Receives the errors from which the library recovers, and the cluster's warnings. Default: the logger "innkeeper".
+    """
+    for name, value, low, high in (
+        ("capacity", capacity, 1, 100_000),
+        ("lease", lease, 2, 240),
+        ("final_run_timeout", final_run_timeout, 0.001, math.inf),
+        ("drain_timeout", drain_timeout, 0, math.inf),
+        ("stop_timeout", stop_timeout, 0.001, math.inf),
+    ):
+        if not low <= value <= high:
+            raise ValueError(f"the argument {name} is {value}; it must be from {low} to {high}")
+    if not group:
+        raise ValueError("the argument group is empty; name a worker group")
+    async with Client(urls, key, on_error) as client:
+        settings = Settings(group, prefix, capacity, lease, final_runs, final_run_timeout, drain_timeout, stop_timeout)
+        worker = Worker(client, handler, settings)
+        with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
+            await worker.run()
+
+
+@dataclass(frozen=True)
+class Settings:
+    group: str
+    prefix: str | None
+    capacity: int
+    lease: float
+    final_runs: bool
+    final_run_timeout: float
+    drain_timeout: float
+    stop_timeout: float
+
+
+@dataclass(eq=False)
+class Poll:
+    lane: Lane
+    releases: list[Release]
+    url: str
+    epoch: int
+    cursor: int
+    draining: bool
+    late_at: float
+    sent: float = field(default_factory=time.monotonic)
+
+
+class Worker:
+    def __init__(self, client: Client, handler: Handler, settings: Settings) -> None:
+        self._client = client
+        self._settings = settings
+        self._environment = Environment(client, handler, settings.stop_timeout, settings.final_run_timeout, self._ended)
+        # Processes that share an ID would receive the same fencing tokens.
+        host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
+        self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
+        self._lease = settings.lease
+        self._cursor = 0
+        self._epoch = 0  # counts the resets of the cursor; responses from earlier epochs are ignored
+        self._jobs: dict[int, Run] = {}
+        self._releases: dict[int, Release] = {}
+        self._draining = False
+        self._drain_announced = False
+        self._drain_ends = math.inf
+        self._healthy = False  # the last request succeeded in time
+        self._answered_at = self._awake_at = time.monotonic()
+        self._stop_at: float | None = None  # when the jobs must be stopped; None without a lease
+        # One request waits for changes, and another carries releases meanwhile. A lane is free when its request is answered or late.
+        self._lanes: dict[Lane, Poll] = {}
+        self._open: dict[Poll, asyncio.Task[None]] = {}  # oldest first, including late ones
+        self._refusal: Exception | None = None
+        self._wake = asyncio.Event()
+
+    async def run(self) -> None:
+        cancellation: asyncio.CancelledError | None = None
+        probing = asyncio.create_task(self._probe_pinned_nodes())
+        try:
+            while not self._draining or self._jobs:
+                if self._refusal:
+                    raise self._refusal
+                self._check_deadlines()
+                self._send()
+                try:
+                    await self._sleep()
+                except asyncio.CancelledError as error:
+                    if cancellation:
+                        raise  # the caller does not want to wait for the shutdown
+                    cancellation = error
+                    self.shut_down()
+        finally:
+            self._stop_jobs("shutdown")
+            await cancel_all([probing, *self._open.values()])
+        await self._leave()
+        if cancellation:
+            raise cancellation
+
+    def shut_down(self) -> None:
+        if not self._draining:
+            self._draining = True
+            self._drain_ends = time.monotonic() + self._settings.drain_timeout
+            self._check_deadlines()
+            self._wake.set()
+
+    async def _sleep(self) -> None:
+        """Wait for an event or the next deadline."""
+        deadline = min(self._drain_ends, self._stop_at or math.inf, *(poll.late_at for poll in self._lanes.values()))
+        timer = asyncio.get_running_loop().call_later(min(deadline - time.monotonic(), self._lease), self._wake.set)
+        try:
+            await self._wake.wait()
+        finally:
+            timer.cancel()
+        self._wake.clear()
+
+    def _check_deadlines(self) -> None:
+        self._check_lease()
+        now = time.monotonic()
+        if now >= self._drain_ends:
+            self._drain_ends = math.inf
+            self._stop_jobs("shutdown")
+        for poll in [poll for poll in self._lanes.values() if now >= poll.late_at]:
+            # Another request is sent, to the next node if there are several.
+            del self._lanes[poll.lane]
+            self._avoid(poll.url)
+            if now - self._answered_at >= self._lease / 2:
+                self._client.report_retry(ConnectionError(f"no response from {poll.url}"))
+
+    def _check_lease(self) -> None:
+        """Run before every decision, because after a suspension, other events can be handled before the lease's deadline."""
+        now = time.monotonic()
+        pause, self._awake_at = now - self._awake_at, now
+        if self._stop_at is None or now < self._stop_at:
+            return
+        if pause > self._lease / 2:
+            self._reset(f"the process was suspended or its event loop was blocked for {pause:.1f} s")
+        else:
+            self._reset("no node renewed it in time")
+
+    def _send(self) -> None:
+        """Start the requests that are due. After a reset, the worker is silent until its jobs have ended."""
+        if self._cursor == 0 and self._jobs:
+            return
+        if "polling" not in self._lanes:
+            self._start("polling", [])
+        announce = self._draining and not self._drain_announced
+        if "releasing" not in self._lanes and self._cursor != 0 and (self._releases or announce):
+            self._start("releasing", list(itertools.islice(self._releases.values(), MAX_RELEASES)))
+
+    def _start(self, lane: Lane, releases: list[Release]) -> None:
+        if len(self._open) == MAX_OPEN_REQUESTS:
+            self._open.pop(next(iter(self._open))).cancel()
+        wait = lane == "polling" and self._healthy  # after a failure, an immediate response renews the lease sooner
+        due = self._lease * (RENEWAL + HEDGE if wait else HEDGE)
+        poll = Poll(lane, releases, self._client.url, self._epoch, self._cursor, self._draining, time.monotonic() + due)
+        body: dict[str, object] = {"cursor": poll.cursor, "capacity": self._settings.capacity, "lease_ms": round(self._lease * 1000)}
+        # Nodes reject fields that they do not know, so unused ones are omitted.
+        optional = {"wait": wait, "draining": poll.draining, "final_run": self._settings.final_runs, "release": releases}
+        body.update((name, value) for name, value in optional.items() if value)
+        if poll.cursor == 0 and self._settings.prefix is not None:
+            body["prefix"] = self._settings.prefix
+        self._lanes[lane] = poll
+        self._open[poll] = asyncio.create_task(self._exchange(poll, body, due + MAX_OPEN_TIME))
+
+    async def _exchange(self, poll: Poll, body: object, timeout: float) -> None:
+        try:
+            result = await self._client.request("POST", poll.url, self._path, timeout, body=body)
+            if not {"cursor", "lease_ms", "start", "stop"} <= set(result):
+                raise ConnectionError(f"unexpected response from {poll.url}; is it the client address of a node?")
+        except Exception as error:
+            result = error
+            await asyncio.sleep(RETRY_PAUSE)
+        if self._open.pop(poll, None):
+            self._receive(poll, result)
+
+    def _avoid(self, url: str) -> None:
+        self._healthy = False
+        self._client.avoid(url)
+
+    def _receive(self, poll: Poll, result: dict[str, Any] | Exception) -> None:
+        late = self._lanes.get(poll.lane) is not poll
+        if not late:
+            del self._lanes[poll.lane]
+        self._wake.set()
+        self._check_lease()
+        if poll.epoch != self._epoch or (poll.cursor == 0 and self._cursor != 0):  # a repeated join may belong to another session
+            return
+        if not isinstance(result, Exception):
+            self._healthy, self._answered_at = True, time.monotonic()
+            self._drain_announced |= poll.draining
+            for release in poll.releases:
+                self._releases.pop(release["fencing_token"], None)
+            self._apply(poll, result)
+        elif isinstance(result, InnkeeperError) and result.code == WORKER_GONE:
+            self._reset("the cluster has ended the session")
+        elif self._cursor == 0 and is_permanent(result):
+            self._refusal = result
+        elif not late or isinstance(result, InnkeeperError):
+            self._answered_at = time.monotonic()
+            self._client.report_retry(result)
+            if not late:
+                self._avoid(poll.url)
+
+    def _apply(self, poll: Poll, update: dict[str, Any]) -> None:
+        """Act on an update. Those of concurrent requests can overlap, and arrive in any order."""
+        self._lease = update["lease_ms"] / 1000
+        stop_at = poll.sent + self._lease * (1 - RENEWAL)
+        if self._stop_at is None or stop_at > self._stop_at:
+            if time.monotonic() >= stop_at:
+                return  # the response took so long that the assignments may have moved
+            self._stop_at = stop_at
+        self._client.learn(poll.url, update.get("nodes", ()))
+        if notice := update.get("notice"):
+            self._client.report(RuntimeWarning(notice))
+        for assignment in update["start"]:
+            token = assignment["fencing_token"]
+            if token <= self._cursor or token in self._releases:
+                continue
+            if self._draining:
+                self._release(token, "released")
+            else:
+                self._jobs[token] = Run(assignment, self._environment)
+        for assignment in update["stop"]:
+            token = assignment["fencing_token"]
+            if token in self._jobs:
+                self._jobs[token].stop("vacated")
+            elif token not in self._releases:
+                self._release(token, "released")
+        self._cursor = max(self._cursor, update["cursor"])
+
+    def _ended(self, run: Run, outcome: Outcome, error: str) -> None:
+        self._check_lease()
+        token = run.assignment["fencing_token"]
+        del self._jobs[token]
+        self._wake.set()
+        # Otherwise the lease is lost. If the session has survived, the job starts again.
+        if outcome == "failed" or self._cursor != 0 or run.reason == "vacated":
+            self._release(token, outcome, error)
+
+    def _release(self, token: int, outcome: Outcome, error: str = "") -> None:
+        self._releases[token] = {"fencing_token": token, "outcome": outcome}
+        if error:
+            self._releases[token]["error"] = error.encode(errors="replace")[:MAX_ERROR_BYTES].decode(errors="ignore")
+
+    def _stop_jobs(self, reason: StopReason) -> None:
+        for run in self._jobs.values():
+            run.stop(reason)
+
+    def _reset(self, cause: str) -> None:
+        """Stop all jobs. The worker joins again when they have ended."""
+        if self._cursor != 0:
+            self._client.report(ConnectionError(f"the worker has lost its lease and stops its jobs, because {cause}"))
+        self._cursor, self._stop_at, self._healthy = 0, None, False
+        self._epoch += 1
+        self._stop_jobs("lease-lost")
+
+    async def _probe_pinned_nodes(self) -> None:
+        """Restart the jobs whose SDK is tied to a node that has failed two probes in a row, while the worker uses another one."""
+        suspects: set[str] = set()
+        while True:
+            await asyncio.sleep(self._lease * RENEWAL)
+            failed: set[str] = set()
+            for url in {run.pinned_to for run in self._jobs.values() if run.pinned_to} - {self._client.url}:
+                try:
+                    await self._client.request("GET", url, "/time", self._lease / 4)
+                except InnkeeperError:
+                    pass
+                except ConnectionError:
+                    failed.add(url)
+            if self._healthy and (unreachable := failed & suspects):
+                for run in self._jobs.values():
+                    if run.pinned_to in unreachable:
+                        run.stop("unreachable")
+            suspects = failed
+
+    async def _leave(self) -> None:
+        """Report the last outcomes and end the session, so that the channels move immediately instead of when the lease ends."""
+        deadline = time.monotonic() + self._lease / 2
+        releases = [release for release in self._releases.values() if self._cursor != 0 and release["outcome"] != "released"]
+        for start in range(0, len(releases), MAX_RELEASES):
+            body = {"cursor": self._cursor, "draining": True, "release": releases[start : start + MAX_RELEASES]}
+            if not await self._hedged("POST", body, deadline):
+                break
+        await self._hedged("DELETE", None, deadline)
+
+    async def _hedged(self, method: str, body: object, deadline: float) -> bool:
+        """Send a request to one node after the other, without waiting for late ones. Return whether it succeeded before the deadline."""
+        settled: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+
+        async def attempt(url: str) -> None:
+            succeeded = True
+            try:
+                await self._client.request(method, url, self._path, self._lease, body=body)
+            except (InnkeeperError, ConnectionError) as error:
+                if not is_permanent(error):
+                    return
+                succeeded = False
+            if not settled.done():
+                settled.set_result(succeeded)
+
+        attempts: list[asyncio.Task[None]] = []
+        try:
+            while time.monotonic() < deadline:
+                attempts.append(asyncio.create_task(attempt(self._client.url)))
+                await asyncio.wait([settled], timeout=self._lease * HEDGE)
+                if settled.done():
+                    return settled.result()
+                self._client.avoid(self._client.url)
+            return False
+        finally:
+            await cancel_all(attempts)
+
+
+async def cancel_all(tasks: Sequence["asyncio.Task[None]"]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
