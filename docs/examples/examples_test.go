@@ -80,9 +80,24 @@ func run(t *testing.T, needs, dir string, args ...string) *example {
 	cmd := exec.Command("./run", args...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "INNKEEPER="+innkeeper, "PORT="+port, "LISTEN="+e.broker, "ADMIN="+free(t), "BASE="+strconv.Itoa(base(t)))
+	if needs == "python3" {
+		cmd.Env = append(cmd.Env, "PYTHON="+pythonWithAiohttp(t))
+	}
 	e.start(cmd)
 	e.until("ready")
 	return e
+}
+
+// pythonWithAiohttp installs the Python library's dependency if necessary, and returns the interpreter.
+func pythonWithAiohttp(t *testing.T) string {
+	t.Helper()
+	cmd := exec.Command("../../scripts/python-tools")
+	cmd.Stderr = os.Stderr
+	dir, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("scripts/python-tools: %v", err)
+	}
+	return filepath.Join(strings.TrimSpace(string(dir)), "python3")
 }
 
 // start starts the program of an example, until the test ends.
@@ -263,8 +278,7 @@ func TestWorker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := run(t, needs, "worker", name)
-			e.until("ready") // the second copy
-			for range 2 {    // the second assignment begins only if the first was released
+			for range 2 { // the second assignment begins only if the first was released
 				watch(t, "http://"+e.broker+"/sse?v=1.2&channels=clock:berlin&key=demo.root:secret", func(m message) bool { return m.Name == "time" })
 				e.until("stopped clock:berlin")
 			}
@@ -294,7 +308,7 @@ func TestAgent(t *testing.T) {
 		}
 	}
 	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "think") })
-	e.until("innkeeper: " + asked.Channel + ": stopped, because the channel was vacated")
+	e.until("stopped " + asked.Channel)
 	first := text
 	text = ""
 	watch(t, stream.URL, func(m message) bool {
@@ -361,7 +375,7 @@ func TestTokenOfThePage(t *testing.T) {
 	if program == nil {
 		t.Fatal("docs/clients/connect.md shows no program that signs tokens")
 	}
-	e := run(t, "node", "agent")
+	e := run(t, "node", "worker", "go") // only its node is used
 	file := filepath.Join(t.TempDir(), "token.mjs")
 	text := string(program[1]) + "process.stdout.write(token('alice', { 'chat:*': ['history'] }))\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {

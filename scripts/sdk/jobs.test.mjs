@@ -14,7 +14,7 @@ const manual = readFileSync(join(import.meta.dirname, '../../docs/backend/worker
 const job = `
   import Ably from 'ably'
   const handle = (message) => message.name === 'number' && console.log(message.data)
-  ${manual.match(/```js\n(.*?)```/s)[1]}
+  ${manual.match(/```js\n(const \{ INNKEEPER_URL.*?)```/s)[1]}
   process.on('SIGTERM', () => channel.publish('final', 'saved').then(() => process.exit(0)))
 `;
 
@@ -54,7 +54,7 @@ test('a job handles every message once and in order, through a dead and a frozen
 
   const flags = ['--url', entrances.map((e) => e.url).join(), '--key', key, '--group', 'docs', '--prefix', 'doc:', '--lease', '30s', '--stop-timeout', '30s'];
   const worker = spawn(binary, ['work', ...flags, '--', process.execPath, '--input-type=module', '-e', job], { cwd: import.meta.dirname });
-  const live = setInterval(() => send().catch(() => {}), 10); // also while the job subscribes and reads the history
+  const live = setInterval(() => send().catch(() => {}), 10); // also while the job subscribes and catches up
   t.after(async () => {
     clearInterval(live);
     worker.kill('SIGKILL');

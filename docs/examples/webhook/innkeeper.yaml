@@ -16,7 +16,6 @@ apps:
     target:
       url: ${RECEIVER}
       secrets: ["${WEBHOOK_SECRET}"]
-      lanes: 1          # keeps all events in order, so the receiver needs to store only one seq
 state_events:
   vacated_delay: 2s     # 5s by default
 log: {level: warn}
