@@ -1,11 +1,12 @@
 // What tests of faults share: a proxy that cuts clients off, and nodes as processes that can be killed.
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import Ably from 'ably';
 import { within, key, freeBase } from './server.mjs';
 
@@ -72,20 +73,20 @@ export async function closed(...clients) {
   }
 }
 
-// serve runs nodes as processes of their own, which can be killed. args are flags of all of them.
-export async function serve(count, args = []) {
+// serve runs nodes as processes of their own, which can be killed. args are flags of all of them, and rules belong to their app.
+export async function serve(count, args = [], rules = []) {
   const dir = await mkdtemp(join(tmpdir(), 'innkeeper-continuity-'));
   const base = await freeBase(Array.from({ length: 10 * count }, (_, i) => i));
   const port = (i, kind) => base + 10 * i + kind;
   const join_ = Array.from({ length: count }, (_, i) => `127.0.0.1:${port(i, 3)}`);
   const config = join(dir, 'innkeeper.yaml');
-  await writeFile(config, `apps: [{id: demo, keys: [{key: "${key}", capability: {"[*]*": ["*"]}}]}]\n`);
+  await writeFile(config, `apps: [{id: demo, keys: [{key: "${key}", capability: {"[*]*": ["*"]}}], rules: ${JSON.stringify(rules)}}]\n`);
   const nodes = [];
-  const run = (i) => {
+  const run = (i, founding = ['--node.join', join_.join(','), '--node.bootstrap_expect', String(count)]) => {
     const child = spawn(binary, ['serve', '--config', config, '--node.data_dir', join(dir, `n${i}`), '--log.level', 'warn',
       '--node.listen', `127.0.0.1:${port(i, 0)}`, '--node.admin_listen', `127.0.0.1:${port(i, 1)}`,
       '--node.cluster_listen', `127.0.0.1:${port(i, 2)}`, '--node.gossip_listen', `127.0.0.1:${port(i, 3)}`,
-      '--node.join', join_.join(','), '--node.bootstrap_expect', String(count), ...args], { stdio: ['ignore', 'inherit', 'inherit'] });
+      ...founding, ...args], { stdio: ['ignore', 'inherit', 'inherit'] });
     nodes[i] = { child, exited: once(child, 'exit') };
   };
   const ready = async (i) => {
@@ -106,6 +107,17 @@ export async function serve(count, args = []) {
     async restart(i) {
       run(i);
       await ready(i);
+    },
+    signal: (i, name) => nodes[i].child.kill(name),
+    backUp: () => promisify(execFile)(binary, ['backup', join(dir, 'backup'), '--admin', `127.0.0.1:${port(0, 1)}`]),
+    // restore replaces all nodes with a new cluster that starts from the backup.
+    async restore() {
+      for (const n of nodes) n.child.kill('SIGKILL');
+      await Promise.all(nodes.map((n) => n.exited));
+      for (let i = 0; i < count; i++) await rm(join(dir, `n${i}`), { recursive: true });
+      await promisify(execFile)(binary, ['restore', join(dir, 'backup'), '--data-dir', join(dir, 'n0')]);
+      for (let i = 0; i < count; i++) run(i, i === 0 ? ['--node.bootstrap_expect', '1'] : ['--node.join', join_[0]]);
+      for (let i = 0; i < count; i++) await ready(i);
     },
     async stop() {
       for (const n of nodes) n.child.kill('SIGKILL');

@@ -1,0 +1,98 @@
+// One list of scenarios for the Node, Python and Go libraries, installed from their release files, against three real nodes. Every scenario
+// ends when each library runs exactly one job for every occupied channel, and every watcher equals /occupied.
+//
+//   LIBRARIES=long       also fails each node in turn under 1,000 jobs, plants bugs, and measures 10,000 idle jobs
+//   LANGUAGES=node,go    tests only those libraries
+//   PREVIOUS_RELEASE=1   says that INNKEEPER names a build of 0.5, so the libraries must refuse to catch up
+import assert from 'node:assert/strict';
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { serve } from './faults.mjs';
+import * as faults from './libraries/faults.mjs';
+import { example, install, root, run } from './libraries/install.mjs';
+import { Scene } from './libraries/scene.mjs';
+import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
+import * as work from './libraries/work.mjs';
+
+const long = process.env.LIBRARIES === 'long';
+const jobs = long ? 1000 : 30;
+const flags = ['--log.level', 'error', '--state_events.vacated_delay', '1s', '--state_events.restart_grace', '4s', '--state_events.retention', '1000'];
+let dir, libraries, cluster, target;
+
+before(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'innkeeper-libraries-'));
+  libraries = await install(dir, process.env.LANGUAGES?.split(','));
+  target = await webhookTarget();
+  cluster = await serve(3, flags, [target.rule]);
+});
+after(async () => {
+  await cluster?.stop();
+  target?.close();
+  await rm(dir, { recursive: true, force: true });
+});
+
+async function play(name, steps, t, settings = {}) {
+  const scene = new Scene(name, { cluster, libraries, patience: 90_000, ...settings });
+  try {
+    await steps(scene, t);
+    await scene.converged();
+  } finally {
+    await scene.close();
+  }
+}
+
+const scenario = (name, title, steps) => test(`${name}: ${title}`, (t) => play(name, steps, t));
+
+describe('on a healthy cluster', { concurrency: 3 }, () => {
+  scenario('outcomes', 'the way in which a handler ends determines the outcome', work.outcomes);
+  scenario('suspended', 'a suspended worker stops the jobs that have moved, and rejoins', work.suspendedWorker);
+  scenario('final', 'a channel that is vacated after its worker was killed gets a final run', work.finalRuns);
+  scenario('shutdown', 'SIGTERM drains a worker, and hands over its channels', work.shutdown);
+  scenario('webhooks', 'repeated requests on eight lanes are handled once, and in order for each channel', (scene) => repeatedWebhooks(target)(scene));
+  scenario('signatures', 'forged requests are refused, and gaps and restores reach the handler', unusualWebhooks);
+  scenario('refusals', 'a wrong key ends a worker and a watcher with an error', work.refusals);
+  scenario('catchup', 'a job receives the earlier and the live messages once', work.catchUp);
+  scenario('manual', "the manual's examples run", work.manualExamples);
+  scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
+});
+
+describe('on a failing cluster', () => {
+  for (const node of long ? [0, 1, 2] : [0]) {
+    scenario(`dead${node}`, 'a dead node restarts no job', faults.deadNode(node, jobs));
+    if (long) scenario(`frozen${node}`, 'a frozen node restarts no job', faults.frozenNode(node, jobs));
+  }
+  if (long) scenario('sdk', "a job restarts if its SDK's only node is dead", faults.unreachableSdk);
+  scenario('quorum', 'jobs stop without a quorum, and start again', faults.quorumLoss(jobs));
+  scenario('gap', 'a watcher reports the differences after a gap', faults.gap);
+  scenario('restore', 'workers and watchers continue with a restored cluster', faults.restore(jobs));
+});
+
+if (long) {
+  scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
+
+  test("types: the README's example passes tsc --strict with the installed package and ably-js", async () => {
+    const { dir } = libraries.find(({ name }) => name === 'node'), modules = join(root, 'scripts/sdk/node_modules');
+    await writeFile(join(dir, 'readme.mts'), await example('README.md', 'js', 'work('));
+    await run(dir, join(modules, '.bin/tsc'), '--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022', '--typeRoots', join(modules, '@types'), '--types', 'node', 'readme.mts');
+  });
+
+  const bugs = [
+    ['job.js', "return { outcome: 'released' };", "return { outcome: 'finished' };", work.shutdown, /jobs: \d+ differences, such as missing/],
+    ['worker.js', "this.#stopJobs('lease-lost');", '', work.suspendedWorker, /lease-lost/],
+    ['watch.js', 'listed.get(channel) !== seq', '!listed.has(channel)', faults.gap, /watcher: 10 differences/],
+    ['receive.js', 'last.rank >= event.rank', 'last.rank === event.rank', unusualWebhooks, /aaaaaaaa-9/],
+  ];
+  for (const [i, [file, correct, wrong, steps, failure]] of bugs.entries()) {
+    test(`planted: a bug in ${file} is found`, async (t) => {
+      const node = libraries.find(({ name }) => name === 'node'), copy = join(dir, `planted${i}`), path = join(copy, 'node_modules/innkeeper/src', file);
+      await cp(node.dir, copy, { recursive: true });
+      const source = await readFile(path, 'utf8');
+      assert.ok(source.includes(correct), `${file} no longer contains ${correct}`);
+      await writeFile(path, source.replace(correct, wrong));
+      const planted = { ...node, driver: [process.execPath, join(copy, 'driver.mjs')] };
+      await assert.rejects(play(`planted${i}`, steps, t, { libraries: [planted], patience: 20_000 }), failure);
+    });
+  }
+}
