@@ -59,18 +59,6 @@ func (c *Channels) MemberPage(q MemberQuery) (members []ChannelMember, more bool
 	return locked(c.store, func(s *fsm.State) fsm.MemberListing { return s.ListMembers(q) }).Page()
 }
 
-// HasOccupied reports whether an app has an occupied channel, as applied here.
-func (c *Channels) HasOccupied(app string) bool {
-	items, _, err := c.OccupiedPage(c.store.View().LastSeq, app, "", Position{}, 1)
-	return len(items) > 0 || err != nil
-}
-
-// HasMembers reports whether this node's copy of the log has a member on any channel of an app.
-func (c *Channels) HasMembers(app string) bool {
-	members, _, err := c.MemberPage(MemberQuery{AsOf: c.store.View().LastSeq, App: app, Limit: 1})
-	return len(members) > 0 || err != nil
-}
-
 // HasAny reports whether an app has a channel that is occupied or open, or that has members or active regions, as applied here.
 func (c *Channels) HasAny(app string) bool {
 	parts := locked(c.store, func(s *fsm.State) []fsm.PartitionView { return s.Sets().Partitions() })
