@@ -21,13 +21,16 @@ const (
 	everything = "all"
 )
 
-// stepsByPath has the further steps for each path prefix. The longest prefix that matches counts.
+// stepsByPath has the further steps for each path prefix. The longest prefix that matches counts. Some pages have
+// steps because tests run their examples.
 var stepsByPath = map[string]string{
 	"CHANGELOG.md": "", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "", "docs/": "",
-	"README.md":      "integration",
-	"docs/start.md":  "integration",
-	"docs/deploy/":   "first-cluster sdk", // tests run the recipes
-	"docs/examples/": "staticcheck eslint integration",
+	"README.md":                   "integration sdk",
+	"docs/backend/":               "sdk",
+	"docs/concepts/departures.md": "sdk",
+	"docs/start.md":               "integration",
+	"docs/deploy/":                "first-cluster sdk",
+	"docs/examples/":              "staticcheck eslint lint-libraries integration sdk",
 
 	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api",
 	"cmd/":           goCode + " integration",
@@ -37,6 +40,7 @@ var stepsByPath = map[string]string{
 	"transport/":                  node,
 	"transport/ably/":             node + " sdk",
 	"transport/admin/":            node + " sdk eslint",
+	"transport/backend/":          node + " sdk",
 	"transport/backend/outbox/":   node + " targets",
 	"transport/centrifugo/":       node + " sdk flask centrifugo",
 	"transport/dispatch/":         node + " targets",
@@ -54,13 +58,14 @@ var stepsByPath = map[string]string{
 	kit + "firstcluster/":   goCode + " first-cluster",
 	kit + "sim":             goCode + " scenarios seeds-change", // and simulate
 
-	"packaging/":      "alerts packages",
-	"packaging/helm/": "helm",
-	"scripts/api/":    "api",
-	"scripts/helm/":   "helm",
-	"scripts/image/":  "packages",
-	"scripts/release": "packages",
-	"scripts/sdk/":    "eslint sdk",
+	"packaging/":           "alerts packages",
+	"packaging/helm/":      "helm",
+	"packaging/libraries/": goCode + " eslint lint-libraries sdk integration",
+	"scripts/api/":         "api",
+	"scripts/helm/":        "helm",
+	"scripts/image/":       "packages",
+	"scripts/release":      "packages",
+	"scripts/sdk/":         "eslint sdk",
 }
 
 // selection is what runs for a change.
