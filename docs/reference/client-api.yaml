@@ -1645,7 +1645,7 @@ components:
         final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and then exit, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
-        after: {type: string, description: 'The value of the channel parameter after that starts at since_ms. Only in start, and only if all nodes support feature level 6.'}
+        after: {type: string, description: 'The value of the channel parameter after that starts at since_ms. Only in start, and only if all nodes run version 0.6 or later.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
     Message:
       type: object
