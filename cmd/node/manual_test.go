@@ -266,7 +266,7 @@ func TestManualRequests(t *testing.T) {
 		pages = append(pages, found...)
 	}
 	ran := 0
-	for _, page := range append(pages, "../../docs/reference/http.md") {
+	for _, page := range append(pages, "../../docs/reference/http.md", "../../docs/reference/backend-protocols.md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
