@@ -14,6 +14,8 @@ const CHANNELS = 40;
 const ROUNDS = ['occupied', 'vacated', 'occupied', 'vacated'];
 const secrets = ['whsec_' + Buffer.from('the first of two keys, 32 bytes.').toString('base64'), 'whsec_' + Buffer.from('a key that replaces the first').toString('base64')];
 
+const silence = () => {}; // no answer at all
+
 // Backend keeps what it was sent. Its first answers are the given ones, all later ones accept.
 class Backend {
   constructor(refusals) {
@@ -24,7 +26,7 @@ class Backend {
   // take writes a batch down and says how to answer: with a refusal, or undefined.
   take(batch) {
     const refusal = this.refusals.shift();
-    this.batches.push({ accepted: refusal === undefined, ...batch });
+    this.batches.push({ accepted: refusal === undefined, timedOut: refusal === silence, ...batch });
     this.wake();
     return refusal;
   }
@@ -44,7 +46,7 @@ const http = new Backend([
   (res) => json(res, 500, { result: {} }),
   (res) => res.writeHead(200, { 'content-type': 'application/json' }).end('<html>'),
   (res) => json(res, 200, { error: {} }),
-  () => {}, // no answer at all
+  silence,
 ]);
 
 function json(res, status, body) {
@@ -70,7 +72,7 @@ const rpc = new Backend([
   (call, done) => done({ code: grpc.status.INTERNAL, details: 'broken' }),
   (call, done) => done(null, { error: {} }),
   (call, done) => done({ code: grpc.status.UNAVAILABLE, details: 'restarting' }),
-  () => {}, // no answer at all
+  silence,
 ]);
 
 const { CentrifugoProxy } = grpc.loadPackageDefinition(
@@ -151,14 +153,16 @@ function delivered(backend) {
   assert.ok(backend.batches.some((b) => b.events.length > 1), 'events are sent in batches');
 }
 
-// insisted judges that each refused batch was sent again as it was before anything else of its channels.
+// insisted judges that each refused batch was sent again as it was before anything else of its channels. After a timeout, its
+// first half is.
 function insisted(backend, refused) {
   const bad = backend.batches.filter((b) => !b.accepted);
   assert.equal(bad.length, refused);
   for (const b of bad) {
     const channels = new Set(b.events.map((e) => e.channel));
     const next = backend.batches.slice(backend.batches.indexOf(b) + 1).find((l) => l.events.some((e) => channels.has(e.channel)));
-    assert.equal(next.text, b.text, 'a batch that was not accepted is sent again as it was');
+    if (b.timedOut && b.events.length > 1) assert.deepEqual(next.events, b.events.slice(0, b.events.length >> 1), 'a batch that timed out is halved');
+    else assert.equal(next.text, b.text, 'a batch that was not accepted is sent again as it was');
   }
 }
 
