@@ -150,7 +150,7 @@ func TestWork(t *testing.T) {
 	t.Run("no channel name makes a worker fail", func(t *testing.T) {
 		w := work(t, "name", `echo "length ${#INNKEEPER_CHANNEL}."; trap 'exit 0' TERM; sleep 1000 & wait`, "--final-run")
 		names := []string{"name:\x001", "name:\x002", "name:\x003", "name:\x1b=\t'", "name:" + strings.Repeat("<", 2000)}
-		response, err := http.Get(s.client + "/sse?key=demo.root:geheim&channels=" + url.QueryEscape(strings.Join(names, ",")))
+		response, err := http.Get("http://" + s.client + "/sse?key=demo.root:geheim&channels=" + url.QueryEscape(strings.Join(names, ",")))
 		if err != nil || response.StatusCode != http.StatusOK {
 			t.Fatal(response, err)
 		}
