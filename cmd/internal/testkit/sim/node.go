@@ -143,7 +143,7 @@ func (n *Node) config() config.Config {
 	}
 	cfg.Cluster.Partitions = o.Partitions
 	cfg.Cluster.Relay = new(!o.NoRelay)
-	if n.sim.Seed%4 == 2 { // like an upgraded cluster, whose level rises when a feature needs it
+	if o.Upgraded || n.sim.Seed%4 == 2 {
 		cfg.Cluster.FeatureLevel = protocol.Level1
 	}
 	if n.sim.Seed%2 == 1 {

@@ -147,7 +147,8 @@ func (t *tenant) check() []Violation {
 }
 
 // Tenants runs many apps with failing webhooks on a small event log, which two of them flood while faults are injected. With upgrade
-// set, the events of the failing apps are already waiting when the nodes are upgraded one by one. It needs TenantOptions.
+// set, the events of the failing apps are already waiting when the nodes are upgraded one by one. It needs TenantOptions, and for
+// an upgrade also Options.Upgraded.
 func (s *Sim) Tenants(upgrade bool) (*History, []Violation) {
 	var tenants []*tenant
 	mux := http.NewServeMux()

@@ -16,7 +16,9 @@ func TestTenants(t *testing.T) {
 		seed := uint64(*first + i)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			if h, found := inBubble(t, seed, TenantOptions(), func(s *Sim) (*History, []Violation) { return s.Tenants(seed%3 == 1) }); len(found) > 0 {
+			o, upgrade := TenantOptions(), seed%3 == 1
+			o.Upgraded = upgrade || seed%2 == 0 // such a cluster must switch to retention per app by itself
+			if h, found := inBubble(t, seed, o, func(s *Sim) (*History, []Violation) { return s.Tenants(upgrade) }); len(found) > 0 {
 				Report(t.Output(), seed, nil, h, found)
 				t.Fail()
 			}
