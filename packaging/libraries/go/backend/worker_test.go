@@ -155,47 +155,49 @@ func TestOutcomes(t *testing.T) {
 		"final run, timeout":      {ErrFinalRunTimeout, true, returns(nil), failed, "timed out"},
 		"final run, cancellation": {ErrFinalRunTimeout, true, canceled, failed, "timed out"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			cl := &cluster{latency: time.Millisecond, vacated: c.cause == ErrVacated, finalRun: c.finalRun}
-			var runs atomic.Int32
-			var reported string
-			cfg := WorkConfig{OnError: func(err error) {
-				if failed, ok := errors.AsType[*JobError](err); ok {
-					reported += failed.Error()
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cl := &cluster{latency: time.Millisecond, vacated: c.cause == ErrVacated, finalRun: c.finalRun}
+				var runs atomic.Int32
+				var reported string
+				cfg := WorkConfig{OnError: func(err error) {
+					if failed, ok := errors.AsType[*JobError](err); ok {
+						reported += failed.Error()
+					}
+				}}
+				if c.cause == ErrFinalRunTimeout {
+					cfg.FinalRunTimeout = time.Second
 				}
-			}}
-			if c.cause == ErrFinalRunTimeout {
-				cfg.FinalRunTimeout = time.Second
-			}
-			stop := cl.start(cfg, func(ctx context.Context, job *Job) error {
-				if runs.Add(1) > 1 {
-					<-ctx.Done()
-					return nil
+				stop := cl.start(cfg, func(ctx context.Context, job *Job) error {
+					if runs.Add(1) > 1 {
+						<-ctx.Done()
+						return nil
+					}
+					if c.cause != nil {
+						<-ctx.Done()
+					}
+					if context.Cause(ctx) != c.cause {
+						t.Errorf("%s: the cause is %v", name, context.Cause(ctx))
+					}
+					return c.then(ctx, job)
+				})
+				for _, down := range []bool{false, c.cause == ErrLeaseLost, false} {
+					cl.with(func() { cl.frozen = [3]bool{down, down, down} })
+					time.Sleep(10 * time.Second)
 				}
-				if c.cause != nil {
-					<-ctx.Done()
+				stop()
+				var got release
+				for _, r := range cl.releases {
+					got.Outcome, got.Error = got.Outcome+r.Outcome, got.Error+r.Error
 				}
-				if context.Cause(ctx) != c.cause {
-					t.Errorf("%s: the cause is %v", name, context.Cause(ctx))
+				if got.Outcome != c.want || !strings.Contains(got.Error, c.message) || len(got.Error) > maxErrorBytes {
+					t.Errorf("%s: the releases are %+v, want %q", name, cl.releases, c.want)
 				}
-				return c.then(ctx, job)
+				if (reported != "") != (c.want == failed) || !strings.Contains(reported, c.message) {
+					t.Errorf("%s: OnError received %q", name, reported)
+				}
+				time.Sleep(time.Hour) // for a handler that hangs
 			})
-			for _, down := range []bool{false, c.cause == ErrLeaseLost, false} {
-				cl.with(func() { cl.frozen = [3]bool{down, down, down} })
-				time.Sleep(10 * time.Second)
-			}
-			stop()
-			var got release
-			for _, r := range cl.releases {
-				got.Outcome, got.Error = got.Outcome+r.Outcome, got.Error+r.Error
-			}
-			if got.Outcome != c.want || !strings.Contains(got.Error, c.message) || len(got.Error) > maxErrorBytes {
-				t.Errorf("%s: the releases are %+v, want %q", name, cl.releases, c.want)
-			}
-			if (reported != "") != (c.want == failed) || !strings.Contains(reported, c.message) {
-				t.Errorf("%s: OnError received %q", name, reported)
-			}
-			time.Sleep(time.Hour) // for a handler that hangs
 		})
 	}
 }

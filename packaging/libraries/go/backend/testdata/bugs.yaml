@@ -3,9 +3,9 @@
   file: job.go
   old: 'case cause == ErrShutdown || cause == ErrLeaseLost:'
   new: 'case cause == ErrLeaseLost:'
-  run: TestOutcomes
+  run: TestOutcomes/shutdown
   in: ./packaging/libraries/go/backend
-  says: shutdown
+  says: 'shutdown: the releases are'
 - name: a receiver has one position for all channels
   file: receive.go
   old: 'e.App, e.Rule, e.Channel))'
