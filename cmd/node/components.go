@@ -88,7 +88,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 		},
 		Log: raftstore.Config{
 			NodeID: env.NodeID, Boot: env.BootID, ClusterID: c.Cluster.ID, Release: env.Release, Level: n.opts.Level,
-			Disk:          n.disk, DiskObserver: &n.diskRecord.Writes, Mirror: n.role.mirrorsLog, Unmirrored: gatewaynode.Unmirrored,
+			Disk: n.disk, DiskObserver: &n.diskRecord.Writes, Mirror: n.role.mirrorsLog, Unmirrored: gatewaynode.Unmirrored,
 			Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax, RetentionAge: c.StateEvents.RetentionAge,
 			RetentionMaxBytes: clusterview.EventRetentionBytes(env), OnFatal: env.Fail, Logger: env.Logger,
 		},
