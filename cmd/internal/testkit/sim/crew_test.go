@@ -305,7 +305,11 @@ func (w *apiWorker) checkAssignment() {
 		t.Errorf("violation of G13: a publish of an ended assignment returns %v", err)
 	}
 	if !closed {
-		if pm, err := job.Receive(w.ctx); err != nil || pm.Error == nil || pm.Error.Code != errcode.AssignmentEnded {
+		pm, err := job.Receive(w.ctx)
+		if err == nil && pm.Action == wire.ActionHeartbeat { // they are further apart than the closings
+			pm, err = job.Receive(w.ctx)
+		}
+		if err != nil || pm.Error == nil || pm.Error.Code != errcode.AssignmentEnded {
 			t.Errorf("the connection of an ended assignment receives %+v, %v", pm, err)
 		}
 	}
