@@ -119,11 +119,15 @@ func (s *Set) Release(apps []string) {
 
 // serve passes the rules of an app to the engines. A stored rule replaces one of the configuration that has its ID.
 func (s *Set) serve(app string) error {
+	retained := s.c.Retained(app)
+	if s.paused[app] && !retained { // the app may have returned to a configuration that Reload has not seen yet
+		s.configured[app] = slices.DeleteFunc(slices.Clone(s.c.Configured()), func(r dispatch.Rule) bool { return r.App != app })
+	}
 	rules := slices.DeleteFunc(slices.Clone(s.configured[app]), func(r dispatch.Rule) bool {
 		return slices.ContainsFunc(s.stored[app], func(other dispatch.Rule) bool { return other.ID == r.ID })
 	})
 	rules = append(rules, s.stored[app]...)
-	if len(rules) == 0 && s.c.Retained(app) {
+	if len(rules) == 0 && retained {
 		s.paused[app] = true
 		s.c.Engines.Pause(app)
 		return nil

@@ -143,6 +143,8 @@ func TestRulesOfARetainedAppArePaused(t *testing.T) {
 		n.retained = false
 		if returns {
 			n.configured = []dispatch.Rule{rule}
+			set.Release([]string{"demo"}) // its record can change first, and must not discard the queues
+			n.expect(t, "map[demo:said:message;]")
 			n.reload(t, set)
 			n.expect(t, "map[demo:said:message;]")
 		}
