@@ -28,11 +28,13 @@ type Restored struct {
 
 // Additions are what the caller of Restore adds to a backup.
 type Additions struct {
+	// Inspect is called first, with the feature level and the rows of the backup. It may be nil.
+	Inspect func(level int, rows func(table string) []Row)
 	// Rows are written to tables of the new cluster, whose node is given. rows are those that the backup has of a table. Nil for none.
 	Rows func(node string, rows func(table string) []Row) []Put
 	// Term is the last Raft term that a row of the backup names; the terms of the new cluster follow it. Nil for none.
 	Term func(rows func(table string) []Row) uint64
-	// Files writes further files of the node into a directory, from which they are moved into the data dir. Nil for none.
+	// Files writes further files of the node into a directory, from which they are moved into the data dir. It is called before Rows. Nil for none.
 	Files func(dir string) error
 }
 
@@ -134,15 +136,18 @@ func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string,
 	node = disk.NodeID()
 	s.StartNewCluster(newClusterID(), node, nil, time.Now().UnixMilli())
 	rows := func(table string) []Row { return s.Tables().View(table).Rows() }
+	if add.Inspect != nil {
+		add.Inspect(s.Tables().Level().Level, rows)
+	}
+	if add.Files != nil {
+		err = add.Files(tmp) // while the lock is held
+	}
 	if add.Rows != nil {
 		s.AddRows(add.Rows(node, rows))
 	}
 	term := uint64(1)
 	if add.Term != nil {
 		term = max(term, add.Term(rows))
-	}
-	if add.Files != nil {
-		err = add.Files(tmp) // while the lock is held
 	}
 	if err == nil {
 		err = storeState(s, disk, term)

@@ -32,6 +32,7 @@ type item struct {
 type Counts struct {
 	Channels, Publishes int64
 	Skipped             int64 // further publishes, which Load has left out
+	Unowned             int64 // app IDs with publishes, whose app the restored partition log does not know
 }
 
 // Writer writes a file.

@@ -1,14 +1,18 @@
 package stored
 
 import (
+	"encoding/json"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 	"time"
 
 	"innkeeper/archive"
 	"innkeeper/archive/dump"
 	"innkeeper/channel"
 	"innkeeper/channel/history"
+	"innkeeper/cluster/tables"
 )
 
 // restoredMark has the newest serial of a restored backup.
@@ -18,9 +22,47 @@ const restoredMark = "restored"
 // move all of them.
 const floorLimit = 24 * time.Hour
 
-// Restore fills the directory of a node that was never started with the messages of a backup. labels are those of the partition log that
-// is restored with them. It skips the publishes of later incarnations, which the app in that log must not read.
-func Restore(from io.Reader, dir string, labels Labels) (n dump.Counts, err error) {
+// Selection decides which publishes of a backup belong with a restored partition log, and notes their apps.
+type Selection struct {
+	labels    Labels
+	deletions map[string][]channel.Forgotten // by app
+	readable  map[string]bool
+}
+
+// NewSelection takes the rows of TableDeletions in the restored log. removing has the incarnation of each app that the log is removing.
+func NewSelection(deletions []tables.Row, removing map[string]int) *Selection {
+	s := &Selection{labels: ReadLabels(deletions), deletions: map[string][]channel.Forgotten{}, readable: map[string]bool{}}
+	for app, incarnation := range removing {
+		s.labels[app] = min(s.labels[app], incarnation) // the purge is recorded before the removal ends
+	}
+	for _, row := range deletions {
+		var f channel.Forgotten
+		if json.Unmarshal(row.Value, &f) == nil { // ApplyDeletions logs the errors
+			s.deletions[f.App] = append(s.deletions[f.App], f)
+		}
+	}
+	return s
+}
+
+// skips reports whether a publish is of a later incarnation, which the app in the log must not read.
+func (s *Selection) skips(c archive.Channel, e archive.Entry) bool {
+	if history.IncarnationOf(e.Data) > s.labels[c.App] {
+		return true
+	}
+	if !s.readable[c.App] {
+		left, _ := history.Rewrite(e.Data, deletionsOn(c, s.deletions[c.App])...) // nobody can read a publish that cannot be decoded
+		s.readable[c.App] = left != nil
+	}
+	return false
+}
+
+// Apps returns the app IDs that have restored publishes which no deletion covers, in order.
+func (s *Selection) Apps() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.readable)), func(app string) bool { return !s.readable[app] })
+}
+
+// Restore fills the directory of a node that was never started with the messages of a backup. A nil selection restores all of them.
+func Restore(from io.Reader, dir string, selection *Selection) (n dump.Counts, err error) {
 	s, err := archive.Open(archive.Options{Dir: dir, Now: func() int64 { return timeUnknownMs }})
 	if err != nil {
 		return n, err
@@ -28,7 +70,7 @@ func Restore(from io.Reader, dir string, labels Labels) (n dump.Counts, err erro
 	var newest archive.Serial
 	n, err = dump.Load(from, s, func(c archive.Channel, e archive.Entry) bool {
 		newest = later(newest, e.At)
-		return history.IncarnationOf(e.Data) > labels[c.App]
+		return selection != nil && selection.skips(c, e)
 	})
 	if err == nil {
 		err = s.SetMark(restoredMark, appendSerial(nil, newest), nil) // Close writes it

@@ -11,11 +11,13 @@ import (
 	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
 	"innkeeper/channel/replication/replicas"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -43,14 +45,24 @@ func restore(ctx context.Context, messages string, restoreState func(raftstore.A
 		}
 		defer from.Close()
 	}
-	var labels stored.Labels
-	addRows := func(node string, rows func(table string) []raftstore.Row) []raftstore.Put { // called before Files
-		labels = stored.ReadLabels(tableRows(rows(stored.TableDeletions)))
-		return restoredRows(node, rows)
+	var selection *stored.Selection
+	var recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
+	inspect := func(level int, rows func(table string) []raftstore.Row) {
+		selection = stored.NewSelection(tableRows(rows(stored.TableDeletions)), tenancy.BeingRemoved(tableRows(rows(tenancy.Table))))
+		recordsAllApps = protocol.AppRemoval.SupportedBy(level)
 	}
-	r, err = restoreState(raftstore.Additions{Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
+	addRows := func(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
+		var withMessages []string
+		if recordsAllApps {
+			withMessages = selection.Apps()
+		}
+		records, unowned := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, withMessages, time.Now())
+		n.Unowned = int64(unowned)
+		return restoredRows(node, rows, records)
+	}
+	r, err = restoreState(raftstore.Additions{Inspect: inspect, Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
 		if from != nil {
-			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir), labels)
+			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir), selection)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -77,11 +89,10 @@ func (c cancelled) Read(b []byte) (int, error) {
 }
 
 // restoredRows are what a new cluster has in other words than the backup: whose apps are in force, who owns their data, and who has stored messages.
-func restoredRows(node string, rows func(table string) []raftstore.Row) (puts []raftstore.Put) {
+func restoredRows(node string, rows func(table string) []raftstore.Row, records []tables.Put) (puts []raftstore.Put) {
 	has := func(table, key string) bool {
 		return slices.ContainsFunc(rows(table), func(r raftstore.Row) bool { return r.Key == key })
 	}
-	records := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, time.Now())
 	for _, p := range append(applied.Restored(node, has), records...) {
 		puts = append(puts, raftstore.Put(p))
 	}

@@ -23,7 +23,7 @@
   says: has lost
 - name: a restore loads the messages of a later incarnation
   file: restore.go
-  old: 'history.IncarnationOf(e.Data) > labels[c.App]'
+  old: 'history.IncarnationOf(e.Data) > s.labels[c.App]'
   new: 'false'
   run: TestCustody/late-messages
   want: G14

@@ -233,6 +233,10 @@ func (c RestoreCmd) Run(env terminal.Env) (err error) {
 		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d publishes were not restored, because they belong to apps that were created after %s was taken "+
 			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", n.Skipped, c.File)
 	}
+	if n.Unowned > 0 {
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d apps have restored messages, but were created after %s was taken; their IDs are withheld. "+
+			"After the start, list them with: innkeeper apps removals\n", n.Unowned, c.File)
+	}
 	fmt.Fprintf(env.Stdout, "%s holds node %s of the new cluster %s\nfrom %s\n", c.DataDir, r.NodeID, r.ClusterID, contents(r.Backup))
 	return nil
 }

@@ -24,6 +24,7 @@ const (
 	atRunTime          // its app was created through the control API
 	kept               // its app has left the file, and was not purged
 	postponed          // its app was deleted while a node could not remove the data
+	unowned            // its app was created after a backup, which was restored with later messages
 )
 
 // holding is an app ID with the customer whose data it should have. It is a value, so a copy describes a backup.
@@ -177,6 +178,9 @@ func (r *custodyRun) addToFile(h *holding) bool {
 		r.nextCustomer(h, inFile, r.chance(), r.chance())
 	case h.standing == kept:
 		h.standing = inFile
+	case h.standing == unowned:
+		r.request(h, "POST", h.path()+"/assign", `{"accountId":"`+h.account+`"}`, "")
+		h.standing = inFile
 	case h.standing == postponed && !r.removes(): // older nodes serve the ID with whatever data it has, so the account gets it back
 		h.standing, h.key, h.owed = inFile, h.id+".root:again", nil
 	default:
@@ -210,10 +214,13 @@ func (r *custodyRun) remove(h *holding) bool {
 	switch {
 	case h.standing == atRunTime, h.standing == kept && h.extended:
 		r.request(h, "DELETE", h.path(), "", "status 404")
-	case (h.standing == kept || h.standing == postponed) && r.removes():
+	case (h.standing == kept || h.standing == postponed || h.standing == unowned) && r.removes():
 		r.request(h, "POST", h.path()+"/purge", "", "")
 	default:
 		return false
+	}
+	if r.backup != nil {
+		r.backup.removedSince[h.id] = true
 	}
 	if h.standing, h.extended, h.owed = unused, false, nil; !r.removes() {
 		h.standing = postponed
@@ -224,7 +231,7 @@ func (r *custodyRun) remove(h *holding) bool {
 // reuse gives an ID to another account in the file, although the operator has not purged it.
 func (r *custodyRun) reuse(h *holding) bool {
 	former := *h
-	if h.standing != inFile && h.standing != kept || !r.removes() || h.standing == inFile && !r.upgraded() {
+	if h.standing != inFile && h.standing != kept && h.standing != unowned || !r.removes() || h.standing == inFile && !r.upgraded() {
 		return false
 	}
 	r.nextCustomer(h, inFile, false, former.standing == kept && r.chance())

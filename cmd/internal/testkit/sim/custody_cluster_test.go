@@ -19,6 +19,7 @@ import (
 type custodyBackup struct {
 	state, messages string
 	holdings        []holding
+	removedSince    map[string]bool // by app ID; the messages of its later apps have a label that the backup does not know
 }
 
 // tune gives a node its version, and the data directory of a restore.
@@ -143,7 +144,7 @@ func (r *custodyRun) backUp(h *holding) bool {
 		return false
 	}
 	r.awaitRemovals()
-	r.backup = &custodyBackup{r.request(h, "GET", "/backup", "", ""), r.request(h, "GET", "/backup/messages", "", ""), slices.Clone(r.holdings)}
+	r.backup = &custodyBackup{r.request(h, "GET", "/backup", "", ""), r.request(h, "GET", "/backup/messages", "", ""), slices.Clone(r.holdings), map[string]bool{}}
 	return true
 }
 
@@ -159,6 +160,9 @@ func (r *custodyRun) restore(lateMessages bool) bool {
 		messages = r.request(&r.holdings[0], "GET", "/backup/messages", "", "")
 		for i, now := range r.holdings {
 			then[i].owed = slices.DeleteFunc(slices.Clone(then[i].owed), func(w Writing) bool { return !slices.Contains(now.owed, w) })
+			if then[i].standing == unused && now.standing != unused && !r.backup.removedSince[now.id] {
+				then[i] = holding{id: now.id, standing: unowned, customer: now.customer, account: now.account, key: now.id + ".root:again", owed: now.owed}
+			}
 		}
 	}
 	r.note("the cluster is restored (with later messages: %v)", lateMessages)
@@ -209,7 +213,7 @@ func (r *custodyRun) reconcile(then []holding) {
 			}
 		case former.standing == unused:
 			h.extended, h.owed = false, nil
-		case former.account != h.account || former.standing == postponed:
+		case former.account != h.account || former.standing == postponed || former.standing == unowned:
 			h.extended, h.owed, conflicts = false, nil, append(conflicts, i)
 		default: // the account gets its own data of that time
 			h.customer, h.extended, h.owed = former.customer, former.extended, former.owed

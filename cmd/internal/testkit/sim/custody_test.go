@@ -105,7 +105,7 @@ func runCustody(t *testing.T, seed uint64, nodes, founding int, play func(*custo
 		r.settle()
 		play(r)
 		for i := range r.holdings {
-			if h := &r.holdings[i]; h.standing == kept {
+			if h := &r.holdings[i]; h.standing == kept || h.standing == unowned {
 				r.step("add", h)
 			}
 		}
@@ -126,13 +126,15 @@ func TestCustody(t *testing.T) {
 		nodes, founding int
 		steps           string
 	}{
-		"replaced-hosts": {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up"},
-		"rollback":       {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait"},
-		"clock":          {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash"},
-		"restore":        {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore"},
-		"slow-restore":   {3, protocol.LevelNewest, "create create' back-up slow-first-node restore"},
-		"late-messages":  {1, protocol.LevelNewest, "create back-up remove create restore-late"},
-		"leftover":       {1, protocol.LevelNewest, "add extend drop remove add-other reuse"},
+		"replaced-hosts":    {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up"},
+		"rollback":          {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait"},
+		"clock":             {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash"},
+		"restore":           {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore"},
+		"slow-restore":      {3, protocol.LevelNewest, "create create' back-up slow-first-node restore"},
+		"late-messages":     {1, protocol.LevelNewest, "create back-up remove create restore-late"},
+		"unowned-messages":  {1, protocol.LevelNewest, "create' back-up create restore-late reuse"},
+		"assigned-messages": {1, protocol.LevelNewest, "create' back-up create restore-late add"},
+		"leftover":          {1, protocol.LevelNewest, "add extend drop remove add-other reuse"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -13,8 +13,8 @@ import (
 )
 
 // Restored returns the rows that reserve the data in a backup for the accounts that owned it. It skips definitions that cannot be read,
-// because their apps are not served either.
-func Restored(rows func(table string) []tables.Row, now time.Time) []tables.Put {
+// because their apps are not served either. See tenancy.Restored for withMessages and unowned.
+func Restored(rows func(table string) []tables.Row, withMessages []string, now time.Time) (puts []tables.Put, unowned int) {
 	accounts := map[string]string{}
 	for _, row := range rows(authority.TableApps) {
 		var app auth.App
@@ -28,5 +28,5 @@ func Restored(rows func(table string) []tables.Row, now time.Time) []tables.Put 
 			accounts[id] = claim.Account
 		}
 	}
-	return tenancy.Restored(rows(tenancy.Table), accounts, now)
+	return tenancy.Restored(rows(tenancy.Table), accounts, withMessages, now)
 }

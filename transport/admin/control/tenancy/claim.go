@@ -61,6 +61,10 @@ func (r Record) Refusal(app string) string {
 		return "the ID " + app + " has the data of an app of account " + r.Account + "; to move that app to another account, keep one of its keys. " +
 			"To start a new app, first remove the old one from the configuration and run: innkeeper apps purge " + app
 	}
+	if r.Account == unknownAccount {
+		return "the ID " + app + " has restored messages of an app that was created after the restored backup; give them to that app's account with: " +
+			"innkeeper apps assign " + app + " ACCOUNT, or remove them with: innkeeper apps purge " + app
+	}
 	return "the ID " + app + " still has the data of an app of account " + r.Account + "; use that account, give the data to another one with: " +
 		"innkeeper apps assign " + app + " ACCOUNT, or remove it with: innkeeper apps purge " + app
 }
