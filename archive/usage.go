@@ -38,6 +38,14 @@ func (s *Store) Sums() []Sum {
 	return list
 }
 
+// HasGroup reports whether a group of an app has channels.
+func (s *Store) HasGroup(app, group string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, found := s.groups[string(groupKey(app, group))]
+	return found
+}
+
 // ChannelUsage is how much a channel has.
 type ChannelUsage struct {
 	Channel

@@ -92,6 +92,19 @@ func (t *Tables) Rows(table string) (rows []Row, version uint64) {
 	return rows, view.Version()
 }
 
+// Scan returns the rows whose keys have a prefix and are greater than after, sorted by key. A limit of 0 means all of them.
+func (t *Tables) Scan(table, prefix, after string, limit int) []Row {
+	return locked(t.store, func(s *fsm.State) (rows []Row) {
+		s.Tables().Scan(table, prefix, after, func(r Row) bool {
+			if !t.expired(r.ExpireMs) {
+				rows = append(rows, r)
+			}
+			return limit == 0 || len(rows) < limit
+		})
+		return rows
+	})
+}
+
 // ChangesAfter returns the rows that were written after a version of a table, the keys of those that were removed, and the current version.
 // ok is false if the changes are no longer known.
 func (t *Tables) ChangesAfter(table string, after uint64) (written []Row, removed []string, version uint64, ok bool) {

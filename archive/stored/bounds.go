@@ -2,45 +2,77 @@ package stored
 
 import (
 	"maps"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"innkeeper/archive"
 	"innkeeper/channel"
 )
 
+// Bounds has what each namespace of an app keeps on disk, by namespace ID. It omits those that keep nothing.
+type Bounds map[string]channel.Persist
+
 // boundsFollower applies changed namespace settings to the stored channels.
 type boundsFollower struct {
 	*env
 
-	bounds  atomic.Pointer[map[string]channel.Persist]
-	changed chan struct{} // holds one token when they have changed
+	changed chan struct{} // holds one token when pending has grown
+
+	boundsMu sync.Mutex
+	bounds   map[string]Bounds // by app
+	pending  []group           // whose bounds have changed
 }
 
-// Bounds has all channels keep what Config.Persist says now, if the bounds of a namespace have changed. Messages beyond lower bounds make
+// group is a namespace of an app.
+type group struct{ app, namespace string }
+
+// SetBounds has channels keep what Config.Persist says now, if the bounds of one of the apps have changed. Messages beyond lower bounds make
 // room at once. Those of channels that keep nothing on disk any more stay as long as the settings before said.
-func (bf *boundsFollower) Bounds(bounds map[string]channel.Persist) {
-	bf.bounds.Store(&bounds)
-	notify(bf.changed)
+func (bf *boundsFollower) SetBounds(byApp map[string]Bounds) {
+	bf.boundsMu.Lock()
+	defer bf.boundsMu.Unlock()
+	for app, bounds := range byApp {
+		for namespace, keep := range bounds {
+			if bf.bounds[app][namespace] != keep {
+				bf.pending = append(bf.pending, group{app, namespace})
+				notify(bf.changed)
+			}
+		}
+		if bf.bounds[app] = maps.Clone(bounds); len(bounds) == 0 {
+			delete(bf.bounds, app)
+		}
+	}
 }
 
-// followBounds does what Bounds asks for. It leaves room in the queue for publishes.
+// affectsStored reports whether a namespace whose bounds have changed since the last call has channels in the store.
+func (bf *boundsFollower) affectsStored(s *archive.Store) bool {
+	bf.boundsMu.Lock()
+	pending := bf.pending
+	bf.pending = nil
+	bf.boundsMu.Unlock()
+	for _, g := range pending {
+		if g.namespace == "" || s.HasGroup(g.app, g.namespace) { // "" applies to the whole app
+			return true
+		}
+	}
+	return false
+}
+
+// followBounds does what SetBounds asks for. It leaves room in the queue for publishes.
 func (bf *boundsFollower) followBounds(s *archive.Store) {
-	for applied := (*map[string]channel.Persist)(nil); ; {
+	for {
 		select {
 		case <-bf.changed:
 		case <-bf.life.Done():
 			return
 		}
-		bounds := bf.bounds.Load()
-		if applied != nil && maps.Equal(*applied, *bounds) {
-			continue
-		}
-		applied = bounds
 		for d := s.Damage(); d != nil && d.Salvaging; d = s.Damage() { // salvaged channels return with their previous bounds
 			if !bf.pause(fetchAgain) {
 				return
 			}
+		}
+		if !bf.affectsStored(s) {
+			continue
 		}
 		bf.check(s.Regroup(bf.life, func(c archive.Channel) (archive.Keep, bool) {
 			for s.Waiting() > queueBytes/4 && bf.pause(10*time.Millisecond) {
@@ -48,8 +80,5 @@ func (bf *boundsFollower) followBounds(s *archive.Store) {
 			keep := bf.Persist(c.App, c.Name)
 			return keepOf(c.Name, keep), keep != (channel.Persist{})
 		}))
-		if bf.bounds.Load() != bounds {
-			applied = nil // some channels may have got those that came meanwhile
-		}
 	}
 }

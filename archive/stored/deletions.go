@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/rs/xid"
@@ -39,8 +38,6 @@ const (
 type deletionLog struct {
 	*env
 	eraser *eraser
-
-	labels atomic.Pointer[labelCache]
 }
 
 // Delete has all nodes delete messages, and waits for those that can be reached: their memory has none of them then, and their disks follow.

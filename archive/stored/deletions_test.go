@@ -39,7 +39,7 @@ func TestDeletedMessagesAreNotFetched(t *testing.T) {
 	b := w.open(c)
 	b.Prepare(hour)
 	rows, _ := w.log.Rows(TableDeletions)
-	b.ApplyDeletions(rows)
+	b.ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 	w.eventually("deletion on b", func() bool {
 		done, err := b.store.Load().Mark(deletionMark + "alice")
 		return err == nil && done != nil
@@ -62,7 +62,7 @@ func TestLateWritesAreFiltered(t *testing.T) {
 	defer w.stop("a")
 	w.deletes("alice", 2)
 	rows, _ := w.log.Rows(TableDeletions)
-	a.ApplyDeletions(rows)
+	a.ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 	w.eventually("erasure", func() bool { return a.Stats().DeletionsPending == 0 })
 	w.publishAs("alice", 1, 3, "a")
 	w.publishAs("bob", 4, 4, "a")

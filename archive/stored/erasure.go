@@ -41,7 +41,7 @@ type erasure struct {
 }
 
 func (e *erasure) set(list []deletion) {
-	slices.SortFunc(list, func(a, b deletion) int { return cmp.Compare(a.UntilMs, b.UntilMs) })
+	slices.SortFunc(list, func(a, b deletion) int { return cmp.Or(cmp.Compare(a.UntilMs, b.UntilMs), cmp.Compare(a.key, b.key)) })
 	purges := map[string]channel.Forgotten{}
 	for _, d := range list {
 		if d.Timeless() && d.Incarnation > purges[d.App].Incarnation {
@@ -136,6 +136,7 @@ type eraser struct {
 	*env
 
 	erasure erasure
+	rows    tables.Copy[deletion] // used only by ApplyDeletions
 }
 
 func (er *eraser) pendingDeletions(s *archive.Store) []deletion {
@@ -289,20 +290,22 @@ func (er *eraser) deleteIn(s *archive.Store, c archive.Channel, keep archive.Kee
 const eraseBacklog = 256 << 10
 
 // ApplyDeletions deletes messages in memory immediately, and has them erased from the disk in the background.
-func (er *eraser) ApplyDeletions(rows []tables.Row) {
-	var list []deletion
-	for _, row := range rows {
-		d := deletion{key: row.Key}
-		if err := json.Unmarshal(row.Value, &d.Forgotten); err != nil {
-			er.Logger.Error("cannot decode a message deletion request", "key", row.Key, "err", err)
-			continue
+func (er *eraser) ApplyDeletions(changes tables.Changes) {
+	for _, d := range er.rows.Update(changes, er.decode) {
+		if d.New != nil && er.mayBeInMemory(d.New.Forgotten) {
+			er.Forget(d.New.Forgotten)
 		}
-		if er.mayBeInMemory(d.Forgotten) {
-			er.Forget(d.Forgotten)
-		}
-		list = append(list, d)
 	}
-	er.erasure.set(list)
+	er.erasure.set(slices.Collect(er.rows.Values()))
+}
+
+func (er *eraser) decode(row tables.Row) (deletion, bool) {
+	d := deletion{key: row.Key}
+	err := json.Unmarshal(row.Value, &d.Forgotten)
+	if err != nil {
+		er.Logger.Error("cannot decode a message deletion request", "key", row.Key, "err", err)
+	}
+	return d, err == nil
 }
 
 // mayBeInMemory reports whether channels may hold messages that a deletion selects. For a timeless purge, no clock decides that: a node has

@@ -32,8 +32,8 @@ func (en *env) recordUse(s *archive.Store) {
 }
 
 // ApplyInUse opens the store if the cluster has stored messages.
-func (m *Messages) ApplyInUse(rows []tables.Row) {
-	if len(rows) > 0 {
+func (m *Messages) ApplyInUse(changes tables.Changes) {
+	if len(changes.Written) > 0 {
 		m.ensureOpen()
 	}
 }

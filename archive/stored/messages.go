@@ -53,21 +53,13 @@ type Cluster interface {
 	Ask(ctx context.Context, node string, request []byte) ([]byte, error)
 }
 
-// Log is what Messages need of the partition log.
-type Log interface {
-	Rows(table string) (rows []tables.Row, version uint64)
-	TableVersion(table string) uint64
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Config is what Messages are made of.
 type Config struct {
 	Node    string     // the id of this one
 	Dir     string     // made when a namespace keeps messages
 	FS      archive.FS // holds Dir; nil is the operating system's
 	Cluster Cluster
-	Log     Log
+	Log     tables.Log
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	// Known reports whether this node knows all namespaces of the log. Until then other nodes may have messages although no namespace that is
@@ -146,7 +138,7 @@ func newMessages(c Config) *Messages {
 	m.surplusRemover = &surplusRemover{env: en, catalog: m.catalog, client: m.peerClient, verifier: m.verifier}
 	m.spaceMonitor = &spaceMonitor{env: en}
 	m.maintainer = &maintainer{env: en, space: m.spaceMonitor}
-	m.boundsFollower = &boundsFollower{env: en, changed: make(chan struct{}, 1)}
+	m.boundsFollower = &boundsFollower{env: en, changed: make(chan struct{}, 1), bounds: map[string]Bounds{}}
 	m.backupWriter = &backupWriter{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, verifier: m.verifier, guard: m.damageGuard}
 	return m
 }

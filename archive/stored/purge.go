@@ -59,20 +59,11 @@ func ReadLabels(rows []tables.Row) Labels {
 	return labels
 }
 
-// labelCache has the labels at one version of TableDeletions.
-type labelCache struct {
-	version uint64
-	labels  Labels
-}
-
 // Incarnation returns the label that an app's publishes must have. It reads the partition log directly, because a node that has just started
 // can own channels before ApplyDeletions has run.
 func (dl *deletionLog) Incarnation(app string) int {
-	cache := dl.labels.Load()
-	if cache == nil || cache.version != dl.Log.TableVersion(TableDeletions) {
-		rows, version := dl.Log.Rows(TableDeletions)
-		cache = &labelCache{version, ReadLabels(rows)}
-		dl.labels.Store(cache)
+	if purges := dl.Log.Scan(TableDeletions, tables.Range{Prefix: app + "."}); len(purges) > 0 { // see the keys in Purge
+		return ReadLabels(purges)[app]
 	}
-	return cache.labels[app]
+	return 0
 }

@@ -16,6 +16,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 )
 
 // inFakeTime runs a test in which the nodes a and b are the in-sync replicas of the only partition, and both have 40 large messages.
@@ -243,7 +244,7 @@ func TestDeletedTextLeavesAllFiles(t *testing.T) {
 		a := w.runs["a"]
 		apply := func(node string) {
 			rows, _ := w.log.Rows(TableDeletions)
-			w.runs[node].ApplyDeletions(rows)
+			w.runs[node].ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 			time.Sleep(time.Second)
 			for n := 1; n <= 40; n += 2 {
 				if found := w.filesWith(node, n); len(found) > 0 {
@@ -340,13 +341,13 @@ func TestDeletedTextIsNotReadBeforeItIsErased(t *testing.T) {
 		w.deletes("alice", 40)
 		rows, _ := w.log.Rows(TableDeletions)
 		w.fill("c", 8)
-		w.start("c").ApplyDeletions(rows)
+		w.start("c").ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 		w.joins("c", 50, "b") // b has not applied the deletion
 		time.Sleep(time.Second)
 		a, blocked := w.runs["a"], make(chan struct{})
 		a.Flush(func() { <-blocked }) // holds up the erasure
 		synctest.Wait()
-		a.ApplyDeletions(rows)
+		a.ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 		for _, node := range []string{"a", "c"} {
 			if got := w.read(node, channel.StoredRange{}, 0); got != numbers(2, 40, 2) {
 				w.Errorf("%s returns %s", node, got)

@@ -15,6 +15,7 @@ import (
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 )
 
 // The owner dies while its new replica still fetches what is older, and all nodes are killed then. The replica owns the partition when they
@@ -113,7 +114,7 @@ func TestChangedSettingsApplyToQuietChannels(t *testing.T) {
 		{channel.Persist{}, "1 2 3 4 5 6 7 8 9"}, {channel.Persist{Count: 4}, "6 7 8 9"}, {channel.Persist{Age: time.Second}, ""},
 	} {
 		keep.Store(&less.keep)
-		a.Bounds(map[string]channel.Persist{"demo/chat": less.keep})
+		a.SetBounds(map[string]Bounds{"demo": {"chat": less.keep}})
 		w.eventually("trimmed channel", func() bool { return w.read("a", channel.StoredRange{}, 0) == less.want })
 	}
 	w.stop("a")
@@ -313,7 +314,7 @@ func TestDeletions(t *testing.T) {
 	apply := func(nodes ...string) {
 		rows, _ := w.log.Rows(TableDeletions)
 		for _, node := range nodes {
-			w.runs[node].ApplyDeletions(rows)
+			w.runs[node].ApplyDeletions(tables.Changes{Written: rows, Complete: true})
 		}
 	}
 	a := w.start("a")

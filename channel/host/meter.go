@@ -122,17 +122,6 @@ func (h *Host) OpenApps(yield func(app string) bool) {
 	h.openNow.Range(func(app, now any) bool { return now.(*atomic.Int64).Load() == 0 || yield(app.(string)) })
 }
 
-// OpenNow returns the number of open channels on this node, over the apps that has selects.
-func (h *Host) OpenNow(has func(app string) bool) (n int64) {
-	h.openNow.Range(func(app, now any) bool {
-		if has(app.(string)) {
-			n += now.(*atomic.Int64).Load()
-		}
-		return true
-	})
-	return n
-}
-
 // ChannelsInUse counts the channels of an app on this node for which State.InUse holds. settled is false while this node is taking
 // over a partition, whose channels it may not know yet.
 func (h *Host) ChannelsInUse(app string) (n int, settled bool) {

@@ -50,6 +50,7 @@ var (
 	UsageChanges      = Feature{"incremental usage records", Level5}
 
 	StableOutboxRows  = Feature{"outbox rows that keep their identity when they are updated", Level6}
+	IncrementalLimits = Feature{"limit reports that have only the changes", Level6}
 	CatchUp           = Feature{"the channel parameter after", Level6}                                    // an older gateway ignores it, so a job would miss messages
 	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6}            // an older node separates incarnations by time
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless

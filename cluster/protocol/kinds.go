@@ -10,7 +10,7 @@ const (
 	KindTable       = 10 // request: wait until a version of a table is applied (tables.Follower)
 	KindFigures     = 11 // request: the node's counters for the dashboard (overview.Service)
 	KindMeter       = 12 // message: a meter.Report
-	KindLimits      = 13 // request: a limits.Sync for the leader
+	KindLimits      = 13 // request: a limits.Report for the leader
 	KindWhereabouts = 20 // request: release a connection and report its state (peers.Directory)
 	KindAttachments = 21 // request: the gateway's attachments to a channel (overview.Service)
 	KindStored      = 22 // request: stored messages (stored.Messages)

@@ -16,12 +16,9 @@ import (
 // applies the change when it is back.
 const spreadTimeout = 2 * time.Second
 
-// Tables is the part of the partition log that a Follower reads.
+// Tables is a Log whose changes can be awaited.
 type Tables interface {
-	Rows(table string) (rows []Row, version uint64)
-	// ChangesAfter returns false if the changes after the version are no longer known.
-	ChangesAfter(table string, version uint64) (Changes, bool)
-	TableVersion(table string) uint64
+	Log
 	WaitTable(ctx context.Context, table string, version uint64) error
 	TablesChanged() <-chan struct{} // a nudge; one reader
 }
@@ -37,9 +34,8 @@ type Handler struct {
 	Table string
 	// After lists tables whose handlers come first. Whenever one of them receives all its rows, so does this handler.
 	After []string
-	// Apply receives all rows after each change.
-	Apply func(rows []Row)
-	// Update replaces Apply for a large table whose rows do not expire. It receives only the changed rows, if they are known.
+	// Update receives the changed rows. It receives all rows at the start, after a snapshot, and when it has fallen far behind. An expired
+	// row is removed only with a later change of some table.
 	Update func(Changes)
 }
 
@@ -48,8 +44,9 @@ type FollowerConfig struct {
 	Tables   Tables
 	Peers    Peers
 	Handlers []Handler // in the order in which they run
-	Changed  func()    // called after at least one table was applied
-	Logger   *slog.Logger
+	// Changed is called after each handler, before the change counts as applied. It may be nil.
+	Changed func(table string, changes Changes)
+	Logger  *slog.Logger
 }
 
 // Follower applies tables on this node when they change. Handlers run one at a time.
@@ -100,17 +97,16 @@ func (f *Follower) Update() {
 		}
 		var changes Changes
 		known := false
-		if h.Update != nil && !again && seen > 0 {
+		if !again && seen > 0 {
 			changes, known = f.Tables.ChangesAfter(h.Table, seen)
 		}
 		if !known {
 			rows, version := f.Tables.Rows(h.Table)
 			changes, complete = Changes{Written: rows, Version: version, Complete: true}, append(complete, h.Table)
 		}
-		if h.Update != nil {
-			h.Update(changes)
-		} else {
-			h.Apply(changes.Written)
+		h.Update(changes)
+		if f.Changed != nil {
+			f.Changed(h.Table, changes)
 		}
 		f.mu.Lock()
 		f.seen[h.Table] = changes.Version
@@ -120,7 +116,6 @@ func (f *Follower) Update() {
 	if !applied {
 		return
 	}
-	f.Changed()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	close(f.changed)

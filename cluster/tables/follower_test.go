@@ -45,12 +45,12 @@ func TestSpreadWaitsForAllMembers(t *testing.T) {
 		for _, node := range []string{"a", "b"} {
 			logs[node] = tablestest.New() // replicas, of which b is behind
 			all[node] = tables.NewFollower(tables.FollowerConfig{
-				Tables: logs[node], Peers: peer{all, node}, Logger: slog.New(slog.DiscardHandler), Changed: func() {},
-				Handlers: []tables.Handler{{Table: "apps", Apply: func(rows []tables.Row) {
+				Tables: logs[node], Peers: peer{all, node}, Logger: slog.New(slog.DiscardHandler),
+				Handlers: []tables.Handler{{Table: "apps", Update: func(c tables.Changes) {
 					mu.Lock()
 					defer mu.Unlock()
-					if len(rows) > 0 {
-						applied[node] = string(rows[0].Value)
+					if len(c.Written) > 0 {
+						applied[node] = string(c.Written[0].Value)
 					}
 				}}},
 			})
@@ -94,18 +94,18 @@ func TestSpreadWaitsForAllMembers(t *testing.T) {
 func TestHandlersThatDependOnOthers(t *testing.T) {
 	log := tablestest.New()
 	var ran []string
-	note := func(table string) func([]tables.Row) { return func([]tables.Row) { ran = append(ran, table) } }
+	note := func(table string) func(tables.Changes) { return func(tables.Changes) { ran = append(ran, table) } }
 	f := tables.NewFollower(tables.FollowerConfig{
-		Tables: log, Logger: slog.New(slog.DiscardHandler), Changed: func() { ran = append(ran, "changed") },
+		Tables: log, Logger: slog.New(slog.DiscardHandler), Changed: func(table string, _ tables.Changes) { ran = append(ran, "changed") },
 		Handlers: []tables.Handler{
-			{Table: "apps", Apply: note("apps")}, {Table: "revocations", Apply: note("revocations")}, {Table: "limits", After: []string{"apps"}, Apply: note("limits")},
+			{Table: "apps", Update: note("apps")}, {Table: "revocations", Update: note("revocations")}, {Table: "limits", After: []string{"apps"}, Update: note("limits")},
 		},
 	})
 	for _, c := range []struct {
 		table string
 		want  []string
 	}{
-		{"apps", []string{"apps", "limits", "changed"}},
+		{"apps", []string{"apps", "changed", "limits", "changed"}},
 		{"limits", []string{"limits", "changed"}},
 		{"revocations", []string{"revocations", "changed"}},
 		{"others", nil},

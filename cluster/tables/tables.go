@@ -1,11 +1,14 @@
-// Package tables is the partition log as the features of the edge see it: rows of tables that every node has a replica of,
-// and the members of the cluster. It holds the values and errors that those features share; each of them declares the
-// methods that it needs. The node passes in the real log, tests pass in tablestest.Log.
+// Package tables is the partition log for features that store rows. Every node has a copy of every table, which features read and change
+// through a [Log]. The node passes in the real log, and tests pass in tablestest.Log.
 //
-// A [Follower] keeps a node up to date with tables, and knows when all members are.
+// The cost of a change must not depend on the other rows. A [Follower] therefore gives each [Handler] only the rows that have changed, and a
+// [Copy] helps it to keep an index. The key of an app's row begins with the app's ID, so Log.Scan finds the rows of one app.
 package tables
 
-import "errors"
+import (
+	"errors"
+	"slices"
+)
 
 // Row is a row of a table, as applied on this node. Value is shared: never write to it.
 type Row struct {
@@ -21,6 +24,16 @@ type Changes struct {
 	Version uint64   // of the table after the changes
 	// Complete means that Written has all rows of the table, which replace those that the reader has.
 	Complete bool
+}
+
+// Keys yields the keys of the written and the removed rows.
+func (c Changes) Keys(yield func(string) bool) {
+	for _, row := range c.Written {
+		if !yield(row.Key) {
+			return
+		}
+	}
+	slices.Values(c.Removed)(yield)
 }
 
 // Put is a row to write.

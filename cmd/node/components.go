@@ -187,7 +187,14 @@ func (b *boot) addReconciler() error {
 		Deliveries: b.delivery.Memory,
 	})
 	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}
-	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Apply: erasers.Erase})
+	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Update: erasers.Erase})
+	b.view.Tables.Changed = func(table string, changes tables.Changes) {
+		apps, all := appdata.AffectedClients(table, changes)
+		if all {
+			b.plane.Gateway.CredentialsChanged()
+		}
+		b.plane.Gateway.AppCredentialsChanged(apps...)
+	}
 	b.observer.OnLease(b.reconciler.TrimMessages)
 	return nil
 }

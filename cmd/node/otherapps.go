@@ -25,7 +25,7 @@ func HasOtherApps(dataDir, app string) bool {
 		return !s.HadApps(id) || !s.Apps.Has(app)
 	}
 	var records tenancy.Records
-	records.Apply(tableRows(stored[tenancy.Table]))
+	records.Update(tables.Changes{Written: tableRows(stored[tenancy.Table]), Complete: true})
 	if configured := records.Configured(); len(configured) > 0 {
 		return !slices.Contains(configured, app)
 	}

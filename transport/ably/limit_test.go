@@ -20,8 +20,8 @@ func outRate(n int64) func(*gateway.Config) {
 	return func(c *gateway.Config) {
 		set := limits.Set{}
 		set[limits.ConnectionOutRate].Hard = n
-		c.Gates = limits.NewGates()
-		c.Gates.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
+		c.Limiters = limits.NewLimiters()
+		c.Limiters.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
 	}
 }
 
@@ -212,24 +212,24 @@ func TestOnlyWhatIsSentCountsTowardsTheRate(t *testing.T) {
 // A client that resumes its connection may find the place taken that it had, by clients of a node whose death is not certain
 // yet: it has to come back by itself. A new client is refused for good.
 func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
-	limit := func(g *limits.Gates, hard int64) {
+	limit := func(g *limits.Limiters, hard int64) {
 		set := limits.Set{}
 		set[limits.Connections].Hard = hard
 		g.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
 	}
 	full := func(c *gateway.Config) {
-		c.Gates = limits.NewGates()
-		var purse *limits.Purse
-		used := func(limits.Name, limits.Scope, func(string) bool) int64 { return 1 }
-		purse = limits.NewPurse(c.Gates, used, func() { // a leader that says that the limit is used up
-			holds, _ := purse.Begin()
+		c.Limiters = limits.NewLimiters()
+		var quotas *limits.Quotas
+		used := func(limits.Name, string) int64 { return 1 }
+		quotas = limits.NewQuotas(c.Limiters, used, func() { // a leader that says that the limit is used up
+			report, _ := quotas.Begin(limits.ReportOptions{})
 			var grants []limits.Grant
-			for _, h := range holds {
-				grants = append(grants, limits.Grant{Key: h.Key, Hard: 1, Full: true})
+			for _, h := range report.Usage {
+				grants = append(grants, limits.Grant{Key: h.Key, Hard: 1, Exhausted: true})
 			}
-			purse.End(time.Now(), grants)
+			quotas.End(time.Now(), &limits.Answer{Grants: grants})
 		})
-		c.Purse = purse
+		c.Quotas = quotas
 	}
 	bubbleWith(t, full, func(t *testing.T, w *world, format string) {
 		c := w.open(format)
@@ -238,7 +238,7 @@ func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
 		synctest.Wait()
 		resume := format + "&resume=" + url.QueryEscape(first.Details.ConnectionKey)
 
-		limit(w.g.Config().Gates, 1)
+		limit(w.g.Config().Limiters, 1)
 		for _, try := range []struct {
 			query string
 			want  wire.Action
@@ -250,7 +250,7 @@ func TestResumedConnectionRetriesAtTheLimit(t *testing.T) {
 			c.ends()
 		}
 
-		limit(w.g.Config().Gates, 0)
+		limit(w.g.Config().Limiters, 0)
 		c = w.open(resume)
 		defer c.close()
 		if pm := c.expect(wire.ActionConnected); pm.ConnectionID != first.ConnectionID || pm.Error != nil {

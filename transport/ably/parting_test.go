@@ -261,8 +261,8 @@ func TestTurnedAwayAfterAResume(t *testing.T) {
 // withLimits is a gateway with limits of the test's app.
 func withLimits(set limits.Set) func(*gateway.Config) {
 	return func(cfg *gateway.Config) {
-		cfg.Gates = limits.NewGates()
-		cfg.Gates.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
+		cfg.Limiters = limits.NewLimiters()
+		cfg.Limiters.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
 	}
 }
 

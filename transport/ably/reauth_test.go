@@ -294,10 +294,10 @@ func TestRevocationEndsConnections(t *testing.T) {
 		basic := w.connect(format)
 		time.Sleep(time.Second)
 		now := time.Now().UnixMilli()
-		keys.ReplaceRevocations([]auth.Revocation{
+		keys.AddRevocations([]auth.Revocation{
 			{KeyName: "demo.rev", Target: "clientId:alice", IssuedBeforeMs: now, AppliesAtMs: now},
 			{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000},
-		})
+		}...)
 		w.g.CredentialsChanged()
 		if pm := alice.awaits(wire.ActionDisconnected); pm.Error.Code != 40141 || pm.Error.StatusCode != 401 {
 			t.Errorf("error %v", pm.Error)
@@ -327,7 +327,7 @@ func TestRevokedInTimeToRenew(t *testing.T) {
 		defer c.close()
 		time.Sleep(time.Second)
 		now := time.Now().UnixMilli()
-		w.g.Config().Auth.ReplaceRevocations([]auth.Revocation{{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000}})
+		w.g.Config().Auth.AddRevocations([]auth.Revocation{{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000}}...)
 		w.g.CredentialsChanged()
 		c.expect(wire.ActionAuth)
 		c.send(wire.AppendClientAuth(nil, c.f, issue("demo.rev", "bob", 0, "")))
@@ -358,10 +358,10 @@ func TestRenewalOfRevokedJWTs(t *testing.T) {
 		defer bob.close()
 		time.Sleep(time.Until(second.Add(300 * time.Millisecond)))
 		now := time.Now().UnixMilli()
-		w.g.Config().Auth.ReplaceRevocations([]auth.Revocation{
+		w.g.Config().Auth.AddRevocations([]auth.Revocation{
 			{KeyName: "demo.rev", Target: "clientId:alice", IssuedBeforeMs: now, AppliesAtMs: now},
 			{KeyName: "demo.rev", Target: "clientId:bob", IssuedBeforeMs: now, AppliesAtMs: now + 30_000},
-		})
+		}...)
 		w.g.CredentialsChanged()
 
 		if pm := alice.awaits(wire.ActionDisconnected); pm.Error.Code != 40141 {

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"innkeeper/transport/errcode"
 )
@@ -15,27 +16,40 @@ type Block struct {
 	ExpiresMs int64  `json:"expires,omitempty"` // 0 for never
 }
 
-type blocks map[string]map[string]Block // by app and user
+// appBlocks holds the blocks of one app.
+type appBlocks struct {
+	mu     sync.RWMutex
+	byUser map[string]Block
+}
 
 var errBlocked = errcode.Errorf(errcode.Forbidden, "the user is blocked; an operator can allow it again with: innkeeper blocks delete")
 
-// ReplaceBlocks replaces all blocks. Call Gateway.CredentialsChanged afterwards, to apply them to open connections.
-func (k *Keys) ReplaceBlocks(list []Block) {
-	set := blocks{}
-	for _, b := range list {
-		if set[b.App] == nil {
-			set[b.App] = map[string]Block{}
-		}
-		set[b.App][b.User] = b
-	}
-	k.blocks.Store(&set)
+// SetBlock adds or replaces the block of a user. Call Gateway.AppCredentialsChanged afterwards, to apply it to open connections. Calls of
+// SetBlock and RemoveBlock must not overlap.
+func (k *Keys) SetBlock(b Block) {
+	found, _ := k.blocks.LoadOrStore(b.App, &appBlocks{byUser: map[string]Block{}})
+	blocks := found.(*appBlocks)
+	blocks.mu.Lock()
+	defer blocks.mu.Unlock()
+	blocks.byUser[b.User] = b
 }
 
-func (k *Keys) blocksOf(app string) map[string]Block {
-	if set := k.blocks.Load(); set != nil {
-		return (*set)[app]
+// RemoveBlock removes the block of a user.
+func (k *Keys) RemoveBlock(app, user string) {
+	if blocks := k.blocksOf(app); blocks != nil {
+		blocks.mu.Lock()
+		defer blocks.mu.Unlock()
+		if delete(blocks.byUser, user); len(blocks.byUser) == 0 {
+			k.blocks.Delete(app)
+		}
 	}
-	return nil
+}
+
+// blocksOf returns nil for an app without blocks.
+func (k *Keys) blocksOf(app string) *appBlocks {
+	found, _ := k.blocks.Load(app)
+	blocks, _ := found.(*appBlocks)
+	return blocks
 }
 
 func (k *Keys) inEffect(b Block) bool {
@@ -43,11 +57,17 @@ func (k *Keys) inEffect(b Block) bool {
 }
 
 // HasBlocks is a quick test that is false if no user of an app is blocked.
-func (k *Keys) HasBlocks(app string) bool { return len(k.blocksOf(app)) > 0 }
+func (k *Keys) HasBlocks(app string) bool { return k.blocksOf(app) != nil }
 
 // Blocked returns the refusal for a blocked user, or nil.
 func (k *Keys) Blocked(app, user string) *errcode.Error {
-	if b, found := k.blocksOf(app)[user]; found && k.inEffect(b) {
+	blocks := k.blocksOf(app)
+	if blocks == nil {
+		return nil
+	}
+	blocks.mu.RLock()
+	defer blocks.mu.RUnlock()
+	if b, found := blocks.byUser[user]; found && k.inEffect(b) {
 		return errBlocked
 	}
 	return nil
@@ -56,7 +76,13 @@ func (k *Keys) Blocked(app, user string) *errcode.Error {
 // Blocks lists the blocks of an app that are in effect, ordered by user.
 func (k *Keys) Blocks(app string) []Block {
 	list := []Block{}
-	for _, b := range k.blocksOf(app) {
+	blocks := k.blocksOf(app)
+	if blocks == nil {
+		return list
+	}
+	blocks.mu.RLock()
+	defer blocks.mu.RUnlock()
+	for _, b := range blocks.byUser {
 		if k.inEffect(b) {
 			list = append(list, b)
 		}

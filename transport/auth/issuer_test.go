@@ -134,7 +134,7 @@ func TestIssuers(t *testing.T) {
 		}
 	}
 
-	k.ReplaceRevocations([]Revocation{{KeyName: "demo.revocable", Target: "clientId:alice", IssuedBeforeMs: now * 1000, AppliesAtMs: now * 1000}})
+	k.AddRevocations([]Revocation{{KeyName: "demo.revocable", Target: "clientId:alice", IssuedBeforeMs: now * 1000, AppliesAtMs: now * 1000}}...)
 	if _, err := k.Authenticate(Credentials{Token: token(jwt.MapClaims{"aud": "revocable", "iat": now - 1})}); err == nil || err.Code != 40141 {
 		t.Errorf("revoked: %v", err)
 	}

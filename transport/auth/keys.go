@@ -81,7 +81,7 @@ func ParseKey(text string) (app, id, secret string, err error) {
 }
 
 // Keys is what a node knows to judge credentials by: keys, what was revoked, and the issuers of JWTs. It is safe for concurrent
-// use; Replace, ReplaceRevocations and ReplaceIssuers exchange all of it at once.
+// use.
 type Keys struct {
 	// Clock is the time by which tokens are issued, revoked and expired; nil is the local clock. Set it before the first use.
 	Clock *clock.Clock
@@ -89,9 +89,9 @@ type Keys struct {
 	AssignmentEnded atomic.Pointer[func(app string, token uint64) bool]
 
 	set      atomic.Pointer[keySet]
-	revoked  atomic.Pointer[revocations]
+	revoked  revocations
 	issuers  atomic.Pointer[[]Issuer]
-	blocks   atomic.Pointer[blocks]
+	blocks   sync.Map // app → *appBlocks
 	throttle atomic.Pointer[Throttle]
 }
 
@@ -144,7 +144,6 @@ func (s *keySet) replace(app string, keys []Key) {
 func NewKeys(keys []Key) *Keys {
 	k := &Keys{}
 	k.Replace(keys)
-	k.ReplaceRevocations(nil)
 	k.ReplaceIssuers(nil)
 	return k
 }

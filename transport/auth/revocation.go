@@ -1,6 +1,11 @@
 package auth
 
-import "time"
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
 
 // Revocation ends the tokens of one key that match a target and were issued before a time.
 type Revocation struct {
@@ -27,30 +32,53 @@ const (
 	TargetChannel       = "channel:"
 )
 
-type revocations map[revocationPlace][]Revocation
+// revocations can be read without a lock.
+type revocations struct {
+	byPlace sync.Map // revocationPlace → []Revocation, which is immutable
+	count   atomic.Int64
+}
+
+func (r *revocations) at(place revocationPlace) []Revocation {
+	found, _ := r.byPlace.Load(place)
+	list, _ := found.([]Revocation)
+	return list
+}
 
 type revocationPlace struct{ keyName, target string }
 
-// ReplaceRevocations exchanges all revocations.
-func (k *Keys) ReplaceRevocations(list []Revocation) {
-	set := make(revocations, len(list))
+// AddRevocations adds revocations. Calls of it and of RemoveRevocation must not overlap.
+func (k *Keys) AddRevocations(list ...Revocation) {
 	for _, r := range list {
-		at := revocationPlace{r.KeyName, r.Target}
-		set[at] = append(set[at], r)
+		place := revocationPlace{r.KeyName, r.Target}
+		k.revoked.byPlace.Store(place, append(slices.Clip(k.revoked.at(place)), r))
+		k.revoked.count.Add(1)
 	}
-	k.revoked.Store(&set)
+}
+
+// RemoveRevocation undoes the addition of one revocation.
+func (k *Keys) RemoveRevocation(r Revocation) {
+	place := revocationPlace{r.KeyName, r.Target}
+	list := k.revoked.at(place)
+	i := slices.Index(list, r)
+	if i < 0 {
+		return
+	}
+	if k.revoked.count.Add(-1); len(list) == 1 {
+		k.revoked.byPlace.Delete(place)
+	} else {
+		k.revoked.byPlace.Store(place, slices.Concat(list[:i], list[i+1:]))
+	}
 }
 
 // Revoked finds the revocation that ends an identity's token first, be it now or at a later time. There is none for an
 // API key. A revocation of a channel is for tokens whose capability names that very resource. None applies before its client
 // can renew the token.
 func (k *Keys) Revoked(id *Identity) (first Revocation, found bool) {
-	set := *k.revoked.Load()
-	if len(set) == 0 || id.Token == nil {
+	if k.revoked.count.Load() == 0 || id.Token == nil {
 		return first, false
 	}
 	look := func(prefix, value string) {
-		for _, r := range set[revocationPlace{id.KeyName, prefix + value}] {
+		for _, r := range k.revoked.at(revocationPlace{id.KeyName, prefix + value}) {
 			r.AppliesAtMs = max(r.AppliesAtMs, r.renewable(id.Token))
 			if id.Token.IssuedMs < r.IssuedBeforeMs && (!found || r.AppliesAtMs < first.AppliesAtMs) {
 				first, found = r, true

@@ -385,7 +385,7 @@ func TestRevocation(t *testing.T) {
 		{"channel:*", "alice group"}, // their capability names "*"
 		{"revocationKey:group", "group"},
 	} {
-		k.ReplaceRevocations([]Revocation{{KeyName: "demo.revocable", Target: c.target, IssuedBeforeMs: now + 1000, AppliesAtMs: now}})
+		replaceRevocations(k, []Revocation{{KeyName: "demo.revocable", Target: c.target, IssuedBeforeMs: now + 1000, AppliesAtMs: now}})
 		for name, token := range tokens {
 			_, err := k.authenticateToken(Credentials{Token: token}, time.UnixMilli(now+2000))
 			if hit := strings.Contains(c.hits, name); hit != (err != nil) || hit && err.Code != 40141 {
@@ -395,7 +395,7 @@ func TestRevocation(t *testing.T) {
 	}
 	revoke := func(r Revocation) {
 		r.Target = "clientId:alice"
-		k.ReplaceRevocations([]Revocation{r})
+		replaceRevocations(k, []Revocation{r})
 	}
 	for name, r := range map[string]Revocation{
 		"before it was issued": {KeyName: "demo.revocable", IssuedBeforeMs: now - 1000, AppliesAtMs: now},
@@ -431,7 +431,7 @@ func TestRevocationWithinASecond(t *testing.T) {
 		}
 		return d.Token
 	}
-	k.ReplaceRevocations([]Revocation{{KeyName: "demo.revocable", Target: "clientId:alice", IssuedBeforeMs: at(300).UnixMilli(), AppliesAtMs: at(300).UnixMilli()}})
+	replaceRevocations(k, []Revocation{{KeyName: "demo.revocable", Target: "clientId:alice", IssuedBeforeMs: at(300).UnixMilli(), AppliesAtMs: at(300).UnixMilli()}})
 	for _, c := range []struct {
 		name, token string
 		ends        int // ms; 0: it is not revoked
@@ -477,4 +477,13 @@ func FuzzSealedToken(f *testing.F) {
 			t.Fatal("resources from nowhere")
 		}
 	})
+}
+
+func replaceRevocations(k *Keys, list []Revocation) {
+	for _, old := range k.revoked.byPlace.Range {
+		for _, r := range old.([]Revocation) {
+			k.RemoveRevocation(r)
+		}
+	}
+	k.AddRevocations(list...)
 }

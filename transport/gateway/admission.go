@@ -45,7 +45,7 @@ type PublishHook interface {
 
 // Admission holds the checks that every publish of a client passes, whichever dialect and transport it comes from.
 type Admission struct {
-	Gates          *limits.Gates
+	Limiters       *limits.Limiters
 	MaxMessageSize int // bytes of one publish as frame.Size counts them, unless the app has its own limit
 	// Hooks returns the hook of a channel, or nil. It is called for every publish, and may itself be nil.
 	Hooks func(app, channel string) PublishHook
@@ -177,10 +177,12 @@ func (a *Admission) admitMembers(id *auth.Identity, channel string, members []fr
 	return nil
 }
 
-func (a *Admission) maxSize(app string) int { return a.Gates.Of(app).MaxMessageSize(a.MaxMessageSize) }
+func (a *Admission) maxSize(app string) int {
+	return a.Limiters.Of(app).MaxMessageSize(a.MaxMessageSize)
+}
 
 // tooLarge counts a violation of the size limit and returns its error.
 func (a *Admission) tooLarge(app, format string, args ...any) *errcode.Error {
-	a.Gates.Of(app).TooLarge()
+	a.Limiters.Of(app).TooLarge()
 	return errcode.Errorf(errcode.TooLarge, format, args...)
 }

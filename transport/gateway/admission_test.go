@@ -19,7 +19,7 @@ func TestAdmission(t *testing.T) {
 		t.Fatal(err)
 	}
 	id := &auth.Identity{App: "demo", ClientID: "alice", Capability: capability}
-	admission := Admission{Gates: limits.NewGates(), MaxMessageSize: 100}
+	admission := Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 100}
 	for kind, edit := range map[PublishKind]*frame.Edit{
 		KindMessages: nil, KindEdit: {Action: frame.MessageUpdate}, KindAnnotations: {Action: frame.Annotate, Type: "likes:total.v1"},
 	} {

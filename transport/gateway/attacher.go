@@ -214,7 +214,7 @@ func (t *attacher) refused(ch *localChannel, m *frame.Refused) {
 		return
 	}
 	t.departures.answered(ch, m.Version)
-	d := Detached{Err: refusalError(t.cfg.Gates, m.App, m.Why), Permanent: m.Why == frame.TooManyChannels || m.Why == frame.AccountChannels}
+	d := Detached{Err: refusalError(t.cfg.Limiters, m.App, m.Why), Permanent: m.Why == frame.TooManyChannels || m.Why == frame.AccountChannels}
 	for _, a := range slices.Clone(ch.unconfirmed[:ch.covered(m.Version)]) {
 		t.fail(a, d, false)
 	}

@@ -71,7 +71,7 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 	var held credit
 	refusal := c.refusal(name)
 	if refusal == nil {
-		if r := c.hub.cfg.Gates.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
+		if r := c.hub.cfg.Limiters.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
 			refusal = r.Info()
 		} else {
 			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, func() <-chan struct{} { return giveUp(ctx) })

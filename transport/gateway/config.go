@@ -40,8 +40,8 @@ type Config struct {
 	Nodes     Nodes                                 // carries commands to the gateways of other nodes; nil if there are none
 	Hooks     func(app, channel string) PublishHook // see Admission.Hooks
 	Logger    *slog.Logger                          // nil discards
-	Gates     *limits.Gates                         // rate and size limits; nil for none
-	Purse     *limits.Purse                         // cluster-wide connection quotas; nil for none
+	Limiters  *limits.Limiters                      // rate and size limits; nil for none
+	Quotas    *limits.Quotas                        // cluster-wide connection quotas; nil for none
 	Inflight  *inflight.Pool                        // memory for responses and backlogs; nil for no limit
 	Tracer    *tracing.Tracer                       // nil disables tracing
 	Console   *console.Hub                          // the debug console; optional
@@ -63,7 +63,7 @@ type Config struct {
 	Watch    *standing.Watch
 	// AdmitClient reports whether an app whose clients hold some bytes may add a connection, for which more is 0, or an attachment. Optional.
 	AdmitClient func(app string, held, more int64) bool
-	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Gates applies.
+	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Limiters applies.
 	MaxMembers func(app, channel string) int
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
@@ -107,8 +107,8 @@ func (c *Config) setDefaults() {
 	c.RequestTimeout = cmp.Or(c.RequestTimeout, defaultRequestTimeout)
 	c.AttachTimeout = cmp.Or(c.AttachTimeout, 9*time.Second)
 	c.ConnectionStateTTL = cmp.Or(c.ConnectionStateTTL, defaultConnectionStateTTL)
-	if c.Gates == nil {
-		c.Gates = limits.NewGates()
+	if c.Limiters == nil {
+		c.Limiters = limits.NewLimiters()
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

@@ -51,6 +51,7 @@ type Conn struct {
 	liveness    liveness
 	expiry      expiryEntry
 	slot        tableSlot
+	appIndex    int32 // in the appConns of meter
 }
 
 // link is the transport of a connection: a WebSocket or an HTTP stream.

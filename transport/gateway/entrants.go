@@ -35,7 +35,7 @@ func memberLimit(cfg *Config, a *attachment) int {
 	if cfg.MaxMembers != nil {
 		ofChannel = cfg.MaxMembers(a.key.app, a.key.name)
 	}
-	return int(limits.Tighter(int64(ofChannel), cfg.Gates.Of(a.key.app).Single(limits.PresenceMembers)))
+	return int(limits.Tighter(int64(ofChannel), cfg.Limiters.Of(a.key.app).Single(limits.PresenceMembers)))
 }
 
 // memberCount tracks a channel's members while the attaches of one confirmation are decided.

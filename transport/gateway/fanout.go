@@ -55,7 +55,7 @@ func (f *fanout) broadcast(ch *localChannel, d *frame.Delivery, late bool) {
 			f.broadcastUsers(ch, ch.roster.apply(d.Presence))
 		}
 	}
-	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Gates.Of(ch.key.app).Single(limits.ConnectionOutRate)}
+	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Limiters.Of(ch.key.app).Single(limits.ConnectionOutRate)}
 	for _, a := range ch.attachments {
 		if !a.listening || late && !newer(d.Serial, a.from) || usage.rateLimit > 0 && a.pause != nil {
 			continue
@@ -93,7 +93,7 @@ func (f *fanout) broadcastUsers(ch *localChannel, changes []frame.Member) {
 		return
 	}
 	d := &frame.Delivery{App: ch.key.app, Name: ch.key.name, Serial: ch.serial, TimeMs: changes[0].TimeMs, Presence: changes}
-	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Gates.Of(ch.key.app).Single(limits.ConnectionOutRate)}
+	sent, usage := 0, outboundUsage{rateLimit: f.hub.cfg.Limiters.Of(ch.key.app).Single(limits.ConnectionOutRate)}
 	for _, a := range ch.attachments {
 		if !a.listening || !a.usesRoster || a.pause != nil {
 			continue

@@ -189,13 +189,22 @@ func checkSameClient(before, after *auth.Identity) *errcode.Error {
 
 // CredentialsChanged checks all connections again after keys or revocations have changed. Connections whose key is no longer valid
 // are closed; those whose token was revoked are closed or asked to renew it. The others get their key's current permissions.
-func (g *Gateway) CredentialsChanged() {
-	g.conns.each(func(c *Conn) {
-		c.checkCredentials()
-		if r, ok := c.handler.(Revalidator); ok && c.Identity() != nil {
-			r.Revalidate(c)
+func (g *Gateway) CredentialsChanged() { g.conns.each((*Conn).revalidate) }
+
+// AppCredentialsChanged is CredentialsChanged for the connections of some apps.
+func (g *Gateway) AppCredentialsChanged(apps ...string) {
+	for _, app := range apps {
+		for _, c := range g.connsOf(app) {
+			c.revalidate()
 		}
-	})
+	}
+}
+
+func (c *Conn) revalidate() {
+	c.checkCredentials()
+	if r, ok := c.handler.(Revalidator); ok && c.Identity() != nil {
+		r.Revalidate(c)
+	}
 }
 
 // checkCredentials checks the identity's API key, if it comes from one, and the users, and schedules the expiry of its token.

@@ -58,12 +58,10 @@ func (g *Gateway) ConnectedApps(yield func(app string) bool) {
 	g.meters.all(func(app string, m *appMeter) bool { return m.connections.Load() == 0 || yield(app) })
 }
 
-// ConnectionsOf returns the number of open connections of all apps that match.
-func (g *Gateway) ConnectionsOf(match func(app string) bool) (n int64) {
-	for app, m := range g.meters.all {
-		if match(app) {
-			n += m.connections.Load()
-		}
+// Admitted returns the number of open connections of all apps.
+func (g *Gateway) Admitted() (n int64) {
+	for _, m := range g.meters.all {
+		n += m.connections.Load()
 	}
 	return n
 }
@@ -87,6 +85,7 @@ type appMeter struct {
 	connections, attachments                  atomic.Int64
 	connects, connectsRefused, connectsFailed atomic.Uint64
 	realtime, rest, out                       traffic
+	conns                                     appConns
 }
 
 type traffic struct{ messages, bytes, refused, failed atomic.Uint64 }

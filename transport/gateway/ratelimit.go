@@ -14,7 +14,7 @@ const floodFactor = 20
 
 // rateLimiter holds the token buckets of one connection. They are allocated only if the app has the corresponding limit.
 type rateLimiter struct {
-	gate     *limits.Gate    // the app's limits; nil before the login
+	gate     *limits.Limiter // the app's limits; nil before the login
 	inbound  *inboundBuckets // owned by the read loop
 	outbound atomic.Pointer[outboundBucket]
 }

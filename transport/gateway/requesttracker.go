@@ -164,7 +164,7 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
 	case refusal != frame.Accepted:
-		t.fail(r, refusalError(t.hub.cfg.Gates, r.app(), refusal))
+		t.fail(r, refusalError(t.hub.cfg.Limiters, r.app(), refusal))
 		t.endProbe(p)
 	default:
 		t.untrack(r)
@@ -306,14 +306,14 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 }
 
 // refusalError explains an owner's refusal, naming the limit if one is the cause.
-func refusalError(gates *limits.Gates, app string, why frame.Refusal) *errcode.Error {
+func refusalError(limiters *limits.Limiters, app string, why frame.Refusal) *errcode.Error {
 	switch why {
 	case frame.TooManyChannels:
-		return limitError(gates, limits.AppScope(app), limits.Channels)
+		return limitError(limiters, limits.AppScope(app), limits.Channels)
 	case frame.AccountChannels:
-		return limitError(gates, gates.Account(app), limits.Channels)
+		return limitError(limiters, limiters.Account(app), limits.Channels)
 	case frame.TooFast:
-		gates.Of(app).Refuse(limits.ChannelMessageRate)
+		limiters.Of(app).Refuse(limits.ChannelMessageRate)
 	}
 	return errcode.Refused(why)
 }

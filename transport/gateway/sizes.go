@@ -10,12 +10,12 @@ const queuedLargeMessages = 8
 
 // MaxFrameSize returns the size limit of one protocol message from an app's client.
 func (g *Gateway) MaxFrameSize(app string) int {
-	return g.cfg.Gates.Of(app).MaxRequestSize(g.cfg.MaxFrameSize)
+	return g.cfg.Limiters.Of(app).MaxRequestSize(g.cfg.MaxFrameSize)
 }
 
 // largeMessageRoom returns the additional bytes that may wait for a connection of an app that allows large messages.
 func (g *Gateway) largeMessageRoom(app string) int {
-	if size := g.cfg.Gates.Of(app).MaxMessageSize(0); size > limits.DefaultMessageSize {
+	if size := g.cfg.Limiters.Of(app).MaxMessageSize(0); size > limits.DefaultMessageSize {
 		return queuedLargeMessages * size
 	}
 	return 0

@@ -18,7 +18,7 @@ func BenchmarkSpend(b *testing.B) {
 		}},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			g := NewGates()
+			g := NewLimiters()
 			g.Set(Config{Sets: c.sets, Account: account})
 			gate := g.Of("a")
 			b.ReportAllocs()
@@ -33,36 +33,37 @@ func BenchmarkSpend(b *testing.B) {
 
 // BenchmarkOpen is what opening a channel pays for leave that is in hand, and giving it back.
 func BenchmarkOpen(b *testing.B) {
-	g := NewGates()
+	g := NewLimiters()
 	g.Set(Config{Sets: map[Scope]Set{AppScope("a"): {Channels: {Hard: 1 << 20}}}, Account: func(string) string { return "acc" }})
-	p := NewPurse(g, func(Name, Scope, func(string) bool) int64 { return 0 }, func() {})
-	l := NewLedger()
-	c := Cluster{Live: []string{"n"}, Hard: func(k Key) int64 { return g.Hard(k.Scope, k.Name) }, Open: func(Key) int64 { return 0 }}
+	p := NewQuotas(g, func(Name, string) int64 { return 0 }, func() {})
+	l := NewLeader()
+	c := Cluster{Live: []string{"n"}, Hard: func(k Key) int64 { return g.Limit(k).Hard }, Open: func(Key) int64 { return 0 }}
 	for range 2 {
-		holds, _ := p.Begin()
-		p.End(time.Now(), l.Sync("n", holds, c))
+		r, _ := p.Begin(ReportOptions{})
+		p.End(time.Now(), l.Handle(time.Now(), "n", r, c))
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		p.Ask(time.Time{}, Channels, "a", func(v Verdict, _ Scope) {
+		p.Acquire(time.Time{}, Channels, "a", func(v Decision, _ Scope) {
 			if v != Granted {
 				b.Fatal(v)
 			}
 		})
-		p.Settle(Channels, "a", nil)
+		p.Commit(Channels, "a", nil)
 	}
 }
 
-// BenchmarkSync is what a second of a limited app costs a node and the leader, whatever it has open.
-func BenchmarkSync(b *testing.B) {
-	g := NewGates()
+// BenchmarkReport is what a second of a limited app costs a node and the leader, whatever it has open.
+func BenchmarkReport(b *testing.B) {
+	g := NewLimiters()
 	g.Set(Config{Sets: map[Scope]Set{AppScope("a"): {Channels: {Hard: 1 << 20}, Connections: {Hard: 1 << 20}}}, Account: func(string) string { return "acc" }})
-	p := NewPurse(g, func(Name, Scope, func(string) bool) int64 { return 100_000 }, func() {})
+	p := NewQuotas(g, func(Name, string) int64 { return 100_000 }, func() {})
 	l := NewLeader()
-	c := Cluster{Live: []string{"n"}, Hard: func(k Key) int64 { return g.Hard(k.Scope, k.Name) }, Open: func(Key) int64 { return 100_000 }}
+	c := Cluster{Live: []string{"n"}, Hard: func(k Key) int64 { return g.Limit(k).Hard }, Open: func(Key) int64 { return 100_000 }}
 	b.ReportAllocs()
 	for b.Loop() {
-		holds, _ := p.Begin()
-		p.End(time.Time{}, l.Sync(time.Time{}, "n", &Sync{Holds: holds, Demands: g.Demands()}, c).Grants)
+		r, _ := p.Begin(ReportOptions{})
+		r.Demands = g.Demands()
+		p.End(time.Time{}, l.Handle(time.Time{}, "n", r, c))
 	}
 }

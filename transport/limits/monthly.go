@@ -10,7 +10,7 @@ type Milestone struct {
 
 // threshold returns the usage at which a monthly limit reaches a level, or 0 if it never does.
 func (l Limit) threshold(level Level) int64 {
-	if level == Over {
+	if level == Exceeded {
 		return l.Hard
 	}
 	return l.Near()
@@ -19,16 +19,16 @@ func (l Limit) threshold(level Level) int64 {
 // Holds reports whether the milestone is still valid under a limit in a month.
 func (m Milestone) Holds(l Limit, monthMs int64) bool {
 	threshold := l.threshold(m.Level)
-	return m.Level != Calm && m.MonthMs >= monthMs && threshold > 0 && threshold <= m.Threshold
+	return m.Level != Normal && m.MonthMs >= monthMs && threshold > 0 && threshold <= m.Threshold
 }
 
-// Advance returns the milestones to record, in order, for the usage in a month. A milestone that no longer holds is first reset to Calm.
+// Advance returns the milestones to record, in order, for the usage in a month. A milestone that no longer holds is first reset to Normal.
 func (m Milestone) Advance(l Limit, monthMs, used int64) (steps []Milestone) {
-	if m.Level != Calm && !m.Holds(l, monthMs) {
+	if m.Level != Normal && !m.Holds(l, monthMs) {
 		m = Milestone{MonthMs: monthMs}
 		steps = append(steps, m)
 	}
-	for level := m.Level + 1; level <= Over; level++ {
+	for level := m.Level + 1; level <= Exceeded; level++ {
 		if threshold := l.threshold(level); threshold > 0 && used >= threshold {
 			steps = append(steps, Milestone{level, monthMs, threshold})
 		}

@@ -1,24 +1,28 @@
 package pusher
 
 import (
+	"cmp"
 	"context"
-	"sync/atomic"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/pusher/webhook"
 )
 
-// App is the Pusher configuration of one app. It must not be modified after Apps.Replace.
+// App is the Pusher configuration of one app. It must not be modified after Apps.Update.
 type App struct {
 	ID       string // Innkeeper's app ID
 	PusherID string // the app ID in the paths of the HTTP API
 	Key      string // public; it alone identifies the app to clients
 	Secret   string
 	Disabled bool
+	InFile   bool // it takes precedence over apps from the control API that have its key
 
 	PreviousSecret string // also accepted, unless it is empty
-	retiredSecret  string // the latest PreviousSecret that was removed; set by Apps.Replace
+	retiredSecret  string // the latest PreviousSecret that was removed; set by Apps.Update
 
 	PublicChannels    PublicAccess
 	PublicConflict    string // why PublicChannels is PublicOff although the operator did not set it, or ""
@@ -43,10 +47,8 @@ const (
 
 // PublicGuard detects apps that used the namespace public before they served Pusher clients.
 type PublicGuard interface {
-	// Watch sets the apps that are guarded. It does not block.
-	Watch(apps []string)
-	// Conflicts sets the App.PublicConflict of each app that has one. It does not block.
-	Conflicts(byApp map[string]string)
+	// Watch sets whether an app is guarded, and its App.PublicConflict. It does not block.
+	Watch(app string, guarded bool, conflict string)
 	// InUse returns why the namespace may have been in use, or "" if it was not. It blocks until that is known.
 	InUse(ctx context.Context, app string) (reason string, err error)
 }
@@ -61,62 +63,104 @@ func (a *App) Identity() auth.Identity {
 
 // Apps holds the apps that serve Pusher's protocol. The zero value is empty. It is safe for concurrent use.
 type Apps struct {
-	// Guard is required if any app has PublicGuarded. It must be set before the first Replace.
+	// Guard is required if any app has PublicGuarded. It must be set before the first Update.
 	Guard PublicGuard
 
-	index atomic.Pointer[appIndex]
+	mu     sync.RWMutex
+	byID   map[string]*App   // including the apps that are ignored
+	claims map[string][]*App // by key; the first app is served
 }
 
-type appIndex struct{ byKey, byID map[string]*App }
-
-// Replace replaces all apps. If several have the same key, the first keeps it, and the others are returned. Call
-// Gateway.CredentialsChanged afterwards, to apply the change to open connections.
-func (a *Apps) Replace(list []App) (ignored []App) {
-	index := &appIndex{byKey: map[string]*App{}, byID: map[string]*App{}}
-	var guarded []string
-	conflicts := map[string]string{}
+// Update adds or replaces some apps and removes others, in one step. If several apps have the same key, one keeps it, and the others are
+// returned as ignored. affected lists the apps that are served differently now; pass them to Gateway.AppCredentialsChanged.
+func (a *Apps) Update(list []App, removed []string) (affected []string, ignored []App) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byID == nil {
+		a.byID, a.claims = map[string]*App{}, map[string][]*App{}
+	}
+	affected = slices.Clone(removed)
+	for i := range list {
+		list[i].succeed(a.served(list[i].ID))
+		affected = append(affected, list[i].ID)
+	}
+	var keys []string
+	for _, id := range affected {
+		if old := a.byID[id]; old != nil {
+			a.claims[old.Key], keys = slices.DeleteFunc(a.claims[old.Key], func(app *App) bool { return app == old }), append(keys, old.Key)
+			delete(a.byID, id)
+		}
+	}
 	for _, app := range list {
-		if index.byKey[app.Key] != nil {
-			ignored = append(ignored, app)
-			continue
+		a.byID[app.ID], a.claims[app.Key], keys = &app, append(a.claims[app.Key], &app), append(keys, app.Key)
+	}
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		slices.SortFunc(a.claims[key], precedence)
+		for i, app := range a.claims[key] {
+			if affected = append(affected, app.ID); i > 0 {
+				ignored = append(ignored, *app)
+			}
 		}
-		app.succeed(a.ByID(app.ID))
-		index.byKey[app.Key], index.byID[app.ID] = &app, &app
-		if app.PublicChannels == PublicGuarded {
-			guarded = append(guarded, app.ID)
-		}
-		if app.PublicConflict != "" {
-			conflicts[app.ID] = app.PublicConflict
+		if len(a.claims[key]) == 0 {
+			delete(a.claims, key)
 		}
 	}
-	if a.Guard != nil {
-		a.Guard.Watch(guarded)
-		a.Guard.Conflicts(conflicts)
+	slices.Sort(affected)
+	affected = slices.Compact(affected)
+	a.watch(affected)
+	return affected, ignored
+}
+
+func precedence(a, b *App) int {
+	switch {
+	case a.InFile == b.InFile:
+		return strings.Compare(a.ID, b.ID)
+	case a.InFile:
+		return -1
 	}
-	a.index.Store(index)
-	return ignored
+	return 1
+}
+
+// watch passes the current settings of some apps to the Guard. a.mu is held.
+func (a *Apps) watch(ids []string) {
+	for _, id := range ids {
+		if app := cmp.Or(a.served(id), &App{}); a.Guard != nil {
+			a.Guard.Watch(id, app.PublicChannels == PublicGuarded, app.PublicConflict)
+		}
+	}
+}
+
+// served is ByID with a.mu held.
+func (a *Apps) served(id string) *App {
+	if app := a.byID[id]; app != nil && a.claims[app.Key][0] == app {
+		return app
+	}
+	return nil
 }
 
 // ByKey returns the app with a key, or nil.
 func (a *Apps) ByKey(key string) *App {
-	if index := a.index.Load(); index != nil {
-		return index.byKey[key]
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	if apps := a.claims[key]; len(apps) > 0 {
+		return apps[0]
 	}
 	return nil
 }
 
 // Any reports whether some app serves Pusher's protocol.
 func (a *Apps) Any() bool {
-	index := a.index.Load()
-	return index != nil && len(index.byID) > 0
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return len(a.byID) > 0
 }
 
 // ByID returns the app with an Innkeeper ID, or nil if it does not serve Pusher's protocol.
 func (a *Apps) ByID(id string) *App {
-	if index := a.index.Load(); index != nil {
-		return index.byID[id]
-	}
-	return nil
+	a.mu.RLock()
+	defer a.mu.RUnlock()
+	return a.served(id)
 }
 
 // PublicRefusal returns why the app's clients may not subscribe to public channels, or "" if they may. It can block when the app has just

@@ -26,17 +26,9 @@ const (
 	retry = 100 * time.Millisecond
 )
 
-// Log is what a Table needs of the partition log.
-type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	Rows(table string) (rows []tables.Row, version uint64)
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Table is that table as channels see it: channel.Records.
 type Table struct {
-	log        Log
+	log        tables.Log
 	partitions func() ring.Table
 
 	life    context.Context
@@ -49,7 +41,7 @@ type Table struct {
 }
 
 // New makes a Table. partitions is their placement, as applied here.
-func New(log Log, partitions func() ring.Table) *Table {
+func New(log tables.Log, partitions func() ring.Table) *Table {
 	t := &Table{log: log, partitions: partitions, room: make(chan struct{}, writesMax)}
 	t.life, t.end = context.WithCancel(context.Background())
 	return t

@@ -6,6 +6,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"innkeeper/cluster/tables"
@@ -54,6 +55,22 @@ func (l *Log) Rows(table string) (rows []tables.Row, version uint64) {
 		rows = append(rows, t.rows[key])
 	}
 	return rows, t.version
+}
+
+// All returns a whole table, as a handler receives it at the start.
+func (l *Log) All(table string) tables.Changes {
+	rows, version := l.Rows(table)
+	return tables.Changes{Written: rows, Version: version, Complete: true}
+}
+
+// Scan returns some rows in the order of their keys.
+func (l *Log) Scan(table string, r tables.Range) (rows []tables.Row) {
+	for _, row := range l.All(table).Written {
+		if strings.HasPrefix(row.Key, r.Prefix) && row.Key > r.After && (r.Limit == 0 || len(rows) < r.Limit) {
+			rows = append(rows, row)
+		}
+	}
+	return rows
 }
 
 // ChangesAfter returns the changes of a table after a version.

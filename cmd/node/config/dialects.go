@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"innkeeper/transport/centrifugo/settings"
 )
 
 // dialect describes the section of an app that enables and configures one client protocol.
@@ -77,6 +79,27 @@ func CheckDialect(app App, others []App, name string) []Problem {
 	ps := &problems{}
 	checker{problems: ps, cfg: &Config{Apps: append(slices.Clip(others), app)}}.dialects()
 	return problemsBelow(ps.list, fmt.Sprintf("apps[%d].%s", len(others), name))
+}
+
+// DialectClaims returns the keys and routes in an app's dialect sections that no other app may have. CheckDialect finds conflicts only with
+// apps that share one of them.
+func DialectClaims(app App) (claims []string) {
+	if app.Pusher != nil {
+		claims = append(claims, "pusher key "+app.Pusher.Key)
+	}
+	if app.Centrifugo == nil {
+		return claims
+	}
+	s, _ := settings.Parse(app.Centrifugo) // CheckDialect reports the problems
+	for _, route := range centrifugoRoutes(s) {
+		claims = append(claims, "centrifugo route "+route)
+	}
+	for _, key := range []string{s.GRPCAPI.Key, s.GRPCAPI.PreviousKey} {
+		if key != "" {
+			claims = append(claims, "centrifugo grpc key "+key)
+		}
+	}
+	return claims
 }
 
 // problemsBelow selects the problems of a section, and makes their keys relative to it.

@@ -90,7 +90,8 @@ func TestTheRegistryCheckFindsPlantedStores(t *testing.T) {
 // Only an outbox with a database writes checkpoints, so TestRecreatedAppStartsEmpty cannot fill their table.
 func TestOutboxCheckpointsBelongToTheirApp(t *testing.T) {
 	for app, want := range map[string]bool{"shop": true, "shop-2": false, "sho": false} {
-		if got := appdata.Owns("shop", outbox.CheckpointTable, outbox.CheckpointKey(app, "orders", 3)); got != want {
+		owner, _ := appdata.Owner(outbox.CheckpointTable, outbox.CheckpointKey(app, "orders", 3))
+		if got := owner == "shop"; got != want {
 			t.Errorf("removing shop deletes a checkpoint of %s: %v", app, got)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // different states from the same log.
 var allowedImports = []string{
 	"bufio", "bytes", "cmp", "container/heap", "encoding/binary", "errors", "fmt", "hash/crc32", "io", "iter", "maps", "math", "slices",
-	"sort", "strconv", "strings", "unsafe", "github.com/cespare/xxhash/v2",
+	"sort", "strconv", "strings", "unsafe", "github.com/cespare/xxhash/v2", "github.com/google/btree",
 	"innkeeper/channel/event", "innkeeper/cluster/keyset", "innkeeper/cluster/protocol", "innkeeper/cluster/ring",
 	"innkeeper/cluster/wire", "innkeeper/raftstore/workers",
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 
 	"innkeeper/cluster/wire"
@@ -59,33 +60,38 @@ func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
 	return room
 }
 
-// apply returns the table after the delta. old may be nil.
+// apply returns the table after the delta. old may be nil. It is not modified, and shares its unchanged shards with the result.
 func (d *tableDelta) apply(old *table) *table {
-	next := &table{version: d.version}
-	set := func(key string, r row) {
-		shard := &next.shards[shardOf(key)]
-		if shard.rows == nil {
-			shard.rows = map[string]row{}
-		}
-		shard.rows[key] = r
-	}
+	next := newTable()
 	if old != nil {
-		for _, shard := range old.shards {
-			for key, r := range shard.rows {
-				if _, kept := slices.BinarySearch(d.kept, r.version); kept || !d.pruned {
-					set(key, r)
-				}
+		next.shards, next.keys = old.shards, old.keys.Clone()
+	}
+	next.version = d.version
+	var copied [tableShards]bool
+	var changed []string
+	writable := func(key string) map[string]row {
+		i := shardOf(key)
+		if changed = append(changed, key); !copied[i] {
+			shared := next.shards[i].rows
+			next.shards[i].rows, copied[i] = make(map[string]row, len(shared)+1), true
+			maps.Copy(next.shards[i].rows, shared)
+		}
+		return next.shards[i].rows
+	}
+	for i := 0; d.pruned && old != nil && i < tableShards; i++ {
+		for key, r := range old.shards[i].rows {
+			if _, kept := slices.BinarySearch(d.kept, r.version); !kept {
+				delete(writable(key), key)
+				next.keys.Delete(key)
 			}
 		}
 	}
 	for _, r := range d.written {
-		set(r.Key, row{value: r.Value, expireMs: r.ExpireMs, version: r.Version})
+		writable(r.Key)[r.Key] = row{value: r.Value, expireMs: r.ExpireMs, version: r.Version}
+		next.keys.ReplaceOrInsert(r.Key)
 	}
-	if old != nil && !d.pruned && d.version-old.version == uint64(len(d.written)) { // every change is among the written rows
-		next.recent = slices.Clone(old.recent)
-		for _, r := range d.written {
-			next.recent = next.recent.with(r.Key)
-		}
+	if old != nil && d.version > old.version {
+		next.recent = old.recent.withAll(changed, d.version-old.version, next.keys.Len())
 	}
 	return next
 }

@@ -2,17 +2,32 @@ package fsm
 
 import "slices"
 
-// recentKeysMax bounds the changes that a table remembers. It remembers at least half as many.
+// recentKeysMax bounds the changes that a small table remembers, and a larger one remembers as many as it has rows. Each remembers at least
+// half of that, so a reader that has to read all rows again has missed a comparable number of changes.
 const recentKeysMax = 512
 
 // recentKeys has the key that each of a table's latest versions changed, oldest first. It is not replicated, and a snapshot omits it.
 type recentKeys []string
 
-func (r recentKeys) with(key string) recentKeys {
-	if len(r) == recentKeysMax {
-		r = slices.Delete(r, 0, recentKeysMax/2)
+func (r recentKeys) with(key string, rows int) recentKeys {
+	if len(r) >= max(recentKeysMax, rows) {
+		r = slices.Delete(r, 0, len(r)/2)
 	}
 	return append(r, key)
+}
+
+// withAll returns a copy that includes several versions at once, in which some keys changed. It is valid only for a reader that sees none of
+// the versions in between.
+func (r recentKeys) withAll(keys []string, versions uint64, rows int) recentKeys {
+	slices.Sort(keys)
+	if keys = slices.Compact(keys); len(keys) == 0 || versions > uint64(max(recentKeysMax, rows)/2) || versions < uint64(len(keys)) {
+		return nil
+	}
+	r = slices.Clone(r[max(len(r)-recentKeysMax/2, 0):])
+	for i := range int(versions) {
+		r = append(r, keys[i%len(keys)])
+	}
+	return r
 }
 
 // TableChanges describes how a table has changed. A row that expires counts as removed only when the log has dropped it.

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/google/btree"
 
 	"innkeeper/cluster/wire"
 )
@@ -34,8 +36,8 @@ type Tables struct {
 }
 
 type table struct {
-	version uint64 // increases with each change of a row
-	rows    int
+	version uint64                // increases with each change of a row
+	keys    *btree.BTreeG[string] // for Scan; views do not have them
 	shards  [tableShards]tableShard
 	recent  recentKeys
 }
@@ -84,6 +86,8 @@ type TableResult struct {
 
 func newTables() Tables { return Tables{byName: map[string]*table{}} }
 
+func newTable() *table { return &table{keys: btree.NewOrderedG[string](16)} }
+
 func shardOf(key string) int { return int(xxhash.Sum64String(key) % tableShards) }
 
 // change applies one command.
@@ -94,7 +98,7 @@ func (t *Tables) change(c *TableChange) TableResult {
 		if c.Remove {
 			return TableResult{}
 		}
-		tb = &table{}
+		tb = newTable()
 		t.byName[c.Table] = tb
 	}
 	if c.Was != nil {
@@ -120,7 +124,7 @@ func (t *Tables) change(c *TableChange) TableResult {
 		return TableResult{Version: tb.version}
 	}
 	tb.version++
-	tb.recent = tb.recent.with(c.Key)
+	tb.recent = tb.recent.with(c.Key, tb.keys.Len())
 	t.set(c.Table, tb, c.Key, row{value: slices.Clone(c.Value), expireMs: c.ExpireMs, version: tb.version})
 	return TableResult{Version: tb.version}
 }
@@ -145,7 +149,7 @@ func (t *Tables) writable(tb *table, key string) map[string]row {
 func (t *Tables) set(name string, tb *table, key string, r row) {
 	rows := t.writable(tb, key)
 	if _, exists := rows[key]; !exists {
-		tb.rows++
+		tb.keys.ReplaceOrInsert(key)
 	}
 	rows[key] = r
 	if r.expireMs != 0 {
@@ -157,9 +161,9 @@ func (t *Tables) set(name string, tb *table, key string, r row) {
 func (t *Tables) remove(tb *table, key string) {
 	if _, exists := tb.find(key); exists {
 		delete(t.writable(tb, key), key)
-		tb.rows--
+		tb.keys.Delete(key)
 		tb.version++
-		tb.recent = tb.recent.with(key)
+		tb.recent = tb.recent.with(key, tb.keys.Len())
 	}
 }
 
@@ -179,7 +183,7 @@ func (t *Tables) expire(nowMs int64) {
 func (t *Tables) compactExpiries() {
 	live := 0
 	for _, tb := range t.byName {
-		live += tb.rows
+		live += tb.keys.Len()
 	}
 	if len(t.expiries) < 2*live+1024 {
 		return
@@ -278,7 +282,7 @@ func (t *Tables) load(b []byte, skipValues bool) error {
 		if len(t.byName) == maxTables {
 			return fmt.Errorf("table %q: more than %d tables", name, maxTables)
 		}
-		tb = &table{}
+		tb = newTable()
 		t.byName[name] = tb
 	}
 	tb.version = version
@@ -305,6 +309,19 @@ func (t *Tables) Row(table, key string) (Row, bool) {
 		}
 	}
 	return Row{}, false
+}
+
+// Scan passes the rows whose keys have a prefix and are greater than after to yield, in order. It includes rows that have expired since the
+// last table command.
+func (t *Tables) Scan(table, prefix, after string, yield func(Row) bool) {
+	tb := t.byName[table]
+	if tb == nil {
+		return
+	}
+	tb.keys.AscendGreaterOrEqual(max(prefix, after), func(key string) bool {
+		r, _ := tb.find(key)
+		return strings.HasPrefix(key, prefix) && (key == after || yield(Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version}))
+	})
 }
 
 // View returns a view of a table. It is empty if the table does not exist.

@@ -141,7 +141,7 @@ func TestWhoMayChangeMessages(t *testing.T) {
 		{`"message-update-own"`, "alice", "bob", 1, 40012, false},
 	} {
 		b, _ := setup(t)
-		h := New(Config{Backend: b, Admission: &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 1000}, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "k", Secret: "s", Capability: capability(t, `{"*":[`+c.ops+`]}`)}})})
+		h := New(Config{Backend: b, Admission: &gateway.Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 1000}, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "k", Secret: "s", Capability: capability(t, `{"*":[`+c.ops+`]}`)}})})
 		w := do(h, "PATCH", "/channels/a/messages/s", fmt.Sprintf(`{"action":%d,"version":{"clientId":%q}}`, c.action, c.by),
 			"Authorization: "+basic("demo.k:s"), "X-Ably-ClientId: "+base64.StdEncoding.EncodeToString([]byte(c.client)))
 		code := w.Header().Get("X-Ably-Errorcode")
@@ -238,11 +238,11 @@ func TestEphemeral(t *testing.T) {
 // An app's own limit bounds changes and annotations as well, and what meets it is counted.
 func TestChangesAreMeasuredByTheApp(t *testing.T) {
 	b, _ := setup(t)
-	gates := limits.NewGates()
+	limiters := limits.NewLimiters()
 	var set limits.Set
 	set[limits.MessageSize].Hard = 100
-	gates.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
-	h := New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Gates: gates, MaxMessageSize: 1000}, Gates: gates, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})})
+	limiters.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
+	h := New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Limiters: limiters, MaxMessageSize: 1000}, Limiters: limiters, Keys: auth.NewKeys([]auth.Key{{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()}})})
 	large := strings.Repeat("x", 101)
 	for i, c := range []struct{ method, path, body string }{
 		{"PATCH", "/channels/a/messages/s", `{"action":1,"data":"` + large + `"}`},
@@ -252,7 +252,7 @@ func TestChangesAreMeasuredByTheApp(t *testing.T) {
 	} {
 		what := c.method + " " + c.path
 		wantError(t, what, do(h, c.method, c.path, c.body), 400, 40009, "")
-		if got := gates.Refusals()[limits.AppScope("demo")][limits.MessageSize]; got != uint64(i+1) {
+		if got := limiters.Refusals()[limits.AppScope("demo")][limits.MessageSize]; got != uint64(i+1) {
 			t.Errorf("%s: %d refusals are counted, want %d", what, got, i+1)
 		}
 		if w := do(h, c.method, c.path, strings.Replace(c.body, large, "x", 1)); w.Code >= 300 {

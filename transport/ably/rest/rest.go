@@ -58,9 +58,9 @@ type Config struct {
 	Authority Authority
 	// Apps serves POST /apps and DELETE /apps/{id}: anybody may make an app. It needs an Authority.
 	Apps bool
-	// Gates says what apps may ask for; nil: anything.
-	Gates *limits.Gates
-	// Admission checks publishes; nil selects one with Gates and the default size limit.
+	// Limiters says what apps may ask for; nil: anything.
+	Limiters *limits.Limiters
+	// Admission checks publishes; nil selects one with Limiters and the default size limit.
 	Admission *gateway.Admission
 	// Standing says how far this node can be trusted to know what the cluster agreed on; nil: it always can.
 	Standing func() standing.Standing
@@ -107,11 +107,11 @@ func New(cfg Config) *Handler {
 	if cfg.MaxBodyBytes == 0 {
 		cfg.MaxBodyBytes = 524288
 	}
-	if cfg.Gates == nil {
-		cfg.Gates = limits.NewGates()
+	if cfg.Limiters == nil {
+		cfg.Limiters = limits.NewLimiters()
 	}
 	if cfg.Admission == nil {
-		cfg.Admission = &gateway.Admission{Gates: cfg.Gates, MaxMessageSize: gateway.DefaultMaxMessageSize}
+		cfg.Admission = &gateway.Admission{Limiters: cfg.Limiters, MaxMessageSize: gateway.DefaultMaxMessageSize}
 	}
 	if cfg.Standing == nil {
 		cfg.Standing = func() standing.Standing { return standing.InTouch }
@@ -384,7 +384,7 @@ func (c *call) allowed(op auth.OpSet, resource string) (auth.Identity, *errcode.
 
 // publishBody reads a body that carries messages. Its limit is base, or more if the app allows large messages.
 func (c *call) publishBody(app string, base int64) ([]byte, *errcode.Error) {
-	return c.body(int64(c.cfg.Gates.Of(app).MaxRequestSize(int(base))))
+	return c.body(int64(c.cfg.Limiters.Of(app).MaxRequestSize(int(base))))
 }
 
 // body reads the request's body, of limit bytes at most.

@@ -105,7 +105,7 @@ func capability(t testing.TB, text string) auth.Capability {
 
 func setup(t testing.TB) (*fakeBackend, *Handler) {
 	b := &fakeBackend{}
-	return b, New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 1000}, MaxBodyBytes: 4000, Keys: auth.NewKeys([]auth.Key{
+	return b, New(Config{Backend: b, ServerID: "n1", Admission: &gateway.Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 1000}, MaxBodyBytes: 4000, Keys: auth.NewKeys([]auth.Key{
 		{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()},
 		{App: "demo", ID: "sub", Secret: "secret", Capability: capability(t, `{"*":["subscribe"]}`)},
 		{App: "demo", ID: "foo", Secret: "secret", Capability: capability(t, `{"foo:*":["*"]}`)},

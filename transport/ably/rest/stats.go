@@ -61,7 +61,7 @@ func (c *call) countToken(keyName string) {
 
 // spend takes the request off what its app and account may ask for per second.
 func (c *call) spend() *errcode.Error {
-	r := c.cfg.Gates.Of(c.app).Spend(limits.APIRequestRate, 1)
+	r := c.cfg.Limiters.Of(c.app).Spend(limits.APIRequestRate, 1)
 	if r == nil {
 		return nil
 	}

@@ -41,7 +41,7 @@ func (a *fakeAuthority) ClaimNonce(_ context.Context, keyName, nonce, timestamp 
 
 func (a *fakeAuthority) Revoke(_ context.Context, list []auth.Revocation) error {
 	a.revoked = append(a.revoked, list...)
-	a.keys.ReplaceRevocations(a.revoked)
+	a.keys.AddRevocations(list...)
 	return a.err
 }
 
@@ -182,11 +182,11 @@ func TestNonceCountsOnce(t *testing.T) {
 func TestTokenRequestsWithoutProofSpendNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, _ := setupTokens()
-		gates := limits.NewGates()
+		limiters := limits.NewLimiters()
 		var set limits.Set
 		set[limits.APIRequestRate].Hard = 2
-		gates.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
-		h := New(Config{Backend: &fakeBackend{}, Keys: a.keys, Authority: a, Gates: gates, ServerID: "n1"})
+		limiters.Set(limits.Config{Sets: map[limits.Scope]limits.Set{limits.AppScope("demo"): set}, Account: func(string) string { return "" }})
+		h := New(Config{Backend: &fakeBackend{}, Keys: a.keys, Authority: a, Limiters: limiters, ServerID: "n1"})
 		for range 5 {
 			wantError(t, "unsigned", do(h, "POST", requestToken, `{}`, noAuth), 401, 40101, "")
 			wantError(t, "bad mac", do(h, "POST", requestToken, `{"mac":"x","keyName":"demo.root"}`, noAuth), 401, 40101, "")

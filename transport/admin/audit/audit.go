@@ -50,16 +50,9 @@ type Entry struct {
 	Number  uint64 `json:"number"`            // counts the entries of the node
 }
 
-// Log is what a Trail needs of the partition log.
-type Log interface {
-	Rows(table string) ([]tables.Row, uint64)
-	ChangesAfter(table string, version uint64) (tables.Changes, bool)
-	Put(context.Context, tables.Put) (version uint64, err error)
-}
-
 // Config is what a Trail is made of.
 type Config struct {
-	Log    Log
+	Log    tables.Log
 	Node   string           // id of this node
 	Stale  func() string    // why this node's copy of the log may be old; "" while it is not
 	Now    func() time.Time // nil is time.Now

@@ -14,11 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
 
 // trail is a Trail whose clock moves by a second with each entry.
-func trail(log Log, node string, lines io.Writer) *Trail {
+func trail(log tables.Log, node string, lines io.Writer) *Trail {
 	now := time.UnixMilli(1_700_000_000_000)
 	return New(Config{Log: log, Node: node, Logger: slog.New(slog.NewTextHandler(lines, nil)), Now: func() time.Time {
 		now = now.Add(time.Second)

@@ -175,7 +175,7 @@ func (limited) Read(limits.Scope) (set limits.Set, version uint64, err error) {
 
 func (limited) Usage(k limits.Key) enforcer.State {
 	if k.Scope == limits.AppScope("busy") {
-		return enforcer.State{Value: 5, Level: limits.Over}
+		return enforcer.State{Value: 5, Level: limits.Exceeded}
 	}
 	return enforcer.State{}
 }

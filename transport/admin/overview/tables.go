@@ -81,9 +81,9 @@ func (s *Service) limits(sum *admin.Summary) {
 			}
 			u := s.c.Limits.Usage(limits.Key{Scope: scope, Name: n})
 			switch u.Level {
-			case limits.Near:
+			case limits.Approaching:
 				sum.LimitsNear++
-			case limits.Over:
+			case limits.Exceeded:
 				sum.LimitsOver++
 			}
 			list = append(list, admin.LimitState{
@@ -91,7 +91,7 @@ func (s *Service) limits(sum *admin.Summary) {
 			})
 		}
 	}
-	order := map[string]int{limits.Over.String(): -2, limits.Near.String(): -1}
+	order := map[string]int{limits.Exceeded.String(): -2, limits.Approaching.String(): -1}
 	slices.SortStableFunc(list, func(a, b admin.LimitState) int { return order[a.Level] - order[b.Level] })
 	sum.Limits, sum.LimitsSet = list[:min(len(list), admin.LimitsShown)], len(list)
 }

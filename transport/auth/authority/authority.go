@@ -3,6 +3,7 @@
 //
 //   - authority.go: writing: nonces, revocations, apps.
 //   - catalog.go: applying: the apps as the log has them.
+//   - directory.go: the apps in order, and by account.
 //   - present.go: members that an app was made with.
 package authority
 
@@ -35,16 +36,9 @@ const DefaultAccount = "default"
 // revocationLeeway is how much longer than the tokens it ends a revocation is kept: clocks of nodes differ.
 const revocationLeeway = 5 * time.Minute
 
-// Log is what an Authority needs of the partition log.
-type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Config is what an Authority is made of.
 type Config struct {
-	Log  Log
+	Log  tables.Log
 	Keys *auth.Keys // follow the log
 	// Static are the keys of the configuration, Accounts the account of each of its apps.
 	Static   []auth.Key
@@ -63,19 +57,23 @@ type Config struct {
 	FormerAccount func(app string) string
 	// Gateway is called when an app is created or deleted.
 	Gateway func() Gateway
-	// Changed is called with all apps of the log, before and after a change, when keys and namespaces are in force.
-	Changed func(before, now map[string]auth.App)
+	// Changed is called when all apps have been replaced, and their keys and namespaces are in effect.
+	Changed func()
 	// Updated is called instead of Changed when only some rows were applied. The maps have only the apps of those rows.
 	Updated func(before, now map[string]auth.App)
 	Logger  *slog.Logger
 }
 
-// Authority is safe for concurrent use, except its Apply methods, which are called one at a time.
+// Authority is safe for concurrent use, except its Apply and Update methods, which are called one at a time.
 type Authority struct {
 	c          Config
 	configured atomic.Pointer[configured]
 	catalog    atomic.Pointer[catalog]
 	revision   atomic.Uint64
+	directory  directoryWriter
+
+	revocations tables.Copy[auth.Revocation]
+	blocks      tables.Copy[auth.Block]
 }
 
 // configured is what the configuration says of apps.
@@ -88,8 +86,8 @@ type configured struct {
 // New makes an Authority that has applied nothing of the log.
 func New(c Config) *Authority {
 	a := &Authority{c: c}
-	a.Reload(c.Static, c.Accounts, false)
 	a.catalog.Store(&catalog{})
+	a.Reload(c.Static, c.Accounts, false)
 	return a
 }
 
@@ -97,6 +95,7 @@ func New(c Config) *Authority {
 // stays in force beside it; else it is left out. It takes full effect when ApplyApps is called next.
 func (a *Authority) Reload(keys []auth.Key, accounts map[string]string, adopts bool) {
 	a.configured.Store(&configured{auth.KeysByApp(keys), accounts, adopts})
+	a.listAll()
 	a.revision.Add(1)
 }
 

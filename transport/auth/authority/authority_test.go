@@ -69,11 +69,11 @@ func newWorld(t *testing.T) *world {
 			return nil
 		},
 		Gateway: func() authority.Gateway { return w },
-		Changed: func(_, _ map[string]auth.App) {}, Updated: func(_, _ map[string]auth.App) {},
+		Changed: func() {}, Updated: func(_, _ map[string]auth.App) {},
 		Logger: slog.New(slog.DiscardHandler),
 	})
-	follower = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Changed: func() {}, Handlers: []tables.Handler{
-		{Table: authority.TableApps, Update: w.UpdateApps}, {Table: authority.TableRevocations, Apply: w.ApplyRevocations},
+	follower = tables.NewFollower(tables.FollowerConfig{Tables: w.log, Handlers: []tables.Handler{
+		{Table: authority.TableApps, Update: w.UpdateApps}, {Table: authority.TableRevocations, Update: w.UpdateRevocations},
 	}})
 	return w
 }
@@ -100,7 +100,7 @@ func TestAppsMadeAtRunTime(t *testing.T) {
 	if _, ok := w.Namespace("shop", "bad"); ok {
 		t.Error("a namespace that cannot be read applies")
 	}
-	account := w.Accounts()
+	account := w.AccountOf
 	if account("shop") != "other" || account("demo") != "acme" || account("none") != authority.DefaultAccount {
 		t.Errorf("accounts are %q, %q, %q", account("shop"), account("demo"), account("none"))
 	}
@@ -251,9 +251,16 @@ func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
 			for _, id := range ids {
 				a, _ := w.keys.Lookup(id, "a")
 				_, namespace := w.Namespace(id, "chat")
-				text += fmt.Sprintln(a.Secret, w.keys.Refusal(id+".a"), w.keys.Refusal(id+".b"), len(w.keys.OfApp(id)), w.keys.HasApp(id), namespace, w.Accounts()(id))
+				text += fmt.Sprintln(a.Secret, w.keys.Refusal(id+".a"), w.keys.Refusal(id+".b"), len(w.keys.OfApp(id)), w.keys.HasApp(id), namespace, w.AccountOf(id))
 			}
-			return text + fmt.Sprint(w.Apps())
+			for account := range w.Directory().Accounts("") {
+				for id := range w.Directory().AppsOf(account, "") {
+					if text += account + "/" + id + " "; w.AccountOf(id) != account {
+						r.Fatalf("%s is listed under %s", id, account)
+					}
+				}
+			}
+			return text + fmt.Sprint(w.IDs(), w.Apps())
 		}
 		for step := range 10 {
 			flag := func(name string) bool { return rapid.Bool().Draw(r, name) }

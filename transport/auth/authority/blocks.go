@@ -2,7 +2,6 @@ package authority
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 
 	"innkeeper/cluster/tables"
@@ -18,16 +17,13 @@ func BlockKey(app, user string) string {
 	return fmt.Sprintf("%s %x", app, digest[:16])
 }
 
-// ApplyBlocks applies the rows of TableBlocks.
-func (a *Authority) ApplyBlocks(rows []tables.Row) {
-	list := make([]auth.Block, 0, len(rows))
-	for _, row := range rows {
-		var b auth.Block
-		if err := json.Unmarshal(row.Value, &b); err != nil {
-			a.c.Logger.Error("block of a user ignored: its row in the partition log cannot be read", "key", row.Key, "err", err)
-			continue
+// UpdateBlocks applies changes of TableBlocks.
+func (a *Authority) UpdateBlocks(changes tables.Changes) {
+	for _, d := range a.blocks.Update(changes, decoder[auth.Block](a.c.Logger, "block of a user ignored: its row in the partition log cannot be read")) {
+		if d.New != nil {
+			a.c.Keys.SetBlock(*d.New)
+		} else {
+			a.c.Keys.RemoveBlock(d.Old.App, d.Old.User)
 		}
-		list = append(list, b)
 	}
-	a.c.Keys.ReplaceBlocks(list)
 }

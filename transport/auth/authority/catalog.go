@@ -3,7 +3,7 @@ package authority
 import (
 	"cmp"
 	"encoding/json"
-	"maps"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -84,19 +84,10 @@ func (a *Authority) HasApp(id string) bool {
 }
 
 // IDs are the ids of all apps, in order.
-func (a *Authority) IDs() []string {
-	ids := slices.Collect(maps.Keys(a.configured.Load().accounts))
-	for id := range a.catalog.Load().entries.Range {
-		ids = append(ids, id.(string))
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
+func (a *Authority) IDs() []string { return slices.Collect(a.Directory().Apps("")) }
 
-// Accounts returns a function that looks up the current account of an app.
-func (a *Authority) Accounts() func(app string) string { return a.account }
-
-func (a *Authority) account(app string) string {
+// AccountOf returns the current account of an app.
+func (a *Authority) AccountOf(app string) string {
 	account, configured := a.configured.Load().accounts[app]
 	if account != "" {
 		return account
@@ -124,10 +115,11 @@ func (a *Authority) ApplyApps(rows []tables.Row) {
 			keys = append(keys, own...)
 		}
 	}
-	before := a.catalog.Swap(next)
+	a.catalog.Store(next)
 	a.c.Keys.Replace(keys)
+	a.listAll()
 	a.revision.Add(1)
-	a.c.Changed(before.apps(), next.apps())
+	a.c.Changed()
 }
 
 // UpdateApps applies changes of TableApps. Unless they are complete, the cost does not depend on the number of other apps.
@@ -139,7 +131,7 @@ func (a *Authority) UpdateApps(changes tables.Changes) {
 	current, file := a.catalog.Load(), a.configured.Load()
 	before, now := map[string]auth.App{}, map[string]auth.App{}
 	replace := func(id string, e *entry) {
-		hadKeys, account := a.c.Keys.HasApp(id), a.account(id)
+		existed, hadKeys, account := a.HasApp(id), a.c.Keys.HasApp(id), a.AccountOf(id)
 		if old := current.find(id); old != nil {
 			before[id] = old.app
 		}
@@ -150,7 +142,10 @@ func (a *Authority) UpdateApps(changes tables.Changes) {
 			now[id] = e.app
 		}
 		a.c.Keys.ReplaceApp(id, a.keysInEffect(id, e, file))
-		if hadKeys != a.c.Keys.HasApp(id) || account != a.account(id) {
+		if existed != a.HasApp(id) || account != a.AccountOf(id) {
+			a.list(id)
+		}
+		if hadKeys != a.c.Keys.HasApp(id) || account != a.AccountOf(id) {
 			a.revision.Add(1)
 		}
 	}
@@ -243,16 +238,25 @@ func (a *Authority) namespacesOf(app *auth.App) map[string]Namespace {
 	return namespaces
 }
 
-// ApplyRevocations applies the rows of TableRevocations.
-func (a *Authority) ApplyRevocations(rows []tables.Row) {
-	list := make([]auth.Revocation, 0, len(rows))
-	for _, r := range rows {
-		var one auth.Revocation
-		if err := json.Unmarshal(r.Value, &one); err != nil {
-			a.c.Logger.Error("revocation ignored: its entry in the log cannot be read", "err", err)
-			continue
+// UpdateRevocations applies changes of TableRevocations.
+func (a *Authority) UpdateRevocations(changes tables.Changes) {
+	for _, d := range a.revocations.Update(changes, decoder[auth.Revocation](a.c.Logger, "revocation ignored: its entry in the log cannot be read")) {
+		if d.New != nil { // first, so that a rewritten revocation is never missing
+			a.c.Keys.AddRevocations(*d.New)
 		}
-		list = append(list, one)
+		if d.Old != nil {
+			a.c.Keys.RemoveRevocation(*d.Old)
+		}
 	}
-	a.c.Keys.ReplaceRevocations(list)
+}
+
+// decoder returns a function that decodes rows of JSON, and logs a message for each that it cannot decode.
+func decoder[V any](log *slog.Logger, message string) func(tables.Row) (V, bool) {
+	return func(row tables.Row) (value V, ok bool) {
+		err := json.Unmarshal(row.Value, &value)
+		if err != nil {
+			log.Error(message, "key", row.Key, "err", err)
+		}
+		return value, err == nil
+	}
 }

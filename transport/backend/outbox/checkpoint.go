@@ -24,13 +24,6 @@ const (
 	checkpointTimeout                 = 2 * time.Second
 )
 
-// Log is the part of the partition log that stores checkpoints.
-type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // checkpoint is the work on a partition that its table does not show, by row ID.
 //
 // A node may read an outdated checkpoint, because its copy of the log can lag. It then repeats recent work, which the owners of channels

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -46,7 +47,7 @@ type Host struct {
 	// Ready reports whether the node should take on rows.
 	Ready    func() bool
 	Features protocol.Gate
-	Log      Log
+	Log      tables.Log
 	Now      func() time.Time // cluster time
 	Memory   *inflight.Pool   // may be nil
 	Dial     func(ctx context.Context, address string) (net.Conn, error)

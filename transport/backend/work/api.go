@@ -104,7 +104,7 @@ func (c *call) answer(w http.ResponseWriter) (any, error) {
 	case len(parts) > 3 && !idForm.MatchString(c.worker):
 		return nil, errBadID("worker", c.worker)
 	}
-	if c.overLimit = c.cfg.Gates.Of(c.id.App).Spend(limits.APIRequestRate, 1); c.overLimit != nil && c.worker == "" {
+	if c.overLimit = c.cfg.Limiters.Of(c.id.App).Spend(limits.APIRequestRate, 1); c.overLimit != nil && c.worker == "" {
 		return nil, c.overLimit.Info()
 	}
 	var err error

@@ -27,24 +27,19 @@ func Usage(log Log, n limits.Name, app string) map[string]int64 {
 
 // usageOf returns the usage of a limit by an app or an account.
 func (s *Service) usageOf(scope limits.Scope, n limits.Name) (sum int64) {
-	if app, ok := scope.App(); ok {
-		return Usage(s.cfg.Log, n, app)[app]
-	}
-	for app, used := range Usage(s.cfg.Log, n, "") {
-		if s.cfg.Gates.Account(app) == scope {
-			sum += used
-		}
+	for app := range s.cfg.Limiters.Apps(scope) {
+		sum += Usage(s.cfg.Log, n, app)[app]
 	}
 	return sum
 }
 
 // quotas returns the hard thresholds of a limit for an app and its account.
 func (s *Service) quotas(app string, n limits.Name) (quotas []workers.Quota) {
-	if !s.cfg.Gates.Any() {
+	if !s.cfg.Limiters.Any() {
 		return nil
 	}
-	for _, scope := range []limits.Scope{limits.AppScope(app), s.cfg.Gates.Account(app)} {
-		if hard := s.cfg.Gates.Hard(scope, n); hard > 0 {
+	for _, scope := range []limits.Scope{limits.AppScope(app), s.cfg.Limiters.Account(app)} {
+		if hard := s.cfg.Limiters.Limit(limits.Key{Scope: scope, Name: n}).Hard; hard > 0 {
 			quotas = append(quotas, workers.Quota{Scope: string(scope), Max: hard})
 		}
 	}
@@ -74,7 +69,7 @@ func (c *call) admit() error {
 // add applies a command that creates a group or a worker, unless a limit is reached. exists reports whether a concurrent request has
 // already created it.
 func (c *call) add(n limits.Name, command workers.Command, exists func(*workers.State) bool) error {
-	quotas, gates := c.quotas(c.id.App, n), c.cfg.Gates
+	quotas, limiters := c.quotas(c.id.App, n), c.cfg.Limiters
 	if len(quotas) == 0 {
 		return c.apply(command)
 	}
@@ -89,7 +84,7 @@ func (c *call) add(n limits.Name, command workers.Command, exists func(*workers.
 	for _, q := range quotas {
 		scope := limits.Scope(q.Scope)
 		if !repeated && c.usageOf(scope, n) >= q.Max {
-			gates.Refused(limits.Key{Scope: scope, Name: n})
+			limiters.Refused(limits.Key{Scope: scope, Name: n})
 			return (&limits.Refusal{Name: n, Scope: scope, Hard: q.Max}).Info()
 		}
 	}

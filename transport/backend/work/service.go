@@ -52,7 +52,7 @@ type Config struct {
 	Features protocol.Gate
 	Log      Log
 	Keys     *auth.Keys
-	Gates    *limits.Gates
+	Limiters *limits.Limiters
 	// Reserved reports whether the groups of an app without keys must be kept. It may be nil.
 	Reserved func(app string) bool
 	// Mirror is set on gateway nodes, whose log has no worker groups.
@@ -196,7 +196,7 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 	}
 	var groups []workers.Group
 	var members [][]workers.Worker
-	apps := s.agenda.selection(term, s.cfg.Gates.Revision(limits.Assignments))
+	apps := s.agenda.selection(term, s.cfg.Limiters.Revision(limits.Assignments))
 	s.cfg.Log.Read(func(state *workers.State) {
 		for _, app := range apps {
 			groups = append(groups, state.Groups(app)...)
@@ -219,7 +219,7 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 		if quotas := s.quotas(g.App, limits.Assignments); !slices.Equal(quotas, g.Quotas) {
 			commands = append(commands, workers.Command{Op: workers.OpLimit, App: g.App, Group: g.ID, Quotas: quotas})
 		} else if g.LimitedBy != "" {
-			s.cfg.Gates.Refused(limits.Key{Scope: limits.Scope(g.LimitedBy), Name: limits.Assignments})
+			s.cfg.Limiters.Refused(limits.Key{Scope: limits.Scope(g.LimitedBy), Name: limits.Assignments})
 		}
 		if g.RetryMs != 0 && g.RetryMs <= nowMs {
 			commands = append(commands, workers.Command{Op: workers.OpRetry, App: g.App, Group: g.ID})

@@ -34,6 +34,7 @@ import (
 
 // cluster records what the API asks of channels, connections and the partition log, and answers with err.
 type cluster struct {
+	tables.Log
 	err error
 
 	mu    sync.Mutex
@@ -101,7 +102,7 @@ func (c *cluster) Delete(context.Context, string, string) (uint64, error) {
 
 // newApp returns an app with the given options of http_api, and a message size limit of 100 bytes.
 func newApp(httpAPI string) (*App, *cluster) {
-	c, admission := new(cluster), &gateway.Admission{Gates: limits.NewGates(), MaxMessageSize: 100}
+	c, admission := new(cluster), &gateway.Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 100}
 	return &App{
 		ID: "app", Channels: c, Clients: c, Admission: admission, Now: time.Now, Judge: auth.NewKeys(nil).Judge,
 		Settings: settings.MustParse(`{"http_api": {` + httpAPI + `},

@@ -9,8 +9,9 @@ import (
 	"encoding/hex"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -24,15 +25,9 @@ const Table = "centrifugo-revocations"
 // MaxEntries is how many entries one app can have.
 const MaxEntries = 100_000
 
-// Log is the part of the partition log that a List writes to.
-type Log interface {
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Config connects a List to its node.
 type Config struct {
-	Log Log
+	Log tables.Log
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	Now    func() time.Time
@@ -40,11 +35,10 @@ type Config struct {
 
 // List is safe for concurrent use. Expiry times are Unix seconds, and 0 means never.
 type List struct {
-	cfg     Config
-	applied atomic.Pointer[snapshot]
-}
+	cfg  Config
+	rows tables.Copy[entry] // used only by Update
 
-type snapshot struct {
+	mu      sync.RWMutex
 	entries map[string][]entry // by "APP DIGEST"
 	counts  map[string]int     // by app
 }
@@ -53,9 +47,7 @@ type entry struct{ expireAt, issuedBefore int64 }
 
 // New returns an empty list.
 func New(c Config) *List {
-	l := &List{cfg: c}
-	l.applied.Store(new(snapshot))
-	return l
+	return &List{cfg: c, entries: map[string][]entry{}, counts: map[string]int{}}
 }
 
 func blockKey(app, user string) string           { return key(app, "block", user) }
@@ -101,7 +93,7 @@ func (l *List) put(ctx context.Context, app, key string, e entry) error {
 	if e.expireAt < 0 || e.expireAt > math.MaxInt64/1000 {
 		return codes.BadRequest
 	}
-	if now := l.applied.Load(); now.counts[app] >= MaxEntries && now.entries[key] == nil {
+	if l.isFull(app, key) {
 		return codes.LimitExceeded
 	}
 	version, err := l.cfg.Log.Put(ctx, tables.Put{Table: Table, Key: key, Value: e.encode(), ExpireMs: e.expireAt * 1000})
@@ -111,32 +103,59 @@ func (l *List) put(ctx context.Context, app, key string, e entry) error {
 	return l.cfg.Spread(ctx, Table, version)
 }
 
-// Apply replaces the entries with the rows of Table.
-func (l *List) Apply(rows []tables.Row) {
-	next := &snapshot{make(map[string][]entry, len(rows)), map[string]int{}}
-	for _, row := range rows {
-		app, rest, _ := strings.Cut(row.Key, " ")
+// isFull reports whether a new key would exceed MaxEntries. Expired rows stay until the next change of some table, so they are counted
+// only if the app seems to be full.
+func (l *List) isFull(app, key string) bool {
+	l.mu.RLock()
+	full := l.counts[app] >= MaxEntries && l.entries[key] == nil
+	l.mu.RUnlock()
+	return full && len(l.cfg.Log.Scan(Table, tables.Range{Prefix: app + " ", Limit: MaxEntries})) == MaxEntries
+}
+
+// Update applies changes of Table. Calls must not overlap.
+func (l *List) Update(changes tables.Changes) {
+	differences := l.rows.Update(changes, decode)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, d := range differences {
+		app, rest, _ := strings.Cut(d.Key, " ")
 		digest, _, _ := strings.Cut(rest, " ")
-		if len(row.Value) < 16 || digest == "" {
-			continue
+		key := app + " " + digest
+		list := l.entries[key]
+		if d.Old != nil {
+			i := slices.Index(list, *d.Old)
+			list = slices.Delete(list, i, i+1)
 		}
-		key := row.Key[:len(app)+1+len(digest)]
-		next.entries[key] = append(next.entries[key], entry{int64(binary.BigEndian.Uint64(row.Value)), int64(binary.BigEndian.Uint64(row.Value[8:]))})
-		next.counts[app]++
+		if d.New != nil {
+			list = append(list, *d.New)
+		}
+		if l.counts[app] += len(list) - len(l.entries[key]); l.counts[app] == 0 {
+			delete(l.counts, app)
+		}
+		if l.entries[key] = list; len(list) == 0 {
+			delete(l.entries, key)
+		}
 	}
-	l.applied.Store(next)
+}
+
+func decode(row tables.Row) (entry, bool) {
+	if len(row.Value) < 16 {
+		return entry{}, false
+	}
+	return entry{int64(binary.BigEndian.Uint64(row.Value)), int64(binary.BigEndian.Uint64(row.Value[8:]))}, true
 }
 
 // Check returns the disconnect for a blocked user or a revoked token, or nil. channel is empty for a connection, and otherwise names the
 // channel of a subscription token. tokenID and issuedAt are zero if the token lacks the claim. Check does not block.
 func (l *List) Check(app, user, tokenID string, issuedAt int64, channel string) *codes.Disconnect {
-	applied := l.applied.Load()
-	if applied.counts[app] == 0 {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	if l.counts[app] == 0 {
 		return nil
 	}
 	now := l.cfg.Now().Unix()
 	has := func(key string, issuedAt int64) bool {
-		for _, e := range applied.entries[key] {
+		for _, e := range l.entries[key] {
 			if (e.expireAt == 0 || now < e.expireAt) && issuedAt < e.issuedBefore {
 				return true
 			}

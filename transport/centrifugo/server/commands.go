@@ -27,7 +27,7 @@ func (s *Server) PrepareCommand(appID, key, method string, payload []byte) *Comm
 
 // Start begins an attempt.
 func (c *Command) Start(ctx context.Context) (retry bool, err error) {
-	switch a := c.server.apps.Load().byID[c.app]; {
+	switch a := c.server.apps.get(c.app); {
 	case a == nil:
 		gw := c.server.cfg.Gateway()
 		return c.Command.Start(ctx, &api.App{ID: c.app, Settings: withoutNamespaces, Channels: gw.Channels(), Admission: gw.Admission()})

@@ -20,7 +20,8 @@ func TestTheMostSpecificAppServesARequest(t *testing.T) {
 	} {
 		apps[id] = &app{Definition: Definition{ID: id}, settings: s}
 	}
-	index := newAppIndex(apps)
+	var index appIndex
+	index.replace(apps)
 	for request, want := range map[string]string{
 		"localhost /api":                                 "any /api",
 		"localhost /chat":                                "chat ",
@@ -42,7 +43,12 @@ func TestTheMostSpecificAppServesARequest(t *testing.T) {
 			t.Errorf("%.60s: got %+v with %q, want %s", request, a, rest, want)
 		}
 	}
-	if a, _ := newAppIndex(map[string]*app{"chat": apps["chat"]}).find("localhost", "/api"); a != nil {
+	for id := range apps {
+		if id != "chat" {
+			index.replace(map[string]*app{id: nil})
+		}
+	}
+	if a, _ := index.find("localhost", "/api"); a != nil {
 		t.Errorf("%s serves a path outside its prefix", a.ID)
 	}
 }

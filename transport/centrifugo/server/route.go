@@ -44,7 +44,7 @@ func hasAblyCredentials(r *http.Request) bool {
 
 // Connects reports whether a request on the client listener opens a Centrifugo connection.
 func (s *Server) Connects(r *http.Request) bool {
-	a, path := s.apps.Load().find(r.Host, r.URL.Path)
+	a, path := s.apps.find(r.Host, r.URL.Path)
 	if a == nil || a.clients == nil {
 		return false
 	}
@@ -73,7 +73,7 @@ func routeOrRedirect(r *http.Request, route func(host, path string) (http.Handle
 }
 
 func (s *Server) clientRoute(host, path string) (h http.HandlerFunc, connects bool) {
-	a, path := s.apps.Load().find(host, path)
+	a, path := s.apps.find(host, path)
 	switch {
 	case a == nil:
 		return nil, false
@@ -103,7 +103,7 @@ func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) internalRoute(host, path string) (h http.HandlerFunc, connects bool) {
-	if a, path := s.apps.Load().find(host, path); a != nil && a.clients == nil {
+	if a, path := s.apps.find(host, path); a != nil && a.clients == nil {
 		h = s.refusal(a, path)
 	} else if a != nil {
 		h = s.backendRoute(a, path, true)
@@ -157,11 +157,8 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 		return nil, starting
 	}
 	var selected *api.App
-	for _, a := range s.apps.Load().byID {
-		if a.api != nil && a.api.HasGRPCKey(key) {
-			selected = a.api
-			break
-		}
+	if a := s.apps.withGRPCKey(key); a != nil {
+		selected = a.api
 	}
 	if key != "" { // every key is a guess at the keys of all apps
 		attempt := auth.Attempt{Remote: remote, Name: "centrifugo gRPC", Given: key, Valid: selected != nil}
@@ -173,7 +170,7 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 	if selected != nil {
 		return selected, nil
 	}
-	if a, _ := s.apps.Load().find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
+	if a, _ := s.apps.find(authority, "/"); a != nil && a.settings.GRPCAPI.Enabled && a.settings.GRPCAPI.Key == "" {
 		return a.api, nil
 	}
 	s.reportGRPC(remote, errGRPCKey)

@@ -8,7 +8,6 @@ import (
 	"net"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"innkeeper/channel"
@@ -26,7 +25,7 @@ import (
 
 // Config connects a Server to its node.
 type Config struct {
-	Gateway      func() *gateway.Gateway // first called by Apply
+	Gateway      func() *gateway.Gateway // first called by Update
 	Revocations  *revocation.List
 	Nodes        func(context.Context) []api.Node
 	CountRequest func(app string, failed, limited bool)
@@ -51,9 +50,9 @@ type Definition struct {
 // Server is safe for concurrent use.
 type Server struct {
 	cfg  Config
-	apps atomic.Pointer[appIndex]
+	apps appIndex
 
-	mu     sync.Mutex // serializes Apply and Close
+	mu     sync.Mutex // serializes Update and Close
 	closed bool
 }
 
@@ -68,19 +67,38 @@ type app struct {
 }
 
 // New returns a Server without apps.
-func New(c Config) *Server {
-	s := &Server{cfg: c}
-	s.apps.Store(newAppIndex(nil))
-	return s
-}
+func New(c Config) *Server { return &Server{cfg: c} }
 
-// Apply replaces the apps. Clients of an app that remains stay connected. The caller must then call Gateway.CredentialsChanged, which
-// disconnects the clients of removed and disabled apps.
-func (s *Server) Apply(definitions []Definition) {
+// Update adds or replaces some apps, and removes those whose Section is nil. Clients of an app that remains stay connected. The caller must
+// then call Gateway.AppCredentialsChanged, which disconnects the clients of removed and disabled apps.
+func (s *Server) Update(definitions []Definition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.closed {
-		s.apply(definitions)
+	if s.closed {
+		return
+	}
+	var replaced []*app
+	next := map[string]*app{}
+	for _, d := range definitions {
+		old := s.apps.get(d.ID)
+		if old != nil && reflect.DeepEqual(old.Definition, d) {
+			continue
+		}
+		if next[d.ID] = nil; old != nil {
+			replaced = append(replaced, old)
+		}
+		if d.Section == nil {
+			continue
+		}
+		next[d.ID] = &app{Definition: d}
+		// Keeping the previous settings would leave a replaced key valid, so an app with unusable settings is not served.
+		if err := s.start(next[d.ID], old); err != nil {
+			s.cfg.Logger.Error("Centrifugo app is not served on this node, because its settings cannot be used", "app", d.ID, "err", err)
+		}
+	}
+	s.apps.replace(next)
+	for _, old := range replaced {
+		old.release(next[old.ID])
 	}
 }
 
@@ -89,30 +107,8 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	for _, a := range s.apps.Load().byID {
+	for _, a := range s.apps.byID { // only Update writes it
 		a.release(nil)
-	}
-}
-
-func (s *Server) apply(definitions []Definition) {
-	previous, next := s.apps.Load().byID, map[string]*app{}
-	for _, d := range definitions {
-		if old := previous[d.ID]; old != nil && reflect.DeepEqual(old.Definition, d) {
-			next[d.ID] = old
-			continue
-		}
-		a := &app{Definition: d}
-		next[d.ID] = a
-		// Keeping the previous settings would leave a replaced key valid, so an app with unusable settings is not served.
-		if err := s.start(a, previous[d.ID]); err != nil {
-			s.cfg.Logger.Error("Centrifugo app is not served on this node, because its settings cannot be used", "app", d.ID, "err", err)
-		}
-	}
-	s.apps.Store(newAppIndex(next))
-	for id, old := range previous {
-		if old != next[id] {
-			old.release(next[id])
-		}
 	}
 }
 
@@ -153,11 +149,11 @@ func (s *Server) start(a, old *app) error {
 		Revocations: s.cfg.Revocations, Nodes: s.cfg.Nodes, Now: s.cfg.Now, Judge: gw.Config().Auth.Judge, Inflight: gw.Config().Inflight,
 		Count: func(failed, limited bool) { s.cfg.CountRequest(a.ID, failed, limited) },
 		Revoked: func() bool {
-			now := s.apps.Load().byID[a.ID] // it has the same clients unless the app was disabled or deleted in between
+			now := s.apps.get(a.ID) // it has the same clients unless the app was disabled or deleted in between
 			return now == nil || now.clients != clients || !now.settings.KeepsAPIKeys(a.settings)
 		},
 		Throttle: func() *errcode.Error {
-			if refusal := gw.Config().Gates.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
+			if refusal := gw.Config().Limiters.Of(a.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
 				return refusal.Info()
 			}
 			return nil
@@ -180,7 +176,7 @@ func (a *app) release(successor *app) {
 // ChannelSettings adds what an app's Centrifugo namespace implies to the settings of a channel. Values that a native namespace or a limit
 // has set take precedence.
 func (s *Server) ChannelSettings(appID, name string, c channel.Settings) channel.Settings {
-	a := s.apps.Load().byID[appID]
+	a := s.apps.get(appID)
 	if a == nil || c.Meta {
 		return c
 	}

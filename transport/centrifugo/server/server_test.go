@@ -11,7 +11,7 @@ import (
 func TestNativeSettingsTakePrecedence(t *testing.T) {
 	s := New(Config{Logger: slog.New(slog.DiscardHandler)})
 	defer s.Close()
-	s.Apply([]Definition{{ID: "demo", Disabled: true, Section: map[string]any{ // a disabled app needs no gateway
+	s.Update([]Definition{{ID: "demo", Disabled: true, Section: map[string]any{ // a disabled app needs no gateway
 		"channel": map[string]any{"vacated_event_delay": "40s", "without_namespace": map[string]any{"presence": true}},
 	}}})
 	native := channel.Settings{VacateDelay: 5 * time.Second, MembersMax: 200}

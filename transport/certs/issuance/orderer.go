@@ -33,18 +33,10 @@ const (
 	again = 5 * time.Second
 )
 
-// Log is the partition log as an Orderer uses it.
-type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	Put(ctx context.Context, p tables.Put) (uint64, error)
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error)
-	Delete(ctx context.Context, table, key string) (uint64, error)
-}
-
 // Config is what an Orderer is made of.
 type Config struct {
 	Settings
-	Log     Log
+	Log     tables.Log
 	Node    string                 // this node, as its leases name it
 	Members func() []tables.Member // of the cluster
 	Spread  func(ctx context.Context, table string, version uint64) error

@@ -3,7 +3,6 @@ package events
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,11 +16,10 @@ type Dispatcher struct {
 	config  Config
 	runtime *runner.Runtime
 
-	mu         sync.Mutex          // never held while waiting
-	memberApps map[string]struct{} // those with a rule for channel.members
-	term       *term               // nil while the node does not lead
-	ended      chan struct{}       // closed when the latest term has ended
-	closed     bool
+	mu     sync.Mutex    // never held while waiting
+	term   *term         // nil while the node does not lead
+	ended  chan struct{} // closed when the latest term has ended
+	closed bool
 }
 
 // term is one period of leadership.
@@ -49,7 +47,7 @@ func New(c Config) (*Dispatcher, error) {
 	if err := c.complete(); err != nil {
 		return nil, err
 	}
-	d := &Dispatcher{config: c, runtime: c.runtime(), ended: make(chan struct{}), memberApps: map[string]struct{}{}}
+	d := &Dispatcher{config: c, runtime: c.runtime(), ended: make(chan struct{})}
 	close(d.ended)
 	cursors := map[string]bool{}
 	for _, r := range c.Rules {
@@ -71,10 +69,6 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	before, after, err := d.runtime.Replace(app, rules)
-	delete(d.memberApps, app)
-	if slices.ContainsFunc(after, func(w *runner.Worker) bool { return w.Rule.Source == dispatch.SourceChannelMembers }) {
-		d.memberApps[app] = struct{}{}
-	}
 	t := d.term
 	if t == nil || !t.running() {
 		return err
@@ -172,11 +166,9 @@ func (d *Dispatcher) Wants(app, id string) (want func(*dispatch.Event) bool, ok 
 	return nil, false
 }
 
-// MemberApps lists the apps that have a rule with the source channel.members.
-func (d *Dispatcher) MemberApps() []string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return slices.Collect(maps.Keys(d.memberApps))
+// HasMemberRule reports whether an app has a rule for member events.
+func (d *Dispatcher) HasMemberRule(app string) bool {
+	return slices.ContainsFunc(d.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Source == dispatch.SourceChannelMembers })
 }
 
 // Memory returns the bytes that are charged to each app.

@@ -21,9 +21,7 @@ const ParkedTable = "parked"
 
 // ParkedStore is the part of the partition log that keeps parked events.
 type ParkedStore interface {
-	Row(table, key string) (tables.Row, bool)
-	Rows(table string) (rows []tables.Row, version uint64)
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
+	tables.Log
 	protocol.Gate
 }
 

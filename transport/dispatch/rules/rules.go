@@ -8,8 +8,6 @@ package rules
 import (
 	"bytes"
 	"errors"
-	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 
@@ -28,112 +26,50 @@ type Engines interface {
 // Config holds the dependencies of a Set.
 type Config struct {
 	Engines Engines
-	// Configured returns the rules of the configuration.
-	Configured func() []dispatch.Rule
-	// Made returns the rules of an app in the log that are enabled and can be served.
-	Made func(*auth.App) []dispatch.Rule
-	// Retained reports whether an app has disappeared from the configuration, and its data is kept.
-	Retained  func(app string) bool
+	// RulesOf returns the current rules of an app that are enabled and can be served. retained means that the app has disappeared from the
+	// configuration, and its data is kept. Both must come from the same configuration.
+	RulesOf   func(app string) (rules []dispatch.Rule, retained bool)
 	Lifecycle *Lifecycle
-	Logger    *slog.Logger
 }
 
 // Set holds the rules that a node serves, by app. It is safe for concurrent use.
 type Set struct {
 	c Config
 
-	mu                 sync.Mutex
-	configured, stored map[string][]dispatch.Rule
-	paused             map[string]bool
-	feeding            bool // the rule of Lifecycle is served
+	mu      sync.Mutex
+	tapping map[string][]dispatch.Rule // the served rules that need channels to record or report something
+	paused  map[string]bool
+	feeding bool // the rule of Lifecycle is served
 }
 
-// New returns a Set that serves no rules before the first Reload.
+// New returns a Set that serves no rules before the first Update.
 func New(c Config) *Set {
-	return &Set{c: c, configured: map[string][]dispatch.Rule{}, stored: map[string][]dispatch.Rule{}, paused: map[string]bool{}}
+	return &Set{c: c, tapping: map[string][]dispatch.Rule{}, paused: map[string]bool{}}
 }
 
-// Reload serves the current rules of the configuration, and those of the stored apps, which keys of the configuration may sign.
-func (s *Set) Reload(stored func() map[string]auth.App) (err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	before := slices.Concat(slices.Collect(maps.Keys(s.configured)), slices.Collect(maps.Keys(s.stored)), slices.Collect(maps.Keys(s.paused)))
-	clear(s.configured)
-	clear(s.stored)
-	var apps []string // in the order of the configuration, which the status shows
-	for app, rules := range dispatch.ByApp(s.c.Configured()) {
-		apps, s.configured[app] = append(apps, app), rules
-	}
-	for id, app := range stored() {
-		if rules := s.c.Made(&app); len(rules) > 0 {
-			apps, s.stored[id] = append(apps, id), rules
-		}
-	}
-	done := map[string]bool{}
-	for _, app := range append(apps, before...) {
-		if !done[app] {
-			done[app], err = true, errors.Join(err, s.serve(app))
-		}
-	}
-	return errors.Join(err, s.feed(s.c.Lifecycle.configured()))
-}
-
-// Apply serves what has changed between two states of apps in the log. Both maps may omit the apps that have not changed. It reports
-// whether a rule has changed that needs channels to record or report something.
-func (s *Set) Apply(before, now map[string]auth.App) (affectsChannels bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.feed(!s.feeding && anyLifecycle(now))
-	for id := range union(before, now) {
-		was, is := before[id], now[id]
-		if sameRules(&was, &is) && !s.paused[id] {
-			continue
-		}
-		rulesBefore, rulesNow := s.c.Made(&was), s.c.Made(&is)
-		affectsChannels = affectsChannels || s.paused[id] || slices.ContainsFunc(slices.Concat(rulesBefore, rulesNow), needsChannels)
-		if len(rulesBefore)+len(rulesNow)+len(s.stored[id]) == 0 && !s.paused[id] {
-			continue
-		}
-		s.stored[id] = rulesNow
-		if len(rulesNow) == 0 {
-			delete(s.stored, id)
-		}
-		err = errors.Join(err, s.serve(id))
-	}
-	if err != nil {
-		s.c.Logger.Error("some rules could not be activated", "err", err)
-	}
-	return affectsChannels
-}
-
-// Release discards the paused rules of those among some apps that are no longer retained.
-func (s *Set) Release(apps []string) {
+// Update serves the current rules of some apps. It returns the apps whose channels have to record or report something else now.
+func (s *Set) Update(apps []string) (affected []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, app := range apps {
-		if s.paused[app] {
-			s.serve(app) // it has no rules that could be invalid
+		rules, retained := s.c.RulesOf(app)
+		if len(rules) == 0 && retained {
+			s.paused[app] = true
+			s.c.Engines.Pause(app)
+			continue
+		}
+		lifecycle := s.c.Lifecycle.Of(app) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Source == dispatch.SourceChannelLifecycle })
+		err = errors.Join(err, s.c.Engines.Replace(app, rules), s.feed(lifecycle))
+		tapping := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return !needsChannels(r) })
+		if s.paused[app] || !slices.EqualFunc(s.tapping[app], tapping, func(a, b dispatch.Rule) bool { return a.Same(&b) }) {
+			affected = append(affected, app)
+		}
+		delete(s.paused, app)
+		if s.tapping[app] = tapping; len(tapping) == 0 {
+			delete(s.tapping, app)
 		}
 	}
-}
-
-// serve passes the rules of an app to the engines. A stored rule replaces one of the configuration that has its ID.
-func (s *Set) serve(app string) error {
-	retained := s.c.Retained(app)
-	if s.paused[app] && !retained { // the app may have returned to a configuration that Reload has not seen yet
-		s.configured[app] = slices.DeleteFunc(slices.Clone(s.c.Configured()), func(r dispatch.Rule) bool { return r.App != app })
-	}
-	rules := slices.DeleteFunc(slices.Clone(s.configured[app]), func(r dispatch.Rule) bool {
-		return slices.ContainsFunc(s.stored[app], func(other dispatch.Rule) bool { return other.ID == r.ID })
-	})
-	rules = append(rules, s.stored[app]...)
-	if len(rules) == 0 && retained {
-		s.paused[app] = true
-		s.c.Engines.Pause(app)
-		return nil
-	}
-	delete(s.paused, app)
-	return s.c.Engines.Replace(app, rules)
+	return affected, errors.Join(err, s.feed(s.c.Lifecycle.AppsAPI))
 }
 
 // feed starts the rule of Lifecycle when it is first needed. It never stops, because apps in the log may need it later.
@@ -149,36 +85,6 @@ func (s *Set) feed(needed bool) error {
 // needsChannels is false for the sources whose events the log records in any case.
 func needsChannels(r dispatch.Rule) bool {
 	return r.Source != dispatch.SourceChannelState && r.Source != dispatch.SourceLimits
-}
-
-func union(a, b map[string]auth.App) map[string]bool {
-	ids := make(map[string]bool, len(a)+len(b))
-	for id := range a {
-		ids[id] = true
-	}
-	for id := range b {
-		ids[id] = true
-	}
-	return ids
-}
-
-// sameRules reports whether two states of an app have the same rules, and the same keys, which may sign them.
-func sameRules(a, b *auth.App) bool {
-	if len(a.Rules) != len(b.Rules) || len(a.Keys) != len(b.Keys) {
-		return false
-	}
-	for i := range a.Rules {
-		x, y := &a.Rules[i], &b.Rules[i]
-		if x.ID != y.ID || x.Disabled != y.Disabled || !bytes.Equal(x.Config, y.Config) {
-			return false
-		}
-	}
-	for i := range a.Keys {
-		if a.Keys[i].ID != b.Keys[i].ID || a.Keys[i].Secret != b.Keys[i].Secret {
-			return false
-		}
-	}
-	return true
 }
 
 func anyLifecycle(apps map[string]auth.App) bool {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -71,16 +70,18 @@ func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
 		Gateway: func() rules.Gateway { return n }, Site: func() string { return "site" },
 	}
 	return n, rules.New(rules.Config{
-		Engines: n, Retained: func(string) bool { return n.retained }, Lifecycle: l, Logger: slog.New(slog.DiscardHandler),
-		Configured: func() []dispatch.Rule { return n.configured },
-		Made: func(app *auth.App) (list []dispatch.Rule) {
-			for _, r := range app.Rules {
+		Engines: n, Lifecycle: l,
+		RulesOf: func(id string) (list []dispatch.Rule, retained bool) {
+			if id == "demo" {
+				list = n.configured
+			}
+			for _, r := range n.apps[id].Rules {
 				var kept struct{ Source string }
 				if json.Unmarshal(r.Config, &kept) == nil && !r.Disabled {
-					list = append(list, dispatch.Rule{ID: r.ID, App: app.ID, Source: kept.Source})
+					list = append(list, dispatch.Rule{ID: r.ID, App: id, Source: kept.Source})
 				}
 			}
-			return list
+			return list, n.retained
 		},
 	}), l
 }
@@ -92,16 +93,19 @@ func (n *node) expect(t *testing.T, want string) {
 	}
 }
 
-func (n *node) reload(t *testing.T, set *rules.Set) {
+// update reports whether the app's channels are affected.
+func update(t *testing.T, set *rules.Set, app string) bool {
 	t.Helper()
-	if err := set.Reload(func() map[string]auth.App { return n.apps }); err != nil {
+	affected, err := set.Update([]string{app})
+	if err != nil {
 		t.Fatal(err)
 	}
+	return len(affected) > 0
 }
 
 func TestRulesFollowTheLog(t *testing.T) {
 	n, set, _ := start(dispatch.Rule{ID: "said", App: "demo", Source: "channel.message"})
-	n.reload(t, set)
+	update(t, set, "demo")
 	n.expect(t, "map[demo:said:message;]")
 	made := func(list ...auth.Rule) map[string]auth.App {
 		return map[string]auth.App{"shop": {ID: "shop", Rules: list}}
@@ -121,9 +125,8 @@ func TestRulesFollowTheLog(t *testing.T) {
 		{made(rule("one", "channel.lifecycle")), "map[:[meta]channel.lifecycle:lifecycle; demo:said:message; shop:one:lifecycle;]", 2},
 		{nil, "map[:[meta]channel.lifecycle:lifecycle; demo:said:message;]", 1},
 	} {
-		before := n.apps
 		n.apps, n.calls = s.apps, 0
-		set.Apply(before, n.apps)
+		update(t, set, "shop")
 		n.expect(t, s.want)
 		if n.calls != s.calls {
 			t.Errorf("%s took %d calls, want %d", s.want, n.calls, s.calls)
@@ -134,23 +137,22 @@ func TestRulesFollowTheLog(t *testing.T) {
 func TestRulesOfARetainedAppArePaused(t *testing.T) {
 	rule := dispatch.Rule{ID: "said", App: "demo", Source: "channel.message"}
 	n, set, _ := start(rule)
-	n.reload(t, set)
-	for _, returns := range []bool{true, false} {
-		n.configured, n.retained = nil, true
-		n.reload(t, set)
-		set.Release([]string{"demo"})
-		n.expect(t, "map[demo:paused]")
-		n.retained = false
-		if returns {
-			n.configured = []dispatch.Rule{rule}
-			set.Release([]string{"demo"}) // its record can change first, and must not discard the queues
-			n.expect(t, "map[demo:said:message;]")
-			n.reload(t, set)
-			n.expect(t, "map[demo:said:message;]")
-		}
+	if !update(t, set, "demo") || update(t, set, "demo") {
+		t.Error("channels must be affected by a new message rule, and not by an unchanged one")
 	}
-	set.Release([]string{"demo"})
-	n.expect(t, "map[]")
+	for _, c := range []struct {
+		next []dispatch.Rule
+		want string
+	}{{[]dispatch.Rule{rule}, "map[demo:said:message;]"}, {nil, "map[]"}} {
+		n.configured, n.retained = nil, true
+		update(t, set, "demo")
+		n.expect(t, "map[demo:paused]")
+		n.configured, n.retained = c.next, false
+		if !update(t, set, "demo") {
+			t.Error("the end of a pause does not affect channels")
+		}
+		n.expect(t, c.want)
+	}
 }
 
 func TestLifecycleOnMetachannels(t *testing.T) {

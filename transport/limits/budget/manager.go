@@ -56,7 +56,7 @@ type Config struct {
 	Boot     string
 	Replicas int
 	Guard    *resources.Guard // nil if the node has no memory limit
-	Gates    *limits.Gates
+	Limiters *limits.Limiters
 	Members  func() []Member
 	Clients  func() int64
 	// ClientMemory returns the estimated bytes of each app's connections and subscriptions on this node.
@@ -147,7 +147,7 @@ func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusa
 	}
 	added, total := v.accounting.Added(app)
 	grown := added - v.added[app]
-	if !essential && v.scopes != nil && m.cfg.Gates.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
+	if !essential && v.scopes != nil && m.cfg.Limiters.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
 		return frame.RetainedLimit
 	}
 	if !v.admits(app, int64(bytes), grown, total-v.addedTotal, essential) {
@@ -339,7 +339,7 @@ func (p *planner) tenants() func(app string) string {
 		}
 		p.appsRevision = revision
 	}
-	p.tenantOf, p.appCount = tenants(p.cfg.Apps, p.cfg.Gates.AccountID), 0
+	p.tenantOf, p.appCount = tenants(p.cfg.Apps, p.cfg.Limiters.AccountID), 0
 	for range p.cfg.Apps {
 		p.appCount++
 	}
@@ -397,14 +397,14 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 
 // limitedScopes returns the retained bytes of apps and accounts, or nil if none has a limit on them.
 func (p *planner) limitedScopes(retained map[string]int64) map[limits.Scope]int64 {
-	gates := p.cfg.Gates
-	if !gates.InUse(limits.RetainedBytes) {
+	limiters := p.cfg.Limiters
+	if limiters.CountWith(limits.RetainedBytes) == 0 {
 		return nil
 	}
 	scopes := map[limits.Scope]int64{}
 	for app, bytes := range retained {
 		scopes[limits.AppScope(app)] = bytes
-		scopes[gates.Account(app)] += bytes
+		scopes[limiters.Account(app)] += bytes
 	}
 	return scopes
 }

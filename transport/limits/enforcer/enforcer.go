@@ -1,17 +1,11 @@
-// Package enforcer applies limits on a node, and allocates quota to all nodes while its node leads. Package limits decides;
-// this package keeps it supplied with what the partition log, the members and the meter say.
-//
-//   - enforcer.go: admission of channels, and the loop that renews the node's quota lease.
-//   - leader.go: the request to the leader, and the leader's answer.
-//   - sets.go: limits as operators set them, rows of the partition log.
-//   - monthly.go: monthly quotas.
-//   - levels.go: how each limit stands, and who is notified of a change.
 package enforcer
 
 import (
 	"context"
 	"iter"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,11 +19,10 @@ import (
 	"innkeeper/transport/telemetry/meter"
 )
 
-// How a node talks to the leader about limits.
 const (
-	limitsEvery   = 500 * time.Millisecond
-	limitsAgain   = 100 * time.Millisecond // while a request for quota waits
-	limitsTimeout = time.Second
+	reportInterval = 500 * time.Millisecond
+	reportRetry    = 100 * time.Millisecond // while a request waits for quota
+	reportTimeout  = time.Second
 )
 
 // denseScopesMax is the number of scopes with limits up to which a node reports even the idle ones. That keeps spare quota on every
@@ -38,10 +31,7 @@ const denseScopesMax = 100
 
 // Log is what an Enforcer needs of the partition log.
 type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	Rows(table string) (rows []tables.Row, version uint64)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
+	tables.Log
 	Announce(context.Context, Change) error
 }
 
@@ -62,14 +52,14 @@ type Config struct {
 	AskLeader func(ctx context.Context, leader string, request []byte) ([]byte, error)
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
-	// Channels and Connections are how many of them this node has open, of the apps that has names.
-	Channels, Connections func(has func(app string) bool) int64
-	// ChannelsOf and ConnectionsOf are how many of them this node has open of one app.
+	// ChannelsOf and ConnectionsOf count what an app has open on this node.
 	ChannelsOf, ConnectionsOf func(app string) int64
 	// ActiveApps yields the apps that have channels or connections on this node. It may repeat an app.
 	ActiveApps iter.Seq[string]
 	// Open is what each app has open in the cluster; whole says that all nodes have reported.
 	Open func() (apps map[string]meter.Now, whole bool)
+	// OpenChannels returns the channels of Open for one app.
+	OpenChannels func(app string) (n int64, whole bool)
 	// Retained returns the bytes that each app retains in the cluster.
 	Retained func() map[string]int64
 	// Workers returns each app's usage of a limit on worker groups.
@@ -78,12 +68,11 @@ type Config struct {
 	Month    func(series string, startMs int64) meter.Counters
 	Features protocol.Gate
 	Clock    *clock.Clock // nil: the local clock
-	// Declared returns what the configuration in effect declares. Apply must be called when that changes. It may be nil.
+	// Declared returns what the configuration in effect declares. Update must receive all rows when that changes. It may be nil.
 	Declared func() Declared
-	// Apps are the ids of all apps, in order.
-	Apps func() []string
-	// Accounts returns a function that looks up the account of an app. Call AccountsChanged when its result changes.
-	Accounts func() func(app string) string
+	// AccountOf returns the account of an app, and AppsOf the apps of an account. Call AccountsChanged when their results change.
+	AccountOf func(app string) string
+	AppsOf    func(account string) iter.Seq[string]
 	// NewApps are the limits of apps that are created at run time.
 	NewApps func() (limits.Entry, error)
 	// Changed is called when other limits may apply to the channels of any app.
@@ -97,72 +86,110 @@ type Config struct {
 // host.Admission. Run has to be called once.
 type Enforcer struct {
 	Config
-	Gates   *limits.Gates
-	Purse   *limits.Purse
-	monthly monthly
-	short   chan struct{} // capacity 1: a request for quota waits
+	*policy
+	*store
+	*levels
+	Limiters *limits.Limiters
+	Quotas   *limits.Quotas
 
-	declared     atomic.Pointer[Declared] // as of the last Apply
-	missingPlans atomic.Pointer[map[limits.Scope]string]
-	plans        map[string]limits.Set // by name; used only by Update
+	leader  leader
+	monthly *monthly
+	urgent  chan struct{} // capacity 1: a report is due
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
-
-	mu     sync.Mutex
-	leader *limits.Leader
-	term   uint64 // of leader
-
-	watches map[limits.Key]*limits.Watch // of the leader
-	asked   map[limits.Key]float64       // rates asked for in the cluster, as the leader reported last
-	values  map[limits.Key]int64         // as of the last second
 }
 
-// New makes an Enforcer that knows no limits yet.
+// New returns an Enforcer that knows only the declared limits.
 func New(c Config) *Enforcer {
-	e := &Enforcer{Config: c, Gates: limits.NewGates(), short: make(chan struct{}, 1)}
-	e.monthly.c, e.monthly.gates = &e.Config, e.Gates
-	e.Purse = limits.NewPurse(e.Gates, e.used, func() {
-		select {
-		case e.short <- struct{}{}:
-		default:
-		}
-	})
-	e.setGates(nil, 0)
+	e := &Enforcer{Config: c, policy: newPolicy(c.Logger), Limiters: limits.NewLimiters(), urgent: make(chan struct{}, 1)}
+	e.store = &store{&e.Config, e.policy}
+	e.leader = leader{c: &e.Config, limiters: e.Limiters}
+	e.monthly = newMonthly(&e.Config, e.Limiters)
+	e.levels = &levels{c: &e.Config, limiters: e.Limiters, leader: &e.leader, monthly: e.monthly}
+	e.Quotas = limits.NewQuotas(e.Limiters, e.openHere, func() { signal(e.urgent) })
+	e.replace(tables.Changes{Complete: true})
 	return e
 }
 
-// used is how much this node has open of what a limit counts.
-func (e *Enforcer) used(n limits.Name, of limits.Scope, has func(app string) bool) int64 {
-	app, one := of.App()
-	switch {
-	case one && n == limits.Channels:
-		return e.ChannelsOf(app)
-	case one:
-		return e.ConnectionsOf(app)
-	case n == limits.Channels:
-		return e.Channels(has)
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
-	return e.Connections(has)
+}
+
+func (e *Enforcer) openHere(n limits.Name, app string) int64 {
+	if n == limits.Channels {
+		return e.ChannelsOf(app)
+	}
+	return e.ConnectionsOf(app)
+}
+
+// Update applies changes of Table. If they are complete, it also applies what the configuration declares.
+func (e *Enforcer) Update(changes tables.Changes) {
+	defer signal(e.urgent) // the leader grants nothing under a new limit until every node knows it
+	if changes.Complete {
+		e.replace(changes)
+		e.Changed()
+		return
+	}
+	sets := e.policy.update(changes)
+	var reconfigure []string
+	for scope, is := range sets {
+		was := e.Limiters.Limits(scope)
+		if was[limits.PresenceMembers] != is[limits.PresenceMembers] || was[limits.ChannelMessageRate] != is[limits.ChannelMessageRate] {
+			reconfigure = slices.AppendSeq(reconfigure, e.Limiters.Apps(scope))
+		}
+	}
+	e.Limiters.Update(changes.Version, sets)
+	e.monthly.limitsChanged(maps.Keys(sets))
+	if len(reconfigure) > 0 {
+		e.ChannelLimitsChanged(reconfigure)
+	}
+}
+
+func (e *Enforcer) replace(all tables.Changes) {
+	declared := &Declared{}
+	if e.Declared != nil {
+		*declared = e.Declared()
+	}
+	sets := e.policy.replace(all, declared)
+	e.Limiters.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.AccountOf, AppsOf: e.AppsOf, Version: all.Version})
+	e.monthly.allLimitsChanged()
+}
+
+// UpdateLevels applies changes of TableLevels.
+func (e *Enforcer) UpdateLevels(changes tables.Changes) {
+	e.monthly.update(changes)
+	e.levels.update(changes)
+}
+
+// AccountsChanged applies the limits of the accounts to which some apps belong now.
+func (e *Enforcer) AccountsChanged(apps []string) {
+	changed := slices.DeleteFunc(slices.Clone(apps), func(app string) bool { return !e.Limiters.AccountChanged(app) })
+	if len(changed) > 0 {
+		e.ChannelLimitsChanged(changed)
+	}
 }
 
 // Limited implements host.Admission.
 func (e *Enforcer) Limited(app string) bool {
-	return e.Gates.MustAsk(limits.Channels, limits.ChannelRate, app)
+	return e.Limiters.Restricts(limits.Channels, limits.ChannelRate, app)
 }
 
 // Ask implements host.Admission.
 func (e *Enforcer) Ask(app string, done func(frame.Refusal)) {
-	if r := e.Gates.Of(app).Spend(limits.ChannelRate, 1); r != nil {
+	if r := e.Limiters.Of(app).Spend(limits.ChannelRate, 1); r != nil {
 		e.refuse(app)
 		done(frame.OpenedTooFast)
 		return
 	}
-	e.Purse.Ask(time.Now(), limits.Channels, app, func(v limits.Verdict, s limits.Scope) {
+	e.Quotas.Acquire(time.Now(), limits.Channels, app, func(v limits.Decision, s limits.Scope) {
 		switch {
 		case v == limits.Granted:
 			done(frame.Accepted)
 			return
-		case v == limits.Unknown:
+		case v == limits.Undecided:
 			done(frame.Busy)
 		case s.Kind() == "account":
 			done(frame.AccountChannels)
@@ -170,14 +197,14 @@ func (e *Enforcer) Ask(app string, done func(frame.Refusal)) {
 			done(frame.TooManyChannels)
 		}
 		e.refuse(app)
-		if v == limits.Full {
-			e.Gates.Refused(limits.Key{Scope: s, Name: limits.Channels})
+		if v == limits.Exhausted {
+			e.Limiters.Refused(limits.Key{Scope: s, Name: limits.Channels})
 		}
 	})
 }
 
 // Settle implements host.Admission.
-func (e *Enforcer) Settle(app string, open func()) { e.Purse.Settle(limits.Channels, app, open) }
+func (e *Enforcer) Settle(app string, open func()) { e.Quotas.Commit(limits.Channels, app, open) }
 
 // refuse counts a channel that was not opened.
 func (e *Enforcer) refuse(app string) {
@@ -198,45 +225,49 @@ func (e *Enforcer) RefusedChannels(yield func(app string, n uint64)) {
 
 // OfChannel returns the limits that each channel of an app applies itself; 0 is none.
 func (e *Enforcer) OfChannel(app string) (members, rate int) {
-	g := e.Gates.Of(app)
+	g := e.Limiters.Of(app)
 	return int(g.Single(limits.PresenceMembers)), int(g.Single(limits.ChannelMessageRate))
 }
 
-// Run renews the quota lease until ctx ends.
+// Run reports to the leader, and follows the levels of limits, until ctx ends.
 func (e *Enforcer) Run(ctx context.Context) {
-	var quotas sync.WaitGroup
-	quotas.Go(func() { e.monthly.run(ctx) })
-	defer quotas.Wait()
+	// Levels have their own goroutines, so that many events at once do not delay the reports.
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	measure := make(chan struct{}, 1)
+	tasks.Go(func() { e.monthly.run(ctx) })
+	tasks.Go(func() { e.levels.run(ctx, measure) })
+	defer e.Quotas.Close()
+
 	// Not a tick.Ticker: if all nodes reported at the instant at which the leader looks, it could miss one report and read another twice.
-	tick := time.NewTicker(limitsEvery)
+	tick := time.NewTicker(reportInterval)
 	defer tick.Stop()
-	again := time.NewTimer(time.Hour)
-	defer again.Stop()
-	var reported time.Time // when demands were reported
-	for {
+	retry := time.NewTimer(time.Hour)
+	defer retry.Stop()
+	for demandsSent := (time.Time{}); ; {
+		kind := urgentReport
 		select {
-		case <-e.short:
-		case <-again.C:
+		case <-e.urgent:
+		case <-retry.C:
 		case <-tick.C:
+			if kind = periodicReport; time.Since(demandsSent) >= time.Second-reportInterval/2 {
+				kind, demandsSent = reportWithRates, time.Now()
+			}
 		case <-ctx.Done():
-			e.Purse.Close()
 			return
 		}
-		if e.Gates.Any() || e.declares() || e.Purse.Waiting() {
-			now := time.Now()
-			whole := now.Sub(reported) >= time.Second-limitsEvery/2
-			if whole {
-				reported = now
-			}
-			e.sync(ctx, whole)
-			if whole {
-				e.watch(ctx, now)
+		if e.Limiters.Any() || e.declares() || e.Quotas.Waiting() {
+			e.report(ctx, kind)
+			if kind == reportWithRates {
+				signal(measure)
 			}
 		}
-		if e.Purse.Waiting() {
-			again.Reset(limitsAgain)
+		if e.Quotas.Waiting() {
+			retry.Reset(reportRetry)
 		}
 	}
 }
+
+func (e *Enforcer) declares() bool { return len(e.policy.current().Entries) > 0 }
 
 var _ host.Admission = (*Enforcer)(nil)

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync"
@@ -84,8 +85,6 @@ func start(count int, newApps string) *nodes {
 				n.spread = append(n.spread, table)
 				return nil
 			},
-			Channels:    func(func(string) bool) int64 { return n.open.Load() },
-			Connections: func(func(string) bool) int64 { return 0 },
 			ChannelsOf: func(app string) int64 {
 				if app == "shop" {
 					return n.open.Load()
@@ -101,8 +100,14 @@ func start(count int, newApps string) *nodes {
 				}
 				return map[string]meter.Now{"shop": {Channels: sum}}, true
 			},
-			Apps:     func() []string { return []string{"other", "shop"} },
-			Accounts: func() func(string) string { return func(string) string { return "acme" } },
+			OpenChannels: func(app string) (sum int64, whole bool) {
+				for _, x := range all.list {
+					sum += x.ChannelsOf(app)
+				}
+				return sum, true
+			},
+			AccountOf: func(string) string { return "acme" },
+			AppsOf:    func(string) iter.Seq[string] { return slices.Values([]string{"other", "shop"}) },
 			NewApps: func() (set limits.Entry, err error) {
 				return set, json.Unmarshal([]byte(newApps), &set)
 			},
@@ -119,9 +124,8 @@ func (all *nodes) set(t *testing.T, scope limits.Scope, set string) {
 	if _, err := all.log.Put(t.Context(), tables.Put{Table: enforcer.Table, Key: string(scope), Value: []byte(set)}); err != nil {
 		t.Fatal(err)
 	}
-	rows, _ := all.log.Rows(enforcer.Table)
 	for _, n := range all.list {
-		n.Apply(rows)
+		n.Update(all.log.All(enforcer.Table))
 	}
 }
 
@@ -163,7 +167,7 @@ func TestChannelsOfTheCluster(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		key := limits.Key{Scope: limits.AppScope("shop"), Name: limits.Channels}
-		if u := all.list[1].Usage(key); u.Value != 3 || u.Level != limits.Over || u.SinceMs == 0 {
+		if u := all.list[1].Usage(key); u.Value != 3 || u.Level != limits.Exceeded || u.SinceMs == 0 {
 			t.Errorf("usage is %+v, want 3 and exceeded", u)
 		}
 		synctest.Wait() // nobody looks at the limits while they change
@@ -181,10 +185,10 @@ func TestChannelsOfTheCluster(t *testing.T) {
 				t.Errorf("%s notifies %q, want shop", c.Text, c.Apps)
 			}
 		}
-		if !slices.Equal(levels, []limits.Level{limits.Near, limits.Over, limits.Over}) {
+		if !slices.Equal(levels, []limits.Level{limits.Approaching, limits.Exceeded, limits.Exceeded}) {
 			t.Errorf("notified of the levels %v, want approaching and exceeded, and exceeded again", levels)
 		}
-		if err := all.list[0].UnlimitApp(t.Context(), "shop"); err != nil || all.list[1].Usage(key).Level != limits.Calm {
+		if err := all.list[0].UnlimitApp(t.Context(), "shop"); err != nil || all.list[1].Usage(key).Level != limits.Normal {
 			t.Errorf("the level of an app that was deleted is left, %v", err)
 		}
 		refused := map[string]uint64{}
@@ -219,30 +223,26 @@ func TestLimitNewApp(t *testing.T) {
 	}
 }
 
-// TestLimitsOfAppsLookAtOneAppEach: with thousands of apps that have limits, a node would otherwise do little else.
-func TestLimitsOfAppsLookAtOneAppEach(t *testing.T) {
+// A refusal must count once. Otherwise the level would stay exceeded until the node restarts.
+func TestLevelRecoversAfterARefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := start(1, `{}`)
-		n := all.list[0]
-		every := 0
-		n.Channels = func(func(string) bool) int64 {
-			every++
-			return n.open.Load()
-		}
-		n.Connections = n.Channels
-		all.set(t, limits.AppScope("shop"), `{"channels":{"hard":3},"connections":{"hard":3}}`)
+		all, key := start(2, `{}`), limits.Key{Scope: limits.AppScope("shop"), Name: limits.MessageSize}
+		all.set(t, key.Scope, `{"messageSize":{"hard":2048}}`)
 		ctx, end := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		running.Go(func() { n.Run(ctx) })
-		if r := n.ask("shop"); r != frame.Accepted {
-			t.Errorf("the answer is %v", r)
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
 		}
-		time.Sleep(3 * time.Second)
+		time.Sleep(2 * time.Second)
+		all.list[1].Limiters.Of("shop").TooLarge()
+		for _, want := range []limits.Level{limits.Exceeded, limits.Normal} {
+			time.Sleep(40 * time.Second)
+			if got := all.list[0].Usage(key).Level; got != want {
+				t.Errorf("the level is %v, want %v", got, want)
+			}
+		}
 		end()
 		running.Wait()
-		if every > 0 {
-			t.Errorf("all apps were looked at %d times", every)
-		}
 	})
 }
 
@@ -259,13 +259,13 @@ func TestBurstWhileTheLeaderIsBusyIsAnnounced(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		all.list[0].stall.Store(int64(4 * time.Second))
 		time.Sleep(time.Second)
-		if err := all.list[1].Gates.Of("shop").Spend(limits.MessageRate, 95); err != nil {
+		if err := all.list[1].Limiters.Of("shop").Spend(limits.MessageRate, 95); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(10 * time.Second)
 		end()
 		running.Wait()
-		if got := all.log.changes; len(got) == 0 || got[0].Level != limits.Near {
+		if got := all.log.changes; len(got) == 0 || got[0].Level != limits.Approaching {
 			t.Errorf("the app is notified of %+v, want approaching", got)
 		}
 	})
@@ -286,7 +286,7 @@ func TestBurstWithinARate(t *testing.T) {
 			})
 		}
 		publish := func(n int) (refused bool) {
-			refused = all.list[1].Gates.Of("shop").Spend(limits.MessageRate, n) != nil
+			refused = all.list[1].Limiters.Of("shop").Spend(limits.MessageRate, n) != nil
 			time.Sleep(5 * time.Second)
 			return refused
 		}
@@ -299,18 +299,18 @@ func TestBurstWithinARate(t *testing.T) {
 			return list
 		}
 		publish(0)
-		if refused := publish(150); refused || !slices.Equal(levels(), []limits.Level{limits.Near}) {
+		if refused := publish(150); refused || !slices.Equal(levels(), []limits.Level{limits.Approaching}) {
 			t.Errorf("150 messages at once: refused %v, notified of the levels %v, want approaching alone", refused, levels())
 		}
-		all.list[1].Gates.Of("shop").Spend(limits.MessageRate, 150)
-		if refused := publish(1); !refused || !slices.Equal(levels(), []limits.Level{limits.Near, limits.Over}) {
+		all.list[1].Limiters.Of("shop").Spend(limits.MessageRate, 150)
+		if refused := publish(1); !refused || !slices.Equal(levels(), []limits.Level{limits.Approaching, limits.Exceeded}) {
 			t.Errorf("one more: refused %v, notified of the levels %v, want approaching and exceeded", refused, levels())
 		}
-		all.list[0].Gates.Of("shop").TooLarge()
+		all.list[0].Limiters.Of("shop").TooLarge()
 		time.Sleep(3 * time.Second)
 		key := limits.Key{Scope: limits.AppScope("shop"), Name: limits.MessageSize}
 		for _, n := range all.list {
-			if u := n.Usage(key); u.Level != limits.Over || u.Value != 0 {
+			if u := n.Usage(key); u.Level != limits.Exceeded || u.Value != 0 {
 				t.Errorf("a publish was too large: node %s shows %+v, want exceeded and no value", n.self.Node, u)
 			}
 		}
@@ -331,11 +331,11 @@ func TestDeclaredLimitsTakePrecedence(t *testing.T) {
 	all.set(t, limits.PlanScope("free"), `{"channelRate": {"hard": 9}}`)
 	all.set(t, shop, `{"plan": "other", "connections": {"hard": 9}, "channels": {"hard": 4}, "messageSize": {"hard": 2048}}`)
 	want := limits.Set{limits.Connections: {Hard: 1}, limits.Channels: {Hard: 4}, limits.MessageRate: {Hard: 3}, limits.MessageSize: {Hard: 2048}}
-	if got, _, err := e.Read(shop); got != want || err != nil || e.Gates.Scopes()[0].Limits != want {
-		t.Errorf("read %v (%v) and enforced %v, want %v", got, err, e.Gates.Scopes()[0].Limits, want)
+	if got, _, err := e.Read(shop); got != want || err != nil || e.Limiters.Limits(shop) != want {
+		t.Errorf("read %v (%v) and enforced %v, want %v", got, err, e.Limiters.Limits(shop), want)
 	}
 	for app, want := range map[string]int{"shop": 2048, "other": 1 << 20, "third": limits.DefaultMessageSize} {
-		if got := e.Gates.Of(app).MaxMessageSize(limits.DefaultMessageSize); got != want {
+		if got := e.Limiters.Of(app).MaxMessageSize(limits.DefaultMessageSize); got != want {
 			t.Errorf("the message size of %s is %d, want %d", app, got, want)
 		}
 	}
@@ -347,7 +347,7 @@ func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
 		updated, applied := all.list[0], all.list[1]
 		describe := func(n *node) string {
 			members, rate := n.OfChannel("shop")
-			return fmt.Sprint(n.States(), n.MissingPlans(), n.Limited("shop"), n.Gates.Any(), members, rate)
+			return fmt.Sprint(n.States(), n.MissingPlans(), n.PlanUsers("free"), n.Limited("shop"), n.Limiters.Any(), members, rate)
 		}
 		for step := range uint64(12) {
 			key := rapid.SampledFrom([]string{"app/shop", "app/other", "account/acme", "plan/free"}).Draw(r, "scope")
@@ -358,9 +358,8 @@ func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
 				all.log.Put(t.Context(), tables.Put{Table: enforcer.Table, Key: key, Value: []byte(value)})
 			}
 			changes, _ := all.log.ChangesAfter(enforcer.Table, step)
-			rows, _ := all.log.Rows(enforcer.Table)
 			updated.Update(changes)
-			applied.Apply(rows)
+			applied.Update(all.log.All(enforcer.Table))
 			if got, want := describe(updated), describe(applied); got != want {
 				r.Fatalf("after the update: %s, want %s", got, want)
 			}

@@ -5,142 +5,145 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
-// sync reports to the leader what is open here and applies its answer. whole adds what is only needed once a second.
-func (e *Enforcer) sync(ctx context.Context, whole bool) {
-	s, ok := e.report(whole)
+type reportKind uint8
+
+const (
+	urgentReport    reportKind = iota // a request waits, or limits have changed
+	periodicReport                    // it recounts all scopes that are in use
+	reportWithRates                   // every other periodic one also has demands and refusals
+)
+
+// report sends this node's usage to the leader, and applies the answer.
+func (e *Enforcer) report(ctx context.Context, kind reportKind) {
+	r, ok := e.newReport(kind)
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, limitsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	a, err := e.ask(ctx, s)
+	a, err := e.send(ctx, r)
 	if err != nil {
 		e.Logger.Debug("the leader did not answer the limit request", "err", err)
-		e.Purse.End(time.Now(), nil)
+		e.Quotas.End(time.Now(), nil)
 		return
 	}
-	e.Gates.Share(a.Shares)
-	if whole {
-		asked := make(map[limits.Key]float64, len(a.Shares))
-		for _, s := range a.Shares {
-			asked[s.Key] = s.Asked
-		}
-		e.mu.Lock()
-		e.asked = asked
-		e.mu.Unlock()
+	e.Limiters.SetShares(a.Shares)
+	if kind == reportWithRates && !a.Resend {
+		e.levels.setRates(a.Shares)
 	}
-	e.Purse.End(time.Now(), a.Grants)
+	e.Quotas.End(time.Now(), a)
 }
 
-// report begins a request to the leader. It returns false if the previous one has not ended.
-func (e *Enforcer) report(whole bool) (s *limits.Sync, ok bool) {
-	s = &limits.Sync{Declares: e.declares(), Sparse: e.Gates.Count() > denseScopesMax && e.Features.Check(protocol.SparseLimits).Usable()}
-	demands := e.Gates.Demands
-	if s.Sparse {
-		s.Version, demands = e.Gates.Version(), e.Gates.RecentDemands
-		s.Holds, ok = e.Purse.BeginSparse(e.ActiveApps)
-	} else {
-		s.Holds, ok = e.Purse.Begin()
+// newReport returns false if the previous report has not ended.
+func (e *Enforcer) newReport(kind reportKind) (r *limits.Report, ok bool) {
+	o := limits.ReportOptions{Incremental: e.Features.Check(protocol.IncrementalLimits).Usable(), Urgent: kind == urgentReport}
+	demands := e.Limiters.Demands
+	if e.Limiters.Count() > denseScopesMax && e.Features.Check(protocol.SparseLimits).Usable() {
+		o.Active, demands = e.ActiveApps, e.Limiters.RecentDemands
 	}
-	if ok && whole {
-		s.Demands, s.Refused = demands(), e.Gates.Refusals()
+	if r, ok = e.Quotas.Begin(o); !ok {
+		return nil, false
 	}
-	return s, ok
+	r.Declares = e.declares()
+	if kind == reportWithRates {
+		r.Demands = demands()
+	}
+	if r.Base == 0 { // a new leader needs a baseline, and an older one keeps only the last counts
+		r.Refused = e.Limiters.Refusals()
+	} else if kind == reportWithRates {
+		r.Refused = e.Limiters.RecentRefusals()
+	}
+	return r, true
 }
 
-// ask asks the leader, which may be this node.
-func (e *Enforcer) ask(ctx context.Context, s *limits.Sync) (a *limits.Answer, err error) {
+// send asks the leader, which may be this node.
+func (e *Enforcer) send(ctx context.Context, r *limits.Report) (*limits.Answer, error) {
 	leader, self := e.Cluster.Leader(), e.Cluster.Self()
 	switch leader {
 	case "":
 		return nil, errors.New("no leader is known")
 	case self.Node:
-		return e.allocate(self.Boot, s)
+		return e.leader.handle(self.Boot, r)
 	}
-	request, err := json.Marshal(s)
+	request, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := e.AskLeader(ctx, leader, request)
-	if err == nil {
-		err = json.Unmarshal(answer, &a)
-	}
-	return a, err
-}
-
-// Answer answers the request of another node's boot.
-func (e *Enforcer) Answer(boot string, request []byte) ([]byte, error) {
-	var s limits.Sync
-	if err := json.Unmarshal(request, &s); err != nil {
+	response, err := e.AskLeader(ctx, leader, request)
+	if err != nil {
 		return nil, err
 	}
-	a, err := e.allocate(boot, &s)
+	var a limits.Answer
+	return &a, json.Unmarshal(response, &a)
+}
+
+// Answer answers the report of another node's boot.
+func (e *Enforcer) Answer(boot string, request []byte) ([]byte, error) {
+	var r limits.Report
+	if err := json.Unmarshal(request, &r); err != nil {
+		return nil, err
+	}
+	a, err := e.leader.handle(boot, &r)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(a)
 }
 
-// allocate gives a boot its quota. Only the leader does.
-func (e *Enforcer) allocate(boot string, s *limits.Sync) (*limits.Answer, error) {
-	if !e.Cluster.Leads() {
+// leader holds the limits.Leader of the current term. It is safe for concurrent use.
+type leader struct {
+	c        *Config
+	limiters *limits.Limiters
+
+	mu      sync.Mutex
+	term    uint64
+	current *limits.Leader
+}
+
+// with calls f with the Leader of the current term.
+func (l *leader) with(f func(current *limits.Leader, term uint64)) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if term := l.c.Cluster.Term(); l.current == nil || l.term != term {
+		l.current, l.term = limits.NewLeader(), term
+	}
+	f(l.current, l.term)
+}
+
+func (l *leader) handle(boot string, r *limits.Report) (a *limits.Answer, err error) {
+	if !l.c.Cluster.Leads() {
 		return nil, errors.New("this node is not the leader")
 	}
-	c := limits.Cluster{
-		Hard: func(k limits.Key) int64 { return e.Gates.Hard(k.Scope, k.Name) },
-		Open: e.openChannels(), Since: e.Gates.Since,
-	}
-	known := false
-	for _, m := range e.Cluster.Members() {
+	c := limits.Cluster{Hard: func(k limits.Key) int64 { return l.limiters.Limit(k).Hard }, Open: l.open, Since: l.limiters.Since}
+	for _, m := range l.c.Cluster.Members() {
 		c.Live = append(c.Live, m.Boot)
-		known = known || m.Boot == boot
 	}
-	if !known {
+	if !slices.Contains(c.Live, boot) {
 		return nil, errors.New("not a member")
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.lead()
-	return e.leader.Sync(time.Now(), boot, s, c), nil
+	l.with(func(current *limits.Leader, _ uint64) { a = current.Handle(time.Now(), boot, r, c) })
+	return a, nil
 }
 
-// lead starts a new allocator with each term; e.mu is held.
-func (e *Enforcer) lead() {
-	if term := e.Cluster.Term(); e.leader == nil || e.term != term {
-		e.leader, e.term, e.watches = limits.NewLeader(), term, nil
+// open implements limits.Cluster.Open. A channel that moves between nodes is in neither node's report. Connections do not move.
+func (l *leader) open(k limits.Key) (sum int64) {
+	if k.Name != limits.Channels {
+		return 0
 	}
-}
-
-// openChannels reads what all nodes reported to the meter: a channel that moves between nodes is in neither node's request.
-// Connections do not move.
-func (e *Enforcer) openChannels() func(limits.Key) int64 {
-	var apps map[string]meter.Now
-	return func(k limits.Key) (sum int64) {
-		if k.Name != limits.Channels {
-			return 0
+	for app := range l.limiters.Apps(k.Scope) {
+		n, whole := l.c.OpenChannels(app)
+		if !whole {
+			return math.MaxInt64 // no quota is granted, and no request refused
 		}
-		if apps == nil {
-			var whole bool
-			if apps, whole = e.Open(); !whole {
-				apps = nil
-				return math.MaxInt64 // unknown: no quota is given, and no request refused
-			}
-		}
-		if app, one := k.Scope.App(); one {
-			return apps[app].Channels
-		}
-		for app, now := range apps {
-			if e.Gates.Account(app) == k.Scope {
-				sum += now.Channels
-			}
-		}
-		return sum
+		sum += n
 	}
+	return sum
 }

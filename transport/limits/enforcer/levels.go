@@ -5,13 +5,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"maps"
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/telemetry/meter"
 )
 
 // TableLevels holds the level of each limit: scope and name → a byte with the level, then levelRow as JSON.
@@ -63,118 +67,212 @@ func parseLevelKey(key string) (limits.Key, bool) {
 	return limits.Key{Scope: limits.Scope(key[:max(i, 0)]), Name: name}, err == nil
 }
 
-// level is the level of a limit, as the leader saw it last, and since when; 0 is unknown.
-func (e *Enforcer) level(k limits.Key) (level limits.Level, sinceMs int64) {
-	row, ok := e.Log.Row(TableLevels, levelKey(k))
-	if !ok || len(row.Value) == 0 {
-		return limits.Calm, 0
-	}
-	var about levelRow
-	json.Unmarshal(row.Value[1:], &about) // unreadable counts as unknown
-	return limits.Level(row.Value[0]), about.SinceMs
-}
-
-// State is one limit and how it stands.
+// State is one limit with its usage.
 type State struct {
 	limits.Key
 	limits.Limit
-	Value   int64 // in the whole cluster, a second ago; 0 of a limit of one channel, connection or publish
+	Value   int64 // in the whole cluster, a second ago; 0 for a limit of one channel, connection or publish
 	Level   limits.Level
-	SinceMs int64  // when the level was reached; 0 is unknown
+	SinceMs int64  // when the level was reached; 0 if that is unknown
 	Refused uint64 // by this node
 }
 
-// Usage is how a limit stands. It leaves out the thresholds and what was refused.
-func (e *Enforcer) Usage(k limits.Key) State {
-	level, since := e.level(k)
-	if k.Name.Monthly() {
-		return State{Key: k, Value: e.monthly.used(k, e.monthly.month()), Level: level, SinceMs: since}
-	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return State{Key: k, Value: e.values[k], Level: level, SinceMs: since}
+// levels measures the limits that are in use. On the leader, it commits each change of a level, which notifies the apps.
+type levels struct {
+	c        *Config
+	limiters *limits.Limiters
+	leader   *leader
+	monthly  *monthly
+
+	mu     sync.Mutex
+	rates  []limits.Share          // as the leader last reported them
+	values map[limits.Key]int64    // of the last second, without zeros; immutable
+	rows   tables.Copy[limits.Key] // of TableLevels, if their level is not Normal
+
+	// Only run uses these.
+	trackers map[limits.Key]*limits.LevelTracker // nil unless this node leads
+	term     uint64                              // of trackers
 }
 
-// States are all limits that apply on this node.
-func (e *Enforcer) States() (list []State) {
-	refused := e.Gates.Refusals()
-	for _, s := range e.Gates.Scopes() {
-		for n := range limits.NumNames {
-			if s.Limits[n] == (limits.Limit{}) {
-				continue
+func (ls *levels) update(changes tables.Changes) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.rows.Update(changes, func(row tables.Row) (limits.Key, bool) {
+		k, ok := parseLevelKey(row.Key)
+		return k, ok && len(row.Value) > 0 && limits.Level(row.Value[0]) != limits.Normal
+	})
+}
+
+func (ls *levels) setRates(shares []limits.Share) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	ls.rates = shares
+}
+
+// level returns the committed level of a limit, and when it was reached.
+func (ls *levels) level(k limits.Key) (level limits.Level, sinceMs int64) {
+	row, ok := ls.c.Log.Row(TableLevels, levelKey(k))
+	if !ok || len(row.Value) == 0 {
+		return limits.Normal, 0
+	}
+	var about levelRow
+	_ = json.Unmarshal(row.Value[1:], &about) // the time is then unknown
+	return limits.Level(row.Value[0]), about.SinceMs
+}
+
+// Usage returns the state of a limit, without its thresholds and refusals.
+func (ls *levels) Usage(k limits.Key) State {
+	level, since := ls.level(k)
+	if k.Name.Monthly() {
+		return State{Key: k, Value: ls.monthly.used(k, ls.monthly.month()), Level: level, SinceMs: since}
+	}
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	return State{Key: k, Value: ls.values[k], Level: level, SinceMs: since}
+}
+
+// States returns all limits that apply on this node.
+func (ls *levels) States() []State { return ls.StatesOf(ls.limiters.Scopes()...) }
+
+// StatesOf returns the limits of some scopes.
+func (ls *levels) StatesOf(scopes ...limits.Scope) (list []State) {
+	for _, scope := range scopes {
+		for n, limit := range ls.limiters.Limits(scope) {
+			if k := (limits.Key{Scope: scope, Name: limits.Name(n)}); limit != (limits.Limit{}) {
+				state := ls.Usage(k)
+				state.Limit, state.Refused = limit, ls.limiters.RefusalsOf(k)
+				list = append(list, state)
 			}
-			state := e.Usage(limits.Key{Scope: s.ID, Name: n})
-			state.Limit, state.Refused = s.Limits[n], refused[s.ID][n]
-			list = append(list, state)
 		}
 	}
 	return list
 }
 
-// watch measures the limits that are in use, once a second. On the leader it commits each change of a level, which notifies the apps.
-func (e *Enforcer) watch(ctx context.Context, now time.Time) {
-	values, leads := e.measure(), e.Cluster.Leads()
-	var changes []Change
-	e.mu.Lock()
-	for k, asked := range e.asked {
-		if value := int64(math.Round(asked)); value > 0 {
-			values[k] = value
+// Raised returns the limits that are approaching or exceeded, in order.
+func (ls *levels) Raised() []limits.Key {
+	ls.mu.Lock()
+	keys := slices.Collect(ls.rows.Values())
+	ls.mu.Unlock()
+	return sortedKeys(slices.DeleteFunc(keys, func(k limits.Key) bool { return ls.limiters.Limit(k) == (limits.Limit{}) }))
+}
+
+func sortedKeys(keys []limits.Key) []limits.Key {
+	slices.SortFunc(keys, func(a, b limits.Key) int { return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Name, b.Name)) })
+	return slices.Compact(keys)
+}
+
+// run measures whenever it is signaled, until ctx ends.
+func (ls *levels) run(ctx context.Context, due <-chan struct{}) {
+	for {
+		select {
+		case <-due:
+		case <-ctx.Done():
+			return
 		}
-	}
-	e.values = values
-	if leads {
-		e.lead()
-		for k, rate := range e.leader.Missed(now) {
-			if value := int64(math.Round(rate)); value > values[k] {
-				values[k] = value
+		for _, c := range ls.review(time.Now()) {
+			if err := ls.c.Log.Announce(ctx, c); err != nil {
+				if ctx.Err() == nil {
+					ls.c.Logger.Warn("the level of a limit was not recorded; retrying", "limit", c.Key, "err", err)
+				}
+				ls.trackers = nil // the next review begins from the log
+				break
 			}
-		}
-		changes = e.review(now)
-	} else {
-		e.watches = nil
-	}
-	e.mu.Unlock()
-	for _, c := range changes {
-		err := e.Log.Announce(ctx, c)
-		if ctx.Err() != nil {
-			return
-		}
-		if err != nil { // measured again in a second
-			e.Logger.Warn("the level of a limit was not recorded; retrying", "limit", c.Key, "err", err)
-			e.mu.Lock()
-			e.watches = nil
-			e.mu.Unlock()
-			return
 		}
 	}
 }
 
+// review measures the usage. On the leader, it returns the changes of levels. Only a limit that is in use, has refused a request or is not
+// Normal can change.
+func (ls *levels) review(now time.Time) (changes []Change) {
+	values := ls.measure()
+	addRate := func(k limits.Key, rate float64) {
+		if value := int64(math.Round(rate)); value > values[k] {
+			values[k] = value
+		}
+	}
+	ls.mu.Lock()
+	for _, share := range ls.rates {
+		addRate(share.Key, share.Requested)
+	}
+	ls.mu.Unlock()
+	var refused map[limits.Scope][limits.NumNames]uint64
+	if !ls.c.Cluster.Leads() {
+		ls.trackers = nil
+	} else {
+		var term uint64
+		ls.leader.with(func(l *limits.Leader, current uint64) {
+			for k, rate := range l.Missed(now) {
+				addRate(k, rate)
+			}
+			refused, term = l.Refusals(), current
+		})
+		if ls.trackers == nil || ls.term != term {
+			ls.restoreTrackers(term)
+		}
+	}
+	ls.mu.Lock()
+	ls.values = values
+	ls.mu.Unlock()
+	if ls.trackers == nil {
+		return nil
+	}
+	for _, k := range ls.candidates(values, refused) {
+		if change := ls.observe(now, k, values[k], refused[k.Scope][k.Name]); change != nil {
+			changes = append(changes, *change)
+		}
+	}
+	return changes
+}
+
+// candidates returns the limits whose level may change, in order.
+func (ls *levels) candidates(values map[limits.Key]int64, refused map[limits.Scope][limits.NumNames]uint64) (keys []limits.Key) {
+	maps.DeleteFunc(ls.trackers, func(k limits.Key, t *limits.LevelTracker) bool {
+		return t.Level == limits.Normal || ls.limiters.Limit(k) == (limits.Limit{})
+	})
+	keys = slices.Collect(maps.Keys(ls.trackers))
+	for k, value := range values {
+		if near := ls.limiters.Limit(k).Near(); near > 0 && value >= near {
+			keys = append(keys, k)
+		}
+	}
+	for scope, counts := range refused {
+		for n, count := range counts {
+			if k := (limits.Key{Scope: scope, Name: limits.Name(n)}); count > 0 && !k.Name.Monthly() && ls.limiters.Limit(k) != (limits.Limit{}) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	return sortedKeys(keys)
+}
+
 // measure returns the usage of each limit on what is open, retained or assigned. It omits zeros, so an idle app costs nothing.
-func (e *Enforcer) measure() map[limits.Key]int64 {
+func (ls *levels) measure() map[limits.Key]int64 {
 	values := map[limits.Key]int64{}
 	add := func(n limits.Name, app string, value int64) {
-		if value == 0 {
-			return
-		}
-		for _, scope := range []limits.Scope{limits.AppScope(app), e.Gates.Account(app)} {
-			if k := (limits.Key{Scope: scope, Name: n}); e.Gates.Limit(k) != (limits.Limit{}) {
+		if value != 0 {
+			for k := range ls.limiters.Of(app).Keys(n) {
 				values[k] += value
 			}
 		}
 	}
-	apps, _ := e.Open()
+	apps, _ := ls.c.Open()
+	var active []string
 	for app, now := range apps {
 		add(limits.Channels, app, now.Channels)
 		add(limits.Connections, app, now.Connections)
+		if now != (meter.Now{}) {
+			active = append(active, app)
+		}
 	}
+	ls.monthly.noteActive(active)
 	for n := range limits.NumNames {
 		var usage map[string]int64
 		switch {
-		case !e.Gates.InUse(n):
+		case ls.limiters.CountWith(n) == 0:
 		case n == limits.RetainedBytes:
-			usage = e.Retained()
+			usage = ls.c.Retained()
 		case n.OfWorkers():
-			usage = e.Workers(n)
+			usage = ls.c.Workers(n)
 		}
 		for app, value := range usage {
 			add(n, app, value)
@@ -183,91 +281,52 @@ func (e *Enforcer) measure() map[limits.Key]int64 {
 	return values
 }
 
-// review returns the changes of levels. Only a limit that is in use, has refused something or is not calm can change. e.mu is held.
-func (e *Enforcer) review(now time.Time) (changes []Change) {
-	if e.watches == nil {
-		e.restoreWatches()
-	}
-	maps.DeleteFunc(e.watches, func(k limits.Key, w *limits.Watch) bool { return w.Level == limits.Calm && e.values[k] == 0 })
-	keys, refused := slices.AppendSeq(slices.Collect(maps.Keys(e.values)), maps.Keys(e.watches)), e.leader.Refusals()
-	for scope, counts := range refused {
-		for n, count := range counts {
-			if count > 0 {
-				keys = append(keys, limits.Key{Scope: scope, Name: limits.Name(n)})
-			}
-		}
-	}
-	slices.SortFunc(keys, func(a, b limits.Key) int { return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Name, b.Name)) })
-	for _, k := range slices.Compact(keys) {
-		s, value, met := e.Gates.Limits(k.Scope), e.values[k], refused[k.Scope][k.Name]
-		if s.Limits[k.Name] == (limits.Limit{}) || k.Name.Monthly() {
-			continue
-		}
-		if k.Name.Single() {
-			value = int64(met)
-		}
-		if change := e.look(now, k, s, value, met); change != nil {
-			changes = append(changes, *change)
-		}
-	}
-	return changes
-}
-
-// restoreWatches begins to watch the limits that are not calm according to the log. e.mu is held.
-func (e *Enforcer) restoreWatches() {
-	e.watches = map[limits.Key]*limits.Watch{}
-	rows, _ := e.Log.Rows(TableLevels)
+// restoreTrackers begins to follow the limits that are not Normal according to the log.
+func (ls *levels) restoreTrackers(term uint64) {
+	ls.trackers, ls.term = map[limits.Key]*limits.LevelTracker{}, term
+	rows, _ := ls.c.Log.Rows(TableLevels) // once per term; ls.rows may be behind
 	for _, row := range rows {
-		if k, ok := parseLevelKey(row.Key); ok && !k.Name.Monthly() && len(row.Value) > 0 && limits.Level(row.Value[0]) != limits.Calm {
-			e.watches[k] = &limits.Watch{Level: limits.Level(row.Value[0])}
+		if k, ok := parseLevelKey(row.Key); ok && !k.Name.Monthly() && len(row.Value) > 0 {
+			ls.trackers[k] = &limits.LevelTracker{Level: limits.Level(row.Value[0])}
 		}
 	}
 }
 
-// look returns the change of a limit's level, nil if there is none; e.mu is held.
-func (e *Enforcer) look(now time.Time, k limits.Key, s limits.ScopeLimits, value int64, met uint64) *Change {
-	w := e.watches[k]
-	if w != nil && w.Level != limits.Calm {
-		if _, ok := e.Log.Row(TableLevels, levelKey(k)); !ok {
-			w = nil // the limit was removed, and set again
-		}
+// observe returns the change of a limit's level, or nil.
+func (ls *levels) observe(now time.Time, k limits.Key, value int64, refused uint64) *Change {
+	t := ls.trackers[k]
+	if _, committed := ls.c.Log.Row(TableLevels, levelKey(k)); t == nil || !committed { // the limit may have been removed, and set again
+		t = &limits.LevelTracker{}
+		t.Level, _ = ls.level(k)
+		ls.trackers[k] = t
 	}
-	if w == nil {
-		w = &limits.Watch{}
-		w.Level, _ = e.level(k)
-		e.watches[k] = w
-	}
-	was, limit, seen := w.Level, s.Limits[k.Name], value
+	thresholds := ls.limiters.Limit(k)
+	was, limit, seen := t.Level, thresholds, value
 	switch {
 	case k.Name.Single():
-		seen, limit = 0, limits.Limit{}
+		value, seen, limit = int64(refused), 0, limits.Limit{}
 	case k.Name.Rate() && limit.Hard > 0: // a burst after a pause may have more than a second's worth, and nothing is refused
 		seen = min(seen, limit.Hard)
 	}
-	if !w.See(now, limit, seen, met > 0) {
+	if !t.Observe(now, limit, seen, refused > 0) {
 		return nil
 	}
 	about, _ := json.Marshal(levelRow{SinceMs: now.UnixMilli()})
-	c := &Change{Table: TableLevels, Key: levelKey(k), Level: w.Level, About: about}
-	e.Logger.Info("the level of a limit has changed", "scope", k.Scope, "limit", k.Name, "level", w.Level, "was", was, "value", value)
-	if w.Level < was {
-		return c // back to normal: no app is notified
+	c := &Change{Table: TableLevels, Key: levelKey(k), Level: t.Level, About: about}
+	ls.c.Logger.Info("the level of a limit has changed", "scope", k.Scope, "limit", k.Name, "level", t.Level, "was", was, "value", value)
+	if t.Level < was {
+		return c // no app is notified of a recovery
 	}
-	notice := Notice{Name: k.Name.String(), Scope: k.Scope.Kind(), ID: k.Scope.ID(), Value: value, Threshold: s.Limits[k.Name].Hard, Refused: met}
-	if w.Level == limits.Near {
-		notice.Threshold = s.Limits[k.Name].Near()
+	notice := Notice{Name: k.Name.String(), Scope: k.Scope.Kind(), ID: k.Scope.ID(), Value: value, Threshold: thresholds.Hard, Refused: refused}
+	if t.Level == limits.Approaching {
+		notice.Threshold = thresholds.Near()
 	}
-	c.notify(e.Apps(), s, notice)
+	c.notify(ls.limiters.Apps(k.Scope), notice)
 	return c
 }
 
-// notify addresses the change to those of the apps that are in a scope.
-func (c *Change) notify(apps []string, s limits.ScopeLimits, notice Notice) {
+// notify addresses the change to some apps.
+func (c *Change) notify(apps iter.Seq[string], notice Notice) {
 	text, _ := json.Marshal(notice)
-	c.Text = string(text)
-	for _, app := range apps {
-		if s.Has(app) {
-			c.Apps = append(c.Apps, app)
-		}
-	}
+	c.Text, c.Apps = string(text), slices.Collect(apps)
 }

@@ -1,9 +1,14 @@
 package enforcer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
 	"sync"
+	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tick"
@@ -17,37 +22,77 @@ var monthlyNames = [...]limits.Name{limits.MonthlyMessages, limits.MonthlyBytes}
 // monthly enforces monthly limits. The leader compares them with the meter and commits each milestone together with its event. Every
 // node refuses publishes according to the committed milestones, so a restart changes nothing.
 type monthly struct {
-	c     *Config
-	gates *limits.Gates
+	c        *Config
+	limiters *limits.Limiters
 
 	mu         sync.Mutex
-	scopes     []limits.ScopeLimits // those with a monthly limit; nil when check has to collect them again
-	milestones map[limits.Key]limits.Milestone
-	monthMs    int64 // for which the gates were last set
+	milestones tables.Copy[milestone]
+	monthMs    int64                      // for which the limiters were last set
+	due        map[limits.Scope]time.Time // scopes that each check examines, until a time
+	sweep      []limits.Scope             // those that the current sweep has not examined yet
 }
 
-// ApplyLevels applies the rows of TableLevels.
-func (e *Enforcer) ApplyLevels(rows []tables.Row) { e.monthly.apply(rows) }
+type milestone struct {
+	scope limits.Scope
+	limits.Milestone
+}
 
-func (m *monthly) apply(rows []tables.Row) {
-	milestones := map[limits.Key]limits.Milestone{}
-	for _, row := range rows {
+const (
+	// dueFor is how long a scope is examined after its last activity. Its usage reaches the meter within that time, also after a failover.
+	dueFor = 15 * time.Second
+	// sweepScopes is how many other scopes each check examines, in case their activity was too brief to be seen.
+	sweepScopes = 50
+)
+
+func newMonthly(c *Config, limiters *limits.Limiters) *monthly {
+	return &monthly{c: c, limiters: limiters, due: map[limits.Scope]time.Time{}}
+}
+
+// update applies changes of TableLevels.
+func (m *monthly) update(changes tables.Changes) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, d := range m.milestones.Update(changes, func(row tables.Row) (milestone, bool) {
 		if k, ok := parseLevelKey(row.Key); ok && k.Name.Monthly() && len(row.Value) > 0 {
-			milestones[k] = decodeMilestone(row.Value)
+			return milestone{k.Scope, decodeMilestone(row.Value)}, true
+		}
+		return milestone{}, false
+	}) {
+		m.enforce(cmp.Or(d.New, d.Old).scope, m.month())
+	}
+}
+
+// limitsChanged must be called after the limits of some scopes have changed.
+func (m *monthly) limitsChanged(scopes iter.Seq[limits.Scope]) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for scope := range scopes {
+		if set := m.limiters.Limits(scope); set.HasMonthly() {
+			m.due[scope] = time.Now().Add(dueFor)
+		}
+		m.enforce(scope, m.month())
+	}
+}
+
+func (m *monthly) allLimitsChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sweep = nil
+	m.enforceAll(m.month())
+}
+
+// noteActive takes the apps that have open connections or channels, whose usage may grow.
+func (m *monthly) noteActive(apps []string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	until := time.Now().Add(dueFor)
+	for _, app := range apps {
+		for _, n := range monthlyNames {
+			for k := range m.limiters.Of(app).Keys(n) {
+				m.due[k.Scope] = until
+			}
 		}
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.milestones = milestones
-	m.setGates(m.month())
-}
-
-// limitsChanged must be called after a monthly limit has changed in the gates.
-func (m *monthly) limitsChanged() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.scopes = nil
-	m.setGates(m.month())
 }
 
 func decodeMilestone(value []byte) limits.Milestone {
@@ -59,16 +104,33 @@ func decodeMilestone(value []byte) limits.Milestone {
 // month returns the start of the current month, by the time that the meter uses.
 func (m *monthly) month() int64 { return meter.Month.Start(m.c.Clock.Earliest().UnixMilli()) }
 
-// setGates tells the gates which scopes have used up a quota. m.mu is held.
-func (m *monthly) setGates(monthMs int64) {
-	exhausted := map[limits.Scope]limits.Name{}
-	for k, reached := range m.milestones {
-		if reached.Level == limits.Over && reached.Holds(m.gates.Limit(k), monthMs) {
-			exhausted[k.Scope] = max(exhausted[k.Scope], k.Name)
+// reached returns the committed milestone of a limit. m.mu is held.
+func (m *monthly) reached(k limits.Key) limits.Milestone {
+	return cmp.Or(m.milestones.Get(levelKey(k)), &milestone{}).Milestone
+}
+
+// enforce tells the limiters whether a scope has used up a quota. m.mu is held.
+func (m *monthly) enforce(scope limits.Scope, monthMs int64) {
+	var name limits.Name
+	exhausted := false
+	for _, n := range monthlyNames {
+		k := limits.Key{Scope: scope, Name: n}
+		if reached := m.reached(k); reached.Level == limits.Exceeded && reached.Holds(m.limiters.Limit(k), monthMs) {
+			name, exhausted = n, true
 		}
 	}
+	m.limiters.SetExhausted(scope, name, exhausted)
+}
+
+// enforceAll is enforce for every scope that has reached a threshold. Those milestones may have to be reset. m.mu is held.
+func (m *monthly) enforceAll(monthMs int64) {
 	m.monthMs = monthMs
-	m.gates.Exhaust(exhausted)
+	for reached := range m.milestones.Values() {
+		if reached.Level != limits.Normal {
+			m.enforce(reached.scope, monthMs)
+			m.due[reached.scope] = time.Now().Add(dueFor)
+		}
+	}
 }
 
 // used returns a scope's usage in a month.
@@ -84,9 +146,9 @@ func (m *monthly) used(k limits.Key, monthMs int64) int64 {
 	return int64(counters.Messages())
 }
 
-// run checks the limits until ctx ends. It has its own goroutine, so that many events at once do not delay the quota lease.
+// run checks the limits until ctx ends.
 func (m *monthly) run(ctx context.Context) {
-	ticker := tick.Every(limitsEvery)
+	ticker := tick.Every(reportInterval)
 	for {
 		select {
 		case <-ticker.Next():
@@ -99,29 +161,14 @@ func (m *monthly) run(ctx context.Context) {
 	}
 }
 
-// check reopens the gates in a new month. On the leader, it commits the milestones that were reached.
+// check admits publishes again in a new month. On the leader, it commits the milestones that were reached.
 func (m *monthly) check(ctx context.Context) error {
 	monthMs := m.month()
-	m.mu.Lock()
-	if monthMs != m.monthMs {
-		m.setGates(monthMs)
-	}
-	if m.scopes == nil {
-		m.scopes = m.gates.ScopesWith(monthlyNames[:]...)
-	}
-	scopes, milestones := m.scopes, m.milestones
-	m.mu.Unlock()
-	if !m.c.Cluster.Leads() {
-		return nil
-	}
-	for _, s := range scopes {
+	for _, scope := range m.nextScopes(monthMs, m.c.Cluster.Leads()) {
 		for _, n := range monthlyNames {
-			k := limits.Key{Scope: s.ID, Name: n}
-			if s.Limits[n] == (limits.Limit{}) {
-				continue
-			}
-			if used := m.used(k, monthMs); len(milestones[k].Advance(s.Limits[n], monthMs, used)) > 0 {
-				if err := m.record(ctx, k, s, monthMs, used); err != nil {
+			k := limits.Key{Scope: scope, Name: n}
+			if limit := m.limiters.Limit(k); limit != (limits.Limit{}) {
+				if err := m.record(ctx, k, limit, monthMs, m.used(k, monthMs)); err != nil {
 					return err
 				}
 			}
@@ -130,18 +177,39 @@ func (m *monthly) check(ctx context.Context) error {
 	return nil
 }
 
+// nextScopes returns the scopes that a leader examines now.
+func (m *monthly) nextScopes(monthMs int64, leads bool) []limits.Scope {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if monthMs != m.monthMs {
+		m.enforceAll(monthMs)
+	}
+	now := time.Now()
+	maps.DeleteFunc(m.due, func(_ limits.Scope, until time.Time) bool { return now.After(until) })
+	if !leads {
+		return nil
+	}
+	if len(m.sweep) == 0 {
+		m.sweep = m.limiters.ScopesWith(monthlyNames[:]...)
+	}
+	n := min(len(m.sweep), sweepScopes)
+	scopes := slices.AppendSeq(slices.Clone(m.sweep[:n]), maps.Keys(m.due))
+	m.sweep = m.sweep[n:]
+	return scopes
+}
+
 // record commits the milestones of one limit. It starts from the log, which may be ahead of what was applied.
-func (m *monthly) record(ctx context.Context, k limits.Key, s limits.ScopeLimits, monthMs, used int64) error {
+func (m *monthly) record(ctx context.Context, k limits.Key, limit limits.Limit, monthMs, used int64) error {
 	var reached limits.Milestone
 	if row, ok := m.c.Log.Row(TableLevels, levelKey(k)); ok && len(row.Value) > 0 {
 		reached = decodeMilestone(row.Value)
 	}
-	for _, step := range reached.Advance(s.Limits[k.Name], monthMs, used) {
+	for _, step := range reached.Advance(limit, monthMs, used) {
 		about, _ := json.Marshal(levelRow{SinceMs: m.c.Clock.Now().UnixMilli(), MonthMs: step.MonthMs, Threshold: step.Threshold})
 		change := Change{Table: TableLevels, Key: levelKey(k), Level: step.Level, About: about}
-		if step.Level != limits.Calm {
+		if step.Level != limits.Normal {
 			m.c.Logger.Info("a monthly limit has reached a threshold", "scope", k.Scope, "limit", k.Name, "level", step.Level, "value", used)
-			change.notify(m.c.Apps(), s, Notice{Name: k.Name.String(), Scope: k.Scope.Kind(), ID: k.Scope.ID(), Value: used, Threshold: step.Threshold})
+			change.notify(m.limiters.Apps(k.Scope), Notice{Name: k.Name.String(), Scope: k.Scope.Kind(), ID: k.Scope.ID(), Value: used, Threshold: step.Threshold})
 		}
 		if err := m.c.Log.Announce(ctx, change); err != nil {
 			return err

@@ -117,7 +117,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 	if r.Method == http.MethodPost {
 		exchange.Acknowledge(r.Context())
 	}
-	if refusal := h.Gateway.Config().Gates.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
+	if refusal := h.Gateway.Config().Limiters.Of(req.app.ID).Spend(limits.APIRequestRate, 1); refusal != nil {
 		h.Count(req.app.ID, true, true)
 		return nil, refusal.Info()
 	}
@@ -127,7 +127,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) (any, error) {
 }
 
 func (r *request) run(w http.ResponseWriter, e *endpoint) (answer any, err error) {
-	if r.body, err = readBody(w, r.Request, r.gateway.Config().Gates.Of(r.app.ID).MaxRequestSize(maxBodyBytes)); err != nil {
+	if r.body, err = readBody(w, r.Request, r.gateway.Config().Limiters.Of(r.app.ID).MaxRequestSize(maxBodyBytes)); err != nil {
 		return nil, err
 	}
 	if err := r.query.VerifyBody(r.body); err != nil {

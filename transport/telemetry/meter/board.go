@@ -195,3 +195,11 @@ func (b *Board) Apps() map[string]Now {
 	}
 	return apps
 }
+
+// Channels returns the open channels of one app.
+func (b *Board) Channels(app string) (n int64) {
+	for _, p := range b.counted() {
+		n += p.Open[app]
+	}
+	return n
+}

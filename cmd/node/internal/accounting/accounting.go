@@ -4,6 +4,7 @@ package accounting
 import (
 	"cmp"
 	"context"
+	"iter"
 	"path/filepath"
 
 	"innkeeper/channel/host"
@@ -66,7 +67,7 @@ func (a *Accounting) Bind(sources Sources) {
 	a.sources = sources
 	a.view.Follow(
 		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Update: a.Limits.Update}, // accounts have limits, too
-		tables.Handler{Table: enforcer.TableLevels, Apply: a.Limits.ApplyLevels},
+		tables.Handler{Table: enforcer.TableLevels, Update: a.Limits.UpdateLevels},
 	)
 }
 
@@ -74,10 +75,9 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 	view := a.view
 	a.Limits = enforcer.New(enforcer.Config{
 		Log: view.Log, Cluster: view, Spread: view.Tables.Spread, AskLeader: view.Requester(protocol.KindLimits), Clock: view.Clock, Logger: env.Logger,
-		Apps: apps.IDs, Accounts: apps.Accounts,
-		Channels:      func(has func(string) bool) int64 { return a.sources.Host.OpenNow(has) },
+		AccountOf: apps.AccountOf, AppsOf: func(account string) iter.Seq[string] { return apps.Directory().AppsOf(account, "") },
+		OpenChannels:  func(app string) (int64, bool) { return a.Meter.OpenChannels(app) },
 		ChannelsOf:    func(app string) int64 { return a.sources.Host.OpenOfApp(app) },
-		Connections:   func(has func(string) bool) int64 { return a.sources.Gateway.ConnectionsOf(has) },
 		ConnectionsOf: func(app string) int64 { return a.sources.Gateway.ConnectionsOfApp(app) },
 		Changed:       func() { a.sources.LimitsChanged() },
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
@@ -122,7 +122,7 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 	past := history.New(c)
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
-		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Gates.AccountID,
+		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Limiters.AccountID,
 		Incarnations: incarnations,
 
 		Host:     func() recorder.Host { return a.sources.Host },

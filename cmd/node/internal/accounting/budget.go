@@ -14,8 +14,8 @@ import (
 func (a *Accounting) newBudget(env *component.Env, appsRevision func() uint64) {
 	view := a.view
 	a.Budget = budget.New(budget.Config{
-		Boot: env.BootID, Replicas: *env.Config.Channels.Replicas, Guard: env.Resources, Gates: a.Limits.Gates, Logger: env.Logger,
-		Clients:      func() int64 { return a.sources.Gateway.ConnectionsOf(func(string) bool { return true }) },
+		Boot: env.BootID, Replicas: *env.Config.Channels.Replicas, Guard: env.Resources, Limiters: a.Limits.Limiters, Logger: env.Logger,
+		Clients:      func() int64 { return a.sources.Gateway.Admitted() },
 		ClientMemory: func() map[string]int64 { return a.sources.Gateway.ClientMemory() },
 		Apps:         func(yield func(string) bool) { a.sources.Gateway.Config().Auth.Apps()(yield) },
 		AppsRevision: appsRevision,

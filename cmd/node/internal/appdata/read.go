@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/ably/wire"
@@ -30,18 +31,14 @@ func emitJSON(yield emit, key string, value any) error {
 
 // reader reads the state of an app, to export or measure it.
 type reader struct {
-	log    tenancy.Log
+	log    tables.Log
 	store  *raftstore.Store
 	stored *stored.Messages
 }
 
-// rows yields the selected rows of a table. A value that is not JSON becomes {"base64": "..."}.
-func (rd *reader) rows(table string, selected func(key string) bool, yield emit) error {
-	rows, _ := rd.log.Rows(table)
+// emitRows yields the rows of a table. A value that is not JSON becomes {"base64": "..."}.
+func emitRows(rows []tables.Row, yield emit) error {
 	for _, row := range rows {
-		if !selected(row.Key) {
-			continue
-		}
 		var value any = json.RawMessage(row.Value)
 		if !json.Valid(row.Value) {
 			value = map[string][]byte{"base64": row.Value}

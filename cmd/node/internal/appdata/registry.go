@@ -32,15 +32,15 @@ type Entry struct {
 	remove  func(*remover, context.Context, tenancy.Removal) error
 	read    func(rd *reader, ctx context.Context, app string, yield emit) error
 	measure func(rd *reader, ctx context.Context, app string) (items, bytes int64, err error) // nil counts what read yields
-	erase   func(Erasers, []tables.Row)                                                       // nil if it holds no copies of messages
+	erase   func(Erasers, tables.Changes)                                                     // nil if it holds no copies of messages
 
 	// An entry for a table whose keys name their app also has these.
 	table string
-	owns  func(app, key string) bool
+	keys  keyFormat
 }
 
 // Erasers apply the table of deletions to the components that hold copies of messages.
-type Erasers struct{ Messages, Attempts func([]tables.Row) }
+type Erasers struct{ Messages, Attempts func(tables.Changes) }
 
 // Registry lists what an app owns, in the order of removal.
 var Registry = []Entry{
@@ -49,18 +49,18 @@ var Registry = []Entry{
 	table("definition", authority.TableApps, isApp,
 		"component:catalog", "component:reconciler", "component:settings", "component:dialects", "component:delivery", "component:plane",
 		"frame:frameOccupied", "frame:frameOpen", "frame:frameUsers", "frame:frameRegions",
-	).erasing(func(e Erasers, rows []tables.Row) { e.Attempts(rows) }),
+	).erasing(func(e Erasers, c tables.Changes) { e.Attempts(c) }),
 	{
 		Name: "messages and presence history", Covers: []string{"table:" + stored.TableDeletions, "component:storage"},
 		remove: (*remover).messages, read: (*reader).messages, measure: (*reader).measureMessages,
-		erase: func(e Erasers, rows []tables.Row) { e.Messages(rows) },
+		erase: func(e Erasers, c tables.Changes) { e.Messages(c) },
 	},
 	{
 		Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"},
 		remove: (*remover).workerGroups, read: (*reader).workerGroups,
 	},
-	table("limits", enforcer.Table, func(app, key string) bool { return key == string(limits.AppScope(app)) }, "component:accounting"),
-	table("used quotas", enforcer.TableLevels, func(app, key string) bool { return strings.HasPrefix(key, string(limits.AppScope(app))+"/") }),
+	table("limits", enforcer.Table, keyFormat{before: string(limits.AppScope(""))}, "component:accounting"),
+	table("used quotas", enforcer.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
 	{
@@ -110,28 +110,48 @@ var Shared = map[string]string{
 }
 
 // table returns the entry for a table whose keys name their app.
-func table(name, table string, owns func(app, key string) bool, covers ...string) Entry {
+func table(name, table string, keys keyFormat, covers ...string) Entry {
 	return Entry{
-		Name: name, Covers: append(covers, "table:"+table), table: table, owns: owns,
+		Name: name, Covers: append(covers, "table:"+table), table: table, keys: keys,
 		remove: func(rm *remover, ctx context.Context, r tenancy.Removal) error {
-			return r.DeleteRows(ctx, rm.log, table, func(row tables.Row) bool { return owns(r.App, row.Key) })
+			return r.DeleteRows(ctx, rm.log, table, keys.rows(rm.log, table, r.App))
 		},
 		read: func(rd *reader, _ context.Context, app string, yield emit) error {
-			return rd.rows(table, func(key string) bool { return owns(app, key) }, yield)
+			return emitRows(keys.rows(rd.log, table, app), yield)
 		},
 	}
 }
 
-func (e Entry) erasing(erase func(Erasers, []tables.Row)) Entry {
+func (e Entry) erasing(erase func(Erasers, tables.Changes)) Entry {
 	e.erase = erase
 	return e
 }
 
-func isApp(app, key string) bool { return key == app }
+// keyFormat says where the keys of a table name their app.
+type keyFormat struct {
+	before    string
+	separator string // follows the ID, and no ID contains it; "" if the key ends with the ID
+}
 
-// prefixed matches the keys that begin with an app's ID and a separator, which no ID contains.
-func prefixed(separator string) func(app, key string) bool {
-	return func(app, key string) bool { return strings.HasPrefix(key, app+separator) }
+var isApp = keyFormat{}
+
+func prefixed(separator string) keyFormat { return keyFormat{separator: separator} }
+
+func (f keyFormat) app(key string) (app string, ok bool) {
+	if app, ok = strings.CutPrefix(key, f.before); ok && f.separator != "" {
+		app, _, ok = strings.Cut(app, f.separator)
+	}
+	return app, ok
+}
+
+func (f keyFormat) rows(log tables.Log, table, app string) []tables.Row {
+	if f.separator != "" {
+		return log.Scan(table, tables.Range{Prefix: f.before + app + f.separator})
+	}
+	if row, ok := log.Row(table, f.before+app); ok {
+		return []tables.Row{row}
+	}
+	return nil
 }
 
 // stores connects the Registry to the components of a node.
@@ -151,7 +171,7 @@ func stores(rm *remover, rd *reader) (list []tenancy.Store) {
 }
 
 // Erase applies the table of deletions to the entries that hold copies of messages.
-func (h Erasers) Erase(deletions []tables.Row) {
+func (h Erasers) Erase(deletions tables.Changes) {
 	for _, e := range Registry {
 		if e.erase != nil {
 			e.erase(h, deletions)
@@ -159,7 +179,31 @@ func (h Erasers) Erase(deletions []tables.Row) {
 	}
 }
 
-// Owns reports whether the removal of an app deletes a row, for the tables whose keys name their app.
-func Owns(app, table, key string) bool {
-	return slices.ContainsFunc(Registry, func(e Entry) bool { return e.table == table && e.owns(app, key) })
+// Owner returns the app whose removal deletes a row, for the tables whose keys name their app.
+func Owner(table, key string) (app string, ok bool) {
+	if i := slices.IndexFunc(Registry, func(e Entry) bool { return e.table == table }); i >= 0 {
+		return Registry[i].keys.app(key)
+	}
+	return "", false
+}
+
+// AffectedClients returns the apps whose clients may have lost a permission through a change of a table. all means every app.
+func AffectedClients(table string, changes tables.Changes) (apps []string, all bool) {
+	if !slices.Contains(PermissionTables, table) {
+		return nil, false
+	}
+	if changes.Complete {
+		return nil, true
+	}
+	for key := range changes.Keys {
+		app, ok := Owner(table, key)
+		if table == tenancy.Table {
+			app = key
+		} else if !ok {
+			return nil, true
+		}
+		apps = append(apps, app)
+	}
+	slices.Sort(apps)
+	return slices.Compact(apps), false
 }

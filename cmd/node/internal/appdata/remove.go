@@ -13,7 +13,7 @@ import (
 
 // remover deletes the state of an app.
 type remover struct {
-	log      tenancy.Log
+	log      tables.Log
 	store    *raftstore.Store
 	stored   *stored.Messages
 	follower *tables.Follower

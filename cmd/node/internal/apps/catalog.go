@@ -37,6 +37,8 @@ type Catalog struct {
 	Applied   *applied.Keeper
 	// Incarnations has the record of each app ID.
 	Incarnations *tenancy.Records
+	// Dialects has the sections that the Reconciler has passed to the dialects.
+	Dialects terms.DialectIndex
 
 	env        *component.Env
 	cfg        CatalogConfig
@@ -86,8 +88,12 @@ func (c *Catalog) unlimitApp(ctx context.Context, app string) error {
 
 func (c *Catalog) gateway() authority.Gateway { return c.reconciler.cfg.Gateway.Channels() }
 
-func (c *Catalog) storedAppsChanged(before, now map[string]auth.App) {
-	c.reconciler.applyStoredApps(before, now)
+func (c *Catalog) storedAppsChanged() { c.reconciler.applyStoredApps() }
+
+// DialectApp returns an app with the dialect sections that are in effect. The error reports those that cannot be decoded.
+func (c *Catalog) DialectApp(id string) (terms.DialectApp, error) {
+	stored, _ := c.Authority.App(id)
+	return terms.DialectAppOf(c.env.Live.AppIndex(), id, stored)
 }
 
 func (c *Catalog) readNamespace(n auth.Namespace) (authority.Namespace, error) {

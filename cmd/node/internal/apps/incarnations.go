@@ -24,7 +24,7 @@ func (c *Catalog) BindTenancy(s *tenancy.Service) { c.tenancy = s }
 
 // beginRemoval begins the removal of a sandbox app's data. With an older member, the removal is postponed.
 func (c *Catalog) beginRemoval(ctx context.Context, app string) error {
-	err := c.tenancy.Begin(ctx, app, func() (string, error) { return c.Authority.Accounts()(app), nil })
+	err := c.tenancy.Begin(ctx, app, func() (string, error) { return c.Authority.AccountOf(app), nil })
 	if errors.Is(err, tenancy.ErrUnsupported) {
 		return nil
 	}
@@ -126,10 +126,10 @@ func (c *Catalog) NodesWithOtherApps() []string {
 func (r *Reconciler) updateIncarnations(changes tables.Changes) {
 	changed := r.cfg.Catalog.Incarnations.Update(changes)
 	if changes.Complete || r.cfg.Catalog.changesWithheld(changes.Written) {
-		r.applyClusterApps(nil)
+		r.applyClusterApps()
 	}
 	if len(changed) > 0 {
-		r.cfg.Rules.Set.Release(changed)
+		r.reconcile(changed)                // a purge discards the paused rules
 		r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
 	}
 }

@@ -2,7 +2,6 @@ package apps
 
 import (
 	"context"
-	"reflect"
 	"sync"
 	"time"
 
@@ -21,7 +20,6 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
@@ -34,14 +32,14 @@ type Rules struct {
 	Lifecycle *rules.Lifecycle
 	// Tapped returns what rules want to receive from a channel.
 	Tapped func(app, name string) channel.RuleSources
-	// MemberApps returns the apps that have an enabled rule for member events.
-	MemberApps func() []string
+	// HasMemberRule reports whether an app has an enabled rule for member events.
+	HasMemberRule func(app string) bool
 }
 
 // Dialects is what a Reconciler needs of the client protocols.
 type Dialects interface {
-	// Apply passes on the apps that have a section for some dialect, or outboxes.
-	Apply([]terms.DialectApp)
+	// Update passes on apps whose sections or outboxes have changed. It returns the apps that are served differently now.
+	Update([]terms.DialectApp) (affected []string)
 	// ChannelSettings adds the settings of the dialects to those of the namespaces.
 	ChannelSettings(native func(app, name string) channel.Settings) func(app, name string) channel.Settings
 }
@@ -71,23 +69,25 @@ type Reconciler struct {
 
 	configuring sync.Mutex // held while the configuration is applied
 
-	dialectsMu  sync.Mutex
-	dialectApps []terms.DialectApp // as last passed to the dialects
+	reconciling sync.Mutex
+	known       map[string]struct{} // the IDs of the apps that existed when they were last reconciled
 }
 
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
-	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal()}
-	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Configured: env.Live.Apps, WithRules: cfg.Rules.MemberApps, Changed: r.reconfigureChannels}
+	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal(), known: map[string]struct{}{}}
+	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Activated: r.reconfigureChannels, Wants: func(app string) bool {
+		inFile := env.Live.AppIndex()[app]
+		return inFile != nil && inFile.MemberEvents || cfg.Rules.HasMemberRule(app)
+	}}
 	r.setChannelSettings(env.Live.Load())
-	r.applyDialects()
-	r.MemberEvents.Refresh()
+	r.reconcileAll()
 	cfg.View.Follow(
 		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
-		tables.Handler{Table: applied.Table, Apply: r.applyClusterApps},
+		tables.Handler{Table: applied.Table, Update: func(tables.Changes) { r.applyClusterApps() }},
 		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},
-		tables.Handler{Table: authority.TableRevocations, Apply: cfg.Catalog.Authority.ApplyRevocations},
-		tables.Handler{Table: authority.TableBlocks, Apply: cfg.Catalog.Authority.ApplyBlocks},
+		tables.Handler{Table: authority.TableRevocations, Update: cfg.Catalog.Authority.UpdateRevocations},
+		tables.Handler{Table: authority.TableBlocks, Update: cfg.Catalog.Authority.UpdateBlocks},
 	)
 	return r
 }
@@ -122,7 +122,6 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 			cfg = current
 			r.applyConfig()
 			r.cfg.View.Tables.Reapply(authority.TableApps)
-			r.reloadRules()
 			r.SettingsChanged()
 		}
 		select {
@@ -130,7 +129,7 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 		case <-check.C:
 			if files.Changed(append(rotation.Files(cfg.Apps), r.env.Live.TargetCAFiles()...)) {
 				r.reloadIssuers()
-				r.reloadRules()
+				r.applyStoredApps()
 			}
 		case <-ctx.Done():
 			return
@@ -139,24 +138,21 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 }
 
 // applyClusterApps applies the apps of a file that was applied to the whole cluster. It returns when their keys and rules are in effect.
-func (r *Reconciler) applyClusterApps([]tables.Row) {
+func (r *Reconciler) applyClusterApps() {
 	if r.cfg.Catalog.refresh() {
 		r.applyConfig()
-		r.reloadRules()
+		r.applyStoredApps()
 		r.Reloaded() // followConfig does the rest
 	}
 	r.cfg.Catalog.Applied.Look()
 	r.gate.Changed()
 }
 
-// applyStoredApps applies all apps that were created or extended through an API. See updateStoredApps for a change of some.
-func (r *Reconciler) applyStoredApps(before, now map[string]auth.App) {
-	if r.applyDialects() {
-		r.reloadRules()
+// applyStoredApps applies all apps again. See updateStoredApps for a change of some.
+func (r *Reconciler) applyStoredApps() {
+	if r.reconcileAll() {
 		r.SettingsChanged()
 	}
-	r.cfg.Rules.Set.Apply(before, now)
-	r.MemberEvents.Refresh()
 }
 
 // applyConfig applies what depends on the configuration alone. Keys take effect when the table of apps is applied next.
@@ -182,40 +178,6 @@ func (r *Reconciler) reloadIssuers() {
 	r.configuring.Lock()
 	defer r.configuring.Unlock()
 	r.cfg.Catalog.loadIssuers(r.env.Live.Apps())
-}
-
-func (r *Reconciler) reloadRules() {
-	if err := r.cfg.Rules.Set.Reload(r.cfg.Catalog.Authority.Apps); err != nil {
-		r.env.Logger.Error("some rules in the configuration could not be activated", "err", err) // a TLS file is missing
-	}
-	r.MemberEvents.Refresh()
-}
-
-// applyDialects passes the apps in effect to the dialects, and reports whether they have changed.
-func (r *Reconciler) applyDialects() (changed bool) {
-	r.dialectsMu.Lock()
-	defer r.dialectsMu.Unlock()
-	all, err := terms.DialectApps(r.env.Live.Apps(), r.cfg.Catalog.Authority.Apps())
-	if err != nil {
-		r.env.Logger.Error("dialect settings in the partition log cannot be read and are ignored", "err", err)
-	}
-	apps := usingDialects(all)
-	if reflect.DeepEqual(apps, r.dialectApps) {
-		return false
-	}
-	r.dialectApps = apps
-	r.cfg.Dialects.Apply(apps)
-	return true
-}
-
-// usingDialects selects the apps that the dialects need to know.
-func usingDialects(all []terms.DialectApp) (apps []terms.DialectApp) {
-	for i := range all {
-		if app := &all[i]; app.HasDialects() || len(app.Outboxes) > 0 {
-			apps = append(apps, *app)
-		}
-	}
-	return apps
 }
 
 // Usage returns the features in use, which decide the feature level that the cluster needs.

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
@@ -22,7 +23,7 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().Active(protocol.RegionEvents) // with ClosedWaits, the app has not asked for Lifecycle
-		if stored, _ := r.cfg.Catalog.Authority.App(app); stored.Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
+		if row, _ := r.cfg.Catalog.Authority.App(app); row.Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
 		}
 		return s
@@ -42,28 +43,32 @@ func (r *Reconciler) reconfigureChannels() {
 
 // TrimMessages applies lowered retention limits to stored messages. It does nothing without a lease, because the limits that this node
 // knows may have been raised since.
-func (r *Reconciler) TrimMessages() {
-	if !r.cfg.View.Lease.Held() {
+func (r *Reconciler) TrimMessages() { r.trimMessages(r.cfg.Catalog.Authority.IDs()) }
+
+func (r *Reconciler) trimMessages(ids []string) {
+	if len(ids) == 0 || !r.cfg.View.Lease.Held() {
 		return
 	}
-	bounds := map[string]channel.Persist{}
-	add := func(app, namespace string, overrides authority.Namespace) {
-		if keep := terms.Persist(overrides); keep != (channel.Persist{}) {
-			bounds[app+"/"+namespace] = keep
-		}
-	}
-	for _, app := range r.env.Live.Apps() {
-		for _, n := range app.Namespaces {
-			add(app.ID, n.ID, terms.Overrides(n))
-		}
-	}
-	runtime := r.cfg.Catalog.Authority
-	for id, app := range runtime.Apps() {
-		for _, n := range app.Namespaces {
-			if overrides, ok := runtime.Namespace(id, n.ID); ok {
-				add(id, n.ID, overrides)
+	runtime, bounds := r.cfg.Catalog.Authority, make(map[string]stored.Bounds, len(ids))
+	for _, id := range ids {
+		ofApp := stored.Bounds{}
+		add := func(namespace string, overrides authority.Namespace) {
+			if keep := terms.Persist(overrides); keep != (channel.Persist{}) {
+				ofApp[namespace] = keep
 			}
 		}
+		app, _ := runtime.App(id)
+		for _, n := range app.Namespaces {
+			if overrides, ok := runtime.Namespace(id, n.ID); ok {
+				add(n.ID, overrides)
+			}
+		}
+		for _, inFile := range r.env.Live.AppIndex().Only(id) {
+			for _, n := range inFile.Namespaces {
+				add(n.ID, terms.Overrides(n))
+			}
+		}
+		bounds[id] = ofApp
 	}
-	r.cfg.Messages.Bounds(bounds)
+	r.cfg.Messages.SetBounds(bounds)
 }

@@ -30,13 +30,6 @@ func Of(cfg *config.Config) cluster.Attributes {
 	return a
 }
 
-// Log is the part of the partition log that a Store uses.
-type Log interface {
-	Rows(table string) (rows []tables.Row, version uint64)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Store reads and writes the table. The zero value is ready, and it is safe for concurrent use.
 type Store struct {
 	cached atomic.Pointer[snapshot]
@@ -48,7 +41,7 @@ type snapshot struct {
 }
 
 // Fill sets the attributes of a view's members. It reads the table once per version of the view.
-func (s *Store) Fill(log Log, view *cluster.View) {
+func (s *Store) Fill(log tables.Log, view *cluster.View) {
 	known := s.cached.Load()
 	if known == nil || known.viewVersion != view.Version {
 		known = &snapshot{view.Version, read(log)}
@@ -60,7 +53,7 @@ func (s *Store) Fill(log Log, view *cluster.View) {
 }
 
 // read returns all rows. One that cannot be decoded counts as empty, and the member's next renewal replaces it.
-func read(log Log) map[string]cluster.Attributes {
+func read(log tables.Log) map[string]cluster.Attributes {
 	rows, _ := log.Rows(Table)
 	byNode := make(map[string]cluster.Attributes, len(rows))
 	for _, row := range rows {
@@ -75,7 +68,7 @@ func read(log Log) map[string]cluster.Attributes {
 
 // Prepare writes the rows that a change of the view needs, and deletes those of nodes that are no longer members. The leader calls it
 // before it commits the change.
-func Prepare(ctx context.Context, log Log, view *cluster.View, change cluster.MembershipChange) error {
+func Prepare(ctx context.Context, log tables.Log, view *cluster.View, change cluster.MembershipChange) error {
 	if len(change.Members) == 0 {
 		return nil
 	}

@@ -81,7 +81,6 @@ func New(env *component.Env, cfg Config) *Plane {
 		owner = cfg.WrapOwner(owner)
 	}
 	router.Bind(routing.Receivers{Owner: p.Hops.Owner(owner), Host: p.Host, Gateway: p.Gateway, Hops: p.Hops})
-	view.Tables.Changed = p.Gateway.CredentialsChanged
 	view.Serve(protocol.KindRelay, p.Gateway.Relay().Answer)
 	view.Cluster.HandleRequest(protocol.KindWhereabouts, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return p.Peers.Answer(from.Boot, request, p.Gateway.Release)
@@ -118,7 +117,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 	}
 	return gateway.New(gateway.Config{
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
-		Auth: cfg.Keys, Gates: cfg.Limits.Gates, Purse: cfg.Limits.Purse, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
+		Auth: cfg.Keys, Limiters: cfg.Limits.Limiters, Quotas: cfg.Limits.Quotas, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
 		ReconnectGrace: *cmp.Or(c.StateEvents.ReconnectGrace, &c.StateEvents.RestartGrace), StreamLifetime: c.Node.StreamLifetime,

@@ -42,7 +42,7 @@ func New(env *component.Env, cfg Config) *API { return &API{env, cfg} }
 func (a *API) Extend(ops map[string]control.Op) {
 	provisioning := a.newProvisioning()
 	maps.Copy(ops, provisioning.Ops())
-	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.Apps(), Stored: a.cfg.Catalog.Authority.Apps}))
+	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.AppIndex(), Stored: a.cfg.Catalog.Authority.App, InEffect: &a.cfg.Catalog.Dialects}))
 	ops["getUsage"] = a.newUsage(provisioning).Get
 	ops["getConfiguration"] = a.getConfiguration
 	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }

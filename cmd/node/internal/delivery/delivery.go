@@ -17,7 +17,6 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
@@ -69,10 +68,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})
-	d.Rules = rules.New(rules.Config{
-		Engines: engines{d}, Lifecycle: d.Lifecycle, Logger: env.Logger,
-		Configured: d.source.configured, Made: d.source.stored, Retained: d.source.retained,
-	})
+	d.Rules = rules.New(rules.Config{Engines: engines{d}, Lifecycle: d.Lifecycle, RulesOf: d.source.rulesOf})
 	return d
 }
 
@@ -89,7 +85,11 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	if err != nil {
 		return err
 	}
-	if err := d.Rules.Reload(func() map[string]auth.App { return nil }); err != nil { // the reconciler adds the stored apps
+	var configured []string // the reconciler adds the stored apps
+	for _, app := range env.Live.Apps() {
+		configured = append(configured, app.ID)
+	}
+	if _, err := d.Rules.Update(configured); err != nil {
 		return err
 	}
 	view.OnLeadership(d.Dispatcher.Lead)
@@ -112,7 +112,7 @@ func (d *Delivery) Close() {
 
 // ForReconciler returns what the reconciler needs to change the rules. Call it after Bind.
 func (d *Delivery) ForReconciler() apps.Rules {
-	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, MemberApps: d.Dispatcher.MemberApps}
+	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, HasMemberRule: d.Dispatcher.HasMemberRule}
 }
 
 // Memory returns the bytes that deliveries charge to each app.

@@ -14,9 +14,9 @@ const erasureSlack = 5 * time.Second
 
 // ApplyDeletions erases the bodies of the attempts that may contain deleted messages. A body is only an excerpt in the target's format, so
 // all earlier attempts of the app lose theirs. Calls must not overlap.
-func (d *Delivery) ApplyDeletions(rows []tables.Row) {
+func (d *Delivery) ApplyDeletions(changes tables.Changes) {
 	apps, seen := map[string]bool{}, d.deletionsSeen
-	for _, row := range rows {
+	for _, row := range changes.Written {
 		var f channel.Forgotten
 		if row.Version > seen && json.Unmarshal(row.Value, &f) == nil && !f.Purge { // the rules of a deleted app are gone
 			apps[f.App] = true

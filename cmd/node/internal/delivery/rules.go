@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,27 +31,34 @@ type ruleSource struct {
 	ignored sync.Map // by cursor, the dispatch.RuleStatus of each rule that stored has omitted because of an error
 }
 
-// configured returns the rules of the configuration, and those that serve the Pusher webhooks of all apps.
-func (s *ruleSource) configured() []dispatch.Rule {
+// rulesOf implements rules.Config.RulesOf. It combines the rules of the configuration, those that serve Pusher webhooks, and the stored
+// ones. A stored rule replaces another that has its ID.
+func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
 	live := s.env.Live
-	list, unread := terms.Rules(live.Apps(), live.TargetTLS)
-	s.logUnread(unread)
-	dialectApps, _ := terms.DialectApps(live.Apps(), s.catalog.Authority.Apps()) // the reconciler logs the error
-	webhooks, unread := terms.PusherRules(dialectApps, live.TargetTLS)
-	s.logUnread(unread)
-	return append(list, webhooks...)
+	file := live.AppIndex()
+	app, _ := s.catalog.Authority.App(id)
+	list, unread := terms.AppRules(cmp.Or(file[id], &config.App{}), "apps["+id+"]", live.TargetTLS)
+	s.logUnread(id, unread)
+	dialects, _ := terms.DialectAppOf(file, id, app) // the reconciler logs the error
+	webhooks, unread := terms.PusherRules([]terms.DialectApp{dialects}, live.TargetTLS)
+	s.logUnread(id, unread)
+	stored := s.stored(file, &app)
+	list = slices.DeleteFunc(append(list, webhooks...), func(r dispatch.Rule) bool {
+		return slices.ContainsFunc(stored, func(other dispatch.Rule) bool { return other.ID == r.ID })
+	})
+	return append(list, stored...), s.retained(file, id)
 }
 
-func (s *ruleSource) logUnread(unread error) {
+func (s *ruleSource) logUnread(app string, unread error) {
 	if unread != nil {
-		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "err", unread)
+		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "app", app, "err", unread)
 	}
 }
 
 // stored returns the enabled rules of an app in the partition log. It logs and omits those that cannot be served. A disabled app keeps its
 // rules, because its targets must learn that its channels are vacated.
-func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
-	whole := terms.Schema{Apps: s.env.Live.AppIndex()}.WithKeys(app)
+func (s *ruleSource) stored(file terms.AppIndex, app *auth.App) (list []dispatch.Rule) {
+	whole := terms.Schema{Apps: file}.WithKeys(app)
 	for i := range app.Rules {
 		one := &app.Rules[i]
 		named := func(r config.Rule) bool { return r.ID == one.ID }
@@ -66,7 +74,7 @@ func (s *ruleSource) stored(app *auth.App) (list []dispatch.Rule) {
 			})
 			continue
 		}
-		s.logUnread(unread)
+		s.logUnread(app.ID, unread)
 		list = append(list, made)
 	}
 	return list
@@ -86,17 +94,18 @@ func (s *ruleSource) unserved(cursor string) bool {
 
 // retained reports whether an app has disappeared from the configuration, and its data is kept. The record of such an app is Configured
 // until the leader has noticed that it is missing.
-func (s *ruleSource) retained(id string) bool {
+func (s *ruleSource) retained(file terms.AppIndex, id string) bool {
 	state := s.catalog.Incarnations.Of(id).State
 	stored, ok := s.catalog.Authority.App(id)
-	defined := s.env.Live.AppIndex().Has(id) || ok && (stored.Managed || !stored.Extends)
+	defined := file.Has(id) || ok && (stored.Managed || !stored.Extends)
 	return !defined && (state == tenancy.Configured || state == tenancy.Retained)
 }
 
 // keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
 func (s *ruleSource) keepsCursor(cursor string) bool {
 	app, _, _ := strings.Cut(cursor, "/")
-	return s.retained(app) || s.unserved(cursor)
+	rules, retained := s.rulesOf(app) // the app may have returned, and its rules are about to be served
+	return retained || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
 }
 
 // ignoredRules returns the rules that are enabled but still cannot be served, as failing.

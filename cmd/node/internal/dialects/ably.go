@@ -30,7 +30,7 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 	handler := rest.New(rest.Config{
 		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
 		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
-		Stats: cfg.Accounting.Meter.Archive, Gates: cfg.Accounting.Limits.Gates, Standing: view.Standing, Watch: view.Lease.Watch,
+		Stats: cfg.Accounting.Meter.Archive, Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
 	})
 	streams := eventstream.New(eventstream.Config{Gateway: cfg.Gateway, Authorize: handler.Authorize, Refuse: handler.Fail, Watch: view.Lease.Watch})

@@ -30,7 +30,7 @@ type Centrifugo struct {
 func newCentrifugo(env *component.Env, cfg Config, count requestCounter) *Centrifugo {
 	view, c := cfg.View, &Centrifugo{env: env, cfg: cfg}
 	revocations := revocation.New(revocation.Config{Log: view.Log, Spread: view.Tables.Spread, Now: view.Clock.Now})
-	view.Follow(tables.Handler{Table: revocation.Table, Apply: revocations.Apply})
+	view.Follow(tables.Handler{Table: revocation.Table, Update: revocations.Update})
 	c.server = server.New(server.Config{
 		Gateway: func() *gateway.Gateway { return cfg.Gateway }, Revocations: revocations, Nodes: c.nodes, CountRequest: count,
 		Unavailable: cfg.Health.Unavailable, Starting: func() *errcode.Error { return view.Standing().Known() },
@@ -40,14 +40,12 @@ func newCentrifugo(env *component.Env, cfg Config, count requestCounter) *Centri
 	return c
 }
 
-func (c *Centrifugo) apply(list []terms.DialectApp) {
-	var definitions []server.Definition
-	for _, app := range list {
-		if app.Centrifugo != nil {
-			definitions = append(definitions, server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting})
-		}
+func (c *Centrifugo) update(list []terms.DialectApp) {
+	definitions := make([]server.Definition, len(list))
+	for i, app := range list {
+		definitions[i] = server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting}
 	}
-	c.server.Apply(definitions)
+	c.server.Update(definitions)
 }
 
 // channelSettings adds the history and presence options of Centrifugo namespaces to the settings of channels.
@@ -78,7 +76,7 @@ func (c *Centrifugo) ServeGRPC(ctx context.Context, l listeners.Listener) {
 
 // nodes describes the members. Their counts cover all apps, so they are omitted if the cluster has several.
 func (c *Centrifugo) nodes(ctx context.Context) (nodes []api.Node) {
-	onlyApp := len(c.cfg.Catalog.Authority.IDs()) == 1
+	onlyApp := c.cfg.Catalog.Authority.Directory().Len() == 1
 	for _, m := range c.cfg.Overview.Summary(ctx).Members {
 		if m.Figures == nil {
 			continue

@@ -43,24 +43,28 @@ type Set struct {
 	Centrifugo *Centrifugo
 	Pusher     *Pusher
 	Outboxes   *outbox.Set // only core nodes run it
+
+	withOutboxes map[string]terms.DialectApp // by ID; used only by Update
 }
 
 // New returns a Set without Centrifugo or Pusher apps. Ably's REST handler counts the HTTP requests of all dialects.
 func New(env *component.Env, cfg Config) *Set {
 	native := newAbly(env, cfg)
 	s := &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
-	s.Outboxes = newOutboxes(s.Centrifugo)
+	s.Outboxes, s.withOutboxes = newOutboxes(s.Centrifugo), map[string]terms.DialectApp{}
 	return s
 }
 
 // requestCounter counts one HTTP request for an app.
 type requestCounter = func(app string, failed, limited bool)
 
-// Apply implements apps.Dialects.
-func (s *Set) Apply(list []terms.DialectApp) {
-	s.Pusher.apply(list)
-	s.Centrifugo.apply(list)
-	s.Outboxes.Apply(outboxesOf(list)) // last, so that rows find the namespaces of their app
+// Update implements apps.Dialects.
+func (s *Set) Update(list []terms.DialectApp) (affected []string) {
+	affected = s.Pusher.update(list)
+	s.Centrifugo.update(list)
+	s.Pusher.cfg.Gateway.AppCredentialsChanged(affected...)
+	s.updateOutboxes(list) // last, so that rows find the namespaces of their app
+	return affected
 }
 
 // ChannelSettings implements apps.Dialects.

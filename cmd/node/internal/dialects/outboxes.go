@@ -1,6 +1,9 @@
 package dialects
 
 import (
+	"maps"
+	"slices"
+
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/backend/outbox"
 )
@@ -16,6 +19,21 @@ func newOutboxes(c *Centrifugo) *outbox.Set {
 		Dial: c.env.Dial, Logger: c.env.Logger,
 		Ready: func() bool { return c.cfg.View.Standing().Known() == nil && c.cfg.Health.Unavailable() == "" },
 	})
+}
+
+// updateOutboxes restarts the consumers of changed apps. Only apps of the configuration have outboxes.
+func (s *Set) updateOutboxes(list []terms.DialectApp) {
+	changed := false
+	for _, app := range list {
+		_, had := s.withOutboxes[app.ID]
+		if delete(s.withOutboxes, app.ID); len(app.Outboxes) > 0 {
+			s.withOutboxes[app.ID] = app
+		}
+		changed = changed || had || len(app.Outboxes) > 0
+	}
+	if changed {
+		s.Outboxes.Apply(outboxesOf(slices.Collect(maps.Values(s.withOutboxes))))
+	}
 }
 
 // outboxesOf leaves out disabled apps, whose rows stay in their tables.

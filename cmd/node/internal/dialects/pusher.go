@@ -25,7 +25,7 @@ type Pusher struct {
 func newPusher(env *component.Env, cfg Config, count requestCounter) *Pusher {
 	p := &Pusher{env: env, cfg: cfg, count: count}
 	p.guard = publicguard.New(publicguard.Config{
-		Log: logadapter.GuardLog{Store: cfg.View.Store}, List: cfg.Gateway.Channels().List, Serving: cfg.View.Lease.CaughtUp, Now: cfg.View.Clock.Now, Logger: env.Logger,
+		Log: logadapter.GuardLog{Tables: cfg.View.Log}, List: cfg.Gateway.Channels().List, Serving: cfg.View.Lease.CaughtUp, Now: cfg.View.Clock.Now, Logger: env.Logger,
 	})
 	p.apps.Guard = p.guard
 	return p
@@ -37,12 +37,19 @@ func (p *Pusher) Serves(app string) bool { return p.apps.ByID(app) != nil }
 // Forget drops what is cached about a deleted app.
 func (p *Pusher) Forget(app string) { p.guard.Forget(app) }
 
-// apply passes the apps in effect to the dialect and its open connections.
-func (p *Pusher) apply(list []terms.DialectApp) {
-	for _, app := range p.apps.Replace(terms.PusherApps(list)) {
+// update passes changed apps to the dialect. It returns their IDs, and those of the apps that have gained or lost a key to them.
+func (p *Pusher) update(list []terms.DialectApp) (affected []string) {
+	var removed []string
+	for _, app := range list {
+		if app.Pusher == nil {
+			removed = append(removed, app.ID)
+		}
+	}
+	affected, ignored := p.apps.Update(terms.PusherApps(list), removed)
+	for _, app := range ignored {
 		p.env.Logger.Error("Pusher settings ignored: another app has the same key", "app", app.ID, "key", app.Key)
 	}
-	p.cfg.Gateway.CredentialsChanged()
+	return affected
 }
 
 // handler passes the requests that are not Pusher's to next.

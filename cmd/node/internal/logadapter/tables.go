@@ -14,7 +14,7 @@ import (
 	"innkeeper/transport/limits/enforcer"
 )
 
-// Tables is the partition log for features that store rows.
+// Tables implements tables.Log and protocol.Gate.
 type Tables struct{ *raftstore.Store }
 
 // Row returns a row as this node has applied it.
@@ -29,7 +29,12 @@ func (t Tables) Rows(table string) ([]tables.Row, uint64) {
 	return tableRows(rows), version
 }
 
-// ChangesAfter implements tables.Tables.
+// Scan implements tables.Log.
+func (t Tables) Scan(table string, r tables.Range) []tables.Row {
+	return tableRows(t.Store.Tables().Scan(table, r.Prefix, r.After, r.Limit))
+}
+
+// ChangesAfter implements tables.Log.
 func (t Tables) ChangesAfter(table string, after uint64) (tables.Changes, bool) {
 	written, removed, version, ok := t.Store.Tables().ChangesAfter(table, after)
 	return tables.Changes{Written: tableRows(written), Removed: removed, Version: version}, ok
@@ -101,7 +106,7 @@ func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
 	n := raftstore.Notice{Table: c.Table, Key: c.Key, Level: byte(c.Level), About: c.About, Apps: c.Apps, Text: c.Text}
 	switch {
 	case c.Text == "": // no app is notified
-	case c.Level == limits.Over:
+	case c.Level == limits.Exceeded:
 		n.Kind = event.LimitOver
 	default:
 		n.Kind = event.LimitNear

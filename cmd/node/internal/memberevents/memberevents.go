@@ -4,13 +4,11 @@ package memberevents
 import (
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"sync"
 	"sync/atomic"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/errcode"
@@ -26,63 +24,55 @@ type Log interface {
 // Switch knows which apps have member events. It is safe for concurrent use.
 type Switch struct {
 	Log Log
-	// Configured returns the apps of the configuration in force.
-	Configured func() []config.App
-	// WithRules returns the apps that have an enabled rule for member events.
-	WithRules func() []string
-	// Changed is called when the result of Enabled may have changed for some app.
-	Changed func()
+	// Wants reports whether the configuration or an enabled rule asks for an app's member events.
+	Wants func(app string) bool
+	// Activated is called when the cluster has reached the feature level of member events, if some app wants them.
+	Activated func()
 
-	refreshing sync.Mutex
-	wanted     atomic.Pointer[map[string]bool]
+	wanted sync.Map // app ID → nil
+	count  atomic.Int64
 }
 
-// Refresh reads the configuration and the rules again.
-func (s *Switch) Refresh() {
-	s.refreshing.Lock()
-	wanted := map[string]bool{}
-	for _, app := range s.Configured() {
-		if app.MemberEvents {
-			wanted[app.ID] = true
+// Refresh asks Wants again about some apps, and returns those whose result has changed. Calls must not overlap.
+func (s *Switch) Refresh(apps []string) (changed []string) {
+	for _, app := range apps {
+		switch wants := s.Wants(app); {
+		case wants == s.wants(app):
+			continue
+		case wants:
+			s.wanted.Store(app, nil)
+			s.count.Add(1)
+		default:
+			s.wanted.Delete(app)
+			s.count.Add(-1)
 		}
+		changed = append(changed, app)
 	}
-	for _, app := range s.WithRules() {
-		wanted[app] = true
-	}
-	changed := !maps.Equal(s.apps(), wanted)
-	s.wanted.Store(&wanted)
-	s.refreshing.Unlock()
-	if changed {
-		s.Changed()
-	}
+	return changed
 }
 
-func (s *Switch) apps() map[string]bool {
-	if wanted := s.wanted.Load(); wanted != nil {
-		return *wanted
-	}
-	return nil
+func (s *Switch) wants(app string) bool {
+	_, found := s.wanted.Load(app)
+	return found
 }
 
 // InUse reports whether any app wants member events.
-func (s *Switch) InUse() bool { return len(s.apps()) > 0 }
+func (s *Switch) InUse() bool { return s.count.Load() > 0 }
 
 // Enabled reports whether owners have to record an app's members. It never blocks.
-func (s *Switch) Enabled(app string) bool {
-	return s.apps()[app] && s.Log.Active(protocol.MemberEvents)
-}
+func (s *Switch) Enabled(app string) bool { return s.wants(app) && s.Log.Active(protocol.MemberEvents) }
 
 // Run enables member events when the cluster reaches their feature level. It returns then, or when ctx ends.
 func (s *Switch) Run(ctx context.Context) {
 	if s.Log.WaitActive(ctx, protocol.MemberEvents) == nil && s.InUse() {
-		s.Changed()
+		s.Activated()
 	}
 }
 
 // MemberEvents implements pull.MemberSource.
 func (s *Switch) MemberEvents(app string) error {
 	switch {
-	case !s.apps()[app]:
+	case !s.wants(app):
 		return errcode.Errorf(errcode.BadRequest,
 			"member events are off for app %q; set member_events: true for the app, or add a rule with the source channel.members", app)
 	case !s.Enabled(app):

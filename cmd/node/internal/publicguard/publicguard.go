@@ -10,13 +10,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 )
 
@@ -36,10 +35,9 @@ const (
 
 // Log is the part of the partition log that a Guard uses.
 type Log interface {
-	ReadIndex(ctx context.Context) error
-	Row(table, key string) (raftstore.Row, bool)
-	Put(ctx context.Context, p raftstore.Put) (uint64, error)
-	Events(after uint64, limit int) (first, last uint64, events []raftstore.Event, err error)
+	tables.Log
+	// EventsOf is raftstore.Events.Read.
+	EventsOf(app string, after uint64, limit int) (floor, last uint64, events []raftstore.Event)
 	OccupiedPage(asOf uint64, app, prefix string, after raftstore.Position, limit int) ([]raftstore.OccupiedItem, *raftstore.Position, error)
 }
 
@@ -63,6 +61,7 @@ type Guard struct {
 
 	mu        sync.Mutex
 	enabled   map[string]enabling
+	undecided []string // enabled apps that Run has not looked at
 	conflicts map[string]string
 }
 
@@ -74,38 +73,39 @@ type enabling struct {
 
 // New returns a Guard without apps.
 func New(cfg Config) *Guard {
-	return &Guard{cfg: cfg, wake: make(chan struct{}, 1), deciding: make(chan struct{}, 1)}
+	return &Guard{cfg: cfg, wake: make(chan struct{}, 1), deciding: make(chan struct{}, 1), enabled: map[string]enabling{}, conflicts: map[string]string{}}
 }
 
-// Watch sets the apps that are guarded.
-func (g *Guard) Watch(apps []string) {
+// Watch implements pusher.PublicGuard. It logs a warning if an app's settings have newly turned its public channels off.
+func (g *Guard) Watch(app string, guarded bool, conflict string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	next := make(map[string]enabling, len(apps))
-	for _, app := range apps {
-		e, known := g.enabled[app]
-		if !known {
-			e = enabling{g.cfg.Now().UnixMilli(), g.cfg.Serving()}
-		}
-		next[app] = e
+	if conflict != "" && g.conflicts[app] != conflict {
+		g.cfg.Logger.Warn(offWarning, "app", app, "reason", "pusher.public_channels "+conflict)
 	}
-	g.enabled = next
-	select {
-	case g.wake <- struct{}{}:
-	default:
+	if g.conflicts[app] = conflict; conflict == "" {
+		delete(g.conflicts, app)
+	}
+	if _, known := g.enabled[app]; !guarded {
+		delete(g.enabled, app)
+	} else if !known {
+		g.enabled[app], g.undecided = enabling{g.cfg.Now().UnixMilli(), g.cfg.Serving()}, append(g.undecided, app)
+		select {
+		case g.wake <- struct{}{}:
+		default:
+		}
 	}
 }
 
-// Conflicts logs a warning for each app whose settings have newly turned its public channels off.
-func (g *Guard) Conflicts(byApp map[string]string) {
+// nextUndecided removes and returns an app that is still guarded.
+func (g *Guard) nextUndecided() (app string, ok bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for app, conflict := range byApp {
-		if g.conflicts[app] != conflict {
-			g.cfg.Logger.Warn(offWarning, "app", app, "reason", "pusher.public_channels "+conflict)
-		}
+	for !ok && len(g.undecided) > 0 {
+		app, g.undecided = g.undecided[0], g.undecided[1:]
+		_, ok = g.enabled[app]
 	}
-	g.conflicts = byApp
+	return app, ok
 }
 
 // Run decides for each new app without waiting for its first Pusher client, until ctx ends.
@@ -118,12 +118,12 @@ func (g *Guard) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		g.mu.Lock()
-		apps := slices.Sorted(maps.Keys(g.enabled))
-		g.mu.Unlock()
 		retry = nil
-		for _, app := range apps {
+		for app, ok := g.nextUndecided(); ok; app, ok = g.nextUndecided() {
 			if _, err := g.InUse(ctx, app); err != nil {
+				g.mu.Lock()
+				g.undecided = append(g.undecided, app)
+				g.mu.Unlock()
 				retry = time.After(retryEvery)
 				break
 			}
@@ -185,9 +185,9 @@ func (g *Guard) decide(ctx context.Context, app string) (string, error) {
 	}
 	result, err := g.inspect(ctx, app)
 	if err == nil {
-		_, err = g.cfg.Log.Put(ctx, raftstore.Put{Table: Table, Key: app, Value: []byte(result), IfAbsent: true})
+		_, err = g.cfg.Log.Put(ctx, tables.Put{Table: Table, Key: app, Value: []byte(result), IfAbsent: true})
 	}
-	if errors.Is(err, raftstore.ErrExists) {
+	if errors.Is(err, tables.ErrExists) {
 		err = g.cfg.Log.ReadIndex(ctx)
 	}
 	if result, ok := g.stored(app); ok {
@@ -240,7 +240,7 @@ func (g *Guard) openWithoutSubscribers(ctx context.Context, app string) (string,
 type past struct {
 	active    bool   // it had channels
 	public    string // one of them in the namespace, or ""
-	truncated bool   // the log has discarded events
+	truncated bool   // the log has discarded events that may have been its own
 }
 
 func (p *past) note(channel string) {
@@ -252,24 +252,20 @@ func (p *past) note(channel string) {
 
 // readPast reads the retained events and the occupied channels.
 func readPast(log Log, app string, beforeMs int64) (p past, err error) {
-	var after, end uint64
-	for started := false; p.public == "" && (!started || after < end); started = true {
-		first, last, events, err := log.Events(after, pageSize)
-		if !started {
-			end = last
-		}
-		switch {
-		case errors.Is(err, raftstore.ErrCompacted):
-			p.truncated, after = true, first-1
-		case err != nil:
-			return p, err
-		}
+	floor, end, events := log.EventsOf(app, 0, pageSize)
+	for len(events) > 0 && p.public == "" {
 		for _, e := range events {
-			if after = e.Seq; e.App == app && e.TimeMs < beforeMs {
+			if e.TimeMs < beforeMs {
 				p.note(e.Channel)
 			}
 		}
+		after := events[len(events)-1].Seq
+		if after >= end {
+			break
+		}
+		floor, _, events = log.EventsOf(app, after, pageSize)
 	}
+	p.truncated = floor > 0
 	for next := new(raftstore.Position); next != nil && p.public == "" && p.truncated; {
 		var page []raftstore.OccupiedItem
 		if page, next, err = log.OccupiedPage(end, app, "", *next, pageSize); err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
 )
 
@@ -16,6 +17,7 @@ const enabledMs = 1000
 
 // fakeLog serves one event per page.
 type fakeLog struct {
+	tables.Log
 	discarded uint64 // number of events before the retained ones
 	events    []raftstore.Event
 	occupied  []raftstore.OccupiedItem
@@ -26,25 +28,22 @@ type fakeLog struct {
 
 func (l *fakeLog) ReadIndex(context.Context) error { return l.down }
 
-func (l *fakeLog) Row(_, key string) (raftstore.Row, bool) {
-	return raftstore.Row{Value: l.rows[key]}, l.rows[key] != nil
+func (l *fakeLog) Row(_, key string) (tables.Row, bool) {
+	return tables.Row{Value: l.rows[key]}, l.rows[key] != nil
 }
 
-func (l *fakeLog) Put(_ context.Context, p raftstore.Put) (uint64, error) {
+func (l *fakeLog) Put(_ context.Context, p tables.Put) (uint64, error) {
 	l.rows = map[string][]byte{p.Key: p.Value}
 	return 1, nil
 }
 
-func (l *fakeLog) Events(after uint64, _ int) (first, last uint64, events []raftstore.Event, err error) {
-	first, last = l.discarded+1, l.discarded+uint64(len(l.events))
-	if after < l.discarded {
-		return first, last, nil, raftstore.ErrCompacted
+func (l *fakeLog) EventsOf(app string, after uint64, _ int) (floor, last uint64, events []raftstore.Event) {
+	for i, e := range l.events {
+		if e.Seq = l.discarded + uint64(i) + 1; e.Seq > after && e.App == app && events == nil {
+			events = append(events, e)
+		}
 	}
-	if after < last {
-		events = append(events, l.events[after-l.discarded])
-		events[0].Seq = after + 1
-	}
-	return first, last, events, nil
+	return l.discarded, l.discarded + uint64(len(l.events)), events
 }
 
 func (l *fakeLog) OccupiedPage(uint64, string, string, raftstore.Position, int) ([]raftstore.OccupiedItem, *raftstore.Position, error) {
@@ -59,7 +58,7 @@ func (l *fakeLog) guard() *Guard {
 			return l.open, nil, nil
 		},
 	})
-	g.Watch([]string{"shop"})
+	g.Watch("shop", true, "")
 	return g
 }
 

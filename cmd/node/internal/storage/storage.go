@@ -85,7 +85,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Space: s.diskSpace, Probe: s.probeDisk, Logger: env.Logger,
 		Impairments: []func() diskhealth.Impairment{s.stalls, cfg.Memory},
 	})
-	view.Follow(tables.Handler{Table: stored.TableInUse, Apply: s.Messages.ApplyInUse})
+	view.Follow(tables.Handler{Table: stored.TableInUse, Update: s.Messages.ApplyInUse})
 	view.Cluster.HandleRequest(protocol.KindStored, s.answer)
 	view.Cluster.HandleRequest(protocol.KindDisk, func(ctx context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return s.Disk.Answer(ctx, from.Node, request)

@@ -16,7 +16,7 @@ import (
 // the control API. An app that is not in a file has only its ID and those sections.
 type DialectApp struct {
 	config.App
-	Disabled, Deleting bool
+	InFile, Disabled, Deleting bool
 	// PublicConflict is config.PublicChannelsConflict of the app, including the namespaces and keys in the partition log.
 	PublicConflict string
 }
@@ -26,7 +26,7 @@ type DialectApp struct {
 func DialectApps(file []config.App, stored map[string]auth.App) (apps []DialectApp, err error) {
 	positions := make(map[string]int, len(file))
 	for i, app := range file {
-		apps, positions[app.ID] = append(apps, DialectApp{App: app}), i
+		apps, positions[app.ID] = append(apps, DialectApp{App: app, InFile: true}), i
 	}
 	for _, id := range slices.Sorted(maps.Keys(stored)) {
 		i, inFile := positions[id]
@@ -49,6 +49,12 @@ func DialectApps(file []config.App, stored map[string]auth.App) (apps []DialectA
 	return apps, err
 }
 
+// DialectAppOf is DialectApps for one app. stored is empty if the partition log does not have the app.
+func DialectAppOf(file AppIndex, id string, stored auth.App) (DialectApp, error) {
+	apps, err := DialectApps(file.Only(id), map[string]auth.App{id: stored})
+	return apps[0], err
+}
+
 // withStoredParts adds the names of the namespaces, and the valid keys, that were created through the control API.
 func withStoredParts(app config.App, stored auth.App) config.App {
 	app.Namespaces, app.Keys = slices.Clip(app.Namespaces), slices.Clip(app.Keys)
@@ -66,8 +72,8 @@ func withStoredParts(app config.App, stored auth.App) config.App {
 
 // Conflict implements provision.Schema.
 func (s Schema) Conflict(app *auth.App) *control.Problem {
-	merged, _ := DialectApps(s.Apps.Only(app.ID), map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
-	if conflict := merged[0].PublicConflict; conflict != "" {
+	merged, _ := DialectAppOf(s.Apps, app.ID, *app) // A section that cannot be decoded is not served.
+	if conflict := merged.PublicConflict; conflict != "" {
 		return &control.Problem{Field: "pusher.public_channels", Message: conflict}
 	}
 	return nil
@@ -88,8 +94,9 @@ func setDialect(app *config.App, name string, record json.RawMessage) error {
 
 // DialectSchema validates the dialect sections that operators set through the control API. It implements provision.DialectSchema.
 type DialectSchema struct {
-	File   []config.App
-	Stored func() map[string]auth.App
+	File     AppIndex
+	Stored   func(id string) (auth.App, bool)
+	InEffect *DialectIndex
 }
 
 // Names lists the dialects.
@@ -97,10 +104,8 @@ func (DialectSchema) Names() []string { return config.Dialects() }
 
 // InFile returns the section that the configuration defines, without its secrets, or nil.
 func (s DialectSchema) InFile(app, name string) map[string]any {
-	for i := range s.File {
-		if s.File[i].ID == app {
-			return s.File[i].ShowDialect(name)
-		}
+	if inFile := s.File[app]; inFile != nil {
+		return inFile.ShowDialect(name)
 	}
 	return nil
 }
@@ -114,20 +119,11 @@ func (DialectSchema) Show(name string, record json.RawMessage) (map[string]any, 
 
 // Check validates a section, including conflicts with the other apps.
 func (s DialectSchema) Check(id, name string, section map[string]any) []control.Problem {
-	stored := s.Stored()
-	all, _ := DialectApps(s.File, stored) // A section that cannot be decoded is not served, so it conflicts with nothing.
-	app := config.App{ID: id}
-	var others []config.App
-	for _, other := range all {
-		if other.ID == id {
-			app = other.App
-		} else {
-			others = append(others, other.App)
-		}
-	}
-	app = withStoredParts(app, stored[id])
+	stored, _ := s.Stored(id)
+	merged, _ := DialectAppOf(s.File, id, stored) // A section that cannot be decoded is not served, so it conflicts with nothing.
+	app := withStoredParts(merged.App, stored)
 	if problems := app.SetDialect(name, section); len(problems) > 0 {
 		return Problems(problems)
 	}
-	return Problems(config.CheckDialect(app, others, name))
+	return Problems(config.CheckDialect(app, s.InEffect.Rivals(app), name))
 }

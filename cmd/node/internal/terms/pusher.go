@@ -26,7 +26,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 			continue
 		}
 		app := pusher.App{
-			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, PreviousSecret: p.PreviousSecret, Disabled: a.Disabled || a.Deleting,
+			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, PreviousSecret: p.PreviousSecret, Disabled: a.Disabled || a.Deleting, InFile: a.InFile,
 			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
 			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins,
@@ -118,8 +118,8 @@ func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS)
 
 // DialectRules describes the rules of an app's Pusher webhooks for the control API.
 func (s Schema) DialectRules(app *auth.App) (parts []provision.Part) {
-	merged, _ := DialectApps(s.Apps.Only(app.ID), map[string]auth.App{app.ID: *app}) // A section that cannot be decoded is not served.
-	p := merged[0].Pusher
+	merged, _ := DialectAppOf(s.Apps, app.ID, *app) // A section that cannot be decoded is not served.
+	p := merged.Pusher
 	if p == nil {
 		return nil
 	}

@@ -17,35 +17,42 @@ import (
 // applied to the whole cluster may name files that only other nodes have. The error says which; the rules are whole all the same, and
 // requests of those that lack a file fail with its reason. read is config.TLS.Config, or knows what that read before.
 func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	for a, app := range apps {
-		for i, r := range app.Rules {
-			t := r.Target
-			secure, err := read(t.TLS)
-			if err != nil {
-				err = fmt.Errorf("apps[%d].rules[%d].target.tls.%w", a, i, err)
-				secure, unread = closed(err), errors.Join(unread, err)
-			}
-			out := dispatch.Rule{
-				ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
-				Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
-				ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(), Hook: r.BeforePublish.Policy(),
-			}
-			if out.Format == dispatch.Ably {
-				out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
-				out.Ably.Encoding, _ = wire.ParseFormat(t.Encoding)
-				out.Ably.KeyName, out.Ably.KeySecret = apps[a].SigningKey(&t)
-			}
-			if r.Channels != "" {
-				out.Channels = regexp.MustCompile(r.Channels)
-			}
-			if t.Linger != nil {
-				// Stored rules have their defaults filled in, so only the value can tell the default from a choice.
-				if out.Linger = *t.Linger; out.Linger == 0 || out.Linger == config.DefaultLinger && !dispatch.OnEveryNode(r.Source) {
-					out.Linger = -1 // none, where zero is the dispatcher's default
-				}
-			}
-			rules = append(rules, out)
+	for a := range apps {
+		list, err := AppRules(&apps[a], fmt.Sprintf("apps[%d]", a), read)
+		rules, unread = append(rules, list...), errors.Join(unread, err)
+	}
+	return rules, unread
+}
+
+// AppRules is Rules for one app, which errors call name.
+func AppRules(app *config.App, name string, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+	for i, r := range app.Rules {
+		t := r.Target
+		secure, err := read(t.TLS)
+		if err != nil {
+			err = fmt.Errorf("%s.rules[%d].target.tls.%w", name, i, err)
+			secure, unread = closed(err), errors.Join(unread, err)
 		}
+		out := dispatch.Rule{
+			ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
+			Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
+			ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(), Hook: r.BeforePublish.Policy(),
+		}
+		if out.Format == dispatch.Ably {
+			out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
+			out.Ably.Encoding, _ = wire.ParseFormat(t.Encoding)
+			out.Ably.KeyName, out.Ably.KeySecret = app.SigningKey(&t)
+		}
+		if r.Channels != "" {
+			out.Channels = regexp.MustCompile(r.Channels)
+		}
+		if t.Linger != nil {
+			// Stored rules have their defaults filled in, so only the value can tell the default from a choice.
+			if out.Linger = *t.Linger; out.Linger == 0 || out.Linger == config.DefaultLinger && !dispatch.OnEveryNode(r.Source) {
+				out.Linger = -1 // none, where zero is the dispatcher's default
+			}
+		}
+		rules = append(rules, out)
 	}
 	return rules, unread
 }

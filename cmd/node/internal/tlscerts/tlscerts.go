@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -243,8 +244,10 @@ func (c Set) StartACME(env *component.Env, view *clusterview.View, group *compon
 		Settings: c.issuance, Log: view.Log, Node: env.NodeID, Members: view.LiveCore, Spread: view.Tables.Spread,
 		Dial: egress.Trusted(env.Dial), Clock: view.Clock, Logger: env.Logger,
 	})
-	view.Follow(tables.Handler{Table: issuance.Table, Apply: func(rows []tables.Row) {
-		c.issued.Apply(rows)
+	var rows tables.Copy[tables.Row]
+	view.Follow(tables.Handler{Table: issuance.Table, Update: func(changes tables.Changes) {
+		rows.Update(changes, func(row tables.Row) (tables.Row, bool) { return row, true })
+		c.issued.Apply(slices.Collect(rows.Values()))
 		orderer.Changed()
 	}})
 	onLease(c.issued.CaughtUp)

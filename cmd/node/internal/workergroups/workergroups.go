@@ -37,7 +37,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 	view := cfg.View
 	s := work.New(work.Config{
 		Features: view.Log,
-		Log:      view.Store.Workers(), Keys: cfg.Keys, Gates: cfg.Gateway.Admission().Gates, Mirror: env.Config.Node.IsGateway(),
+		Log:      view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 		Exchange: cfg.Server.Exchange,

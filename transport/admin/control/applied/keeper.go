@@ -25,14 +25,6 @@ const (
 	renewed  = 24 * time.Hour
 )
 
-// Log is what a Keeper needs of the partition log.
-type Log interface {
-	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
-	Rows(table string) ([]tables.Row, uint64)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-}
-
 // File is the configuration file of this node.
 type File struct {
 	Digest string // of its apps; "" for a file without apps
@@ -47,7 +39,7 @@ func (f File) entries() entries {
 
 // Config is what a Keeper is made of.
 type Config struct {
-	Log  Log
+	Log  tables.Log
 	Node string // id of this node
 	Name string // of this node, for people
 	File func() File

@@ -42,7 +42,7 @@ type shownApp struct {
 }
 
 func (s *Service) show(file *App, app *auth.App) shownApp {
-	return showIn(s.c.Apps.Accounts()(app.ID), file != nil, app)
+	return showIn(s.c.Apps.AccountOf(app.ID), file != nil, app)
 }
 
 func showIn(account string, configured bool, app *auth.App) shownApp {
@@ -61,7 +61,6 @@ func showIn(account string, configured bool, app *auth.App) shownApp {
 
 func (s *Service) apps() ([]shownApp, error) {
 	list, ids := []shownApp{}, s.c.Apps.IDs()
-	account := s.c.Apps.Accounts()
 	for _, id := range ids {
 		configured := s.c.IsConfigured(id)
 		app, _, err := s.lookInLog(id, configured)
@@ -71,7 +70,7 @@ func (s *Service) apps() ([]shownApp, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, showIn(account(id), configured, &app))
+		list = append(list, showIn(s.c.Apps.AccountOf(id), configured, &app))
 	}
 	return list, nil
 }

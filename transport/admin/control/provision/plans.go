@@ -15,29 +15,18 @@ type shownPlan struct {
 	UsedBy []limits.Scope `json:"usedBy"`
 }
 
-// planUsers returns the scopes that refer to each plan.
-func (s *Service) planUsers() map[string][]limits.Scope {
-	users := map[string][]limits.Scope{}
-	for _, scope := range s.c.Limits.Scopes() {
-		if entry, _, err := s.c.Limits.Entry(scope); err == nil && entry.Plan != "" {
-			users[entry.Plan] = append(users[entry.Plan], scope)
-		}
-	}
-	return users
-}
-
-func (s *Service) showPlan(id string, users map[string][]limits.Scope) (shownPlan, error) {
+func (s *Service) showPlan(id string) (shownPlan, error) {
 	entry, version, err := s.c.Limits.Entry(limits.PlanScope(id))
 	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
 		err = control.NotFound("plan", id)
 	}
-	return shownPlan{id, entry.Own, append([]limits.Scope{}, users[id]...)}, err
+	return shownPlan{id, entry.Own, append([]limits.Scope{}, s.c.Limits.PlanUsers(id)...)}, err
 }
 
 func (s *Service) listPlans(*control.Request) (any, error) {
-	list, users := []shownPlan{}, s.planUsers()
+	list := []shownPlan{}
 	for _, plan := range s.c.Limits.Plans() {
-		shown, err := s.showPlan(plan.ID(), users)
+		shown, err := s.showPlan(plan.ID())
 		if err != nil {
 			return nil, err
 		}
@@ -47,7 +36,7 @@ func (s *Service) listPlans(*control.Request) (any, error) {
 }
 
 func (s *Service) getPlan(r *control.Request) (any, error) {
-	return s.showPlan(r.Path("plan"), s.planUsers())
+	return s.showPlan(r.Path("plan"))
 }
 
 func (s *Service) createPlan(r *control.Request) (any, error) {
@@ -86,7 +75,7 @@ func (s *Service) patchPlan(r *control.Request, id string, change map[string]any
 	}); err != nil {
 		return shownPlan{}, err
 	}
-	shown, err := s.showPlan(id, s.planUsers())
+	shown, err := s.showPlan(id)
 	for _, scope := range shown.UsedBy {
 		var set limits.Set
 		if err == nil {
@@ -103,7 +92,7 @@ func (s *Service) deletePlan(r *control.Request) (any, error) {
 	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
 		return nil, err
 	}
-	plan, err := s.showPlan(r.Path("plan"), s.planUsers())
+	plan, err := s.showPlan(r.Path("plan"))
 	if err != nil {
 		return nil, err
 	}

@@ -31,13 +31,8 @@ import (
 
 // Log is what a Service needs of the partition log.
 type Log interface {
-	Row(table, key string) (tables.Row, bool)
-	// Swap writes or removes a row that has not changed since version was; 0: that does not exist.
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-	ReadIndex(context.Context) error // returns when this node has applied what was committed before the call
-	LastSeq() uint64                 // of the events
+	tables.Log
+	LastSeq() uint64 // of the events
 	// RuleProgress returns a rule's committed cursor, and the seq up to which it has no event left to send. Cursors do not move for the
 	// events of other apps, so only done can be compared with LastSeq.
 	RuleProgress(app, rule string) (cursor, done uint64, ok bool)
@@ -46,7 +41,7 @@ type Log interface {
 // Apps are the apps that the node has applied.
 type Apps interface {
 	IDs() []string
-	Accounts() func(app string) string
+	AccountOf(app string) string
 }
 
 // Limits are the limits as the node applies them.
@@ -54,6 +49,7 @@ type Limits interface {
 	Scopes() []limits.Scope
 	Read(limits.Scope) (set limits.Set, version uint64, err error)
 	Plans() []limits.Scope
+	PlanUsers(plan string) []limits.Scope
 	Entry(limits.Scope) (entry limits.Entry, version uint64, err error)
 	Stored(limits.Scope) (entry limits.Entry, version uint64, err error)
 	InFile(limits.Scope) (entry limits.Entry, ok bool)

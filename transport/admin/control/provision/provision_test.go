@@ -41,8 +41,7 @@ func (l *eventful) RuleProgress(app, rule string) (cursor, done uint64, ok bool)
 
 // apps are those of the log, and demo of the configuration. They count who asks for the accounts of all of them.
 type apps struct {
-	log   *eventful
-	asked *int
+	log *eventful
 }
 
 func (a apps) IDs() []string {
@@ -55,15 +54,13 @@ func (a apps) IDs() []string {
 	return slices.Compact(ids)
 }
 
-func (a apps) Accounts() func(string) string {
-	*a.asked++
-	return func(string) string { return "acme" }
-}
+func (apps) AccountOf(string) string { return "acme" }
 
 // noLimits are limits that nobody reached.
 type noLimits struct{ log *eventful }
 
 func (noLimits) Scopes() []limits.Scope                    { return nil }
+func (noLimits) PlanUsers(string) []limits.Scope           { return nil }
 func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
 
@@ -137,10 +134,9 @@ func (noStats) Find(meter.Query) ([]meter.Entry, bool, error) { return nil, fals
 
 // world is the control API on a log in memory.
 type world struct {
-	t     *testing.T
-	log   *eventful
-	api   http.Handler
-	asked *int // see apps
+	t   *testing.T
+	log *eventful
+	api http.Handler
 }
 
 // noData is a cluster on which apps own nothing but their rows.
@@ -152,9 +148,9 @@ func (noData) Begin(context.Context, string, func() (string, error)) error { ret
 func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { return nil, nil }
 
 func newWorld(t *testing.T) *world {
-	log, asked := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}, new(int)
+	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	s := provision.New(provision.Config{
-		Log: log, Apps: apps{log, asked}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
+		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
 		Features:     new(protocoltest.Gate),
 		Blocks:       provision.Blocks{List: auth.NewKeys(nil).Blocks},
 		IsConfigured: func(id string) bool { return id == "demo" },
@@ -180,7 +176,7 @@ func newWorld(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &world{t, log, api, asked}
+	return &world{t, log, api}
 }
 
 // ask sends a request and returns the answer, whose status must be as expected.
@@ -232,15 +228,13 @@ func TestAppFromBeginningToEnd(t *testing.T) {
 	}
 }
 
-// The time that a list takes grows with the number of apps, and not with its square.
-func TestListLooksAtAllAccountsOnce(t *testing.T) {
+func TestListsNameTheAccount(t *testing.T) {
 	w := newWorld(t)
 	w.ask("POST", "/accounts/acme/apps", `{"id":"blog"}`, 201)
 	w.ask("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201)
 	for _, path := range []string{"/apps", "/accounts/acme/apps"} {
-		*w.asked = 0
-		if text := w.ask("GET", path, "", 200); *w.asked != 1 || strings.Count(text, `"accountId": "acme"`) != 3 {
-			t.Errorf("%s asks %d times for all accounts: %s", path, *w.asked, text)
+		if text := w.ask("GET", path, "", 200); strings.Count(text, `"accountId": "acme"`) != 3 {
+			t.Errorf("%s lists %s", path, text)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (s *Service) beginRemoval(ctx context.Context, id string, was uint64) error
 		if _, version, _ := s.row(id); version != was {
 			return "", control.Conflict("app %q was changed concurrently; review it and try again", id)
 		}
-		return s.c.Apps.Accounts()(id), nil
+		return s.c.Apps.AccountOf(id), nil
 	})
 	if errors.Is(err, tenancy.ErrUnsupported) {
 		s.c.Logger.Warn("a deleted app keeps its data; after the upgrade, remove the data with: innkeeper apps purge APP", "app", id, "err", err)
@@ -62,7 +62,7 @@ func (s *Service) purgeApp(r *control.Request) (any, error) {
 		if err == nil && version > 0 && (app.Managed || !app.Extends) {
 			err = control.Conflict("app %q exists; delete it, together with its data, with: innkeeper apps delete %[1]s", id)
 		}
-		return s.c.Apps.Accounts()(id), err
+		return s.c.Apps.AccountOf(id), err
 	})
 	if errors.Is(err, tenancy.ErrUnsupported) {
 		return nil, control.Conflict("%v", err)

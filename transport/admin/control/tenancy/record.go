@@ -95,15 +95,10 @@ func decode(row tables.Row) (Record, error) {
 	return r, nil
 }
 
-// Records is a node's copy of Table. The zero value is empty. It is safe for concurrent use, but calls of Apply and Update must not overlap.
+// Records is a node's copy of Table. The zero value is empty. It is safe for concurrent use, but calls of Update must not overlap.
 type Records struct {
 	all      sync.Map                 // app ID → Record
 	reserved atomic.Pointer[[]string] // in order; immutable
-}
-
-// Apply replaces all records, and reports whether the reservations have changed.
-func (rs *Records) Apply(rows []tables.Row) (changed bool) {
-	return len(rs.Update(tables.Changes{Written: rows, Complete: true})) > 0
 }
 
 // Update applies changes of Table, and returns the app IDs whose reservations have changed. It skips rows that cannot be decoded; every

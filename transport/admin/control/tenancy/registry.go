@@ -34,21 +34,11 @@ type Removal struct {
 	Fence func() error
 }
 
-// Log is the part of the partition log that this package uses.
-type Log interface {
-	ReadIndex(context.Context) error
-	Row(table, key string) (tables.Row, bool)
-	Rows(table string) ([]tables.Row, uint64)
-	Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (version uint64, err error)
-}
-
 // concurrentDeletes is how many rows are deleted at a time, so that they share commits.
 const concurrentDeletes = 64
 
-// DeleteRows deletes the rows of a table that owned selects. A row that changes meanwhile stays, and causes an error.
-func (r Removal) DeleteRows(ctx context.Context, log Log, table string, owned func(tables.Row) bool) error {
-	rows, _ := log.Rows(table)
-	rows = slices.DeleteFunc(rows, func(row tables.Row) bool { return !owned(row) })
+// DeleteRows deletes rows that have just been read. A row that has changed since then stays, and causes an error.
+func (r Removal) DeleteRows(ctx context.Context, log tables.Log, table string, rows []tables.Row) error {
 	if err := r.Fence(); err != nil {
 		return err
 	}

@@ -34,7 +34,7 @@ type Activity struct {
 
 // Config holds the dependencies of a Service.
 type Config struct {
-	Log     Log
+	Log     tables.Log
 	Records *Records
 	// Stores is the registry. The first one must be the app's definition, whose removal disconnects the clients. The others are removed when
 	// Survey finds no more activity.

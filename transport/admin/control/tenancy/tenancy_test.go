@@ -85,7 +85,7 @@ func (w *world) locked(f func()) {
 }
 
 func (w *world) deleteData(ctx context.Context, r Removal) error {
-	return r.DeleteRows(ctx, w.log, "data", func(row tables.Row) bool { return row.Key == r.App })
+	return r.DeleteRows(ctx, w.log, "data", w.log.Scan("data", tables.Range{Prefix: r.App}))
 }
 
 func (w *world) hasData() bool {
@@ -118,7 +118,7 @@ func newWorld(t *testing.T) *world {
 		Spread:       func(context.Context, string, uint64) error { return nil },
 		Leads: func() bool {
 			rows, _ := w.log.Rows(Table)
-			records.Apply(rows)
+			records.Update(tables.Changes{Written: rows, Complete: true})
 			return true
 		},
 	})

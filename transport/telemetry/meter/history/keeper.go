@@ -29,14 +29,6 @@ const (
 	writers      = 16 // rows on their way to the log at once
 )
 
-// Log is the part of the partition log that a Keeper uses.
-type Log interface {
-	Rows(table string) (rows []tables.Row, version uint64)
-	TableVersion(table string) uint64
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Cluster is what a Keeper needs to know about the members.
 type Cluster interface {
 	Leads() bool
@@ -49,7 +41,7 @@ type Cluster interface {
 
 // Config configures a Keeper.
 type Config struct {
-	Log       Log
+	Log       tables.Log
 	Cluster   Cluster
 	Features  protocol.Gate
 	Dir       string // "" on a node without a disk; blocks then stay in the log

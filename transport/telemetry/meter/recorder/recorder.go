@@ -23,14 +23,6 @@ import (
 	"innkeeper/transport/telemetry/meter/history"
 )
 
-// Log is what a Recorder needs of the partition log.
-type Log interface {
-	Rows(table string) (rows []tables.Row, version uint64)
-	TableVersion(table string) uint64
-	Put(context.Context, tables.Put) (version uint64, err error)
-	Delete(ctx context.Context, table, key string) (version uint64, err error)
-}
-
 // Cluster is what a Recorder needs to know about the members.
 type Cluster interface {
 	Self() tables.Member
@@ -56,7 +48,7 @@ type Gateway interface {
 
 // Config is what a Recorder is made of.
 type Config struct {
-	Log     Log
+	Log     tables.Log
 	Cluster Cluster
 	// Host and Gateway are called once Run was.
 	Host    func() Host
@@ -110,7 +102,7 @@ func New(c Config) *Recorder {
 }
 
 // archiveLog is the partition log as an archive reads it.
-type archiveLog struct{ Log }
+type archiveLog struct{ tables.Log }
 
 // Rows implements meter.Log.
 func (l archiveLog) Rows(table string) ([]meter.Stored, uint64) {
@@ -232,6 +224,13 @@ func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.board.Apps(), r.board.Complete()
+}
+
+// OpenChannels returns the channels of Open for one app.
+func (r *Recorder) OpenChannels(app string) (n int64, whole bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.board.Channels(app), r.board.Complete()
 }
 
 // Month returns the counters of a series in the current month, which began at startMs. On the leader they include the last second;

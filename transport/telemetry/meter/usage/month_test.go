@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"math"
@@ -169,11 +170,13 @@ func (c *cluster) start(index int) {
 		Features: new(protocoltest.Gate),
 		Log:      c, Cluster: n, Logger: silent, Open: n.recorder.Open, Month: n.recorder.Month, Changed: func() {},
 		AskLeader: func(context.Context, string, []byte) ([]byte, error) { return []byte("{}"), nil },
-		Apps:      func() []string { return slices.Sorted(maps.Keys(accounts)) }, Accounts: func() func(string) string { return account },
+		AccountOf: account, AppsOf: func(id string) iter.Seq[string] {
+			return slices.Values(slices.DeleteFunc(slices.Sorted(maps.Keys(accounts)), func(app string) bool { return account(app) != id }))
+		},
 	})
-	n.follower = tables.NewFollower(tables.FollowerConfig{Tables: c, Changed: func() {}, Handlers: []tables.Handler{
-		{Table: enforcer.Table, Apply: n.enforcer.Apply},
-		{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Apply: n.enforcer.ApplyLevels},
+	n.follower = tables.NewFollower(tables.FollowerConfig{Tables: c, Handlers: []tables.Handler{
+		{Table: enforcer.Table, Update: n.enforcer.Update},
+		{Table: enforcer.TableLevels, After: []string{enforcer.Table}, Update: n.enforcer.UpdateLevels},
 	}})
 	n.follower.Update()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -263,10 +266,10 @@ func (m *month) second(busy bool) {
 // publish returns how many messages a node has accepted, and checks its answer against the independent count.
 func (m *month) publish(n *node, app string, scopes []string, at time.Time) uint64 {
 	messages := 1 + m.random.Uint64N(9)
-	refusal := n.enforcer.Gates.Of(app).Spend(limits.MessageRate, int(messages))
+	refusal := n.enforcer.Limiters.Of(app).Spend(limits.MessageRate, int(messages))
 	over := int64(math.MaxInt64)
 	for _, scope := range scopes {
-		for _, of := range []time.Time{at, at.Add(-2 * time.Second)} { // the gates take a moment to open in a new month
+		for _, of := range []time.Time{at, at.Add(-2 * time.Second)} { // the limiters take a moment to open in a new month
 			if c := m.count(of, scope); c.overAt != 0 && (of == at || refusal != nil) {
 				over = min(over, c.overAt)
 			}

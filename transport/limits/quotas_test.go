@@ -10,18 +10,18 @@ import (
 // A limit is set on all nodes at once, nearly: what a leader that has not heard of it gives is not taken, and what it says
 // of a higher one refuses nobody.
 func TestGrantUnderAnotherLimit(t *testing.T) {
-	g := gated(map[Scope]Set{townKey.Scope: {Channels: {Hard: 2}}})
+	g := limited(map[Scope]Set{channelsOfA.Scope: {Channels: {Hard: 2}}})
 	open := int64(0)
-	p := NewPurse(g, func(Name, Scope, func(string) bool) int64 { return open }, func() {})
-	known, l := int64(0), NewLedger()
+	p := NewQuotas(g, func(Name, string) int64 { return open }, func() {})
+	known, l := int64(0), NewLeader()
 	c := Cluster{Live: []string{"x"}, Hard: func(Key) int64 { return known }, Open: func(Key) int64 { return 0 }}
-	var verdicts []Verdict
+	var verdicts []Decision
 	sync := func() {
-		holds, _ := p.Begin()
-		p.End(time.Time{}, l.Sync("x", holds, c))
+		r, _ := p.Begin(ReportOptions{})
+		p.End(time.Time{}, l.Handle(time.Time{}, "x", r, c))
 	}
 	for range 4 {
-		p.Ask(time.Now(), Channels, "a", func(v Verdict, _ Scope) { verdicts = append(verdicts, v) })
+		p.Acquire(time.Now(), Channels, "a", func(v Decision, _ Scope) { verdicts = append(verdicts, v) })
 	}
 	for _, known = range []int64{0, 1, 100} {
 		if sync(); len(verdicts) > 0 {
@@ -29,7 +29,7 @@ func TestGrantUnderAnotherLimit(t *testing.T) {
 		}
 	}
 	known = 2
-	if sync(); len(verdicts) != 4 || verdicts[0] != Granted || verdicts[1] != Granted || verdicts[2] != Full || verdicts[3] != Full {
+	if sync(); len(verdicts) != 4 || verdicts[0] != Granted || verdicts[1] != Granted || verdicts[2] != Exhausted || verdicts[3] != Exhausted {
 		t.Fatalf("4 want to open, 2 may, and they hear %v", verdicts)
 	}
 }
@@ -37,19 +37,19 @@ func TestGrantUnderAnotherLimit(t *testing.T) {
 // Whoever looks while channels open sees each of them once: as leave, or as open.
 func TestWhatOpensCountsOnce(t *testing.T) {
 	const hard = 200
-	g := gated(map[Scope]Set{townKey.Scope: {Channels: {Hard: hard}}})
+	g := limited(map[Scope]Set{channelsOfA.Scope: {Channels: {Hard: hard}}})
 	var open atomic.Int64
-	p := NewPurse(g, func(Name, Scope, func(string) bool) int64 { return open.Load() }, func() {})
-	l := NewLedger()
+	p := NewQuotas(g, func(Name, string) int64 { return open.Load() }, func() {})
+	l := NewLeader()
 	c := Cluster{Live: []string{"x"}, Hard: func(Key) int64 { return hard }, Open: func(Key) int64 { return 0 }}
 	var asking sync.WaitGroup
 	for range 4 {
 		asking.Go(func() {
 			for range hard {
-				answer := make(chan Verdict, 1)
-				p.Ask(time.Now(), Channels, "a", func(v Verdict, _ Scope) { answer <- v })
+				answer := make(chan Decision, 1)
+				p.Acquire(time.Now(), Channels, "a", func(v Decision, _ Scope) { answer <- v })
 				if <-answer == Granted {
-					p.Settle(Channels, "a", func() { open.Add(1) })
+					p.Commit(Channels, "a", func() { open.Add(1) })
 				}
 			}
 		})
@@ -57,11 +57,11 @@ func TestWhatOpensCountsOnce(t *testing.T) {
 	done := make(chan struct{})
 	go func() { defer close(done); asking.Wait() }()
 	for {
-		holds, _ := p.Begin()
-		if len(holds) != 1 || holds[0].Used > hard {
-			t.Fatalf("with a limit of %d the node holds %+v", hard, holds)
+		r, _ := p.Begin(ReportOptions{})
+		if len(r.Usage) != 1 || r.Usage[0].Used > hard {
+			t.Fatalf("with a limit of %d the node holds %+v", hard, r.Usage)
 		}
-		p.End(time.Now(), l.Sync("x", holds, c))
+		p.End(time.Now(), l.Handle(time.Now(), "x", r, c))
 		select {
 		case <-done:
 			if open.Load() != hard {

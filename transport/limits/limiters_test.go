@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// gated are gates with limits of app a, app b and their account.
-func gated(sets map[Scope]Set) *Gates {
-	g := NewGates()
+// limited are limiters with limits of app a, app b and their account.
+func limited(sets map[Scope]Set) *Limiters {
+	g := NewLimiters()
 	g.Set(Config{Sets: sets, Account: func(string) string { return "acc" }})
 	return g
 }
@@ -16,13 +16,13 @@ func gated(sets map[Scope]Set) *Gates {
 // What was refused counts for whose limit it was, and for nobody else's.
 func TestRefusalsAreOfTheScopeThatRefuses(t *testing.T) {
 	app, other, account := AppScope("a"), AppScope("b"), AccountScope("acc")
-	g := gated(map[Scope]Set{
+	g := limited(map[Scope]Set{
 		app:     {MessageRate: {Hard: 2}, ConnectionInRate: {Hard: 10}, MessageSize: {Hard: 2000}},
 		account: {MessageRate: {Hard: 5}, ConnectionInRate: {Hard: 7}, MessageSize: {Hard: 3000}},
 	})
 	a, b := g.Of("a"), g.Of("b")
 	for i, step := range []struct {
-		gate *Gate
+		gate *Limiter
 		n    int
 		want Scope // that refuses; "" for none
 	}{
@@ -51,13 +51,13 @@ func TestRefusalsAreOfTheScopeThatRefuses(t *testing.T) {
 
 	// The leader adds up what is new, of each boot.
 	l := NewLeader()
-	c := Cluster{Live: []string{"x", "y"}, Hard: func(k Key) int64 { return g.Hard(k.Scope, k.Name) }, Open: func(Key) int64 { return 0 }}
-	l.Sync(time.Time{}, "x", &Sync{Refused: g.Refusals()}, c)
+	c := Cluster{Live: []string{"x", "y"}, Hard: func(k Key) int64 { return g.Limit(k).Hard }, Open: func(Key) int64 { return 0 }}
+	l.Handle(time.Time{}, "x", &Report{Refused: g.Refusals()}, c)
 	if fresh := l.Refusals(); fresh[app][MessageRate] != 0 {
 		t.Errorf("what was refused before it was heard counts: %v", fresh)
 	}
 	a.Spend(MessageRate, 1)
-	l.Sync(time.Time{}, "x", &Sync{Refused: g.Refusals()}, c)
+	l.Handle(time.Time{}, "x", &Report{Refused: g.Refusals()}, c)
 	if fresh := l.Refusals(); fresh[app][MessageRate] != 1 || fresh[account][MessageRate] != 0 {
 		t.Errorf("of the app one is new: %v", fresh)
 	}
@@ -68,9 +68,9 @@ func TestRateThatIsOnlyWatched(t *testing.T) {
 	key := Key{AppScope("a"), MessageRate}
 	l, now := NewLeader(), time.Unix(1_000_000, 0)
 	c := Cluster{Live: []string{"x", "y"}, Hard: func(Key) int64 { return 0 }, Open: func(Key) int64 { return 0 }}
-	nodes := map[string]*Gates{}
+	nodes := map[string]*Limiters{}
 	for _, boot := range c.Live {
-		nodes[boot] = gated(map[Scope]Set{key.Scope: {MessageRate: {Soft: 3}}})
+		nodes[boot] = limited(map[Scope]Set{key.Scope: {MessageRate: {Soft: 3}}})
 	}
 	for range 3 {
 		now = now.Add(time.Second)
@@ -81,9 +81,9 @@ func TestRateThatIsOnlyWatched(t *testing.T) {
 					t.Fatalf("refused: %+v", r)
 				}
 			}
-			a := l.Sync(now, boot, &Sync{Demands: g.Demands()}, c)
-			g.Share(a.Shares)
-			if i == 1 && (len(a.Shares) != 1 || a.Shares[0].Asked != 30) {
+			a := l.Handle(now, boot, &Report{Demands: g.Demands()}, c)
+			g.SetShares(a.Shares)
+			if i == 1 && (len(a.Shares) != 1 || a.Shares[0].Requested != 30) {
 				t.Fatalf("30 a second are asked for, and %s hears %+v", boot, a.Shares)
 			}
 		}

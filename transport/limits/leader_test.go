@@ -9,14 +9,14 @@ import (
 func TestNodesWithDifferentFilesAdmitClients(t *testing.T) {
 	connections, rate := Key{AppScope("shop"), Connections}, Key{AppScope("shop"), ConnectionRate}
 	c := Cluster{Live: []string{"leader", "changed", "silent"}, Hard: func(Key) int64 { return 0 }, Open: func(Key) int64 { return 0 }}
-	request := &Sync{Declares: true, Holds: []Hold{{Key: connections, Want: 9, Hard: 5}}, Demands: []Demand{{rate, 9, 20}}}
+	request := &Report{Declares: true, Usage: []Usage{{Key: connections, Waiting: 9, Hard: 5}}, Demands: []Demand{{rate, 9, 20}}}
 	l, now := NewLeader(), time.Now()
-	l.Sync(now, "leader", &Sync{}, c)
-	if a := l.Sync(now, "changed", request, c); !a.Grants[0].Unheard {
+	l.Handle(now, "leader", &Report{}, c)
+	if a := l.Handle(now, "changed", request, c); !a.Grants[0].Pending {
 		t.Errorf("before every node had time to report, the grant is %+v", a.Grants[0])
 	}
-	a := l.Sync(now.Add(silentAfter+time.Second), "changed", request, c)
-	if g := a.Grants[0]; g.Give != 5 || g.Hard != 5 || !g.Full || a.Shares[0].Rate < 3 {
+	a := l.Handle(now.Add(silentAfter+time.Second), "changed", request, c)
+	if g := a.Grants[0]; g.Amount != 5 || g.Hard != 5 || !g.Exhausted || a.Shares[0].Rate < 3 {
 		t.Errorf("the node gets %+v and %+v", g, a.Shares[0])
 	}
 }
@@ -25,7 +25,7 @@ func TestBurstBetweenTwoReviewsIsNotLost(t *testing.T) {
 	l, now, key := NewLeader(), time.Now(), Key{AppScope("shop"), MessageRate}
 	report := func(asked uint64) {
 		now = now.Add(time.Second)
-		l.Sync(now, "a", &Sync{Demands: []Demand{{key, asked, 1000}}}, Cluster{Live: []string{"a"}, Hard: func(Key) int64 { return 1000 }})
+		l.Handle(now, "a", &Report{Demands: []Demand{{key, asked, 1000}}}, Cluster{Live: []string{"a"}, Hard: func(Key) int64 { return 1000 }})
 	}
 	report(500)
 	report(0)

@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"slices"
+	"sync"
+)
+
+// appConns holds the admitted connections of one app.
+type appConns struct {
+	mu    sync.Mutex // also guards Conn.appIndex
+	conns []*Conn
+}
+
+func (l *appConns) add(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c.appIndex = int32(len(l.conns))
+	l.conns = append(l.conns, c)
+}
+
+func (l *appConns) remove(c *Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := len(l.conns) - 1
+	moved := l.conns[last]
+	l.conns[c.appIndex], moved.appIndex = moved, c.appIndex
+	if l.conns = slices.Delete(l.conns, last, last+1); last == 0 {
+		l.conns = nil
+	}
+}
+
+// connsOf returns the admitted connections of an app.
+func (g *Gateway) connsOf(app string) []*Conn {
+	found, ok := g.meters.byApp.Load(app)
+	if !ok {
+		return nil
+	}
+	l := &found.(*appMeter).conns
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Clone(l.conns)
+}

@@ -1,0 +1,172 @@
+package limits
+
+import (
+	"iter"
+	"slices"
+)
+
+// idleRecounts is after how many recounts without use a sparse report releases a limit. That takes a minute at most.
+const idleRecounts = 120
+
+// ReportOptions select the form of a Report.
+type ReportOptions struct {
+	// Active yields the apps that have connections or channels on this node. If it is nil, the report covers every scope, which keeps spare
+	// quota on every node. Otherwise the leader must understand Report.Sparse.
+	Active iter.Seq[string]
+	// Incremental omits what the leader already knows. It must understand Report.Seq.
+	Incremental bool
+	// Urgent lets an incremental report recount only the scopes that have waiting requests or changed limits.
+	Urgent bool
+}
+
+// reporter is what a node knows about the leader's view of its reports.
+type reporter struct {
+	inFlight *Report
+	seq      uint64
+	base     uint64 // see Report.Base
+	lost     bool   // the last report has had no answer, so a partial one would leave out the changes that it had
+	released []Key  // since base
+	counted  map[*scope]struct{}
+}
+
+func (r *reporter) answered(a *Answer) {
+	sent := r.inFlight
+	switch r.inFlight, r.lost = nil, a == nil; {
+	case a == nil:
+	case a.Resend:
+		r.base = 0
+	default:
+		r.base, r.released = sent.Seq, nil
+	}
+}
+
+// Begin recounts this node's usage, returns the quota that is not worth keeping, and builds a Report. End must follow, whatever becomes of
+// the report. ok is false if the previous one has not ended.
+func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	state := &q.reporter
+	if state.inFlight != nil {
+		return nil, false
+	}
+	version, changed, allChanged := q.limiters.takeChanges()
+	r = &Report{Sparse: o.Active != nil}
+	if r.Sparse || o.Incremental {
+		r.Version = version
+	}
+	if o.Incremental {
+		state.seq++
+		r.Seq, r.Base = state.seq, state.base
+		r.Partial = o.Urgent && r.Base > 0 && !state.lost && !allChanged
+	} else {
+		state.base = 0
+	}
+	c := q.newRecount(r)
+	for _, id := range changed {
+		c.count(q.limiters.scope(id))
+	}
+	for key := range c.waiting {
+		c.count(q.limiters.scope(key.Scope))
+	}
+	if !r.Partial {
+		c.countAll(o.Active)
+	}
+	if r.Base == 0 {
+		state.released = nil
+	}
+	r.Released, state.inFlight = slices.Clone(state.released), r
+	return r, true
+}
+
+// recount fills in the Usage of one Report. Quotas.mu is held.
+type recount struct {
+	*Quotas
+	report  *Report
+	waiting map[Key]int64
+}
+
+func (q *Quotas) newRecount(r *Report) recount {
+	c := recount{q, r, map[Key]int64{}}
+	for _, w := range q.waiting {
+		for _, s := range q.limiters.Of(w.app).scopes() {
+			c.waiting[Key{s.id, w.name}]++
+		}
+	}
+	if q.reporter.counted == nil || r.Partial { // clearing costs as much as the largest recount
+		q.reporter.counted = map[*scope]struct{}{}
+	}
+	clear(q.reporter.counted)
+	return c
+}
+
+// countAll counts every scope that may be in use, and releases the others.
+func (c recount) countAll(active iter.Seq[string]) {
+	countApp := func(app string) {
+		for _, s := range c.limiters.Of(app).scopes() {
+			c.count(s)
+		}
+	}
+	if active == nil {
+		for _, s := range c.limiters.scopesWith(Channels, Connections) {
+			c.count(s)
+		}
+	} else {
+		for app := range active {
+			countApp(app)
+		}
+		for _, byApp := range c.reserved {
+			for app := range byApp {
+				countApp(app)
+			}
+		}
+	}
+	for key := range c.leases {
+		if s := c.limiters.scope(key.Scope); s == nil || s.limits[key.Name].Hard == 0 {
+			c.release(key)
+		} else {
+			c.count(s)
+		}
+	}
+}
+
+// count adds the usage of a scope, which may be nil, unless it has been counted.
+func (c recount) count(s *scope) {
+	if _, counted := c.reporter.counted[s]; counted || s == nil {
+		return
+	}
+	c.reporter.counted[s] = struct{}{}
+	for _, n := range [...]Name{Channels, Connections} {
+		if hard := s.limits[n].Hard; hard > 0 {
+			c.add(Usage{Key: Key{s.id, n}, Used: c.used(n, s.id), Waiting: c.waiting[Key{s.id, n}], Hard: hard})
+		}
+	}
+}
+
+func (c recount) add(u Usage) {
+	l, inUse := c.leases[u.Key], u.Used > 0 || u.Waiting > 0
+	if c.report.Sparse && !inUse && (l == nil || l.idle >= idleRecounts) {
+		c.release(u.Key)
+		return
+	}
+	if l == nil {
+		l = &lease{}
+		c.leases[u.Key] = l
+	}
+	if l.idle++; inUse {
+		l.idle = 0
+	}
+	l.setThreshold(u.Hard)
+	u.Spare = max(min(l.quota-u.Used, l.spareMax), 0)
+	l.quota = min(l.quota, u.Used+u.Spare)
+	if c.report.Base == 0 || !l.settled || u != l.reported || u.Waiting > 0 {
+		l.reported, l.settled = u, false
+		c.report.Usage = append(c.report.Usage, u)
+	}
+}
+
+func (c recount) release(key Key) {
+	if c.leases[key] != nil {
+		delete(c.leases, key)
+		c.reporter.released = append(c.reporter.released, key)
+	}
+}
