@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,7 +29,7 @@ type Restored struct {
 
 // Additions are what the caller of Restore adds to a backup.
 type Additions struct {
-	// Inspect is called first, with the feature level and the rows of the backup. It may be nil.
+	// Inspect is called first, with the feature level that all of the backup's members supported, and with its rows. It may be nil.
 	Inspect func(level int, rows func(table string) []Row)
 	// Rows are written to tables of the new cluster, whose node is given. rows are those that the backup has of a table. Nil for none.
 	Rows func(node string, rows func(table string) []Row) []Put
@@ -134,10 +135,11 @@ func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string,
 		return "", "", errors.Join(err, os.RemoveAll(tmp))
 	}
 	node = disk.NodeID()
+	level := supportedLevel(s)
 	s.StartNewCluster(newClusterID(), node, nil, time.Now().UnixMilli())
 	rows := func(table string) []Row { return s.Tables().View(table).Rows() }
 	if add.Inspect != nil {
-		add.Inspect(s.Tables().Level().Level, rows)
+		add.Inspect(level, rows)
 	}
 	if add.Files != nil {
 		err = add.Files(tmp) // while the lock is held
@@ -162,6 +164,19 @@ func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string,
 		err = syncDir(dir)
 	}
 	return node, s.Cluster().ID, err
+}
+
+// supportedLevel returns the lowest feature level that the members of a state have announced, or the level in effect if that is higher.
+func supportedLevel(s *fsm.State) int {
+	var levels []int
+	for _, m := range s.Cluster().Members {
+		row, _ := s.Tables().Row(fsm.TableVersions, keyReader+m.Node)
+		levels = append(levels, int(decodeAnnouncement(row.Value).level))
+	}
+	if len(levels) == 0 {
+		return s.Tables().Level().Level
+	}
+	return max(slices.Min(levels), s.Tables().Level().Level)
 }
 
 // moveAll moves the files of a node, but for the lock.

@@ -169,6 +169,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		effects = a.state.Step(now, channel.Input{Kind: channel.InTick}, effects)
 	}
 	effects = a.state.EndBatch(effects)
+	t.partition.host.noteAssigned(a.state.History().Bounds().Last)
 	if expedite := t.partition.host.cfg.Expedite; expedite != nil && a.state.Status().Blocked {
 		expedite()
 	}

@@ -58,6 +58,8 @@ type Host struct {
 	cutting sync.RWMutex // above partition.mu; held for writing while the layout changes
 	early   map[earlyKey]*session
 	asks    []earlyAsk
+
+	assignedMs atomic.Int64 // the time in the greatest serial that was assigned here
 }
 
 // New returns a host that owns nothing yet.
@@ -248,11 +250,23 @@ func (h *Host) lastOutage() occupancy.Outage {
 	return last.Outage
 }
 
-// now returns the stamp of this moment, or the highest of a closed channel if that is later.
+// now returns the stamp of this moment. If the clock is behind the serials that were assigned here, it returns a stamp after them: a new
+// replica fetches only the stored messages up to this stamp.
 func (h *Host) now() channel.Stamp {
+	unixMs, assignedMs := h.cfg.Clock.Now().UnixMilli(), h.assignedMs.Load()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return serial.Max(h.floor, serial.At(h.cfg.Clock.Now().UnixMilli(), 0))
+	if assignedMs > unixMs {
+		h.floor = serial.Max(h.floor, serial.At(assignedMs+1, 0))
+	}
+	return serial.Max(h.floor, serial.At(unixMs, 0))
+}
+
+// noteAssigned records the last serial of a channel. It writes at most once per millisecond.
+func (h *Host) noteAssigned(last channel.Stamp) {
+	for seen := h.assignedMs.Load(); seen < last.UnixMs() && !h.assignedMs.CompareAndSwap(seen, last.UnixMs()); {
+		seen = h.assignedMs.Load()
+	}
 }
 
 // newState returns a channel's initial state. It copies the name, so that the frame that contains it can be freed.

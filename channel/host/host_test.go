@@ -612,6 +612,23 @@ func TestSerialsGoOnAboveAChannelsFormerLife(t *testing.T) {
 	})
 }
 
+// A new replica fetches the stored messages up to Host.now, and gets only those that are still in memory from its stream.
+func TestFloorIsAboveTheSerialsOfOpenChannels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHouse(t, nil).serve(boot1)
+		r := h.reg(boot1, "room", 0, true)
+		r.Serial = serial.At(time.Now().UnixMilli()+50_000, 7).Format("elsewhere") // of an owner whose clock was ahead
+		h.FromGateway(boot1, 0, h.epoch, &r)
+		synctest.Wait()
+		one[*frame.Registered](h, boot1)
+		h.publish(boot1, "room", 1)
+		synctest.Wait()
+		if m := one[*frame.Published](h, boot1); !serial.Parse(m.Serial).Less(h.now()) {
+			t.Fatalf("the floor %s is not above %s", h.now().Position(), m.Serial)
+		}
+	})
+}
+
 func TestCloseWithWorkUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHouse(t, nil).serve(boot1)

@@ -125,20 +125,21 @@ func TestCustody(t *testing.T) {
 	for name, c := range map[string]struct {
 		nodes, founding int
 		steps           string
+		seed            uint64
 	}{
-		"replaced-hosts":    {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up"},
-		"rollback":          {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait"},
-		"clock":             {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash"},
-		"restore":           {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore"},
-		"slow-restore":      {3, protocol.LevelNewest, "create create' back-up slow-first-node restore"},
-		"late-messages":     {1, protocol.LevelNewest, "create back-up remove create restore-late"},
-		"unowned-messages":  {1, protocol.LevelNewest, "create' back-up create restore-late reuse"},
-		"assigned-messages": {1, protocol.LevelNewest, "create' back-up create restore-late add"},
-		"leftover":          {1, protocol.LevelNewest, "add extend drop remove add-other reuse"},
+		"replaced-hosts":    {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up", 0},
+		"rollback":          {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait", 0},
+		"clock":             {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash", 0},
+		"restore":           {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore", 0},
+		"slow-restore":      {3, protocol.LevelNewest, "create create' back-up slow-first-node restore", 0},
+		"late-messages":     {1, protocol.LevelNewest, "create back-up remove create restore-late", 0},
+		"unowned-messages":  {1, protocol.LevelNewest, "create' back-up create restore-late reuse", 0},
+		"assigned-messages": {1, protocol.LevelNewest, "create' back-up create restore-late add", 2}, // the level in effect is 1
+		"leftover":          {1, protocol.LevelNewest, "add extend drop remove add-other reuse", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			runCustody(t, 0, c.nodes, c.founding, func(r *custodyRun) {
+			runCustody(t, c.seed, c.nodes, c.founding, func(r *custodyRun) {
 				for step := range strings.FieldsSeq(c.steps) {
 					name := strings.TrimSuffix(step, "'")
 					if !r.step(name, &r.holdings[len(step)-len(name)]) {
