@@ -24,9 +24,17 @@ func (bw *backupWriter) Export(ctx context.Context, app string, yield func(*fram
 	})
 }
 
-// Measure returns the number and the uncompressed size of an app's stored publishes, without reading them. Replicas are not counted.
+// Measure returns the number and the uncompressed size of an app's stored publishes. Replicas are not counted. It reads only the channels
+// that a deletion concerns, because their owner may not have erased it yet.
 func (bw *backupWriter) Measure(ctx context.Context, app string) (publishes, bytes int64, err error) {
+	deletions := bw.eraser.logged()
 	err = bw.walkApp(ctx, app, func(c ownedChannel) error {
+		if len(deletionsOn(c.Channel, deletions)) > 0 {
+			return c.read(ctx, func(e archive.Entry) error {
+				publishes, bytes = publishes+1, bytes+int64(len(e.Data))
+				return nil
+			})
+		}
 		publishes, bytes = publishes+c.Count, bytes+c.Bytes
 		return nil
 	})
