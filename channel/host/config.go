@@ -89,6 +89,8 @@ type Config struct {
 	Series            string // ends every serial; unique per boot
 	Mailbox           int    // publishes and queries that may wait per channel; 0 is 512
 	Workers           int    // goroutines for all channels together; 0 is GOMAXPROCS
+	// OpenChanged is called after Host.OpenOfApp has changed, with locks held. Optional.
+	OpenChanged func(app string)
 	// Floor is the lowest stamp of new channels and terms, whatever the clock says. Optional.
 	Floor channel.Stamp
 	// Incarnation returns the label of an app's publishes. Forget must be called with the purge that changes it. Optional.

@@ -98,6 +98,9 @@ func (a *activation) tallied(was, is bool) {
 	}
 	a.tally.open.Add(delta(was, is))
 	a.tally.now.Add(delta(was, is))
+	if changed := a.term.partition.host.cfg.OpenChanged; changed != nil && was != is {
+		changed(a.state.App())
+	}
 }
 
 // settled notes that a channel has finished its takeover, and reports whether it was the last. a.mu is held.

@@ -184,7 +184,7 @@ func (b *boot) addReconciler() error {
 	b.catalog.Bind(b.reconciler)
 	b.accounting.Bind(accounting.Sources{
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
-		Deliveries: b.delivery.Memory,
+		Deliveries: b.delivery.Memory, WorkerApps: func() []string { return b.workers.ActiveApps() },
 	})
 	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}
 	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Update: erasers.Erase})

@@ -22,6 +22,7 @@ func admitConnection(c *Conn) *errcode.Error {
 		c.meter = meter
 		meter.conns.add(c)
 		meter.connections.Add(1)
+		c.limiter.gate.UsageChanged()
 		meter.connects.Add(1)
 	}
 	c.limiter.gate = cfg.Limiters.Of(app)

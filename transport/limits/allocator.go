@@ -21,8 +21,9 @@ type holder struct {
 }
 
 type allocation struct {
-	used  int64 // as reported
-	quota int64 // including used
+	used    int64 // as reported
+	quota   int64 // including used
+	waiting int64 // requests that its last grant has not covered
 }
 
 // Cluster is what a leader knows besides the reports.
@@ -102,7 +103,7 @@ func (a *allocator) grant(own *allocation, u Usage, c *Cluster) Grant {
 	if hard == 0 {
 		return g // the node or the leader has not applied a change yet
 	}
-	var used, quota int64
+	var used, quota, waiting int64
 	var oldest time.Duration
 	for _, boot := range c.Live {
 		held := a.allocationOf(boot, u.Key)
@@ -113,14 +114,14 @@ func (a *allocator) grant(own *allocation, u Usage, c *Cluster) Grant {
 			g.Pending = true
 			return g
 		}
-		used, quota = used+held.used, quota+held.quota
+		used, quota, waiting = used+held.used, quota+held.quota, waiting+held.waiting
 		if held != own && held.used > 0 && u.Name == Connections { // a channel does not reopen elsewhere when its node hangs
 			oldest = max(oldest, c.age(boot))
 		}
 	}
 	free := max(hard-max(quota, c.Open(u.Key)), 0)
 	g.Amount = min(u.Waiting, free)
-	used, free = used+g.Amount, free-g.Amount
+	used, own.waiting, free = used+g.Amount, u.Waiting-g.Amount, max(free-g.Amount-waiting, 0)
 
 	// Spare quota saves most requests the round trip. Near the limit no node has any, so that no request waits for quota that is idle
 	// elsewhere. The target is the amount that SpareMax still allows once it is granted, so a node whose usage is constant has nothing to report.

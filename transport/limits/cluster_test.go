@@ -162,6 +162,7 @@ func TestNeverMoreThanTheLimit(t *testing.T) {
 				n.commit()
 			case 5:
 				n.open[app] = max(n.open[app]-1, 0)
+				n.limiters.UsageChanged(app)
 			case 6:
 				c.report(n, rapid.Bool().Draw(t, "urgent"), rapid.IntRange(reportLost, answerLost).Draw(t, "fate"))
 			case 7, 8:

@@ -22,7 +22,7 @@
 //  3. [Leader.Handle] adds up the quota of all nodes. A node that has reported nothing for the account holds none, provided that it knows the
 //     account's limits. The [Grant] covers the request, and some spare quota if the limit is far away.
 //  4. [Quotas.End] admits the request, and the gateway counts the connection in [Quotas.Commit]. Further connections use the spare quota.
-//  5. Twice per second, the node recounts its active scopes, and reports those that have changed. When the account nears its limit, the
+//  5. Twice per second, the node recounts and reports the scopes whose usage has changed. When the account nears its limit, the
 //     leader recalls the spare quota. After a minute without use, the node releases the scope.
 //
 // The cost of a request depends only on its own app and account. The periodic cost depends only on the scopes that are in use.

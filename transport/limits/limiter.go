@@ -2,6 +2,7 @@ package limits
 
 import (
 	"cmp"
+	"iter"
 	"sync/atomic"
 	"time"
 )
@@ -13,6 +14,7 @@ type Limiter struct {
 	view atomic.Pointer[view] // nil if nothing is limited
 
 	defaultSize atomic.Int64 // from Config.MessageSizes
+	used        atomic.Bool  // it is in Limiters.used
 	account     Scope        // as of view; guarded by Limiters.mu
 }
 
@@ -50,8 +52,17 @@ func (l *Limiter) scopes() []*scope {
 	return nil
 }
 
+// UsageChanged must be called after the number of the app's connections or channels on this node has changed.
+func (l *Limiter) UsageChanged() {
+	if l.view.Load() != nil && !l.used.Load() && !l.used.Swap(true) {
+		l.all.mu.Lock()
+		defer l.all.mu.Unlock()
+		l.all.used = append(l.all.used, l)
+	}
+}
+
 // Keys yields the app's and its account's limits with a name, if they have one.
-func (l *Limiter) Keys(n Name) func(yield func(Key) bool) {
+func (l *Limiter) Keys(n Name) iter.Seq[Key] {
 	return func(yield func(Key) bool) {
 		for _, s := range l.scopes() {
 			if s.limits[n] != (Limit{}) && !yield(Key{s.id, n}) {

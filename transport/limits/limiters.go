@@ -35,11 +35,13 @@ type Limiters struct {
 	scopes    map[Scope]*scope
 	byName    [NumNames]map[Scope]*scope // those that have a limit
 	revisions [NumNames]uint64
+	lowerings uint64         // see scope.lowered
 	exhausted map[Scope]Name // monthly limits that are used up
 
 	// See takeChanges.
 	changed    map[Scope]struct{}
 	allChanged bool
+	used       []*Limiter // see takeUsed
 }
 
 // scope has the limits of one app or account, and what is left of its rates. It is replaced when its limits change.
@@ -47,6 +49,7 @@ type scope struct {
 	id      Scope
 	limits  Set
 	buckets [NumNames]*meteredBucket // for the names that are a Rate
+	lowered uint64                   // changes whenever a limit on connections or channels is lowered or added
 	since   uint64                   // Config.Version at which this node learned these limits
 }
 
@@ -151,6 +154,25 @@ func (ls *Limiters) takeChanges() (version uint64, changed []Scope, all bool) {
 	return ls.config.Version, changed, all
 }
 
+// UsageChanged is Limiter.UsageChanged for an app ID.
+func (ls *Limiters) UsageChanged(app string) {
+	if ls.limited.Load() {
+		ls.Of(app).UsageChanged()
+	}
+}
+
+// takeUsed returns the apps whose usage has changed since the previous call. The caller counts them afterwards.
+func (ls *Limiters) takeUsed() []*Limiter {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	used := ls.used
+	ls.used = nil
+	for _, l := range used {
+		l.used.Store(false)
+	}
+	return used
+}
+
 func (ls *Limiters) reviseAll() {
 	for n := range ls.revisions {
 		ls.revisions[n]++
@@ -163,8 +185,12 @@ func (ls *Limiters) put(id Scope, set Set) {
 	if old.limits == set {
 		return
 	}
-	s := &scope{id: id, limits: set, since: ls.config.Version}
+	s := &scope{id: id, limits: set, since: ls.config.Version, lowered: old.lowered}
 	for n := range NumNames {
+		if was := old.limits[n].Hard; n.AtOnce() && Tighter(was, set[n].Hard) != was {
+			ls.lowerings++
+			s.lowered = ls.lowerings
+		}
 		if set[n] != old.limits[n] {
 			ls.revisions[n]++
 		}

@@ -36,19 +36,21 @@ type Quotas struct {
 type lease struct {
 	quota    int64 // that may be open here
 	spareMax int64
-	hard     int64 // the threshold under which it was granted
-	idle     int   // consecutive recounts in which nothing was open or waiting
+	hard     int64  // the threshold under which it was granted
+	lowered  uint64 // scope.lowered at that time
+	idle     int    // consecutive recounts in which nothing was open or waiting
 
-	reported Usage // the last that was sent
-	settled  bool  // the leader has answered it, and need not get it again
+	reported      Usage  // the last that was sent
+	reportedUnder uint64 // lowered at that time
+	settled       bool   // the leader has answered it, and need not get it again
 }
 
-// setThreshold gives up the quota that was granted under a higher threshold.
-func (l *lease) setThreshold(hard int64) {
-	if hard < l.hard {
+// follow gives up the quota if a limit has been lowered since it was granted, even if it had just been raised.
+func (l *lease) follow(s *scope, n Name) {
+	if l.lowered != s.lowered {
 		l.quota, l.spareMax, l.settled = 0, 0, false
 	}
-	l.hard = hard
+	l.hard, l.lowered = s.limits[n].Hard, s.lowered
 }
 
 type waiter struct {
@@ -62,6 +64,7 @@ type waiter struct {
 // should report without waiting for the next interval.
 func NewQuotas(limiters *Limiters, open func(n Name, app string) int64, wake func()) *Quotas {
 	q := &Quotas{limiters: limiters, open: open, wake: wake, leases: map[Key]*lease{}}
+	q.reporter.watched = map[Scope]struct{}{}
 	for i := range q.reserved {
 		q.reserved[i] = map[string]int64{}
 	}
@@ -104,6 +107,7 @@ func (q *Quotas) Commit(n Name, app string, open func()) {
 	if q.reserved[n][app]--; q.reserved[n][app] <= 0 {
 		delete(q.reserved[n], app)
 	}
+	q.limiters.UsageChanged(app)
 }
 
 // reserve takes one unit if each of the app's scopes has quota, and otherwise returns one that has none. q.mu is held.
@@ -116,12 +120,13 @@ func (q *Quotas) reserve(n Name, app string) (lacking Scope) {
 		if l == nil {
 			return s.id
 		}
-		if l.setThreshold(s.limits[n].Hard); q.used(n, s.id) >= l.quota {
+		if l.follow(s, n); q.used(n, s.id) >= l.quota {
 			return s.id
 		}
 		l.idle = 0
 	}
 	q.reserved[n][app]++
+	q.limiters.UsageChanged(app)
 	return ""
 }
 
@@ -176,7 +181,7 @@ func (q *Quotas) apply(a *Answer) map[Key]time.Duration {
 	exhausted := map[Key]time.Duration{}
 	for _, g := range a.Grants {
 		l := q.leases[g.Key]
-		if l == nil || l.hard != g.Hard || g.Pending {
+		if l == nil || l.hard != g.Hard || l.lowered != l.reportedUnder || g.Pending {
 			continue // with another threshold, the leader or this node has not applied a change yet
 		}
 		l.quota, l.spareMax, l.settled = l.reported.Used+l.reported.Spare+g.Amount, g.SpareMax, true
@@ -189,7 +194,7 @@ func (q *Quotas) apply(a *Answer) map[Key]time.Duration {
 	}
 	for _, key := range a.Recalled {
 		if l := q.leases[key]; l != nil {
-			l.settled = false
+			l.settled, q.reporter.watched[key.Scope] = false, struct{}{}
 		}
 	}
 	return exhausted

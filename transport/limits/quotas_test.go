@@ -72,3 +72,20 @@ func TestWhatOpensCountsOnce(t *testing.T) {
 		}
 	}
 }
+
+// While the limit was higher, other nodes may have opened what it allows now.
+func TestQuotaEndsWhenARaisedLimitIsLoweredAgain(t *testing.T) {
+	set := func(hard int64) map[Scope]Set { return map[Scope]Set{channelsOfA.Scope: {Channels: {Hard: hard}}} }
+	g := limited(set(100))
+	q := NewQuotas(g, func(Name, string) int64 { return 0 }, func() {})
+	r, _ := q.Begin(ReportOptions{})
+	q.End(time.Time{}, NewLeader().Handle(time.Time{}, "x", r, Cluster{Live: []string{"x"}, Hard: func(Key) int64 { return 100 }, Open: func(Key) int64 { return 0 }}))
+	granted := 0
+	for _, change := range []func(){func() {}, func() { g.Update(1, set(200)); g.Update(2, set(100)) }} {
+		change()
+		q.Acquire(time.Time{}, Channels, "a", func(Decision, Scope) { granted++ })
+	}
+	if granted != 1 {
+		t.Errorf("%d requests have used the spare quota, want only the first", granted)
+	}
+}

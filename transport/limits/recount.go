@@ -8,6 +8,9 @@ import (
 // idleRecounts is after how many recounts without use a sparse report releases a limit. That takes a minute at most.
 const idleRecounts = 120
 
+// fullRecountEvery is after how many periodic reports a node recounts all of its scopes, although it has been told of every change.
+const fullRecountEvery = 120
+
 // ReportOptions select the form of a Report.
 type ReportOptions struct {
 	// Active yields the apps that have connections or channels on this node. If it is nil, the report covers every scope, which keeps spare
@@ -23,10 +26,11 @@ type ReportOptions struct {
 type reporter struct {
 	inFlight *Report
 	seq      uint64
-	base     uint64 // see Report.Base
-	lost     bool   // the last report has had no answer, so a partial one would leave out the changes that it had
-	released []Key  // since base
-	counted  map[*scope]struct{}
+	base     uint64             // see Report.Base
+	lost     bool               // the last report has had no answer, so a partial one would leave out the changes that it had
+	released []Key              // since base
+	watched  map[Scope]struct{} // they may have something to report without a change of usage, because they are unsettled or idle
+	partly   int                // periodic reports since the last full recount
 }
 
 func (r *reporter) answered(a *Answer) {
@@ -57,10 +61,11 @@ func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
 	if o.Incremental {
 		state.seq++
 		r.Seq, r.Base = state.seq, state.base
-		r.Partial = o.Urgent && r.Base > 0 && !state.lost && !allChanged
 	} else {
 		state.base = 0
 	}
+	continues := r.Base > 0 && !state.lost && !allChanged
+	r.Partial = continues && o.Urgent
 	c := q.newRecount(r)
 	for _, id := range changed {
 		c.count(q.limiters.scope(id))
@@ -68,7 +73,14 @@ func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
 	for key := range c.waiting {
 		c.count(q.limiters.scope(key.Scope))
 	}
-	if !r.Partial {
+	switch {
+	case r.Partial:
+	case continues && r.Sparse && state.partly < fullRecountEvery:
+		state.partly++
+		c.countChanged()
+	default:
+		state.partly = 0
+		c.countChanged()
 		c.countAll(o.Active)
 	}
 	if r.Base == 0 {
@@ -83,20 +95,33 @@ type recount struct {
 	*Quotas
 	report  *Report
 	waiting map[Key]int64
+	counted map[*scope]struct{}
 }
 
 func (q *Quotas) newRecount(r *Report) recount {
-	c := recount{q, r, map[Key]int64{}}
+	c := recount{q, r, map[Key]int64{}, map[*scope]struct{}{}}
 	for _, w := range q.waiting {
 		for _, s := range q.limiters.Of(w.app).scopes() {
 			c.waiting[Key{s.id, w.name}]++
 		}
 	}
-	if q.reporter.counted == nil || r.Partial { // clearing costs as much as the largest recount
-		q.reporter.counted = map[*scope]struct{}{}
-	}
-	clear(q.reporter.counted)
 	return c
+}
+
+// countChanged counts the scopes whose usage has changed, and the watched ones.
+func (c recount) countChanged() {
+	for _, l := range c.limiters.takeUsed() {
+		for _, s := range l.scopes() {
+			c.count(s)
+		}
+	}
+	for id := range c.reporter.watched {
+		if s := c.limiters.scope(id); s != nil {
+			c.count(s)
+		} else {
+			delete(c.reporter.watched, id)
+		}
+	}
 }
 
 // countAll counts every scope that may be in use, and releases the others.
@@ -131,18 +156,19 @@ func (c recount) countAll(active iter.Seq[string]) {
 
 // count adds the usage of a scope, which may be nil, unless it has been counted.
 func (c recount) count(s *scope) {
-	if _, counted := c.reporter.counted[s]; counted || s == nil {
+	if _, counted := c.counted[s]; counted || s == nil {
 		return
 	}
-	c.reporter.counted[s] = struct{}{}
+	c.counted[s] = struct{}{}
+	delete(c.reporter.watched, s.id)
 	for _, n := range [...]Name{Channels, Connections} {
 		if hard := s.limits[n].Hard; hard > 0 {
-			c.add(Usage{Key: Key{s.id, n}, Used: c.used(n, s.id), Waiting: c.waiting[Key{s.id, n}], Hard: hard})
+			c.add(s, Usage{Key: Key{s.id, n}, Used: c.used(n, s.id), Waiting: c.waiting[Key{s.id, n}], Hard: hard})
 		}
 	}
 }
 
-func (c recount) add(u Usage) {
+func (c recount) add(s *scope, u Usage) {
 	l, inUse := c.leases[u.Key], u.Used > 0 || u.Waiting > 0
 	if c.report.Sparse && !inUse && (l == nil || l.idle >= idleRecounts) {
 		c.release(u.Key)
@@ -155,12 +181,15 @@ func (c recount) add(u Usage) {
 	if l.idle++; inUse {
 		l.idle = 0
 	}
-	l.setThreshold(u.Hard)
+	l.follow(s, u.Name)
 	u.Spare = max(min(l.quota-u.Used, l.spareMax), 0)
 	l.quota = min(l.quota, u.Used+u.Spare)
 	if c.report.Base == 0 || !l.settled || u != l.reported || u.Waiting > 0 {
-		l.reported, l.settled = u, false
+		l.reported, l.reportedUnder, l.settled = u, l.lowered, false
 		c.report.Usage = append(c.report.Usage, u)
+	}
+	if !l.settled || !inUse {
+		c.reporter.watched[u.Scope] = struct{}{}
 	}
 }
 

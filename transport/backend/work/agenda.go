@@ -17,7 +17,7 @@ const (
 )
 
 // agenda is the set of apps whose groups the leader supervises. A group without workers changes only through a command, so its app is
-// left out in the meantime. add is safe for concurrent use, and only the supervisor calls the other methods.
+// left out in the meantime. add and current are safe for concurrent use, and only the supervisor calls the other methods.
 type agenda struct {
 	mu   sync.Mutex
 	apps map[string]time.Time // when each was last added
@@ -48,6 +48,12 @@ func (a *agenda) selection(term, revision uint64) []string {
 	apps := slices.Sorted(maps.Keys(a.apps))
 	maps.DeleteFunc(a.apps, func(_ string, added time.Time) bool { return now.Sub(added) > keepFor })
 	return apps
+}
+
+func (a *agenda) current() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Keys(a.apps))
 }
 
 // reset makes the next selection include all apps.

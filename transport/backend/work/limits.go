@@ -7,28 +7,30 @@ import (
 	"innkeeper/transport/limits"
 )
 
-// Usage returns the usage of a limit on worker groups, by app. It looks only at one app, unless that is "".
-func Usage(log Log, n limits.Name, app string) map[string]int64 {
+// Usage returns an app's usage of a limit on worker groups.
+func Usage(log Log, n limits.Name, app string) (usage int64) {
 	var groups []workers.Group
 	log.Read(func(s *workers.State) { groups = s.Groups(app) })
-	usage := map[string]int64{}
 	for _, g := range groups {
 		switch n {
 		case limits.WorkerGroups:
-			usage[g.App]++
+			usage++
 		case limits.Workers:
-			usage[g.App] += int64(g.Workers)
+			usage += int64(g.Workers)
 		default:
-			usage[g.App] += int64(g.Held)
+			usage += int64(g.Held)
 		}
 	}
 	return usage
 }
 
+// ActiveApps returns, on the leader, the apps that have workers or have recently changed a group.
+func (s *Service) ActiveApps() []string { return s.agenda.current() }
+
 // usageOf returns the usage of a limit by an app or an account.
 func (s *Service) usageOf(scope limits.Scope, n limits.Name) (sum int64) {
 	for app := range s.cfg.Limiters.Apps(scope) {
-		sum += Usage(s.cfg.Log, n, app)[app]
+		sum += Usage(s.cfg.Log, n, app)
 	}
 	return sum
 }

@@ -62,8 +62,9 @@ type Config struct {
 	OpenChannels func(app string) (n int64, whole bool)
 	// Retained returns the bytes that each app retains in the cluster.
 	Retained func() map[string]int64
-	// Workers returns each app's usage of a limit on worker groups.
-	Workers func(n limits.Name) map[string]int64
+	// Workers returns an app's usage of a limit on worker groups. On the leader, WorkerApps returns the apps for which that may be changing.
+	Workers    func(n limits.Name, app string) int64
+	WorkerApps func() []string
 	// Month returns the counters of a series in the month that begins at startMs.
 	Month    func(series string, startMs int64) meter.Counters
 	Features protocol.Gate
@@ -143,6 +144,7 @@ func (e *Enforcer) Update(changes tables.Changes) {
 	}
 	e.Limiters.Update(changes.Version, sets)
 	e.monthly.limitsChanged(maps.Keys(sets))
+	e.levels.limitsChanged(maps.Keys(sets))
 	if len(reconfigure) > 0 {
 		e.ChannelLimitsChanged(reconfigure)
 	}
@@ -156,6 +158,7 @@ func (e *Enforcer) replace(all tables.Changes) {
 	sets := e.policy.replace(all, declared)
 	e.Limiters.Set(limits.Config{Sets: sets, MessageSizes: declared.MessageSizes, Account: e.AccountOf, AppsOf: e.AppsOf, Version: all.Version})
 	e.monthly.allLimitsChanged()
+	e.levels.limitsChanged(maps.Keys(sets))
 }
 
 // UpdateLevels applies changes of TableLevels.

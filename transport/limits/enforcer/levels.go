@@ -86,8 +86,10 @@ type levels struct {
 
 	mu     sync.Mutex
 	rates  []limits.Share          // as the leader last reported them
-	values map[limits.Key]int64    // of the last second, without zeros; immutable
+	values map[limits.Key]int64    // of the last second; immutable
 	rows   tables.Copy[limits.Key] // of TableLevels, if their level is not Normal
+
+	changed map[limits.Scope]struct{} // whose limits have changed since the last review
 
 	// Only run uses these.
 	trackers map[limits.Key]*limits.LevelTracker // nil unless this node leads
@@ -101,6 +103,17 @@ func (ls *levels) update(changes tables.Changes) {
 		k, ok := parseLevelKey(row.Key)
 		return k, ok && len(row.Value) > 0 && limits.Level(row.Value[0]) != limits.Normal
 	})
+}
+
+func (ls *levels) limitsChanged(scopes iter.Seq[limits.Scope]) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if ls.changed == nil {
+		ls.changed = map[limits.Scope]struct{}{}
+	}
+	for scope := range scopes {
+		ls.changed[scope] = struct{}{}
+	}
 }
 
 func (ls *levels) setRates(shares []limits.Share) {
@@ -125,6 +138,9 @@ func (ls *levels) Usage(k limits.Key) State {
 	level, since := ls.level(k)
 	if k.Name.Monthly() {
 		return State{Key: k, Value: ls.monthly.used(k, ls.monthly.month()), Level: level, SinceMs: since}
+	}
+	if k.Name.OfWorkers() {
+		return State{Key: k, Value: ls.workers(k), Level: level, SinceMs: since}
 	}
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -194,8 +210,10 @@ func (ls *levels) review(now time.Time) (changes []Change) {
 	for _, share := range ls.rates {
 		addRate(share.Key, share.Requested)
 	}
-	ls.mu.Unlock()
 	var refused map[limits.Scope][limits.NumNames]uint64
+	changed := ls.changed
+	ls.changed = nil
+	ls.mu.Unlock()
 	if !ls.c.Cluster.Leads() {
 		ls.trackers = nil
 	} else {
@@ -209,6 +227,7 @@ func (ls *levels) review(now time.Time) (changes []Change) {
 		if ls.trackers == nil || ls.term != term {
 			ls.restoreTrackers(term)
 		}
+		ls.measureWorkers(values, changed, refused)
 	}
 	ls.mu.Lock()
 	ls.values = values
@@ -245,7 +264,7 @@ func (ls *levels) candidates(values map[limits.Key]int64, refused map[limits.Sco
 	return sortedKeys(keys)
 }
 
-// measure returns the usage of each limit on what is open, retained or assigned. It omits zeros, so an idle app costs nothing.
+// measure returns the usage of each limit on what is open or retained. It omits zeros, so an idle app costs nothing.
 func (ls *levels) measure() map[limits.Key]int64 {
 	values := map[limits.Key]int64{}
 	add := func(n limits.Name, app string, value int64) {
@@ -265,20 +284,43 @@ func (ls *levels) measure() map[limits.Key]int64 {
 		}
 	}
 	ls.monthly.noteActive(active)
-	for n := range limits.NumNames {
-		var usage map[string]int64
-		switch {
-		case ls.limiters.CountWith(n) == 0:
-		case n == limits.RetainedBytes:
-			usage = ls.c.Retained()
-		case n.OfWorkers():
-			usage = ls.c.Workers(n)
-		}
-		for app, value := range usage {
-			add(n, app, value)
+	if ls.limiters.CountWith(limits.RetainedBytes) > 0 {
+		for app, bytes := range ls.c.Retained() {
+			add(limits.RetainedBytes, app, bytes)
 		}
 	}
 	return values
+}
+
+var workerNames = [...]limits.Name{limits.WorkerGroups, limits.Workers, limits.Assignments}
+
+// measureWorkers adds the usage of those limits on worker groups whose level may change. An idle group costs nothing.
+func (ls *levels) measureWorkers(values map[limits.Key]int64, changed map[limits.Scope]struct{}, refused map[limits.Scope][limits.NumNames]uint64) {
+	if !slices.ContainsFunc(workerNames[:], func(n limits.Name) bool { return ls.limiters.CountWith(n) > 0 }) {
+		return
+	}
+	keys := slices.Collect(maps.Keys(ls.trackers))
+	apps := ls.c.WorkerApps()
+	for _, n := range workerNames {
+		for _, scope := range slices.AppendSeq(slices.Collect(maps.Keys(changed)), maps.Keys(refused)) {
+			keys = append(keys, limits.Key{Scope: scope, Name: n})
+		}
+		for _, app := range apps {
+			keys = slices.AppendSeq(keys, ls.limiters.Of(app).Keys(n))
+		}
+	}
+	for _, k := range keys {
+		if _, measured := values[k]; !measured && k.Name.OfWorkers() && ls.limiters.Limit(k) != (limits.Limit{}) {
+			values[k] = ls.workers(k)
+		}
+	}
+}
+
+func (ls *levels) workers(k limits.Key) (sum int64) {
+	for app := range ls.limiters.Apps(k.Scope) {
+		sum += ls.c.Workers(k.Name, app)
+	}
+	return sum
 }
 
 // restoreTrackers begins to follow the limits that are not Normal according to the log.

@@ -1,8 +1,8 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: an urgent report recounts every active scope
   file: recount.go
-  old: 'if !r.Partial {'
-  new: 'if true {'
+  old: 'r.Partial = continues && o.Urgent'
+  new: 'continues = false'
   run: TestUrgentReportHasOnlyTheWaitingScope
   in: ./transport/limits
   says: the report has

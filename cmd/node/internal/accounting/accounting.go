@@ -34,6 +34,8 @@ type Sources struct {
 	Requests func() map[string]meter.RequestCounts
 	// Deliveries returns the memory that rules hold, by app.
 	Deliveries func() map[string]int64
+	// WorkerApps returns the apps whose worker groups are in use.
+	WorkerApps func() []string
 	// LimitsChanged applies new limits to open channels.
 	LimitsChanged func()
 }
@@ -84,10 +86,9 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
-		Features: view.Log,
-		Workers: func(n limits.Name) map[string]int64 {
-			return work.Usage(view.Store.Workers(), n, "")
-		},
+		Features:   view.Log,
+		Workers:    func(n limits.Name, app string) int64 { return work.Usage(view.Store.Workers(), n, app) },
+		WorkerApps: func() []string { return a.sources.WorkerApps() },
 		NewApps: func() (limits.Entry, error) {
 			settings := &env.Live.Load().Limits
 			own, err := settings.OfNewApps()

@@ -104,7 +104,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
 		CheckFence: fences{view.Store.Workers()}.check,
-		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget,
+		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
 		Logger: env.Logger, Turns: env.Turns,
 	})
 }

@@ -39,8 +39,7 @@ func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
 	app, _ := s.catalog.Authority.App(id)
 	list, unread := terms.AppRules(cmp.Or(file[id], &config.App{}), "apps["+id+"]", live.TargetTLS)
 	s.logUnread(id, unread)
-	dialects, _ := terms.DialectAppOf(file, id, app) // the reconciler logs the error
-	webhooks, unread := terms.PusherRules([]terms.DialectApp{dialects}, live.TargetTLS)
+	webhooks, unread := terms.PusherRules([]terms.DialectApp{terms.PusherAppOf(file, id, app)}, live.TargetTLS)
 	s.logUnread(id, unread)
 	stored := s.stored(file, &app)
 	list = slices.DeleteFunc(append(list, webhooks...), func(r dispatch.Rule) bool {

@@ -55,6 +55,16 @@ func DialectAppOf(file AppIndex, id string, stored auth.App) (DialectApp, error)
 	return apps[0], err
 }
 
+// PusherAppOf is DialectAppOf for a caller that needs only the Pusher section. It omits a section that cannot be decoded, which is not served.
+func PusherAppOf(file AppIndex, id string, stored auth.App) DialectApp {
+	section, ok := stored.Dialects["pusher"]
+	if stored.Dialects = nil; ok {
+		stored.Dialects = map[string]json.RawMessage{"pusher": section}
+	}
+	app, _ := DialectAppOf(file, id, stored)
+	return app
+}
+
 // withStoredParts adds the names of the namespaces, and the valid keys, that were created through the control API.
 func withStoredParts(app config.App, stored auth.App) config.App {
 	app.Namespaces, app.Keys = slices.Clip(app.Namespaces), slices.Clip(app.Keys)
@@ -72,7 +82,7 @@ func withStoredParts(app config.App, stored auth.App) config.App {
 
 // Conflict implements provision.Schema.
 func (s Schema) Conflict(app *auth.App) *control.Problem {
-	merged, _ := DialectAppOf(s.Apps, app.ID, *app) // A section that cannot be decoded is not served.
+	merged := PusherAppOf(s.Apps, app.ID, *app)
 	if conflict := merged.PublicConflict; conflict != "" {
 		return &control.Problem{Field: "pusher.public_channels", Message: conflict}
 	}

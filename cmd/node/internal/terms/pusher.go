@@ -118,7 +118,7 @@ func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS)
 
 // DialectRules describes the rules of an app's Pusher webhooks for the control API.
 func (s Schema) DialectRules(app *auth.App) (parts []provision.Part) {
-	merged, _ := DialectAppOf(s.Apps, app.ID, *app) // A section that cannot be decoded is not served.
+	merged := PusherAppOf(s.Apps, app.ID, *app)
 	p := merged.Pusher
 	if p == nil {
 		return nil
