@@ -55,13 +55,10 @@ func allocated(step func(round int)) float64 {
 	return float64(slices.Min(rounds))
 }
 
-func TestOtherAppsCostNothing(t *testing.T) {
+func TestAppsOfTheFileCostNothing(t *testing.T) {
 	measure := func(others int) map[string]float64 {
 		costs := map[string]float64{}
-		nodetest.Run(t, nodetest.Options{Serial: true, Configure: withIdleApps(others / 2)}, func(c *nodetest.Cluster) {
-			for range others / 2 {
-				createIdleApp(c)
-			}
+		nodetest.Run(t, nodetest.Options{Serial: true, Configure: withIdleApps(others)}, func(c *nodetest.Cluster) {
 			a := createIdleApp(c)
 			time.Sleep(90 * time.Second) // the apps become idle
 			costs["goroutines"] = float64(runtime.NumGoroutine())
