@@ -49,6 +49,7 @@ var (
 	SparseLimits      = Feature{"sparse limit reports", Level5}
 	UsageChanges      = Feature{"incremental usage records", Level5}
 
+	ClusterUsage      = Feature{"usage of the whole cluster", Level6} // an older leader does not add to it
 	StableOutboxRows  = Feature{"outbox rows that keep their identity when they are updated", Level6}
 	IncrementalLimits = Feature{"limit reports that have only the changes", Level6}
 	CatchUp           = Feature{"the channel parameter after", Level6}                                    // an older gateway ignores it, so a job would miss messages

@@ -62,6 +62,8 @@ func AccountSeries(account string) string { return "t/" + account }
 type Meter struct {
 	// Incarnations may be set before the first sample.
 	Incarnations Incarnations
+	// Totals makes the next sample include ClusterSeries.
+	Totals bool
 
 	term      uint64
 	retention Retention

@@ -15,6 +15,7 @@ type sampler struct {
 	boots    []string   // of this round
 	last     []*appLink // the links of the last report, which the next one most likely repeats
 	forgotMs int64
+	cluster  Now // of this round
 }
 
 // appLink connects an app to its own series and to its account's, and holds its figures of one round.
@@ -60,6 +61,7 @@ func (m *Meter) Sample(nowMs int64, b *Board) {
 		move()
 	}
 	m.collectRegions(b)
+	m.collectCluster(nowMs)
 	late := b.Late(nowMs)
 	unvisited := 0
 	for i := range m.chunks {
@@ -140,6 +142,9 @@ func (s *series) eachApp(yield func(*appLink) bool) {
 // connections stays as it is.
 func (m *Meter) visit(nowMs int64, s *series, late bool) {
 	now := Now{Connections: s.regional}
+	if s.name == ClusterSeries {
+		now = m.sampler.cluster
+	}
 	for l := range s.eachApp {
 		now = Now{now.Channels + l.now.Channels, now.Connections + l.now.Connections}
 	}

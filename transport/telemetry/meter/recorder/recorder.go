@@ -48,6 +48,9 @@ type Gateway interface {
 
 // Config is what a Recorder is made of.
 type Config struct {
+	// Totals reports whether to record meter.ClusterSeries. It may be nil.
+	Totals func() bool
+
 	Log     tables.Log
 	Cluster Cluster
 	// Host and Gateway are called once Run was.
@@ -198,6 +201,7 @@ func (r *Recorder) sample(nowMs int64) {
 	if r.c.Regions != nil {
 		regions = r.c.Regions()
 	}
+	totals := r.c.Totals != nil && r.c.Totals()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.board.Live(live, nowMs)
@@ -211,6 +215,7 @@ func (r *Recorder) sample(nowMs int64) {
 	// A new leader that started just now waits until it has heard of every partition, but not forever.
 	ready := r.board.Complete() || nowMs-r.sinceMs > hearingMax.Milliseconds()
 	if r.meter != nil && r.term == r.c.Cluster.Term() && ready {
+		r.meter.Totals = totals
 		r.meter.Sample(nowMs, r.board)
 	}
 	select {
