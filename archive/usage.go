@@ -3,6 +3,7 @@ package archive
 import (
 	"cmp"
 	"slices"
+	"strings"
 )
 
 // Usage is how much is kept of a channel.
@@ -26,11 +27,17 @@ type Sum struct {
 }
 
 // Sums are those of all apps and groups, in no order.
-func (s *Store) Sums() []Sum {
+func (s *Store) Sums() []Sum { return s.SumsOf(func(string) bool { return true }) }
+
+// SumsOf is Sums for some apps. It allocates nothing for the others.
+func (s *Store) SumsOf(wanted func(app string) bool) []Sum {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]Sum, 0, len(s.groups))
+	list := []Sum{}
 	for key, u := range s.groups {
+		if app, _, _ := strings.Cut(key[1:], "\x00"); !wanted(app) {
+			continue
+		}
 		if app, group, err := cutText([]byte(key[1:])); err == nil {
 			list = append(list, Sum{app, string(group), u})
 		}

@@ -57,9 +57,9 @@ func (l *WorkerLog) Jobs(app, channel string) (jobs []workers.Job) {
 	return jobs
 }
 
-// Health describes all groups for the cluster's status.
-func (l *WorkerLog) Health() (list []workers.Health) {
-	l.Read(func(s *workers.State) { list = s.Health(l.store.config.Clock.Now().UnixMilli()) })
+// Health describes the groups that a filter accepts.
+func (l *WorkerLog) Health(accept func(workers.Health) bool) (list []workers.Health) {
+	l.Read(func(s *workers.State) { list = s.HealthWhere(l.store.config.Clock.Now().UnixMilli(), accept) })
 	return list
 }
 

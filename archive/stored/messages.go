@@ -298,14 +298,17 @@ type Stats struct {
 }
 
 // Stats are nil when nothing is kept.
-func (m *Messages) Stats() *Stats {
+func (m *Messages) Stats() *Stats { return m.StatsOf(func(string) bool { return true }) }
+
+// StatsOf is Stats with the sums of only some apps.
+func (m *Messages) StatsOf(wanted func(app string) bool) *Stats {
 	s := m.store.Load()
 	if s == nil || m.disk.Err() != nil || m.life.Err() != nil {
 		return nil
 	}
 	damaged, unrepairable := m.damagedPartitions(s)
 	return &Stats{
-		Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.Sums(), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full(""),
+		Unverified: m.unverified(), Recovered: m.recovered.Load(), Sums: s.SumsOf(wanted), DiskBytes: s.DiskBytes(), Fetching: m.Fetching(), Fetched: m.fetched.Load(), Refuses: m.Full(""),
 		Corruptions: s.Corruptions(), Damaged: damaged, Unrepairable: unrepairable, Scrubbed: m.counts.scrubbed.Load(), ScrubAge: m.counts.scrubAge(),
 		DeletionsPending: len(m.pendingDeletions(s)), Reclaimable: s.Reclaimable(), SurplusRemoved: m.removedCopies.Load(), Health: m.Health(),
 	}

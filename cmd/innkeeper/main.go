@@ -39,6 +39,7 @@ type commands struct {
 	Serve     serve.Cmd            `cmd:"" group:"start" help:"Run one node of a cluster."`
 	Status    cli.ClusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
 
+	History  cli.HistoryCmd  `cmd:"" group:"use" help:"Print the latest messages of a channel."`
 	Presence cli.PresenceCmd `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
 	Work     workcmd.Cmd     `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
 	Workers  cli.WorkersCmd  `cmd:"" group:"use" help:"Show and manage worker groups."`
@@ -53,7 +54,7 @@ type commands struct {
 	Connections cli.ConnectionsCmd `cmd:"" group:"operate" help:"List and close client connections."`
 
 	Events cli.EventsCmd `cmd:"" group:"use" help:"Follow or replay state events."`
-	Stats  cli.StatsCmd  `cmd:"" group:"use" help:"Show an app's usage statistics."`
+	Stats  cli.StatsCmd  `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
 	Health cli.HealthCmd `cmd:"" group:"operate" help:"Check whether the node on this machine is ready."`
 
 	Drain cli.DrainCmd `cmd:"" group:"operate" help:"Hand over a node's partitions and clients, and stop it."`

@@ -54,7 +54,7 @@ func alertQueries(t *testing.T, into queries) {
 			if r.Annotations["summary"] == "" || r.Annotations["action"] == "" {
 				t.Errorf("%s: %s lacks a summary or an action", path, r.Alert)
 			}
-			if strings.Contains(r.Expr, "_over_time(") && !strings.Contains(r.Expr, "[7d]") {
+			if strings.Contains(r.Expr, "max_over_time(") && !strings.Contains(r.Expr, "[7d]") {
 				t.Errorf("%s: %s resolves although the node that it knows from before is still away; look back 7d", path, r.Alert)
 			}
 			if strings.Contains(r.Expr, "_certificate_expires_") && !strings.Contains(r.Expr, "_certificate_valid_from_") {

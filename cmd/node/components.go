@@ -159,7 +159,7 @@ func (b *boot) addOperations() error {
 		Certs: n.certs, Security: n.security, LostLogLines: n.opts.LostLogLines,
 	})
 	b.operator = operator.New(b.env, operator.Config{
-		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.Authority.IDs, BeginDrain: n.beginDrain,
+		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.AppsAfter, BeginDrain: n.beginDrain,
 	})
 	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, Meter: b.accounting.Meter, Transfer: b.operator.Transfer})
 	return nil
@@ -229,7 +229,7 @@ func (b *boot) addWorkerGroups() error {
 	b.workers = workergroups.New(b.env, workergroups.Config{
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
 		Reserved:     func(app string) bool { return b.catalog.Incarnations.Of(app).State != tenancy.Idle },
-		ServesPusher: b.dialects.Pusher.Serves,
+		ServesPusher: b.dialects.Pusher.Serves, Apps: b.catalog.AppsAfter,
 	})
 	b.group.Go(b.workers.Run)
 	return nil
@@ -237,7 +237,7 @@ func (b *boot) addWorkerGroups() error {
 
 func (b *boot) addConsole() error {
 	debugconsole.Register(b.env, debugconsole.Config{
-		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, Apps: b.catalog.Authority.IDs,
+		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, HasApp: b.catalog.Authority.HasApp,
 		ServesPusher: b.dialects.Pusher.Serves, Events: b.monitor.Overview.Events, Stopping: b.health.Stopping,
 	})
 	return nil

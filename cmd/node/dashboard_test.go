@@ -1,6 +1,10 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"innkeeper/transport/admin"
+)
 
 // TestSummaryIsOfAllNodes asks each of two nodes: both tell the figures of both, the leases that only the leader knows and
 // the rules of the one that sends.
@@ -38,13 +42,13 @@ func TestSummaryIsOfAllNodes(t *testing.T) {
 		t.Errorf("a channel that nobody uses is told as open: %v, %v", open, err)
 	}
 	eventually(t, "the meter's peak", func() bool {
-		rows, err := first.boot.Load().monitor.Overview.MeterRows("", "day", 31)
+		rows, err := first.boot.Load().monitor.Overview.MeterRows(admin.MeterScope{}, "day", 31)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return len(rows) > 0 && rows[len(rows)-1].Channels.Peak == 2 && rows[len(rows)-1].Connections.Peak == 2
 	})
-	if _, err := first.boot.Load().monitor.Overview.MeterRows("", "week", 1); err == nil {
+	if _, err := first.boot.Load().monitor.Overview.MeterRows(admin.MeterScope{}, "week", 1); err == nil {
 		t.Error("a week is taken for a unit")
 	}
 }

@@ -78,6 +78,8 @@ func TestMetricsArePublished(t *testing.T) {
 	other.Node.TLS.CertFile, other.Node.TLS.KeyFile = certstest.Root(t, "root").Issue(t, "server").Write(t, t.TempDir())
 	second := run(t, other).ready()
 	n.steer("PATCH", "/apps/demo/limits", `{"channels":{"hard":100}}`, 200, nil)
+	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
+	n.steer("POST", "/apps/shop/rules", `{"id":"state","source":"channel.state","target":{"url":"postgres://user:password@127.0.0.1:1/shop","postgres":{"occupied_table":"occupied"}}}`, 201, nil)
 	n.occupy("chat:a")
 	n.until("a worker group", func() bool {
 		res, _ := request(t, http.MethodPut, "http://"+n.ClientAddr()+"/worker-groups/chat", rootKey, "application/json", []byte(`{"prefix":"chat:"}`))
@@ -102,7 +104,7 @@ func TestMetricsArePublished(t *testing.T) {
 	n.until("metrics of the app, of its limit and of the rule's sender", func() bool {
 		there = n.exposed()
 		return there["innkeeper_app_connections"] != "" && there["innkeeper_app_memory_bytes"] != "" && there["innkeeper_limit_value"] != "" && there["innkeeper_rule_lag_seconds"] != "" && there["innkeeper_link_up"] != "" && there["innkeeper_stored_bytes"] != "" &&
-			there["innkeeper_health_problem"] != ""
+			there["innkeeper_health_problem"] != "" && there["innkeeper_customer_problem"] != ""
 	})
 	overTLS := second.exposed()
 	for _, name := range []string{"innkeeper_certificate_expires_timestamp_seconds", "innkeeper_certificate_valid_from_timestamp_seconds"} {

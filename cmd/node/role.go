@@ -7,7 +7,6 @@ import (
 	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/gatewaynode"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin"
 )
 
 // role is everything that differs between a core node and a gateway node.
@@ -37,7 +36,6 @@ func addCoreComponents(b *boot) error {
 	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), b.workers.Forwarded(gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative)))))
 	b.group.Go(b.dialects.Outboxes.Run)
 	b.monitor.Outboxes.Store(b.dialects.Outboxes)
-	b.server.Metrics.MustRegister(admin.OutboxCollector(b.dialects.Outboxes.Stats))
 	return nil
 }
 

@@ -56,6 +56,8 @@ paths:
     get:
       operationId: getMetrics
       summary: Get Prometheus metrics
+      parameters:
+      - {name: apps, in: query, description: "active omits idle, healthy customers.", schema: {type: string, enum: [all, active]}}
       responses:
         '200':
           description: Success.
@@ -73,7 +75,7 @@ paths:
       parameters:
       - name: health
         in: query
-        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy.
+        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy. Its field customers summarizes the problems of accounts other than default.
         schema:
           type: boolean
       responses:
@@ -309,7 +311,10 @@ paths:
       summary: List the worker groups of all apps, or show one in detail
       description: client-api.yaml describes the fields of a group and of its details.
       parameters:
-      - {name: app, in: query, description: App ID of the group., schema: {type: string}}
+      - {name: app, in: query, description: Only the groups of this app., schema: {type: string}}
+      - $ref: '#/components/parameters/pageLimit'
+      - $ref: '#/components/parameters/pageAfter'
+      - $ref: '#/components/parameters/pageSearch'
       - {name: group, in: query, description: Show only this group and add its details., schema: {type: string}}
       - {name: channel, in: query, description: List only this channel in the details., schema: {type: string}}
       responses:
@@ -323,6 +328,7 @@ paths:
                 properties:
                   groups: {type: array, items: {type: object}}
                   details: {type: object}
+                  next: {type: string}
                   stale: {type: string}
         default:
           $ref: '#/components/responses/Error'
@@ -395,6 +401,13 @@ paths:
     get:
       operationId: listRules
       summary: Show each rule's lag and last error
+      description: With any parameter, the figures of rules for state events are the leader's.
+      parameters:
+      - {name: app, in: query, description: "Only the rules of this app.", schema: {type: string}}
+      - {name: unhealthy, in: query, description: "Only the rules that are failing, paused or degraded.", schema: {type: boolean}}
+      - $ref: '#/components/parameters/pageLimit'
+      - $ref: '#/components/parameters/pageAfter'
+      - $ref: '#/components/parameters/pageSearch'
       responses:
         '200':
           description: Success.
@@ -442,6 +455,11 @@ paths:
         description: Also list this many of the largest channels.
         schema:
           type: integer
+      - {name: app, in: query, description: "Only the namespaces of this app.", schema: {type: string}}
+      - {name: largest, in: query, description: "Only this many of the largest namespaces.", schema: {type: integer}}
+      - $ref: '#/components/parameters/pageLimit'
+      - $ref: '#/components/parameters/pageAfter'
+      - $ref: '#/components/parameters/pageSearch'
       responses:
         '200':
           description: Success.
@@ -486,6 +504,10 @@ paths:
     get:
       operationId: listDeletions
       summary: List message deletions and whether all nodes have erased them
+      parameters:
+      - {name: app, in: query, description: "Only the deletions of this app.", schema: {type: string}}
+      - $ref: '#/components/parameters/pageLimit'
+      - $ref: '#/components/parameters/pageAfter'
       responses:
         '200':
           description: Success.
@@ -551,9 +573,12 @@ paths:
       parameters:
       - name: limit
         in: query
-        description: Maximum number of entries.
+        description: Maximum number of entries. The default is 100.
         schema:
           type: integer
+      - $ref: '#/components/parameters/pageAfter'
+      - {name: important, in: query, description: "Omit routine changes.", schema: {type: boolean}}
+      - {name: contains, in: query, description: "Only entries with this text in change, made, by or from, in any letter case.", schema: {type: string}}
       responses:
         '200':
           description: Success.
@@ -688,6 +713,8 @@ paths:
           - day
           - month
         example: minute
+      - {name: account, in: query, description: "Account ID. Without app, account and scope, it is default.", schema: {type: string}}
+      - {name: scope, in: query, description: cluster selects all accounts together., schema: {type: string, enum: [cluster]}}
       - name: app
         in: query
         description: App ID.
@@ -785,6 +812,9 @@ components:
       scheme: bearer
       description: A token from admin.tokens or admin.access.
   parameters:
+    pageLimit: {name: limit, in: query, description: "Page size, up to 1000. If there are more, the field next and a Link header name the next page.", schema: {type: integer}}
+    pageAfter: {name: after, in: query, description: The field next of the previous page., schema: {type: string}}
+    pageSearch: {name: search, in: query, description: Only the entries whose APP/ID begins with this text., schema: {type: string}}
     node:
       name: node
       in: path

@@ -1,5 +1,6 @@
 # Alerts for Prometheus: name this file under rule_files, or put its groups into the spec of a PrometheusRule.
 # They take each job for one cluster. page: somebody has to act now; ticket: within days; info: normal operation.
+# They work with /metrics?apps=active. Backends and limits of accounts other than default have their own alerts, with "Customer" in the name.
 groups:
 - name: innkeeper
   rules:
@@ -97,7 +98,7 @@ groups:
       summary: "App {{ $labels.app }} has used up its share of memory, so its publishes are rejected"
       action: "innkeeper usage shows the memory of each app. Shorten its retention, or add memory or nodes. docs/deploy/sizing.md"
   - alert: InnkeeperWebhookBehind
-    expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300
+    expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300 unless on (job, app) innkeeper_app_info{account!="default"}
     for: 5m
     labels: {severity: ticket}
     annotations:
@@ -117,18 +118,46 @@ groups:
       summary: "Rule {{ $labels.rule }} (app {{ $labels.app }}) is paused: its target answered 410 Gone"
       action: "Correct the URL, or remove the rule"
   - alert: InnkeeperWebhookMissedEvents
-    expr: max by (job, app, rule) (increase(innkeeper_rule_gaps_total[15m])) > 0
+    expr: max by (job, app, rule) (increase(innkeeper_rule_gaps_total[15m])) > 0 unless on (job, app) count_over_time(innkeeper_app_info{account!="default"}[15m])
     labels: {severity: ticket}
     annotations:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) missed events because it was down for longer than the retention"
       action: "If the backend mirrors channel state, resynchronize it from GET /occupied. docs/backend/pulling.md"
   - alert: InnkeeperLimitExceeded
-    expr: max by (job, scope, id, limit) (innkeeper_limit_level) == 2
+    expr: |
+      max by (job, scope, id, limit) (innkeeper_limit_level{scope="account", id="default"}) == 2
+      or max by (job, scope, id, limit) (innkeeper_limit_level{scope="app"}) == 2
+        unless on (job, id) label_replace(innkeeper_app_info{account!="default"}, "id", "$1", "app", "(.*)")
     for: 5m
     labels: {severity: info}
     annotations:
       summary: "{{ $labels.scope }} {{ $labels.id }} has exceeded its limit {{ $labels.limit }}"
       action: "Review the usage and raise the limit if appropriate: innkeeper limits get {{ $labels.scope }}/{{ $labels.id }}"
+  - alert: InnkeeperCustomerBackendsFailing
+    expr: count by (job, kind) (group by (job, kind, account) (innkeeper_customer_problem{severity!="info"}))
+    for: 10m
+    labels: {severity: info}
+    annotations:
+      summary: "{{ $labels.job }}: {{ $value }} customers have the problem {{ $labels.kind }} with their own backends"
+      action: "Run innkeeper status --customers, and notify the customers. The cluster is not affected"
+  # Independent backends rarely fail together.
+  - alert: InnkeeperManyCustomerBackendsFailing
+    expr: |
+      count by (job) (group by (job, account) (innkeeper_customer_problem{kind="rule_failing"})) >= 20
+      and count by (job) (group by (job, account) (innkeeper_customer_problem{kind="rule_failing"}))
+        > count by (job) (group by (job, account) (innkeeper_app_info{account!="default"} and on (job, app) innkeeper_rule_attempts_total > 0)) / 2
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.job }}: the rules of {{ $value }} customers are failing, which is more than half of the active customers with deliveries"
+      action: "Check the DNS, the proxy and the firewall for outgoing connections. docs/deploy/outbound.md"
+  - alert: InnkeeperCustomerLimitsExceeded
+    expr: count by (job) (group by (job, account) (innkeeper_customer_problem{kind="limit_exceeded"}))
+    for: 5m
+    labels: {severity: info}
+    annotations:
+      summary: "{{ $labels.job }}: {{ $value }} customers have exceeded a limit"
+      action: "Run innkeeper limits list --level exceeded"
   - alert: InnkeeperCertificateExpires
     # A certificate that lives for less is renewed later: its last quarter counts.
     expr: |
@@ -241,7 +270,7 @@ groups:
       summary: "{{ $labels.instance }} has not erased deleted messages from its disk for ten minutes"
       action: "Check the log of the node and the free space: erasing rewrites files"
   - alert: InnkeeperChannelsWaiting
-    expr: max by (app, group) (innkeeper_worker_group_waiting_channels) > 0
+    expr: max by (app, group) (innkeeper_worker_group_waiting_channels unless on (job, app) innkeeper_app_info{account!="default"}) > 0
     for: 5m
     labels: {severity: ticket}
     annotations:

@@ -248,3 +248,98 @@ tests:
   - expr: count by (group) (ALERTS{alertname="InnkeeperChannelsWaiting", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{group="bad"}', value: 1}]
+- name: customers raise no ticket
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_app_info{job="j", app="own", account="default"}', values: 1x60}
+  - {series: 'innkeeper_rule_lag_seconds{job="j", app="own", rule="r"}', values: 900x60}
+  - {series: 'innkeeper_rule_gaps_total{job="j", app="own", rule="r"}', values: 0+1x60}
+  - {series: 'innkeeper_worker_group_waiting_channels{job="j", app="own", group="g"}', values: 1x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="app", id="own", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="account", id="default", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_app_info{job="j", app="shop", account="acme"}', values: 1x60}
+  - {series: 'innkeeper_rule_lag_seconds{job="j", app="shop", rule="r"}', values: 900x60}
+  - {series: 'innkeeper_rule_gaps_total{job="j", app="shop", rule="r"}', values: 0+1x60}
+  - {series: 'innkeeper_worker_group_waiting_channels{job="j", app="shop", group="g"}', values: 1x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="app", id="shop", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="account", id="acme", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_customer_problem{job="j", account="acme", app="shop", rule="r", kind="rule_failing", severity="error"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", account="acme", kind="limit_exceeded", severity="info"}', values: 1x60}
+  promql_expr_test:
+  - expr: count by (alertname, severity, app, id) (ALERTS{alertstate="firing"})
+    eval_time: 30m
+    exp_samples:
+    - {labels: '{alertname="InnkeeperWebhookBehind", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperWebhookMissedEvents", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperChannelsWaiting", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperLimitExceeded", severity="info", id="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperLimitExceeded", severity="info", id="default"}', value: 1}
+    - {labels: '{alertname="InnkeeperCustomerBackendsFailing", severity="info"}', value: 1}
+    - {labels: '{alertname="InnkeeperCustomerLimitsExceeded", severity="info"}', value: 1}
+- name: InnkeeperManyCustomerBackendsFailing
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_app_info{job="j", app="c0", account="of-c0"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c0", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c0", account="of-c0", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c1", account="of-c1"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c1", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c1", account="of-c1", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c2", account="of-c2"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c2", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c2", account="of-c2", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c3", account="of-c3"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c3", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c3", account="of-c3", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c4", account="of-c4"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c4", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c4", account="of-c4", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c5", account="of-c5"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c5", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c5", account="of-c5", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c6", account="of-c6"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c6", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c6", account="of-c6", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c7", account="of-c7"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c7", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c7", account="of-c7", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c8", account="of-c8"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c8", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c8", account="of-c8", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c9", account="of-c9"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c9", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c9", account="of-c9", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c10", account="of-c10"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c10", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c10", account="of-c10", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c11", account="of-c11"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c11", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c11", account="of-c11", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c12", account="of-c12"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c12", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c12", account="of-c12", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c13", account="of-c13"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c13", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c13", account="of-c13", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c14", account="of-c14"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c14", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c14", account="of-c14", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c15", account="of-c15"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c15", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c15", account="of-c15", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c16", account="of-c16"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c16", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c16", account="of-c16", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c17", account="of-c17"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c17", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c17", account="of-c17", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c18", account="of-c18"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c18", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c18", account="of-c18", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="c19", account="of-c19"}', values: 1x60}
+  - {series: 'innkeeper_rule_attempts_total{job="j", app="c19", rule="r"}', values: 1x60}
+  - {series: 'innkeeper_customer_problem{job="j", app="c19", account="of-c19", kind="rule_failing", severity="error", rule="r"}', values: 1x60}
+  promql_expr_test:
+  - expr: count(ALERTS{alertname="InnkeeperManyCustomerBackendsFailing", alertstate="firing"})
+    eval_time: 30m
+    exp_samples: [{labels: '{}', value: 1}]

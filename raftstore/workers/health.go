@@ -3,6 +3,7 @@ package workers
 import (
 	"hash/crc32"
 	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/cluster/backoff"
@@ -159,27 +160,41 @@ func (h *Health) findStuck(g *group, nowMs int64) {
 }
 
 // Health describes all groups. Its cost grows with the numbers of workers, of stopping jobs and of channels that have failed repeatedly.
-func (s *State) Health(nowMs int64) (list []Health) {
-	for _, g := range s.allGroups() {
-		h := Health{Group: g.summary()}
-		h.findStuck(g, nowMs)
-		for t := range g.crashing {
-			if t.worker == nil || nowMs-t.AssignedMs < provenAfter.Milliseconds() {
-				h.Crashing++
+func (s *State) Health(nowMs int64) []Health {
+	return s.HealthWhere(nowMs, func(Health) bool { return true })
+}
+
+// HealthWhere describes the groups that a filter accepts, in the order of their apps. It allocates nothing for the others.
+func (s *State) HealthWhere(nowMs int64, accept func(Health) bool) (list []Health) {
+	for _, groups := range s.groups {
+		for _, g := range groups {
+			if h := g.health(nowMs); accept(h) {
+				list = append(list, h)
 			}
 		}
-		for _, w := range g.workers {
-			if w.failing() && nowMs-w.FailedMs < reportedFor.Milliseconds() {
-				h.Broken++
-			}
-		}
-		if !g.FinalRuns {
-			h.Unclaimed = len(g.finals)
-		}
-		if len(g.Failures) > 0 {
-			h.Last = g.Failures[max(0, slices.IndexFunc(g.Failures, func(f Failure) bool { return f.Channel != "" }))]
-		}
-		list = append(list, h)
 	}
+	slices.SortStableFunc(list, func(a, b Health) int { return strings.Compare(a.App, b.App) })
 	return list
+}
+
+func (g *group) health(nowMs int64) Health {
+	h := Health{Group: g.summary()}
+	h.findStuck(g, nowMs)
+	for t := range g.crashing {
+		if t.worker == nil || nowMs-t.AssignedMs < provenAfter.Milliseconds() {
+			h.Crashing++
+		}
+	}
+	for _, w := range g.workers {
+		if w.failing() && nowMs-w.FailedMs < reportedFor.Milliseconds() {
+			h.Broken++
+		}
+	}
+	if !g.FinalRuns {
+		h.Unclaimed = len(g.finals)
+	}
+	if len(g.Failures) > 0 {
+		h.Last = g.Failures[max(0, slices.IndexFunc(g.Failures, func(f Failure) bool { return f.Channel != "" }))]
+	}
+	return h
 }

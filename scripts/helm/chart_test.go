@@ -174,7 +174,7 @@ func TestTLS(t *testing.T) {
 				t.Errorf("%s: a probe has the scheme %q", scheme, got)
 			}
 		}
-		if e := m.monitor.Spec.Endpoints[0]; (e.TLSConfig != nil) != (scheme == "https") {
+		if e := m.monitor.Spec.Endpoints[0]; (e.TLSConfig != nil) != (scheme == "https") || strings.Join(e.Params["apps"], ",") != "active" {
 			t.Errorf("%s: the monitor has %+v", scheme, e)
 		}
 	}

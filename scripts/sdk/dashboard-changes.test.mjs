@@ -233,19 +233,6 @@ test('a rule over gRPC gets the format that is known there, and keeps the header
   assert.deepEqual([target.format, target.headers], ['centrifugo', { a: '2', b: '3' }]);
 });
 
-test('of many apps the page has a part, and a search finds the others', async () => {
-  const many = Array.from({ length: 150 }, (_, i) => ({ id: `app-${i}`, name: `Shop ${i}`, accountId: 'default', status: 'enabled', keptIn: 'log' }));
-  await page.route('**/v1/apps', (r) => r.fulfill({ json: many }));
-  await open('apps');
-  await page.getByText('The first 100 of 150.').waitFor();
-  assert.equal(await page.locator('tbody tr').count(), 100);
-  await page.getByLabel('Search apps').fill('shop 149');
-  await row('app-149').waitFor();
-  assert.equal(await page.locator('tbody tr').count(), 1);
-  await page.unroute('**/v1/apps');
-  await open('limits');
-});
-
 test('a phone shows the forms without scrolling sideways', async () => {
   await page.setViewportSize({ width: 360, height: 740 });
   for (const view of ['apps', 'app?id=demo', 'app?id=demo&part=namespaces', 'app?id=demo&part=rules', 'app?id=demo&part=limits', 'try']) {

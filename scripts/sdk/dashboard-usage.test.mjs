@@ -107,7 +107,7 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
 });
 
 test('channels are ranked by messages and by data', async () => {
-  const first = (region) => page.getByRole('region', { name: region, exact: true }).locator('tbody tr:first-child td:first-child').first();
+  const first = (region) => page.getByRole('region', { name: region, exact: true }).locator('tbody tr:first-child td:first-child a').first();
   const ranksFirst = (region, name) => until(`${name} to rank first`, async () => {
     await cluster.rest(1).channels.get('frequent').publish(Array.from({ length: 50 }, () => ({ data: 'x' })));
     await cluster.rest(2).channels.get('large').publish('n', 'x'.repeat(20_000));

@@ -165,7 +165,8 @@ test('a channel appears, fills and empties, and its own page follows', async () 
   await b.channels.get('room:1').subscribe(() => {});
   await b.channels.get('room:1').presence.enter('here I am');
   await open('channels');
-  await row('room:1').locator('td').nth(2).getByText('2', { exact: true }).waitFor();
+  await row('room:1').locator('td').nth(3).getByText('2', { exact: true }).waitFor();
+  await row('room:1').getByText('occupied').waitFor();
   await row('room:1').getByRole('link').click();
 
   await page.getByRole('heading', { name: 'room:1', level: 1 }).waitFor();
@@ -200,7 +201,7 @@ test('search finds any part of the name, and pages show every channel once, the 
   await open('channels');
   await search('ANY:');
   await page.getByText('130 open channels with “ANY:” in the name, 25 on this page.').waitFor();
-  const links = page.locator('#channel-table tbody td:first-child');
+  const links = page.locator('#channel-table tbody td:first-child a');
   await poll('the busiest is first', 20_000, async () => (await links.first().textContent()) === 'many:77');
   const seen = new Set();
   for (let n = 1; n <= 6; n++) {

@@ -101,7 +101,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 	c := Config{
 		Version: "1.2", Ready: func() Readiness { return Readiness{} },
 		Cluster: func() any { return map[string]any{"leader": "n1"} },
-		Rules:   func() any { return map[string]any{"leading": true} },
+		Rules:   func(context.Context, RulesQuery) (any, string) { return map[string]any{"leading": true}, "" },
 		List: func(context.Context, string, frame.Position, string, int) ([]frame.Listed, *frame.Position, error) {
 			return nil, nil, nil
 		},
@@ -116,7 +116,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			},
 		},
 		Connections: &Connections{
-			Node: "n1", List: func(int) []gateway.ConnectionInfo {
+			Node: "n1", List: func(string) []gateway.ConnectionInfo {
 				return []gateway.ConnectionInfo{{ID: "c1", App: "demo"}, {ID: "c2", ClientID: "ada"}}
 			},
 			End: func(id string, _ bool) bool { return id == "{id}" },

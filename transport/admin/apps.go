@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"iter"
+
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/transport/telemetry/meter"
@@ -11,6 +13,21 @@ var (
 	appChannels    = prometheus.NewDesc("innkeeper_app_channels_open", "Open channels of the app across the cluster, sampled every second.", []string{"app"}, nil)
 	appConnections = prometheus.NewDesc("innkeeper_app_connections", "Client connections of the app across the cluster, sampled every second.", []string{"app"}, nil)
 )
+
+var appInfo = desc("app_info", "1 for each app, with its account as a label.", "app", "account")
+
+// AccountCollector exports the account of each app that it yields, so that queries can join it to the app's other series.
+type AccountCollector iter.Seq2[string, string]
+
+// Describe implements prometheus.Collector. The apps are not known in advance.
+func (AccountCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements prometheus.Collector.
+func (accounts AccountCollector) Collect(out chan<- prometheus.Metric) {
+	for app, account := range accounts {
+		gauge(out, appInfo, 1, app, account)
+	}
+}
 
 // UsageFilesMissing exports how many files with past usage a node lacks.
 func UsageFilesMissing(count func() int64) prometheus.Collector {

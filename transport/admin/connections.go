@@ -12,7 +12,7 @@ import (
 // Connections are the clients of this node.
 type Connections struct {
 	Node string
-	List func(limit int) []gateway.ConnectionInfo
+	List func(app string) []gateway.ConnectionInfo // "" is all apps
 	// AddChannels completes listed connections. It may be nil.
 	AddChannels func([]gateway.ConnectionInfo)
 	End         func(id string, comeBack bool) (found bool)
@@ -45,7 +45,7 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 	}
 	page := connectionsPage{Node: h.Connections.Node, Connections: []gateway.ConnectionInfo{}}
 	app, client, text := q.Get("app"), q.Get("client_id"), strings.ToLower(q.Get("contains"))
-	for _, c := range h.Connections.List(int(^uint(0) >> 1)) {
+	for _, c := range h.Connections.List(app) {
 		if app != "" && c.App != app || client != "" && c.ClientID != client && !slices.Contains(c.OtherClientIDs, client) || c.Ending != "" ||
 			text != "" && !strings.Contains(strings.ToLower(strings.Join(append([]string{c.ClientID, c.ID, c.Remote}, c.OtherClientIDs...), "\n")), text) {
 			continue

@@ -23,8 +23,9 @@ type Config struct {
 	Cluster func() any       // for /cluster: members, partitions, leader, epochs; anything that marshals to JSON
 	// Health returns the same with the field health, for /cluster?health=true. Nil: the parameter is ignored.
 	Health func(context.Context) any
-	Rules  func() any    // for /rules: the dispatcher's status
-	Stale  func() string // why what the node has of the log may be old; "" while it is not; nil: it never is
+	// Rules returns the body of /rules, and the cursor of the next page.
+	Rules func(context.Context, RulesQuery) (body any, next string)
+	Stale func() string // why what the node has of the log may be old; "" while it is not; nil: it never is
 	// List returns up to limit open channels behind after, in order, of one app or (app "") of all, and where to go on
 	// (nil: that was all). It fails rather than leave out a partition.
 	List func(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)
@@ -34,12 +35,13 @@ type Config struct {
 	// Replay has a rule send again all events from seq from on. An *Elsewhere sends the client to the leader.
 	Replay func(ctx context.Context, app, rule string, from uint64) error
 	Operations
-	Relay       *Relay              // nil: the parameter node is ignored
-	Connections *Connections        // nil: not served
-	Stored      *Stored             // nil: not served
-	Beside      []Endpoint          // what else the listener serves, for GET /
-	Gatherer    prometheus.Gatherer // for /metrics
-	Logger      *slog.Logger        // nil discards
+	Relay       *Relay                     // nil: the parameter node is ignored
+	Connections *Connections               // nil: not served
+	Stored      *Stored                    // nil: not served
+	Beside      []Endpoint                 // what else the listener serves, for GET /
+	Gatherer    prometheus.Gatherer        // for /metrics
+	Active      func() prometheus.Gatherer // for /metrics?apps=active
+	Logger      *slog.Logger               // nil discards
 }
 
 // Endpoint is a line of the answer to GET /.
@@ -53,10 +55,10 @@ type Endpoint struct {
 var endpoints = []Endpoint{
 	{Path: "/healthz", Is: "liveness: 200 while the process is running"},
 	{Path: "/readyz", Is: "readiness: 200 if this node can serve clients, otherwise 503 with the reasons"},
-	{Path: "/metrics", Is: "metrics for Prometheus"},
+	{Path: "/metrics", Is: "metrics for Prometheus; parameter apps: active omits idle, healthy customers"},
 	{Path: "/cluster", Is: "members, partitions, leader and epochs as this node knows them; parameter health: true adds the status and the problems of the whole cluster"},
 	{Path: "/channels", Is: "open channels of the cluster; parameters app, prefix, contains, occupied (true or false), sort (subscribers, messages, bytes, name, …), limit, cursor"},
-	{Path: "/rules", Is: "rules with their lag and their last error"},
+	{Path: "/rules", Is: "rules with their lag and their last error; parameters app, unhealthy, search, limit, after"},
 	{Path: "/backup", Is: "a backup of the cluster; parameter consistency: leader (default) or stale"},
 	{Path: "/cluster/repartition", Is: "the total and open partition counts"},
 	{Path: "/cluster/repartition", Is: "change the number of partitions; parameter partitions", Method: "POST"},
@@ -65,9 +67,9 @@ var endpoints = []Endpoint{
 	{Path: "/cluster/members/{node}/drain", Is: "hand over the partitions and clients of a node, and stop it", Method: "POST"},
 	{Path: "/cluster/members/{node}/remove", Is: "remove a dead node; parameter force: true if it appears to be running", Method: "POST"},
 	{Path: "/backup/messages", Is: "a backup of stored messages"},
-	{Path: "/messages", Is: "the size of the stored messages on this node"},
+	{Path: "/messages", Is: "the size of the stored messages on this node; parameters app, largest, channels, search, limit, after"},
 	{Path: "/messages/delete", Is: "permanently delete messages on all nodes; parameters app, channel, client_id", Method: "POST"},
-	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them"},
+	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them; parameters app, limit, after"},
 	{Path: "/messages/accept-loss", Is: "discard this node's damaged messages of which no copy is reachable", Method: "POST"},
 	{Path: "/connections", Is: "clients connected to this node, those that read slowest first; parameters app, client_id, contains, limit, node"},
 	{Path: "/connections/{id}/end", Is: "end a connection to this node; parameter reconnect: true lets the client reconnect immediately", Method: "POST"},
@@ -91,10 +93,10 @@ func New(c Config) http.Handler {
 		"/healthz":  h.healthz,
 		"/readyz":   h.readyz,
 		"/cluster":  h.cluster,
-		"/rules":    func(w http.ResponseWriter, r *http.Request) { respond(w, http.StatusOK, c.Rules()) },
+		"/rules":    h.rules,
 		"/channels": h.channels,
 		"/backup":   h.backup,
-		"/metrics":  scraped(c.Gatherer, c.Logger),
+		"/metrics":  h.metrics,
 	} {
 		mux.HandleFunc(path, only(get, http.MethodGet, http.MethodHead))
 	}

@@ -21,10 +21,25 @@ const (
 	Info    Severity = "info"    // normal operation, such as a customer at a limit
 )
 
-// Health is the state of a cluster, with its problems from the most to the least severe.
+// Health is the state of a cluster. Both lists go from the most to the least severe problem.
 type Health struct {
-	Status   string    `json:"status"`
+	Status string `json:"status"`
+	// Problems are those that the operator has to solve. They determine the status.
 	Problems []Problem `json:"problems"`
+	// Customers has the failing backends and the reached limits of the accounts other than default.
+	Customers []CustomerProblems `json:"customers,omitempty"`
+}
+
+// CustomerProblems summarizes the problems of one kind that customers have.
+type CustomerProblems struct {
+	Kind     string   `json:"kind"`
+	Severity Severity `json:"severity"` // for those customers
+	Summary  string   `json:"summary"`
+	Remedy   string   `json:"remedy"`
+
+	Count    int       `json:"count"`
+	Accounts int       `json:"accounts"`
+	Examples []Problem `json:"examples"`
 }
 
 // Problem is one finding. Its texts can contain names and errors that users or targets chose.
@@ -36,10 +51,11 @@ type Problem struct {
 	Remedy   string   `json:"remedy"`
 
 	// These say what the problem is about, where that applies.
-	Node  string `json:"node,omitempty"`
-	App   string `json:"app,omitempty"`
-	Rule  string `json:"rule,omitempty"`
-	Scope string `json:"scope,omitempty"` // of a limit: app/ID or account/ID
+	Node    string `json:"node,omitempty"`
+	Account string `json:"account,omitempty"` // of a customer
+	App     string `json:"app,omitempty"`
+	Rule    string `json:"rule,omitempty"`
+	Scope   string `json:"scope,omitempty"` // of a limit: app/ID or account/ID
 }
 
 // String returns the problem as one line.
@@ -82,8 +98,9 @@ type OutboxStall struct {
 }
 
 var (
-	healthStatus  = desc("health_status", "1 for the status of the cluster as this node sees it, 0 for the others: healthy, degraded or unavailable.", "status")
-	healthProblem = desc("health_problem", "1 for each problem that this node knows without asking the others. Labels that do not apply are empty.", "kind", "severity", "node", "app", "rule")
+	healthStatus    = desc("health_status", "1 for the status of the cluster as this node sees it, 0 for the others: healthy, degraded or unavailable.", "status")
+	healthProblem   = desc("health_problem", "1 for each problem that this node knows without asking the others. Labels that do not apply are empty.", "kind", "severity", "node", "app", "rule")
+	customerProblem = desc("customer_problem", "1 for each failing backend or reached limit of an account other than default that this node knows. It does not affect the status.", "kind", "severity", "account", "app", "rule")
 )
 
 // HealthCollector exports Health, read at each scrape.
@@ -98,11 +115,23 @@ func (read HealthCollector) Collect(out chan<- prometheus.Metric) {
 	for _, status := range []string{Healthy, Degraded, Unavailable} {
 		gauge(out, healthStatus, one(h.Status == status), status)
 	}
-	seen := map[[5]string]bool{}
+	type series struct {
+		desc   *prometheus.Desc
+		labels [5]string
+	}
+	seen := map[series]bool{}
+	export := func(d *prometheus.Desc, p Problem, subject string) {
+		if s := (series{d, [5]string{p.Kind, string(p.Severity), subject, p.App, p.Rule}}); !seen[s] {
+			seen[s] = true
+			gauge(out, d, 1, s.labels[:]...)
+		}
+	}
 	for _, p := range h.Problems {
-		if labels := [5]string{p.Kind, string(p.Severity), p.Node, p.App, p.Rule}; !seen[labels] {
-			seen[labels] = true
-			gauge(out, healthProblem, 1, labels[:]...)
+		export(healthProblem, p, p.Node)
+	}
+	for _, group := range h.Customers {
+		for _, p := range group.Examples {
+			export(customerProblem, p, p.Account)
 		}
 	}
 }

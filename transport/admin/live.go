@@ -32,7 +32,7 @@ const (
 var LiveEndpoints = []Endpoint{
 	{Path: "/live", Is: "a summary of the cluster each second, and events as they happen, as server-sent events"},
 	{Path: "/channel", Is: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
-	{Path: "/meter", Is: "usage in recent intervals; parameters unit (minute, hour, day or month), app, and consistency: stale to read this node's copy without a quorum"},
+	{Path: "/meter", Is: "usage in recent intervals; parameters unit (minute, hour, day or month), one of app, account and scope=cluster, and consistency: stale to read this node's copy without a quorum"},
 	{Path: "/recent", Is: "open channels, connections and messages per second of the last ten minutes"},
 }
 
@@ -47,9 +47,8 @@ type LiveConfig struct {
 	Query func(ctx context.Context, app, name string) (open bool, counts frame.Counts, err error)
 	// Holders says who is attached to a channel, on all nodes, and who is present. Nil: nobody can tell.
 	Holders func(ctx context.Context, app, name string, q HoldersQuery) Holders
-	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them, of one app
-	// or of all together ("").
-	Meter func(app, unit string, limit int) ([]MeterRow, error)
+	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them.
+	Meter func(of MeterScope, unit string, limit int) ([]MeterRow, error)
 	// Recent are samples of the last minutes, oldest first. Nil: there are none.
 	Recent func() []Sample
 	// Standing says how far the node may speak for its cluster; nil: it always may.
@@ -103,6 +102,9 @@ type LimitState struct {
 	Hard    int64  `json:"hard"`  // 0: none
 	Level   string `json:"level"` // calm, approaching or exceeded
 	SinceMs int64  `json:"since_ms,omitempty"`
+
+	Account     string `json:"account"`
+	DefaultSoft int64  `json:"default_soft,omitempty"` // applies in place of a soft threshold that is not set
 }
 
 // How many limits and rules a Summary has at most. Each page is sent one a second.

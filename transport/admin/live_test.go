@@ -219,8 +219,8 @@ func TestLiveReadersShareSummaries(t *testing.T) {
 }
 
 func TestMeter(t *testing.T) {
-	h := NewLive(LiveConfig{Meter: func(app, unit string, limit int) ([]MeterRow, error) {
-		switch {
+	h := NewLive(LiveConfig{Meter: func(of MeterScope, unit string, limit int) ([]MeterRow, error) {
+		switch app := of.App; {
 		case app == "broken":
 			return nil, errors.New("broken")
 		case app == "none":
@@ -247,6 +247,8 @@ func TestMeter(t *testing.T) {
 		t.Errorf("nothing is told as %s", got)
 	}
 	get("unit=week", http.StatusBadRequest)
+	get("unit=day&scope=cluster&app=x", http.StatusBadRequest)
+	get("unit=day&scope=node", http.StatusBadRequest)
 	get("unit=day&consistency=leader", http.StatusBadRequest)
 	get("", http.StatusBadRequest)
 	get("unit=day&app=broken", http.StatusInternalServerError)
@@ -258,7 +260,7 @@ func TestMeterOfWhoCannotKnow(t *testing.T) {
 	for stands, want := range map[standing.Standing][2]int{standing.Behind: {503, 503}, standing.CutOff: {503, 200}, standing.InTouch: {200, 200}} {
 		h := NewLive(LiveConfig{
 			Standing: func() standing.Standing { return stands },
-			Meter:    func(string, string, int) ([]MeterRow, error) { return []MeterRow{{StartMs: 1}}, nil },
+			Meter:    func(MeterScope, string, int) ([]MeterRow, error) { return []MeterRow{{StartMs: 1}}, nil },
 		})
 		for i, query := range []string{"unit=day", "unit=day&consistency=stale"} {
 			w := httptest.NewRecorder()

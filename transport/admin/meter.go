@@ -17,10 +17,16 @@ type MeterGauge struct {
 	Peak int64   `json:"peak"`
 }
 
+// MeterScope says whose usage to read. At most one field is set; the zero value means the account default.
+type MeterScope struct {
+	App, Account string
+	Cluster      bool
+}
+
 // meterRows is how many intervals of a unit are told: as many as one looks at together.
 var meterRows = map[string]int{"minute": 60, "hour": 48, "day": 31, "month": 12}
 
-// meter answers GET /meter?unit=…&app=…, app "" being all apps of the account default. Intervals in which nothing was open are left out.
+// meter answers GET /meter. Intervals in which nothing was open are left out.
 // A node that cannot know of the newest refuses; with consistency=stale one that is cut off tells what it has, and says so.
 func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
@@ -28,6 +34,15 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	limit, ok := meterRows[unit]
 	if !ok {
 		refuse(w, http.StatusBadRequest, "parameter unit is %.100q; it must be minute, hour, day or month", unit)
+		return
+	}
+	of := MeterScope{App: q.Get("app"), Account: q.Get("account"), Cluster: q.Get("scope") == "cluster"}
+	switch {
+	case q.Get("scope") != "" && !of.Cluster:
+		refuse(w, http.StatusBadRequest, "parameter scope is %.100q; it must be cluster or left out", q.Get("scope"))
+		return
+	case one(of.App != "")+one(of.Account != "")+one(of.Cluster) > 1:
+		refuse(w, http.StatusBadRequest, "the parameters app, account and scope exclude each other; specify one of them")
 		return
 	}
 	stands, stale := h.Standing(), ""
@@ -42,7 +57,7 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	case late != nil:
 		stale = late.Message
 	}
-	rows, err := h.Meter(q.Get("app"), unit, limit)
+	rows, err := h.Meter(of, unit, limit)
 	if err != nil {
 		h.Logger.Error("cannot read the meter", "err", err)
 		refuse(w, http.StatusInternalServerError, "the meter cannot be read: %v", err)

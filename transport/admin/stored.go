@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"innkeeper/transport/admin/paging"
 )
 
 // Stored is what an operator can ask about messages on disk, and have deleted.
@@ -35,9 +37,19 @@ type StoredPage struct {
 	Copying   int         `json:"partitions_copying"` // that this node serves, and of which another one is yet to become a replica
 	Refusing  bool        `json:"refusing"`
 	Messages  []StoredSum `json:"messages"`
+	Next      string      `json:"next,omitempty"`
+	// Total covers the namespaces on all pages.
+	Total StoredTotal `json:"total"`
 	StoreHealth
 	// Largest is there when it is asked for.
 	Largest []StoredChannel `json:"largest_channels,omitempty"`
+}
+
+// StoredTotal is the sum of some namespaces.
+type StoredTotal struct {
+	Namespaces int   `json:"namespaces"`
+	Publishes  int64 `json:"publishes"`
+	Bytes      int64 `json:"bytes"`
 }
 
 // StoredChannel is how much a node has on disk of a channel, before it is compressed.
@@ -48,19 +60,37 @@ type StoredChannel struct {
 	Bytes     int64  `json:"bytes"`
 }
 
-// largestMax is how many channels GET /messages lists at most.
+// largestMax is how many of the largest channels or namespaces GET /messages lists at most.
 const largestMax = 1000
 
-// stored answers GET /messages?channels=….
+// largestCount reads a parameter that asks for the largest items, or refuses the request. Without the parameter, it returns 0.
+func largestCount(w http.ResponseWriter, r *http.Request, name string) (n int, ok bool) {
+	text := cmp.Or(r.URL.Query().Get(name), "0")
+	n, err := strconv.Atoi(text)
+	if ok = err == nil && n >= 0 && n <= largestMax; !ok {
+		refuse(w, http.StatusBadRequest, "parameter %s is %.100q; write a number from 0 to %d", name, text, largestMax)
+	}
+	return n, ok
+}
+
+// stored answers GET /messages.
 func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
+	q, ok := pageQuery(w, r)
+	if !ok {
+		return
+	}
+	channels, ok := largestCount(w, r, "channels")
+	if !ok {
+		return
+	}
+	largest, ok := largestCount(w, r, "largest")
+	if !ok {
+		return
+	}
 	page := StoredPage{Node: h.Stored.Node, Messages: []StoredSum{}}
-	if text := r.URL.Query().Get("channels"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 0 || n > largestMax {
-			refuse(w, http.StatusBadRequest, "parameter channels is %.100q; write a number from 0 to %d", text, largestMax)
-			return
-		}
-		if page.Largest, err = h.Stored.Largest(n); err != nil {
+	if channels > 0 {
+		var err error
+		if page.Largest, err = h.Stored.Largest(channels); err != nil {
 			refuse(w, http.StatusInternalServerError, "%v", err)
 			return
 		}
@@ -68,9 +98,26 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 	if s := h.Stored.List(); s != nil {
 		page.DiskBytes, page.Lacking, page.Fetched, page.Copying, page.Refusing = s.DiskBytes, s.Fetching, s.Fetched, s.Copying, s.Refuses
 		page.StoreHealth = s.Health
-		page.Messages = append(page.Messages, s.Sums...)
+		page.addSums(s.Sums, r.URL.Query().Get("app"))
 	}
-	respond(w, http.StatusOK, page)
+	if largest > 0 {
+		slices.SortFunc(page.Messages, func(a, b StoredSum) int {
+			return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.App, b.App), cmp.Compare(a.Namespace, b.Namespace))
+		})
+		page.Messages = page.Messages[:min(len(page.Messages), largest)]
+	}
+	page.Messages, page.Next = paging.Slice(q, page.Messages, func(sum StoredSum) string { return sum.App + "/" + sum.Namespace })
+	respondPage(w, r, page, page.Next)
+}
+
+// addSums adds the namespaces of an app, or of all apps if app is empty.
+func (p *StoredPage) addSums(sums []StoredSum, app string) {
+	for _, sum := range sums {
+		if app == "" || sum.App == app {
+			p.Messages = append(p.Messages, sum)
+			p.Total = StoredTotal{p.Total.Namespaces + 1, p.Total.Publishes + sum.Publishes, p.Total.Bytes + sum.Bytes}
+		}
+	}
 }
 
 // deleteStored answers POST /messages/delete?app=…&channel=…&client_id=….
@@ -96,7 +143,7 @@ func (h *handler) deleteStored(w http.ResponseWriter, r *http.Request) {
 
 // knows reports whether an app exists, or existed and left messages here. A node that is cut off may not know new ones, and refuses none.
 func (h *handler) knows(app string) bool {
-	if slices.Contains(h.Apps(), app) || h.Stale != nil && h.Stale() != "" {
+	if h.HasApp != nil && h.HasApp(app) || h.Stale != nil && h.Stale() != "" {
 		return true
 	}
 	s := h.Stored.List()

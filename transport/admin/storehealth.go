@@ -1,10 +1,14 @@
 package admin
 
 import (
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"innkeeper/transport/admin/paging"
 )
 
 // StoreHealth describes the repair and maintenance of a node's message store.
@@ -50,6 +54,7 @@ func (s *StoreHealth) collect(out chan<- prometheus.Metric) {
 // DeletionsPage is the response to GET /messages/deletions.
 type DeletionsPage struct {
 	Deletions []Deletion `json:"deletions"` // the oldest first
+	Next      string     `json:"next,omitempty"`
 }
 
 // Deletion is a deletion of messages with its progress. An empty channel or client id matches any.
@@ -70,7 +75,14 @@ type PendingErasure struct {
 }
 
 func (h *handler) deletions(w http.ResponseWriter, r *http.Request) {
-	respond(w, http.StatusOK, DeletionsPage{append([]Deletion{}, h.Stored.Deletions(r.Context())...)})
+	q, ok := pageQuery(w, r)
+	if !ok {
+		return
+	}
+	app := r.URL.Query().Get("app")
+	list := slices.DeleteFunc(append([]Deletion{}, h.Stored.Deletions(r.Context())...), func(d Deletion) bool { return app != "" && d.App != app })
+	list, next := paging.Slice(q, list, func(d Deletion) string { return fmt.Sprintf("%013d-%s", d.Time.UnixMilli(), d.ID) })
+	respondPage(w, r, DeletionsPage{list, next}, next)
 }
 
 // AcceptedLoss is the response to POST /messages/accept-loss.

@@ -6,17 +6,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/raftstore/workers"
+	"innkeeper/transport/admin/paging"
 )
 
 // WorkersEndpoint is the route of Workers.
-var WorkersEndpoint = Endpoint{Path: "/workers", Is: "the worker groups of all apps; with the parameters app and group, one group in detail, and with channel, only that channel of it"}
+var WorkersEndpoint = Endpoint{Path: "/workers", Is: "the worker groups of all apps; parameters app, search, limit, after; with the parameters app and group, one group in detail, and with channel, only that channel of it"}
 
 // channelsShown is how many assigned and how many waiting channels the details of a group list.
 const channelsShown = 100
 
-// Workers shows worker groups from this node's copy of the partition log. It is also their prometheus.Collector.
+// Workers shows worker groups from this node's copy of the partition log.
 type Workers struct {
-	Groups  func() []workers.Group
+	Groups  func(app string) []workers.Group // "" is all apps
+	Apps    paging.Source
 	Details func(app, group, channel string, limit int) (workers.Details, error)
 	Stale   func() string
 	Leads   func() bool
@@ -27,18 +29,49 @@ func (h Workers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var answer struct {
 		Groups  []workers.Group  `json:"groups"`
 		Details *workers.Details `json:"details,omitempty"`
+		Next    string           `json:"next,omitempty"`
 		Stale   string           `json:"stale,omitempty"`
 	}
-	answer.Groups, answer.Stale = h.Groups(), h.Stale()
-	if q := r.URL.Query(); q.Get("group") != "" {
+	page, ok := pageQuery(w, r)
+	if !ok {
+		return
+	}
+	answer.Stale = h.Stale()
+	id := func(g workers.Group) string { return g.App + "/" + g.ID }
+	switch q := r.URL.Query(); {
+	case q.Get("group") != "":
 		details, err := h.Details(q.Get("app"), q.Get("group"), q.Get("channel"), channelsShown)
 		if err != nil {
 			refuse(w, http.StatusNotFound, "app %.100q has no worker group %.140q", q.Get("app"), q.Get("group"))
 			return
 		}
 		answer.Groups, answer.Details = []workers.Group{details.Group}, &details
+	case q.Get("app") != "" || page == (paging.Query{}):
+		answer.Groups, answer.Next = paging.Slice(page, h.Groups(q.Get("app")), id)
+	default:
+		answer.Groups, answer.Next = paging.Nested(page, h.Apps, h.Groups, id)
 	}
-	respond(w, http.StatusOK, answer)
+	respondPage(w, r, answer, answer.Next)
+}
+
+// Collector implements PerApp.
+func (h Workers) Collector(apps AppSelection) prometheus.Collector {
+	return workersCollector{h, apps}
+}
+
+type workersCollector struct {
+	Workers
+	apps AppSelection
+}
+
+func (h workersCollector) groups() (list []workers.Group) {
+	if h.apps.All {
+		return h.Groups("")
+	}
+	for app := range h.apps.Apps {
+		list = append(list, h.Groups(app)...)
+	}
+	return list
 }
 
 var (
@@ -53,18 +86,18 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (h Workers) Describe(out chan<- *prometheus.Desc) {
+func (workersCollector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{groupWorkers, groupCapacity, groupChannels, groupWaiting, groupFailures, groupSaves, groupFinals, groupFailing} {
 		out <- d
 	}
 }
 
 // Collect implements prometheus.Collector. Only the leader reports, so a node that is cut off cannot mislead an autoscaler.
-func (h Workers) Collect(out chan<- prometheus.Metric) {
+func (h workersCollector) Collect(out chan<- prometheus.Metric) {
 	if !h.Leads() {
 		return
 	}
-	for _, g := range h.Groups() {
+	for _, g := range h.groups() {
 		for d, value := range map[*prometheus.Desc]int{
 			groupWorkers: g.Workers, groupCapacity: g.Capacity, groupChannels: g.Total, groupWaiting: g.Waiting, groupFinals: g.FinalRuns, groupFailing: g.FailingWorkers,
 		} {

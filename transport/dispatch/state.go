@@ -44,9 +44,16 @@ func (s *RuleStatus) State() (state State, detail string) {
 	return StateHealthy, "up to date"
 }
 
+// Settled reports whether a rule is healthy and has no event that waits for its target.
+func (s *RuleStatus) Settled() bool {
+	state, _ := s.State()
+	return state == StateHealthy && s.LagSeconds == 0
+}
+
 // Merge adds the status of the same rule on another node. The rule fails if it fails on any node, and the newest error is kept.
 func (s *RuleStatus) Merge(other *RuleStatus) {
 	s.Hook = s.Hook || other.Hook
+	s.Ignored = s.Ignored || other.Ignored
 	s.Sent += other.Sent
 	s.Attempts += other.Attempts
 	s.Failures += other.Failures

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -46,6 +47,7 @@ type RuleStatus struct {
 	ParkedChannels int  `json:"parked_channels"`
 	ParkedFull     bool `json:"parked_full,omitempty"` // further rejected events block other channels
 	Failing        bool `json:"failing,omitempty"`     // the last request of some lane failed
+	Ignored        bool `json:"ignored,omitempty"`     // a node cannot serve the rule, whatever its target does
 }
 
 // CountFailure records a failed request.
@@ -57,4 +59,26 @@ func (s *RuleStatus) CountFailure(now time.Time, err error) {
 	}
 	s.ByKind[kindOf(err)]++
 	s.LastError, s.ErrorTime = err.Error(), now
+}
+
+// Selection selects the rules of a status. The zero value selects none. Nodes exchange it, so its fields keep their names.
+type Selection struct {
+	All bool `json:"all,omitempty"`
+	// Unsettled selects the rules that are not Settled. Idle rules add nothing to its cost.
+	Unsettled bool     `json:"unsettled,omitempty"`
+	Apps      []string `json:"apps,omitempty"` // applies if neither of the others is set
+}
+
+// OfApps selects the rules of some apps.
+func OfApps(apps ...string) Selection { return Selection{Apps: apps} }
+
+// Includes reports whether a rule is selected.
+func (sel Selection) Includes(r *RuleStatus) bool {
+	switch {
+	case sel.All:
+		return true
+	case sel.Unsettled:
+		return !r.Settled()
+	}
+	return slices.Contains(sel.Apps, r.App)
 }

@@ -29,8 +29,17 @@ type ConnectionInfo struct {
 
 // Connections describes up to limit connections, starting with the fullest outbox.
 func (g *Gateway) Connections(limit int) []ConnectionInfo {
-	list := make([]ConnectionInfo, 0, g.conns.len())
+	list := g.ConnectionsOf("")
+	return list[:min(len(list), limit)]
+}
+
+// ConnectionsOf is Connections for one app, or for all if app is empty.
+func (g *Gateway) ConnectionsOf(app string) []ConnectionInfo {
+	list := []ConnectionInfo{}
 	g.conns.each(func(c *Conn) {
+		if id := c.Identity(); app != "" && (id == nil || id.App != app) {
+			return
+		}
 		info := ConnectionInfo{
 			Remote: c.link.remoteAddr(), Protocol: c.format.Protocol.Name, Format: c.format.Name, Since: time.UnixMilli(c.openedMs).UTC(),
 			Attachments: int(c.attachments.size.Load()), OutboxBytes: c.out.Pending(),
@@ -47,7 +56,7 @@ func (g *Gateway) Connections(limit int) []ConnectionInfo {
 	slices.SortFunc(list, func(a, b ConnectionInfo) int {
 		return cmp.Or(cmp.Compare(b.OutboxBytes, a.OutboxBytes), a.Since.Compare(b.Since), cmp.Compare(a.ID, b.ID))
 	})
-	return list[:min(len(list), limit)]
+	return list
 }
 
 // maxListedChannels bounds ConnectionInfo.Channels.

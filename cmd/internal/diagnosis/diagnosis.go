@@ -20,11 +20,13 @@ import (
 // Facts is what one node knows or has gathered. Only Cluster is required.
 type Facts struct {
 	Cluster cluster.Status
-	// Summary has the limits, and the members that were asked for their figures. A member without figures did not respond.
+	// Summary has all raised limits, and the members that were asked for their figures. A member without figures did not respond.
 	Summary admin.Summary
-	Rules   []dispatch.RuleStatus // that are being delivered
+	Rules   []dispatch.RuleStatus // that are being delivered; healthy ones may be left out
 
 	WorkerGroups []workers.Health
+	// AccountOf returns the account of an app. If it is nil, all apps are the operator's.
+	AccountOf func(app string) string
 }
 
 // kind is a type of problem.
@@ -91,7 +93,7 @@ const AllProblems = 1<<31 - 1
 
 // Assess returns the health of a cluster. It lists at most perKind problems of each kind, and one more that counts the rest.
 func Assess(f Facts, perKind int) admin.Health {
-	a := &assessment{Facts: f, perKind: perKind, counts: map[kind]int{}, labels: labels(f.Cluster.Members)}
+	a := &assessment{Facts: f, perKind: perKind, counts: map[kind]int{}, customers: map[kind][]admin.Problem{}, labels: labels(f.Cluster.Members)}
 	a.availability()
 	status := admin.Healthy
 	if len(a.problems) > 0 {
@@ -116,13 +118,15 @@ func Assess(f Facts, perKind int) admin.Health {
 			Kind: k.name, Severity: k.severity, Summary: fmt.Sprintf("%d %s in total", a.counts[k], k.plural), Remedy: "the metric innkeeper_health_problem lists all of them",
 		})
 	}
-	slices.SortStableFunc(a.problems, func(x, y admin.Problem) int {
-		return slices.Index(severities, x.Severity) - slices.Index(severities, y.Severity)
-	})
+	slices.SortStableFunc(a.problems, func(x, y admin.Problem) int { return bySeverity(x.Severity, y.Severity) })
 	if status == admin.Healthy && a.serious() {
 		status = admin.Degraded
 	}
-	return admin.Health{Status: status, Problems: append([]admin.Problem{}, a.problems...)}
+	return admin.Health{Status: status, Problems: append([]admin.Problem{}, a.problems...), Customers: a.summarizeCustomers()}
+}
+
+func bySeverity(x, y admin.Severity) int {
+	return slices.Index(severities, x) - slices.Index(severities, y)
 }
 
 type assessment struct {
@@ -132,8 +136,10 @@ type assessment struct {
 	problems  []admin.Problem
 	counts    map[kind]int
 	truncated []kind
+	customers map[kind][]admin.Problem
 }
 
+// add records a problem of the operator.
 func (a *assessment) add(k kind, p admin.Problem) {
 	switch a.counts[k]++; {
 	case a.counts[k] <= a.perKind:
@@ -288,7 +294,11 @@ func (a *assessment) rules() {
 		default:
 			detail = cmp.Or(fmt.Sprintf("%.300s", strings.Join(strings.Fields(r.LastError), " ")), detail)
 		}
-		a.add(k, admin.Problem{
+		add := a.addForApp
+		if r.Ignored { // no change to the customer's backend would help
+			add = a.add
+		}
+		add(k, admin.Problem{
 			App: r.App, Rule: r.Rule, Summary: fmt.Sprintf("rule %s of app %s is %s", r.Rule, r.App, state), Detail: detail,
 			Remedy: fmt.Sprintf("check its target, and run: innkeeper rules %s %s %s", command, r.App, r.Rule),
 		})
@@ -305,7 +315,7 @@ func (a *assessment) outboxes() {
 		for _, o := range m.Figures.Outboxes {
 			if id := [2]string{o.App, o.ID}; !seen[id] {
 				seen[id] = true
-				a.add(outboxFailing, admin.Problem{
+				a.addForApp(outboxFailing, admin.Problem{
 					App: o.App, Summary: fmt.Sprintf("outbox %s of app %s is failing on %s", o.ID, o.App, a.node(m.Node)),
 					Detail: strings.Join(strings.Fields(o.Error), " "), Remedy: "check its database, DSN and table",
 				})
@@ -314,28 +324,35 @@ func (a *assessment) outboxes() {
 	}
 }
 
-// limitsNamed is how many limits of one level are listed by name. More of them become a single problem.
+// limitsNamed is how many of the operator's limits of one level are listed by name. More of them become a single problem.
 const limitsNamed = 2
 
 func (a *assessment) limits() {
 	for _, c := range []struct {
 		kind
 		level, text string
-		total       int
-	}{
-		{limitExceeded, "exceeded", "exceeded", a.Summary.LimitsOver},
-		{limitApproaching, "approaching", "nearly reached", a.Summary.LimitsNear},
-	} {
-		if c.total > limitsNamed {
-			a.add(c.kind, admin.Problem{Summary: fmt.Sprintf("%d %s", c.total, c.plural), Remedy: "to see them, run: innkeeper limits list"})
-			continue
-		}
+	}{{limitExceeded, "exceeded", "exceeded"}, {limitApproaching, "approaching", "nearly reached"}} {
+		var own []admin.Problem
 		for _, l := range a.Summary.Limits {
-			if scope := l.Scope + "/" + l.ID; l.Level == c.level {
-				a.add(c.kind, admin.Problem{
-					Scope: scope, Summary: fmt.Sprintf("limit %s of %s %s is %s", l.Limit, l.Scope, l.ID, c.text), Remedy: "to review it, run: innkeeper limits get " + scope,
-				})
+			if l.Level != c.level {
+				continue
 			}
+			scope := l.Scope + "/" + l.ID
+			p := admin.Problem{
+				Scope: scope, Summary: fmt.Sprintf("limit %s of %s %s is %s", l.Limit, l.Scope, l.ID, c.text), Remedy: "to review it, run: innkeeper limits get " + scope,
+			}
+			if l.Scope == "app" {
+				p.App = l.ID
+			}
+			if !a.addForCustomer(c.kind, l.Account, p) {
+				own = append(own, p)
+			}
+		}
+		if len(own) > limitsNamed {
+			own = []admin.Problem{{Summary: fmt.Sprintf("%d %s", len(own), c.plural), Remedy: customerRemedies[c.kind]}}
+		}
+		for _, p := range own {
+			a.add(c.kind, p)
 		}
 	}
 }

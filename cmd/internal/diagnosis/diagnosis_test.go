@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -112,10 +113,10 @@ func TestAssess(t *testing.T) {
 		{"groups that are idle, in a backoff or at a limit", func(f *Facts) {
 			f.WorkerGroups = []workers.Health{{}, {Group: workers.Group{Capacity: 2, Assigned: 1, Waiting: 1}}, {Group: workers.Group{Waiting: 1, LimitedBy: "app/shop"}}}
 		}, "healthy", ""},
-		{"a customer over a quota", func(f *Facts) {
+		{"an app over a quota", func(f *Facts) {
 			f.Summary.LimitsOver, f.Summary.Limits = 1, []admin.LimitState{{Scope: "app", ID: "shop", Limit: "channels", Level: "exceeded"}}
 		}, "healthy limit_exceeded", "limit channels of app shop is exceeded"},
-		{"many of them", func(f *Facts) { f.Summary.LimitsOver = 500 }, "healthy limit_exceeded", "500 limits are exceeded"},
+		{"many of them", func(f *Facts) { f.Summary.Limits = slices.Repeat([]admin.LimitState{{Level: "exceeded"}}, 500) }, "healthy limit_exceeded", "500 limits are exceeded"},
 		{"the worst comes first", func(f *Facts) {
 			f.Summary.Members[0].Figures.StalledMs, f.Cluster.Members[1].Disk, f.Rules[0].Paused = 2000, "low", true
 		}, "degraded rule_paused disk_low cpu_starved", ""},
@@ -123,6 +124,7 @@ func TestAssess(t *testing.T) {
 	} {
 		f := well()
 		c.change(&f)
+		f.WorkerGroups = slices.DeleteFunc(f.WorkerGroups, func(g workers.Health) bool { return !GroupMayHaveProblems(g) })
 		h := Assess(f, AllProblems)
 		got := h.Status
 		for _, p := range h.Problems {
@@ -144,6 +146,46 @@ func TestManyProblemsAreCounted(t *testing.T) {
 	}
 	if p := Assess(f, 10).Problems; len(p) != 11 || p[10].Summary != "1000 rules are failing in total" {
 		t.Errorf("got %q", p)
+	}
+}
+
+func TestCustomersLeaveTheClusterHealthy(t *testing.T) {
+	f := well()
+	f.AccountOf = func(app string) string { return "of-" + app }
+	for i := range 25 {
+		f.Rules = append(f.Rules, dispatch.RuleStatus{App: fmt.Sprint(i), Rule: "state", Failing: true})
+	}
+	f.Summary.Members[1].Figures.Outboxes = []admin.OutboxFailure{{App: "1", ID: "orders"}}
+	f.Summary.Members[1].Figures.Stalls = []admin.OutboxStall{{App: "2", ID: "orders"}}
+	f.WorkerGroups = []workers.Health{{Group: workers.Group{App: "3", ID: "bots", Waiting: 1}, Stuck: 1}}
+	f.Summary.Limits = []admin.LimitState{
+		{Scope: "account", ID: "of-4", Account: "of-4", Limit: "channels", Level: "exceeded"}, {Scope: "app", ID: "4", Account: "of-4", Limit: "channels", Level: "exceeded"},
+	}
+	h := Assess(f, 10)
+	var got []string
+	for _, group := range h.Customers {
+		if got = append(got, group.Summary); group.Remedy == "" || len(group.Examples) != min(group.Count, 10) {
+			t.Errorf("%+v lacks a remedy or examples", group)
+		}
+	}
+	want := []string{
+		"25 rules are failing in 25 accounts", "outbox orders of app 1 is failing on node fra-b", "outbox orders of app 2 is stalled",
+		"worker group bots of app 3 has jobs that do not stop", "worker group bots of app 3 lacks capacity", "2 limits are exceeded in account of-4",
+	}
+	if h.Status != admin.Healthy || len(h.Problems) > 0 || !slices.Equal(got, want) {
+		t.Errorf("got %s, %q and %q", h.Status, h.Problems, got)
+	}
+
+	for kind, change := range map[string]func(*Facts){
+		"plan_missing":      func(f *Facts) { f.Cluster.PlansMissing = map[string]string{"app/5": "pro"} },
+		"app_out_of_memory": func(f *Facts) { f.Cluster.AppsOutOfMemory = []string{"5"} },
+		"rule_failing":      func(f *Facts) { f.Rules = append(f.Rules, dispatch.RuleStatus{App: "5", Failing: true, Ignored: true}) },
+	} {
+		changed := f
+		change(&changed)
+		if h := Assess(changed, 10); h.Status != admin.Degraded || len(h.Problems) != 1 || h.Problems[0].Kind != kind {
+			t.Errorf("the operator's %s: got %s %q", kind, h.Status, h.Problems)
+		}
 	}
 }
 

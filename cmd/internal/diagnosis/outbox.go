@@ -42,6 +42,6 @@ func (a *assessment) stalledOutboxes() {
 		age := (time.Duration(s.AgeMs) * time.Millisecond).Round(time.Second)
 		detail := fmt.Sprintf("row %s has waited for %v; %s", s.Row, age, cmp.Or(s.Cause, "the outbox has a backlog"))
 		problem.Detail = strings.Join(strings.Fields(detail), " ")
-		a.add(outboxStalled, problem)
+		a.addForApp(outboxStalled, problem)
 	}
 }

@@ -8,18 +8,27 @@ import (
 	"innkeeper/transport/admin"
 )
 
+// GroupMayHaveProblems selects the groups that Facts.WorkerGroups must include.
+func GroupMayHaveProblems(g workers.Health) bool {
+	return g.Crashing+g.Broken+g.Stuck+g.Unclaimed > 0 || lacksCapacity(g)
+}
+
+func lacksCapacity(g workers.Health) bool {
+	return g.Waiting > 0 && g.Assigned >= g.Capacity && g.LimitedBy == ""
+}
+
 // workerGroups reports groups whose jobs keep failing or do not stop, and groups whose channels no worker can take. Channels also wait after a single
 // failure or because of a limit, which is normal.
 func (a *assessment) workerGroups() {
 	for _, g := range a.WorkerGroups {
 		name := fmt.Sprintf("worker group %s of app %s", g.ID, g.App)
 		if g.Crashing > 0 || g.Broken > 0 {
-			a.add(workersFailing, admin.Problem{
+			a.addForApp(workersFailing, admin.Problem{
 				App: g.App, Summary: name + " has failing jobs", Detail: describeFailures(g), Remedy: "see the workers' output, and run: innkeeper workers " + g.ID,
 			})
 		}
 		if g.Stuck > 0 {
-			a.add(workersFailing, admin.Problem{
+			a.addForApp(workersFailing, admin.Problem{
 				App: g.App, Summary: name + " has jobs that do not stop",
 				Detail: fmt.Sprintf("jobs not released within %.0f minutes of their stop: %d; their channels get no new job; the oldest is %.100q on worker %s",
 					workers.StuckAfter.Minutes(), g.Stuck, g.OldestStuck.Name, g.OldestStuck.Worker),
@@ -27,13 +36,13 @@ func (a *assessment) workerGroups() {
 			})
 		}
 		switch {
-		case g.Waiting > 0 && g.Assigned >= g.Capacity && g.LimitedBy == "":
-			a.add(workersLacking, admin.Problem{
+		case lacksCapacity(g):
+			a.addForApp(workersLacking, admin.Problem{
 				App: g.App, Summary: name + " lacks capacity",
 				Detail: fmt.Sprintf("no worker can take %d of its %d channels", g.Waiting, g.Total), Remedy: "start more workers, or raise their capacity",
 			})
 		case g.Unclaimed > 0:
-			a.add(workersLacking, admin.Problem{
+			a.addForApp(workersLacking, admin.Problem{
 				App: g.App, Summary: name + " has no worker for final runs",
 				Detail: fmt.Sprintf("final runs waiting: %d", g.Unclaimed), Remedy: "start a worker with --final-run, or delete the group to discard them",
 			})

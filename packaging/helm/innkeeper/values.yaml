@@ -82,6 +82,8 @@ httpRoute:
 # Scraping by the Prometheus operator.
 serviceMonitor:
   enabled: false
+  # "active" omits the series of idle, healthy customers. "all" includes them.
+  apps: active
   interval: 15s
   labels: {}                    # {release: prometheus}
   tlsConfig: {insecureSkipVerify: true}   # used with config.node.admin_tls; metrics hold no secrets

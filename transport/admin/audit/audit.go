@@ -2,19 +2,14 @@ package audit
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"path"
-	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -24,17 +19,16 @@ import (
 
 // What is kept.
 const (
-	Table = "audit"             // node and place in its ring → Entry as JSON
-	Kept  = 1000                // entries of each node
+	Table = "audit"             // see Entry.key → Entry as JSON
 	Age   = 90 * 24 * time.Hour // of the oldest entry
+	// RoutineKept is how many routine entries of one node are kept. Important entries only expire.
+	RoutineKept = 20_000
 )
 
 const (
 	patience  = 2 * time.Second // for the write of an entry
 	textMax   = 300             // bytes of a path or a message
 	answerMax = 64 << 10        // bytes that are read of an answer
-	pageMost  = 1000
-	pageUsual = 100
 )
 
 // Entry is one request that changed something, or may have.
@@ -48,6 +42,9 @@ type Entry struct {
 	Status  int    `json:"status"`
 	Problem string `json:"problem,omitempty"` // why it failed, or may have
 	Number  uint64 `json:"number"`            // counts the entries of the node
+
+	NodeName  string `json:"node_name,omitempty"` // at that time
+	Important bool   `json:"important,omitempty"`
 }
 
 // Config is what a Trail is made of.
@@ -57,14 +54,14 @@ type Config struct {
 	Stale  func() string    // why this node's copy of the log may be old; "" while it is not
 	Now    func() time.Time // nil is time.Now
 	Logger *slog.Logger     // nil discards
+
+	NodeName string
 }
 
 // Trail is the audit log as one node writes and shows it. Make one with New.
 type Trail struct {
 	Config
-	mu   sync.Mutex
-	last uint64 // number of the last entry; guarded by mu
-	seen uint64 // version of Table up to which newest has read; likewise
+	own ownEntries
 }
 
 // New returns a Trail.
@@ -75,7 +72,7 @@ func New(c Config) *Trail {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
-	return &Trail{Config: c}
+	return &Trail{Config: c, own: ownEntries{log: c.Log, node: c.Node, routineKept: RoutineKept}}
 }
 
 // recorded reports whether a request is one that changes something, or takes away all secrets.
@@ -127,94 +124,19 @@ func (t *Trail) Record(who func(*http.Request) string, next http.Handler) http.H
 
 // write logs an entry and puts it into the partition log.
 func (t *Trail) write(ctx context.Context, e Entry) {
-	e.TimeMs, e.Node = t.Now().UnixMilli(), t.Node
+	e.TimeMs, e.Node, e.NodeName, e.Important = t.Now().UnixMilli(), t.Node, t.NodeName, important(e.Change)
 	t.Logger.Info("changed through the admin API", "change", e.Change, "made", e.Made, "by", e.By, "from", e.From, "status", e.Status, "problem", e.Problem)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
-	e.Number = t.next()
-	value, err := json.Marshal(e)
-	if err == nil {
-		_, err = t.Log.Put(ctx, tables.Put{
-			Table: Table, Key: fmt.Sprintf("%s/%03d", t.Node, e.Number%Kept), Value: value, ExpireMs: e.TimeMs + Age.Milliseconds(),
-		})
-	}
-	if err != nil {
+	e.Number = t.own.nextNumber()
+	value, _ := json.Marshal(e) // plain data
+	if _, err := t.Log.Put(ctx, tables.Put{Table: Table, Key: e.key(), Value: value, ExpireMs: e.TimeMs + Age.Milliseconds()}); err != nil {
 		t.Logger.Warn("a change is missing from the cluster's audit log; this node's log has it", "err", err)
+		return
 	}
-}
-
-// next is the number of a new entry.
-func (t *Trail) next() uint64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.last = max(t.last, t.newest()) + 1 // a node that has just started may not have had its newest rows before
-	return t.last
-}
-
-// newest is the number of this node's newest entry among those that have arrived since the previous call, 0 for none. t.mu is held.
-func (t *Trail) newest() uint64 {
-	changes, known := t.Log.ChangesAfter(Table, t.seen)
-	if !known {
-		changes.Written, changes.Version = t.Log.Rows(Table)
+	for _, key := range t.own.written(&e) {
+		_, _ = t.Log.Delete(ctx, Table, key) // otherwise the row expires
 	}
-	t.seen = changes.Version
-	var last tables.Row
-	for _, row := range changes.Written {
-		if strings.HasPrefix(row.Key, t.Node+"/") && row.Version > last.Version {
-			last = row
-		}
-	}
-	var e Entry
-	if json.Unmarshal(last.Value, &e) != nil {
-		return 0
-	}
-	return e.Number
-}
-
-// entries are all entries that this node has, in no order.
-func (t *Trail) entries() []Entry {
-	rows, _ := t.Log.Rows(Table)
-	list := make([]Entry, 0, len(rows))
-	for _, row := range rows {
-		var e Entry
-		if json.Unmarshal(row.Value, &e) == nil {
-			list = append(list, e)
-		}
-	}
-	return list
-}
-
-// Serve answers GET /audit?limit=100 with the newest entries, the newest first.
-func (t *Trail) Serve(w http.ResponseWriter, r *http.Request) {
-	limit, status := pageUsual, http.StatusOK
-	var body any
-	if text := r.URL.Query().Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > pageMost {
-			status = http.StatusBadRequest
-			body = map[string]any{"error": map[string]any{"statusCode": status,
-				"message": fmt.Sprintf("parameter limit is %.100q; it must be a whole number from 1 to %d", text, pageMost)}}
-		}
-		limit = n
-	}
-	if body == nil {
-		list := t.entries()
-		slices.SortFunc(list, func(a, b Entry) int {
-			return cmp.Or(cmp.Compare(b.TimeMs, a.TimeMs), cmp.Compare(a.Node, b.Node), cmp.Compare(b.Number, a.Number))
-		})
-		page := map[string]any{"entries": list[:min(limit, len(list))]}
-		if t.Stale != nil && t.Stale() != "" {
-			page["stale"] = t.Stale()
-		}
-		body = page
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(status)
-	out := json.NewEncoder(w)
-	out.SetEscapeHTML(false)
-	out.SetIndent("", "  ")
-	out.Encode(body)
 }
 
 // change is the method and path of a request with the parameters that say what is done. Others could hold anything.

@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
+	"innkeeper/transport/admin/paging"
 )
 
 // trail is a Trail whose clock moves by a second with each entry.
@@ -103,32 +104,64 @@ func TestWhatIsRecorded(t *testing.T) {
 	}
 }
 
-// TestRing: a node keeps its newest entries, also after it started again, and leaves those of others alone.
-func TestRing(t *testing.T) {
+func changes(list []Entry) (texts []string) {
+	for _, e := range list {
+		texts = append(texts, e.Change)
+	}
+	return texts
+}
+
+// A node keeps its newest routine entries, also after it started again, and leaves those of others alone.
+func TestRoutineChangesDisplaceOnlyEachOther(t *testing.T) {
 	log := tablestest.New()
-	send(trail(log, "n2", io.Discard), "POST", "/other", 200, "")
-	for i := range 2 {
-		again := trail(log, "n1", io.Discard)
-		for k := range Kept/2 + 5 {
-			send(again, "POST", fmt.Sprintf("/%d/%d", i, k), 200, "")
-		}
-	}
-	rows, _ := log.Rows(Table)
-	if len(rows) != Kept+1 {
-		t.Errorf("%d rows", len(rows))
-	}
-	numbers := map[uint64]bool{}
+	send(trail(log, "n2", io.Discard), "POST", "/v1/accounts/other/apps", 201, "{}")
 	n1 := trail(log, "n1", io.Discard)
-	for _, e := range n1.entries() {
-		numbers[e.Number] = numbers[e.Number] || e.Node == "n1"
-	}
-	for n := uint64(11); n <= Kept+10; n++ {
-		if !numbers[n] {
-			t.Fatalf("entry %d is gone", n)
+	send(n1, "GET", "/backup", 200, "")
+	send(n1, "DELETE", "/v1/apps/shop", 204, "")
+	for run := range 3 {
+		n1 = New(n1.Config)
+		n1.own.routineKept = 2
+		for i := range 5 {
+			send(n1, "POST", fmt.Sprintf("/v1/accounts/%d-%d/apps", run, i), 201, "{}")
 		}
 	}
-	if got := len(entries(t, n1, "?limit=7")); got != 7 {
-		t.Errorf("%d entries instead of 7", got)
+	list := entries(t, n1, "")
+	want := []string{"POST /v1/accounts/2-4/apps", "POST /v1/accounts/2-3/apps", "DELETE /v1/apps/shop", "GET /backup", "POST /v1/accounts/other/apps"}
+	if got := changes(list); !slices.Equal(got, want) || list[0].Number != 17 {
+		t.Errorf("got %q, the newest with the number %d", got, list[0].Number)
+	}
+}
+
+func TestPagesAndFilters(t *testing.T) {
+	log := tablestest.New()
+	released := `{"time_ms":1600000000000,"node":"n1","change":"GET /backup/messages","number":41}`
+	if _, err := log.Put(t.Context(), tables.Put{Table: Table, Key: "n1/041", Value: []byte(released)}); err != nil {
+		t.Fatal(err)
+	}
+	n1 := trail(log, "n1", io.Discard)
+	for i := range 4 {
+		send(n1, "POST", fmt.Sprintf("/v1/apps/app%d/keys", i), 201, "{}")
+		send(n1, "DELETE", fmt.Sprintf("/v1/apps/app%d", i), 204, "")
+	}
+	all := entries(t, n1, "")
+	var paged []Entry
+	for q := (query{Query: paging.Query{Limit: 2}}); ; {
+		page := n1.page(q)
+		if paged, q.After = append(paged, page.Entries...), page.Next; page.Next == "" {
+			break
+		}
+	}
+	if len(all) != 9 || all[0].Number != 49 || !slices.Equal(paged, all) {
+		t.Errorf("the pages have %q, and the whole log %+v", changes(paged), all)
+	}
+	for parameters, want := range map[string][]string{
+		"?contains=APP2":                  {"DELETE /v1/apps/app2", "POST /v1/apps/app2/keys"},
+		"?important=true&limit=2":         {"DELETE /v1/apps/app3", "DELETE /v1/apps/app2"},
+		"?important=true&contains=backup": {"GET /backup/messages"},
+	} {
+		if got := changes(entries(t, n1, parameters)); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q", parameters, got)
+		}
 	}
 	for _, limit := range []string{"0", "1001", "x"} {
 		w := httptest.NewRecorder()

@@ -8,7 +8,8 @@
 //
 // # Bounds, failure
 //
-// Each node writes its entries over each other in a ring of [Kept] rows, which expire after [Age]. An entry that cannot be written
+// Entries expire after [Age]. Nothing else removes an important entry, such as a backup or a deletion. Routine entries, which sign-ups
+// produce in bulk, are also limited to [RoutineKept] for each node; important.go lists them. An entry that cannot be written
 // within [patience] is in the node's log only; the request is answered as it would be otherwise.
 //
 // # Goroutines

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/web/redact"
 )
@@ -31,6 +32,7 @@ type Request struct {
 	Role  Role
 
 	body []byte
+	next string // see SetNext
 }
 
 const (
@@ -232,6 +234,9 @@ func (h *handler) serve(route route, op Op) http.Handler {
 			}
 			if request.body, err = readBody(r, route.bodyMax()); err == nil {
 				answer, err = op(request)
+			}
+			if err == nil && request.next != "" {
+				paging.Link(w.Header(), r.URL.Query(), request.next)
 			}
 		}
 		if err != nil {

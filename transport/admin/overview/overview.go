@@ -5,7 +5,8 @@
 //   - rules.go: how the rules fare, those of the sending node and those of all channel owners.
 //   - holders.go: who is attached to a channel and present on it.
 //   - recent.go: the last minutes, and the names of nodes.
-//   - tables.go: events, meter rows and limits, as this node has them.
+//   - limits.go: the limits that are raised, and the first of the others.
+//   - tables.go: events and meter rows, as this node has them.
 package overview
 
 import (
@@ -13,6 +14,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
+	"slices"
 	"sync"
 	"time"
 
@@ -55,7 +58,7 @@ type Cluster interface {
 	Members() []tables.Member // without those that are dead
 	Status() Status
 	LeaseAges() map[string]int64                                                      // since each boot asked for its lease, milliseconds; nil unless this node leads
-	AskFigures(ctx context.Context, node string) ([]byte, error)                      // calls Figures there
+	AskFigures(ctx context.Context, node string, question []byte) ([]byte, error)     // calls Figures there
 	AskAttachments(ctx context.Context, node string, question []byte) ([]byte, error) // calls Attachments there
 }
 
@@ -69,9 +72,21 @@ type Gateway interface {
 
 // Limits are the limits as the node applies them.
 type Limits interface {
-	Scopes() []limits.Scope
-	Read(limits.Scope) (set limits.Set, version uint64, err error)
+	List(tables.Range) []limits.Scope
+	Raised() []limits.Key
 	Usage(limits.Key) enforcer.State
+}
+
+// Thresholds is limits.Limiters.
+type Thresholds interface {
+	Limits(limits.Scope) limits.Set
+	CountWith(limits.Name) int
+}
+
+// RuleIndex lists the apps that have rules, and counts the rules.
+type RuleIndex interface {
+	Apps(after string) iter.Seq[string]
+	Len() int
 }
 
 // Config is what a Service is made of.
@@ -79,10 +94,18 @@ type Config struct {
 	Cluster Cluster
 	Gateway Gateway
 	Host    interface{ Stats() host.Stats }
-	Rules   interface{ Status() dispatch.Status }
-	Taps    interface{ Status() []dispatch.RuleStatus } // rules that each node serves for the channels it owns
-	Limits  Limits
-	Meter   interface {
+	Rules   interface {
+		Select(dispatch.Selection) dispatch.Status
+	}
+	// Taps are the rules that each node serves for the channels it owns.
+	Taps interface {
+		Select(dispatch.Selection) []dispatch.RuleStatus
+	}
+	RuleIndex  RuleIndex
+	Limits     Limits
+	Thresholds Thresholds
+	AccountOf  func(app string) string
+	Meter      interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 		Totals() (channels int64, boots map[string]meter.Flow, whole bool)
 	}
@@ -104,7 +127,7 @@ type Config struct {
 	Security func() admin.Security
 	// Fetching counts the partitions of which this node's disk lacks messages that other disks have. Nil: none.
 	Fetching func() int
-	// Conditions returns what only this node knows about its health, and Diagnose judges a summary with all its rules. Both may be nil.
+	// Conditions returns what only this node knows about its health, and Diagnose judges a summary with the unsettled rules. Both may be nil.
 	Conditions func() admin.Conditions
 	Diagnose   func(*admin.Summary, []dispatch.RuleStatus) admin.Health
 }
@@ -133,6 +156,26 @@ type figures struct {
 	Fetching int `json:"fetching,omitempty"` // see Config; absent from older versions
 }
 
+// question is what one node asks another. An older node sends none and expects all rules. It also ignores the question, so the
+// asking node applies the selection again.
+type question struct {
+	Rules     dispatch.Selection `json:"rules"`
+	RulesOnly bool               `json:"rules_only,omitempty"`
+}
+
+// answer returns this node's figures.
+func (s *Service) answer(q question) (f figures) {
+	if !q.RulesOnly {
+		f = s.figures()
+	}
+	f.Taps = s.c.Taps.Select(q.Rules)
+	if rules := s.c.Rules.Select(q.Rules); rules.Leading {
+		f.Rules = &rules
+	}
+	return f
+}
+
+// figures returns everything but the rules.
 func (s *Service) figures() figures {
 	g, h := s.c.Gateway.Stats(), s.c.Host.Stats()
 	f := figures{Name: s.c.Name, Counts: admin.Figures{
@@ -140,7 +183,7 @@ func (s *Service) figures() figures {
 		Open: h.Open, Serving: h.Serving, Rebuilding: h.Rebuilding,
 		MessagesIn: g.MessagesIn, MessagesOut: g.Deliveries, Connects: g.Connects, Nacks: g.Nacks,
 		MailboxFull: h.MailboxFull, OutboxFull: g.OverflowCloses,
-	}, LeaseAges: s.c.Cluster.LeaseAges(), Taps: s.c.Taps.Status()}
+	}, LeaseAges: s.c.Cluster.LeaseAges()}
 	if s.c.Short != nil {
 		f.Counts.Short = s.c.Short()
 	}
@@ -160,24 +203,41 @@ func (s *Service) figures() figures {
 	}
 	security := s.c.Security()
 	f.Security = &security
-	if rules := s.c.Rules.Status(); rules.Leading {
-		f.Rules = &rules
-	}
 	return f
 }
 
 // Figures answers another node.
-func (s *Service) Figures() ([]byte, error) {
+func (s *Service) Figures(payload []byte) ([]byte, error) {
+	var q question
+	if len(payload) == 0 {
+		q.Rules.All = true
+	} else if err := json.Unmarshal(payload, &q); err != nil {
+		return nil, err
+	}
 	if s.c.Stopping() {
 		return nil, errors.New("stopping")
 	}
-	return json.Marshal(s.figures())
+	return json.Marshal(s.answer(q))
 }
 
-// Summary asks all nodes and combines their answers.
+// Summary is Assess with the rules and limits that the dashboard shows: those that need attention, and then the first of the others.
 func (s *Service) Summary(ctx context.Context) admin.Summary {
+	sum, unsettled := s.assess(ctx)
+	s.addRules(ctx, &sum, unsettled)
+	s.addLimits(&sum)
+	return sum
+}
+
+// Assess asks all nodes, and combines and diagnoses their answers. Healthy rules and limits add nothing to its cost, and are left out.
+func (s *Service) Assess(ctx context.Context) admin.Summary {
+	sum, _ := s.assess(ctx)
+	return sum
+}
+
+func (s *Service) assess(ctx context.Context) (admin.Summary, survey) {
 	status, self := s.c.Cluster.Status(), s.c.Cluster.Self()
-	answers := s.ask(ctx, self.Boot, status.Members)
+	q := question{Rules: dispatch.Selection{Unsettled: true}}
+	answers := s.ask(ctx, self.Boot, status.Members, q)
 	sum := admin.Summary{
 		TimeMs: time.Now().UnixMilli(), Node: self.Node, Version: s.c.Version, ClusterID: status.ClusterID,
 		Leader: status.Leader, Term: status.Term, LeaseMs: status.LeaseMs, Reasons: s.c.Reasons(), Stale: s.c.Stale(),
@@ -185,16 +245,13 @@ func (s *Service) Summary(ctx context.Context) admin.Summary {
 		Zones:    status.Zones,
 		FirstSeq: status.FirstSeq, LastSeq: status.LastSeq, Occupied: status.Occupied,
 	}
-	rules, ages := (*dispatch.Status)(nil), map[string]int64{}
+	ages := map[string]int64{}
 	for i, m := range status.Members {
 		if f := answers[i]; f != nil {
 			m.Figures, m.Security = &f.Counts, f.Security
 			s.named(m.Node, f.Name)
 			if m.Node == status.Leader {
 				ages = f.LeaseAges
-			}
-			if f.Rules != nil {
-				rules, sum.RulesFrom = f.Rules, m.Node
 			}
 		}
 		m.Name = s.NameOf(m.Node)
@@ -205,36 +262,32 @@ func (s *Service) Summary(ctx context.Context) admin.Summary {
 			sum.Members[i].LeaseAgeMs = &age
 		}
 	}
-	if rules == nil { // no node sends: cursors and lag are known here too
-		own := s.c.Rules.Status()
-		rules, sum.RulesFrom = &own, self.Node
-	}
-	all := combined(*rules, tapsOf(status.Members, answers))
-	s.limits(&sum)
+	unsettled := survey{status.Members, answers, q.Rules}
+	s.addRaisedLimits(&sum)
 	if s.c.Diagnose != nil {
-		sum.Health = s.c.Diagnose(&sum, all.delivered())
+		rules, _ := s.combine(unsettled)
+		sum.Health = s.c.Diagnose(&sum, rules.delivered())
 	}
-	sum.RulesSet, sum.RulesFail = all.cut()
-	sum.Rules, _ = json.Marshal(all) // plain data
-	return sum
+	return sum, unsettled
 }
 
-// Local returns a summary that has only this node's figures, and the rules that it delivers.
+// Local returns a summary that has only this node's figures and the raised limits, and the unsettled rules that this node delivers.
 func (s *Service) Local() (admin.Summary, []dispatch.RuleStatus) {
-	f, self := s.figures(), s.c.Cluster.Self()
-	rules := f.Taps
-	if f.Rules != nil {
-		rules = append(rules, f.Rules.Rules...)
-	}
+	f, self := s.answer(question{Rules: dispatch.Selection{Unsettled: true}}), s.c.Cluster.Self()
 	own := admin.Member{Node: self.Node, Boot: self.Boot, Figures: &f.Counts, Security: f.Security}
-	return admin.Summary{TimeMs: time.Now().UnixMilli(), Reasons: s.c.Reasons(), Members: []admin.Member{own}}, rules
+	sum := admin.Summary{TimeMs: time.Now().UnixMilli(), Reasons: s.c.Reasons(), Members: []admin.Member{own}}
+	s.addRaisedLimits(&sum)
+	if f.Rules != nil {
+		return sum, append(f.Taps, f.Rules.Rules...)
+	}
+	return sum, f.Taps
 }
 
 // Whole is nil when each live node says that its disk has all stored messages that it should have. Where a partition has just changed its
 // owner, the new one may not know yet what it lacks.
 func (s *Service) Whole(ctx context.Context) error {
 	members := s.c.Cluster.Status().Members
-	for i, f := range s.ask(ctx, s.c.Cluster.Self().Boot, members) {
+	for i, f := range s.ask(ctx, s.c.Cluster.Self().Boot, members, question{}) {
 		switch m := members[i]; {
 		case m.State == "dead" || m.State == "joining":
 		case f == nil:
@@ -249,7 +302,7 @@ func (s *Service) Whole(ctx context.Context) error {
 }
 
 // ask returns the figures of each member, nil of those that do not answer.
-func (s *Service) ask(ctx context.Context, boot string, members []admin.Member) []*figures {
+func (s *Service) ask(ctx context.Context, boot string, members []admin.Member, q question) []*figures {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	out := make([]*figures, len(members))
@@ -258,19 +311,27 @@ func (s *Service) ask(ctx context.Context, boot string, members []admin.Member) 
 		switch m.Link {
 		case "self":
 			if m.Boot == boot {
-				own := s.figures()
+				own := s.answer(q)
 				out[i] = &own
 			}
 		case "up", "relayed":
-			all.Go(func() {
-				var f figures
-				answer, err := s.c.Cluster.AskFigures(ctx, m.Node)
-				if err == nil && json.Unmarshal(answer, &f) == nil {
-					out[i] = &f
-				}
-			})
+			all.Go(func() { out[i] = s.askNode(ctx, m.Node, q) })
 		}
 	}
 	all.Wait()
 	return out
+}
+
+// askNode returns nil if the node does not answer.
+func (s *Service) askNode(ctx context.Context, node string, q question) *figures {
+	payload, _ := json.Marshal(q) // plain data
+	var f figures
+	if answer, err := s.c.Cluster.AskFigures(ctx, node, payload); err != nil || json.Unmarshal(answer, &f) != nil {
+		return nil
+	}
+	unselected := func(r dispatch.RuleStatus) bool { return !q.Rules.Includes(&r) }
+	if f.Taps = slices.DeleteFunc(f.Taps, unselected); f.Rules != nil {
+		f.Rules.Rules = slices.DeleteFunc(f.Rules.Rules, unselected)
+	}
+	return &f
 }

@@ -5,8 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"reflect"
 	"regexp"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -39,8 +42,10 @@ type node struct {
 	silent  bool
 	older   bool // it knows no pages, and tells nothing of rules that all nodes serve
 	stopped bool
-	again   string // ends the id of its boot
-	lacks   int    // partitions of which others have messages that it has not
+	// unselective makes it report all rules, as version 0.5 does.
+	unselective bool
+	again       string // ends the id of its boot
+	lacks       int    // partitions of which others have messages that it has not
 }
 
 func (n *node) Self() tables.Member {
@@ -86,12 +91,15 @@ func (n *node) other(ctx context.Context, name string) (*node, error) {
 	return nil, ctx.Err()
 }
 
-func (n *node) AskFigures(ctx context.Context, name string) ([]byte, error) {
+func (n *node) AskFigures(ctx context.Context, name string, question []byte) ([]byte, error) {
 	x, err := n.other(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := x.Figures()
+	if x.older || x.unselective {
+		question = nil
+	}
+	answer, err := x.Figures(question)
 	if x.older {
 		answer = regexp.MustCompile(`,"taps":\[.*?\}\]`).ReplaceAll(answer, nil)
 	}
@@ -141,26 +149,34 @@ func (fakeHost) Stats() host.Stats { return host.Stats{Open: 3} }
 
 type sender struct{ *node }
 
-func (s sender) Status() dispatch.Status {
-	return dispatch.Status{Leading: s.name == "a", Rules: s.of.rules}
+func (s sender) Select(sel dispatch.Selection) dispatch.Status {
+	return dispatch.Status{Leading: s.name == "a", Rules: selected(sel, s.of.rules...)}
 }
 
-// Status implements overview.Config.Taps: each node has served the rule, and all but the first have failed.
+func selected(sel dispatch.Selection, rules ...dispatch.RuleStatus) []dispatch.RuleStatus {
+	return slices.DeleteFunc(slices.Clone(rules), func(r dispatch.RuleStatus) bool { return !sel.Includes(&r) })
+}
+
+// Apps and Len implement overview.RuleIndex.
+func (all *nodes) Apps(after string) iter.Seq[string] { return paging.One("demo")(after) }
+func (all *nodes) Len() int                           { return len(all.rules) + 1 }
+
+// owner implements overview.Config.Taps: each node has served the rule, and all but the first have failed.
 type owner struct{ *node }
 
-func (o owner) Status() []dispatch.RuleStatus {
+func (o owner) Select(sel dispatch.Selection) []dispatch.RuleStatus {
 	r := dispatch.RuleStatus{App: "demo", Rule: "messages", Sent: 2, Attempts: 3, Held: 1}
 	if o.name != "a" {
 		r.Failures, r.InBackoff, r.ByKind = 1, true, map[dispatch.FailureKind]uint64{dispatch.FailedStatus: 1}
 		r.LastError, r.ErrorTime = "500 by "+o.name, time.Unix(int64(o.name[0]), 0)
 	}
-	return []dispatch.RuleStatus{r}
+	return selected(sel, r)
 }
 
 // limited has that many calm apps with a limit of channels, and one that exceeds it.
 type limited int
 
-func (n limited) Scopes() []limits.Scope {
+func (n limited) List(tables.Range) []limits.Scope {
 	list := make([]limits.Scope, 0, n+1)
 	for i := range int(n) {
 		list = append(list, limits.AppScope(fmt.Sprint("calm", i)))
@@ -168,9 +184,18 @@ func (n limited) Scopes() []limits.Scope {
 	return append(list, limits.AppScope("busy"))
 }
 
-func (limited) Read(limits.Scope) (set limits.Set, version uint64, err error) {
+func (limited) Limits(limits.Scope) (set limits.Set) {
 	set[limits.Channels].Hard = 5
-	return set, 1, nil
+	return set
+}
+
+func (limited) Raised() []limits.Key { return []limits.Key{{Scope: limits.AppScope("busy")}} }
+
+func (n limited) CountWith(name limits.Name) int {
+	if name != limits.Channels {
+		return 0
+	}
+	return int(n) + 1
 }
 
 func (limited) Usage(k limits.Key) enforcer.State {
@@ -220,8 +245,9 @@ func (n *node) serve(called string) {
 	n.Service = overview.New(overview.Config{
 		Cluster: n, Gateway: fakeGateway{n.name}, Host: fakeHost{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
 		Reasons: func() []string { return nil }, Stale: func() string { return "" }, Stopping: func() bool { return n.stopped },
-		Security: func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
-		Fetching: func() int { return n.lacks },
+		Security:  func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
+		Fetching:  func() int { return n.lacks },
+		RuleIndex: n.of, Thresholds: n.of.limits, AccountOf: func(string) string { return "default" },
 	})
 }
 
@@ -243,7 +269,7 @@ func TestSummaryWithASilentNode(t *testing.T) {
 				t.Errorf("the security of member %s is %+v", m.Node, m.Security)
 			}
 		}
-		if len(s.Limits) != 2 || s.Limits[0].ID != "busy" || s.Limits[0].Level != "exceeded" {
+		if len(s.Limits) != 2 || s.Limits[0].ID != "busy" || s.Limits[0].Level != "exceeded" || s.Limits[1].DefaultSoft != 4 {
 			t.Errorf("limits are %+v, want the exceeded one first", s.Limits)
 		}
 	})
@@ -390,7 +416,7 @@ func TestRulesOfChannelOwners(t *testing.T) {
 				t.Fatalf("%s tells %+v, %v", n.name, got, err)
 			}
 			var alone told
-			text, err := json.Marshal(n.Rules(t.Context()))
+			text, err := json.Marshal(n.Rules(t.Context(), admin.RulesQuery{}))
 			if err != nil || json.Unmarshal(text, &alone) != nil || alone.Leading != (n.name == "a") || !reflect.DeepEqual(alone.Rules, got.Rules) {
 				t.Errorf("%s tells %s alone, and %+v in the summary", n.name, text, got.Rules)
 			}
@@ -401,6 +427,30 @@ func TestRulesOfChannelOwners(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestPagesOfRules(t *testing.T) {
+	for _, unselective := range []bool{false, true} {
+		all := start("a", "b", "c")
+		all.rules = []dispatch.RuleStatus{{App: "demo", Rule: "z", Paused: true}, {App: "demo", Rule: "fine", Sent: 7}, {App: "demo", Rule: "busy", LagSeconds: 1}}
+		all.list[0].unselective = unselective
+		for q, want := range map[admin.RulesQuery]string{
+			{Query: paging.Query{Limit: 2}}:                     "busy 0, fine 7, next demo/fine",
+			{Query: paging.Query{Limit: 2, After: "demo/fine"}}: "messages 6, z 0, next ",
+			{Query: paging.Query{Search: "demo/f"}}:             "fine 7, next ",
+			{App: "other"}:                                      "next ",
+			{Unhealthy: true}:                                   "messages 6, z 0, next ", // it includes the node on which messages does not fail
+			{Unhealthy: true, Query: paging.Query{Limit: 1}}:    "messages 6, next demo/messages",
+		} {
+			rules, got := all.list[1].Rules(t.Context(), q), ""
+			for _, r := range rules.Rules {
+				got += fmt.Sprintf("%s %d, ", r.Rule, r.Sent)
+			}
+			if got += "next " + rules.Next; got != want || !rules.Leading {
+				t.Errorf("%+v: got %q, leading %v; want %q", q, got, rules.Leading, want)
+			}
+		}
+	}
 }
 
 // Pages have every attachment once, those of a node that knows no pages too.

@@ -2,7 +2,6 @@ package overview
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
@@ -82,8 +81,7 @@ func (s *Service) learn(ctx context.Context, now time.Time) {
 	var all sync.WaitGroup
 	for _, m := range s.unmet(now) {
 		all.Go(func() {
-			var f figures
-			if answer, err := s.c.Cluster.AskFigures(ctx, m.Node); err == nil && json.Unmarshal(answer, &f) == nil {
+			if f := s.askNode(ctx, m.Node, question{}); f != nil {
 				s.named(m.Node, f.Name)
 				s.recent.mu.Lock()
 				defer s.recent.mu.Unlock()

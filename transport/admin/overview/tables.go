@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"cmp"
 	"encoding/json"
 	"math"
 	"slices"
@@ -8,7 +9,6 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -43,10 +43,12 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 }
 
 // MeterRows implements admin.LiveConfig.Meter.
-func (s *Service) MeterRows(app, unit string, limit int) ([]admin.MeterRow, error) {
-	q := meter.Query{Series: meter.AppSeries(app), ToMs: math.MaxInt64 - 1, Limit: limit}
-	if app == "" {
-		q.Series = meter.AccountSeries(authority.DefaultAccount)
+func (s *Service) MeterRows(of admin.MeterScope, unit string, limit int) ([]admin.MeterRow, error) {
+	q := meter.Query{Series: meter.AccountSeries(cmp.Or(of.Account, authority.DefaultAccount)), ToMs: math.MaxInt64 - 1, Limit: limit}
+	if of.Cluster {
+		q.Series = meter.ClusterSeries
+	} else if of.App != "" {
+		q.Series = meter.AppSeries(of.App)
 	}
 	var err error
 	if q.Unit, err = meter.ParseUnit(unit); err != nil {
@@ -65,33 +67,4 @@ func (s *Service) MeterRows(app, unit string, limit int) ([]admin.MeterRow, erro
 		rows[i] = admin.MeterRow{StartMs: e.StartMs, AsOfMs: e.AsOfMs, Channels: gauge(&e.Row.Channels), Connections: gauge(&e.Row.Connections)}
 	}
 	return rows, nil
-}
-
-// limits adds the limits that are set, those that are reached first, as many as a summary may have, and the numbers of all.
-func (s *Service) limits(sum *admin.Summary) {
-	list := []admin.LimitState{}
-	for _, scope := range s.c.Limits.Scopes() {
-		set, _, err := s.c.Limits.Read(scope)
-		if err != nil {
-			continue // the control API says why
-		}
-		for n := range limits.NumNames {
-			if set[n] == (limits.Limit{}) {
-				continue
-			}
-			u := s.c.Limits.Usage(limits.Key{Scope: scope, Name: n})
-			switch u.Level {
-			case limits.Approaching:
-				sum.LimitsNear++
-			case limits.Exceeded:
-				sum.LimitsOver++
-			}
-			list = append(list, admin.LimitState{
-				Scope: scope.Kind(), ID: scope.ID(), Limit: n.String(), Unit: n.Unit(), Value: u.Value, Soft: set[n].Soft, Hard: set[n].Hard, Level: u.Level.String(), SinceMs: u.SinceMs,
-			})
-		}
-	}
-	order := map[string]int{limits.Exceeded.String(): -2, limits.Approaching.String(): -1}
-	slices.SortStableFunc(list, func(a, b admin.LimitState) int { return order[a.Level] - order[b.Level] })
-	sum.Limits, sum.LimitsSet = list[:min(len(list), admin.LimitsShown)], len(list)
 }

@@ -19,6 +19,7 @@ type monitor struct {
 	mu       sync.Mutex
 	status   dispatch.RuleStatus
 	warnedAt time.Time
+	failing  *sync.Map // Set.failing, or nil once the hook has been replaced
 }
 
 func (m *monitor) record(a dispatch.Attempt, err error) {
@@ -26,7 +27,7 @@ func (m *monitor) record(a dispatch.Attempt, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.status.Attempts++
-	if m.status.Failing = err != nil; err == nil {
+	if m.setFailing(err != nil); err == nil {
 		m.status.Sent++
 		return
 	}
@@ -35,6 +36,26 @@ func (m *monitor) record(a dispatch.Attempt, err error) {
 		m.warnedAt = time.Now()
 		m.log.Warn("before-publish hook failed; see innkeeper rules attempts", "err", err, "failures", m.status.Failures)
 	}
+}
+
+// setFailing keeps the status and Set.failing in step. m.mu is held.
+func (m *monitor) setFailing(failing bool) {
+	switch {
+	case m.failing == nil || failing == m.status.Failing:
+	case failing:
+		m.failing.Store(m, nil)
+	default:
+		m.failing.Delete(m)
+	}
+	m.status.Failing = failing
+}
+
+// retire keeps the calls of a replaced hook from being reported.
+func (m *monitor) retire() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.setFailing(false)
+	m.failing = nil
 }
 
 func (m *monitor) snapshot() dispatch.RuleStatus {

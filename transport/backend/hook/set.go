@@ -33,6 +33,8 @@ type Config struct {
 type Set struct {
 	config Config
 	byApp  sync.Map // app ID → chain, which is never modified once stored
+	// failing is the set of monitors whose last call has failed.
+	failing sync.Map
 }
 
 // NewSet returns an empty Set.
@@ -62,6 +64,7 @@ func (s *Set) Replace(app string, rules []dispatch.Rule) (err error) {
 		if h == nil || !h.rule.Same(&r) {
 			var unopened error
 			h, unopened = open(&s.config, r)
+			h.monitor.failing = &s.failing
 			err = errors.Join(err, unopened)
 		}
 		next = append(next, h)
@@ -73,6 +76,7 @@ func (s *Set) Replace(app string, rules []dispatch.Rule) (err error) {
 	}
 	for _, h := range before {
 		if !slices.Contains(next, h) {
+			h.monitor.retire()
 			h.backend.Close()
 		}
 	}
@@ -109,10 +113,27 @@ func (s *Set) For(app, channel string) gateway.PublishHook {
 }
 
 // Status returns the counters of all hooks on this node.
-func (s *Set) Status() (list []dispatch.RuleStatus) {
-	for _, hooks := range s.byApp.Range {
-		for _, h := range hooks.(chain) {
+func (s *Set) Status() []dispatch.RuleStatus { return s.Select(dispatch.Selection{All: true}) }
+
+// Select is Status for some hooks.
+func (s *Set) Select(sel dispatch.Selection) (list []dispatch.RuleStatus) {
+	add := func(hooks chain) {
+		for _, h := range hooks {
 			list = append(list, h.monitor.snapshot())
+		}
+	}
+	switch {
+	case sel.All:
+		for _, hooks := range s.byApp.Range {
+			add(hooks.(chain))
+		}
+	case sel.Unsettled:
+		for m := range s.failing.Range {
+			list = append(list, m.(*monitor).snapshot())
+		}
+	default:
+		for _, app := range sel.Apps {
+			add(s.of(app))
 		}
 	}
 	return list

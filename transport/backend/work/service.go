@@ -252,12 +252,6 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 	return nil
 }
 
-// Groups summarizes the groups of all apps, as far as this node has applied the log.
-func (s *Service) Groups() (groups []workers.Group) {
-	s.cfg.Log.Read(func(state *workers.State) { groups = state.Groups("") })
-	return groups
-}
-
 // Details describes a group, as far as this node has applied the log.
 func (s *Service) Details(app, group, channel string, limit int) (d workers.Details, err error) {
 	s.cfg.Log.Read(func(state *workers.State) { d, err = state.Details(app, group, channel, limit) })

@@ -175,19 +175,24 @@ func (d *Dispatcher) HasMemberRule(app string) bool {
 func (d *Dispatcher) Memory() map[string]int64 { return d.runtime.Memory() }
 
 // Status describes all rules that belong to an app.
-func (d *Dispatcher) Status() dispatch.Status {
+func (d *Dispatcher) Status() dispatch.Status { return d.Select(dispatch.Selection{All: true}) }
+
+// Select is Status for some rules.
+func (d *Dispatcher) Select(sel dispatch.Selection) dispatch.Status {
 	d.mu.Lock()
 	status := dispatch.Status{Leading: d.term != nil, Rules: []dispatch.RuleStatus{}}
 	d.mu.Unlock()
-	for _, w := range d.runtime.All() {
-		if w.Rule.Deliver != nil {
-			continue
-		}
-		r, log := w.Status(w.Progress()), d.config.Log
-		committed, _ := log.Cursor(w.Rule.Cursor())
+	if sel.Unsettled && !status.Leading {
+		return status
+	}
+	status.Rules = append(status.Rules, d.runtime.Select(sel, func(w *runner.Worker) (dispatch.RuleStatus, bool) {
+		return w.Status(w.Progress()), w.Rule.Deliver == nil
+	})...)
+	for i := range status.Rules {
+		r, log := &status.Rules[i], d.config.Log
+		committed, _ := log.Cursor((&dispatch.Rule{App: r.App, ID: r.Rule}).Cursor())
 		r.Cursor, r.Lag = log.Progress(r.App, max(r.Cursor, committed))
 		_, r.Last, _ = log.Read(r.App, r.Cursor, 0)
-		status.Rules = append(status.Rules, r)
 	}
 	return status
 }

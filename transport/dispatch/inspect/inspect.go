@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,7 +23,7 @@ const askTimeout = 2 * time.Second
 
 // Dispatcher serves the rules that read the partition log.
 type Dispatcher interface {
-	Status() dispatch.Status
+	Select(dispatch.Selection) dispatch.Status
 	Probe(app, id string) *dispatch.Probe
 	Parked(ctx context.Context, app, id string) ([]events.ParkedChannel, error)
 	Retry(ctx context.Context, app, id string, channel *string) error
@@ -33,7 +32,7 @@ type Dispatcher interface {
 
 // NodeRules are the rules that every node serves for its own channels or clients.
 type NodeRules interface {
-	Status() []dispatch.RuleStatus
+	Select(dispatch.Selection) []dispatch.RuleStatus
 	Probe(app, id string) *dispatch.Probe
 	Retry(app, id string) bool
 }
@@ -97,11 +96,10 @@ func (s *Service) Answer(ctx context.Context, payload []byte) ([]byte, error) {
 func (s *Service) answer(ctx context.Context, q request) (r response, err error) {
 	switch q.Op {
 	case opStatus:
-		r.Rules = s.c.NodeRules.Status()
-		if events := s.c.Dispatcher.Status(); events.Leading {
+		r.Rules = s.c.NodeRules.Select(dispatch.OfApps(q.App))
+		if events := s.c.Dispatcher.Select(dispatch.OfApps(q.App)); events.Leading {
 			r.Rules = append(r.Rules, events.Rules...)
 		}
-		r.Rules = slices.DeleteFunc(r.Rules, func(one dispatch.RuleStatus) bool { return one.App != q.App })
 	case opAttempts:
 		if p := s.probe(q.App, q.Rule); p != nil {
 			r.Attempts = p.Attempts.List()

@@ -1,10 +1,12 @@
 package inspect
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/dispatch"
 )
 
@@ -97,7 +99,19 @@ func (s *Service) parked(r *control.Request, p *dispatch.Probe) (any, error) {
 		return map[string]any{"channels": json.RawMessage("[]")}, nil
 	}
 	answer, err := s.askLeader(r.Context(), request{Op: opParked, App: p.Rule.App, Rule: p.Rule.ID})
-	return map[string]any{"channels": answer.Parked}, err
+	if err != nil || !paging.Requested(r.Query()) {
+		return map[string]any{"channels": answer.Parked}, err
+	}
+	var list []json.RawMessage
+	if err := json.Unmarshal(answer.Parked, &list); err != nil {
+		return nil, err
+	}
+	list, err = control.Page(r, list, func(entry json.RawMessage) string {
+		var parked struct{ Channel string }
+		_ = json.Unmarshal(entry, &parked) // the leader has encoded it
+		return cmp.Or(parked.Channel, "[limits]")
+	})
+	return map[string]any{"channels": list}, err
 }
 
 func (s *Service) retry(r *control.Request, p *dispatch.Probe) (any, error) {

@@ -168,15 +168,18 @@ func (e *Engine) Retry(id, ruleID string) (found bool) {
 }
 
 // Status describes all rules on this node that are not paused.
-func (e *Engine) Status() (list []dispatch.RuleStatus) {
-	for _, w := range e.runtime.All() {
+func (e *Engine) Status() []dispatch.RuleStatus { return e.Select(dispatch.Selection{All: true}) }
+
+// Select is Status for some rules.
+func (e *Engine) Select(sel dispatch.Selection) []dispatch.RuleStatus {
+	return e.runtime.Select(sel, func(w *runner.Worker) (status dispatch.RuleStatus, found bool) {
 		e.withApp(w.Rule.App, func(a *app) {
 			if r := a.rule(w.Rule.ID); r != nil {
-				list = append(list, r.Status(r.queue.progress()))
+				status, found = r.Status(r.queue.progress()), true
 			}
 		})
-	}
-	return list
+		return status, found
+	})
 }
 
 // Memory returns the bytes that are charged to each app.

@@ -162,7 +162,7 @@ func TestNothingIsAllocatedWithoutAViewer(t *testing.T) {
 func testCluster(t *testing.T) (s *Server, peer *Hub) {
 	peer = NewHub("peer", time.Now)
 	s = &Server{
-		Hub: NewHub("own", time.Now), Apps: func() []string { return []string{"shop", "other"} },
+		Hub: NewHub("own", time.Now), HasApp: func(app string) bool { return app == "shop" || app == "other" },
 		Spell:  func(text string) string { return strings.ReplaceAll(text, "-", ":") },
 		Permit: func() func() bool { return func() bool { return true } },
 		Cluster: Cluster{

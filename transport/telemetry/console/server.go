@@ -27,7 +27,7 @@ const (
 type Server struct {
 	Hub     *Hub
 	Cluster Cluster
-	Apps    func() []string
+	HasApp  func(app string) bool
 	// Spell returns the form that a part of a protocol's channel name has in Innkeeper's names.
 	Spell func(text string) string
 	// Permit is called when a stream begins. The stream ends when the result returns false.
@@ -103,7 +103,7 @@ func (s *Server) checkApp(app string) *errcode.Error {
 	switch {
 	case app == "":
 		return errcode.Errorf(errcode.BadParamValue, "parameter app is missing; innkeeper apps list shows the IDs")
-	case !slices.Contains(s.Apps(), app):
+	case !s.HasApp(app):
 		return errcode.Errorf(errcode.NotFound, "there is no app %.100q; innkeeper apps list shows the IDs", app)
 	}
 	return nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/client"
 )
 
 // Client sends requests to one URL of a node. At and On return modified copies.
@@ -85,7 +86,12 @@ func (s Client) send(ctx context.Context, method string, body []byte, header htt
 	if s.Key != "" {
 		return s.HTTP.Do(r)
 	}
-	return s.doAdmin(r)
+	res, err := s.doAdmin(r)
+	if err == nil && fromClientListener(res) {
+		res.Body.Close()
+		return nil, &WrongListener{s.Host}
+	}
+	return res, err
 }
 
 // readResponse returns the body if the status is 200. Otherwise it returns a refusal, or the network error with a remedy.
@@ -140,6 +146,17 @@ func (s Client) Control(ctx context.Context, limit time.Duration, method string,
 		resp.StatusCode = http.StatusOK
 	}
 	return readResponse(resp, err)
+}
+
+// ControlList reads one page of a list of the control API. next is the cursor of the following page, or "".
+func (s Client) ControlList(ctx context.Context, query url.Values, path ...string) (body []byte, next string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	defer cancel()
+	resp, err := s.resource(query, append([]string{"v1"}, path...)).send(ctx, http.MethodGet, nil, nil)
+	if body, err = readResponse(resp, err); err != nil {
+		return nil, "", err
+	}
+	return body, client.NextPage(resp.Header).Get("after"), nil
 }
 
 // resource returns the client for a path of unescaped segments, with a query.

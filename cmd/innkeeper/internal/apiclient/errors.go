@@ -56,6 +56,9 @@ func WithRemedy(err error) error {
 	if _, ok := errors.AsType[*PlainNode](err); ok {
 		return err // says all
 	}
+	if _, ok := errors.AsType[*WrongListener](err); ok {
+		return err
+	}
 	where := "the node"
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		if u, bad := url.Parse(e.URL); bad == nil {

@@ -95,7 +95,7 @@ func needsAddress(c *kong.Context, flag *kong.Flag, given map[string]string) boo
 		return false
 	}
 	if hasFlag(c, "url") && hasFlag(c, "admin") && hasFlag(c, "app") {
-		return (flag.Name == "admin") == (given["app"] != "" || SortsByRate(given["sort"]))
+		return (flag.Name == "admin") == (given["app"] != "" || given["account"] != "" || SortsByRate(given["sort"]))
 	}
 	return true
 }

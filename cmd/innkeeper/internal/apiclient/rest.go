@@ -41,6 +41,7 @@ func (s Client) RESTPage(ctx context.Context, method string, body []byte, query 
 	}
 	answer, err := readResponse(resp, err)
 	if said, ok := errors.AsType[*Refusal](err); ok {
+		explainAdminListener(said, s.Host)
 		err = ExplainKey(said.Status, err, s.Key)
 	}
 	if err != nil {

@@ -21,6 +21,10 @@ func showBlocks(env terminal.Env, f controlFlags, method string, change any, pat
 	if err != nil {
 		return err
 	}
+	return drawBlocks(env, f, body)
+}
+
+func drawBlocks(env terminal.Env, f controlFlags, body []byte) error {
 	if f.JSON {
 		_, err := env.Stdout.Write(body)
 		return err
@@ -43,6 +47,7 @@ func showBlocks(env terminal.Env, f controlFlags, method string, change any, pat
 
 type blocksListCmd struct {
 	controlFlags
+	listFlags
 	App string `arg:"" help:"App ID."`
 }
 
@@ -50,7 +55,7 @@ func (blocksListCmd) Help() string { return "Example:\n  innkeeper blocks list s
 
 // Run lists the blocks.
 func (c blocksListCmd) Run(env terminal.Env) error {
-	return showBlocks(env, c.controlFlags, http.MethodGet, nil, "apps", c.App, "blocks")
+	return c.list(env, c.listFlags, nil, func(body []byte) error { return drawBlocks(env, c.controlFlags, body) }, "apps", c.App, "blocks")
 }
 
 type blockArgs struct {

@@ -111,6 +111,8 @@ type channelsListCmd struct {
 	Sort   string `default:"size" enum:"size,name,messages,bytes" placeholder:"ORDER" help:"Sort by size (most connections first), name, or the messages or bytes published per second. Default: ${default}."`
 	Limit  int    `default:"50" placeholder:"N" help:"Show at most N channels; 0 shows all. Default: ${default}."`
 	JSON   bool   `name:"json" help:"Print JSON."`
+
+	Occupied bool `help:"List only occupied channels."`
 }
 
 func (channelsListCmd) Help() string {
@@ -119,7 +121,7 @@ func (channelsListCmd) Help() string {
 Examples:
   innkeeper channels list
   innkeeper channels list chat: --watch
-  innkeeper channels list --app shop
+  innkeeper channels list --app shop --occupied
   innkeeper channels list --sort messages --limit 10
   innkeeper channels list --limit 0 --json | jq -r '.[].channel'`
 }
@@ -210,8 +212,35 @@ func (c channelsListCmd) source(env terminal.Env) (channelSource, error) {
 	base, err := c.Open(env)
 	return func(ctx context.Context) ([]channelDetails, int, error) {
 		list, err := apiclient.Pages[channelDetails](ctx, base, url.Values{"by": {"value"}, "prefix": {c.Prefix}, "limit": {"1000"}}, "channels")
+		if err == nil && c.Occupied {
+			list, err = c.onlyOccupied(ctx, base, list)
+		}
 		return list, len(list), err
 	}, err
+}
+
+// onlyOccupied removes the channels that are not in the app's occupied set.
+func (c channelsListCmd) onlyOccupied(ctx context.Context, base apiclient.Client, list []channelDetails) ([]channelDetails, error) {
+	occupied := map[string]bool{}
+	for query := (url.Values{"prefix": {c.Prefix}, "limit": {"1000"}}); ; {
+		_, body, err := base.RESTPage(ctx, http.MethodGet, nil, query, "occupied")
+		if err != nil {
+			return nil, err
+		}
+		var page struct {
+			Channels []struct{ Channel string }
+			Next     string
+		}
+		if err := json.Unmarshal(body, &page); err != nil {
+			return nil, apiclient.UnexpectedResponse(base.Redacted(), "client", err)
+		}
+		for _, ch := range page.Channels {
+			occupied[ch.Channel] = true
+		}
+		if query.Set("cursor", page.Next); page.Next == "" {
+			return slices.DeleteFunc(list, func(ch channelDetails) bool { return !occupied[ch.Name] }), nil
+		}
+	}
 }
 
 // maxChannelsPage is the largest limit of GET /channels.
@@ -219,6 +248,9 @@ const maxChannelsPage = 1000
 
 func (c channelsListCmd) listAsOperator(ctx context.Context, base apiclient.Client) (list []channelDetails, total int, err error) {
 	at, query := base.At(), url.Values{"app": {c.App}, "prefix": {c.Prefix}, "limit": {strconv.Itoa(maxChannelsPage)}}
+	if c.Occupied {
+		query.Set("occupied", "true")
+	}
 	// Rates change between requests, so the node ranks only what fits on one page.
 	ranked := apiclient.SortsByRate(c.Sort) && c.Limit > 0 && c.Limit <= maxChannelsPage
 	if ranked {

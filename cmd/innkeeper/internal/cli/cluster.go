@@ -90,10 +90,11 @@ func showJudged[T any](env terminal.Env, flags adminFlags, path string, draw fun
 
 type ClusterStatusCmd struct {
 	adminFlags
+	Customers bool `help:"Also show up to 10 examples of each kind of problem that customers have."`
 }
 
 func (ClusterStatusCmd) Help() string {
-	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
+	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. Failing backends and reached limits of accounts other than default are summarized separately, and leave the cluster healthy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
 }
 
 // Run shows the cluster as one node sees it.
@@ -128,9 +129,10 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		for _, p := range health.Problems {
 			fmt.Fprintf(out, "problem\t%s\n", terminal.Escape(fmt.Sprintf("%s: %s", p.Severity, p)))
 		}
+		c.printCustomers(out, health.Customers)
 		fmt.Fprintf(out, "cluster\t%s\n", terminal.OrDash(s.ClusterID))
-		fmt.Fprintf(out, "seen by\t%s (boot %s)\n", s.Node, s.Boot)
-		fmt.Fprintf(out, "leader\t%s (term %d)\n", terminal.OrDash(s.Leader), s.Term)
+		fmt.Fprintf(out, "seen by\t%s\n", describeNode(s.Status, s.Node, "boot "+s.Boot))
+		fmt.Fprintf(out, "leader\t%s\n", describeNode(s.Status, s.Leader, fmt.Sprint("term ", s.Term)))
 		fmt.Fprintf(out, "lease of this node\t%s\n", lease(s.LeaseMs))
 		fmt.Fprintf(out, "members\t%s\n", counts(states, "alive", "leaving", "joining", "dead"))
 		if len(gateways) > 0 {
@@ -143,9 +145,9 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 			fmt.Fprintf(out, "clocks\t%s\n", clocks)
 		}
 		if len(s.StaleFiles) > 0 {
-			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and ignored. Update them, or apply one with: innkeeper config apply FILE\n", strings.Join(s.StaleFiles, ", "))
+			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and ignored. Update them, or apply one with: innkeeper config apply FILE\n", nodeLabels(s.Status, s.StaleFiles))
 		} else if len(s.Differ) > 0 {
-			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; apply one file to all nodes with: innkeeper config apply FILE\n", strings.Join(s.Differ, ", "))
+			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; apply one file to all nodes with: innkeeper config apply FILE\n", nodeLabels(s.Status, s.Differ))
 		}
 		if s.Secret != "" { // released nodes say nothing
 			fmt.Fprintf(out, "secret\t%s\n", secret(s.Status))
@@ -170,6 +172,18 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 	})
 }
 
+func (c ClusterStatusCmd) printCustomers(out io.Writer, groups []admin.CustomerProblems) {
+	for _, group := range groups {
+		fmt.Fprintf(out, "customers\t%s\n", terminal.Escape(group.Summary+"; "+group.Remedy))
+		if !c.Customers {
+			continue
+		}
+		for _, p := range group.Examples {
+			fmt.Fprintf(out, "\t  %s\n", terminal.Escape(fmt.Sprintf("account %s: %s", p.Account, p)))
+		}
+	}
+}
+
 // guardedStatus is what a node answers.
 type guardedStatus struct {
 	cluster.Status
@@ -183,16 +197,6 @@ func (s guardedStatus) health() admin.Health {
 		return *s.Health
 	}
 	return diagnosis.Assess(diagnosis.Facts{Cluster: s.Status}, diagnosis.AllProblems)
-}
-
-// nodeLabel is a node's name with its ID, which commands need.
-func nodeLabel(s cluster.Status, id string) string {
-	for _, m := range s.Members {
-		if m.Node == id && m.Name != "" {
-			return fmt.Sprintf("%s (%s)", terminal.Printable(m.Name), id)
-		}
-	}
-	return id
 }
 
 // served says whether clients reach the node that was asked over TLS, and until when.
@@ -249,7 +253,7 @@ func versions(s cluster.Status) string {
 	}
 	text := terminal.OrDash(strings.Join(list, ", "))
 	if len(s.Older) > 0 {
-		text += fmt.Sprintf("; new features wait until %s is upgraded", strings.Join(s.Older, ", "))
+		text += fmt.Sprintf("; new features wait until %s is upgraded", nodeLabels(s, s.Older))
 	}
 	return fmt.Sprintf("%s (feature level %d)", text, s.Level)
 }
@@ -325,15 +329,19 @@ func coreFirst(members []cluster.MemberStatus) []cluster.MemberStatus {
 
 type clusterPartitionsCmd struct {
 	adminFlags
-	Node string `placeholder:"NODE" help:"Only partitions that this node owns or replicates."`
+	Node string `placeholder:"NODE" help:"Only partitions that this node owns or replicates, by its ID or name."`
 }
 
 // Run lists the partitions.
 func (c clusterPartitionsCmd) Run(env terminal.Env) error {
 	return show(env, c.adminFlags, "/cluster", func(_ context.Context, _ apiclient.Client, s cluster.Status, out io.Writer) error {
+		only, err := findNode(s.Members, c.Node)
+		if err != nil && c.Node != "" {
+			return err
+		}
 		fmt.Fprintln(out, "PARTITION\tOWNER\tCOPY\tEPOCH")
 		for _, p := range s.Table {
-			if c.Node == "" || p.Owner == c.Node || p.Follower == c.Node {
+			if c.Node == "" || p.Owner == only || p.Follower == only {
 				fmt.Fprintf(out, "%d\t%s\t%s\t%d\n", p.Partition, terminal.OrDash(p.Owner), terminal.OrDash(p.Follower), p.Epoch)
 			}
 		}
@@ -343,16 +351,35 @@ func (c clusterPartitionsCmd) Run(env terminal.Env) error {
 
 type clusterRulesCmd struct {
 	adminFlags
+	listFlags
+	App       string `filled:"" placeholder:"ID" help:"List only this app's rules."`
+	Unhealthy bool   `help:"List only the rules that are failing, paused or degraded."`
+}
+
+// rulesPage is the response to GET /rules.
+type rulesPage struct {
+	dispatch.Status
+	Next string
 }
 
 func (clusterRulesCmd) Help() string {
-	return `The figures for state events come from the leader, which delivers them. Each node delivers the messages, presence and occupancy of its own channels, and those figures are summed over the nodes that respond. Counters reset when a node restarts.`
+	return `The figures for state events come from the leader, which delivers them. Each node delivers the messages, presence and occupancy of its own channels, and those figures are summed over the nodes that respond. Counters reset when a node restarts. For --search and --after, the ID of a rule is APP/RULE.`
 }
 
 // Run lists the rules as the leader has them.
 func (c clusterRulesCmd) Run(env terminal.Env) error {
-	return show(env, c.adminFlags, "/rules", func(ctx context.Context, base apiclient.Client, s dispatch.Status, out io.Writer) error {
-		if !s.Leading {
+	query, err := c.query(env, c.JSON, "search", c.Search, "app", c.App)
+	if err != nil {
+		return err
+	}
+	if c.Unhealthy {
+		query.Set("unhealthy", "true")
+	}
+	var next string
+	defer func() { noteNextPage(env, next) }()
+	return show(env, c.adminFlags, "/rules?"+query.Encode(), func(ctx context.Context, base apiclient.Client, page rulesPage, out io.Writer) error {
+		s := page.Status
+		if next = page.Next; !s.Leading {
 			var err error
 			s, err = leadersRules(ctx, base, s)
 			if _, ok := errors.AsType[*apiclient.PlainNode](err); ok {

@@ -183,15 +183,19 @@ var appColumns = []column{{"APP", "id"}, {"NAME", "name"}, {"ACCOUNT", "accountI
 
 type appsListCmd struct {
 	controlFlags
-	Account string `placeholder:"ID" help:"List only this account's apps."`
+	listFlags
+	Account  string `placeholder:"ID" help:"List only this account's apps."`
+	Contains string `placeholder:"TEXT" help:"List only the apps with this text in their ID, name or account, in any letter case."`
+	Status   string `placeholder:"STATUS" help:"List only the apps that are enabled or disabled."`
 }
 
 // Run lists apps.
 func (c appsListCmd) Run(env terminal.Env) error {
+	path := []string{"apps"}
 	if c.Account != "" {
-		return c.show(env, appColumns, "GET", nil, "accounts", c.Account, "apps")
+		path = []string{"accounts", c.Account, "apps"}
 	}
-	return c.show(env, appColumns, "GET", nil, "apps")
+	return c.listTable(env, c.listFlags, []string{"contains", c.Contains, "status", c.Status}, appColumns, path...)
 }
 
 type appsGetCmd struct {
@@ -306,12 +310,13 @@ func (c keyArgs) path(more ...string) []string {
 
 type keysListCmd struct {
 	controlFlags
+	listFlags
 	App string `arg:"" help:"App ID."`
 }
 
 // Run lists keys.
 func (c keysListCmd) Run(env terminal.Env) error {
-	return c.show(env, keyColumns, "GET", nil, "apps", c.App, "keys")
+	return c.listTable(env, c.listFlags, nil, keyColumns, "apps", c.App, "keys")
 }
 
 type keysGetCmd struct{ keyArgs }
@@ -459,19 +464,17 @@ func (k Kind) settings() any {
 
 type partsListCmd struct {
 	controlFlags
+	listFlags
 	App string `arg:"" help:"App ID."`
 }
 
 // Run lists them.
 func (c partsListCmd) Run(env terminal.Env, k Kind) error {
-	if k != "rules" {
-		return c.show(env, k.columns(), "GET", nil, "apps", c.App, string(k))
+	var filters []string
+	if k == "rules" {
+		filters = []string{"dialects", "true"}
 	}
-	answer, err := c.request(env, "GET", url.Values{"dialects": {"true"}}, nil, "apps", c.App, "rules")
-	if err != nil {
-		return err
-	}
-	return c.table(env, answer, k.columns())
+	return c.listTable(env, c.listFlags, filters, k.columns(), "apps", c.App, string(k))
 }
 
 type partArgs struct {

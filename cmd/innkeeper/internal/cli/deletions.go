@@ -14,7 +14,11 @@ import (
 	"innkeeper/transport/admin"
 )
 
-type messagesDeletionsCmd struct{ adminFlags }
+type messagesDeletionsCmd struct {
+	adminFlags
+	pageFlags
+	App string `filled:"" placeholder:"ID" help:"List only this app's deletions."`
+}
 
 func (messagesDeletionsCmd) Help() string {
 	return `A deletion is "erased" when its messages are in no file of any cluster member. Otherwise the state names the nodes that have not confirmed it. A node that is down erases the messages when it returns. Deletions are listed for 400 days.
@@ -25,7 +29,14 @@ Example:
 
 // Run lists the deletions.
 func (c messagesDeletionsCmd) Run(env terminal.Env) error {
-	return show(env, c.adminFlags, "/messages/deletions", func(_ context.Context, _ apiclient.Client, page admin.DeletionsPage, out io.Writer) error {
+	query, err := c.query(env, c.JSON, "app", c.App)
+	if err != nil {
+		return err
+	}
+	var next string
+	defer func() { noteNextPage(env, next) }()
+	return show(env, c.adminFlags, "/messages/deletions?"+query.Encode(), func(_ context.Context, _ apiclient.Client, page admin.DeletionsPage, out io.Writer) error {
+		next = page.Next
 		fmt.Fprintln(out, "TIME\tAPP\tCHANNEL\tCLIENT\tSTATE")
 		for _, d := range page.Deletions {
 			fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\n", d.Time.Format(time.RFC3339), terminal.Printable(d.App), terminal.Printable(cmp.Or(d.Channel, "*")), terminal.Printable(cmp.Or(d.ClientID, "*")), erasureState(d))

@@ -236,7 +236,7 @@ func (c replayCmd) Run(env terminal.Env) error {
 	}
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	rules, err := apiclient.Get[dispatch.Status](ctx, base, "/rules")
+	rules, err := c.rules(ctx, base)
 	if err != nil {
 		return err
 	}
@@ -253,6 +253,18 @@ func (c replayCmd) Run(env terminal.Env) error {
 		"Rule %s of app %s is replaying its events from seq %d. Watch it with: innkeeper cluster rules\n", c.Rule, app, c.From)
 }
 
+// rules reads only the rules of --app, if that has any.
+func (c replayCmd) rules(ctx context.Context, base apiclient.Client) (dispatch.Status, error) {
+	if c.App != "" {
+		at := base.At()
+		at.RawQuery = url.Values{"app": {c.App}}.Encode()
+		if own, err := apiclient.Get[dispatch.Status](ctx, at, "/rules"); err != nil || len(own.Rules) > 0 {
+			return own, err
+		}
+	}
+	return apiclient.Get[dispatch.Status](ctx, base, "/rules")
+}
+
 // app finds the app of the rule.
 func (c replayCmd) app(rules dispatch.Status) (string, error) {
 	var apps, known []string
@@ -262,10 +274,17 @@ func (c replayCmd) app(rules dispatch.Status) (string, error) {
 			apps = append(apps, r.App)
 		}
 	}
-	switch {
-	case len(apps) == 1:
+	if len(apps) == 1 {
 		return apps[0], nil
-	case len(apps) > 1:
+	}
+	const named = 20
+	if len(apps) > named {
+		apps = append(apps[:named], "and more")
+	}
+	if len(known) > named {
+		known = append(known[:named], "and more")
+	}
+	if len(apps) > 1 {
 		return "", fmt.Errorf("the apps %s all have a rule %q; choose one with --app", strings.Join(apps, ", "), c.Rule)
 	}
 	if c.App != "" {

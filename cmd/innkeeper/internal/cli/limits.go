@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -17,7 +18,7 @@ import (
 )
 
 type LimitsCmd struct {
-	List   limitsListCmd   `cmd:"" help:"List all limits with their current values."`
+	List   limitsListCmd   `cmd:"" help:"List limits with their current values."`
 	Get    limitsGetCmd    `cmd:"" help:"Show the limits of an app or account."`
 	Update limitsUpdateCmd `cmd:"" help:"Set limits, such as: innkeeper limits update app/demo channels.hard=10000 channels.soft=8000"`
 	Delete limitsDeleteCmd `cmd:"" help:"Remove all limits of an app or account."`
@@ -137,21 +138,22 @@ func warnOfZeros(env terminal.Env, change map[string]any, app string) {
 
 // warnOfEmptyAccount warns of a possible typo. An account exists as soon as an app or a limit names it, so any ID is valid.
 func (f controlFlags) warnOfEmptyAccount(env terminal.Env, id, problem string) {
+	var apps []json.RawMessage
+	if body, err := f.request(env, "GET", url.Values{"limit": {"1"}}, nil, "accounts", id, "apps"); err != nil || json.Unmarshal(body, &apps) != nil || len(apps) > 0 {
+		return // the command's own request reports an error
+	}
 	var accounts []struct {
 		ID   string
 		Apps []string
 	}
-	if body, err := f.steer(env, "GET", nil, "accounts"); err != nil || json.Unmarshal(body, &accounts) != nil {
-		return // the command's own request reports the error
+	if body, err := f.request(env, "GET", url.Values{"limit": {"1000"}}, nil, "accounts"); err == nil {
+		_ = json.Unmarshal(body, &accounts) // they only supply a suggestion
 	}
 	var inUse []string
 	for _, a := range accounts {
 		if len(a.Apps) > 0 {
 			inUse = append(inUse, a.ID)
 		}
-	}
-	if slices.Contains(inUse, id) {
-		return
 	}
 	if near := config.Nearest(id, inUse); near != "" {
 		problem += fmt.Sprintf("; the nearest account with apps is %q", near)
@@ -168,12 +170,18 @@ func scopePath(scope string) ([]string, error) {
 	return []string{what + "s", id, "limits"}, nil
 }
 
-type limitsListCmd struct{ controlFlags }
+type limitsListCmd struct {
+	controlFlags
+	listFlags
+	Scope string `placeholder:"KIND" help:"List only the limits of each app, or of each account: app or account."`
+	Level string `placeholder:"LEVEL" help:"List only the apps and accounts with a limit that is approaching, exceeded, or raised, which means either."`
+	Plan  string `placeholder:"ID" help:"List only the apps and accounts that have this plan."`
+}
 
 // Run lists limits.
 func (c limitsListCmd) Run(env terminal.Env) error {
-	body, err := c.steer(env, "GET", nil, "limits")
-	return c.showLimits(env, body, err)
+	draw := func(body []byte) error { return c.showLimits(env, body, nil) }
+	return c.list(env, c.listFlags, []string{"scope", c.Scope, "level", c.Level, "plan", c.Plan}, draw, "limits")
 }
 
 type limitsGetCmd struct {

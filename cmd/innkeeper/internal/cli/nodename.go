@@ -54,3 +54,33 @@ func findNode(members []cluster.MemberStatus, idOrName string) (string, error) {
 	}
 	return "", fmt.Errorf("%d nodes are named %q; use one of their IDs: %s", len(ids), idOrName, terminal.Escape(strings.Join(ids, ", ")))
 }
+
+// nodeName returns the name of a node, or "" if it is unknown.
+func nodeName(s cluster.Status, id string) string {
+	for _, m := range s.Members {
+		if m.Node == id && m.Name != "" {
+			return m.Name
+		}
+	}
+	return ""
+}
+
+// describeNode returns a node's name, with its ID and further details in parentheses.
+func describeNode(s cluster.Status, id string, details ...string) string {
+	label := terminal.OrDash(id)
+	if name := nodeName(s, id); name != "" {
+		label, details = terminal.Printable(name), append([]string{id}, details...)
+	}
+	if len(details) == 0 {
+		return label
+	}
+	return fmt.Sprintf("%s (%s)", label, strings.Join(details, ", "))
+}
+
+func nodeLabels(s cluster.Status, ids []string) string {
+	labels := make([]string, len(ids))
+	for i, id := range ids {
+		labels[i] = describeNode(s, id)
+	}
+	return strings.Join(labels, ", ")
+}

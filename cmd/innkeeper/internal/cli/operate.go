@@ -88,7 +88,7 @@ func (c clusterRemoveCmd) impact(ctx context.Context, env terminal.Env) string {
 	if len(others) > 0 {
 		remaining = ", which continues with " + terminal.Count(len(others), "running node")
 	}
-	return fmt.Sprintf("This removes node %s from the cluster%s. Stored messages of which it has the only copy are discarded.", terminal.Escape(nodeLabel(status, c.Node)), remaining)
+	return fmt.Sprintf("This removes node %s from the cluster%s. Stored messages of which it has the only copy are discarded.", terminal.Escape(describeNode(status, c.Node)), remaining)
 }
 
 // Run removes the node.

@@ -24,6 +24,10 @@ func (f controlFlags) showPlans(env terminal.Env, method string, change any, pat
 	if err != nil {
 		return err
 	}
+	return f.drawPlans(env, body)
+}
+
+func (f controlFlags) drawPlans(env terminal.Env, body []byte) error {
 	if f.JSON {
 		_, err := env.Stdout.Write(body)
 		return err
@@ -32,6 +36,8 @@ func (f controlFlags) showPlans(env terminal.Env, method string, change any, pat
 		ID     string
 		Limits map[string]limits.Limit
 		UsedBy []string
+
+		UsedByCount int // older nodes omit it
 	}](f, body)
 	if err != nil {
 		return err
@@ -43,16 +49,21 @@ func (f controlFlags) showPlans(env terminal.Env, method string, change any, pat
 			plan.Limits = map[string]limits.Limit{"-": {}}
 		}
 		for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
-			fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", plan.ID, len(plan.UsedBy), name, thresholds(name, plan.Limits[name]))
+			fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", plan.ID, max(plan.UsedByCount, len(plan.UsedBy)), name, thresholds(name, plan.Limits[name]))
 		}
 	}
 	return out.Flush()
 }
 
-type plansListCmd struct{ controlFlags }
+type plansListCmd struct {
+	controlFlags
+	listFlags
+}
 
 // Run lists the plans.
-func (c plansListCmd) Run(env terminal.Env) error { return c.showPlans(env, "GET", nil) }
+func (c plansListCmd) Run(env terminal.Env) error {
+	return c.list(env, c.listFlags, nil, func(body []byte) error { return c.drawPlans(env, body) }, "plans")
+}
 
 type planArgs struct {
 	controlFlags

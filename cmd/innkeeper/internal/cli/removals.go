@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"time"
 
@@ -80,7 +81,7 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 	defer cancel()
 	for reported := (tenancy.Progress{}); ; {
 		var list []tenancy.Reservation
-		body, err := f.steer(env, "GET", nil, "removals")
+		body, err := f.request(env, "GET", url.Values{"search": {app}, "limit": {"1"}}, nil, "removals")
 		if err == nil {
 			err = json.Unmarshal(body, &list)
 		}
@@ -106,7 +107,12 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 	}
 }
 
-type appsRemovalsCmd struct{ controlFlags }
+type appsRemovalsCmd struct {
+	controlFlags
+	listFlags
+	Account string `placeholder:"ID" help:"List only this account's former apps."`
+	State   string `placeholder:"STATE" help:"List only the apps in this state."`
+}
 
 func (appsRemovalsCmd) Help() string {
 	return `The state is "retained" for an app that has disappeared from the configuration or is withheld, and "removing" for one that was deleted or purged.
@@ -118,7 +124,7 @@ Example:
 
 // Run lists the former apps that still have data.
 func (c appsRemovalsCmd) Run(env terminal.Env) error {
-	return c.show(env, []column{
+	return c.listTable(env, c.listFlags, []string{"account", c.Account, "state", c.State}, []column{
 		{"APP", "app"}, {"ACCOUNT", "accountId"}, {"STATE", "state"}, {"KEPT UNTIL", "keptUntil"}, {"STEP", "progress.step"}, {"DETAIL", "progress.detail"},
-	}, "GET", nil, "removals")
+	}, "removals")
 }

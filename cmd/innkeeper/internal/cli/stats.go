@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -18,24 +19,29 @@ import (
 
 type StatsCmd struct {
 	apiclient.AppFlags
-	Unit  string `default:"minute" enum:"minute,hour,day,month" placeholder:"UNIT" help:"Length of an interval: minute, hour, day or month. Default: ${default}."`
-	Start string `placeholder:"TIME" help:"First interval, in UTC as 2026-01-31:15:04 or a prefix of that, or in Unix milliseconds."`
-	End   string `placeholder:"TIME" help:"Last interval. Default: now."`
-	Limit int    `default:"20" placeholder:"N" help:"Show the latest N intervals. Default: ${default}."`
-	JSON  bool   `name:"json" help:"Show each interval as a line of JSON."`
+	Account string `filled:"" placeholder:"ID" help:"Show all apps of this account together, through the admin API."`
+	Unit    string `default:"minute" enum:"minute,hour,day,month" placeholder:"UNIT" help:"Length of an interval: minute, hour, day or month. Default: ${default}."`
+	Start   string `placeholder:"TIME" help:"First interval, in UTC as 2026-01-31:15:04 or a prefix of that, or in Unix milliseconds."`
+	End     string `placeholder:"TIME" help:"Last interval. Default: now."`
+	Limit   int    `default:"20" placeholder:"N" help:"Show the latest N intervals. Default: ${default}."`
+	JSON    bool   `name:"json" help:"Show each interval as a line of JSON."`
 }
 
 func (StatsCmd) Help() string {
-	return `Shows the app of the key, which needs stats on all channels, or the app named by --app. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
+	return `Shows the app of the key, which needs stats on all channels, the app named by --app, or the account named by --account. The newest interval is shown first, and * marks one that is still in progress. Intervals without activity are omitted. Peaks are simultaneous counts across the cluster.
 
 Examples:
   innkeeper stats --key demo.root:secret
   innkeeper stats --key-file key.txt --url http://n2:8080 --unit month
-  innkeeper stats --app shop`
+  innkeeper stats --app shop
+  innkeeper stats --account acme --unit day`
 }
 
 // Run shows the figures of an app.
 func (c StatsCmd) Run(env terminal.Env) error {
+	if c.App != "" && c.Account != "" {
+		return terminal.UsageError(errors.New("--app and --account are both given; choose one"))
+	}
 	query := url.Values{"unit": {c.Unit}, "limit": {strconv.Itoa(c.Limit)}}
 	for name, value := range map[string]string{"start": c.Start, "end": c.End} {
 		if value != "" {
@@ -46,10 +52,14 @@ func (c StatsCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
-	c.NoteDefaultApp(env)
+	subject := "account " + terminal.Printable(c.Account)
+	if c.Account == "" {
+		subject = c.ShownApp(key)
+		c.NoteDefaultApp(env)
+	}
 	var list []meter.Flat
 	if err := json.Unmarshal(body, &list); err != nil {
-		if c.App != "" {
+		if c.App+c.Account != "" {
 			return apiclient.UnexpectedResponse(redact.URL(c.Admin), "admin", err)
 		}
 		return apiclient.UnexpectedResponse(redact.URL(c.URL), "client", err)
@@ -64,7 +74,7 @@ func (c StatsCmd) Run(env terminal.Env) error {
 		return nil
 	}
 	if len(list) == 0 {
-		fmt.Fprintf(env.Stderr, "innkeeper: nothing was open or done in %s in that time\n", c.ShownApp(key))
+		fmt.Fprintf(env.Stderr, "innkeeper: nothing was open or done in %s in that time\n", subject)
 		return nil
 	}
 	return showStats(env, list)
@@ -74,12 +84,15 @@ func (c StatsCmd) Run(env terminal.Env) error {
 func (c StatsCmd) fetch(env terminal.Env, query url.Values) (body []byte, key string, err error) {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	if c.App != "" {
+	if c.App+c.Account != "" {
 		base, err := c.OpenAdmin(env)
 		if err != nil {
 			return nil, "", err
 		}
 		at := base.At("v1", "apps", apiclient.Segment(c.App), "stats")
+		if c.Account != "" {
+			at = base.At("v1", "accounts", apiclient.Segment(c.Account), "stats")
+		}
 		at.RawQuery = query.Encode()
 		body, err = at.Call(ctx, http.MethodGet)
 		return body, "", err

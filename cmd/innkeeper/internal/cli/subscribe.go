@@ -34,7 +34,7 @@ type SubscribeCmd struct {
 }
 
 func (SubscribeCmd) Help() string {
-	return `The command is a real subscriber, so it makes the channel occupied unless you pass --passive. It resumes after a lost connection.
+	return `The command is a real subscriber, so it makes the channel occupied unless you pass --passive. It resumes after a lost connection. Channel names cannot have wildcards; to watch all channels of an app, use innkeeper debug.
 
 Examples:
   innkeeper subscribe chat:hello
@@ -55,11 +55,12 @@ func (c SubscribeCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
+	warnOfWildcards(env, c.Channels...)
 	s := &subscription{cmd: c, attached: map[string]bool{}}
 	options := client.Options{Members: s.members}
 	if c.Passive {
 		if _, err := auth.PassiveJWT(base.Key, time.Now()); err != nil {
-			return terminal.UsageError(errors.New("--passive needs an API base.key to sign a passive token; pass one in --key, in the form appId.keyId:secret"))
+			return terminal.UsageError(errors.New("--passive needs an API key to sign a passive token; pass one in --key, in the form appId.keyId:secret"))
 		}
 		options.Token = func() string {
 			token, _ := auth.PassiveJWT(base.Key, time.Now()) // the key was checked above
@@ -88,6 +89,16 @@ func (c SubscribeCmd) Run(env terminal.Env) error {
 	}
 	env.Hint("%s in %v", terminal.Count(s.received, "message"), time.Since(began).Round(time.Second))
 	return nil
+}
+
+// warnOfWildcards does not refuse such a name, because a channel can have it.
+func warnOfWildcards(env terminal.Env, channels ...string) {
+	for _, name := range channels {
+		if prefix, _, found := strings.Cut(name, "*"); found {
+			fmt.Fprintf(env.Stderr, "warning: wildcards are not supported, so this uses the one channel named %[1]q; name each channel instead. "+
+				"To list them, run: %[2]s channels list %[3]q; to watch all channels of an app, run: %[2]s debug\n", name, terminal.ProgramName(), prefix)
+		}
+	}
 }
 
 // subscription is a run of the command.

@@ -5,6 +5,7 @@ package apps
 import (
 	"context"
 	"encoding/json"
+	"iter"
 	"reflect"
 	"slices"
 	"strings"
@@ -117,6 +118,11 @@ func (c *Catalog) allCoreNodes() (nodes []string) {
 
 func fileOf(apps []config.App) applied.File {
 	return applied.File{Digest: config.AppsDigest(apps), Apps: func() (json.RawMessage, error) { return json.Marshal(config.AppRecords(apps)) }}
+}
+
+// AppsAfter yields the IDs of the apps in order, from the first that is greater than after.
+func (c *Catalog) AppsAfter(after string) iter.Seq[string] {
+	return c.Authority.Directory().Apps(after)
 }
 
 // Adopts reports whether the apps of files include what the control API has created under the same IDs.

@@ -60,6 +60,13 @@ func (a *API) newProvisioning() *provision.Service {
 		Blocks:   provision.Blocks{List: a.cfg.Catalog.Keys.Blocks},
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
+		Lists: provision.Lists{
+			Directory: func() provision.Directory { return a.cfg.Catalog.Authority.Directory() }, Limits: a.cfg.Accounting.Limits,
+			NameOf: func(id string) string {
+				app, _ := a.cfg.Catalog.Authority.App(id)
+				return app.Name
+			},
+		},
 	})
 }
 

@@ -33,7 +33,7 @@ type Config struct {
 	View         *clusterview.View
 	Gateway      *gateway.Gateway
 	Server       *server.Server
-	Apps         func() []string
+	HasApp       func(app string) bool
 	ServesPusher func(app string) bool
 	Events       func(after uint64, limit int) (first, last uint64, events []admin.LiveEvent)
 	Stopping     func() bool
@@ -44,7 +44,7 @@ func Register(env *component.Env, cfg Config) {
 	view := cfg.View
 	view.Serve(protocol.KindConsole, cfg.Hub.Answer)
 	s := &console.Server{
-		Hub: cfg.Hub, Apps: cfg.Apps, Spell: names.SearchText, Publish: cfg.publish,
+		Hub: cfg.Hub, HasApp: cfg.HasApp, Spell: names.SearchText, Publish: cfg.publish,
 		Cluster: console.Cluster{
 			Others: view.Others, Ask: view.Requester(protocol.KindConsole),
 			TooOld:  func(node string) bool { return view.TooOld(node, protocol.KindConsole) },

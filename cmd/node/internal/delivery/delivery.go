@@ -42,6 +42,7 @@ type Delivery struct {
 	Messages  *messages.Engine
 	Hooks     *hook.Set
 	Rules     *rules.Set
+	Index     *Index
 
 	// These are set by Bind.
 	Dispatcher *events.Dispatcher
@@ -58,7 +59,7 @@ type Delivery struct {
 // New returns a Delivery that serves no rules yet.
 func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
-	d := &Delivery{env: env, cfg: cfg, source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
+	d := &Delivery{env: env, cfg: cfg, Index: newIndex(), source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
 	d.Lifecycle = &rules.Lifecycle{
 		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps, App: cfg.Catalog.Authority.App,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,

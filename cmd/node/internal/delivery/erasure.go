@@ -2,11 +2,13 @@ package delivery
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/dispatch"
 )
 
 // erasureSlack covers the requests that were built before a deletion reached this node, and start after it.
@@ -27,10 +29,8 @@ func (d *Delivery) ApplyDeletions(changes tables.Changes) {
 		return
 	}
 	until, nodeRules := d.cfg.View.Clock.Now().Add(erasureSlack), d.NodeRules()
-	for _, rule := range slices.Concat(nodeRules.Status(), d.Dispatcher.Status().Rules) {
-		if !apps[rule.App] {
-			continue
-		}
+	affected := dispatch.OfApps(slices.Collect(maps.Keys(apps))...)
+	for _, rule := range slices.Concat(nodeRules.Select(affected), d.Dispatcher.Select(affected).Rules) {
 		if p := nodeRules.Probe(rule.App, rule.Rule); p != nil {
 			p.Attempts.Erase(until)
 		} else if p := d.Dispatcher.Probe(rule.App, rule.Rule); p != nil {

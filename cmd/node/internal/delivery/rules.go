@@ -70,7 +70,7 @@ func (s *ruleSource) stored(file terms.AppIndex, app *auth.App) (list []dispatch
 		if err != nil {
 			s.env.Logger.Error("rule ignored: this node cannot serve it", "app", app.ID, "rule", one.ID, "err", err)
 			s.ignored.Store(app.ID+"/"+one.ID, dispatch.RuleStatus{
-				App: app.ID, Rule: one.ID, Failing: true, LastError: "the rule is ignored: " + err.Error(), ErrorTime: s.view.Clock.Now(),
+				App: app.ID, Rule: one.ID, Failing: true, Ignored: true, LastError: "the rule is ignored: " + err.Error(), ErrorTime: s.view.Clock.Now(),
 			})
 			continue
 		}
@@ -109,10 +109,12 @@ func (s *ruleSource) keepsCursor(cursor string) bool {
 }
 
 // ignoredRules returns the rules that are enabled but still cannot be served, as failing.
-func (s *ruleSource) ignoredRules() (list []dispatch.RuleStatus) {
-	for cursor, status := range s.ignored.Range {
-		if s.unserved(cursor.(string)) {
-			list = append(list, status.(dispatch.RuleStatus))
+func (s *ruleSource) ignoredRules(sel dispatch.Selection) (list []dispatch.RuleStatus) {
+	for cursor, value := range s.ignored.Range {
+		if status := value.(dispatch.RuleStatus); !sel.Includes(&status) {
+			continue
+		} else if s.unserved(cursor.(string)) {
+			list = append(list, status)
 		} else {
 			s.ignored.Delete(cursor)
 		}
@@ -150,11 +152,13 @@ func (e engines) Replace(app string, rules []dispatch.Rule) error {
 			events = append(events, r)
 		}
 	}
+	e.d.Index.set(app, len(rules)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
 	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
 }
 
 // Pause removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
 func (e engines) Pause(app string) {
+	e.d.Index.set(app, 0)
 	e.d.Hooks.Replace(app, nil)
 	e.d.Messages.Pause(app)
 	e.d.Dispatcher.Replace(app, nil)
@@ -170,8 +174,9 @@ type NodeRules struct {
 // NodeRules returns the rules that every node serves.
 func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Messages, d.Hooks, d.source} }
 
-func (n NodeRules) Status() []dispatch.RuleStatus {
-	return slices.Concat(n.messages.Status(), n.hooks.Status(), n.source.ignoredRules())
+// Select returns the status of some of the rules.
+func (n NodeRules) Select(sel dispatch.Selection) []dispatch.RuleStatus {
+	return slices.Concat(n.messages.Select(sel), n.hooks.Select(sel), n.source.ignoredRules(sel))
 }
 
 func (n NodeRules) Retry(app, id string) bool {

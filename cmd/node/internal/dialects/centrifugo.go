@@ -77,7 +77,7 @@ func (c *Centrifugo) ServeGRPC(ctx context.Context, l listeners.Listener) {
 // nodes describes the members. Their counts cover all apps, so they are omitted if the cluster has several.
 func (c *Centrifugo) nodes(ctx context.Context) (nodes []api.Node) {
 	onlyApp := c.cfg.Catalog.Authority.Directory().Len() == 1
-	for _, m := range c.cfg.Overview.Summary(ctx).Members {
+	for _, m := range c.cfg.Overview.Assess(ctx).Members {
 		if m.Figures == nil {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/dispatch"
 )
@@ -31,14 +32,17 @@ const (
 )
 
 // Health asks all nodes, and returns the health of the cluster.
-func (m *Monitor) Health(ctx context.Context) admin.Health { return m.Overview.Summary(ctx).Health }
+func (m *Monitor) Health(ctx context.Context) admin.Health { return m.Overview.Assess(ctx).Health }
 
 func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.Health {
 	return diagnosis.Assess(m.facts(*s, rules), problemsPerKind)
 }
 
 func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
-	return diagnosis.Facts{Cluster: m.Status(), Summary: s, Rules: rules, WorkerGroups: m.cfg.View.Store.Workers().Health()}
+	return diagnosis.Facts{
+		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Authority.AccountOf,
+		WorkerGroups: m.cfg.View.Store.Workers().Health(diagnosis.GroupMayHaveProblems),
+	}
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.
@@ -84,13 +88,23 @@ func (m *Monitor) conditions() admin.Conditions {
 	}
 	slices.Sort(c.SlowLinks)
 	if set := m.Outboxes.Load(); set != nil {
-		c.Outboxes, c.Stalls = outboxProblems(set.Stats())
+		c.Outboxes, c.Stalls = outboxProblems(set.Stats(), m.cfg.Catalog.Authority.AccountOf)
 	}
 	return c
 }
 
-func outboxProblems(list []outbox.Stats) (failures []admin.OutboxFailure, stalls []admin.OutboxStall) {
-	slices.SortFunc(list, func(a, b outbox.Stats) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.ID, b.ID)) })
+// outboxProblems reports the operator's outboxes first, so that those of customers cannot displace them.
+func outboxProblems(list []outbox.Stats, accountOf func(app string) string) (failures []admin.OutboxFailure, stalls []admin.OutboxStall) {
+	rank := func(o outbox.Stats) int {
+		if accountOf(o.App) == authority.DefaultAccount {
+			return 0
+		}
+		return 1
+	}
+	list = slices.DeleteFunc(list, func(o outbox.Stats) bool { return o.Failure == "" && !o.Stalled })
+	slices.SortFunc(list, func(a, b outbox.Stats) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.App, b.App), cmp.Compare(a.ID, b.ID))
+	})
 	for _, o := range list {
 		switch {
 		case len(failures)+len(stalls) == outboxesReported:

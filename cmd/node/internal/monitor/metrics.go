@@ -1,14 +1,11 @@
 package monitor
 
 import (
-	"time"
-
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"innkeeper/cluster"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/dispatch"
 )
 
 // Collectors returns the metrics of the components, which are read at each scrape.
@@ -16,11 +13,11 @@ func (m *Monitor) Collectors() []prometheus.Collector {
 	cfg, recorded := m.cfg, m.cfg.Accounting.Meter
 	list := append(cfg.Certs.Collectors(),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		admin.AppCollector(recorded.Open), admin.MemoryCollector(cfg.Accounting.Budget.Stats), admin.UsageFilesMissing(recorded.MissingFiles),
+		admin.UsageFilesMissing(recorded.MissingFiles),
 		admin.HealthCollector(m.localHealth),
 		admin.NewCollector(admin.Sources{
-			Node: m.nodeStats, Log: m.logStats, Rules: m.ruleStats, Links: m.linkStats, Limits: m.limitStats, Traffic: m.trafficStats,
-			Clock: m.ClockStats, Certificates: cfg.Certs.Stats, Stored: cfg.Storage.Stats, Disk: cfg.Storage.DiskStats, FileStale: cfg.Catalog.FileStale,
+			Node: m.nodeStats, Log: m.logStats, Links: m.linkStats, Traffic: m.trafficStats,
+			Clock: m.ClockStats, Certificates: cfg.Certs.Stats, Disk: cfg.Storage.DiskStats, FileStale: cfg.Catalog.FileStale,
 		}))
 	if guard := m.env.Resources; guard != nil {
 		list = append(list, admin.ResourceCollector(guard.Stats))
@@ -56,39 +53,6 @@ func (m *Monitor) logStats() admin.LogStats {
 		FirstSeq: s.FirstEvent, LastSeq: s.LastEvent, Occupied: s.Occupied,
 		StaleDetected: s.StaleDetected, DamageDiscarded: s.DamageDiscarded,
 	}
-}
-
-func (m *Monitor) ruleStats() []admin.RuleStats {
-	events := m.cfg.Delivery.Dispatcher.Status()
-	out := rulesOf(events.Rules, true, events.Leading)
-	return append(out, rulesOf(m.cfg.Delivery.NodeRules().Status(), false, false)...)
-}
-
-// rulesOf converts the status of rules. events is true for the dispatcher's rules.
-func rulesOf(rules []dispatch.RuleStatus, events, leading bool) (out []admin.RuleStats) {
-	for _, r := range rules {
-		failures := make(map[string]uint64, len(dispatch.FailureKinds))
-		for _, kind := range dispatch.FailureKinds {
-			failures[string(kind)] = r.ByKind[kind]
-		}
-		out = append(out, admin.RuleStats{
-			App: r.App, Rule: r.Rule, Events: events, Lag: r.Lag, Leading: leading,
-			LagTime:  time.Duration(r.LagSeconds * float64(time.Second)),
-			LastSent: r.LastSent, Sent: r.Sent, Attempts: r.Attempts, Failures: failures,
-			Skipped: r.Skipped, Gaps: r.Gaps, InBackoff: r.InBackoff, Paused: r.Paused, Parked: r.ParkedEvents,
-		})
-	}
-	return out
-}
-
-func (m *Monitor) limitStats() (out []admin.LimitStats) {
-	for _, s := range m.cfg.Accounting.Limits.States() {
-		out = append(out, admin.LimitStats{
-			Scope: s.Scope.Kind(), ID: s.Scope.ID(), Limit: s.Name.String(), Soft: s.Soft, Hard: s.Hard,
-			Value: s.Value, Measured: !s.Name.Single(), Level: int(s.Level), Refused: s.Refused,
-		})
-	}
-	return out
 }
 
 func (m *Monitor) linkStats() []admin.LinkStats { return linksOf(m.cfg.View.Cluster.Status().Members) }

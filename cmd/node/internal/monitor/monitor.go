@@ -53,6 +53,7 @@ type Monitor struct {
 	cfg Config
 
 	shed, deferred, repairs, sharedFolds increase
+	active                               activeScopes
 }
 
 // New returns a Monitor that answers the requests of other nodes.
@@ -62,6 +63,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 	m.Overview = overview.New(overview.Config{
 		Name: env.Name, Version: env.Release, Cluster: overviewCluster{view, m.Status}, Log: logadapter.EventLog{Store: view.Store},
 		Gateway: cfg.Plane.Client(), Host: cfg.Plane.Host, Rules: cfg.Delivery.Dispatcher, Taps: cfg.Delivery.NodeRules(),
+		RuleIndex: cfg.Delivery.Index, Thresholds: cfg.Accounting.Limits.Limiters, AccountOf: cfg.Catalog.Authority.AccountOf,
 		Limits: cfg.Accounting.Limits, Meter: cfg.Accounting.Meter, Fetching: cfg.Storage.Messages.Fetching,
 		Stale: cfg.Health.Stale, Stopping: cfg.Health.Stopping, Stalled: env.Stalled, Security: cfg.Security,
 		Reasons:         func() []string { return cfg.Health.Readiness().Reasons() },
@@ -69,7 +71,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Short:           m.shortages,
 		Conditions:      m.conditions, Diagnose: m.diagnose,
 	})
-	view.Serve(protocol.KindFigures, func(context.Context, []byte) ([]byte, error) { return m.Overview.Figures() })
+	view.Serve(protocol.KindFigures, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Figures(request) })
 	view.Serve(protocol.KindAttachments, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Attachments(request) })
 	view.Serve(protocol.KindAdminRelay, m.Relay.Answer)
 	return m
@@ -147,8 +149,8 @@ type overviewCluster struct {
 }
 
 // AskFigures implements overview.Cluster.
-func (v overviewCluster) AskFigures(ctx context.Context, node string) ([]byte, error) {
-	return v.Cluster.Request(ctx, node, protocol.KindFigures, nil)
+func (v overviewCluster) AskFigures(ctx context.Context, node string, question []byte) ([]byte, error) {
+	return v.Cluster.Request(ctx, node, protocol.KindFigures, question)
 }
 
 // AskAttachments implements overview.Cluster.

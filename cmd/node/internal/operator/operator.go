@@ -14,6 +14,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/telemetry/meter/recorder"
 )
@@ -26,8 +27,7 @@ type Config struct {
 	View       *clusterview.View
 	Meter      *recorder.Recorder
 	Dispatcher *events.Dispatcher
-	// Apps returns the IDs of all apps.
-	Apps func() []string
+	Apps       paging.Source
 	// BeginDrain makes this node stop gracefully. It does not block.
 	BeginDrain func()
 }
@@ -54,8 +54,16 @@ func New(env *component.Env, cfg Config) *Operator {
 func (o *Operator) Operations() admin.Operations {
 	return admin.Operations{
 		Transfer: o.Transfer, Remove: o.Remove, Drain: o.Drain, Backup: o.Backup,
-		Repartition: o.Repartition, Partitioning: o.Partitioning, Apps: o.cfg.Apps,
+		Repartition: o.Repartition, Partitioning: o.Partitioning, Apps: o.exampleApps,
 	}
+}
+
+func (o *Operator) exampleApps() []string {
+	ids, more, _ := paging.Ordered(paging.Query{Limit: 10}, o.cfg.Apps, func(id string) (string, bool, error) { return id, true, nil })
+	if more != "" {
+		ids = append(ids, "and more")
+	}
+	return ids
 }
 
 func conflict(format string, args ...any) error {

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
@@ -129,7 +131,8 @@ func handleDirectory(mux *http.ServeMux, dir string, h http.Handler) {
 func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 	cfg, stale := s.cfg, s.cfg.Health.Stale
 	return admin.New(admin.Config{
-		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Gatherer: s.Metrics, Logger: s.env.Logger,
+		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Logger: s.env.Logger,
+		Gatherer: s.Metrics.All(), Active: func() prometheus.Gatherer { return s.Metrics.Selected(cfg.Monitor.ActiveApps()) },
 		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
 		List:   cfg.Gateway.InternalChannels().List,
 		HasApp: cfg.HasApp,
@@ -137,14 +140,15 @@ func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
 			_, occupied := cfg.View.Store.Channels().OccupiedSince(app, channel)
 			return occupied
 		},
-		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.Connections, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},
+		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.ConnectionsOf, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},
 		Cluster:     func() any { return s.status(nil) },
 		Health:      func(ctx context.Context) any { return s.status(new(cfg.Monitor.Health(ctx))) },
-		Rules: func() any {
+		Rules: func(ctx context.Context, q admin.RulesQuery) (any, string) {
+			rules := cfg.Monitor.Overview.Rules(ctx, q)
 			return struct {
 				overview.Rules
 				Stale string `json:"stale,omitempty"`
-			}{cfg.Monitor.Overview.Rules(context.Background()), stale()}
+			}{rules, stale()}, rules.Next
 		},
 	})
 }

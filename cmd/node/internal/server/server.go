@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"sync/atomic"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/dialects"
@@ -58,7 +56,7 @@ type Config struct {
 // Server must receive all routes and wrappers before Build is called.
 type Server struct {
 	// Metrics is served at /metrics.
-	Metrics *prometheus.Registry
+	Metrics *admin.Registry
 
 	env        *component.Env
 	cfg        Config
@@ -91,7 +89,7 @@ type adminRoute struct {
 // New returns a Server with the routes of the dialects and of the admin API.
 func New(env *component.Env, cfg Config) *Server {
 	unchanged := func(h http.Handler) http.Handler { return h }
-	s := &Server{env: env, cfg: cfg, Metrics: prometheus.NewRegistry(), wrapNative: unchanged, wrapAdmin: unchanged}
+	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged, wrapAdmin: unchanged}
 	var err error
 	if s.proxies, err = forwarded.ParseTrusted(env.Config.Node.TrustedProxies); err != nil {
 		env.Logger.Error("node.trusted_proxies is ignored", "err", err)
@@ -104,14 +102,15 @@ func New(env *component.Env, cfg Config) *Server {
 		},
 	})
 	cfg.Keys.SetThrottle(s.perAddress)
-	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
+	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, NodeName: env.Name, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
 	s.Metrics.MustRegister(append(cfg.Monitor.Collectors(), admin.AddressCollector(s.perAddress.Stats))...)
+	s.Metrics.MustRegisterPerApp(cfg.Monitor.AppCollectors()...)
 	s.HandleClient(Path(health.ClientPath), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		exchange.Exempt(r.Context())
 		cfg.Health.ServeHTTP(w, r)
 	}))
 	s.HandleAdmin("GET "+control.AuditPath, http.HandlerFunc(s.audit.Serve),
-		admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameter limit"})
+		admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameters important, contains, limit, after"})
 	return s
 }
 

@@ -20,8 +20,11 @@ func (s *Storage) Admin() *admin.Stored {
 }
 
 // Stats describes the stored messages. It returns nil if the node has none.
-func (s *Storage) Stats() *admin.StoredStats {
-	stats := s.Messages.Stats()
+func (s *Storage) Stats() *admin.StoredStats { return s.StatsOf(admin.AllApps.HasApp) }
+
+// StatsOf is Stats with the sums of only some apps.
+func (s *Storage) StatsOf(wanted func(app string) bool) *admin.StoredStats {
+	stats := s.Messages.StatsOf(wanted)
 	if stats == nil {
 		return nil
 	}

@@ -9,8 +9,10 @@ import (
 	"innkeeper/cmd/node/internal/netaddr"
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/raftstore"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/work"
 	"innkeeper/transport/gateway"
@@ -26,6 +28,7 @@ type Config struct {
 	REST    *rest.Handler
 	Server  *server.Server
 	Stale   func() string
+	Apps    paging.Source
 	// Reserved is work.Config.Reserved.
 	Reserved func(app string) bool
 	// ServesPusher reports whether an app has Pusher settings.
@@ -49,9 +52,13 @@ func New(env *component.Env, cfg Config) *work.Service {
 		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
-	operators := admin.Workers{Groups: s.Groups, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
+	groups := func(app string) (list []workers.Group) {
+		view.Store.Workers().Read(func(state *workers.State) { list = state.Groups(app) })
+		return list
+	}
+	operators := admin.Workers{Groups: groups, Apps: cfg.Apps, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
 	cfg.Server.HandleAdmin("GET "+admin.WorkersEndpoint.Path, operators, admin.WorkersEndpoint)
-	cfg.Server.Metrics.MustRegister(operators)
+	cfg.Server.Metrics.MustRegisterPerApp(operators.Collector)
 	return s
 }
 

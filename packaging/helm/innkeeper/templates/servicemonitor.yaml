@@ -12,6 +12,7 @@ spec:
   endpoints:
   - port: admin
     path: /metrics
+    params: {apps: [{{ .Values.serviceMonitor.apps | default "active" | quote }}]}
     {{- if eq (include "innkeeper.scheme" (list . "admin_tls")) "https" }}
     scheme: https
     tlsConfig: {{- toYaml .Values.serviceMonitor.tlsConfig | nindent 6 }}

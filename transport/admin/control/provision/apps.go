@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"innkeeper/cluster/protocol"
@@ -82,33 +80,6 @@ func (s *Service) UsageApps() (list []usage.App, err error) {
 		list = append(list, usage.App{ID: app.ID, Account: app.Account, Name: app.Name})
 	}
 	return list, err
-}
-
-func (s *Service) listApps(*control.Request) (any, error) { return s.apps() }
-
-func (s *Service) listAccountApps(r *control.Request) (any, error) {
-	all, err := s.apps()
-	return slices.DeleteFunc(all, func(a shownApp) bool { return a.Account != r.Path("account") }), err
-}
-
-func (s *Service) listAccounts(*control.Request) (any, error) {
-	apps, err := s.apps()
-	if err != nil {
-		return nil, err
-	}
-	type account struct {
-		ID   string   `json:"id"`
-		Apps []string `json:"apps"`
-	}
-	by := map[string][]string{authority.DefaultAccount: {}}
-	for _, a := range apps {
-		by[a.Account] = append(by[a.Account], a.ID)
-	}
-	list := []account{}
-	for _, id := range slices.Sorted(maps.Keys(by)) {
-		list = append(list, account{id, by[id]})
-	}
-	return list, nil
 }
 
 func (s *Service) createApp(r *control.Request) (any, error) {

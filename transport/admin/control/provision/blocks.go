@@ -39,7 +39,9 @@ func blockOpsOf(s *Service) map[string]control.Op {
 	return ops
 }
 
-func (b blockOps) list(r *control.Request) (any, error) { return b.Blocks.List(r.Path("app")), nil }
+func (b blockOps) list(r *control.Request) (any, error) {
+	return control.Page(r, b.Blocks.List(r.Path("app")), func(block auth.Block) string { return block.User })
+}
 
 // set returns when all nodes have closed the user's connections.
 func (b blockOps) set(r *control.Request) (any, error) {

@@ -66,7 +66,7 @@ func (d dialectOps) list(r *control.Request) (any, error) {
 			list = append(list, one)
 		}
 	}
-	return list, nil
+	return control.Page(r, list, func(one *shownDialect) string { return one.ID })
 }
 
 func (d dialectOps) get(r *control.Request) (any, error) {

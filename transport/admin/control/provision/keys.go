@@ -57,7 +57,7 @@ func (s *Service) listKeys(r *control.Request) (any, error) {
 	for i := range app.Keys {
 		list = append(list, showKey(app.ID, &app.Keys[i], false))
 	}
-	return list, nil
+	return control.Page(r, list, func(k shownKey) string { return k.ID })
 }
 
 func fileKey(app *App, k *Key) shownKey {

@@ -62,18 +62,6 @@ func (s *Service) showLimits(scope limits.Scope) (shownLimits, error) {
 	return out, err
 }
 
-func (s *Service) listLimits(*control.Request) (any, error) {
-	list := []shownLimits{}
-	for _, scope := range s.c.Limits.Scopes() {
-		shown, err := s.showLimits(scope)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, shown)
-	}
-	return list, nil
-}
-
 func (s *Service) getLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
 	scope, err := of(r)
 	if err != nil {

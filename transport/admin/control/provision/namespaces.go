@@ -89,7 +89,7 @@ func (s *Service) listNamespaces(r *control.Request) (any, error) {
 		}
 		list = append(list, one)
 	}
-	return list, nil
+	return control.Page(r, list, partID)
 }
 
 func (s *Service) showNamespace(n *auth.Namespace) (map[string]any, error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 )
@@ -13,30 +14,24 @@ type shownPlan struct {
 	ID     string         `json:"id"`
 	Limits limits.Set     `json:"limits"`
 	UsedBy []limits.Scope `json:"usedBy"`
+	// UsedByCount includes the scopes on other pages.
+	UsedByCount int `json:"usedByCount"`
 }
 
 func (s *Service) showPlan(id string) (shownPlan, error) {
+	plan, _, err := s.showPlanPage(id, paging.Query{})
+	return plan, err
+}
+
+// showPlanPage shows a plan with one page of its users.
+func (s *Service) showPlanPage(id string, users paging.Query) (plan shownPlan, next string, err error) {
 	entry, version, err := s.c.Limits.Entry(limits.PlanScope(id))
 	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
 		err = control.NotFound("plan", id)
 	}
-	return shownPlan{id, entry.Own, append([]limits.Scope{}, s.c.Limits.PlanUsers(id)...)}, err
-}
-
-func (s *Service) listPlans(*control.Request) (any, error) {
-	list := []shownPlan{}
-	for _, plan := range s.c.Limits.Plans() {
-		shown, err := s.showPlan(plan.ID())
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, shown)
-	}
-	return list, nil
-}
-
-func (s *Service) getPlan(r *control.Request) (any, error) {
-	return s.showPlan(r.Path("plan"))
+	plan = shownPlan{ID: id, Limits: entry.Own, UsedByCount: s.c.Lists.Limits.CountPlanUsers(id)}
+	plan.UsedBy, next = paging.Unordered(users, s.c.Lists.Limits.EachPlanUser(id), scopeText)
+	return plan, next, err
 }
 
 func (s *Service) createPlan(r *control.Request) (any, error) {

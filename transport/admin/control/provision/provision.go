@@ -4,6 +4,7 @@
 //
 //   - provision.go: what a Service needs, and compare and swap of an app's row.
 //   - apps.go, keys.go, namespaces.go, rules.go, limits.go: the operations of each resource.
+//   - lists.go: the lists of the whole cluster, with their pages and filters.
 package provision
 
 import (
@@ -46,10 +47,8 @@ type Apps interface {
 
 // Limits are the limits as the node applies them.
 type Limits interface {
-	Scopes() []limits.Scope
 	Read(limits.Scope) (set limits.Set, version uint64, err error)
 	Plans() []limits.Scope
-	PlanUsers(plan string) []limits.Scope
 	Entry(limits.Scope) (entry limits.Entry, version uint64, err error)
 	Stored(limits.Scope) (entry limits.Entry, version uint64, err error)
 	InFile(limits.Scope) (entry limits.Entry, ok bool)
@@ -106,6 +105,7 @@ type Config struct {
 	Schema  Schema
 	Blocks  Blocks
 	Tenancy Tenancy
+	Lists   Lists
 	// Configured returns an app of the configuration, or nil. IsConfigured is a cheaper test for that.
 	Configured   func(id string) *App
 	IsConfigured func(id string) bool

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"iter"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -19,6 +20,7 @@ import (
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/provision"
 	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
@@ -56,11 +58,16 @@ func (a apps) IDs() []string {
 
 func (apps) AccountOf(string) string { return "acme" }
 
+func (a apps) Apps(after string) iter.Seq[string] {
+	return slices.Values(slices.DeleteFunc(a.IDs(), func(id string) bool { return id <= after }))
+}
+
+func (a apps) AppsOf(_, after string) iter.Seq[string] { return a.Apps(after) }
+func (apps) Accounts(after string) iter.Seq[string]    { return paging.One("acme")(after) }
+
 // noLimits are limits that nobody reached.
 type noLimits struct{ log *eventful }
 
-func (noLimits) Scopes() []limits.Scope                    { return nil }
-func (noLimits) PlanUsers(string) []limits.Scope           { return nil }
 func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
 
@@ -153,6 +160,7 @@ func newWorld(t *testing.T) *world {
 		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
 		Features:     new(protocoltest.Gate),
 		Blocks:       provision.Blocks{List: auth.NewKeys(nil).Blocks},
+		Lists:        provision.Lists{Directory: func() provision.Directory { return apps{log} }},
 		IsConfigured: func(id string) bool { return id == "demo" },
 		Configured: func(id string) *provision.App {
 			if id != "demo" {

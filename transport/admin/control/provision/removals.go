@@ -93,7 +93,3 @@ func (s *Service) notDeleted(ctx context.Context, id string, notFound error) err
 	return &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
 		"there is no app %q, but its data is kept; remove the data with: innkeeper apps purge %[1]s", id)}
 }
-
-func (s *Service) listRemovals(r *control.Request) (any, error) {
-	return s.c.Tenancy.Reservations(r.Context())
-}

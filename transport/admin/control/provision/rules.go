@@ -107,7 +107,7 @@ func (s *Service) listRules(r *control.Request) (any, error) {
 	if r.Query().Get("dialects") == "true" {
 		list = append(list, s.dialectRules(&app)...)
 	}
-	return list, nil
+	return control.Page(r, list, partID)
 }
 
 func (s *Service) getRule(r *control.Request) (any, error) {

@@ -99,6 +99,7 @@ func decode(row tables.Row) (Record, error) {
 type Records struct {
 	all      sync.Map                 // app ID → Record
 	reserved atomic.Pointer[[]string] // in order; immutable
+	version  atomic.Uint64            // of Table, which reserved includes
 }
 
 // Update applies changes of Table, and returns the app IDs whose reservations have changed. It skips rows that cannot be decoded; every
@@ -137,6 +138,7 @@ func (rs *Records) Update(changes tables.Changes) (changed []string) {
 		slices.Sort(reserved)
 		rs.reserved.Store(new(slices.DeleteFunc(slices.Compact(reserved), func(app string) bool { return !rs.Of(app).Reserved() })))
 	}
+	rs.version.Store(changes.Version)
 	return changed
 }
 

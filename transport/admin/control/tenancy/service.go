@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"innkeeper/cluster/clock"
@@ -234,20 +235,32 @@ func (s *Service) Reservations(ctx context.Context) ([]Reservation, error) {
 		return nil, err
 	}
 	list := []Reservation{}
-	rows, _ := s.cfg.Log.Rows(Table)
-	for _, row := range rows {
-		r, err := decode(row)
+	for _, app := range s.maybeReserved() {
+		r, err := s.read(app)
 		if err != nil {
 			return nil, err
 		}
 		if !r.Reserved() {
 			continue
 		}
-		one := Reservation{App: row.Key, Account: r.Account, Incarnation: r.Incarnation(), State: r.State, Since: time.UnixMilli(r.SinceMs).UTC(), Progress: r.Progress}
+		one := Reservation{App: app, Account: r.Account, Incarnation: r.Incarnation(), State: r.State, Since: time.UnixMilli(r.SinceMs).UTC(), Progress: r.Progress}
 		if r.State != Removing {
 			one.KeptUntil = r.KeptUntil()
 		}
 		list = append(list, one)
 	}
 	return list, nil
+}
+
+// maybeReserved returns, in order, the IDs that Config.Records has as reserved and those whose rows it has yet to apply.
+func (s *Service) maybeReserved() []string {
+	version := s.cfg.Records.version.Load()
+	apps := s.cfg.Records.Reserved()
+	changes, known := s.cfg.Log.ChangesAfter(Table, version)
+	if !known {
+		changes.Written, _ = s.cfg.Log.Rows(Table)
+	}
+	apps = slices.AppendSeq(apps, changes.Keys)
+	slices.Sort(apps)
+	return slices.Compact(apps)
 }

@@ -8,7 +8,7 @@ import { read } from './api.js';
 import { route } from './router.js';
 import { memory } from './series.js';
 import { session } from './session.js';
-import { showStatus } from './status.js';
+import { showCustomers, showStatus } from './status.js';
 import { account, app } from './views/app.js';
 import { apps } from './views/apps.js';
 import { channel } from './views/channel.js';
@@ -42,6 +42,7 @@ function status() {
   say($('connection'), texts[connection.state]);
   const lost = connection.state === 'lost' && `No connection: ${connection.reason}. ${heard ? `Last updated at ${clock(heard)}. ` : ''}Trying again…`;
   showStatus($('status'), world.summary, lost);
+  showCustomers($('customer-status'), lost ? [] : world.summary?.health?.customers);
 }
 
 // measure finds out how old a summary is: a slow connection holds back more and more of them.

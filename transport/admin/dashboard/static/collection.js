@@ -20,14 +20,23 @@ export function confirmed(question, verb) {
 
 // collection shows what is at a path; new ones are made at makes. one is what an item is called, columns are [title, cell(item), class], fields those of its form,
 // made(item) is shown after it was made, and actions are [label, does(item, reload), question] besides Edit and Delete.
-export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [] }) {
+// If paged is set, the node searches the list, and only one page of it is loaded.
+export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [], paged = false }) {
   const editor = el('div'), answer = el('div', { role: 'status' }), shown = el('div', {}, note('Loading…'));
-  const list = table(`List of ${one}s`, [...columns.map(([title, , cls]) => [title, cls]), ['', 'actions']]);
+  const list = table(`List of ${one}s`, [...columns.map(([title, , cls]) => [title, cls]), ['', 'actions']], { stacked: true });
   const add = el('button', { type: 'button', class: 'first', onclick: () => edit(null) }, `New ${one}`);
-  const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', oninput: () => render() });
+  const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', oninput: () => (paged ? find() : render()) });
   const finder = el('label', { hidden: true }, `Search ${one}s `, search), part = note();
   const tools = el('div', { class: 'controls', hidden: true }, add, finder);
-  let items = [];
+  const previous = el('button', { type: 'button', onclick: () => { cursors.pop(); load(); } }, 'Previous page');
+  const following = el('button', { type: 'button', onclick: () => { cursors.push(items[most - 1].id); following.disabled = true; load(); } }, 'Next page');
+  const pager = el('div', { class: 'controls pager', hidden: true }, previous, following);
+  let items = [], cursors = [], typing, loads = 0; // cursors are the last IDs of the pages before this one
+
+  function find() {
+    clearTimeout(typing);
+    typing = setTimeout(() => { cursors = []; load(); }, 250);
+  }
 
   function edit(item) {
     answer.replaceChildren();
@@ -60,21 +69,27 @@ export function collection({ where, makes = where, query = '', one, about, colum
     el('button', { type: 'button', class: 'link', 'aria-label': `Delete ${item.id}`, onclick: () => act(`Delete ${one} ${visible(item.id)}?`, async () => { await change('DELETE', `${where}/${path(item.id)}`); return el('p', { class: 'notice good' }, `Deleted ${one} ${visible(item.id)}.`); }) }, 'Delete')));
 
   async function load() {
+    const mine = ++loads;
     try {
-      items = await look(where + query);
+      const page = `?${new URLSearchParams({ limit: most + 1, after: cursors.at(-1) ?? '', contains: search.value.trim() })}`;
+      const loaded = await look(where + (paged ? page : query));
+      if (mine !== loads) return;
+      items = loaded;
     } catch (e) {
       return shown.replaceChildren(locked(e, load)); // the answer stays: it may hold a key that is shown only once
     }
     tools.hidden = false;
-    if (!list.node.isConnected) shown.replaceChildren(part, list.node);
+    if (!list.node.isConnected) shown.replaceChildren(part, list.node, pager);
     render();
   }
 
   function render() {
     const text = search.value.trim().toLowerCase();
-    const found = text ? items.filter((i) => `${i.id} ${i.name ?? ''}`.toLowerCase().includes(text)) : items;
-    finder.hidden = items.length <= most && !text;
-    say(part, found.length > most ? `The first ${most} of ${count(found.length)}.` : '');
+    const found = text && !paged ? items.filter((i) => `${i.id} ${i.name ?? ''}`.toLowerCase().includes(text)) : items;
+    pager.hidden = !paged || (items.length <= most && !cursors.length);
+    [previous.disabled, following.disabled] = [!cursors.length, items.length <= most];
+    finder.hidden = items.length <= most && !text && !cursors.length;
+    say(part, !pager.hidden ? `Page ${count(cursors.length + 1)}, in the order of the IDs.` : found.length > most ? `The first ${most} of ${count(found.length)}.` : '');
     rows(list.body, found.slice(0, most), text ? `No ${one} matches.` : `There are no ${one}s.`, (i) => JSON.stringify(i), (i) => el('tr', {}, ...columns.map(([, cell, cls]) => el('td', { class: cls }, cell(i))), el('td', { class: 'actions' }, buttons(i))));
   }
   load();

@@ -54,11 +54,19 @@ export function sync(parent, items, key, make, update) {
   for (const left of old.values()) for (const node of left) node.remove();
 }
 
+// labeled gives the cells of a stacked table the titles of their columns, which a phone shows in place of the table's head.
+export function labeled(body, row) {
+  if (body.parentNode.classList.contains('stacked')) {
+    [...body.parentNode.tHead.rows[0].cells].forEach((th, i) => i > 0 && th.textContent && row.cells[i].setAttribute('data-label', th.textContent));
+  }
+  return row;
+}
+
 // rows is sync for the body of a table, with one row of text where there are no items.
 export function rows(body, items, empty, key, make, update) {
   const columns = body.parentNode.tHead.rows[0].cells.length;
   sync(body, items.length ? items : [null], (i) => (i === null ? `empty ${empty}` : `item ${key(i)}`),
-    (i) => (i === null ? el('tr', {}, el('td', { colspan: columns, class: 'empty' }, empty)) : make(i)), (row, i) => i !== null && update?.(row, i));
+    (i) => (i === null ? el('tr', {}, el('td', { colspan: columns, class: 'empty' }, empty)) : labeled(body, make(i))), (row, i) => i !== null && update?.(row, i));
 }
 
 // cells writes texts into the cells of a row from the given column on.
@@ -70,13 +78,16 @@ export function cells(row, from, texts) {
 export const moment = (ms) => el('td', { class: 'time', 'data-ms': ms }, when(ms));
 export const redate = () => document.querySelectorAll('[data-ms]').forEach((cell) => say(cell, when(Number(cell.dataset.ms))));
 
-// table makes a table that scrolls by itself. Columns are texts, or [text, class, title].
+// table makes a table that has its own scroll bars. Columns are texts, or [text, class, title]. With props.stacked, a phone shows each row as a card.
 export function table(label, columns, props = {}) {
   const body = el('tbody');
   const head = columns.map((c) => (Array.isArray(c) ? c : [c])).map(([text, cls, title]) => el('th', { scope: 'col', class: cls, title }, text));
-  const node = el('div', { class: `scroll ${props.tall ? 'tall' : ''}`, tabindex: 0, role: 'region', 'aria-label': label }, el('table', { id: props.id }, el('thead', {}, el('tr', {}, head)), body));
+  const node = el('div', { class: `scroll ${props.tall ? 'tall' : ''}`, tabindex: 0, role: 'region', 'aria-label': label }, el('table', { id: props.id, class: props.stacked && 'stacked' }, el('thead', {}, el('tr', {}, head)), body));
   return { node, body, head };
 }
+
+// ofApp names the app of a row in a line of its own, which also fits on a phone.
+export const ofApp = (app, cls = '') => el('small', { class: `of-app ${cls}` }, 'app ', visible(app));
 
 export const section = (title, props, ...children) => el('section', props, el('h2', {}, title), ...children); // its tables are regions
 export const note = (...children) => el('p', { class: 'note' }, ...children);

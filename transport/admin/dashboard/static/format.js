@@ -13,6 +13,8 @@ export const count = (n) => (known(n) ? whole.format(n) : none);
 const single = ['channelMessageRate', 'connectionInRate', 'connectionOutRate', 'presenceMembers', 'messageSize'];
 export const used = (limit, n) => (single.includes(limit) ? none : limitValue(limit, n));
 export const limitValue = (limit, n) => (/Bytes$|Size$/.test(limit) ? bytes(n) : count(n));
+// defaultSoft is the soft threshold that applies if a limit has only a hard one, or 0.
+export const defaultSoft = (limit, hard) => (hard && !single.includes(limit) ? Math.max(Math.floor((hard * 4) / 5), 1) : 0);
 export const rate = (n) => (known(n) ? (n < 100 ? fine : whole).format(n) : none);
 // average never rounds to 0, because a few minutes of use are a small share of a day.
 export const average = (n) => (n > 0 && n < 0.1 ? tiny.format(n) : rate(n));
@@ -40,9 +42,15 @@ export const failed = (done, e) => `${e.unknown ? `It may have been ${done}` : `
 
 const two = (n) => String(n).padStart(2, '0');
 
+// zone is the browser's offset at a time, such as UTC+5:30. Abbreviations are ambiguous, and logs and the CLI use UTC.
+export function zone(ms) {
+  const offset = -new Date(ms).getTimezoneOffset(), minutes = Math.abs(offset) % 60;
+  return offset ? `UTC${offset < 0 ? '−' : '+'}${Math.floor(Math.abs(offset) / 60)}${minutes ? `:${two(minutes)}` : ''}` : 'UTC';
+}
+
 export function clock(ms) {
   const t = new Date(ms);
-  return `${two(t.getHours())}:${two(t.getMinutes())}:${two(t.getSeconds())}`;
+  return `${two(t.getHours())}:${two(t.getMinutes())}:${two(t.getSeconds())} ${zone(ms)}`;
 }
 
 // when adds the day where it is not today's.

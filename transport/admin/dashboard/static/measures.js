@@ -5,7 +5,7 @@ import { bytes, count, rate } from './format.js';
 
 export const measureTitles = {
   subscribers: 'Subscribers', messages: 'Messages/s', bytes: 'Data/s', connections: 'Connections', publishers: 'Publishers', presenceMembers: 'Present',
-  presenceSubscribers: 'Presence subscribers', presenceConnections: 'Presence connections', objectPublishers: 'Object publishers', objectSubscribers: 'Object subscribers',
+  presenceSubscribers: 'Presence subscribers', presenceConnections: 'Presence connections',
 };
 
 /**

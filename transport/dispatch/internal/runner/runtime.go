@@ -28,7 +28,8 @@ type Config struct {
 type Runtime struct {
 	config Config
 	memory memoryAccounts
-	added  int // workers that Replace has created
+	added  int      // workers that Replace has created
+	woken  sync.Map // the set of workers that have run since Select last found them idle and settled
 
 	mu   sync.RWMutex
 	apps map[string][]*Worker // the slices are immutable
@@ -64,6 +65,7 @@ func (r *Runtime) Replace(app string, rules []dispatch.Rule) (before, after []*W
 	for _, w := range before {
 		if !slices.Contains(after, w) {
 			w.stop()
+			r.woken.Delete(w)
 		}
 	}
 	return before, after, err

@@ -93,6 +93,7 @@ func (w *Worker) Wake() {
 		})
 		if w.running {
 			w.done = done
+			w.runtime.woken.Store(w, nil)
 		}
 	}
 }

@@ -13,9 +13,9 @@ export function apps() {
   return {
     title: 'Apps',
     parts: [el('section', { 'aria-label': 'Apps' }, collection({
-      where: 'apps', makes: 'accounts/default/apps', one: 'app', fields,
+      where: 'apps', makes: 'accounts/default/apps', one: 'app', fields, paged: true,
       about: 'An app has its own channels, keys, namespaces, rules and limits. Apps from the configuration file must be edited in that file, but you can add keys, namespaces and rules to them here.',
-      columns: [['App', (a) => el('a', { href: link('app', { id: a.id }) }, name(a.id))], ['Name', (a) => visible(a.name)], ['Status', (a) => el('span', { class: `state ${a.status === 'enabled' ? 'good' : 'warn'}` }, a.status)], ['Account', (a) => name(a.accountId), 'minor']],
+      columns: [['App', (a) => el('a', { href: link('app', { id: a.id }) }, name(a.id))], ['Name', (a) => visible(a.name)], ['Status', (a) => el('span', { class: `state ${a.status === 'enabled' ? 'good' : 'warn'}` }, a.status)], ['Account', (a) => name(a.accountId)]],
       made: (a) => el('span', {}, ' ', el('a', { href: link('app', { id: a.id, part: 'keys' }) }, 'Create a key'), '.'),
     }))],
   };

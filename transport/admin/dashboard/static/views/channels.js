@@ -1,6 +1,6 @@
 // Open channels, those with the most subscribers first, a page at a time.
 import { read, repeat } from '../api.js';
-import { cells, el, name, rows, say, table, visible } from '../dom.js';
+import { cells, el, name, ofApp, rows, say, table, visible } from '../dom.js';
 import { count } from '../format.js';
 import { measure, measureTitles as columns } from '../measures.js';
 import { link, moved } from '../router.js';
@@ -8,38 +8,43 @@ import { link, moved } from '../router.js';
 const pageSize = 25;
 
 export function channels(params) {
-  let ask = { search: params.search ?? '', app: params.app ?? '', sort: params.sort ?? 'subscribers', cursor: params.cursor ?? '' };
+  let ask = { search: params.search ?? '', app: params.app ?? '', occupied: params.occupied ?? '', sort: params.sort ?? 'subscribers', cursor: params.cursor ?? '' };
   // Narrow screens hide columns, but never the one that sorts the list.
   const second = ask.sort === 'subscribers' || ask.sort === 'name' ? 'messages' : ask.sort;
   const minor = (k) => (k === 'subscribers' || k === second ? '' : ['messages', 'bytes', 'connections', 'publishers', 'presenceMembers'].includes(k) ? 'minor' : 'minor least');
   let before = [], next = '', typed; // cursors of the pages before this one
   const search = el('input', { name: 'search', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 2048, value: ask.search, placeholder: 'any part of the name' });
   const app = el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, value: ask.app, placeholder: 'all' });
-  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search channels ', search), el('label', {}, 'App ', app));
+  const states = { '': 'all open channels', true: 'occupied', false: 'vacant' };
+  const occupied = el('select', { name: 'occupied' }, Object.entries(states).map(([value, text]) => el('option', { value, selected: value === ask.occupied }, text)));
+  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search channels ', search), el('label', {}, 'App ', app), el('label', {}, 'Show ', occupied));
   const state = el('p', { class: 'note', role: 'status' }, 'Loading…');
   const sortable = (key, text) => el('a', { href: link('channels', { ...ask, sort: key, cursor: '' }) }, text);
-  const list = table('Open channels', [[sortable('name', 'Channel')], ['App', 'minor'], ...Object.entries(columns).map(([k, text]) => [sortable(k, text), `number ${minor(k)}`])], { id: 'channel-table' });
-  list.head[ask.sort === 'name' ? 0 : 2 + Object.keys(columns).indexOf(ask.sort)]?.setAttribute('aria-sort', ask.sort === 'name' ? 'ascending' : 'descending');
+  const list = table('Open channels', [[sortable('name', 'Channel')], ['App', 'minor'], 'State', ...Object.entries(columns).map(([k, text]) => [sortable(k, text), `number ${minor(k)}`])], { id: 'channel-table' });
+  list.head[ask.sort === 'name' ? 0 : 3 + Object.keys(columns).indexOf(ask.sort)]?.setAttribute('aria-sort', ask.sort === 'name' ? 'ascending' : 'descending');
   const previous = el('button', { type: 'button', disabled: true }, 'Previous page'), following = el('button', { type: 'button', disabled: true }, 'Next page');
   const first = el('button', { type: 'button', hidden: !ask.cursor }, 'First page');
 
   function show(page) {
     next = page.next ?? '';
-    const what = [ask.search && `with “${visible(ask.search)}” in the name`, ask.app && `of app “${visible(ask.app)}”`].filter(Boolean).join(' ');
+    const what = [ask.search && `with “${visible(ask.search)}” in the name`, ask.app && `of app “${visible(ask.app)}”`, ask.occupied && `in the state ${states[ask.occupied]}`].filter(Boolean).join(' ');
     const total = page.total;
     say(state, total ? `${count(total)} open ${total === 1 ? 'channel' : 'channels'} ${what}`.trim() + (total > page.channels.length ? `, ${count(page.channels.length)} on this page.` : '.') : `There are no open channels ${what}`.trim() + '.', 'note');
     previous.disabled = !before.length;
     following.disabled = !next;
     first.hidden = !ask.cursor;
     rows(list.body, page.channels, total ? 'Nothing is left on this page.' : 'No channels.', (c) => JSON.stringify([c.app, c.channel]),
-      (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel))), el('td', { class: 'minor' }, name(c.app)), ...Object.keys(columns).map((k) => el('td', { class: `number ${minor(k)}` }))),
-      (row, c) => cells(row, 2, Object.keys(columns).map((k) => measure(c, k))));
+      (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel)), ofApp(c.app, 'narrow')), el('td', { class: 'minor' }, name(c.app)), el('td', {}, el('span')), ...Object.keys(columns).map((k) => el('td', { class: `number ${minor(k)}` }))),
+      (row, c) => {
+        say(row.children[2].firstChild, c.occupied ? 'occupied' : 'vacant', c.occupied ? 'event occupied' : 'event');
+        cells(row, 3, Object.keys(columns).map((k) => measure(c, k)));
+      });
   }
 
   const polling = repeat(async (signal) => {
-    const { search: contains, app, sort, cursor } = ask;
+    const { search: contains, app, occupied, sort, cursor } = ask;
     try {
-      const page = await read(`../channels?${new URLSearchParams({ limit: pageSize, sort, contains, app, cursor })}`, signal);
+      const page = await read(`../channels?${new URLSearchParams({ limit: pageSize, sort, contains, app, occupied, cursor })}`, signal);
       if (!signal.aborted) show(page);
     } catch (e) {
       if (!signal.aborted) say(state, `The channels cannot be listed: ${e.message}. Trying again…`, 'note bad');
@@ -59,7 +64,7 @@ export function channels(params) {
   const renew = () => {
     clearTimeout(typed);
     before = [];
-    go({ search: search.value, app: app.value, cursor: '' });
+    go({ search: search.value, app: app.value, occupied: occupied.value, cursor: '' });
     [...list.head].forEach((th) => th.firstChild.nodeName === 'A' && (th.firstChild.href = link('channels', { ...ask, sort: new URLSearchParams(th.firstChild.hash.split('?')[1]).get('sort') })));
   };
   form.addEventListener('submit', (e) => { e.preventDefault(); renew(); });

@@ -1,9 +1,10 @@
 // The debug console: a live feed of one app on all nodes, and a form that sends a test event.
-import { change, locked, look, stream } from '../control.js';
+import { change, locked, stream } from '../control.js';
 import { el, name, note, say, visible } from '../dom.js';
 import { bytes, clock, count, failed } from '../format.js';
 import { nodeName } from '../nodes.js';
 import { link, moved } from '../router.js';
+import { appField } from '../search.js';
 
 /**
  * @typedef {{time_ms: number, type: string, node?: string, protocol?: string, summary?: string, channel?: string, native_channel?: string,
@@ -105,14 +106,14 @@ function testEventForm(app) {
 /** @param {{app?: string} & Partial<Filter>} params */
 export function debugConsole(params) {
   const field = { type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256 };
-  const app = el('select');
+  const { input: app, suggestions, suggest } = appField(params.app);
   const inputs = {
     type: el('select', {}, Object.entries(types).map(([value, text]) => el('option', { value, selected: value === params.type }, text))),
     channel: el('input', { ...field, value: params.channel, placeholder: 'any part' }),
     user: el('input', { ...field, value: params.user, placeholder: 'user or client ID' }),
     connection: el('input', { ...field, value: params.connection, placeholder: 'ID or socket ID' }),
   };
-  const form = el('form', { class: 'controls filters', role: 'search' }, el('label', {}, 'App ', app), el('label', {}, 'Show ', inputs.type),
+  const form = el('form', { class: 'controls filters', role: 'search' }, el('label', {}, 'App ', app), suggestions, el('label', {}, 'Show ', inputs.type),
     el('label', {}, 'Channel ', inputs.channel), el('label', {}, 'User ', inputs.user), el('label', {}, 'Connection ', inputs.connection));
   const pause = el('button', { type: 'button', 'aria-pressed': 'false' }, 'Pause'), clear = el('button', { type: 'button' }, 'Clear');
   const state = el('p', { class: 'note', role: 'status' }, 'Connecting…'), sampling = el('p', { class: 'notice', hidden: true }), missing = el('p', { class: 'notice', hidden: true });
@@ -122,7 +123,7 @@ export function debugConsole(params) {
 
   /** @type {Item[]} */
   let items = [];
-  let running = new AbortController(), paused = false, arrived = 0, skipped = 0, timer = 0, typing = 0, watched = '', watchedApp = '', nodes = 0;
+  let running = new AbortController(), paused = false, arrived = 0, skipped = 0, timer = 0, typing = 0, watched = '', watchedApp = '', nodes = 0, hasApps = false;
   /** @returns {Filter} */
   const filter = () => ({ type: inputs.type.value, channel: inputs.channel.value.trim(), user: inputs.user.value.trim(), connection: inputs.connection.value.trim() });
 
@@ -173,10 +174,11 @@ export function debugConsole(params) {
     running.abort();
     const { signal } = (running = new AbortController());
     try {
-      if (!app.length) {
-        const ids = (await look('apps')).map((/** @type {{id: string}} */ a) => a.id);
+      if (!hasApps) {
+        const ids = await suggest('');
         if (!ids.length) return problem.replaceChildren(note('There are no apps yet. ', el('a', { href: link('apps') }, 'Create one'), '.'));
-        app.replaceChildren(...[...new Set([...ids, params.app ?? ids[0]])].map((id) => el('option', { value: id, selected: id === params.app }, visible(id))));
+        app.value ||= ids[0];
+        hasApps = true;
       }
       const f = filter(), selected = JSON.stringify(f), query = Object.entries({ app: app.value, ...f }).filter(([, value]) => value);
       if (app.value !== watchedApp) items = [];
@@ -187,7 +189,7 @@ export function debugConsole(params) {
       if (signal.aborted) return;
       if (feed.hidden || (e.status && e.status < 500)) {
         feed.hidden = true;
-        tools.hidden = Boolean(e.unlocks) || !app.length;
+        tools.hidden = Boolean(e.unlocks) || !hasApps;
         return problem.replaceChildren(locked(e, watch));
       }
       say(state, `Not connected: ${e.message}. Trying again; entries until then are not shown.`, 'note bad');

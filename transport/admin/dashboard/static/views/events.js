@@ -1,5 +1,5 @@
 // Events as they happen, newest first.
-import { el, moment, name, note, rows, say, table, visible } from '../dom.js';
+import { el, moment, name, note, ofApp, rows, say, table, visible } from '../dom.js';
 import { count } from '../format.js';
 import { link, moved } from '../router.js';
 
@@ -19,10 +19,10 @@ export function events({ search = '' }, { feed }) {
 
   function render() {
     const part = input.value.toLowerCase();
-    const wanted = part ? feed.all.filter((e) => (e.note ?? e.channel).toLowerCase().includes(part)) : feed.all;
+    const wanted = part ? feed.all.filter((e) => `${e.note ?? e.channel}\n${e.app}`.toLowerCase().includes(part)) : feed.all;
     const shown = wanted.slice(0, show);
     rows(list.body, shown, part && feed.all.length ? `None of the last ${count(feed.all.length)} events match.` : 'No channel has been occupied or vacated yet.', (e) => e.seq,
-      (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e)), el('td', { class: 'minor' }, name(e.app)), el('td', { class: 'number minor' }, e.seq)));
+      (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app, 'narrow')), el('td', { class: 'minor' }, name(e.app)), el('td', { class: 'number minor' }, e.seq)));
     said();
   }
   const said = () => say(state, [
@@ -46,7 +46,7 @@ export function events({ search = '' }, { feed }) {
   });
   return {
     title: 'Events',
-    parts: [el('section', { 'aria-label': 'Events' }, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Channel contains ', input), pause, announce), state, list.node)],
+    parts: [el('section', { 'aria-label': 'Events' }, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Channel or app contains ', input), pause, announce), state, list.node)],
     end: off,
   };
 }

@@ -1,7 +1,7 @@
 // What the meter measured: min, mean and peak of open channels, of the whole cluster, by interval.
 import { read, repeat } from '../api.js';
 import { cells, el, note, rows, say, section, table, visible } from '../dom.js';
-import { average, count, when } from '../format.js';
+import { average, count, when, zone } from '../format.js';
 import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 
 const pause = 5000; // ms between two readings
@@ -21,14 +21,15 @@ const labels = {
   day: (t) => `${two(t.getUTCMonth() + 1)}-${two(t.getUTCDate())}`,
   month: (t) => `${t.getUTCFullYear()}-${two(t.getUTCMonth() + 1)}`,
 };
-const from = (unit, ms) => (unit === 'day' || unit === 'month' ? new Date(ms).toISOString().slice(0, unit === 'day' ? 10 : 7) : when(ms).slice(0, -3));
+const from = (unit, ms) => (unit === 'day' || unit === 'month' ? new Date(ms).toISOString().slice(0, unit === 'day' ? 10 : 7) : when(ms).replace(/:\d\d UTC/, ' UTC'));
 
 const units = { minute: 'minute, last hour', hour: 'hour, last 2 days', day: 'day, last month', month: 'month, last year' };
 
 export function history() {
   const form = el('form', { class: 'controls' },
     el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))),
-    el('label', {}, 'App ', el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all of account default' })));
+    el('label', {}, 'App ', el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })),
+    el('label', {}, 'Account ', el('input', { name: 'account', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })));
   const chart = rangeChart(el('b', {}, 'Channels (open)'), rangeLegend());
   chart.figure.classList.add('history');
   const state = note('Loading…');
@@ -59,14 +60,16 @@ export function history() {
   }
 
   const polling = repeat(async (signal) => {
-    const ask = { unit: form.elements.unit.value, app: form.elements.app.value, consistency: 'stale' };
+    const app = form.elements.app.value.trim(), account = form.elements.account.value.trim();
+    const ask = { unit: form.elements.unit.value, ...(app ? { app } : account ? { account } : { scope: 'cluster' }), consistency: 'stale' };
+    const subject = app ? `App “${visible(app)}”` : account ? `All apps of the account “${visible(account)}”` : 'All apps of all accounts';
     try {
       const got = await read(`../meter?${new URLSearchParams(ask)}`, signal);
       if (signal.aborted) return;
       answer = got;
       render();
       fill();
-      say(state, `${got.stale ? `May be stale: ${got.stale}. ` : ''}Of the whole cluster${ask.app ? `, app “${visible(ask.app)}”` : ', all apps of the account “default”'}. Empty where nothing was open; the last interval is not over.${ask.unit === 'day' || ask.unit === 'month' ? ' Days begin at 00:00 UTC.' : ''}`, 'note');
+      say(state, `${got.stale ? `May be stale: ${got.stale}. ` : ''}${subject}. Empty where nothing was recorded; the last interval is not over. ${ask.unit === 'day' || ask.unit === 'month' ? 'Days begin at 00:00 UTC.' : `Times are in ${zone(Date.now())}.`}`, 'note');
     } catch (e) {
       if (!signal.aborted) say(state, `Usage statistics are unavailable: ${e.message}. Trying again…`, 'note bad');
       return false;
@@ -74,7 +77,12 @@ export function history() {
   }, pause);
 
   form.addEventListener('submit', (e) => { e.preventDefault(); polling.now(); });
-  form.addEventListener('input', () => { clearTimeout(typed); typed = setTimeout(polling.now, 250); });
+  form.addEventListener('input', ({ target }) => {
+    const other = { app: 'account', account: 'app' }[target.name];
+    if (other) form.elements[other].value = '';
+    clearTimeout(typed);
+    typed = setTimeout(polling.now, 250);
+  });
   return {
     node: section('Open channels over time', { id: 'history' }, form, chart.figure, state, el('details', {}, el('summary', {}, 'As a table'), list.node)),
     end() { clearTimeout(typed); chart.end(); polling.end(); },

@@ -1,5 +1,5 @@
 // Nodes with their traffic, partitions by owner, and the moves of partitions.
-import { cells, el, note, rows, say, section, sync, table, visible } from '../dom.js';
+import { cells, el, labeled, note, rows, say, section, sync, table, visible } from '../dom.js';
 import { clock, count, none, rate, span, when } from '../format.js';
 import { badge, current, letter, nodeLink, nodeName, tint } from '../nodes.js';
 import { stored } from './stored.js';
@@ -24,7 +24,7 @@ export function memberState(m) {
 function guard(m) {
   const s = m.security;
   if (!s) return none;
-  const until = s.certificate_until_ms ? `, certificate until ${when(s.certificate_until_ms).slice(0, 10)}` : '';
+  const until = s.certificate_until_ms ? `, certificate until ${when(s.certificate_until_ms)}` : '';
   return `${{ closed: 'closed', closing: 'still open', open: s.private ? 'local' : 'open' }[s.secret] ?? s.secret}, ${s.tls ? `TLS${until}` : 'no TLS'}`;
 }
 
@@ -53,7 +53,7 @@ export function notice(p, t) {
 
 // membersTable shows each boot, as one that has died stays until another takes its place.
 function membersTable(chosen) {
-  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Time since the node last renewed its lease'], ['Link', '', 'State of the link from the node that serves this page'], 'Client listener', ['Access', '', 'Who can join the cluster through this node: only nodes with the secret (closed), only localhost (local), or anyone (open). Also shows whether clients use TLS.'], 'Version', 'Id, boot'], { id: 'members' });
+  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Time since the node last renewed its lease'], ['Link', '', 'State of the link from the node that serves this page'], 'Client listener', ['Access', '', 'Who can join the cluster through this node: only nodes with the secret (closed), only localhost (local), or anyone (open). Also shows whether clients use TLS.'], 'Version', 'Id, boot'], { id: 'members', stacked: true });
   return {
     node: list.node,
     show(s) {
@@ -82,7 +82,7 @@ const sums = ['nacks', 'mailbox_full', 'outbox_full'];
 
 function trafficTable() {
   const list = table('Traffic by node', ['Node', ['Connections', 'number'], ['Attachments', 'number'], ['Channels owned', 'number'], ['Messages in per s', 'number'], ['Deliveries per s', 'number'], ['Connects per s', 'number'],
-    ['Refused publishes', 'number', 'Since the node started'], ['Too busy', 'number', 'Commands rejected because a channel was overloaded, since the node started'], ['Too slow', 'number', 'Connections closed because the client read too slowly, since the node started']], { id: 'traffic' });
+    ['Refused publishes', 'number', 'Since the node started'], ['Too busy', 'number', 'Commands rejected because a channel was overloaded, since the node started'], ['Too slow', 'number', 'Connections closed because the client read too slowly, since the node started']], { id: 'traffic', stacked: true });
   const foot = el('tfoot');
   list.body.after(foot);
   const texts = (f, r) => [...gauges.map((k) => count(f?.[k])), ...rates.map((k) => rate(r?.[k])), ...sums.map((k) => count(f?.[k]))];
@@ -91,7 +91,7 @@ function trafficTable() {
     node: list.node,
     show({ live, total, byBoot }) {
       rows(list.body, live, 'No members yet.', (m) => `${m.boot} ${nodeName(m.node)}`, (m) => row(nodeLink(m.node)), (node, m) => cells(node, 1, texts(m.figures, byBoot.get(m.boot))));
-      sync(foot, live.length > 1 ? [total] : [], () => 'total', () => row('Cluster'), (node, t) => cells(node, 1, texts(t, t)));
+      sync(foot, live.length > 1 ? [total] : [], () => 'total', () => labeled(foot, row('Cluster')), (node, t) => cells(node, 1, texts(t, t)));
     },
   };
 }

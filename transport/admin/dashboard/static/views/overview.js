@@ -1,12 +1,13 @@
 // The state of the cluster on one page: what is open now, the last minutes, and where to look closer.
 import { read, repeat } from '../api.js';
 import { chart } from '../chart.js';
-import { cells, el, moment, name, rows, say, section, sync, table, tiles, visible } from '../dom.js';
+import { cells, el, moment, name, ofApp, rows, say, section, sync, table, tiles, visible } from '../dom.js';
 import { count, rate, span as duration } from '../format.js';
 import { measure, measureTitles } from '../measures.js';
 import { current, nodeLink, nodeName } from '../nodes.js';
 import { link } from '../router.js';
 import { span } from '../series.js';
+import { customers } from './customers.js';
 import { eventAbout } from './events.js';
 import { history } from './history.js';
 import { memberState } from './nodes.js';
@@ -21,7 +22,8 @@ const more = (view, text) => el('p', { class: 'more' }, el('a', { href: link(vie
 function busiest() {
   const keys = ['subscribers', 'messages', 'bytes'];
   let sort = keys[0];
-  const heading = (key) => [el('button', { type: 'button', class: 'link', onclick: () => { sort = key; markSort(); polling.now(); } }, measureTitles[key]), 'number'];
+  const style = (key) => (key === 'bytes' ? 'number minor' : 'number');
+  const heading = (key) => [el('button', { type: 'button', class: 'link', onclick: () => { sort = key; markSort(); polling.now(); } }, measureTitles[key]), style(key)];
   const list = table('Busiest channels', ['Channel', ...keys.map(heading)]);
   const markSort = () => keys.forEach((key, i) => (key === sort ? list.head[i + 1].setAttribute('aria-sort', 'descending') : list.head[i + 1].removeAttribute('aria-sort')));
   markSort();
@@ -31,7 +33,7 @@ function busiest() {
       const page = await read(`../channels?sort=${sort}&limit=${few}`, signal);
       if (signal.aborted) return;
       rows(list.body, page.channels, 'There are no open channels.', (c) => JSON.stringify([c.app, c.channel]),
-        (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel))), keys.map(() => el('td', { class: 'number' }))),
+        (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel)), ofApp(c.app)), keys.map((key) => el('td', { class: style(key) }))),
         (row, c) => cells(row, 1, keys.map((key) => measure(c, key))));
       say(state, '');
     } catch (e) {
@@ -45,7 +47,7 @@ function busiest() {
 function latest(feed) {
   const list = table('Latest events', ['Time', 'Type', 'About']);
   const render = () => rows(list.body, feed.all.slice(0, few), 'No channel has been occupied or vacated yet.', (e) => e.seq,
-    (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e))));
+    (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app))));
   render();
   return { node: section('Latest events', {}, list.node, more('events', 'All events')), end: feed.on(render) };
 }
@@ -58,8 +60,8 @@ export function overview(_, world) {
     [chart({ title: 'Connections', unit: 'open', series: ['connections'], span, whole: true }), ['connections']],
     [chart({ title: 'Messages', unit: 'per second', series: ['published', 'delivered'], span, whole: false }), ['messages_in', 'messages_out']],
   ];
-  const channels = busiest(), events = latest(world.feed), past = history(), places = regions();
-  const nodes = table('Nodes', ['Node', 'State', ['Connections', 'number'], ['Channels', 'number']]);
+  const channels = busiest(), events = latest(world.feed), past = history(), places = regions(), trouble = customers();
+  const nodes = table('Nodes', ['Node', 'State', ['Connections', 'number'], ['Channels', 'number']], { stacked: true });
   const targets = el('ul', { class: 'plain' });
 
   function summary(s, sums) {
@@ -76,10 +78,11 @@ export function overview(_, world) {
       ['Nodes responding', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
       ['Leader', s.leader ? visible(nodeName(s.leader)) : 'none'],
       ['Attachments', count(sums.total.attachments)],
-      ['Maximum rule lag', worst ? duration(worst.lag_seconds) : '–', rules.length ? '' : 'no rules'],
+      ['Maximum rule lag', worst ? duration(worst.lag_seconds) : '–', !rules.length ? 'no rules' : worst?.lag_seconds >= 1 && `app ${visible(worst.app)}`],
     ]);
     for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
     places.show(s);
+    trouble.show(s.health?.customers ?? []);
     rows(nodes.body, members, 'No members yet.', (m) => `${m.node} ${m.name ?? ''}`,
       (m) => el('tr', {}, el('td', {}, nodeLink(m.node)), el('td', {}, el('span')), el('td', { class: 'number' }), el('td', { class: 'number' })),
       (row, m) => {
@@ -102,7 +105,7 @@ export function overview(_, world) {
     parts: [
       notes, main, others,
       el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
-      places.node,
+      trouble.node, places.node,
       el('div', { class: 'columns' }, channels.node, events.node, section('Nodes', {}, nodes.node, more('nodes', 'Traffic, partitions and moves')), section('Rules', {}, targets, more('targets', 'All targets'))),
       past.node,
     ],

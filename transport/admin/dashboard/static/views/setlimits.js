@@ -2,7 +2,7 @@
 import { read } from '../api.js';
 import { change, locked, look, path } from '../control.js';
 import { el, note, say, table } from '../dom.js';
-import { failed, used } from '../format.js';
+import { defaultSoft, failed, used } from '../format.js';
 
 const states = { calm: ['good', 'within'], approaching: ['warn', 'near'], exceeded: ['bad', 'exceeded'] };
 
@@ -18,7 +18,7 @@ export function setLimits(kind, id) {
   function show(got, plans, texts) {
     rows = Object.entries(texts).map(([name, about]) => {
       const was = (got.own ?? got.limits)[name] ?? {}, planned = (!was.soft && !was.hard && got.limits[name]) || {}, now = got.now[name];
-      const input = (which) => el('input', { inputmode: 'numeric', autocomplete: 'off', size: 8, value: was[which] || '', placeholder: planned[which] ?? 'none', 'aria-label': `${which === 'soft' ? 'Soft' : 'Hard'} limit ${name}` });
+      const input = (which) => el('input', { inputmode: 'numeric', autocomplete: 'off', size: 8, value: was[which] || '', placeholder: planned[which] ?? (which === 'soft' && defaultSoft(name, got.limits[name]?.hard) || 'none'), 'aria-label': `${which === 'soft' ? 'Soft' : 'Hard'} limit ${name}` });
       const [cls, text] = states[now?.level] ?? ['', ''];
       const r = { name, was, soft: input('soft'), hard: input('hard') };
       r.node = el('tr', {}, el('th', { scope: 'row' }, name, el('small', {}, ` ${about}`)), el('td', { class: 'number minor' }, now ? used(name, now.value) : ''), el('td', { 'data-label': 'Soft' }, r.soft), el('td', { 'data-label': 'Hard' }, r.hard), el('td', { class: 'minor' }, el('span', { class: `state ${cls}` }, text)));
@@ -26,8 +26,8 @@ export function setLimits(kind, id) {
     });
     list.body.replaceChildren(...rows.map((r) => r.node));
     plan.was = got.plan ?? '';
-    plan.replaceChildren(...['', ...plans.map((p) => p.id)].map((p) => el('option', { value: p, selected: p === plan.was }, p || 'none')));
-    body.replaceChildren(el('div', { class: 'controls', hidden: !plans.length }, el('label', {}, 'Plan ', plan), note('The plan supplies the limits that are left empty below.')), list.node, el('div', { class: 'controls' }, button), answer);
+    plan.replaceChildren(...[...new Set(['', ...plans.map((p) => p.id), plan.was])].map((p) => el('option', { value: p, selected: p === plan.was }, p || 'none')));
+    body.replaceChildren(el('div', { class: 'controls', hidden: plan.length < 2 }, el('label', {}, 'Plan ', plan), note('The plan supplies the limits that are left empty below.')), list.node, el('div', { class: 'controls' }, button), answer);
   }
 
   const value = (input) => { const t = input.value.trim(); return t === '' ? null : /^\d+$/.test(t) ? Number(t) : t; };
@@ -59,7 +59,7 @@ export function setLimits(kind, id) {
 
   async function load() {
     try {
-      const [got, plans, api] = await Promise.all([look(where), look('plans'), read('../openapi.json')]);
+      const [got, plans, api] = await Promise.all([look(where), look('plans?limit=1000'), read('../openapi.json')]);
       show(got, plans, Object.fromEntries(Object.entries(api.components.schemas.LimitSet.properties).filter(([k]) => k !== 'plan').map(([k, v]) => [k, v.description])));
     } catch (e) {
       body.replaceChildren(locked(e, load), answer);

@@ -1,8 +1,12 @@
 // How the deliveries of each rule fare.
+import { read } from '../api.js';
 import { el, name, note, say, sync, visible } from '../dom.js';
 import { count, span, when } from '../format.js';
 import { nodeName } from '../nodes.js';
-import { link } from '../router.js';
+import { link, moved } from '../router.js';
+import { liveSearch } from '../search.js';
+
+const rulesFound = 50;
 
 // Messages, presence and occupancy are sent by the owner of each channel: such a rule has owners, no cursor, and counts channels that wait.
 const waiting = (r) => (r.owners ? [r.held, 'channel'] : [r.lag, 'event']);
@@ -28,10 +32,11 @@ export function judge(r) {
   return [levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
 }
 
-// rulesOf are the rules of a summary, those that fail first.
+// rulesOf are the rules of a summary, those that fail first, and among them the operator's own.
 export function rulesOf(summary) {
   const weight = { bad: 0, warn: 1, good: 2 };
-  return (summary.rules?.rules ?? []).map((r) => ({ ...r, leading: summary.rules.leading })).sort((a, b) => weight[judge(a)[0]] - weight[judge(b)[0]]);
+  return (summary.rules?.rules ?? []).map((r) => ({ ...r, leading: summary.rules.leading }))
+    .sort((a, b) => weight[judge(a)[0]] - weight[judge(b)[0]] || (b.account === 'default') - (a.account === 'default'));
 }
 
 // senders says who sends the events of some rules.
@@ -40,20 +45,45 @@ function senders(s, rules) {
   const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are delivered by each channel’s owner. Their counters are summed over the nodes that respond.';
   const others = rules.some((r) => !r.owners) && (s.rules.leading ? `${owned ? 'State events are delivered' : 'Delivered'} by ${visible(nodeName(s.rules_from))}. Counters reset when the leader changes.`
     : `No node is delivering${owned ? ' state events' : ''}. The backlog shown may be stale.`);
-  const part = s.rules_set > rules.length && `Showing the ${count(rules.length)} of ${count(s.rules_set)} rules that are failing or furthest behind. To list all, run innkeeper cluster rules.`;
+  const part = s.rules_set > rules.length && `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Search to find the others.`;
   return [others, owned, part].filter(Boolean).join(' ');
 }
 
-export function targets({ app, rule }) {
+export function targets({ app, rule, search }, world) {
   const state = note('Loading…');
   const list = el('div', { id: 'rules', class: 'cards' });
   let chosen = rule && JSON.stringify([app, rule]); // scrolled to once
+  let located = !app;
+
+  const finder = liveSearch({ label: 'Find the rules of an app', value: search }, async (text, signal) => {
+    try {
+      const page = await read(`../rules?${new URLSearchParams({ search: text, limit: rulesFound })}`, signal);
+      if (signal.aborted) return true;
+      say(state, `${page.next ? `The first ${rulesFound} rules` : page.rules.length ? 'The rules' : 'There are no rules'} of apps whose ID begins with “${visible(text)}”.`, 'note');
+      show(rulesOf({ rules: page }));
+      return true;
+    } catch (e) {
+      if (!signal.aborted) say(state, `The rules cannot be listed: ${e.message}. Trying again…`, 'note bad');
+      return false;
+    }
+  }, (text) => {
+    moved('targets', { search: text });
+    if (world.summary) summary(world.summary);
+  });
+
   function summary(s) {
     const rules = rulesOf(s);
-    say(state, senders(s, rules));
+    if (!located && s.rules_set > rules.length && !rules.some((r) => r.app === app && r.rule === rule)) finder.set(app);
+    located = true;
+    if (finder.text()) return;
+    say(state, senders(s, rules), 'note');
+    show(rules);
+  }
+
+  function show(rules) {
     sync(list, rules, (r) => JSON.stringify([r.app, r.rule]),
       (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)}` },
-        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.format}`)), el('span')),
+        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format}`)), el('span')),
         el('p', { class: 'note target' }),
         el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
         note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
@@ -71,5 +101,5 @@ export function targets({ app, rule }) {
         chosen = null;
       });
   }
-  return { title: 'Rules', parts: [state, list], summary };
+  return { title: 'Rules', parts: [finder.node, state, list], summary, end: finder.end };
 }

@@ -4,6 +4,8 @@ import { el, moment, name, note, rows, say, section, table, visible } from '../d
 import { count } from '../format.js';
 import { link } from '../router.js';
 
+const groupsShown = 100;
+
 /** @param {number} n */
 const number = (n) => el('td', { class: 'number' }, count(n));
 /** @param {Node | string} content */
@@ -36,14 +38,16 @@ export function workers({ app = '', group = '' }) {
   const channels = table('Channels', ['Channel', 'State', 'Worker', 'Fencing token', 'Occupied since']);
   const failures = table('Recent failures', ['Time', 'Worker', 'Channel', 'Error']);
   const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'full name' });
+  const appPrefix = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'beginning of the ID', value: app });
   /** @param {string} channel */
   const channelLink = (channel) => el('a', { href: link('channel', { app, channel }) }, name(channel));
 
   const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
     try {
-      const { groups: list, details, stale } = await read(`../workers?${new URLSearchParams({ app, group, channel: search.value })}`, signal);
-      say(status, stale ? `This may be out of date: ${stale}` : '', stale ? 'note bad' : 'note');
-      show(groups, list, 'There are no worker groups. Start one with innkeeper work.', (g) => [
+      const query = new URLSearchParams({ app: group ? app : '', group, channel: search.value, search: group ? '' : appPrefix.value.trim(), limit: String(groupsShown) });
+      const { groups: list, details, next, stale } = await read(`../workers?${query}`, signal);
+      say(status, stale ? `This may be out of date: ${stale}` : next ? `Showing the first ${groupsShown} groups. Search to find the others.` : '', stale ? 'note bad' : 'note');
+      show(groups, list, appPrefix.value ? 'No worker group matches.' : 'There are no worker groups. Start one with innkeeper work.', (g) => [
         cell(el('a', { href: link('workers', { app: g.app, group: g.id }) }, name(g.id))), cell(name(g.app)), cell(name(g.prefix)),
         ...[g.workers, g.capacity, g.assigned, g.waiting, g.failed].map(number),
       ]);
@@ -64,8 +68,9 @@ export function workers({ app = '', group = '' }) {
     }
   }, 2000);
   search.addEventListener('input', polling.now);
+  appPrefix.addEventListener('input', polling.now);
 
-  const parts = [el('section', { 'aria-label': 'Groups' }, status, groups.node)];
+  const parts = [el('section', { 'aria-label': 'Groups' }, !group && el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Find the groups of an app ', appPrefix)), status, groups.node)];
   if (group) {
     parts.push(
       section('Workers', {}, members.node),
