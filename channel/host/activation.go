@@ -206,7 +206,7 @@ func (a *activation) count(now gauge) {
 	counters := &a.term.partition.host.counters
 	counters.open.Add(delta(a.counted.open, now.open))
 	counters.occupied.Add(delta(a.counted.occupied, now.occupied))
-	a.tallied(a.counted.open, now.open)
+	a.tallied(a.counted, now)
 	a.counted = now
 }
 
@@ -375,8 +375,11 @@ func (a *activation) Stopped() {
 func (a *activation) retire() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.retired = true
 	a.count(gauge{})
+	if !a.retired && a.tally != nil {
+		a.tally.release()
+	}
+	a.retired = true
 	a.recharge(0) // the channel may only have moved
 	a.term.partition.host.raiseFloor(a.state.History().Bounds().Last)
 }

@@ -39,10 +39,9 @@ type Host struct {
 	layout   atomic.Pointer[layout] // replaced, under cutting
 	scratch  sync.Pool              // *scratch
 	counters counters
-	opened   openedHere
+	totals   totalsByApp
 	outage   atomic.Pointer[knownOutage]
 	regions  atomic.Pointer[occupancy.GatewayRegions]
-	openNow  sync.Map // app → *atomic.Int64: open channels in all partitions of this node
 
 	roster atomic.Pointer[roster] // replaced, never written to, under mu
 

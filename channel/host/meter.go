@@ -1,15 +1,33 @@
 package host
 
 import (
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
+
+	"innkeeper/cluster/activeset"
 )
 
 // OpenChannels has the numbers of open channels in one served partition.
 type OpenChannels struct {
 	Part  uint32
 	Epoch uint64
-	Apps  map[string]int64 // apps without open channels are omitted
+	Apps  []AppChannels // apps without open channels are omitted
+}
+
+// AppChannels counts an app's open channels in one partition.
+type AppChannels struct {
+	App            string
+	Open, Occupied int64
+	// Prefixes are the largest ones, in descending order. The slice is shared, and must not be modified.
+	Prefixes []PrefixChannels
+}
+
+// PrefixChannels counts the open channels that have one prefix.
+type PrefixChannels struct {
+	Prefix         string
+	Open, Occupied int64
 }
 
 // Metered has a host's open channels, and the number of channels that each app has opened here. Channels that were open when their partition
@@ -17,10 +35,11 @@ type OpenChannels struct {
 type Metered struct {
 	Layout     uint64 // first epoch of the partitions' layout
 	Partitions []OpenChannels
-	Opened     map[string]uint64
+	Opened     map[string]uint64 // omits apps that have had no open channel for activeset.Linger
 }
 
-// Meter returns the open channels. It omits partitions whose takeover is incomplete. Its cost depends on partitions and apps, not on channels.
+// Meter returns the open channels. It omits partitions whose takeover is incomplete. Its cost depends on the partitions, the active apps,
+// and the prefixes of the apps whose counts have changed.
 func (h *Host) Meter() Metered {
 	m := Metered{Opened: map[string]uint64{}}
 	l := h.layout.Load()
@@ -30,44 +49,34 @@ func (h *Host) Meter() Metered {
 			m.Partitions = append(m.Partitions, open)
 		}
 	}
-	h.opened.Range(func(app, n any) bool {
-		m.Opened[app.(string)] = n.(*atomic.Uint64).Load()
-		return true
-	})
+	for app, totals := range h.totals.active.All {
+		m.Opened[app] = totals.opened.Load()
+	}
+	h.totals.active.Expire(time.Now(), func(t *appTotals) bool { return t.open.Load() > 0 })
 	return m
 }
 
-// tallies are the open channels of a term by app.
-type tallies struct {
-	byApp    map[string]*tally // guarded by partition.mu
-	settling atomic.Int64      // channels from the takeover that are not counted yet
+// appTotals counts an app's channels in all partitions of a host.
+type appTotals struct {
+	app      string
+	open     atomic.Int64
+	opened   atomic.Uint64
+	activity activeset.Member
 }
 
-// tally is one app's share, which its channels update.
-type tally struct {
-	open   atomic.Int64
-	opened *atomic.Uint64 // of the host
-	memory *account
-	now    *atomic.Int64 // of the host, over all its partitions
+type totalsByApp struct {
+	all    sync.Map // app → *appTotals
+	active activeset.Set[*appTotals]
 }
 
-// of returns an app's tally. partition.mu is held.
-func (t *tallies) of(h *Host, app string) *tally {
-	one := t.byApp[app]
-	if one == nil {
-		if t.byApp == nil {
-			t.byApp = map[string]*tally{}
-		}
-		n, _ := h.opened.LoadOrStore(app, new(atomic.Uint64))
-		now, _ := h.openNow.LoadOrStore(app, new(atomic.Int64))
-		one = &tally{opened: n.(*atomic.Uint64), now: now.(*atomic.Int64), memory: h.accounting.account(app)}
-		t.byApp[app] = one
+func (t *totalsByApp) of(app string) *appTotals {
+	totals, ok := t.all.Load(app)
+	if !ok {
+		app = strings.Clone(app)
+		totals, _ = t.all.LoadOrStore(app, &appTotals{app: app})
 	}
-	return one
+	return totals.(*appTotals)
 }
-
-// openedHere is Host.opened: app → *atomic.Uint64.
-type openedHere = sync.Map
 
 // meter returns the open channels of a partition, or false if they are not known yet.
 func (p *partition) meter() (open OpenChannels, ok bool) {
@@ -76,28 +85,24 @@ func (p *partition) meter() (open OpenChannels, ok bool) {
 	if p.at != serving || p.term.tallies.settling.Load() > 0 {
 		return open, false
 	}
-	open = OpenChannels{Part: p.id, Epoch: p.term.epoch}
-	for app, t := range p.term.tallies.byApp {
-		if n := t.open.Load(); n > 0 {
-			if open.Apps == nil {
-				open.Apps = map[string]int64{}
-			}
-			open.Apps[app] = n
-		}
-	}
-	return open, true
+	return OpenChannels{Part: p.id, Epoch: p.term.epoch, Apps: p.term.tallies.read()}, true
 }
 
-// tallied counts a channel for its app. One that was open before the term does not count as opened. a.mu is held.
-func (a *activation) tallied(was, is bool) {
+// tallied counts a channel for its app and prefix. One that was open before the term does not count as opened. a.mu is held.
+func (a *activation) tallied(was, is gauge) {
 	if a.tally == nil {
 		return
 	}
-	if is && !was && !a.settling {
-		a.tally.opened.Add(1)
+	a.tally.move(was, is)
+	if was.open == is.open {
+		return
 	}
-	a.tally.open.Add(delta(was, is))
-	a.tally.now.Add(delta(was, is))
+	totals := a.tally.totals
+	if is.open && !a.settling {
+		totals.opened.Add(1)
+	}
+	totals.open.Add(delta(was.open, is.open))
+	a.tally.active.Use(totals.app, totals, &totals.activity)
 }
 
 // settled notes that a channel has finished its takeover, and reports whether it was the last. a.mu is held.
@@ -111,15 +116,15 @@ func (a *activation) settled() (last bool) {
 
 // OpenOfApp returns the number of an app's open channels on this node.
 func (h *Host) OpenOfApp(app string) int64 {
-	if now, ok := h.openNow.Load(app); ok {
-		return now.(*atomic.Int64).Load()
+	if totals, ok := h.totals.all.Load(app); ok {
+		return totals.(*appTotals).open.Load()
 	}
 	return 0
 }
 
 // OpenApps yields the apps that have open channels on this node.
 func (h *Host) OpenApps(yield func(app string) bool) {
-	h.openNow.Range(func(app, now any) bool { return now.(*atomic.Int64).Load() == 0 || yield(app.(string)) })
+	h.totals.active.All(func(app string, t *appTotals) bool { return t.open.Load() == 0 || yield(app) })
 }
 
 // ChannelsInUse counts the channels of an app on this node for which State.InUse holds. settled is false while this node is taking

@@ -6,27 +6,27 @@ import "testing"
 func TestTallies(t *testing.T) {
 	h := &Host{}
 	ten := &term{}
-	moved := &activation{term: ten, tally: ten.tallies.of(h, "app"), settling: true}
+	moved := &activation{term: ten, tally: ten.tallies.of(h, "app", "a"), settling: true}
 	h.layout.Store(&layout{})
 	ten.tallies.settling.Add(1)
-	fresh := &activation{term: ten, tally: ten.tallies.of(h, "app")}
+	fresh := &activation{term: ten, tally: ten.tallies.of(h, "app", "a")}
 	p := &partition{id: 3, at: serving, term: ten}
 	ten.epoch = 9
 	if _, ok := p.meter(); ok {
 		t.Error("the partition is counted before its channels have counted themselves")
 	}
-	moved.tallied(false, true)
+	moved.tallied(gauge{}, gauge{open: true})
 	moved.settled()
-	fresh.tallied(false, true)
+	fresh.tallied(gauge{}, gauge{open: true})
 	open, ok := p.meter()
-	if !ok || open.Part != 3 || open.Epoch != 9 || open.Apps["app"] != 2 {
+	if !ok || open.Part != 3 || open.Epoch != 9 || len(open.Apps) != 1 || open.Apps[0].Open != 2 {
 		t.Errorf("counts %+v (%v), want 2 of app", open, ok)
 	}
 	if n := h.Meter().Opened["app"]; n != 1 {
 		t.Errorf("%d were opened, want 1", n)
 	}
-	moved.tallied(true, false)
-	moved.tallied(false, true)
+	moved.tallied(gauge{open: true}, gauge{})
+	moved.tallied(gauge{}, gauge{open: true})
 	if n := h.Meter().Opened["app"]; n != 2 {
 		t.Errorf("%d were opened after one closed and opened again, want 2", n)
 	}

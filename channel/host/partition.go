@@ -372,7 +372,7 @@ func (p *partition) deal(in channel.Input) bool {
 // activate creates a channel's actor, which does not run before its first message.
 func (p *partition) activate(pos frame.Position, prepare func(*channel.State)) *activation {
 	a := &activation{term: p.term, state: p.host.newState(pos.App, pos.Name, p.term.since)}
-	a.tally = p.term.tallies.of(p.host, a.state.App())
+	a.tally = p.term.tallies.of(p.host, a.state.App(), a.state.Name())
 	if p.at == rebuilding {
 		a.settling = true
 		p.term.tallies.settling.Add(1)
