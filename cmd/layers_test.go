@@ -32,6 +32,7 @@ const testTooling = "cmd/internal/testkit/... cluster/memnet cluster/protocol/pr
 var layers = []layer{
 	{path: "actor/stack", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "channel/event", shared: true, reason: "every package may import it"},
+	{path: "cluster/activeset", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
 	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
 	{path: "cluster/memnet", shared: true, standardOnly: true, reason: "every package's tests may import it"},

@@ -51,8 +51,13 @@ var (
 
 	StableOutboxRows  = Feature{"outbox rows that keep their identity when they are updated", Level6}
 	IncrementalLimits = Feature{"limit reports that have only the changes", Level6}
-	CatchUp           = Feature{"the channel parameter after", Level6}                                    // an older gateway ignores it, so a job would miss messages
-	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6}            // an older node separates incarnations by time
+	CatchUp           = Feature{"the channel parameter after", Level6}                         // an older gateway ignores it, so a job would miss messages
+	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6} // an older node separates incarnations by time
+	BillingRecords    = Feature{"final usage and recorded attributions", Level6}               // an older leader leaves them as they are
+	PeakPrefixes      = Feature{"usage reports with the prefixes of channels", Level6}
+	SparseUsage       = Feature{"usage reports without idle apps", Level6} // an older leader would count such an app twice when it returns
+	UsageShares       = Feature{"usage by account of moved apps, and by quarter hour", Level6}
+	Accounts          = Feature{"accounts and their tokens", Level6}                                      // an older node serves a suspended account
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
 	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
 )

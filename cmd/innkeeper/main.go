@@ -59,6 +59,7 @@ type commands struct {
 	Drain cli.DrainCmd `cmd:"" group:"operate" help:"Hand over a node's partitions and clients, and stop it."`
 	Audit cli.AuditCmd `cmd:"" group:"operate" help:"Show the audit log."`
 
+	Accounts   cli.AccountsCmd   `cmd:"" group:"manage" help:"Manage accounts, each of which is a customer with its apps."`
 	Apps       cli.AppsCmd       `cmd:"" group:"manage" help:"Manage apps."`
 	Keys       cli.KeysCmd       `cmd:"" group:"manage" help:"Manage API keys."`
 	Namespaces cli.NamespacesCmd `cmd:"" group:"manage" help:"Manage namespaces."`

@@ -163,6 +163,7 @@ func (w worstInput) adminBodies() {
 		{app + "/namespaces", `{"id":"a"}`},
 		{app + "/rules", `{"id":"a","source":"channel.state","target":{"url":"http://` + w.client + `/time"}}`},
 		{"admin:/v1/plans", `{"id":"a"}`},
+		{"PATCH admin:/v1/accounts/made", `{"name":"made"}`},
 		{"PUT " + app + "/dialects/pusher", `{"app_id":"2","key":"made","secret":"a-secret-for-tests"}`},
 	} {
 		w.check(c.path, "status "+w.request(c.path, c.body), "status 20")
@@ -183,6 +184,9 @@ func (w worstInput) adminBodies() {
 		{"PATCH " + app + "/rules/a", "target"},
 		{app + "/rules/a/retry", "channel"},
 		{app + "/rules/a/skip", "channel"},
+		{"admin:/v1/accounts", "id"},
+		{"PATCH admin:/v1/accounts/made", "name"},
+		{"admin:/v1/accounts/made/tokens", "name"},
 		{"admin:/v1/plans", "id"},
 		{"PATCH admin:/v1/plans/a", "connections"},
 		{"PATCH " + app + "/limits", "connections"},

@@ -40,6 +40,7 @@ import (
 	"innkeeper/transport/backend/pull"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/telemetry/console"
+	"innkeeper/transport/telemetry/meter/usage/portal"
 )
 
 // This file holds the steps of Node.start. A step may use only what earlier steps have built. Where an earlier component needs a later
@@ -122,7 +123,7 @@ func (b *boot) addApps() (err error) {
 	if err != nil {
 		return err
 	}
-	b.accounting = accounting.New(b.env, b.view, b.catalog.Authority, func(app string) int { return b.catalog.Incarnations.Of(app).Incarnation() })
+	b.accounting = accounting.New(b.env, b.view, &accounting.Customers{Authority: b.catalog.Authority, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }
@@ -189,6 +190,7 @@ func (b *boot) addReconciler() error {
 	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}
 	b.view.Follow(tables.Handler{Table: stored.TableDeletions, Update: erasers.Erase})
 	b.view.Tables.Changed = func(table string, changes tables.Changes) {
+		b.accounting.TableChanged(table, changes)
 		apps, all := appdata.AffectedClients(table, changes)
 		if all {
 			b.plane.Gateway.CredentialsChanged()
@@ -220,6 +222,7 @@ func (b *boot) addServer() error {
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
+	b.server.HandleClient(portal.Serves, controlAPI.Portal())
 	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)
 	return nil

@@ -927,6 +927,124 @@ paths:
                   type: object
         default:
           $ref: '#/components/responses/Error'
+  /account/:
+    get:
+      operationId: getAccountPage
+      summary: Get the page on which a customer sees its usage
+      description: The page reads an account token from the fragment of its address, as in /account/#token=TOKEN.
+      security: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            text/html:
+              schema:
+                type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /account/usage:
+    get:
+      operationId: getOwnUsage
+      summary: Read the account's usage, in the format of GET /v1/usage with split=account
+      security:
+      - accountToken: []
+      parameters:
+      - name: month
+        in: query
+        description: A month such as 2026-01. The default is the current month.
+        schema:
+          type: string
+      - name: start
+        in: query
+        description: Start of another period.
+        schema:
+          type: string
+      - name: end
+        in: query
+        description: End of that period.
+        schema:
+          type: string
+      - name: timezone
+        in: query
+        description: The time zone of the period. The default is UTC.
+        schema:
+          type: string
+      - name: format
+        in: query
+        description: json, csv or xlsx.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        '401':
+          description: The account token is missing, wrong, expired or revoked.
+        default:
+          $ref: '#/components/responses/Error'
+  /account/stats:
+    get:
+      operationId: getOwnStats
+      summary: Read the account's statistics by interval
+      security:
+      - accountToken: []
+      parameters:
+      - name: unit
+        in: query
+        description: minute, hour, day or month.
+        schema:
+          type: string
+      - name: start
+        in: query
+        description: First interval.
+        schema:
+          type: string
+      - name: end
+        in: query
+        description: Last interval.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: The most intervals to return, up to 1000.
+        schema:
+          type: string
+      - name: region
+        in: query
+        description: Only the connections in this region.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: array
+        '401':
+          description: The account token is missing, wrong, expired or revoked.
+        default:
+          $ref: '#/components/responses/Error'
+  /account/limits:
+    get:
+      operationId: getOwnLimits
+      summary: Read the account's plan, limits and remaining quota
+      security:
+      - accountToken: []
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        '401':
+          description: The account token is missing, wrong, expired or revoked.
+        default:
+          $ref: '#/components/responses/Error'
   /keys/{key}/requestToken:
     parameters:
     - $ref: '#/components/parameters/key'
@@ -1523,6 +1641,10 @@ paths:
           $ref: '#/components/responses/Error'
 components:
   securitySchemes:
+    accountToken:
+      type: http
+      scheme: bearer
+      description: A token from POST /v1/accounts/{account}/tokens of the control API.
     key:
       type: http
       scheme: basic

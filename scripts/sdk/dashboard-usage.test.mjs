@@ -93,7 +93,10 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   const [, mean] = await row('Minimum, mean and peak', 'Connections').getByRole('cell').allTextContents();
   assert.ok(Number(mean) > 0, `the mean is ${mean}`);
 
-  await page.getByLabel('Account or app').selectOption('account/default');
+  await page.getByRole('row', { name: /^room\*|^Other channels/ }).waitFor();
+
+  await page.getByLabel('Account or app').fill('def');
+  await page.getByLabel('Account or app').press('Enter');
   await page.getByText('No limit applies').waitFor();
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
   const lines = (await readFile(await download.path(), 'utf8')).trim().split('\r\n');
@@ -104,6 +107,21 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   await page.getByRole('combobox', { name: 'Period' }).selectOption('custom');
   await page.getByLabel('Last day').fill('2020-01-01');
   await page.getByText('the first day must not be after the last').waitFor();
+});
+
+test('a customer sees its own usage in a frame of another site', async () => {
+  const { page: path, id } = await control('POST', 'accounts/default/tokens', { duration: '1h' });
+  const url = cluster.url(1) + path;
+  await page.goto(`${cluster.admin(0)}/healthz`);
+  await page.setContent(`<iframe src="${url}" width="1000" height="700"></iframe>`);
+  await page.frameLocator('iframe').getByRole('heading', { name: 'Usage of default' }).waitFor();
+  await page.goto(url);
+  await row('Usage by app', 'demo').getByRole('cell', { name: '50', exact: true }).waitFor();
+  await row('Channels of the peak', 'demo').waitFor();
+  await checkLayouts('customer');
+  await fetch(`${cluster.admin(0)}/v1/accounts/default/tokens/${id}`, { method: 'DELETE' });
+  await page.getByRole('combobox', { name: 'Period' }).selectOption('hour');
+  await page.getByText('the link has expired or was revoked').waitFor();
 });
 
 test('channels are ranked by messages and by data', async () => {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"sync"
 	"time"
 )
@@ -12,28 +13,42 @@ import (
 // storedBytesTimeout is how long StoredBytes waits for another node.
 const storedBytesTimeout = 2 * time.Second
 
-// StoredBytes adds up each app's stored messages on this node and the given other nodes. complete is false if a node did not answer.
-func (rl *Relay) StoredBytes(ctx context.Context, others []string) (byApp map[string]int64, complete bool) {
+// singleApps is the number of apps up to which StoredBytes asks for each of them, instead of all apps at once.
+const singleApps = 32
+
+// StoredBytes adds up the stored messages of at least some apps, on this node and the given other nodes. complete is false if a node did not answer.
+func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp map[string]int64, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, storedBytesTimeout)
 	defer cancel()
 	byApp, complete = map[string]int64{}, true
-	request := []byte("GET /messages")
+	if len(apps) > singleApps {
+		apps = []string{""}
+	}
 	var mu sync.Mutex
-	add := func(answer []byte, err error) {
+	add := func(app string, answer []byte, err error) {
 		var page StoredPage
 		ok := err == nil && len(answer) >= 2 && binary.BigEndian.Uint16(answer) == http.StatusOK && json.Unmarshal(answer[2:], &page) == nil
 		mu.Lock()
 		defer mu.Unlock()
 		complete = complete && ok
 		for _, sum := range page.Messages {
-			byApp[sum.App] += sum.Bytes
+			if app == "" || sum.App == app { // an older node ignores the parameter
+				byApp[sum.App] += sum.Bytes
+			}
 		}
 	}
 	var asking sync.WaitGroup
-	for _, node := range others {
-		asking.Go(func() { add(rl.Ask(ctx, node, request)) })
+	for _, app := range apps {
+		request := []byte("GET /messages?app=" + url.QueryEscape(app))
+		for _, node := range others {
+			asking.Go(func() {
+				answer, err := rl.Ask(ctx, node, request)
+				add(app, answer, err)
+			})
+		}
+		answer, err := rl.Answer(ctx, request)
+		add(app, answer, err)
 	}
-	add(rl.Answer(ctx, request))
 	asking.Wait()
 	return byApp, complete
 }

@@ -2,10 +2,13 @@ package gateway
 
 import (
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/activeset"
 	"innkeeper/transport/errcode"
 )
 
@@ -28,7 +31,7 @@ type AppStats struct {
 	RESTRefused, RESTFailed         uint64
 }
 
-// Metered returns the usage of every app that this gateway has seen.
+// Metered returns the usage of the apps that have clients, or have used this gateway within activeset.Linger. Call it periodically.
 func (g *Gateway) Metered() map[string]AppStats {
 	apps := map[string]AppStats{}
 	for app, m := range g.meters.all {
@@ -42,6 +45,7 @@ func (g *Gateway) Metered() map[string]AppStats {
 			RESTRefused: m.rest.refused.Load(), RESTFailed: m.rest.failed.Load(),
 		}
 	}
+	g.meters.active.Expire(time.Now(), func(m *appMeter) bool { return m.clientBytes() > 0 })
 	return apps
 }
 
@@ -67,21 +71,30 @@ func (g *Gateway) Admitted() (n int64) {
 }
 
 // appMeters maps apps to their *appMeter.
-type appMeters struct{ byApp sync.Map }
+type appMeters struct {
+	byApp  sync.Map
+	active activeset.Set[*appMeter]
+}
 
+// of returns the meter of an app, and marks the app as active.
 func (m *appMeters) of(app string) *appMeter {
-	meter, ok := m.byApp.Load(app)
+	found, ok := m.byApp.Load(app)
 	if !ok {
-		meter, _ = m.byApp.LoadOrStore(app, new(appMeter))
+		app = strings.Clone(app)
+		found, _ = m.byApp.LoadOrStore(app, &appMeter{app: app})
 	}
-	return meter.(*appMeter)
+	meter := found.(*appMeter)
+	m.active.Use(meter.app, meter, &meter.activity)
+	return meter
 }
 
-func (m *appMeters) all(yield func(string, *appMeter) bool) {
-	m.byApp.Range(func(app, meter any) bool { return yield(app.(string), meter.(*appMeter)) })
-}
+// all yields the active apps, which include all that have clients.
+func (m *appMeters) all(yield func(string, *appMeter) bool) { m.active.All(yield) }
 
 type appMeter struct {
+	app      string
+	activity activeset.Member
+
 	connections, attachments                  atomic.Int64
 	connects, connectsRefused, connectsFailed atomic.Uint64
 	realtime, rest, out                       traffic

@@ -19,7 +19,7 @@ func admitConnection(c *Conn) *errcode.Error {
 	cfg, app := &c.g.cfg, c.Identity().App
 	meter := c.g.meters.of(app)
 	count := func() {
-		c.meter = meter
+		c.meter = c.g.meters.of(app) // again, because the app may have become inactive during the wait
 		meter.conns.add(c)
 		meter.connections.Add(1)
 		meter.connects.Add(1)

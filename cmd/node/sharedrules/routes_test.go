@@ -25,6 +25,7 @@ import (
 // uncheckedRoutes has the reason for each route whose response does not depend on the credentials of its request.
 var uncheckedRoutes = map[string]string{
 	"client GET /time": "public", "client GET /innkeeper/ready": "public",
+	"client GET /account/":                 "a static page",
 	"client POST /keys/{key}/requestToken": "its credentials are in its body, and the token ends with its key",
 
 	"client GET /sse": "a connection", "client GET /event-stream": "a connection", "client GET /comet/connect": "a connection",
@@ -262,7 +263,14 @@ func TestEveryClientRouteIsChecked(t *testing.T) {
 	w := &walker{}
 	nodetest.Run(t, w.options(nil), func(c *nodetest.Cluster) {
 		w.App = c.App().CreateWithAllDialects()
-		w.walk(clientRoutes(w.App), func() {
+		routes, token := clientRoutes(w.App), billedApp{w.App}.token("default")
+		for i, r := range routes {
+			if strings.Contains(r.name, " /account/") {
+				routes[i].credentials = "Authorization: Bearer " + token.Token
+			}
+		}
+		w.walk(routes, func() {
+			billedApp{w.App}.control("DELETE", "/accounts/default/tokens/"+token.ID, "")
 			w.Change("DELETE", "", "")
 			w.CreateWithAllDialects()
 		})

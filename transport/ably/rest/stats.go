@@ -8,33 +8,40 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"innkeeper/cluster/activeset"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
 
-// requestCounters are by kind (others, tokens) and end (succeeded, failed, refused because of a limit).
-type requestCounters [2][3]atomic.Uint64
+// requestCounters are those of one app.
+type requestCounters struct {
+	app      string
+	counts   [2][3]atomic.Uint64 // by kind (others, tokens) and end (succeeded, failed, refused because of a limit)
+	activity activeset.Member
+}
 
-// Requests reads the counters of all apps.
+// Requests reads the counters of the apps that have made a request within activeset.Linger. Call it periodically.
 func (h *Handler) Requests() map[string]meter.RequestCounts {
 	apps := map[string]meter.RequestCounts{}
-	h.byApp.Range(func(app, v any) bool {
-		n := v.(*requestCounters)
-		o, t := &n[0], &n[1]
-		apps[app.(string)] = meter.RequestCounts{
+	for app, n := range h.byApp.active.All {
+		o, t := &n.counts[0], &n.counts[1]
+		apps[app] = meter.RequestCounts{
 			Tokens: t[0].Load(), TokensFailed: t[1].Load(), TokensRefused: t[2].Load(),
 			Others: o[0].Load(), OthersFailed: o[1].Load(), OthersRefused: o[2].Load(),
 		}
-		return true
-	})
+	}
+	h.byApp.active.Expire(time.Now(), nil)
 	return apps
 }
 
-// requestsByApp is app → *requestCounters.
-type requestsByApp = sync.Map
+type requestsByApp struct {
+	all    sync.Map // app → *requestCounters
+	active activeset.Set[*requestCounters]
+}
 
 // identify says who sends the request, and so for whom it is counted.
 func (c *call) identify(r *http.Request, query url.Values) (auth.Identity, *errcode.Error) {
@@ -86,9 +93,10 @@ func (h *Handler) CountRequest(app string, failed, limited bool) {
 }
 
 func (h *Handler) count(app string, forToken, failed, limited bool) {
-	v, ok := h.byApp.Load(app)
+	v, ok := h.byApp.all.Load(app)
 	if !ok {
-		v, _ = h.byApp.LoadOrStore(app, new(requestCounters))
+		app = strings.Clone(app)
+		v, _ = h.byApp.all.LoadOrStore(app, &requestCounters{app: app})
 	}
 	kind, end := 0, 0
 	if forToken {
@@ -99,7 +107,9 @@ func (h *Handler) count(app string, forToken, failed, limited bool) {
 	} else if failed {
 		end = 1
 	}
-	v.(*requestCounters)[kind][end].Add(1)
+	n := v.(*requestCounters)
+	n.counts[kind][end].Add(1)
+	h.byApp.active.Use(n.app, n, &n.activity)
 }
 
 // stats serves GET /stats: what the app had open and did, per minute or a longer unit.

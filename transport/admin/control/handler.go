@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/internal/jsonscan"
 	"innkeeper/transport/web/redact"
 )
@@ -31,6 +32,7 @@ type Request struct {
 	Role  Role
 
 	body []byte
+	next string // see SetNext
 }
 
 const (
@@ -190,6 +192,11 @@ func New(c Config) (http.Handler, error) {
 	for path, allowed := range methods {
 		mux.HandleFunc(Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			if path == "/apps" && r.Method == http.MethodPost {
+				h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
+					Message: "an app belongs to an account; create it with POST /v1/accounts/{account}/apps, such as /v1/accounts/default/apps"})
+				return
+			}
 			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
 				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, redact.KeyPath(r.URL.Path), strings.Join(allowed, ", "))})
 		})
@@ -232,6 +239,9 @@ func (h *handler) serve(route route, op Op) http.Handler {
 			}
 			if request.body, err = readBody(r, route.bodyMax()); err == nil {
 				answer, err = op(request)
+			}
+			if err == nil && request.next != "" {
+				paging.Link(w.Header(), r.URL.Query(), request.next)
 			}
 		}
 		if err != nil {

@@ -55,6 +55,8 @@ type Config struct {
 	BeginRemoval func(ctx context.Context, app string) error
 	// FormerAccount returns the account of an app that no longer exists, or "". It may be nil.
 	FormerAccount func(app string) string
+	// Suspended reports whether all apps of an account are disabled. Call RefreshKeys when its result changes. It may be nil.
+	Suspended func(account string) bool
 	// Gateway is called when an app is created or deleted.
 	Gateway func() Gateway
 	// Changed is called when all apps have been replaced, and their keys and namespaces are in effect.

@@ -110,9 +110,9 @@ func (a *Authority) ApplyApps(rows []tables.Row) {
 			keys = append(keys, a.keysInEffect(r.Key, e, file)...)
 		}
 	}
-	for id, own := range file.keys {
+	for id := range file.keys {
 		if next.find(id) == nil {
-			keys = append(keys, own...)
+			keys = append(keys, a.keysInEffect(id, nil, file)...)
 		}
 	}
 	a.catalog.Store(next)
@@ -179,8 +179,8 @@ func (a *Authority) readApp(r tables.Row, file *configured) *entry {
 	return &entry{app: app, namespaces: a.namespacesOf(&app)}
 }
 
-// keysInEffect combines an app's keys in the configuration with those of its entry, which may be nil.
-func (a *Authority) keysInEffect(id string, e *entry, file *configured) []auth.Key {
+// definedKeys combines an app's keys in the configuration with those of its entry, which may be nil.
+func (a *Authority) definedKeys(id string, e *entry, file *configured) []auth.Key {
 	inFile := file.keys[id]
 	if e == nil {
 		return inFile

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
@@ -14,6 +15,8 @@ import (
 type Log interface {
 	Rows(table string) (rows []Stored, version uint64) // in the order of their keys
 	Version(table string) uint64
+	// Scan returns the rows whose keys have a prefix and are greater than after, in order.
+	Scan(table, prefix, after string) []Stored
 }
 
 // Archive answers what was measured. It reads the log again only when it has changed. It is safe for concurrent use.
@@ -21,16 +24,16 @@ type Archive struct {
 	log Log
 	// ReadFile returns the content of a block's file. It may be nil if no block is ever moved to a file.
 	ReadFile func(BlockFile) ([]byte, error)
-	// Incarnations makes Find read the current incarnation of an app.
+	// Incarnations makes Find read the current incarnation of an app or account.
 	Incarnations Incarnations
 
-	mu       sync.Mutex
-	versions map[string]uint64 // by table: what the rest is made of
-	groups   map[string][]past // of TableRows
-	packs    [numUnits][]past
-	blocks   [numUnits][]block // by window
-	state    *states
-	running  map[part]map[string]*series // rows of the state that were asked for
+	mu        sync.Mutex
+	versions  map[string]uint64 // by table: what the rest is made of
+	watermark Watermark
+	packs     [numUnits][]past
+	blocks    [numUnits][]block // by window
+	state     *states
+	running   map[part]*chunkReader // rows of the state that were asked for
 }
 
 // past is an interval that is over: of one series, or a pack.
@@ -45,11 +48,25 @@ func (a *Archive) Forget() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.versions)
-	a.groups, a.packs, a.blocks, a.state, a.running = nil, [numUnits][]past{}, [numUnits][]block{}, nil, nil
+	a.packs, a.blocks, a.state, a.running = [numUnits][]past{}, [numUnits][]block{}, nil, nil
 }
 
 // NewArchive makes one.
 func NewArchive(log Log) *Archive { return &Archive{log: log, versions: map[string]uint64{}} }
+
+// Watermark returns the committed watermark. Queries that follow see everything that it declares final.
+func (a *Archive) Watermark() Watermark {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refreshWatermark()
+	return a.watermark
+}
+
+func (a *Archive) refreshWatermark() {
+	if rows, changed := a.changed(TableWatermark); changed && len(rows) > 0 {
+		a.watermark = DecodeWatermark(rows[0].Value)
+	}
+}
 
 // Entry is what was measured in one interval.
 type Entry struct {
@@ -67,6 +84,8 @@ type Query struct {
 	FromMs, ToMs int64
 	Forwards     bool
 	Limit        int
+
+	measuredOnly bool // ignore fixtures
 }
 
 // candidate is an interval that may have something of a series.
@@ -110,8 +129,9 @@ func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err 
 		}
 		return cmp.Or(byTime, cmp.Compare(y.term, x.term))
 	})
+	decided := int64(math.MinInt64)
 	for _, c := range candidates {
-		if n := len(list); n > 0 && list[n-1].StartMs == c.start {
+		if c.start == decided {
 			continue // of two terms the later counts
 		}
 		e := Entry{Series: q.Series, Unit: q.Unit, StartMs: c.start}
@@ -132,6 +152,9 @@ func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err 
 			if err := r.end(); err != nil {
 				return nil, false, err
 			}
+		}
+		if decided = c.start; e.Row.Samples == 0 && !e.Row.Active() {
+			continue // it supersedes an orphan
 		}
 		if len(list) == q.Limit {
 			return list, true, nil
@@ -205,9 +228,12 @@ func (a *Archive) BlockContent(row Stored) ([]byte, error) {
 func (a *Archive) candidates(q Query) (list []candidate, blocks []block, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.refresh(); err != nil {
+	// The states first: a row that is older than the state is missing at no time.
+	if err := a.refreshState(); err != nil {
 		return nil, nil, err
 	}
+	list = a.scanRows(q)
+	a.refreshIndexes()
 	all, hash := a.blocks[q.Unit], xxhash.Sum64String(q.Series)
 	first, _ := slices.BinarySearchFunc(all, q.FromMs-windowMs[q.Unit]+1, func(b block, ms int64) int { return cmp.Compare(b.window, ms) })
 	for i := first; i < len(all) && all[i].window <= q.ToMs; i++ {
@@ -223,22 +249,38 @@ func (a *Archive) candidates(q Query) (list []candidate, blocks []block, err err
 		first := from(q.FromMs)
 		return all[first:max(first, from(q.ToMs+1))]
 	}
-	for _, p := range within(a.groups[rowGroup(q.Unit, q.Series)]) {
-		list = append(list, candidate{past: p})
-	}
 	for _, p := range within(a.packs[q.Unit]) {
 		if packHas(p.value, q.Series) {
 			list = append(list, candidate{past: p, pack: true})
 		}
 	}
+	if strings.HasPrefix(q.Series, quarterPrefix) {
+		return list, blocks, nil
+	}
 	s, err := a.series(q.Series)
 	if s != nil {
 		e := new(s.entry(q.Series, q.Unit))
+		if a.refreshWatermark(); s.dormant && a.watermark.FinalMs > e.AsOfMs {
+			e.Row.sample(Now{}, a.watermark.FinalMs-e.AsOfMs, a.watermark.FinalMs)
+			e.AsOfMs = a.watermark.FinalMs
+		}
 		if e.StartMs >= q.FromMs && e.StartMs <= q.ToMs && e.Row.Active() {
 			list = append(list, candidate{past: past{start: e.StartMs}, now: e})
 		}
 	}
 	return list, blocks, err
+}
+
+// scanRows returns the candidates in TableRows.
+func (a *Archive) scanRows(q Query) (list []candidate) {
+	own := rowGroup(q.Unit, q.Series)
+	for _, row := range a.log.Scan(TableRows, own+"/", rowKey(q.Unit, q.Series, max(q.FromMs-1, 0), 0)) {
+		group, start, term, ok := parseRowKey(row.Key)
+		if ok && group == own && start >= q.FromMs && start <= q.ToMs && !(q.measuredOnly && term == fixtureTerm) {
+			list = append(list, candidate{past: past{start, term, row.Value}})
+		}
+	}
+	return list
 }
 
 // Running returns the current interval of a series as it was last committed. It is empty if the series has none, or cannot be read.
@@ -259,13 +301,9 @@ func (a *Archive) series(name string) (*series, error) {
 		return nil, nil
 	}
 	if a.running[p] == nil {
-		list, err := a.state.rows[p].decode()
-		if err != nil {
-			return nil, err
-		}
-		a.running[p] = list
+		a.running[p] = &chunkReader{rows: a.state.rows[p], found: map[string]*series{}}
 	}
-	return a.running[p][name], nil
+	return a.running[p].series(name)
 }
 
 // refreshState reads TableState if it has changed.
@@ -276,17 +314,13 @@ func (a *Archive) refreshState() error {
 			delete(a.versions, TableState)
 			return err
 		}
-		a.state, a.running = state, map[part]map[string]*series{}
+		a.state, a.running = state, map[part]*chunkReader{}
 	}
 	return nil
 }
 
-// refresh reads what has changed.
-func (a *Archive) refresh() error {
-	// The states first: a row that is older than the state is missing at no time.
-	if err := a.refreshState(); err != nil {
-		return err
-	}
+// refreshIndexes reads the packs and blocks if they have changed. Call it after reading TableRows.
+func (a *Archive) refreshIndexes() {
 	if rows, changed := a.changed(TablePacks); changed {
 		a.packs = [numUnits][]past{}
 		for _, row := range rows {
@@ -294,21 +328,6 @@ func (a *Archive) refresh() error {
 				p.value = row.Value
 				a.packs[u] = append(a.packs[u], p)
 			}
-		}
-	}
-	if rows, changed := a.changed(TableRows); changed {
-		a.groups = map[string][]past{}
-		for _, row := range rows {
-			group, start, term, ok := parseRowKey(row.Key)
-			if !ok {
-				continue
-			}
-			p, list := past{start, term, row.Value}, a.groups[group]
-			if n := len(list); n > 0 && list[n-1].start == start {
-				list[n-1] = p // of a later term
-				continue
-			}
-			a.groups[group] = append(list, p)
 		}
 	}
 	// The blocks last: they are committed before the rows that they replace are deleted.
@@ -320,7 +339,6 @@ func (a *Archive) refresh() error {
 			}
 		}
 	}
-	return nil
 }
 
 // changed gives the rows of a table if they are others than the last time.

@@ -9,18 +9,20 @@ const deadKept = 30_000
 // Partitions count under the newest layout of the ring that is known. Until all of its partitions were heard of, those of
 // the layout before stand for them, as they were last: so none counts twice, and none is missing.
 type Board struct {
-	layout uint64 // epoch that the layout began with
-	size   int    // its partitions; 0: not known yet
-	parts  map[uint32]Partition
-	former map[uint32]Partition // of the layout before; nil when it is not needed, or not known
-	boots  map[string]*boot
+	layout  uint64 // epoch that the layout began with
+	size    int    // its partitions; 0: not known yet
+	parts   map[uint32]Partition
+	former  map[uint32]Partition // of the layout before; nil when it is not needed, or not known
+	boots   map[string]*boot
+	members []string // the live boots, including those that have not reported
 }
 
 type boot struct {
-	n      uint64
-	apps   []App
-	region string // "" if its node has none
-	goneMs int64  // when it was found to be no member; 0: live
+	n       uint64
+	apps    []App
+	omitted Flow   // the messages of the other apps
+	region  string // "" if its node has none
+	goneMs  int64  // when it was found to be no member; 0: live
 
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did
@@ -44,7 +46,7 @@ func (b *Board) Take(id string, r *Report) {
 	if r.N <= known.n {
 		return
 	}
-	known.n, known.apps = r.N, r.Apps
+	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
 	if r.Layout < b.layout {
 		return
 	}
@@ -101,6 +103,7 @@ func (b *Board) Serves(part uint32, epoch uint64) bool {
 // Live says which boots are members. The connections of others do not count. Every node calls it once a second, so that a new leader knows
 // which members say nothing.
 func (b *Board) Live(ids []string, nowMs int64) {
+	b.members = ids
 	live := make(map[string]bool, len(ids))
 	for _, id := range ids {
 		live[id] = true
@@ -153,7 +156,7 @@ func (b *Board) Flows() map[string]Flow {
 		if k.goneMs != 0 {
 			continue
 		}
-		var t Flow
+		t := k.omitted
 		for i := range k.apps {
 			c := &k.apps[i].Counters
 			t.Connections += k.apps[i].Connections
@@ -173,7 +176,18 @@ func (b *Board) counted() map[uint32]Partition {
 	return b.parts
 }
 
-// Apps is what each app has open.
+// Reported yields the apps that have counters in a report. It may repeat an app.
+func (b *Board) Reported(yield func(app string) bool) {
+	for _, k := range b.boots {
+		for i := range k.apps {
+			if !yield(k.apps[i].ID) {
+				return
+			}
+		}
+	}
+}
+
+// Apps is what each reported app has open.
 func (b *Board) Apps() map[string]Now {
 	apps := map[string]Now{}
 	for _, p := range b.counted() {

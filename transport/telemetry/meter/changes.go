@@ -9,7 +9,7 @@ import (
 
 // A chunk's state is committed in three rows of TableState, so that little is written often:
 //
-//   - The checkpoint has all series in full. It is written when an interval ends, so once per minute.
+//   - The checkpoint has all series in full. It is written when a minute ends, unless most series are dormant.
 //   - The delta has what has changed since the checkpoint. It is written every writeEvery.
 //   - The peaks have the extremes of the minute that were reached since then. They are written immediately.
 //
@@ -41,6 +41,8 @@ type chunkLog struct {
 	needs      rowKind   // the least that the next write must be
 	unsure     bool      // a checkpoint or a delta may or may not be committed
 	extended   bool      // a delta or peaks may exist
+	closed     bool      // a series has closed a minute since the last delta or checkpoint
+	deltaBytes int       // of all deltas since the checkpoint
 }
 
 // seriesLog is what a Meter knows about a series in those rows.
@@ -57,6 +59,12 @@ func (m *Meter) WriteChanges() { m.changes = true }
 func (s *series) touch(urgent bool, needs rowKind) {
 	s.log.changed, s.log.peaked = true, s.log.peaked || urgent
 	s.chunk.touch(urgent, needs)
+}
+
+// rewrite marks a change that differences cannot express, so that deltas contain the whole series until the next checkpoint.
+func (s *series) rewrite(urgent bool) {
+	s.log.base = s.log.base[:0]
+	s.touch(urgent, deltaRow)
 }
 
 // gaugeFields are the fields of a series that a new extreme changes.
@@ -233,13 +241,18 @@ func (c *chunk) encode(kind rowKind, changes bool) (value []byte, _ rowKind) {
 			return value, peaksRow
 		}
 	}
-	c.log.needs, c.log.unsure = 0, true
+	closed := c.log.closed
+	c.log.needs, c.log.unsure, c.log.closed = 0, true, false
 	if kind <= deltaRow {
-		if value = c.appendDelta(nil); len(value) < min(c.bytes, rowMax) {
-			c.log.extended = true
+		value = c.appendDelta(nil)
+		// A checkpoint costs all series, so it waits until the deltas would have cost as much by the end of this minute.
+		checkpointDue := closed && c.log.deltaBytes+len(value)*minuteMs/writeEvery >= c.bytes
+		if len(value) < min(c.bytes, rowMax) && !checkpointDue {
+			c.log.extended, c.log.deltaBytes = true, c.log.deltaBytes+len(value)
 			return value, deltaRow
 		}
 	}
+	c.log.deltaBytes = 0
 	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16), changes)
 	c.bytes = len(value)
 	return value, checkpointRow

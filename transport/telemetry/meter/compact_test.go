@@ -139,9 +139,9 @@ func TestParsePeriod(t *testing.T) {
 		{"", "2026-01-15T08:05Z", "", "start: needs usage by minute from 2026-01-15:08:05, which is kept for only 7 days (meter.minutes); use a whole hour"},
 		{"", "2025-01-01", "2025-01-03T05:00Z", "end: needs usage by hour"},
 	} {
-		p, bad := ParsePeriod(c.month, c.start, c.end, now)
+		p, bad := ParsePeriod(c.month, c.start, c.end, time.UTC, now)
 		if bad == nil {
-			bad = p.Check(DefaultRetention, now)
+			bad = p.Check(DefaultRetention, Watermark{}, now)
 		}
 		got := Minute.ID(p.FromMs) + " " + Minute.ID(p.ToMs)
 		if bad != nil {

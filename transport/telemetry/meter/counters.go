@@ -54,21 +54,23 @@ func (c *Counters) sub(o *Counters) {
 	}
 }
 
-// append writes the number of counters that are not zero, then each with its number.
-// The values of extra follow as counters from firstExtra on. All numbers but the values are below 128, and so take one byte.
-func (c *Counters) append(dst []byte, extra ...uint64) []byte {
-	count := len(dst)
-	dst = append(dst, 0)
-	for i, v := range c {
-		if v != 0 {
-			dst = binary.AppendUvarint(append(dst, byte(i)), v)
-			dst[count]++
+// append writes the number of counters that are not zero, then each with its number. The values of extra follow as counters from
+// firstExtra on. The caller appends the given number of further counters. All counter numbers are below 128, and so take one byte.
+func (c *Counters) append(dst []byte, further int, extra ...uint64) []byte {
+	lists := [...][]uint64{c[:], extra}
+	for _, list := range lists {
+		for _, v := range list {
+			if v != 0 {
+				further++
+			}
 		}
 	}
-	for i, v := range extra {
-		if v != 0 {
-			dst = binary.AppendUvarint(append(dst, byte(firstExtra+i)), v)
-			dst[count]++
+	dst = binary.AppendUvarint(dst, uint64(further))
+	for n, list := range lists {
+		for i, v := range list {
+			if v != 0 {
+				dst = binary.AppendUvarint(append(dst, byte(n*firstExtra+i)), v)
+			}
 		}
 	}
 	return dst
@@ -82,6 +84,11 @@ func (c *Counters) Messages() uint64 {
 	return c[InboundRealtime] + c[InboundREST] + c[OutboundRealtime]
 }
 
+// Flow returns the messages published and those delivered.
+func (c *Counters) Flow() (in, out uint64) {
+	return c[InboundRealtime] + c[InboundREST], c[OutboundRealtime]
+}
+
 // Bytes is the size of the messages published plus those delivered.
 func (c *Counters) Bytes() uint64 {
 	return c[InboundRealtimeBytes] + c[InboundRESTBytes] + c[OutboundRealtimeBytes]
@@ -90,9 +97,12 @@ func (c *Counters) Bytes() uint64 {
 var errBad = errors.New("meter: the data is truncated or has an unknown format")
 
 // reader adds the field types of the meter.
-type reader struct{ wire.Reader }
+type reader struct {
+	wire.Reader
+	attached [numAttachments][]byte
+}
 
-func newReader(b []byte) reader { return reader{wire.Reader{Rest: b}} }
+func newReader(b []byte) reader { return reader{Reader: wire.Reader{Rest: b}} }
 
 func (r *reader) int() int64 { return int64(r.Uvarint()) }
 
@@ -125,10 +135,15 @@ func (r *reader) err() error {
 
 // counters skips those that this version does not know. It stores the values from firstExtra on in extra.
 func (r *reader) counters(extra ...uint64) (c Counters) {
+	for kind := range r.attached {
+		r.attached[kind] = r.attached[kind][:0]
+	}
 	for range r.count(2) {
 		i, v := r.Uvarint(), r.Uvarint()
 		if i < uint64(numCounters) {
 			c[i] = v
+		} else if kind := i - firstAttachment; kind < uint64(numAttachments) {
+			r.addPiece(attachment(kind), v)
 		} else if i -= firstExtra; i < uint64(len(extra)) {
 			extra[i] = v
 		}

@@ -8,6 +8,16 @@
 // a dead boot held is out once its death is known; a counter's increase counts exactly once, whoever leads. Gauges are
 // absolute and counters run on for the life of a boot, so no lost or repeated report makes a difference.
 //
+// The parts that billing depends on each have a file:
+//
+//   - baselines.go: an account counts each increase of its apps once, also through moves and changes of the leader.
+//   - shares.go: the usage of an app that has moved, by account.
+//   - final.go: the [Watermark], before which no figure changes.
+//   - composition.go: what a peak consisted of.
+//   - dormant.go: idle customers cost nothing per sample.
+//
+// Package attribution records who owned each app and which plan applied, and package usage combines that with these figures.
+//
 // The peak is that of samples one second apart: what opens and closes between two of them is not seen.
 //
 // Nothing here is safe for concurrent use, except an [Archive].

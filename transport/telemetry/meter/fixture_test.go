@@ -24,6 +24,11 @@ func (s *shelf) Rows(table string) (list []Stored, version uint64) {
 	return list, s.version
 }
 
+func (s *shelf) Scan(table, prefix, after string) []Stored {
+	rows, _ := s.Rows(table)
+	return slices.DeleteFunc(rows, func(row Stored) bool { return !strings.HasPrefix(row.Key, prefix) || row.Key <= after })
+}
+
 func (s *shelf) put(t *testing.T, a *Archive, text string) {
 	t.Helper()
 	minutes, err := ParseFixtures([]byte(text))

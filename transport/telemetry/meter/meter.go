@@ -60,8 +60,9 @@ func AccountSeries(account string) string { return "t/" + account }
 // is never looked at: of two rows for one interval that of the later term counts. So it does not matter which of its writes
 // a leader saw through, and each counter's increase is in the rows exactly once.
 type Meter struct {
-	// Incarnations may be set before the first sample.
+	// Incarnations and Recorded may be set before the first sample. If Recorded returns false, the app has its current account.
 	Incarnations Incarnations
+	Recorded     func(app string) (Assignment, bool)
 
 	term      uint64
 	retention Retention
@@ -73,6 +74,18 @@ type Meter struct {
 	old       []string // keys of rows of TableState that others replace, until all of these were written
 	packer    packer
 	changes   bool // see WriteChanges
+	quarters  bool // see WriteQuarters
+
+	awake   []*series                      // those that are not dormant
+	due     map[int64]map[*series]struct{} // dormant series by series.dueMs
+	moving  []*series                      // those with series.movedFrom
+	debts   map[baselineKey]*debt
+	orphans map[interval]struct{}
+	regions map[string]struct{}
+	finalMs int64 // see SetWatermark
+
+	bootSeenMs           map[string]int64 // when each boot that has a baseline was last alive
+	forgotMs, sweptMonth int64
 }
 
 type chunk struct {
@@ -84,6 +97,8 @@ type chunk struct {
 	wroteMs int64 // when its checkpoint or delta was written
 	log     chunkLog
 	tick    uint64 // counts changes
+
+	requiredTick, committedTick uint64 // see require
 }
 
 // Resume goes on with what former leaders left in TableState. account says whose an app is; it may say something else each
@@ -94,7 +109,8 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 		return nil, err
 	}
 	m := &Meter{term: term, retention: retention, account: account, chunks: newChunks(state.chunks(), len(rows) > 0)}
-	m.sampler.apps = map[string]*appLink{}
+	m.sampler.apps, m.due = map[string]*appLink{}, map[int64]map[*series]struct{}{}
+	m.regions, m.bootSeenMs = map[string]struct{}{}, map[string]int64{}
 	for _, row := range rows {
 		if p, _ := parsePart(row.Key); p.term < term || p.term == term && p.of != len(m.chunks) {
 			m.old = append(m.old, row.Key)
@@ -107,7 +123,10 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 		}
 		for name, s := range list {
 			if newest, _ := state.newest(name); newest == p {
-				m.keep(name, s)
+				m.adopt(name, s)
+				for _, b := range s.boots {
+					m.bootSeenMs[b.id] = max(m.bootSeenMs[b.id], b.seenMs)
+				}
 			}
 		}
 	}
@@ -123,12 +142,26 @@ func newChunks(n int, foreign bool) []chunk {
 	return list
 }
 
-func (m *Meter) chunk(name string) *chunk { return &m.chunks[hashed(name, len(m.chunks))] }
+func (m *Meter) chunk(name string) *chunk { return &m.chunks[hashed(placement(name), len(m.chunks))] }
+
+// allSeries yields every series. Its cost depends on all customers, so it must not be used in every sample.
+func (m *Meter) allSeries(yield func(*series) bool) {
+	for i := range m.chunks {
+		for _, s := range m.chunks[i].series {
+			if !yield(s) {
+				return
+			}
+		}
+	}
+}
 
 // keep adds a series to its chunk.
 func (m *Meter) keep(name string, s *series) {
 	s.name, s.chunk = name, m.chunk(name)
 	s.chunk.series[name] = s
+	if region, _, ok := SplitRegionSeries(name); ok {
+		m.regions[region] = struct{}{}
+	}
 	if log := &s.chunk.log; len(log.order) > 0 {
 		log.order = append(log.order, s)
 	}
@@ -207,11 +240,24 @@ func (m *Meter) ended(name string, d *closed) {
 	if d.unit == Minute && strings.HasPrefix(name, AppSeries("")) {
 		m.minutes = append(m.minutes, Entry{Series: name, Unit: Minute, StartMs: d.start, Row: d.row})
 	}
-	if m.packer.take(name, d) {
+	if !d.quarter {
+		m.queue(interval{name, packed{d.unit, d.start}}, &d.row)
+	} else if m.quarters {
+		m.queue(interval{quarterPrefix + name, packed{d.unit, d.start}}, &d.row)
+	}
+}
+
+// WriteQuarters sets whether the meter stores quarter hours.
+func (m *Meter) WriteQuarters(on bool) { m.quarters = on }
+
+// queue adds the row of an interval to the next batch.
+func (m *Meter) queue(i interval, row *Row) {
+	delete(m.orphans, i)
+	if m.packer.take(i, row) {
 		return
 	}
 	m.pending = append(m.pending, Put{
-		Table: TableRows, Key: rowKey(d.unit, name, d.start, m.term), Value: d.row.append(nil), ExpireMs: m.expiry(d.unit, d.start),
+		Table: TableRows, Key: rowKey(i.unit, i.series, i.start, m.term), Value: row.append(nil), ExpireMs: m.expiry(i.unit, i.start),
 	})
 }
 
@@ -265,6 +311,10 @@ func (m *Meter) Due(nowMs int64, all bool) *Batch {
 			continue
 		}
 		value, kind := c.encode(kind, m.changes)
+		if len(value) > rowMax && len(m.chunks) >= chunksMax {
+			c.dropCompositions()
+			value, kind = c.encode(checkpointRow, m.changes)
+		}
 		b.Crowded = b.Crowded || c.bytes > rowMax*3/4
 		if len(value) > rowMax {
 			b.Left += len(c.series)
@@ -277,6 +327,16 @@ func (m *Meter) Due(nowMs int64, all bool) *Batch {
 		b.Deletes = m.old
 	}
 	return b
+}
+
+// dropCompositions makes room in a chunk that cannot be split any further. The figures matter more than their explanations.
+func (c *chunk) dropCompositions() {
+	for _, s := range c.series {
+		for u := range s.now {
+			s.now[u].composition = ""
+		}
+		s.quarter.composition = ""
+	}
 }
 
 // foreign says whether older rows have the last word on some series.
@@ -295,7 +355,7 @@ func (m *Meter) Wrote(b *Batch) {
 	for i, w := range b.chunks {
 		c := &m.chunks[i]
 		if w.kind != peaksRow {
-			c.wroteMs, c.foreign, c.log.unsure = b.nowMs, false, false
+			c.wroteMs, c.foreign, c.log.unsure, c.committedTick = b.nowMs, false, false, w.tick
 		}
 		if c.tick == w.tick { // else there may be more in what was sampled meanwhile
 			c.changed, c.urgent = w.kind == peaksRow, false

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,6 +26,16 @@ func (l *tableLog) Rows(table string) (rows []Stored, version uint64) {
 		rows = append(rows, Stored{key, l.tables[table][key].Value})
 	}
 	return rows, l.version
+}
+
+func (l *tableLog) Scan(table, prefix, after string) (rows []Stored) {
+	for key, p := range l.tables[table] {
+		if strings.HasPrefix(key, prefix) && key > after {
+			rows = append(rows, Stored{key, p.Value})
+		}
+	}
+	slices.SortFunc(rows, func(a, b Stored) int { return strings.Compare(a.Key, b.Key) })
+	return rows
 }
 
 func (l *tableLog) Version(string) uint64 { return l.version }

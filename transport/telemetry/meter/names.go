@@ -32,16 +32,15 @@ func (a *Archive) SeriesOf(p Period) ([]string, error) {
 func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if err := a.refresh(); err != nil {
+	if err := a.refreshState(); err != nil {
 		return nil, err
 	}
-	for group, months := range a.groups {
-		if name, ok := strings.CutPrefix(group, rowGroup(Month, "")); ok {
-			for _, month := range months {
-				yield(record{[]byte(name), month})
-			}
+	for _, row := range a.log.Scan(TableRows, rowGroup(Month, ""), "") {
+		if group, start, term, ok := parseRowKey(row.Key); ok && term != fixtureTerm {
+			yield(record{[]byte(strings.TrimPrefix(group, rowGroup(Month, ""))), past{start, term, row.Value}})
 		}
 	}
+	a.refreshIndexes()
 	for _, pack := range a.packs[Month] {
 		if err := eachPacked(pack, yield); err != nil {
 			return nil, err

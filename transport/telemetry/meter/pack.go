@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -36,15 +37,14 @@ func (m *Meter) Pack(on bool) { m.packer.on = on }
 func (m *Meter) PackAll() { m.packer.all = true }
 
 // take keeps an interval for pack, if it belongs into one.
-func (k *packer) take(name string, d *closed) bool {
-	if !k.on || d.unit > Hour && !k.all {
+func (k *packer) take(i interval, row *Row) bool {
+	if !k.on || i.unit > Hour && !k.all {
 		return false
 	}
 	if k.ends == nil {
 		k.ends = map[packed][]string{}
 	}
-	at := packed{d.unit, d.start}
-	k.ends[at] = append(k.ends[at], name, string(d.row.append(nil)))
+	k.ends[i.packed] = append(k.ends[i.packed], i.series, string(row.append(make([]byte, 0, 256))))
 	return true
 }
 
@@ -89,17 +89,19 @@ func packKey(at packed, term, made uint64) string {
 }
 
 func parsePackKey(key string) (u Unit, p past, ok bool) {
-	fields := strings.Split(key, "/")
-	if len(fields) != 4 {
+	unit, rest, _ := strings.Cut(key, "/")
+	startText, rest, _ := strings.Cut(rest, "/")
+	term, serial, complete := strings.Cut(rest, "/")
+	if !complete || len(unit) != 1 || strings.Contains(serial, "/") {
 		return 0, p, false
 	}
-	letter := strings.Index(string(unitLetters[:]), fields[0])
-	start, err := strconv.ParseInt(fields[1], 10, 64)
+	letter := bytes.IndexByte(unitLetters[:], unit[0])
+	start, err := strconv.ParseInt(startText, 10, 64)
 	if err == nil {
-		p.term, err = strconv.ParseUint(fields[2], 16, 64)
+		p.term, err = strconv.ParseUint(term, 16, 64)
 	}
 	p.start = start
-	return Unit(letter), p, err == nil && letter >= 0 && len(fields[0]) == 1
+	return Unit(letter), p, err == nil && letter >= 0
 }
 
 // packHas says whether a series would be in a pack, if it was active then.

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -16,7 +17,8 @@ var periodForms = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T1
 
 // ParsePeriod reads a month, or a start and an end. Without any of them, the period is the month of nowMs. A bound that names an
 // interval, such as a day, includes all of it. A bound that names an instant is rounded down to the minute, and such an end is excluded.
-func ParsePeriod(month, start, end string, nowMs int64) (p Period, bad *BadParam) {
+// Bounds without an offset are in the given zone.
+func ParsePeriod(month, start, end string, zone *time.Location, nowMs int64) (p Period, bad *BadParam) {
 	month, start, end = strings.TrimSpace(month), strings.TrimSpace(start), strings.TrimSpace(end)
 	switch {
 	case month != "" && start+end != "":
@@ -26,18 +28,19 @@ func ParsePeriod(month, start, end string, nowMs int64) (p Period, bad *BadParam
 		if err != nil {
 			return p, &BadParam{"month", fmt.Sprintf("%.40q is not a month; write it like 2026-01", month)}
 		}
-		return Period{t.UnixMilli(), Month.End(t.UnixMilli())}, nil
+		return Month.inZone(t.UnixMilli(), zone), nil
 	case start == "" && end != "":
 		return p, &BadParam{"start", "is required with end"}
 	}
-	p = Period{Month.Start(nowMs), Month.End(Month.Start(nowMs))}
+	_, offset := time.UnixMilli(nowMs).In(zone).Zone()
+	p = Month.inZone(Month.Start(nowMs+int64(offset)*1000), zone)
 	if start != "" {
-		if p.FromMs, _, bad = parseBound("start", start); bad != nil {
+		if p.FromMs, _, bad = parseBound("start", start, zone); bad != nil {
 			return p, bad
 		}
 	}
 	if end != "" {
-		if _, p.ToMs, bad = parseBound("end", end); bad != nil {
+		if _, p.ToMs, bad = parseBound("end", end, zone); bad != nil {
 			return p, bad
 		}
 	}
@@ -47,31 +50,54 @@ func ParsePeriod(month, start, end string, nowMs int64) (p Period, bad *BadParam
 	return p, nil
 }
 
-func parseBound(field, text string) (fromMs, toMs int64, bad *BadParam) {
+// inZone returns the interval that has the same date and time in a zone as the one at start has in UTC.
+func (u Unit) inZone(start int64, zone *time.Location) Period {
+	return Period{fromWallClock(start, zone), fromWallClock(u.End(start), zone)}
+}
+
+// fromWallClock returns the minute at which the clocks of a zone show a time. If they skip that time, it is when they do so.
+func fromWallClock(wallMs int64, zone *time.Location) int64 {
+	wall := time.UnixMilli(wallMs).UTC()
+	t := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), 0, 0, zone)
+	_, offset := t.Zone()
+	switch began, ends := t.ZoneBounds(); cmp.Compare(t.Unix()+int64(offset), wall.Unix()) {
+	case -1:
+		t = ends
+	case 1:
+		t = began
+	}
+	return Minute.Start(t.UnixMilli())
+}
+
+func parseBound(field, text string, zone *time.Location) (fromMs, toMs int64, bad *BadParam) {
 	for _, form := range periodForms {
-		if t, err := time.Parse(form, strings.ToUpper(text)); err == nil {
+		if t, err := time.ParseInLocation(form, strings.ToUpper(text), zone); err == nil {
 			return Minute.Start(t.UnixMilli()), Minute.Start(t.UnixMilli()), nil
 		}
 	}
-	first, last, err := ParseTime(text)
+	for u, form := range unitForms {
+		if t, err := time.Parse(form, text); err == nil {
+			p := Unit(u).inZone(t.UnixMilli(), zone)
+			return p.FromMs, p.ToMs, nil
+		}
+	}
+	ms, _, err := ParseTime(text)
 	// A number of fewer digits is a year or a time in seconds. It would be read as a moment in 1970.
-	if err != nil || first == last && len(text) < 12 {
+	if err != nil || len(text) < 12 {
 		return 0, 0, &BadParam{field, fmt.Sprintf("%.40q is not a time; write it like 2026-01, 2026-01-31 or 2026-01-31T12:00Z", text)}
 	}
-	if first != last {
-		last++
-	}
-	return Minute.Start(first), Minute.Start(last), nil
+	return Minute.Start(ms), Minute.Start(ms), nil
 }
 
 // span is a run of consecutive intervals of one unit.
 type span struct {
-	unit Unit
+	unit     Unit
+	quarters bool // they are quarter hours, and unit is Hour
 	Period
 }
 
-// spans covers the period with the fewest intervals.
-func (p Period) spans(nowMs int64) (list []span) {
+// spans covers the period with the fewest intervals. quarters is the time for which quarter hours are available.
+func (p Period) spans(nowMs int64, quarters Period) (list []span) {
 	if p.ToMs > nowMs {
 		p.ToMs = Month.End(Month.Start(nowMs)) // nothing follows the present, so the coarsest running intervals are enough
 	}
@@ -80,58 +106,75 @@ func (p Period) spans(nowMs int64) (list []span) {
 		for u > Minute && (u.Start(at) != at || u.End(at) > p.ToMs) {
 			u--
 		}
-		if n := len(list); n > 0 && list[n-1].unit == u {
-			list[n-1].ToMs = u.End(at)
-		} else {
-			list = append(list, span{u, Period{at, u.End(at)}})
+		next := span{unit: u, Period: Period{at, u.End(at)}}
+		if u == Minute && at%quarterMs == 0 && at >= quarters.FromMs && at+quarterMs <= min(p.ToMs, quarters.ToMs) {
+			next = span{Hour, true, Period{at, at + quarterMs}}
 		}
-		at = u.End(at)
+		if n := len(list); n > 0 && list[n-1].unit == next.unit && list[n-1].quarters == next.quarters {
+			list[n-1].ToMs = next.ToMs
+		} else {
+			list = append(list, next)
+		}
+		at = next.ToMs
 	}
 	return list
 }
 
 // Check returns an error if the period needs intervals that have expired, so that its totals would be too low.
-func (p Period) Check(retention Retention, nowMs int64) *BadParam {
-	for _, s := range p.spans(nowMs) {
+func (p Period) Check(retention Retention, w Watermark, nowMs int64) *BadParam {
+	for _, s := range p.spans(nowMs, w.Quarters()) {
 		if s.unit == Month || s.FromMs+retention[s.unit].Milliseconds() > nowMs {
 			continue
 		}
-		field := "end"
+		field, remedy := "end", fmt.Sprintf("use a whole %s in UTC", s.unit+1)
 		if s.FromMs == p.FromMs && (s.unit+1).Start(s.FromMs) != s.FromMs {
 			field = "start"
 		}
-		return &BadParam{field, fmt.Sprintf("needs usage by %s from %s, which is kept for only %.3g days (meter.%[1]ss); use a whole %[4]s in UTC",
-			s.unit, s.unit.ID(s.FromMs), retention[s.unit].Hours()/24, s.unit+1)}
+		if s.unit == Minute && w.Exact(s.Period) {
+			remedy = "use a multiple of 15 minutes"
+		}
+		return &BadParam{field, fmt.Sprintf("needs usage by %s from %s, which is kept for only %.3g days (meter.%[1]ss); %[4]s",
+			s.unit, s.unit.ID(s.FromMs), retention[s.unit].Hours()/24, remedy)}
 	}
 	return nil
 }
 
-// Sums returns the usage of each series in a period.
+// Sums returns the measured usage of each series in a period.
 func (a *Archive) Sums(series []string, p Period, nowMs int64) (map[string]*Row, error) {
-	totals, cache := make(map[string]*Row, len(series)), blockCache{}
+	totals := make(map[string]*Row, len(series))
 	for _, name := range series {
 		totals[name] = new(Row)
 	}
-	for _, s := range p.spans(nowMs) {
+	return totals, a.eachEntry(series, p, nowMs, func(name string, e *Entry) { totals[name].Merge(&e.Row) })
+}
+
+// eachEntry calls yield for the active intervals that cover a period.
+func (a *Archive) eachEntry(series []string, p Period, nowMs int64, yield func(name string, e *Entry)) error {
+	cache := blockCache{}
+	for _, s := range p.spans(nowMs, a.Watermark().Quarters()) {
 		// One window at a time, so that its blocks fit into the cache.
 		for from := s.FromMs; from < s.ToMs; {
 			to := min(s.ToMs, from-from%windowMs[s.unit]+windowMs[s.unit])
 			for _, name := range series {
-				entries, _, err := a.find(Query{Series: name, Unit: s.unit, FromMs: from, ToMs: to - 1, Forwards: true, Limit: math.MaxInt}, cache)
+				q := Query{Series: name, Unit: s.unit, FromMs: from, ToMs: to - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
+				if s.quarters {
+					q.Series = quarterPrefix + name
+				}
+				entries, _, err := a.find(q, cache)
 				if err != nil {
-					return nil, err
+					return err
 				}
 				for i := range entries {
 					if err := a.locatePeaks(&entries[i], cache); err != nil {
-						return nil, err
+						return err
 					}
-					totals[name].Merge(&entries[i].Row)
+					yield(name, &entries[i])
 				}
 			}
 			from = to
 		}
 	}
-	return totals, nil
+	return nil
 }
 
 // locatePeaks fills in the times of peaks that a released version measured. Each is the start of the finest interval that is still
@@ -147,7 +190,7 @@ func (a *Archive) locatePeaks(e *Entry, cache blockCache) error {
 		}
 		unit, start := e.Unit, e.StartMs
 		for ; unit > Minute; unit-- {
-			q := Query{Series: e.Series, Unit: unit - 1, FromMs: start, ToMs: unit.End(start) - 1, Forwards: true, Limit: math.MaxInt}
+			q := Query{Series: e.Series, Unit: unit - 1, FromMs: start, ToMs: unit.End(start) - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
 			finer, _, err := a.find(q, cache)
 			if err != nil {
 				return err

@@ -46,7 +46,7 @@ func (m *Meter) collectRegions(b *Board) {
 	}
 	for k, n := range connections {
 		// A new series starts at the total's last sample and waits for late nodes if the total does, so that the regions add up to it.
-		s := m.series(k.total.atMs, RegionSeries(k.region, k.total.name))
+		s := m.seriesFrom(k.total.atMs, RegionSeries(k.region, k.total.name))
 		s.fresh = s.fresh && k.total.fresh
 		s.regional = n
 	}

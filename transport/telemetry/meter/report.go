@@ -5,12 +5,15 @@ import (
 	"slices"
 )
 
-// Report is what one boot of a node says each second. It is whole: what is not in it is zero.
+// Report is what one boot of a node says each second. An app that is not in it has nothing open on that boot, and its counters there have
+// not changed since they became final.
 type Report struct {
 	N          uint64 // goes up with each report of a boot
 	Layout     uint64 // epoch that the layout began with which the partitions are of
 	Partitions []Partition
 	Apps       []App
+	// OmittedIn and OmittedOut are the messages of the apps that Apps omits, so that the totals of the boot never decrease.
+	OmittedIn, OmittedOut uint64
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -18,6 +21,8 @@ type Partition struct {
 	Part  uint32
 	Epoch uint64
 	Open  map[string]int64 // channels by app
+	// Prefixes breaks Open down; see AddApp. Only the leader decodes it, at a peak.
+	Prefixes []byte
 }
 
 // App is what a boot holds of an app, and what it did for it since it started.
@@ -27,11 +32,26 @@ type App struct {
 	Counters    Counters
 }
 
-const reportVersion = 2 // 1 did not name the layout
+// The formats of a report. Version 1 did not name the layout.
+const (
+	releasedReportVersion = 2
+	reportVersion         = 3 // appends the omitted messages and the prefixes
+)
 
 // Append writes the report.
 func (r *Report) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(dst, reportVersion)
+	dst = binary.AppendUvarint(binary.AppendUvarint(r.append(dst, reportVersion), r.OmittedIn), r.OmittedOut)
+	for _, p := range r.Partitions {
+		dst = append(binary.AppendUvarint(dst, uint64(len(p.Prefixes))), p.Prefixes...)
+	}
+	return dst
+}
+
+// AppendReleased writes the report for a node below feature level 6.
+func (r *Report) AppendReleased(dst []byte) []byte { return r.append(dst, releasedReportVersion) }
+
+func (r *Report) append(dst []byte, version uint64) []byte {
+	dst = binary.AppendUvarint(dst, version)
 	dst = binary.AppendUvarint(dst, r.N)
 	dst = binary.AppendUvarint(dst, r.Layout)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Partitions)))
@@ -47,7 +67,7 @@ func (r *Report) Append(dst []byte) []byte {
 	for i := range r.Apps {
 		a := &r.Apps[i]
 		dst = binary.AppendUvarint(appendString(dst, a.ID), uint64(max(a.Connections, 0)))
-		dst = a.Counters.append(dst)
+		dst = a.Counters.append(dst, 0)
 	}
 	return dst
 }
@@ -60,7 +80,10 @@ func DecodeReport(b []byte) (*Report, error) {
 		n := len(d.bytes())
 		return text[len(b)-len(d.Rest)-n:][:n]
 	}
-	d.version(reportVersion)
+	version := d.Uvarint()
+	if version != reportVersion && version != releasedReportVersion {
+		return nil, errBad
+	}
 	r := &Report{N: d.Uvarint(), Layout: d.Uvarint()}
 	for range d.count(3) {
 		p := Partition{Part: uint32(d.Uvarint()), Epoch: d.Uvarint()}
@@ -77,6 +100,13 @@ func DecodeReport(b []byte) (*Report, error) {
 	r.Apps = slices.Grow(r.Apps, apps)
 	for range apps {
 		r.Apps = append(r.Apps, App{ID: name(), Connections: d.int(), Counters: d.counters()})
+	}
+	if version == reportVersion {
+		r.OmittedIn, r.OmittedOut = d.Uvarint(), d.Uvarint()
+		d.Rest = slices.Clone(d.Rest) // all prefixes share this copy
+		for i := range r.Partitions {
+			r.Partitions[i].Prefixes = d.bytes()
+		}
 	}
 	return r, d.end()
 }

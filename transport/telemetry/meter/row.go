@@ -13,7 +13,8 @@ type Row struct {
 	// released version measured it.
 	ChannelsPeakAt, ConnectionsPeakAt int64
 
-	details *fixtureDetails // nil in measured rows; never written to
+	composition string          // encoded; see Composition
+	details     *fixtureDetails // nil in measured rows; never written to
 }
 
 // Gauge is what became of a number that goes up and down.
@@ -38,7 +39,7 @@ func (r *Row) Active() bool {
 // sample adds the gauges seen at atMs, which stand for a period of ms.
 func (r *Row) sample(v Now, ms, atMs int64) {
 	if v.Channels > r.Channels.Peak {
-		r.ChannelsPeakAt = atMs / 1000
+		r.ChannelsPeakAt, r.composition = atMs/1000, ""
 	}
 	if v.Connections > r.Connections.Peak {
 		r.ConnectionsPeakAt = atMs / 1000
@@ -60,7 +61,7 @@ func (r *Row) Merge(o *Row) {
 		r.details = o.details.merged(r.details)
 	}
 	if o.Channels.Peak > r.Channels.Peak || o.Channels.Peak == r.Channels.Peak && o.ChannelsPeakAt < r.ChannelsPeakAt {
-		r.ChannelsPeakAt = o.ChannelsPeakAt
+		r.ChannelsPeakAt, r.composition = o.ChannelsPeakAt, o.composition
 	}
 	if o.Connections.Peak > r.Connections.Peak || o.Connections.Peak == r.Connections.Peak && o.ConnectionsPeakAt < r.ConnectionsPeakAt {
 		r.ConnectionsPeakAt = o.ConnectionsPeakAt
@@ -85,16 +86,21 @@ func (g *Gauge) beyond(v int64) bool { return v < g.Min || v > g.Peak }
 const rowVersion = 1
 
 // append writes samples, ms, then min, peak and area of each gauge, then the counters.
-func (r *Row) append(dst []byte) []byte {
+func (r *Row) append(dst []byte) []byte { return r.appendWith(dst, nil) }
+
+// appendWith is append with a seriesAttachment.
+func (r *Row) appendWith(dst, attached []byte) []byte {
 	for _, v := range [...]int64{
 		rowVersion, r.Samples, r.Ms, r.Channels.Min, r.Channels.Peak, r.Channels.Area, r.Connections.Min, r.Connections.Peak, r.Connections.Area,
 	} {
 		dst = binary.AppendUvarint(dst, uint64(v))
 	}
+	extra := append(make([]uint64, 0, 2+numDetails), uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt))
 	if r.details != nil {
-		return r.Counters.append(dst, append([]uint64{uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt)}, r.details[:]...)...)
+		extra = append(extra, r.details[:]...)
 	}
-	return r.Counters.append(dst, uint64(r.ChannelsPeakAt), uint64(r.ConnectionsPeakAt))
+	dst = r.Counters.append(dst, pieces(len(r.composition))+pieces(len(attached)), extra...)
+	return appendAttachment(appendAttachment(dst, compositionAttachment, r.composition), seriesAttachment, attached)
 }
 
 func (r *reader) row() (w Row) {
@@ -107,6 +113,7 @@ func (r *reader) row() (w Row) {
 	var extra [2 + numDetails]uint64
 	w.Counters = r.counters(extra[:]...)
 	w.ChannelsPeakAt, w.ConnectionsPeakAt = int64(extra[0]), int64(extra[1])
+	w.composition = string(r.attachment(compositionAttachment))
 	if details := fixtureDetails(extra[2:]); details != (fixtureDetails{}) {
 		w.details = new(details)
 	}

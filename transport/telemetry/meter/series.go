@@ -15,14 +15,15 @@ const (
 
 // series is what is kept of one app or one account.
 type series struct {
-	// These seven fields are the Meter's and are not stored.
+	// The fields up to regional are the Meter's and are not stored.
 	name  string
 	chunk *chunk   // nil once the series is dropped
 	apps  *appLink // during a sample: the app, or the first app of the account
 	round uint64   // of the last sample
 	fresh bool     // created for the sample in progress
 
-	log seriesLog
+	log   seriesLog
+	dueMs int64 // when an active interval of a dormant series ends; 0 if it has none
 
 	regional int64 // during a sample: the connections of a regional series
 
@@ -30,6 +31,13 @@ type series struct {
 	atMs  int64         // of the last sample
 	last  Now           // then
 	now   [numUnits]Row // of the running interval of each unit, without that of the finer units
+
+	// Released versions do not keep these.
+	quarter   Row    // the closed minutes of the running quarter hour
+	account   string // the series whose baselines include this app's, or ownAccount
+	movedFrom string // the previous account of a move in which this series takes part, until that move is committed
+	shared    bool   // the app has shares
+	dormant   bool
 }
 
 type sum struct {
@@ -49,10 +57,20 @@ func newSeries(nowMs int64) *series {
 
 // closed is an interval that is over.
 type closed struct {
-	unit  Unit
-	start int64
-	row   Row
+	unit    Unit
+	start   int64
+	row     Row
+	quarter bool // it is a quarter of an hour
 }
+
+// Quarter hours make a month available in time zones such as India's after its minutes have expired. They are stored as hours of a separate
+// series, whose name has quarterPrefix.
+const (
+	quarterMs     = 15 * minuteMs
+	quarterPrefix = "q/"
+)
+
+func quarterStart(ms int64) int64 { return ms - ms%quarterMs }
 
 // pass moves on to a moment and gives what was completed on the way, finest first.
 func (s *series) pass(nowMs int64, done []closed) []closed {
@@ -64,6 +82,17 @@ func (s *series) pass(nowMs int64, done []closed) []closed {
 	if nowMs-s.atMs <= gapMax && s.now[Minute].Samples > 0 {
 		s.now[Minute].sample(s.last, end-s.atMs, s.atMs)
 	}
+	done = s.closeIntervals(nowMs, done)
+	if nowMs-s.atMs <= gapMax {
+		s.atMs = end
+	} else {
+		s.atMs = nowMs
+	}
+	return done
+}
+
+// closeIntervals appends the running intervals that end by nowMs, and merges each into the next coarser one.
+func (s *series) closeIntervals(nowMs int64, done []closed) []closed {
 	for u := Minute; u < numUnits; u++ {
 		start := u.Start(s.atMs)
 		if nowMs < u.End(start) {
@@ -74,15 +103,17 @@ func (s *series) pass(nowMs int64, done []closed) []closed {
 		if row.Samples == 0 {
 			continue
 		}
-		done = append(done, closed{u, start, row})
+		done = append(done, closed{unit: u, start: start, row: row})
 		if u < Month {
 			s.now[u+1].Merge(&row)
 		}
+		if u == Minute && row.Active() {
+			s.quarter.Merge(&row)
+		}
 	}
-	if nowMs-s.atMs <= gapMax {
-		s.atMs = end
-	} else {
-		s.atMs = nowMs
+	if start := quarterStart(s.atMs); nowMs >= start+quarterMs && s.quarter.Samples > 0 {
+		done = append(done, closed{unit: Hour, start: start, row: s.quarter, quarter: true})
+		s.quarter = Row{}
 	}
 	return done
 }
@@ -111,20 +142,23 @@ func (s *series) boot(id string, seenMs int64) *sum {
 	return &s.boots[len(s.boots)-1]
 }
 
-// count adds what a boot counted since it was looked at last.
-func (s *series) count(nowMs int64, id string, c *Counters) (grew bool) {
+// count adds what a boot counted since it was looked at last, and returns that increase.
+func (s *series) count(nowMs int64, id string, c *Counters) (increase Counters, grew bool) {
 	b := s.boot(id, nowMs)
 	b.seenMs = nowMs
 	for i, v := range c {
 		if v > b.counted[i] { // a counter that went back did not grow
-			s.now[Minute].Counters[i] += v - b.counted[i]
-			grew = true
+			increase[i], b.counted[i], grew = v-b.counted[i], v, true
+			s.now[Minute].Counters[i] += increase[i]
 		}
 	}
-	if grew {
-		b.counted = *c
-	}
-	return grew
+	return increase, grew
+}
+
+// add counts an increase of an app.
+func (s *series) add(increase *Counters) {
+	s.now[Minute].Counters.Add(increase)
+	s.touch(false, peaksRow)
 }
 
 // running is the interval of a unit that is not over.
@@ -157,14 +191,15 @@ func (s *series) append(dst []byte) []byte {
 	for _, v := range [...]int64{s.atMs, s.last.Channels, s.last.Connections} {
 		dst = binary.AppendUvarint(dst, uint64(v))
 	}
-	for u := range s.now {
+	for u := range Month {
 		dst = s.now[u].append(dst)
 	}
+	dst = s.now[Month].appendWith(dst, s.appendAttached(make([]byte, 0, 256)))
 	dst = binary.AppendUvarint(dst, uint64(len(s.boots)))
 	for i := range s.boots {
 		b := &s.boots[i]
 		dst = binary.AppendUvarint(appendString(dst, b.id), uint64(b.seenMs))
-		dst = b.counted.append(dst)
+		dst = b.counted.append(dst, 0)
 	}
 	return dst
 }
@@ -175,8 +210,48 @@ func (r *reader) series() *series {
 	for u := range s.now {
 		s.now[u] = r.row()
 	}
+	if attached := r.attachment(seriesAttachment); len(attached) > 0 && s.readAttached(attached) != nil {
+		r.Fail(errBad)
+	}
 	for range r.count(3) {
 		s.boots = append(s.boots, sum{id: unique.Make(r.Text()).Value(), seenMs: r.int(), counted: r.counters()})
 	}
 	return s
+}
+
+// The flags in a seriesAttachment.
+const (
+	flagShared = 1 << iota
+	flagDormant
+	flagQuarter
+)
+
+// appendAttached encodes the fields that released versions do not keep.
+func (s *series) appendAttached(dst []byte) []byte {
+	var flags byte
+	if s.shared {
+		flags |= flagShared
+	}
+	if s.dormant {
+		flags |= flagDormant
+	}
+	if s.quarter.Samples > 0 {
+		flags |= flagQuarter
+	}
+	dst = appendString(appendString(append(dst, flags), s.account), s.movedFrom)
+	if flags&flagQuarter != 0 {
+		dst = s.quarter.append(dst)
+	}
+	return dst
+}
+
+// readAttached is the inverse of appendAttached. It ignores what a later version may append.
+func (s *series) readAttached(b []byte) error {
+	r := newReader(b)
+	flags := r.Uvarint()
+	s.shared, s.dormant, s.account, s.movedFrom = flags&flagShared != 0, flags&flagDormant != 0, r.Text(), r.Text()
+	if flags&flagQuarter != 0 {
+		s.quarter = r.row()
+	}
+	return r.err()
 }

@@ -64,7 +64,7 @@ func TestTimes(t *testing.T) {
 
 // FuzzDecode reads reports and states of any bytes.
 func FuzzDecode(f *testing.F) {
-	r := Report{N: 3, Layout: 9, Partitions: []Partition{{1, 2, map[string]int64{"a": 4}}}, Apps: []App{{"a", 5, Counters{6}}}}
+	r := Report{N: 3, Layout: 9, Partitions: []Partition{{1, 2, map[string]int64{"a": 4}, []byte("\x01a\x04\x01\x01\x02p:\x04\x01")}}, Apps: []App{{"a", 5, Counters{6}}}}
 	f.Add(r.Append(nil))
 	s := newSeries(march.UnixMilli() + 5000)
 	s.count(1, "b", &Counters{7})
@@ -80,10 +80,16 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("%+v is read again as %+v, %v", r, again, err)
 			}
 		}
+		addPrefixes(map[string]*breakdown{"a": {byPrefix: map[string]*Part{}}}, b)
+		(&Row{composition: string(b)}).Composition()
+		DecodeWatermark(b)
 		chunkRows{checkpoint: b}.decode()
+		chunkRows{checkpoint: b}.find("a/x")
 		row := append(binary.LittleEndian.AppendUint64(nil, c.log.checkpoint), b...)
 		chunkRows{checkpoint: checkpoint, delta: row}.decode()
 		chunkRows{checkpoint: checkpoint, peaks: row}.decode()
+		chunkRows{checkpoint: checkpoint, delta: row}.find("a/x")
+		chunkRows{checkpoint: checkpoint, peaks: row}.find("a/x")
 	})
 }
 
@@ -104,7 +110,7 @@ func BenchmarkSecond(b *testing.B) {
 				for app := range apps {
 					open[fmt.Sprint(app)] = channels / apps / partitions
 				}
-				r.Partitions = append(r.Partitions, Partition{uint32(part), 1, open})
+				r.Partitions = append(r.Partitions, Partition{Part: uint32(part), Epoch: 1, Open: open})
 			}
 			for app := range apps {
 				r.Apps = append(r.Apps, App{fmt.Sprint(app), 1000, Counters{InboundRealtime: uint64(i)}})

@@ -37,13 +37,14 @@ func (p part) key() string {
 
 func parsePart(key string) (part, error) {
 	position, _, _ := strings.Cut(key, "+")
-	fields := append(strings.Split(position, "/"), strconv.FormatInt(chunksReleased, 16))
-	if len(fields) < 3 || len(fields) > 4 {
-		return part{}, fmt.Errorf("state %.40q: %w", key, errBad)
+	index, rest, _ := strings.Cut(position, "/")
+	termText, chunks, split := strings.Cut(rest, "/")
+	if !split {
+		chunks = "10" // chunksReleased
 	}
-	i, err := strconv.ParseUint(fields[0], 16, 16)
-	term, err2 := strconv.ParseUint(fields[1], 16, 64)
-	of, err3 := strconv.ParseUint(fields[2], 16, 16)
+	i, err := strconv.ParseUint(index, 16, 16)
+	term, err2 := strconv.ParseUint(termText, 16, 64)
+	of, err3 := strconv.ParseUint(chunks, 16, 16)
 	if cmp.Or(err, err2, err3) != nil || i >= of || of > chunksMax {
 		return part{}, fmt.Errorf("state %.40q: %w", key, errBad)
 	}
@@ -59,7 +60,7 @@ type states struct {
 
 // readStates leaves out terms after upTo.
 func readStates(rows []Stored, upTo uint64) (*states, error) {
-	s := &states{rows: map[part]chunkRows{}}
+	s := &states{rows: make(map[part]chunkRows, len(rows))}
 	for _, row := range rows {
 		p, err := parsePart(row.Key)
 		if err != nil {
@@ -98,7 +99,7 @@ func (s *states) chunks() int {
 // newest is the row that has the last word on a series.
 func (s *states) newest(name string) (part, bool) {
 	for _, era := range s.eras {
-		p := part{era.term, era.of, hashed(name, era.of)}
+		p := part{era.term, era.of, hashed(placement(name), era.of)}
 		if _, ok := s.rows[p]; ok {
 			return p, true
 		}

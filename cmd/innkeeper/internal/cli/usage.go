@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -16,13 +15,18 @@ import (
 
 type UsageCmd struct {
 	controlFlags
-	Month   string `placeholder:"YYYY-MM" help:"Calendar month, in UTC. Default: the current month."`
-	Start   string `placeholder:"TIME" aliases:"from" help:"Start of another period: a month, a day, or a time such as 2026-01-15T12:00Z."`
-	End     string `placeholder:"TIME" aliases:"to" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
-	Account string `placeholder:"ID" help:"Show only this account and its apps."`
-	App     string `placeholder:"ID" help:"Show only this app."`
-	CSV     bool   `name:"csv" help:"Print CSV for programs."`
-	XLSX    bool   `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
+	Month    string        `placeholder:"YYYY-MM" help:"Calendar month. Default: the current month."`
+	Start    string        `placeholder:"TIME" aliases:"from" help:"Start of another period: a month, a day, or a time such as 2026-01-15T12:00Z."`
+	End      string        `placeholder:"TIME" aliases:"to" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
+	Timezone string        `placeholder:"ZONE" help:"Time zone of the period, such as Asia/Kolkata or +05:30. Default: UTC."`
+	Account  string        `placeholder:"ID" help:"Show only this account and its apps."`
+	App      string        `placeholder:"ID" help:"Show only this app."`
+	Split    bool          `help:"Give an app that has moved one row for each of its accounts."`
+	Explain  bool          `help:"Show which channels made up each peak, and how to lower it."`
+	Final    bool          `help:"Wait until the period is final, so that its figures never change."`
+	Wait     time.Duration `default:"10m" placeholder:"DURATION" help:"How long --final waits. Default: ${default}."`
+	CSV      bool          `name:"csv" help:"Print CSV for programs."`
+	XLSX     bool          `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
 }
 
 func (UsageCmd) Help() string {
@@ -30,7 +34,8 @@ func (UsageCmd) Help() string {
 
 Examples:
   innkeeper usage
-  innkeeper usage --month 2026-01 --csv
+  innkeeper usage --explain --account acme
+  innkeeper usage --month 2026-01 --final --csv
   innkeeper usage --month 2026-01 --xlsx > usage.xlsx
   innkeeper usage --start 2026-01-15 --end 2026-02-14 --account acme`
 }
@@ -43,19 +48,12 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	if c.XLSX && terminal.IsTerminal(env.Stdout) {
 		return terminal.UsageError(errors.New("--xlsx writes a binary file; redirect it, as in: innkeeper usage --xlsx > usage.xlsx"))
 	}
-	query := url.Values{}
-	for name, value := range map[string]string{"month": c.Month, "start": c.Start, "end": c.End, "account": c.Account, "app": c.App} {
-		if value != "" {
-			query.Set(name, value)
-		}
+	if c.Explain && (c.CSV || c.XLSX) {
+		return terminal.UsageError(errors.New("--explain cannot be combined with --csv or --xlsx; --json includes the explanations"))
 	}
-	body, err := c.request(env, "GET", query, nil, "usage")
+	body, report, err := c.await(env)
 	if err != nil {
 		return err
-	}
-	var report usage.Report
-	if err := json.Unmarshal(body, &report); err != nil {
-		return apiclient.UnexpectedResponse(c.Admin, "admin", err)
 	}
 	if report.StoredBytesIncomplete {
 		fmt.Fprintln(env.Stderr, "warning: a node did not answer, so the stored bytes may be too low")
@@ -68,9 +66,57 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	case c.JSON:
 		_, err = env.Stdout.Write(body)
 	default:
-		err = drawUsage(env, &report)
+		if err = drawUsage(env, &report); err == nil && c.Explain {
+			err = explainPeaks(env, &report, c.Account != "" || c.App != "")
+		}
 	}
 	return err
+}
+
+// finalPoll is the interval at which --final asks again.
+const finalPoll = time.Second
+
+// await returns the report. With --final, it waits until that is final.
+func (c UsageCmd) await(env terminal.Env) (body []byte, report usage.Report, err error) {
+	query := nonEmpty(map[string]string{"month": c.Month, "start": c.Start, "end": c.End, "timezone": c.Timezone, "account": c.Account, "app": c.App})
+	if c.Split {
+		query.Set("split", "account")
+	}
+	for deadline, first := time.Now().Add(c.Wait), true; ; first = false {
+		if body, err = c.request(env, "GET", query, nil, "usage"); err != nil {
+			return nil, report, err
+		}
+		if report = (usage.Report{}); json.Unmarshal(body, &report) != nil {
+			return nil, report, apiclient.UnexpectedResponse(c.Admin, "admin", errors.New("it is not a usage report"))
+		}
+		switch end := report.End.Format(time.RFC3339); {
+		case !c.Final || report.Final:
+			return body, report, nil
+		case !report.InProgress:
+			return nil, report, errors.New("the period cannot become final while a node runs an older release; upgrade all nodes, or omit --final")
+		case report.End.After(deadline):
+			return nil, report, fmt.Errorf("the period ends at %s, so it cannot become final within --wait; select an earlier period, such as last month", end)
+		case time.Now().After(deadline):
+			return nil, report, fmt.Errorf("the period is still not final after %v; check the cluster with: innkeeper status", c.Wait)
+		case first:
+			fmt.Fprintf(env.Stderr, "waiting until the period that ends at %s is final\n", end)
+		}
+		if err := pause(env, finalPoll); err != nil {
+			return nil, report, err
+		}
+	}
+}
+
+// pause waits for a time, and fails if the command is interrupted.
+func pause(env terminal.Env, d time.Duration) error {
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return errors.New("interrupted before the period was final")
+	}
 }
 
 func drawUsage(env terminal.Env, report *usage.Report) error {
@@ -78,6 +124,8 @@ func drawUsage(env terminal.Env, report *usage.Report) error {
 	state := ""
 	if report.InProgress {
 		state = " (in progress)"
+	} else if report.Final {
+		state = " (final)"
 	}
 	fmt.Fprintf(env.Stdout, "Usage from %s to %s UTC%s\n\n", report.Start.Format(minutes), report.End.Format(minutes), state)
 	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
@@ -112,7 +160,8 @@ func usageScope(row *usage.Row) string {
 	app := terminal.Printable(row.App)
 	if row.Scope == "account" {
 		app = "(all apps)"
-	} else if row.Deleted {
+	}
+	if row.Deleted {
 		app += " (deleted)"
 	}
 	return terminal.OrDash(terminal.Printable(row.Account)) + "\t" + app

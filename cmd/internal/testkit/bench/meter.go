@@ -162,6 +162,7 @@ func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	if l.meter, err = meter.Resume(1, nil, meter.DefaultRetention, func(app string) string { return accounts[app] }); err == nil {
 		l.meter.Pack(true)
 		l.meter.WriteChanges()
+		l.meter.WriteQuarters(true)
 	}
 	return l, err
 }

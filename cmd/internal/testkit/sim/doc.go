@@ -11,6 +11,7 @@
 // what is done to them (schedule.go draws it, play.go does it); run.go is a run from start to verdict; scenario.go has
 // the runs that are no random schedule. access_test.go changes apps and keys under their clients, and check_access.go judges that.
 // custody_test.go passes app IDs from one customer to the next, and check_custody.go judges whose data each of them finds.
+// billing_test.go changes apps, accounts and plans around the end of a month, and billing_check_test.go judges the bills.
 //
 // # How to run it
 //

@@ -22,6 +22,7 @@ import (
 	"innkeeper/transport/limits/budget"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
 	"innkeeper/transport/telemetry/meter/history"
 	"innkeeper/transport/telemetry/meter/recorder"
 )
@@ -45,19 +46,25 @@ type Accounting struct {
 	Budget    *budget.Manager
 	Retention meter.Retention
 
+	Customers    *Customers
+	Attributions *attribution.Writer
+
 	view    *clusterview.View
 	sources Sources
 }
 
 // New returns an Accounting that does nothing until Limits and Meter are run.
-func New(env *component.Env, view *clusterview.View, apps *authority.Authority, incarnations meter.Incarnations) *Accounting {
+func New(env *component.Env, view *clusterview.View, customers *Customers) *Accounting {
+	apps := customers.Authority
 	kept, most := env.Config.Meter, meter.DefaultRetention
 	a := &Accounting{view: view, Retention: meter.Retention{
 		cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
 		cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
 	}}
 	a.newEnforcer(env, apps)
-	a.newMeter(env, incarnations)
+	customers.view, customers.limits = view, a.Limits
+	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
+	a.newMeter(env)
 	a.newBudget(env, apps.Revision)
 	return a
 }
@@ -68,6 +75,7 @@ func (a *Accounting) Bind(sources Sources) {
 	a.view.Follow(
 		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Update: a.Limits.Update}, // accounts have limits, too
 		tables.Handler{Table: enforcer.TableLevels, Update: a.Limits.UpdateLevels},
+		tables.Handler{Table: attribution.Table, Update: func(tables.Changes) { a.Attributions.Book.Sync() }},
 	)
 }
 
@@ -81,7 +89,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		ConnectionsOf: func(app string) int64 { return a.sources.Gateway.ConnectionsOfApp(app) },
 		Changed:       func() { a.sources.LimitsChanged() },
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
-		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Open() },
+		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Active() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
 		Features: view.Log,
@@ -110,7 +118,7 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 	a.sources.Gateway.ConnectedApps(yield)
 }
 
-func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnations) {
+func (a *Accounting) newMeter(env *component.Env) {
 	view := a.view
 	c := history.Config{
 		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
@@ -122,8 +130,8 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 	past := history.New(c)
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
-		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Limiters.AccountID,
-		Incarnations: incarnations,
+		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Authority.AccountOf,
+		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 
 		Host:     func() recorder.Host { return a.sources.Host },
 		Gateway:  func() recorder.Gateway { return a.sources.Gateway },

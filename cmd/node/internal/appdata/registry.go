@@ -12,6 +12,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/publicguard"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
@@ -77,7 +78,7 @@ var Registry = []Entry{
 
 // PermissionTables are the tables whose changes can take a permission away from clients.
 var PermissionTables = []string{
-	tenancy.Table, applied.Table, authority.TableApps, authority.TableRevocations, authority.TableBlocks, revocation.Table,
+	tenancy.Table, applied.Table, authority.TableApps, authority.TableRevocations, authority.TableBlocks, revocation.Table, accounts.Table,
 }
 
 const (
@@ -88,6 +89,7 @@ const (
 // Shared says why the remaining places outlive an app.
 var Shared = map[string]string{
 	"table:meter": billing, "table:meter-taken": billing, "table:stats": billing, "table:usage": billing, "table:usage-blocks": billing,
+	"table:attributions": billing, "table:usage-watermark": noAppData, "table:accounts": noAppData, "table:account-tokens": noAppData,
 
 	"table:audit":         "records what operators did, including the deletion",
 	"table:configuration": "holds the applied file, which no longer has the app",
@@ -189,7 +191,7 @@ func Owner(table, key string) (app string, ok bool) {
 
 // AffectedClients returns the apps whose clients may have lost a permission through a change of a table. all means every app.
 func AffectedClients(table string, changes tables.Changes) (apps []string, all bool) {
-	if !slices.Contains(PermissionTables, table) {
+	if !slices.Contains(PermissionTables, table) || table == accounts.Table { // its handler knows the apps
 		return nil, false
 	}
 	if changes.Complete {

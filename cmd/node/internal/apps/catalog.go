@@ -15,6 +15,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
@@ -37,6 +38,8 @@ type Catalog struct {
 	Applied   *applied.Keeper
 	// Incarnations has the record of each app ID.
 	Incarnations *tenancy.Records
+	// Accounts has the record of each account ID.
+	Accounts *accounts.Records
 	// Dialects has the sections that the Reconciler has passed to the dialects.
 	Dialects terms.DialectIndex
 
@@ -57,7 +60,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Catalog{Keys: auth.NewKeys(static), Incarnations: &tenancy.Records{}, env: env, cfg: cfg, initial: initial}
+	c := &Catalog{Keys: auth.NewKeys(static), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
 	c.withheld.Store(new(map[string]tenancy.Claim))
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
@@ -65,6 +68,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 		Log: view.Log, Keys: c.Keys, Static: static, Accounts: terms.Accounts(configured), Spread: view.Tables.Spread, Logger: env.Logger,
 		Namespace: c.readNamespace, LimitNewApp: c.limitNewApp, UnlimitApp: c.unlimitApp, Gateway: c.gateway, Changed: c.storedAppsChanged,
 		Updated:      func(before, now map[string]auth.App) { c.reconciler.updateStoredApps(before, now) },
+		Suspended:    c.suspended,
 		BeginRemoval: c.beginRemoval, FormerAccount: func(app string) string { return c.Incarnations.Of(app).Account },
 	})
 	c.Applied = applied.New(applied.Config{
@@ -93,6 +97,7 @@ func (c *Catalog) storedAppsChanged() { c.reconciler.applyStoredApps() }
 // DialectApp returns an app with the dialect sections that are in effect. The error reports those that cannot be decoded.
 func (c *Catalog) DialectApp(id string) (terms.DialectApp, error) {
 	stored, _ := c.Authority.App(id)
+	stored.Disabled = stored.Disabled || c.suspended(c.Authority.AccountOf(id))
 	return terms.DialectAppOf(c.env.Live.AppIndex(), id, stored)
 }
 

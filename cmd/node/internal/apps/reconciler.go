@@ -18,6 +18,7 @@ import (
 	"innkeeper/cmd/node/internal/rotation"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
@@ -83,6 +84,7 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	r.setChannelSettings(env.Live.Load())
 	r.reconcileAll()
 	cfg.View.Follow(
+		tables.Handler{Table: accounts.Table, Update: r.updateAccounts},
 		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
 		tables.Handler{Table: applied.Table, Update: func(tables.Changes) { r.applyClusterApps() }},
 		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},

@@ -108,6 +108,11 @@ var ungated = map[string]string{
 
 	"table:outbox-checkpoints": "written only while all nodes have level 5; an older node repeats rows, as it always did",
 
+	"table:accounts":        "the control API calls Require before it writes a row",
+	"table:account-tokens":  "the control API calls Require before it writes a row",
+	"table:attributions":    "written only while all members support it; a later leader records what an older one has left out",
+	"table:usage-watermark": "written only while all members support it; an older leader does not reopen the minutes before it",
+
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",
 	"table:usage-blocks": "the leader calls Require before it writes a row",
 	"table:replicas":     "owners detect a row that an older owner has not maintained by its epoch",

@@ -14,8 +14,6 @@ import (
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/provision"
 	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // Config holds the dependencies of an API.
@@ -43,7 +41,7 @@ func (a *API) Extend(ops map[string]control.Op) {
 	provisioning := a.newProvisioning()
 	maps.Copy(ops, provisioning.Ops())
 	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.AppIndex(), Stored: a.cfg.Catalog.Authority.App, InEffect: &a.cfg.Catalog.Dialects}))
-	ops["getUsage"] = a.newUsage(provisioning).Get
+	ops["getUsage"] = a.newUsage().Get
 	ops["getConfiguration"] = a.getConfiguration
 	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }
 	ops["applyConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, true) }
@@ -55,24 +53,10 @@ func (a *API) newProvisioning() *provision.Service {
 	return provision.New(provision.Config{
 		Log: view.Log, Apps: a.cfg.Catalog.Authority, Adopts: a.cfg.Catalog.Adopts(), Schema: schema, Configured: schema.Configured, IsConfigured: schema.Apps.Has,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
-		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, DialectRules: schema.DialectRules,
+		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, DialectRules: schema.DialectRules, Accounts: a.cfg.Accounting.Customers,
 		Features: view.Log,
 		Blocks:   provision.Blocks{List: a.cfg.Catalog.Keys.Blocks},
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
 	})
-}
-
-func (a *API) newUsage(provisioning *provision.Service) *usage.Service {
-	view, accounts := a.cfg.View, a.cfg.Accounting
-	return &usage.Service{
-		Archive: accounts.Meter.Archive, Retention: accounts.Retention, Apps: provisioning.UsageApps, Retained: accounts.Budget.Retained, Clock: view.Clock,
-		Stored: func(ctx context.Context) (map[string]int64, bool) {
-			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes())
-		},
-		Plan: func(scope, id string) string {
-			entry, _, _ := accounts.Limits.Entry(limits.Scope(scope + "/" + id)) // the limits API reports an unreadable entry
-			return entry.Plan
-		},
-	}
 }

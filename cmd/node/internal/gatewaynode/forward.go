@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/telemetry/meter/usage/portal"
 	"innkeeper/transport/web/handshake"
 	"innkeeper/transport/web/httpclient"
 )
@@ -26,7 +27,7 @@ func NeedsLog(r *http.Request) bool {
 	case "/events", "/occupied", "/members", "/stats":
 		return !handshake.Asked(r)
 	}
-	return false
+	return portal.Serves(r)
 }
 
 // Forward returns a handler that proxies the requests for which NeedsLog is true to a core node, and passes all others to next. The

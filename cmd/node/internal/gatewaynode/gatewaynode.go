@@ -7,16 +7,18 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
 )
 
 // Unmirrored lists the tables that gateway nodes do not receive: those that are large or change often, and that only core nodes read.
 // Every other table is mirrored, so a new one is correct by default.
 var Unmirrored = []string{
 	audit.Table, authority.TableNonces, events.ParkedTable, replicas.Name,
-	meter.TableState, meter.TableRows, meter.TablePacks, meter.TableBlocks,
+	meter.TableState, meter.TableRows, meter.TablePacks, meter.TableBlocks, attribution.Table, accounts.TokenTable,
 }
 
 // NewDisk returns what a gateway node has in place of a data directory. It provides a new node ID for each process.

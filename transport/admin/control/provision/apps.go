@@ -14,7 +14,6 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // me describes the caller, and the node that answers.
@@ -39,6 +38,7 @@ type shownApp struct {
 	Source   string `json:"keptIn"`
 	Created  int64  `json:"created,omitempty"`
 	Modified int64  `json:"modified,omitempty"`
+	Warning  string `json:"warning,omitempty"` // only in the response to a change
 }
 
 func (s *Service) show(file *App, app *auth.App) shownApp {
@@ -75,15 +75,6 @@ func (s *Service) apps() ([]shownApp, error) {
 	return list, nil
 }
 
-// UsageApps lists the apps for usage reports.
-func (s *Service) UsageApps() (list []usage.App, err error) {
-	apps, err := s.apps()
-	for _, app := range apps {
-		list = append(list, usage.App{ID: app.ID, Account: app.Account, Name: app.Name})
-	}
-	return list, err
-}
-
 func (s *Service) listApps(*control.Request) (any, error) { return s.apps() }
 
 func (s *Service) listAccountApps(r *control.Request) (any, error) {
@@ -99,14 +90,18 @@ func (s *Service) listAccounts(*control.Request) (any, error) {
 	type account struct {
 		ID   string   `json:"id"`
 		Apps []string `json:"apps"`
+		accountLabels
 	}
 	by := map[string][]string{authority.DefaultAccount: {}}
+	for id := range s.explicitAccounts("") {
+		by[id] = []string{}
+	}
 	for _, a := range apps {
 		by[a.Account] = append(by[a.Account], a.ID)
 	}
 	list := []account{}
 	for _, id := range slices.Sorted(maps.Keys(by)) {
-		list = append(list, account{id, by[id]})
+		list = append(list, account{id, by[id], s.labelsOf(id)})
 	}
 	return list, nil
 }
@@ -141,6 +136,10 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if err := s.c.Tenancy.Admit(r.Context(), app.ID, account); err != nil {
 		return nil, err
 	}
+	warning, err := s.admitToAccount(account)
+	if err != nil {
+		return nil, err
+	}
 	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
 	if errors.Is(err, tables.ErrExists) {
 		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
@@ -157,7 +156,9 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if err == nil {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
-	return control.Created(s.show(nil, &app)), err
+	shown := s.show(nil, &app)
+	shown.Warning = warning
+	return control.Created(shown), err
 }
 
 func setApp(app *auth.App, name, status *string) error {
@@ -221,7 +222,8 @@ func (s *Service) moveApp(app *auth.App, account *string) error {
 		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
 	}
 	app.AccountID = *account
-	return nil
+	_, err := s.admitToAccount(*account)
+	return err
 }
 
 func readOnly(kind, id string) error {

@@ -24,7 +24,8 @@ type DialectSchema interface {
 // DialectOps returns the operations on dialect sections.
 func (s *Service) DialectOps(schema DialectSchema) map[string]control.Op {
 	d := dialectOps{s, schema}
-	return map[string]control.Op{"listDialects": d.list, "getDialect": d.get, "setDialect": d.set, "updateDialect": d.update, "deleteDialect": d.remove}
+	return map[string]control.Op{"listDialects": d.list, "getDialect": d.get, "deleteDialect": d.remove,
+		"setDialect": acceptingResponses(d.set, d.fromResponse), "updateDialect": acceptingResponses(d.update, d.fromResponse)}
 }
 
 type dialectOps struct {

@@ -106,6 +106,8 @@ type Config struct {
 	Schema  Schema
 	Blocks  Blocks
 	Tenancy Tenancy
+
+	Accounts Accounts
 	// Configured returns an app of the configuration, or nil. IsConfigured is a cheaper test for that.
 	Configured   func(id string) *App
 	IsConfigured func(id string) bool
@@ -180,6 +182,8 @@ func (s *Service) Ops() map[string]control.Op {
 		"deleteAccountLimits": func(r *control.Request) (any, error) { return s.deleteLimits(r, s.accountScope) },
 	}
 	maps.Copy(ops, blockOpsOf(s))
+	maps.Copy(ops, s.accountOps())
+	s.acceptResponses(ops)
 	return ops
 }
 

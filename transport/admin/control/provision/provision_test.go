@@ -150,7 +150,7 @@ func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { ret
 func newWorld(t *testing.T) *world {
 	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	s := provision.New(provision.Config{
-		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{},
+		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Schema: schema{}, Tenancy: noData{}, Accounts: noApps{},
 		Features:     new(protocoltest.Gate),
 		Blocks:       provision.Blocks{List: auth.NewKeys(nil).Blocks},
 		IsConfigured: func(id string) bool { return id == "demo" },

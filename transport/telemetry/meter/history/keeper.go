@@ -134,7 +134,7 @@ func (k *Keeper) Step(ctx context.Context, now time.Time) error {
 // compact replaces closed windows with blocks.
 func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 	term := k.c.Cluster.Term()
-	windows, memory := meter.ClosedWindows(k.rows(meter.TableRows), k.rows(meter.TablePacks), nowMs)
+	windows, memory := meter.ClosedWindows(k.rows(meter.TableRows), k.rows(meter.TablePacks), k.closedUntil(nowMs))
 	if len(windows) == 0 || memory < k.c.Memory && k.c.Log.TableVersion(meter.TableBlocks) == 0 {
 		return nil
 	}
@@ -166,6 +166,15 @@ func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 		windows[i] = nil // free the rows
 	}
 	return nil
+}
+
+// closedUntil keeps rows that are not final out of blocks, because a new leader looks for orphans only in the log.
+func (k *Keeper) closedUntil(nowMs int64) int64 {
+	row, _ := k.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
+	if w := meter.DecodeWatermark(row.Value); w.FinalMs > 0 && w.ExactFromMs != nil {
+		return min(nowMs, w.FinalMs+time.Minute.Milliseconds()-1)
+	}
+	return nowMs
 }
 
 // readBlocks reads the table of blocks if it has changed.

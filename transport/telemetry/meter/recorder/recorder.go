@@ -4,12 +4,14 @@
 //
 //   - recorder.go: what a Recorder needs, reporting and sampling.
 //   - report.go: what this node has, from its channels, connections and requests.
-//   - write.go: committing, and taking over from the last leader.
+//   - write.go: committing.
+//   - term.go: taking over from the last leader, the attributions and the watermark.
 package recorder
 
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +22,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
 	"innkeeper/transport/telemetry/meter/history"
 )
 
@@ -58,10 +61,13 @@ type Config struct {
 	// RefusedChannels calls yield with each app of which channels were not opened, and how many.
 	RefusedChannels func(yield func(app string, n uint64))
 	// Account is the account of an app. CatchUp applies what the log has about apps.
-	Account func(app string) string
-	CatchUp func()
-	// Incarnations may be nil.
+	Account      func(app string) string
+	CatchUp      func()
 	Incarnations meter.Incarnations
+	// Attributions records who owns each app. If it is nil, usage belongs to the current account.
+	Attributions *attribution.Writer
+	// PeerLevel returns the feature level of a member. If it is nil, all have the newest.
+	PeerLevel func(node string) int
 	// Regions returns the region of each member that has one, by boot. It may be nil.
 	Regions func() map[string]string
 	// Spread returns when all nodes have a version of a table.
@@ -79,22 +85,25 @@ type Config struct {
 // Recorder is safe for concurrent use. Run has to be called once.
 type Recorder struct {
 	*meter.Archive
-	c   Config
-	due chan struct{} // capacity 1: there may be something to write
+	c               Config
+	due             chan struct{} // capacity 1: there may be something to write
+	attributionsDue chan struct{} // capacity 1
+	local           localApps
 
-	mu      sync.Mutex
-	n       uint64 // of the last report
-	board   *meter.Board
-	meter   *meter.Meter // nil unless this node leads
-	term    uint64       // of meter
-	sinceMs int64        // when meter began
-	warned  time.Time    // that the state does not fit
+	mu             sync.Mutex
+	n              uint64 // of the last report
+	board          *meter.Board
+	seen           map[string]struct{} // the apps that have been reported
+	term           *term               // nil unless this node leads
+	followsRecords bool                // samples use the recorded attributions
+	warned         time.Time           // that the state does not fit
 }
 
 // New makes a Recorder that has heard of nothing.
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
-	r.Incarnations = c.Incarnations
+	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
+	r.local.byID, r.seen = map[string]*localApp{}, map[string]struct{}{}
 	if c.History != nil {
 		r.ReadFile = c.History.Files().Read
 	}
@@ -107,11 +116,20 @@ type archiveLog struct{ tables.Log }
 // Rows implements meter.Log.
 func (l archiveLog) Rows(table string) ([]meter.Stored, uint64) {
 	rows, version := l.Log.Rows(table)
+	return stored(rows), version
+}
+
+// Scan implements meter.Log.
+func (l archiveLog) Scan(table, prefix, after string) []meter.Stored {
+	return stored(l.Log.Scan(table, tables.Range{Prefix: prefix, After: after}))
+}
+
+func stored(rows []tables.Row) []meter.Stored {
 	list := make([]meter.Stored, len(rows))
 	for i, r := range rows {
 		list[i] = meter.Stored{Key: r.Key, Value: r.Value}
 	}
-	return list, version
+	return list
 }
 
 // Version implements meter.Log.
@@ -147,6 +165,7 @@ func (r *Recorder) Run(ctx context.Context) {
 			return
 		}
 		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
+		signal(r.attributionsDue) // before the sample, which follows what is committed
 		r.report()
 		timer.Reset(hearing)
 		select {
@@ -164,10 +183,15 @@ func (r *Recorder) Run(ctx context.Context) {
 // report reports to all members, this node included.
 func (r *Recorder) report() {
 	report := r.measure()
-	payload, self := report.Append(nil), r.c.Cluster.Self()
+	self := r.c.Cluster.Self()
+	current, released := sync.OnceValue(func() []byte { return report.Append(nil) }), sync.OnceValue(func() []byte { return report.AppendReleased(nil) })
 	for _, m := range r.c.Cluster.Members() {
-		if m.Node != self.Node {
-			r.c.Cluster.SendReport(m.Node, payload) // the next one makes up for one that is lost
+		switch {
+		case m.Node == self.Node:
+		case r.c.PeerLevel == nil || protocol.PeakPrefixes.SupportedBy(r.c.PeerLevel(m.Node)):
+			r.c.Cluster.SendReport(m.Node, current()) // the next one makes up for one that is lost
+		default:
+			r.c.Cluster.SendReport(m.Node, released())
 		}
 	}
 	r.mu.Lock()
@@ -202,28 +226,60 @@ func (r *Recorder) sample(nowMs int64) {
 	defer r.mu.Unlock()
 	r.board.Live(live, nowMs)
 	r.board.Locate(regions)
+	if r.n%seenEvery == 0 {
+		r.noteSeen()
+	}
+	if !r.c.Cluster.IsLeader() || r.term != nil && !r.leads(r.term) {
+		r.endTerm()
+	}
 	if !r.c.Cluster.Leads() {
-		if !r.c.Cluster.IsLeader() {
-			r.meter = nil
-		}
 		return
 	}
 	// A new leader that started just now waits until it has heard of every partition, but not forever.
-	ready := r.board.Complete() || nowMs-r.sinceMs > hearingMax.Milliseconds()
-	if r.meter != nil && r.term == r.c.Cluster.Term() && ready {
-		r.meter.Sample(nowMs, r.board)
+	if t := r.term; t != nil && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
+		t.meter.Sample(nowMs, r.board)
 	}
+	signal(r.due)
+}
+
+func signal(c chan struct{}) {
 	select {
-	case r.due <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }
 
-// Open is what each app has open in the cluster; whole says that all partitions were heard of.
-func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
+// seenEvery is after how many reports the reported apps are noted. Each app is reported for longer than that.
+const seenEvery = 10
+
+// noteSeen is called with r.mu held.
+func (r *Recorder) noteSeen() {
+	for app := range r.board.Reported {
+		if _, known := r.seen[app]; !known {
+			r.seen[strings.Clone(app)] = struct{}{}
+		}
+	}
+}
+
+// Active is what each app has open in the cluster; whole says that all partitions were heard of. It omits apps that have been idle for a while,
+// so its cost depends only on the others.
+func (r *Recorder) Active() (apps map[string]meter.Now, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.board.Apps(), r.board.Complete()
+}
+
+// Open is Active together with the idle apps that were active earlier, whose metrics are 0 instead of absent. Do not call it periodically.
+func (r *Recorder) Open() (apps map[string]meter.Now, whole bool) {
+	apps, whole = r.Active()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for app := range r.seen {
+		if _, active := apps[app]; !active {
+			apps[app] = meter.Now{}
+		}
+	}
+	return apps, whole
 }
 
 // OpenChannels returns the channels of Open for one app.
@@ -239,9 +295,9 @@ func (r *Recorder) Month(series string, startMs int64) meter.Counters {
 	series = r.Incarnations.Current(series)
 	var e meter.Entry
 	r.mu.Lock()
-	leading := r.meter != nil && r.c.Cluster.Term() == r.term
+	leading := r.term != nil && r.c.Cluster.Term() == r.term.number
 	if leading {
-		e = r.meter.Running(series, meter.Month)
+		e = r.term.meter.Running(series, meter.Month)
 	}
 	r.mu.Unlock()
 	if !leading {

@@ -74,7 +74,7 @@ func (n *node) SendReport(to string, report []byte) {
 // Meter has two channels of the app shop open, and one connection.
 func (n *node) Meter() host.Metered {
 	return host.Metered{
-		Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: 1, Apps: map[string]int64{"shop": 2}}},
+		Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: 1, Apps: []host.AppChannels{{App: "shop", Open: 2}}}},
 		Opened:     map[string]uint64{"shop": 2},
 	}
 }

@@ -1,11 +1,61 @@
 package recorder
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
+	"innkeeper/channel/host"
+	"innkeeper/cluster/activeset"
+	"innkeeper/cluster/protocol"
 	"innkeeper/transport/telemetry/meter"
 )
+
+// countedAfterMs is how long a change of a counter may take to reach a sample.
+const countedAfterMs = 10_000
+
+// localApps holds the counters of this boot. Its sources yield only the apps that are active. Only Run's goroutine uses it.
+type localApps struct {
+	byID     map[string]*localApp
+	reported []*localApp // ordered by ID
+	omitted  meter.Flow  // the messages of the others
+}
+
+type localApp struct {
+	meter.App
+	reported  bool
+	changedMs int64
+}
+
+// update applies a change to an app, and reports the app again if that has changed it.
+func (l *localApps) update(id string, nowMs int64, change func(*meter.App)) {
+	a := l.byID[id]
+	if a == nil {
+		a = &localApp{App: meter.App{ID: id}}
+		l.byID[id] = a
+	}
+	before := a.App
+	if change(&a.App); a.App == before && a.changedMs != 0 {
+		return
+	}
+	if a.changedMs = nowMs; a.reported {
+		return
+	}
+	in, out := before.Counters.Flow()
+	a.reported, l.omitted.In, l.omitted.Out = true, l.omitted.In-in, l.omitted.Out-out
+	at, _ := slices.BinarySearchFunc(l.reported, id, func(a *localApp, id string) int { return cmp.Compare(a.ID, id) })
+	l.reported = slices.Insert(l.reported, at, a)
+}
+
+// omitIdle stops reporting the apps without connections whose counters have not changed since a time.
+func (l *localApps) omitIdle(sinceMs int64) {
+	l.reported = slices.DeleteFunc(l.reported, func(a *localApp) bool {
+		if a.reported = a.Connections > 0 || a.changedMs >= sinceMs; !a.reported {
+			in, out := a.Counters.Flow()
+			l.omitted.In, l.omitted.Out = l.omitted.In+in, l.omitted.Out+out
+		}
+		return !a.reported
+	})
+}
 
 // measure is what this boot has now.
 func (r *Recorder) measure() *meter.Report {
@@ -13,41 +63,62 @@ func (r *Recorder) measure() *meter.Report {
 	r.n++
 	report := &meter.Report{N: r.n}
 	r.mu.Unlock()
-	apps := map[string]*meter.App{}
-	of := func(id string) *meter.App {
-		if apps[id] == nil {
-			apps[id] = &meter.App{ID: id}
-		}
-		return apps[id]
+	channels, nowMs := r.c.Host().Meter(), r.c.Clock.Earliest().UnixMilli()
+	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
+	for i, p := range channels.Partitions {
+		report.Partitions[i] = partitionOf(p)
 	}
-	host := r.c.Host().Meter()
-	report.Layout = host.Layout
-	for _, p := range host.Partitions {
-		report.Partitions = append(report.Partitions, meter.Partition{Part: p.Part, Epoch: p.Epoch, Open: p.Apps})
+	r.readCounters(channels.Opened, nowMs)
+	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
+		r.local.omitIdle(min(r.Watermark().FinalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	}
-	for id, n := range host.Opened {
-		of(id).Counters[meter.ChannelsOpened] = n
-	}
-	r.c.RefusedChannels(func(app string, n uint64) { of(app).Counters[meter.ChannelsRefused] = n })
-	for id, s := range r.c.Gateway().Metered() {
-		a := of(id)
-		a.Connections = s.Connections
-		c := &a.Counters
-		c[meter.ConnectionsOpened], c[meter.ConnectionsRefused], c[meter.ConnectionsFailed] = s.Connects, s.ConnectsRefused, s.ConnectsFailed
-		c[meter.InboundRealtimeRefused], c[meter.InboundRealtimeFailed] = s.RealtimeRefused, s.RealtimeFailed
-		c[meter.InboundRESTRefused], c[meter.InboundRESTFailed] = s.RESTRefused, s.RESTFailed
-		c[meter.InboundRealtime], c[meter.InboundRealtimeBytes] = s.Realtime, s.RealtimeBytes
-		c[meter.InboundREST], c[meter.InboundRESTBytes] = s.REST, s.RESTBytes
-		c[meter.OutboundRealtime], c[meter.OutboundRealtimeBytes] = s.Out, s.OutBytes
-	}
-	for id, s := range r.c.Requests() {
-		c := &of(id).Counters
-		c[meter.TokenRequests], c[meter.TokenRequestsFailed] = s.Tokens, s.TokensFailed
-		c[meter.APIRequests], c[meter.APIRequestsFailed] = s.Others, s.OthersFailed
-		c[meter.TokenRequestsRefused], c[meter.APIRequestsRefused] = s.TokensRefused, s.OthersRefused
-	}
-	for _, id := range slices.Sorted(maps.Keys(apps)) {
-		report.Apps = append(report.Apps, *apps[id])
+	report.Apps, report.OmittedIn, report.OmittedOut = make([]meter.App, len(r.local.reported)), r.local.omitted.In, r.local.omitted.Out
+	for i, a := range r.local.reported {
+		report.Apps[i] = a.App
 	}
 	return report
+}
+
+func partitionOf(open host.OpenChannels) meter.Partition {
+	p := meter.Partition{Part: open.Part, Epoch: open.Epoch}
+	if len(open.Apps) > 0 {
+		p.Open, p.Prefixes = make(map[string]int64, len(open.Apps)), make([]byte, 0, 40*len(open.Apps))
+	}
+	for _, app := range open.Apps {
+		p.AddApp(app.App, app.Open, app.Occupied, len(app.Prefixes))
+		for _, prefix := range app.Prefixes {
+			p.AddPrefix(prefix.Prefix, prefix.Open, prefix.Occupied)
+		}
+	}
+	return p
+}
+
+// readCounters updates the local apps from all sources.
+func (r *Recorder) readCounters(opened map[string]uint64, nowMs int64) {
+	for id, n := range opened {
+		r.local.update(id, nowMs, func(a *meter.App) { a.Counters[meter.ChannelsOpened] = n })
+	}
+	r.c.RefusedChannels(func(id string, n uint64) {
+		r.local.update(id, nowMs, func(a *meter.App) { a.Counters[meter.ChannelsRefused] = n })
+	})
+	for id, s := range r.c.Gateway().Metered() {
+		r.local.update(id, nowMs, func(a *meter.App) {
+			a.Connections = s.Connections
+			c := &a.Counters
+			c[meter.ConnectionsOpened], c[meter.ConnectionsRefused], c[meter.ConnectionsFailed] = s.Connects, s.ConnectsRefused, s.ConnectsFailed
+			c[meter.InboundRealtimeRefused], c[meter.InboundRealtimeFailed] = s.RealtimeRefused, s.RealtimeFailed
+			c[meter.InboundRESTRefused], c[meter.InboundRESTFailed] = s.RESTRefused, s.RESTFailed
+			c[meter.InboundRealtime], c[meter.InboundRealtimeBytes] = s.Realtime, s.RealtimeBytes
+			c[meter.InboundREST], c[meter.InboundRESTBytes] = s.REST, s.RESTBytes
+			c[meter.OutboundRealtime], c[meter.OutboundRealtimeBytes] = s.Out, s.OutBytes
+		})
+	}
+	for id, s := range r.c.Requests() {
+		r.local.update(id, nowMs, func(a *meter.App) {
+			c := &a.Counters
+			c[meter.TokenRequests], c[meter.TokenRequestsFailed] = s.Tokens, s.TokensFailed
+			c[meter.APIRequests], c[meter.APIRequestsFailed] = s.Others, s.OthersFailed
+			c[meter.TokenRequestsRefused], c[meter.APIRequestsRefused] = s.TokensRefused, s.OthersRefused
+		})
+	}
 }

@@ -16,77 +16,101 @@ import (
 
 // write commits what is due, and takes over from the last leader, until ctx ends. A batch that has begun is finished.
 func (r *Recorder) write(ctx context.Context) {
+	lasting := context.WithoutCancel(ctx)
 	for {
+		var err error
 		select {
 		case <-r.due:
+			err = r.writeDue(lasting)
+		case <-r.attributionsDue:
+			if t := r.currentTerm(); t != nil && r.Records() {
+				_, err = r.attribute(t, r.c.Features.Active(protocol.UsageShares))
+			}
 		case <-ctx.Done():
 			return
 		}
-		if err := r.writeDue(context.WithoutCancel(ctx)); err != nil {
+		if err != nil && !errors.Is(err, errDeposed) && !errors.Is(err, context.Canceled) {
 			r.c.Logger.Warn("the meter was not committed; retrying", "err", err)
 		}
 	}
 }
 
+// currentTerm returns nil unless this node has taken over in the current term.
+func (r *Recorder) currentTerm() *term {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.term == nil || !r.leads(r.term) {
+		return nil
+	}
+	return r.term
+}
+
 func (r *Recorder) writeDue(ctx context.Context) error {
-	term := r.c.Cluster.Term()
-	r.mu.Lock()
-	leading, of := r.meter, r.term
-	r.mu.Unlock()
-	if leading == nil || of != term {
-		return r.takeOver(ctx, term)
-	}
-	packs, changes := r.packs(), r.c.Features.Active(protocol.UsageChanges)
-	r.mu.Lock()
-	leading.Pack(packs)
-	if changes {
-		leading.WriteChanges()
-	}
-	if r.c.History != nil && r.c.History.Active() {
-		leading.PackAll()
-	}
-	batch := leading.Due(r.c.Clock.Earliest().UnixMilli(), false)
-	r.mu.Unlock()
-	if err := r.put(ctx, batch.Puts[:batch.Rows]); err != nil {
-		return err
-	}
-	if err := r.put(ctx, batch.Puts[batch.Rows:]); err != nil {
-		return err
-	}
-	for _, key := range batch.Deletes {
-		if _, err := r.c.Log.Delete(ctx, meter.TableState, key); err != nil {
-			return err
+	t := r.currentTerm()
+	if t == nil {
+		if number := r.c.Cluster.Term(); r.c.Cluster.IsLeader() {
+			return r.takeOver(ctx, number)
 		}
+		return nil
+	}
+	r.configure(t)
+	r.mu.Lock()
+	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), false)
+	r.mu.Unlock()
+	if err := r.commit(t, batch); err != nil {
+		return err
 	}
 	r.announce(batch)
 	r.mu.Lock()
-	leading.Wrote(batch)
+	t.meter.Wrote(batch)
 	r.mu.Unlock()
 	if batch.Crowded {
-		r.split(ctx, leading, batch.Left)
+		r.split(t.ctx, t.meter, batch.Left)
 	}
 	if batch.Large {
-		if err := r.c.Features.Require(ctx, protocol.UsageChanges); err != nil {
+		if err := r.c.Features.Require(t.ctx, protocol.UsageChanges); err != nil {
 			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
+		}
+	}
+	if !r.Records() {
+		return nil
+	}
+	return r.advanceWatermark(t)
+}
+
+// commit writes a batch in its order.
+func (r *Recorder) commit(t *term, batch *meter.Batch) error {
+	if err := r.put(t, batch.Puts[:batch.Rows]); err != nil {
+		return err
+	}
+	if err := r.put(t, batch.Puts[batch.Rows:]); err != nil {
+		return err
+	}
+	for _, key := range batch.Deletes {
+		if _, err := r.c.Log.Delete(t.ctx, meter.TableState, key); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
 // packs says whether all nodes can read packs.
-func (r *Recorder) packs() bool { return r.c.Features.Check(protocol.PackedUsage).Usable() }
+func (r *Recorder) packs() bool { return r.usable(protocol.PackedUsage) }
 
 // writers is how many rows are on their way to the log at once.
 const writers = 16
 
 // put writes rows in any order.
-func (r *Recorder) put(ctx context.Context, rows []meter.Put) error {
+func (r *Recorder) put(t *term, rows []meter.Put) error {
 	for some := range slices.Chunk(rows, writers) {
+		if !r.leads(t) {
+			return errDeposed
+		}
 		errs := make([]error, len(some))
 		var all sync.WaitGroup
 		for i, p := range some {
 			all.Go(func() {
-				_, errs[i] = r.c.Log.Put(ctx, tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
+				_, errs[i] = r.c.Log.Put(t.ctx, tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
 			})
 		}
 		all.Wait()
@@ -116,31 +140,6 @@ func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
 		r.warned = time.Now()
 		r.c.Logger.Error("too many apps to meter: when the leader changes, usage can be lost or counted twice", "apps_and_accounts", left, "err", err)
 	}
-}
-
-// A new leader writes this row before it reads the state: when it has been applied here, so has everything that was
-// committed before. It has a table of its own, so that readers of the state do not meet it.
-const tableTaken, keyTaken = "meter-taken", "by"
-
-// takeOver continues with what the log holds.
-func (r *Recorder) takeOver(ctx context.Context, term uint64) error {
-	if _, err := r.c.Log.Put(ctx, tables.Put{Table: tableTaken, Key: keyTaken, Value: []byte(r.c.Cluster.Self().Boot)}); err != nil {
-		return err
-	}
-	r.c.CatchUp() // the first sample needs the account of each app
-	state, _ := archiveLog{r.c.Log}.Rows(meter.TableState)
-	next, err := meter.Resume(term, state, r.c.Retention, r.c.Account)
-	if err != nil {
-		return err
-	}
-	next.Incarnations = r.Incarnations
-	next.Pack(r.packs())
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.c.Cluster.IsLeader() && r.c.Cluster.Term() == term {
-		r.meter, r.term, r.sinceMs = next, term, r.c.Clock.Earliest().UnixMilli()
-	}
-	return nil
 }
 
 // announce publishes the minutes that were committed on the apps' metachannels.

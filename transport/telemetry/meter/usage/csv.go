@@ -20,20 +20,23 @@ var csvHeader = []string{
 	"messages", "messages_published", "messages_delivered", "bytes", "bytes_published", "bytes_delivered", "stored_bytes",
 }
 
+// lastColumns follow those of the regions, so that every older column keeps its position.
+var lastColumns = []string{"incarnation", "account_incarnation", "final"}
+
 // table returns the header and the rows of an export. A cell is a string, a time, an integer or a float64.
 func (r *Report) table() (table [][]any) {
 	regions := r.regionNames()
 	var header []any
-	for _, name := range slices.Concat(csvHeader, regionHeader(regions)) {
+	for _, name := range slices.Concat(csvHeader, regionHeader(regions), lastColumns) {
 		header = append(header, name)
 	}
 	table = append(table, header)
 	for _, row := range r.Rows {
-		table = append(table, append([]any{
+		table = append(table, slices.Concat([]any{
 			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
 			row.Channels.Peak, row.Channels.PeakAt, row.Connections.Peak, row.Connections.PeakAt, row.Channels.Minutes, row.Connections.Minutes,
 			row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered, row.StoredBytes,
-		}, row.regionCells(regions)...))
+		}, row.regionCells(regions), []any{row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final)}))
 	}
 	return table
 }

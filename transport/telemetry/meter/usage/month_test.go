@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
 	"innkeeper/transport/telemetry/meter/history"
 	"innkeeper/transport/telemetry/meter/recorder"
 	"innkeeper/transport/telemetry/meter/usage"
@@ -35,6 +36,26 @@ import (
 var minutesPerDay = flag.Int("minutes-per-day", 3, "how long the cluster of TestSimulatedMonth runs each day, up to 1430")
 
 var accounts = map[string]string{"shop": "acme", "chat": "acme", "game": "zeta"}
+
+// customers is the attribution.Source of accounts.
+type customers struct{}
+
+func (customers) Observe(s attribution.Subject) (attribution.Entry, bool) {
+	if s.Kind == attribution.Account {
+		return attribution.Entry{Incarnation: 1}, true
+	}
+	return attribution.Entry{Incarnation: 1, Account: meter.Account{ID: accounts[s.ID], Incarnation: 1}}, true
+}
+
+func (customers) Apps() iter.Seq[string] { return maps.Keys(accounts) }
+
+func (customers) AppsOf(account string) iter.Seq[string] {
+	return slices.Values(slices.DeleteFunc(slices.Sorted(maps.Keys(accounts)), func(app string) bool { return accounts[app] != account }))
+}
+
+func (customers) Accounts(after string) iter.Seq[string] {
+	return slices.Values(slices.DeleteFunc([]string{"acme", "zeta"}, func(id string) bool { return id <= after }))
+}
 
 // cluster is three nodes with the real recorder, history keeper and enforcer, on a shared log. Gateways and channels are modeled.
 type cluster struct {
@@ -139,7 +160,11 @@ func (n *node) Ask(_ context.Context, to string, request []byte) ([]byte, error)
 func (n *node) Meter() host.Metered {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return host.Metered{Partitions: []host.OpenChannels{{Part: uint32(n.index), Epoch: n.boot, Apps: maps.Clone(n.channels)}}}
+	partition := host.OpenChannels{Part: uint32(n.index), Epoch: n.boot}
+	for app, open := range n.channels {
+		partition.Apps = append(partition.Apps, host.AppChannels{App: app, Open: open})
+	}
+	return host.Metered{Partitions: []host.OpenChannels{partition}}
 }
 
 func (n *node) Metered() map[string]gateway.AppStats {
@@ -162,7 +187,8 @@ func (c *cluster) start(index int) {
 	})
 	n.recorder = recorder.New(recorder.Config{
 		Log: c, Cluster: n, History: n.keeper, Retention: meter.DefaultRetention, Logger: silent, Account: account,
-		Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
+		Attributions: &attribution.Writer{Book: attribution.NewBook(c), Source: customers{}},
+		Host:         func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
 		Requests: func() map[string]meter.RequestCounts { return nil }, RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {},
 		Features: new(protocoltest.Gate),
 	})
@@ -372,17 +398,11 @@ func TestSimulatedMonth(t *testing.T) {
 		m.start(0)
 		defer m.kill(0)
 		service := &usage.Service{
-			Archive: m.nodes[0].recorder.Archive, Plan: func(_, _ string) string { return "" },
-			Stored: func(context.Context) (map[string]int64, bool) { return nil, true },
-			Apps: func() (list []usage.App, err error) {
-				for app, account := range accounts {
-					list = append(list, usage.App{ID: app, Account: account})
-				}
-				return list, nil
-			},
+			Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
+			Stored: func(context.Context, []string) (map[string]int64, bool) { return nil, true },
 		}
 		export := func(from, to time.Time) *usage.Report {
-			report, err := service.Report(t.Context(), meter.Period{FromMs: from.UnixMilli(), ToMs: to.UnixMilli()}, "", "")
+			report, err := service.Report(t.Context(), meter.Period{FromMs: from.UnixMilli(), ToMs: to.UnixMilli()}, usage.Selection{})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -14,25 +13,14 @@ type Region struct {
 	Connections Gauge  `json:"connections"`
 }
 
-// addRegions fills in the regions of rows, which are keyed by series. active lists the series that have data in the period's months.
-func (s *Service) addRegions(rows map[string]*Row, active []string, period meter.Period, nowMs int64) error {
-	regional := slices.DeleteFunc(slices.Clone(active), func(name string) bool {
-		_, total, ok := meter.SplitRegionSeries(name)
-		return !ok || rows[total] == nil
-	})
-	sums, err := s.Archive.Sums(regional, period, nowMs)
-	if err != nil {
-		return err
-	}
-	for name, sum := range sums {
-		if region, total, _ := meter.SplitRegionSeries(name); sum.Active() {
-			rows[total].Regions = append(rows[total].Regions, Region{region, gauge(sum.Connections, sum.ConnectionsPeakAt)})
+// regionsOf returns the regions in which a series had connections.
+func (b *builder) regionsOf(series string) (list []Region) {
+	for _, region := range b.regions {
+		if sum := b.sums[meter.RegionSeries(region, series)]; sum.Active() {
+			list = append(list, Region{region, gauge(sum.Connections, sum.ConnectionsPeakAt)})
 		}
 	}
-	for _, row := range rows {
-		slices.SortFunc(row.Regions, func(a, b Region) int { return cmp.Compare(a.Region, b.Region) })
-	}
-	return nil
+	return list
 }
 
 // regionNames returns the regions of all rows, sorted.

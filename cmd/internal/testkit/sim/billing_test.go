@@ -1,0 +1,271 @@
+//go:build integration
+
+package sim
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/usage"
+)
+
+var billingSeeds = flag.Int("billing-seeds", 4, "how many seeds TestBillingUnderFaults runs, from -first")
+
+// monthEnd is the end of the first month of fake time.
+var monthEnd = time.Date(2000, 2, 1, 0, 0, 0, 0, time.UTC)
+
+// billingRun changes apps, accounts and plans around the end of a month, and kills leaders at one of their writes. One goroutine takes one
+// step at a time, and lets some apps publish after each. billing_check_test.go has the model and the checks.
+type billingRun struct {
+	*nodetest.App
+	billingModel
+	rng    *rand.Rand
+	victim *nodetest.Node // the node that is about to be killed, or is down
+	killed atomic.Bool
+}
+
+// billingSteps has every step by name. It reports whether it applies to the given app and account.
+var billingSteps = map[string]func(r *billingRun, app *billedApp, account *billedAccount) bool{
+	"create": (*billingRun).createApp, "move": (*billingRun).moveApp, "delete": (*billingRun).deleteApp,
+	"sign-up": (*billingRun).signUp, "plan": (*billingRun).changePlan, "close": (*billingRun).closeAccount,
+	"midnight": func(r *billingRun, _ *billedApp, _ *billedAccount) bool {
+		time.Sleep(time.Until(monthEnd))
+		return true
+	},
+}
+
+var billingDraws = strings.Fields("create create create move move move move delete delete sign-up sign-up plan plan close close")
+
+// through returns a client of a node that does not lead, because a node that is killed loses the counters of its last second.
+func (r *billingRun) through() *nodetest.App {
+	leader := r.Leader()
+	nodes := slices.DeleteFunc(slices.Clone(r.Nodes), func(n *nodetest.Node) bool { return n == leader || n == r.victim })
+	if len(nodes) == 0 {
+		return r.On(leader.Index)
+	}
+	return r.On(nodes[r.rng.IntN(len(nodes))].Index)
+}
+
+// request repeats a request to the control API until it succeeds, or fails with a text that shows the success of an earlier attempt.
+func (r *billingRun) request(method, path, body, already string) (answer string) {
+	r.T.Helper()
+	r.Eventually(method+" "+path+" succeeds", func() (err error) {
+		if answer, err = r.through().Admin(method, "/v1"+path, body); err != nil && already != "" && strings.Contains(err.Error(), already) {
+			return nil
+		}
+		return err
+	})
+	return answer
+}
+
+func (r *billingRun) signUp(_ *billedApp, account *billedAccount) bool {
+	if account.exists {
+		return false
+	}
+	account.exists, account.plan = true, "free"
+	account.Incarnation++
+	r.created[account.Series()] = time.Now()
+	r.request("POST", "/accounts", `{"id":"`+account.ID+`"}`, "already exists")
+	return r.changePlan(nil, account)
+}
+
+func (r *billingRun) changePlan(_ *billedApp, account *billedAccount) bool {
+	if !account.exists {
+		return false
+	}
+	account.plan = map[string]string{"free": "pro", "pro": "free"}[account.plan]
+	began := time.Now()
+	r.request("PATCH", "/accounts/"+account.ID, `{"plan":"`+account.plan+`"}`, "")
+	r.plans = append(r.plans, planChange{account.Account, account.plan, began, time.Now()})
+	return true
+}
+
+func (r *billingRun) closeAccount(_ *billedApp, account *billedAccount) bool {
+	if !account.exists || slices.ContainsFunc(r.apps, func(app *billedApp) bool { return app.key != "" && app.account == account.Account }) {
+		return false
+	}
+	account.exists = false
+	r.request("DELETE", "/accounts/"+account.ID, "", "status 404")
+	return true
+}
+
+func (r *billingRun) createApp(app *billedApp, account *billedAccount) bool {
+	if app.key != "" || !account.exists {
+		return false
+	}
+	app.incarnation, app.account = app.incarnation+1, account.Account
+	r.created[app.series()] = time.Now()
+	r.request("POST", "/accounts/"+account.ID+"/apps", `{"id":"`+app.id+`"}`, "already exists")
+	var created struct{ Key string }
+	r.Must(json.Unmarshal([]byte(r.request("POST", "/apps/"+app.id+"/keys", "{}", "")), &created))
+	app.key = created.Key
+	return true
+}
+
+func (r *billingRun) moveApp(app *billedApp, account *billedAccount) bool {
+	if app.key == "" || !account.exists || app.account == account.Account {
+		return false
+	}
+	began := time.Now()
+	r.request("PATCH", "/apps/"+app.id, `{"accountId":"`+account.ID+`"}`, "")
+	r.moves = append(r.moves, appMove{app.series(), app.account, account.Account, began, time.Now()})
+	app.account = account.Account
+	return true
+}
+
+func (r *billingRun) deleteApp(app *billedApp, _ *billedAccount) bool {
+	if app.key == "" {
+		return false
+	}
+	app.key = ""
+	r.request("DELETE", "/apps/"+app.id, "", "status 404")
+	return true
+}
+
+// publish lets each app publish with a probability, and waits until the messages are sampled.
+func (r *billingRun) publish(probability float64) {
+	client := r.through()
+	for _, app := range r.apps {
+		if app.key == "" || r.rng.Float64() >= probability {
+			continue
+		}
+		n := 1 + r.rng.IntN(5)
+		channel := fmt.Sprintf("%s:%d", []string{"chat", "invoice"}[r.rng.IntN(2)], r.rng.IntN(4))
+		if _, err := client.Call("POST", client.URL("/channels/"+channel+"/messages?key="+app.key), "["+strings.Repeat(`{"data":"x"},`, n-1)+`{"data":"x"}]`); err == nil {
+			r.batches = append(r.batches, publishedBatch{app.series(), app.account, uint64(n), time.Now()})
+		}
+	}
+	time.Sleep(1300 * time.Millisecond)
+}
+
+// arm makes the leader lose power after one of its next writes from a time on.
+func (r *billingRun) arm(from time.Time, writes int) {
+	if r.victim != nil {
+		return
+	}
+	victim, left := r.Leader(), new(atomic.Int64)
+	r.victim = victim
+	left.Store(int64(writes))
+	victim.Disk.OnWritten(func(raftstore.Write) {
+		if !time.Now().Before(from) && left.Add(-1) == 0 {
+			r.noteKill()
+			victim.CutPower()
+			r.killed.Store(true)
+		}
+	})
+}
+
+// revive restarts a node that was killed.
+func (r *billingRun) revive() {
+	if !r.killed.Swap(false) {
+		return
+	}
+	r.victim.Wait()
+	r.victim.Start()
+	r.AwaitReady()
+	r.victim = nil
+}
+
+func (r *billingRun) export(query string) (report usage.Report) {
+	r.Must(json.Unmarshal([]byte(r.request("GET", "/usage?"+query, "", "")), &report))
+	return report
+}
+
+// The periods that end during a run.
+var billingPeriods = []string{"month=2000-01", "month=2000-01&split=account", "start=2000-01-31T23:59Z&end=2000-02-01T00:00Z", "start=2000-01-31T23:45Z&end=2000-02-01T00:00Z&split=account"}
+
+func (r *billingRun) step(name string, app *billedApp, account *billedAccount) bool {
+	if !billingSteps[name](r, app, account) {
+		return false
+	}
+	r.note("%s %s %s", name, app.id, account.ID)
+	if !time.Now().Before(monthEnd) {
+		for _, query := range billingPeriods {
+			r.checkUnchanged(query, r.export(query))
+		}
+	}
+	return true
+}
+
+func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*billingRun)) {
+	options := nodetest.Options{Nodes: 3, Manual: true, Configure: func(cfg *config.Config) { cfg.Cluster.Partitions = 4 }}
+	nodetest.Run(t, options, func(c *nodetest.Cluster) {
+		r := &billingRun{App: c.App(), rng: random(seed, 1)}
+		r.created, r.finals = map[string]time.Time{}, map[string]string{}
+		for _, id := range []string{"a", "b", "c"} {
+			r.apps, r.accounts = append(r.apps, &billedApp{id: "app-" + id}), append(r.accounts, &billedAccount{Account: meter.Account{ID: "account-" + id}})
+		}
+		time.Sleep(time.Until(monthEnd) - before)
+		c.Start()
+		for _, plan := range []string{"free", "pro"} {
+			r.request("POST", "/plans", `{"id":"`+plan+`"}`, "")
+		}
+		play(r)
+		if r.victim != nil {
+			r.victim.Disk.OnWritten(func(raftstore.Write) {})
+			time.Sleep(time.Second)
+			r.revive()
+		}
+		time.Sleep(8 * time.Second) // the last messages are committed
+		r.Eventually("January is final", func() error {
+			if !r.export("month=2000-01").Final {
+				return fmt.Errorf("it is %v", time.Now())
+			}
+			return nil
+		})
+		for _, query := range billingPeriods {
+			r.checkUnchanged(query, r.export(query))
+		}
+		r.checkJanuary(r.export("month=2000-01"), r.export("month=2000-01&split=account"))
+		r.checkTotals(r.export("start=2000-01&end=2000-02"), r.export("start=2000-01&end=2000-02&split=account"))
+		r.report(c.T)
+	})
+}
+
+// TestBilling plays a fixed sequence without faults, which finds the planted bugs every time. A step names its app and its account by index.
+func TestBilling(t *testing.T) {
+	runBilling(t, 0, 25*time.Second, func(r *billingRun) {
+		for step := range strings.FieldsSeq("sign-up:00 sign-up:01 create:00 create:10 move:01 midnight:00 plan:01 move:00 delete:10 sign-up:02 create:12 close:01") {
+			name, indexes, _ := strings.Cut(step, ":")
+			if !r.step(name, r.apps[indexes[0]-'0'], r.accounts[indexes[1]-'0']) {
+				r.Fatalf("the step %s does not apply", step)
+			}
+			r.publish(1)
+		}
+	})
+}
+
+func TestBillingUnderFaults(t *testing.T) {
+	t.Parallel()
+	for i := range *billingSeeds {
+		seed := uint64(*first + i)
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			runBilling(t, seed, 35*time.Second, func(r *billingRun) {
+				r.step("sign-up", r.apps[0], r.accounts[0])
+				r.step("create", r.apps[0], r.accounts[0])
+				for time.Since(monthEnd) < 15*time.Second {
+					r.revive()
+					if left := time.Until(monthEnd); left > 0 && left < 6*time.Second { // the writes that close the month
+						r.arm(monthEnd, 1+r.rng.IntN(8))
+					} else if r.rng.IntN(8) == 0 {
+						r.arm(time.Now(), 1+r.rng.IntN(10))
+					}
+					for !r.step(billingDraws[r.rng.IntN(len(billingDraws))], r.apps[r.rng.IntN(len(r.apps))], r.accounts[r.rng.IntN(len(r.accounts))]) {
+					}
+					r.publish(0.6)
+				}
+			})
+		})
+	}
+}

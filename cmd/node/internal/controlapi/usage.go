@@ -1,0 +1,34 @@
+package controlapi
+
+import (
+	"context"
+	"net/http"
+
+	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/admin/dashboard"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage/portal"
+)
+
+func (a *API) newUsage() *usage.Service {
+	view, accounting := a.cfg.View, a.cfg.Accounting
+	return &usage.Service{
+		Archive: accounting.Meter.Archive, Retention: accounting.Retention, Retained: accounting.Budget.Retained, Clock: view.Clock,
+		Book: accounting.Attributions.Book, Current: accounting.Customers, Records: accounting.Meter.Records,
+		Stored: func(ctx context.Context, apps []string) (map[string]int64, bool) {
+			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes(), apps)
+		},
+	}
+}
+
+// Portal returns the handler of the routes that customers call with an account token.
+func (a *API) Portal() http.Handler {
+	view, provisioning := a.cfg.View, a.newProvisioning() // these operations do not depend on the configuration
+	return portal.New(portal.Config{
+		Tokens: &accounts.Tokens{Log: view.Log, Records: a.cfg.Catalog.Accounts, Clock: view.Clock},
+		Ops:    map[string]portal.Op{"usage": a.newUsage().GetOwn, "stats": provisioning.OwnStats, "limits": provisioning.OwnLimits},
+		Page:   dashboard.Customer(portal.Prefix), Logger: a.env.Logger,
+		Current: func() *errcode.Error { return view.Standing().Current() },
+	})
+}

@@ -1,0 +1,222 @@
+package recorder
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
+)
+
+// A new leader writes this row before it reads the state: when it has been applied here, so has everything that was
+// committed before. It has a table of its own, so that readers of the state do not meet it.
+const tableTaken, keyTaken = "meter-taken", "by"
+
+const (
+	// foundingTime is how long a new cluster may take to reach its feature level. Its usage then counts as exact from the start.
+	foundingTime = time.Minute
+	// watermarkLate is the delay at which the log warns that periods do not become final.
+	watermarkLate = 5 * time.Minute
+)
+
+// errDeposed ends the writes of a term.
+var errDeposed = errors.New("this node is no longer the leader")
+
+// term is one period in which this node meters the cluster. Recorder.mu guards meter, and only the writing goroutine uses the fields below it.
+type term struct {
+	number  uint64
+	sinceMs int64
+	// ctx ends with the term. Otherwise the log would retry a write through the next leader, which may have made that period final.
+	ctx    context.Context
+	cancel context.CancelFunc
+	meter  *meter.Meter
+
+	watermark        meter.Watermark
+	watermarkVersion uint64
+	watermarkUnsure  bool // the last write may have been committed
+	hadUsage         bool // when the term began
+	warned           time.Time
+}
+
+// Records reports whether leaders maintain the watermark and the attributions.
+func (r *Recorder) Records() bool { return r.usable(protocol.BillingRecords) }
+
+func (r *Recorder) usable(f protocol.Feature) bool {
+	return r.c.Features.Active(f) || r.c.Features.Check(f).Usable()
+}
+
+// leads reports whether a term is still that of the leader.
+func (r *Recorder) leads(t *term) bool {
+	return r.c.Cluster.IsLeader() && r.c.Cluster.Term() == t.number
+}
+
+// endTerm is called with r.mu held.
+func (r *Recorder) endTerm() {
+	if r.term != nil {
+		r.term.cancel()
+		r.term = nil
+	}
+	if r.c.Attributions != nil {
+		r.c.Attributions.ChangedAll()
+	}
+}
+
+// takeOver continues with what the log holds.
+func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
+	t := &term{number: number, ctx: ctx}
+	if _, err := r.c.Log.Put(ctx, tables.Put{Table: tableTaken, Key: keyTaken, Value: []byte(r.c.Cluster.Self().Boot)}); err != nil {
+		return err
+	}
+	t.sinceMs, t.hadUsage = r.c.Clock.Earliest().UnixMilli(), r.c.Log.TableVersion(meter.TableState) > 0
+	// Writing the watermark fences the previous leader. If its last write came first, so did all that it declared final.
+	if r.readWatermark(t); r.Records() {
+		if err := r.writeWatermark(t, r.withExactness(t, t.watermark, !t.hadUsage && r.c.Features.Active(protocol.UsageShares))); err != nil {
+			return err
+		}
+	}
+	r.c.CatchUp() // the first sample needs the account of each app
+	if err := r.resume(t); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.leads(t) {
+		r.endTerm()
+		t.ctx, t.cancel = context.WithCancel(ctx)
+		r.term = t
+	}
+	return nil
+}
+
+// resume gives a term its meter.
+func (r *Recorder) resume(t *term) (err error) {
+	read := func(table string) []meter.Stored {
+		rows, _ := archiveLog{r.c.Log}.Rows(table)
+		return rows
+	}
+	if t.meter, err = meter.Resume(t.number, read(meter.TableState), r.c.Retention, r.c.Account); err != nil {
+		return err
+	}
+	if t.meter.Incarnations = r.Incarnations; r.c.Attributions != nil {
+		r.c.Attributions.Book.Sync()
+		t.meter.Recorded = r.assignment
+	}
+	r.configure(t)
+	return t.meter.FindOrphans(read(meter.TableRows), read(meter.TablePacks), t.watermark)
+}
+
+// configure passes on to the meter what the cluster supports.
+func (r *Recorder) configure(t *term) {
+	packs, records := r.packs(), r.Records()
+	changes, blocks := r.c.Features.Active(protocol.UsageChanges), r.c.History != nil && r.c.History.Active()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.followsRecords = records
+	t.meter.Pack(packs)
+	t.meter.WriteQuarters(records)
+	if changes {
+		t.meter.WriteChanges()
+	}
+	if blocks {
+		t.meter.PackAll()
+	}
+	if t.meter.SetWatermark(0); records {
+		t.meter.SetWatermark(t.watermark.FinalMs)
+	}
+}
+
+// assignment implements meter.Meter.Recorded. r.mu is held.
+func (r *Recorder) assignment(app string) (meter.Assignment, bool) {
+	a, ok := r.c.Attributions.Book.Assignment(app)
+	if !ok || !r.followsRecords {
+		return a, false
+	}
+	if r.Incarnations.OfApp(app) > a.Incarnation { // the next app with the ID may not be recorded yet
+		now, known := r.c.Attributions.Source.Observe(attribution.Subject{Kind: attribution.App, ID: app})
+		return a, !known || now.Ended
+	}
+	return a, true
+}
+
+// attribute records the changes of apps and accounts. It reports whether all that this node has applied are committed.
+func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
+	r.mu.Lock()
+	sampled, floorMs := t.meter.Sampled(), t.meter.Floor()
+	r.mu.Unlock()
+	switch {
+	case r.c.Attributions == nil:
+		return true, nil
+	case !sampled: // the first sample has usage from before the failover, which belongs to the recorded accounts
+		return false, nil
+	case !r.leads(t):
+		return false, errDeposed
+	}
+	return r.c.Attributions.Record(t.ctx, attribution.Pass{
+		AtMs: max(r.c.Clock.Earliest().UnixMilli(), floorMs), Shares: shares, Backdate: t.hadUsage && t.watermark.FinalMs == 0,
+	})
+}
+
+// advanceWatermark makes the minutes final whose figures and attributions are all committed.
+func (r *Recorder) advanceWatermark(t *term) error {
+	if t.watermarkUnsure {
+		if err := r.c.Log.ReadIndex(t.ctx); err != nil {
+			return err
+		}
+		r.readWatermark(t)
+	}
+	r.mu.Lock()
+	finalMs, floorMs, regions := t.meter.Final(), t.meter.Floor(), t.meter.Regions()
+	r.mu.Unlock()
+	next, shares := t.watermark, r.c.Features.Active(protocol.UsageShares)
+	if late := time.Duration(floorMs-max(next.FinalMs, t.sinceMs)) * time.Millisecond; late > watermarkLate && time.Since(t.warned) > watermarkLate {
+		t.warned = time.Now()
+		r.c.Logger.Warn("usage does not become final because it cannot be committed; innkeeper usage --final waits until it is", "behind", late)
+	}
+	next.Regions = slices.Compact(slices.Sorted(slices.Values(append(regions, next.Regions...))))
+	if finalMs == 0 || finalMs == next.FinalMs && len(next.Regions) == len(t.watermark.Regions) && (!shares || next.ExactFromMs != nil) {
+		return nil
+	}
+	r.c.CatchUp()
+	if done, err := r.attribute(t, shares); !done {
+		return err
+	}
+	if next.FinalMs = finalMs; next.SinceMs == 0 {
+		next.SinceMs = finalMs
+	}
+	return r.writeWatermark(t, r.withExactness(t, next, shares))
+}
+
+// withExactness records from when usage is exact, if shares are being recorded.
+func (r *Recorder) withExactness(t *term, w meter.Watermark, shares bool) meter.Watermark {
+	switch nowMs := r.c.Clock.Earliest().UnixMilli(); {
+	case !shares || w.ExactFromMs != nil:
+	case !t.hadUsage && nowMs-t.sinceMs < foundingTime.Milliseconds():
+		w.ExactFromMs = new(int64)
+	default:
+		w.ExactFromMs = new(meter.NextQuarter(max(nowMs, w.FinalMs)))
+	}
+	return w
+}
+
+func (r *Recorder) readWatermark(t *term) {
+	row, _ := r.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
+	t.watermark, t.watermarkVersion, t.watermarkUnsure = meter.DecodeWatermark(row.Value), row.Version, false
+}
+
+func (r *Recorder) writeWatermark(t *term, w meter.Watermark) error {
+	if !r.leads(t) {
+		return errDeposed
+	}
+	w.Term = t.number
+	value, _ := json.Marshal(w) // plain data
+	_, err := r.c.Log.Swap(t.ctx, tables.Put{Table: meter.TableWatermark, Key: meter.WatermarkKey, Value: value}, t.watermarkVersion, false)
+	if t.watermarkUnsure = err != nil; err == nil {
+		r.readWatermark(t)
+	}
+	return err
+}

@@ -1,0 +1,73 @@
+package meter
+
+import (
+	"slices"
+	"strings"
+)
+
+// A share is the part of an app's usage that belongs to one account. Only apps that have moved have shares. A share is in the chunk of its
+// app, so both are always committed together, and every message is in exactly one share.
+const sharePrefix = "s/"
+
+// initialShare is the owner in the name of the share that has the usage before the first move. It begins as a copy of the app's running
+// intervals. For earlier intervals, the app's own rows take its place.
+const initialShare = "*"
+
+func shareName(owner, app string) string { return sharePrefix + owner + "/" + app }
+
+func isShare(name string) bool { return strings.HasPrefix(name, sharePrefix) }
+
+// placement returns the name that determines the chunk of a series.
+func placement(name string) string {
+	if rest, ok := strings.CutPrefix(name, sharePrefix); ok {
+		_, name, _ = strings.Cut(rest, "/")
+	}
+	return name
+}
+
+// shareSeries returns an account's share of an app's series, which has not been visited in this round.
+func (m *Meter) shareSeries(app *series, account Account) *series {
+	if !app.shared {
+		app.shared = true
+		app.rewrite(true)
+		if name := shareName(initialShare, app.name); m.find(name) == nil {
+			initial := &series{atMs: app.atMs, last: app.last, now: app.now, quarter: app.quarter}
+			m.adopt(name, initial)
+			initial.rewrite(true)
+		}
+	}
+	share := m.seriesFrom(app.atMs, shareName(account.key(), app.name))
+	share.rewrite(true)
+	return share
+}
+
+// Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
+// accounts, which must include all to which it has moved.
+func (a *Archive) Shares(app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
+	initial, later = new(Row), map[Account]*Row{}
+	sums := map[string]*Row{shareName(initialShare, app): initial}
+	names := []string{shareName(initialShare, app)}
+	for _, account := range accounts {
+		if name := shareName(account.key(), app); !slices.Contains(names, name) {
+			later[account] = new(Row)
+			sums[name], names = later[account], append(names, name)
+		}
+	}
+	// The app is read first. A move that is committed meanwhile then cannot make its later usage appear to be initial.
+	var whole []Entry
+	divided := map[packed]bool{}
+	err = a.eachEntry(append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
+		if name == app {
+			whole = append(whole, *e)
+			return
+		}
+		divided[packed{e.Unit, e.StartMs}] = true
+		sums[name].Merge(&e.Row)
+	})
+	for i := range whole {
+		if e := &whole[i]; !divided[packed{e.Unit, e.StartMs}] {
+			initial.Merge(&e.Row)
+		}
+	}
+	return initial, later, err
+}

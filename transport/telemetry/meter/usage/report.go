@@ -1,0 +1,101 @@
+// Package usage reports what each account and app has used in a period, for billing. It combines the meter's figures with the recorded
+// attributions, so the report of a final period never changes.
+//
+//   - report.go: the format.
+//   - service.go: the operation of the control API.
+//   - build.go, rows.go: which rows a report has, and their labels and figures.
+//   - explain.go: the parts of a peak, and how to lower it.
+package usage
+
+import (
+	"math"
+	"time"
+
+	"innkeeper/transport/telemetry/meter"
+)
+
+// Report is the answer to GET /v1/usage.
+type Report struct {
+	Start time.Time `json:"start"`
+	End   time.Time `json:"end"` // excluded
+	// InProgress reports that the figures can still change.
+	InProgress bool `json:"inProgress"`
+	// Final reports that they never will. While a node runs an older release, a period can be neither in progress nor final.
+	Final bool `json:"final"`
+	// Assumed reports that the period began before the cluster recorded attributions and shares. Its labels are then the earliest recorded
+	// ones, and its accounts have their own counters instead of the sums of their apps.
+	Assumed bool `json:"assumed,omitempty"`
+	// StoredBytesIncomplete reports that a node did not say how much it stores.
+	StoredBytesIncomplete bool `json:"storedBytesIncomplete,omitempty"`
+	// Rows has each account, followed by its apps. Apps whose account was never recorded come last.
+	Rows []Row `json:"rows"`
+	// Next is the value of after for the next page, or "".
+	Next string `json:"next,omitempty"`
+}
+
+// Row is the usage of one account or app. Its labels are those at the end of the period.
+type Row struct {
+	Scope   string `json:"scope"` // account or app
+	Account string `json:"account"`
+	App     string `json:"app,omitempty"`
+	// Incarnation and AccountIncarnation number the apps and accounts that have used one ID, starting at 1.
+	Incarnation        int          `json:"incarnation"`
+	AccountIncarnation int          `json:"accountIncarnation,omitempty"`
+	Name               string       `json:"name,omitempty"`
+	Plan               string       `json:"plan,omitempty"`
+	PlanChanges        []PlanChange `json:"planChanges,omitempty"`
+	Deleted            bool         `json:"deleted,omitempty"` // at the time of the report
+
+	Channels    Gauge `json:"channels"`
+	Connections Gauge `json:"connections"`
+	// Regions breaks Connections down by the region of the node, sorted by name. Nodes without a region are left out.
+	Regions []Region `json:"regions,omitempty"`
+
+	Messages Traffic `json:"messages"`
+	Bytes    Traffic `json:"bytes"`
+	// StoredBytes is the size of the stored messages at the time of the report, summed over all replicas.
+	StoredBytes int64 `json:"storedBytes"`
+	// RetainedBytes is the estimated memory of the channels at the time of the report, without replicas.
+	RetainedBytes int64 `json:"retainedBytes"`
+}
+
+// PlanChange is a change of the plan within the period. An empty plan is none.
+type PlanChange struct {
+	At   time.Time `json:"at"`
+	From string    `json:"from"`
+	To   string    `json:"to"`
+}
+
+// Gauge describes a number of open channels or connections over the period.
+type Gauge struct {
+	Peak    int64     `json:"peak"`
+	PeakAt  time.Time `json:"peakAt,omitzero"` // when the peak was first reached
+	Minutes float64   `json:"minutes"`         // the sum of the minutes for which each was open
+	// Explanation is set for channels, if the composition of their peak was recorded.
+	Explanation *Explanation `json:"explanation,omitempty"`
+}
+
+// Traffic counts messages or their bytes.
+type Traffic struct {
+	Total     uint64 `json:"total"`
+	Published uint64 `json:"published"`
+	Delivered uint64 `json:"delivered"`
+}
+
+func (r *Row) fill(sum *meter.Row) {
+	c := &sum.Counters
+	r.Channels, r.Connections = gauge(sum.Channels, sum.ChannelsPeakAt), gauge(sum.Connections, sum.ConnectionsPeakAt)
+	r.Messages = Traffic{c.Messages(), c.Messages() - c[meter.OutboundRealtime], c[meter.OutboundRealtime]}
+	r.Bytes = Traffic{c.Bytes(), c.Bytes() - c[meter.OutboundRealtimeBytes], c[meter.OutboundRealtimeBytes]}
+	if composition, ok := sum.Composition(); ok {
+		r.Channels.Explanation = explain(composition, r.App)
+	}
+}
+
+func gauge(g meter.Gauge, peakAt int64) Gauge {
+	out := Gauge{Peak: g.Peak, Minutes: math.Round(float64(g.Area)/600) / 100}
+	if peakAt != 0 {
+		out.PeakAt = time.Unix(peakAt, 0).UTC()
+	}
+	return out
+}
