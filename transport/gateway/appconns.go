@@ -40,3 +40,13 @@ func (g *Gateway) connsOf(app string) []*Conn {
 	defer l.mu.Unlock()
 	return slices.Clone(l.conns)
 }
+
+// eachOf calls f for the admitted connections of an app, or for all connections if app is empty.
+func (g *Gateway) eachOf(app string, f func(*Conn)) {
+	if app == "" {
+		g.conns.each(f)
+	}
+	for _, c := range g.connsOf(app) {
+		f(c)
+	}
+}

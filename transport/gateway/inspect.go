@@ -36,10 +36,7 @@ func (g *Gateway) Connections(limit int) []ConnectionInfo {
 // ConnectionsOf is Connections for one app, or for all if app is empty.
 func (g *Gateway) ConnectionsOf(app string) []ConnectionInfo {
 	list := []ConnectionInfo{}
-	g.conns.each(func(c *Conn) {
-		if id := c.Identity(); app != "" && (id == nil || id.App != app) {
-			return
-		}
+	g.eachOf(app, func(c *Conn) {
 		info := ConnectionInfo{
 			Remote: c.link.remoteAddr(), Protocol: c.format.Protocol.Name, Format: c.format.Name, Since: time.UnixMilli(c.openedMs).UTC(),
 			Attachments: int(c.attachments.size.Load()), OutboxBytes: c.out.Pending(),

@@ -192,6 +192,11 @@ func New(c Config) (http.Handler, error) {
 	for path, allowed := range methods {
 		mux.HandleFunc(Prefix+path, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			if path == "/apps" && r.Method == http.MethodPost {
+				h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
+					Message: "an app belongs to an account; create it with POST /v1/accounts/{account}/apps, such as /v1/accounts/default/apps"})
+				return
+			}
 			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
 				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, redact.KeyPath(r.URL.Path), strings.Join(allowed, ", "))})
 		})

@@ -5,7 +5,7 @@ package meter
 const ClusterSeries = "c/"
 
 // collectCluster adds the figures of this round to ClusterSeries. It runs after the apps are linked, and before any series is visited.
-func (m *Meter) collectCluster(nowMs int64) {
+func (m *Meter) collectCluster() {
 	k := &m.sampler
 	if k.cluster = (Now{}); !m.Totals {
 		return
@@ -14,6 +14,6 @@ func (m *Meter) collectCluster(nowMs int64) {
 		k.cluster = Now{k.cluster.Channels + l.now.Channels, k.cluster.Connections + l.now.Connections}
 	}
 	if k.cluster != (Now{}) {
-		m.series(nowMs, ClusterSeries)
+		m.series(ClusterSeries)
 	}
 }

@@ -26,7 +26,7 @@ func (m *Monitor) ActiveApps() admin.AppSelection {
 		scopes[i] = k.Scope
 	}
 	add := func(app string) { scopes = append(scopes, limits.AppScope(app)) }
-	open, _ := cfg.Accounting.Meter.Open()
+	open, _ := cfg.Accounting.Meter.Active()
 	for app, now := range open {
 		if now != (meter.Now{}) {
 			add(app)

@@ -43,8 +43,15 @@ func (m *Monitor) accountCollector(apps admin.AppSelection) prometheus.Collector
 
 func (m *Monitor) openCollector(apps admin.AppSelection) prometheus.Collector {
 	return admin.AppCollector(func() (map[string]meter.Now, bool) {
-		open, whole := m.cfg.Accounting.Meter.Open()
-		return only(apps, open), whole
+		if apps.Apps == nil {
+			return m.cfg.Accounting.Meter.Open()
+		}
+		active, whole := m.cfg.Accounting.Meter.Active()
+		open := make(map[string]meter.Now, len(apps.Apps))
+		for app := range apps.Apps {
+			open[app] = active[app]
+		}
+		return open, whole
 	})
 }
 

@@ -12,7 +12,6 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // me describes the caller, and the node that answers.
@@ -37,6 +36,7 @@ type shownApp struct {
 	Source   string `json:"keptIn"`
 	Created  int64  `json:"created,omitempty"`
 	Modified int64  `json:"modified,omitempty"`
+	Warning  string `json:"warning,omitempty"` // only in the response to a change
 }
 
 func (s *Service) show(file *App, app *auth.App) shownApp {
@@ -55,31 +55,6 @@ func showIn(account string, configured bool, app *auth.App) shownApp {
 		out.Status = "disabled"
 	}
 	return out
-}
-
-func (s *Service) apps() ([]shownApp, error) {
-	list, ids := []shownApp{}, s.c.Apps.IDs()
-	for _, id := range ids {
-		configured := s.c.IsConfigured(id)
-		app, _, err := s.lookInLog(id, configured)
-		if control.IsNotFound(err) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, showIn(s.c.Apps.AccountOf(id), configured, &app))
-	}
-	return list, nil
-}
-
-// UsageApps lists the apps for usage reports.
-func (s *Service) UsageApps() (list []usage.App, err error) {
-	apps, err := s.apps()
-	for _, app := range apps {
-		list = append(list, usage.App{ID: app.ID, Account: app.Account, Name: app.Name})
-	}
-	return list, err
 }
 
 func (s *Service) createApp(r *control.Request) (any, error) {
@@ -112,6 +87,10 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if err := s.c.Tenancy.Admit(r.Context(), app.ID, account); err != nil {
 		return nil, err
 	}
+	warning, err := s.admitToAccount(account)
+	if err != nil {
+		return nil, err
+	}
 	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
 	if errors.Is(err, tables.ErrExists) {
 		if _, _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
@@ -128,7 +107,9 @@ func (s *Service) createApp(r *control.Request) (any, error) {
 	if err == nil {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
-	return control.Created(s.show(nil, &app)), err
+	shown := s.show(nil, &app)
+	shown.Warning = warning
+	return control.Created(shown), err
 }
 
 func setApp(app *auth.App, name, status *string) error {
@@ -192,7 +173,8 @@ func (s *Service) moveApp(app *auth.App, account *string) error {
 		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
 	}
 	app.AccountID = *account
-	return nil
+	_, err := s.admitToAccount(*account)
+	return err
 }
 
 func readOnly(kind, id string) error {

@@ -83,6 +83,7 @@ type listedAccount struct {
 	ID       string   `json:"id"`
 	Apps     []string `json:"apps"`
 	MoreApps bool     `json:"moreApps,omitempty"`
+	accountLabels
 }
 
 func (s *Service) listAccounts(r *control.Request) (any, error) {
@@ -94,32 +95,13 @@ func (s *Service) listAccounts(r *control.Request) (any, error) {
 	if q.Limit > 0 {
 		apps.Limit = appsPerAccount
 	}
-	page, next, err := paging.Ordered(q, s.accountIDs, func(id string) (listedAccount, bool, error) {
+	ids := paging.Union(s.c.Lists.Directory().Accounts, s.explicitAccounts, paging.One(authority.DefaultAccount))
+	page, next, err := paging.Ordered(q, ids, func(id string) (listedAccount, bool, error) {
 		ids, more, err := paging.Ordered(apps, s.appsOf(id), func(app string) (string, bool, error) { return app, true, nil })
-		return listedAccount{id, ids, more != ""}, true, err
+		return listedAccount{id, ids, more != "", s.labelsOf(id)}, true, err
 	})
 	r.SetNext(next)
 	return page, err
-}
-
-// accountIDs is the paging.Source of the accounts that have apps, and of the default account, which always exists.
-func (s *Service) accountIDs(after string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		pending := authority.DefaultAccount > after
-		for id := range s.c.Lists.Directory().Accounts(after) {
-			if pending && id >= authority.DefaultAccount {
-				if pending = false; id != authority.DefaultAccount && !yield(authority.DefaultAccount) {
-					return
-				}
-			}
-			if !yield(id) {
-				return
-			}
-		}
-		if pending {
-			yield(authority.DefaultAccount)
-		}
-	}
 }
 
 // levelRaised selects the limits that are approaching or exceeded.
