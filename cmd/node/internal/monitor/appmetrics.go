@@ -43,7 +43,7 @@ func (m *Monitor) accountCollector(apps admin.AppSelection) prometheus.Collector
 
 func (m *Monitor) openCollector(apps admin.AppSelection) prometheus.Collector {
 	return admin.AppCollector(func() (map[string]meter.Now, bool) {
-		if apps.Apps == nil {
+		if apps.All {
 			return m.cfg.Accounting.Meter.Open()
 		}
 		active, whole := m.cfg.Accounting.Meter.Active()
