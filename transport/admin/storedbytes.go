@@ -13,7 +13,7 @@ import (
 // storedBytesTimeout is how long StoredBytes waits for another node.
 const storedBytesTimeout = 2 * time.Second
 
-// singleApps is the number of apps up to which StoredBytes asks for each of them, instead of all apps at once.
+// singleApps is the number of apps up to which StoredBytes asks for each of them, instead of all apps together.
 const singleApps = 32
 
 // StoredBytes adds up the stored messages of at least some apps, on this node and the given other nodes. complete is false if a node did not answer.

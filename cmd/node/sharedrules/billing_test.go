@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cluster/protocol"
+	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -149,7 +149,7 @@ func TestAccountOfAFileAppChangesDuringARestart(t *testing.T) {
 			cfg.Apps[0].Account = account
 		}
 	}
-	for name, level := range map[string]int{"newest": protocol.LevelNewest, "without records": protocol.Level5} {
+	for name, level := range map[string]int{"newest": levels.LevelNewest, "without records": levels.Level5} {
 		t.Run(name, func(t *testing.T) {
 			options := nodetest.Options{Nodes: 3, Configure: inAccount("acme"), Tune: func(_ int, o *node.Options) { o.Level = raftstore.Level(level) }}
 			nodetest.Run(t, options, func(c *nodetest.Cluster) {
@@ -181,7 +181,7 @@ func TestSuspensionAppliesToEveryEntry(t *testing.T) {
 		a.Change("PATCH", "", `{"accountId":"acme"}`)
 		var sessions []*nodetest.Session
 		for _, e := range nodetest.Entries {
-			sessions = append(sessions, a.MustOpen(e.Name, nodetest.Ann))
+			sessions = append(sessions, a.MustOpen(e.Name, nodetest.Ann, "private:a"))
 		}
 		token := a.token("acme").Token
 		a.control("PATCH", "/accounts/acme", `{"status":"suspended"}`)
@@ -199,7 +199,7 @@ func TestSuspensionAppliesToEveryEntry(t *testing.T) {
 		a.control("PATCH", "/accounts/acme", `{"status":"active"}`)
 		time.Sleep(nodetest.Spread)
 		for _, e := range nodetest.Entries {
-			a.Must(a.MustOpen(e.Name, nodetest.Ann).Usable())
+			a.Must(a.MustOpen(e.Name, nodetest.Ann, "private:a").Usable())
 		}
 	})
 }

@@ -283,7 +283,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		}
 		a.Expect(a.must(a.CentrifugoAPI("publish", `{"channel":"stream:room","data":"latter","idempotency_key":"same-key"}`)), `"offset":1,`)
 		time.Sleep(10 * time.Second)
-		if got := a.published(); billed < 15 || got["first/"] < billed || got["/"+a.ID] != got["first/"] || got["second/"] != 3 || got["second/"+a.ID] != 3 {
+		if got := a.published(); billed < 15 || got["first/"] < billed || got["first/"+a.ID] != got["first/"] || got["second/"] != 3 || got["second/"+a.ID] != 3 {
 			t.Errorf("published messages by account and app: %v; the first account had %d", got, billed)
 		}
 		if leaked.Load() {

@@ -2,14 +2,13 @@ package meter
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 	_ "time/tzdata"
-
-	"pgregory.net/rapid"
 )
 
 // asReleased rewrites the state as a released version would, without attachments.
@@ -97,15 +96,17 @@ func TestOrphanedRowIsSuperseded(t *testing.T) {
 	}
 }
 
-// An app that nodes stop reporting has the same figures as one that they keep reporting.
+// An app that nodes stop reporting has the same figures as one that they keep reporting. The exception is the time without a
+// leader, which counts toward the means of a dormant series only. So even seeds have no elections, and only they compare the time.
 func TestDormancyChangesNoFigure(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	for seed := range uint64(20) {
+		rng, elections := rand.New(rand.NewPCG(seed, 0)), seed%2 == 1
 		log, board := newTableLog(), NewBoard()
 		log.always = true
 		nowMs, term, sent := march.Add(-40*time.Minute).UnixMilli(), uint64(0), uint64(0)
 		var m *Meter
 		for step := range uint64(500) {
-			if step == 0 || rapid.IntRange(0, 200).Draw(t, "election") == 0 {
+			if step == 0 || elections && rng.IntN(50) == 0 {
 				term++
 				m = log.resume(t, term)
 				m.WriteChanges()
@@ -113,7 +114,7 @@ func TestDormancyChangesNoFigure(t *testing.T) {
 			nowMs += gapMax
 			r := &Report{N: step + 1}
 			var connections int64
-			busy := step == 0 || rapid.IntRange(0, 100).Draw(t, "busy") == 50
+			busy := step == 0 || rng.IntN(100) == 0
 			if busy {
 				sent, connections = sent+1, 3
 			}
@@ -128,7 +129,7 @@ func TestDormancyChangesNoFigure(t *testing.T) {
 		for u := Hour; u < numUnits; u++ {
 			closed := func(app string) (rows []Row) {
 				for _, e := range log.find(t, Query{Series: AppSeries(app), Unit: u}) {
-					if e.Row.Samples = 0; e.AsOfMs != 0 {
+					if e.Row.Samples = 0; e.AsOfMs != 0 || elections {
 						e.Row.Ms = 0
 					}
 					rows = append(rows, e.Row)
@@ -136,10 +137,10 @@ func TestDormancyChangesNoFigure(t *testing.T) {
 				return rows
 			}
 			if got, want := closed("sparse"), closed("always"); !slices.Equal(got, want) {
-				t.Fatalf("by %s:\ngot  %+v\nwant %+v", u, got, want)
+				t.Fatalf("seed %d, by %s:\ngot  %+v\nwant %+v", seed, u, got, want)
 			}
 		}
-	})
+	}
 }
 
 func TestDepartedCustomersCostNothing(t *testing.T) {

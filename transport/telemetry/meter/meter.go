@@ -329,7 +329,7 @@ func (m *Meter) Due(nowMs int64, all bool) *Batch {
 	return b
 }
 
-// dropCompositions makes room in a chunk that cannot be split any further. The figures matter more than their explanations.
+// dropCompositions shrinks a chunk that cannot be split any further. The figures matter more than their explanations.
 func (c *chunk) dropCompositions() {
 	for _, s := range c.series {
 		for u := range s.now {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Report is what one boot of a node says each second. An app that is not in it has nothing open on that boot, and its counters there have
+// Report is what one boot of a node sends each second. An app that is not in it has nothing open on that boot, and its counters there have
 // not changed since they became final.
 type Report struct {
 	N          uint64 // goes up with each report of a boot

@@ -199,7 +199,7 @@ func (r *billingRun) step(name string, app *billedApp, account *billedAccount) b
 }
 
 func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*billingRun)) {
-	options := nodetest.Options{Nodes: 3, Manual: true, Configure: func(cfg *config.Config) { cfg.Cluster.Partitions = 4 }}
+	options := nodetest.Options{Nodes: 3, Manual: true, Configure: func(cfg *config.Config) { cfg.Cluster.Partitions = 8 }}
 	nodetest.Run(t, options, func(c *nodetest.Cluster) {
 		r := &billingRun{App: c.App(), rng: random(seed, 1)}
 		r.created, r.finals = map[string]time.Time{}, map[string]string{}

@@ -157,7 +157,7 @@ func (d dialectOps) fromResponse(r *control.Request, body map[string]any) (map[s
 	return settings, err
 }
 
-// restoreHidden replaces each text in given that is still as it was shown with the stored one.
+// restoreHidden replaces each text in given that is still as it was shown with the stored one, and adds the fields that were not shown.
 func restoreHidden(given, shown, stored any) any {
 	switch given := given.(type) {
 	case string:
@@ -169,6 +169,12 @@ func restoreHidden(given, shown, stored any) any {
 		stored, _ := stored.(map[string]any)
 		for key, value := range given {
 			given[key] = restoreHidden(value, shown[key], stored[key])
+		}
+		for key, value := range stored {
+			_, isGiven := given[key]
+			if _, wasShown := shown[key]; !isGiven && !wasShown {
+				given[key] = value
+			}
 		}
 	case []any:
 		shown, _ := shown.([]any)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// writesPerPass bounds one call of Record, so that recording many customers at once does not delay the meter's commits.
+	// writesPerPass bounds one call of Record, so that recording many customers does not delay the meter's commits.
 	writesPerPass    = 512
 	concurrentWrites = 32
 )

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,6 +94,9 @@ func (w *world) where(want string) {
 
 func (w *world) Rows(table string) ([]meter.Stored, uint64) {
 	return w.keepers["a"].rows(table), w.log.TableVersion(table)
+}
+func (w *world) Scan(table, prefix, after string) []meter.Stored {
+	return slices.DeleteFunc(w.keepers["a"].rows(table), func(row meter.Stored) bool { return !strings.HasPrefix(row.Key, prefix) || row.Key <= after })
 }
 func (w *world) Version(table string) uint64 { return w.log.TableVersion(table) }
 

@@ -261,7 +261,7 @@ func (r *Recorder) noteSeen() {
 	}
 }
 
-// Active is what each app has open in the cluster; whole says that all partitions were heard of. It omits apps that have been idle for a while,
+// Active is what each app has open in the cluster; whole is true if all partitions have reported. It omits apps that have been idle for a while,
 // so its cost depends only on the others.
 func (r *Recorder) Active() (apps map[string]meter.Now, whole bool) {
 	r.mu.Lock()
@@ -315,7 +315,7 @@ func (r *Recorder) MissingFiles() int64 { return r.c.History.Missing() }
 // AwaitCopies waits for the other members to fetch the files with past usage; see history.Keeper.AwaitCopies.
 func (r *Recorder) AwaitCopies(ctx context.Context) { r.c.History.AwaitCopies(ctx) }
 
-// Totals are the open channels of the cluster and what each boot holds and did; whole says that all partitions were heard of.
+// Totals are the open channels of the cluster and what each boot holds and did; whole is true if all partitions have reported.
 func (r *Recorder) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -72,7 +72,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.Page.ServeHTTP(w, r)
 		return
 	}
-	w.Header().Set("Access-Control-Allow-Origin", "*") // browsers never add a token by themselves
+	w.Header().Set("Access-Control-Allow-Origin", "*") // browsers never add a token automatically
 	account, refusal := h.authenticate(r.Context(), control.TokenOf(r))
 	if refusal != nil {
 		control.Fail(w, r, refusal)
