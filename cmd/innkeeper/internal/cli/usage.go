@@ -101,22 +101,20 @@ func (c UsageCmd) await(env terminal.Env) (body []byte, report usage.Report, err
 		case first:
 			fmt.Fprintf(env.Stderr, "waiting until the period that ends at %s is final\n", end)
 		}
-		if err := pause(env, finalPoll); err != nil {
+		if err := awaitNextPoll(env); err != nil {
 			return nil, report, err
 		}
 	}
 }
 
-// pause waits for a time, and fails if the command is interrupted.
-func pause(env terminal.Env, d time.Duration) error {
+// awaitNextPoll fails if the command is interrupted.
+func awaitNextPoll(env terminal.Env) error {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
+	if !pause(ctx, finalPoll) {
 		return errors.New("interrupted before the period was final")
 	}
+	return nil
 }
 
 func drawUsage(env terminal.Env, report *usage.Report) error {
