@@ -22,7 +22,6 @@ const scansTheStore = "the message store is ordered by hash, so finding an app's
 // growsWithTheCluster has the operations whose cost may depend on the other customers.
 var growsWithTheCluster = map[string]string{
 	"admin GET /backup": "it has everything", "admin GET /backup/messages": "it has everything",
-	"admin GET /messages":                 "it sums up the whole message store",
 	"control POST /configuration/changes": "it compares a file with all apps",
 
 	"control GET /apps/{app}/data": scansTheStore, "control GET /apps/{app}/export": scansTheStore,
@@ -31,7 +30,7 @@ var growsWithTheCluster = map[string]string{
 
 // growsWithActivity has the operations whose cost may be linear in the customers that are connected.
 var growsWithActivity = map[string]string{
-	"goroutines": "the test's clients have some", "admin GET /metrics": "it has the series of active customers",
+	"admin GET /metrics": "it has the series of active customers",
 }
 
 // visit is the life of one customer, from the sign-up to the deletion. Each step is named after its entry in the route tables.
@@ -59,6 +58,7 @@ func (v *visit) run() {
 	v.connections()
 	v.restAPI()
 	v.otherAPIs()
+	v.customerPage()
 	v.operatorAPI()
 	v.leave()
 	v.app.HTTP.CloseIdleConnections()
@@ -118,6 +118,7 @@ func (v *visit) capture(parameter, field, answer string) string {
 }
 
 func (v *visit) signUp() {
+	v.request("control POST /accounts", customer.AccountBody)
 	v.request("control POST /accounts/{account}/apps", `{"id":"{app}"}`)
 	v.customer.Key = v.capture("{whole}", "key", v.request("control POST /apps/{app}/keys", customer.KeyBody))
 	v.app.Key = v.customer.Key
@@ -138,6 +139,8 @@ func (v *visit) controlAPI() {
 		control GET /configuration
 		control POST /configuration/changes {"apps":[]}
 		control GET /accounts?limit=10&after=account-of-other
+		control GET /accounts/{account}
+		control PATCH /accounts/{account} {"name":"Shop"}
 		control GET /accounts/{account}/apps
 		control GET /accounts/{account}/stats
 		control GET /apps?limit=10&after=other
@@ -175,7 +178,7 @@ func (v *visit) controlAPI() {
 		control POST /apps/{app}/rules/{rule}/test
 		control POST /plans {"id":"{plan}","connections":{"hard":100}}
 		control PATCH /apps/{app}/limits {"plan":"{plan}"}
-		control GET /plans?limit=10&users=10
+		control GET /plans?limit=10
 		control GET /plans/{plan}
 		control PATCH /plans/{plan} {"channels":{"hard":1000},"channelMessageRate":{"hard":1000}}
 		control GET /limits?limit=10&after=app/other
@@ -338,6 +341,20 @@ func (v *visit) otherAPIs() {
 	}
 }
 
+func (v *visit) customerPage() {
+	created := v.request("control POST /accounts/{account}/tokens", "{}")
+	token := v.capture("{whole}", "token", created)
+	for _, path := range []string{"/account/", "/account/usage", "/account/stats", "/account/limits"} {
+		v.costs.measure("client GET "+path, func() {
+			_, err := v.app.Call("GET", v.app.URL(path), "", "Authorization", "Bearer "+token)
+			v.app.Must(err)
+		})
+	}
+	v.capture("{token}", "id", created)
+	v.request("control GET /accounts/{account}/tokens", "")
+	v.request("control DELETE /accounts/{account}/tokens/{token}", "")
+}
+
 func (v *visit) operatorAPI() {
 	s := v.app.MustOpen("ably/websocket", nodetest.Ann, "private:room")
 	v.capture("{id}", "connectionId", s.Hello)
@@ -355,7 +372,7 @@ func (v *visit) operatorAPI() {
 		admin POST /connections/{id}/end?node=` + v.Nodes[0].ID() + `
 		admin GET /rules?app={app}
 		admin POST /rules/{app}/{rule}/replay?from=1
-		admin GET /messages
+		admin GET /messages?app={app}
 		admin POST /messages/delete?app={app}&channel=kept:orders
 		admin GET /messages/deletions?app={app}
 		admin GET /backup
@@ -390,4 +407,5 @@ func (v *visit) leave() {
 	v.request("control POST /apps/{app}/assign", `{"accountId":"{account}"}`, 409)
 	v.request("control POST /apps/{app}/purge", "")
 	time.Sleep(6*time.Second + 37*time.Millisecond) // the next visit has another phase relative to periodic work
+	v.request("control DELETE /accounts/{account}", "")
 }

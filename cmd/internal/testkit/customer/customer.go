@@ -49,6 +49,9 @@ type Request struct {
 	Method, Path, Body string
 }
 
+// AccountBody creates the account.
+const AccountBody = `{"id":"{account}","name":"A customer","plan":"` + Plan + `"}`
+
 // KeyBody creates a key that allows everything.
 const KeyBody = `{"id":"root","revocableTokens":true,"capability":{"[*]*":["*"]}}`
 
@@ -64,9 +67,9 @@ const (
 		"sse":` + on + `,"http_stream":` + on + `,"uni_sse":` + on + `,"uni_http_stream":` + on + `,"uni_websocket":` + on + `}`
 )
 
-// Features are the requests that follow the creation of the app and its key.
+// Features are the requests that follow the creation of the account, its app and its key.
 var Features = []Request{
-	{Admin, "PATCH", "/v1/accounts/{account}/limits", `{"plan":"` + Plan + `"}`},
+	{Admin, "POST", "/v1/accounts/{account}/tokens", `{}`},
 	{Admin, "PATCH", "/v1/apps/{app}/limits", `{"connections":{"hard":500},"apiRequestRate":{"hard":10000}}`},
 	{Admin, "POST", "/v1/apps/{app}/namespaces", `{"id":"kept","persist":"24h","mutable_messages":true}`},
 	{Admin, "POST", "/v1/apps/{app}/rules", `{"id":"state","source":"channel.state","target":{"url":"{webhook}"}}`},
@@ -91,6 +94,9 @@ func (c Customer) Expand(text, webhook string) string {
 // Create signs up a customer, whose rules deliver to a webhook.
 func Create(call Call, app, webhook string) (Customer, error) {
 	c := Named(app)
+	if _, err := call(Admin, "POST", "/v1/accounts", c.Expand(AccountBody, "")); err != nil {
+		return c, err
+	}
 	if _, err := call(Admin, "POST", "/v1/accounts/"+c.Account+"/apps", `{"id":"`+app+`"}`); err != nil {
 		return c, err
 	}
