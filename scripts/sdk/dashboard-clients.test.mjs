@@ -163,11 +163,11 @@ test('messages with the same id have a row each, however often they are read', a
 test('a time gets its day when the day is over', async () => {
   await open('events');
   const time = page.locator('#event-table tbody td.time').first();
-  await time.getByText(/^\d\d:\d\d:\d\d$/).waitFor();
+  await time.getByText(/^\d\d:\d\d:\d\d UTC\S*$/).waitFor();
   await page.evaluate(() => {
     window.Date = class extends Date { constructor(...given) { super(...(given.length ? given : [Date.now() + 86_400_000])); } };
   });
-  await time.getByText(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/).waitFor();
+  await time.getByText(/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC\S*$/).waitFor();
 });
 
 test('the mean of a chart is one over time, however far apart its samples are', async () => {

@@ -49,6 +49,8 @@ type LiveConfig struct {
 	Holders func(ctx context.Context, app, name string, q HoldersQuery) Holders
 	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them.
 	Meter func(of MeterScope, unit string, limit int) ([]MeterRow, error)
+	// MetersCluster reports whether the usage of the whole cluster is recorded. Nil means that it is.
+	MetersCluster func() bool
 	// Recent are samples of the last minutes, oldest first. Nil: there are none.
 	Recent func() []Sample
 	// Standing says how far the node may speak for its cluster; nil: it always may.

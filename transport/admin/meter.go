@@ -57,6 +57,9 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	case late != nil:
 		stale = late.Message
 	}
+	if of.Cluster && h.MetersCluster != nil && !h.MetersCluster() {
+		of = MeterScope{Account: "default"}
+	}
 	rows, err := h.Meter(of, unit, limit)
 	if err != nil {
 		h.Logger.Error("cannot read the meter", "err", err)
@@ -67,6 +70,9 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 		rows = []MeterRow{}
 	}
 	answer := map[string]any{"unit": unit, "app": q.Get("app"), "limit": limit, "intervals": rows}
+	if of.Account != "" {
+		answer["account"] = of.Account
+	}
 	if stale != "" {
 		answer["stale"] = stale
 	}

@@ -124,7 +124,7 @@ func (a *Accounting) newMeter(env *component.Env, incarnations meter.Incarnation
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Limits.Limiters.AccountID,
 		Incarnations: incarnations,
-		Totals:       func() bool { return view.Log.Check(protocol.ClusterUsage).Usable() },
+		Totals:       func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
 		Host:     func() recorder.Host { return a.sources.Host },
 		Gateway:  func() recorder.Gateway { return a.sources.Gateway },

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/admin"
@@ -99,7 +100,8 @@ func (s *Server) addDashboard(mux *http.ServeMux, access *control.Access, settin
 	data := s.cfg.Monitor.Overview
 	live := admin.NewLive(admin.LiveConfig{
 		Summary: data.Summary, Events: data.Events, Holders: data.Holders, Meter: data.MeterRows, Recent: data.Recent, Query: data.Query,
-		Standing: s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs,
+		MetersCluster: func() bool { return s.cfg.View.Log.Active(protocol.ClusterUsage) },
+		Standing:      s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs,
 		// A stream ends when the admin settings change, because its reader may have lost access.
 		Ended: func() bool { return s.cfg.Health.Stopping() || !reflect.DeepEqual(s.env.Live.Load().Admin, settings) },
 	})

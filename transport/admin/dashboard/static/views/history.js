@@ -62,10 +62,10 @@ export function history() {
   const polling = repeat(async (signal) => {
     const app = form.elements.app.value.trim(), account = form.elements.account.value.trim();
     const ask = { unit: form.elements.unit.value, ...(app ? { app } : account ? { account } : { scope: 'cluster' }), consistency: 'stale' };
-    const subject = app ? `App “${visible(app)}”` : account ? `All apps of the account “${visible(account)}”` : 'All apps of all accounts';
     try {
       const got = await read(`../meter?${new URLSearchParams(ask)}`, signal);
       if (signal.aborted) return;
+      const subject = app ? `App “${visible(app)}”` : got.account ? `All apps of the account “${visible(got.account)}”` : 'All apps of all accounts';
       answer = got;
       render();
       fill();
