@@ -29,10 +29,10 @@ func relayedNodes() *Relay {
 
 func TestStoredBytesOfAllNodes(t *testing.T) {
 	relay, want := relayedNodes(), map[string]int64{"shop": 321, "demo": 4000}
-	if got, complete := relay.StoredBytes(t.Context(), []string{"b"}, nil); !complete || !maps.Equal(got, want) {
+	if got, complete := relay.StoredBytes(t.Context(), []string{"b"}, []string{"shop", "demo"}); !complete || !maps.Equal(got, want) {
 		t.Errorf("got %v, complete %v; want %v", got, complete, want)
 	}
-	if got, complete := relay.StoredBytes(t.Context(), []string{"b", "down"}, nil); complete || !maps.Equal(got, want) {
+	if got, complete := relay.StoredBytes(t.Context(), []string{"b", "down"}, []string{"shop", "demo"}); complete || !maps.Equal(got, want) {
 		t.Errorf("with a node that is down: got %v, complete %v; want an incomplete %v", got, complete, want)
 	}
 }
