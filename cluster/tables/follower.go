@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -57,7 +58,7 @@ type Follower struct {
 
 	mu      sync.Mutex
 	seen    map[string]uint64 // by table: the version that was applied
-	again   map[string]bool   // by table: Reapply was called since
+	again   map[string]bool   // by table: Invalidate was called since
 	changed chan struct{}     // closed when seen changes
 	ended   chan struct{}     // closed by Run
 }
@@ -85,7 +86,7 @@ func (f *Follower) Update() {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	var complete []string
-	applied := false
+	applied := map[string]uint64{}
 	for _, h := range f.Handlers {
 		f.mu.Lock()
 		seen, again := f.seen[h.Table], f.again[h.Table]
@@ -108,26 +109,30 @@ func (f *Follower) Update() {
 		if f.Changed != nil {
 			f.Changed(h.Table, changes)
 		}
-		f.mu.Lock()
-		f.seen[h.Table] = changes.Version
-		f.mu.Unlock()
-		applied = true
+		applied[h.Table] = changes.Version
 	}
-	if !applied {
+	if len(applied) == 0 {
 		return
 	}
+	// A change counts as applied only now, because a later handler may have completed it.
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	maps.Copy(f.seen, applied)
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
 // Reapply applies a table although it has not changed, for a handler that has.
 func (f *Follower) Reapply(table string) {
-	f.mu.Lock()
-	f.again[table] = true
-	f.mu.Unlock()
+	f.Invalidate(table)
 	f.Update()
+}
+
+// Invalidate makes a table's handler receive all rows when it runs next. A handler may call it for a table that comes after its own.
+func (f *Follower) Invalidate(table string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.again[table] = true
 }
 
 // Wait returns when this node has applied a version of a table. A table without a handler only has to be here.

@@ -123,3 +123,36 @@ func TestHandlersThatDependOnOthers(t *testing.T) {
 		t.Errorf("a table without a handler: %v", err)
 	}
 }
+
+// A handler can have a later table applied again, and its own change counts as applied only after that.
+func TestAHandlerInvalidatesALaterTable(t *testing.T) {
+	log := tablestest.New()
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	var f *tables.Follower
+	var version uint64
+	reapplied := false
+	f = tables.NewFollower(tables.FollowerConfig{Tables: log, Logger: slog.New(slog.DiscardHandler), Handlers: []tables.Handler{
+		{Table: "file", Update: func(c tables.Changes) {
+			version = c.Version
+			if !c.Complete {
+				f.Invalidate("apps")
+			}
+		}},
+		{Table: "apps", Update: func(c tables.Changes) {
+			reapplied = c.Complete
+			if f.Wait(ended, "file", version) == nil {
+				t.Error("the change counts as applied before the later handler has run")
+			}
+		}},
+	}})
+	for range 2 {
+		if _, err := log.Put(t.Context(), tables.Put{Table: "file", Key: "k"}); err != nil {
+			t.Fatal(err)
+		}
+		f.Update()
+	}
+	if err := f.Wait(ended, "file", version); err != nil || !reapplied {
+		t.Errorf("applied again: %v, error: %v", reapplied, err)
+	}
+}

@@ -122,7 +122,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			End: func(id string, _ bool) bool { return id == "{id}" },
 		},
 		Stored: &Stored{
-			Node: "n1", List: func() *StoredStats {
+			Node: "n1", List: func(string) *StoredStats {
 				return &StoredStats{Sums: []StoredSum{{App: "demo", Namespace: "chat", Publishes: 3}}}
 			},
 			Delete: func(_ context.Context, app, channel, client string) error {

@@ -22,7 +22,7 @@ func relayedNodes() *Relay {
 			}
 			return relays[to].Answer(ctx, request)
 		}}
-		New(Config{Relay: relays[node], Gatherer: prometheus.NewRegistry(), Stored: &Stored{Node: node, List: func() *StoredStats { return &StoredStats{Sums: sums} }}})
+		New(Config{Relay: relays[node], Gatherer: prometheus.NewRegistry(), Stored: &Stored{Node: node, List: func(string) *StoredStats { return &StoredStats{Sums: sums} }}})
 	}
 	return relays["a"]
 }

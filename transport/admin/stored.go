@@ -15,7 +15,8 @@ import (
 // Stored is what an operator can ask about messages on disk, and have deleted.
 type Stored struct {
 	Node string
-	List func() *StoredStats // nil: none are kept
+	// List returns the sums of an app, or of all apps for "". It returns nil if no messages are kept.
+	List func(app string) *StoredStats
 	// Largest are the channels that take most of this node's disk.
 	Largest func(most int) ([]StoredChannel, error)
 	// Delete deletes the messages of a channel, of a client or of a client on a channel, in memory and on the disks of all nodes. "" is any.
@@ -95,10 +96,11 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if s := h.Stored.List(); s != nil {
+	app := r.URL.Query().Get("app")
+	if s := h.Stored.List(app); s != nil {
 		page.DiskBytes, page.Lacking, page.Fetched, page.Copying, page.Refusing = s.DiskBytes, s.Fetching, s.Fetched, s.Copying, s.Refuses
 		page.StoreHealth = s.Health
-		page.addSums(s.Sums, r.URL.Query().Get("app"))
+		page.addSums(s.Sums, app)
 	}
 	if largest > 0 {
 		slices.SortFunc(page.Messages, func(a, b StoredSum) int {
@@ -146,7 +148,7 @@ func (h *handler) knows(app string) bool {
 	if h.HasApp != nil && h.HasApp(app) || h.Stale != nil && h.Stale() != "" {
 		return true
 	}
-	s := h.Stored.List()
+	s := h.Stored.List(app)
 	return s != nil && slices.ContainsFunc(s.Sums, func(sum StoredSum) bool { return sum.App == app })
 }
 

@@ -64,12 +64,16 @@ const (
 // TestOtherCustomersCostNothing runs every route and client command for one customer, beside 50 and beside 1,000 others.
 func TestOtherCustomersCostNothing(t *testing.T) {
 	few, many := 50, *growthCustomers
+	if testing.Short() {
+		many = 200 // enough to find a planted loop
+	}
 	configure := func(cfg *config.Config) {
 		cfg.Limits.AddressRequests, cfg.Limits.AddressConnections = 0, 0
 		cfg.Channels.Retention = time.Minute
 	}
 	nodetest.Run(t, nodetest.Options{Serial: true, Configure: configure}, func(c *nodetest.Cluster) {
 		p := newPopulation(c)
+		time.Sleep(11 * time.Minute) // until GET /recent has all its samples
 		fewConnected, fewLeft := p.measure(few)
 		manyConnected, manyLeft := p.measure(many)
 		for _, name := range slices.Sorted(maps.Keys(fewLeft)) {

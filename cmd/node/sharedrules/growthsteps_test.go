@@ -23,6 +23,7 @@ const scansTheStore = "the message store is ordered by hash, so finding an app's
 var growsWithTheCluster = map[string]string{
 	"admin GET /backup": "it has everything", "admin GET /backup/messages": "it has everything",
 	"control POST /configuration/changes": "it compares a file with all apps",
+	"admin GET /messages/deletions":       "it reads the recent deletions of all apps",
 
 	"control GET /apps/{app}/data": scansTheStore, "control GET /apps/{app}/export": scansTheStore,
 	"admin POST /messages/delete": scansTheStore, "the erasure of a deleted app": scansTheStore,

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 
 	"innkeeper/cluster/wire"
@@ -35,13 +34,11 @@ type tableDelta struct {
 // addTable adds the changes of a table after a version, as far as they fit in room bytes. It returns the remaining room.
 func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
 	delta := tableDelta{name: f.name, version: f.version}
-	for _, shard := range f.shards {
-		for key, r := range shard {
-			if r.version > after {
-				delta.written = append(delta.written, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
-			} else {
-				delta.kept = append(delta.kept, r.version)
-			}
+	for r := range f.all {
+		if r.Version > after {
+			delta.written = append(delta.written, r)
+		} else {
+			delta.kept = append(delta.kept, r.Version)
 		}
 	}
 	// If the written rows account for every change, nothing was deleted.
@@ -60,38 +57,28 @@ func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
 	return room
 }
 
-// apply returns the table after the delta. old may be nil. It is not modified, and shares its unchanged shards with the result.
+// apply returns the table after the delta. old may be nil. It is not modified, and shares its unchanged rows with the result.
 func (d *tableDelta) apply(old *table) *table {
 	next := newTable()
 	if old != nil {
-		next.shards, next.keys = old.shards, old.keys.Clone()
+		next.rows = old.rows.Clone()
 	}
-	next.version = d.version
-	var copied [tableShards]bool
+	next.version, next.mirrored = d.version, true
 	var changed []string
-	writable := func(key string) map[string]row {
-		i := shardOf(key)
-		if changed = append(changed, key); !copied[i] {
-			shared := next.shards[i].rows
-			next.shards[i].rows, copied[i] = make(map[string]row, len(shared)+1), true
-			maps.Copy(next.shards[i].rows, shared)
-		}
-		return next.shards[i].rows
-	}
-	for i := 0; d.pruned && old != nil && i < tableShards; i++ {
-		for key, r := range old.shards[i].rows {
-			if _, kept := slices.BinarySearch(d.kept, r.version); !kept {
-				delete(writable(key), key)
-				next.keys.Delete(key)
+	if d.pruned && old != nil {
+		for r := range (TableView{rows: old.rows}).all {
+			if _, kept := slices.BinarySearch(d.kept, r.Version); !kept {
+				next.rows.Delete(r)
+				changed = append(changed, r.Key)
 			}
 		}
 	}
 	for _, r := range d.written {
-		writable(r.Key)[r.Key] = row{value: r.Value, expireMs: r.ExpireMs, version: r.Version}
-		next.keys.ReplaceOrInsert(r.Key)
+		next.rows.ReplaceOrInsert(r)
+		changed = append(changed, r.Key)
 	}
 	if old != nil && d.version > old.version {
-		next.recent = old.recent.withAll(changed, d.version-old.version, next.keys.Len())
+		next.recent = old.recent.withAll(changed, d.version-old.version, next.rows.Len())
 	}
 	return next
 }

@@ -63,7 +63,7 @@ func decodeNotice(b []byte) (*Notice, error) {
 // notice applies a notice.
 func (s *State) notice(n *Notice) TableResult {
 	if tb := s.tables.byName[n.Table]; tb != nil {
-		if old, exists := tb.find(n.Key); exists && len(old.value) > 0 && old.value[0] == n.Level {
+		if old, exists := tb.find(n.Key); exists && len(old.Value) > 0 && old.Value[0] == n.Level {
 			return TableResult{Version: tb.version}
 		}
 	}

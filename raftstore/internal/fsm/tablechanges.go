@@ -49,7 +49,7 @@ func (t *Tables) ChangesAfter(table string, version uint64) TableChanges {
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
 		if r, exists := tb.find(key); exists {
-			c.Written = append(c.Written, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
+			c.Written = append(c.Written, r)
 		} else {
 			c.Removed = append(c.Removed, key)
 		}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/google/btree"
 
 	"innkeeper/cluster/wire"
@@ -23,34 +22,19 @@ const (
 	maxTables     = 64
 )
 
-// tableShards is the number of pieces in which a table is copied on write.
-const tableShards = 64
-
 // Tables are small replicated maps for everything that is not about partitions. Rows expire by the times in the commands, so all nodes
 // remove them at the same entry.
 type Tables struct {
-	nowMs      int64 // the newest time that a command has carried
-	byName     map[string]*table
-	expiries   expiryHeap
-	generation uint64 // shards of an older generation are shared with a view
+	nowMs    int64 // the newest time that a command has carried
+	byName   map[string]*table
+	expiries expiryHeap
 }
 
 type table struct {
-	version uint64                // increases with each change of a row
-	keys    *btree.BTreeG[string] // for Scan; views do not have them
-	shards  [tableShards]tableShard
-	recent  recentKeys
-}
-
-type tableShard struct {
-	generation uint64
-	rows       map[string]row
-}
-
-type row struct {
-	value    []byte
-	expireMs int64 // 0: never
-	version  uint64
+	version  uint64 // increases with each change of a row
+	rows     *btree.BTreeG[Row]
+	recent   recentKeys
+	mirrored bool // the table is part of an Image, and never changes
 }
 
 // expiry is the time at which a row expires. It is stale if the row has been rewritten or removed since.
@@ -86,9 +70,9 @@ type TableResult struct {
 
 func newTables() Tables { return Tables{byName: map[string]*table{}} }
 
-func newTable() *table { return &table{keys: btree.NewOrderedG[string](16)} }
-
-func shardOf(key string) int { return int(xxhash.Sum64String(key) % tableShards) }
+func newTable() *table {
+	return &table{rows: btree.NewG(16, func(a, b Row) bool { return a.Key < b.Key })}
+}
 
 // change applies one command.
 func (t *Tables) change(c *TableChange) TableResult {
@@ -104,10 +88,10 @@ func (t *Tables) change(c *TableChange) TableResult {
 	if c.Was != nil {
 		old, exists := tb.find(c.Key)
 		switch {
-		case !exists && c.Remove, exists && !c.Remove && slices.Equal(old.value, c.Value):
+		case !exists && c.Remove, exists && !c.Remove && slices.Equal(old.Value, c.Value):
 			// The command is a retry, or changes nothing. Levels.Require in raftstore must learn that its swap did not raise the level.
 			return TableResult{Version: tb.version, Exists: c.Table == TableVersions && c.Key == KeyLevel}
-		case exists != (*c.Was != 0), exists && old.version != *c.Was:
+		case exists != (*c.Was != 0), exists && old.Version != *c.Was:
 			return TableResult{Version: tb.version, Exists: true}
 		}
 	}
@@ -117,53 +101,33 @@ func (t *Tables) change(c *TableChange) TableResult {
 	}
 	if old, exists := tb.find(c.Key); exists && c.IfAbsent {
 		// The same value means a retry after a lost answer.
-		return TableResult{Version: tb.version, Exists: !slices.Equal(old.value, c.Value)}
+		return TableResult{Version: tb.version, Exists: !slices.Equal(old.Value, c.Value)}
 	}
 	if c.ExpireMs != 0 && c.ExpireMs <= t.nowMs {
 		t.remove(tb, c.Key)
 		return TableResult{Version: tb.version}
 	}
 	tb.version++
-	tb.recent = tb.recent.with(c.Key, tb.keys.Len())
-	t.set(c.Table, tb, c.Key, row{value: slices.Clone(c.Value), expireMs: c.ExpireMs, version: tb.version})
+	tb.recent = tb.recent.with(c.Key, tb.rows.Len())
+	t.set(c.Table, tb, Row{Key: c.Key, Value: slices.Clone(c.Value), ExpireMs: c.ExpireMs, Version: tb.version})
 	return TableResult{Version: tb.version}
 }
 
-func (tb *table) find(key string) (row, bool) {
-	r, ok := tb.shards[shardOf(key)].rows[key]
-	return r, ok
-}
+func (tb *table) find(key string) (Row, bool) { return tb.rows.Get(Row{Key: key}) }
 
-// writable returns the rows of a key's shard, after copying them if a view shares them.
-func (t *Tables) writable(tb *table, key string) map[string]row {
-	s := &tb.shards[shardOf(key)]
-	switch {
-	case s.rows == nil:
-		s.rows, s.generation = map[string]row{}, t.generation
-	case s.generation < t.generation:
-		s.rows, s.generation = maps.Clone(s.rows), t.generation
-	}
-	return s.rows
-}
-
-func (t *Tables) set(name string, tb *table, key string, r row) {
-	rows := t.writable(tb, key)
-	if _, exists := rows[key]; !exists {
-		tb.keys.ReplaceOrInsert(key)
-	}
-	rows[key] = r
-	if r.expireMs != 0 {
-		heap.Push(&t.expiries, expiry{r.expireMs, name, key})
+func (t *Tables) set(name string, tb *table, r Row) {
+	tb.rows.ReplaceOrInsert(r)
+	if r.ExpireMs != 0 {
+		heap.Push(&t.expiries, expiry{r.ExpireMs, name, r.Key})
 		t.compactExpiries()
 	}
 }
 
 func (t *Tables) remove(tb *table, key string) {
 	if _, exists := tb.find(key); exists {
-		delete(t.writable(tb, key), key)
-		tb.keys.Delete(key)
+		tb.rows.Delete(Row{Key: key})
 		tb.version++
-		tb.recent = tb.recent.with(key, tb.keys.Len())
+		tb.recent = tb.recent.with(key, tb.rows.Len())
 	}
 }
 
@@ -173,7 +137,7 @@ func (t *Tables) expire(nowMs int64) {
 	for len(t.expiries) > 0 && t.expiries[0].ms <= t.nowMs {
 		d := heap.Pop(&t.expiries).(expiry)
 		tb := t.byName[d.table]
-		if r, exists := tb.find(d.key); exists && r.expireMs != 0 && r.expireMs <= t.nowMs {
+		if r, exists := tb.find(d.key); exists && r.ExpireMs != 0 && r.ExpireMs <= t.nowMs {
 			t.remove(tb, d.key)
 		}
 	}
@@ -183,14 +147,14 @@ func (t *Tables) expire(nowMs int64) {
 func (t *Tables) compactExpiries() {
 	live := 0
 	for _, tb := range t.byName {
-		live += tb.keys.Len()
+		live += tb.rows.Len()
 	}
 	if len(t.expiries) < 2*live+1024 {
 		return
 	}
 	t.expiries = slices.DeleteFunc(t.expiries, func(d expiry) bool {
 		r, exists := t.byName[d.table].find(d.key)
-		return !exists || r.expireMs != d.ms
+		return !exists || r.ExpireMs != d.ms
 	})
 	heap.Init(&t.expiries)
 }
@@ -199,12 +163,11 @@ func (t *Tables) compactExpiries() {
 type TableView struct {
 	name    string
 	version uint64
-	shards  [tableShards]map[string]row
+	rows    *btree.BTreeG[Row] // nil if the table does not exist
 }
 
 // freeze returns views of all tables, sorted by name.
 func (t *Tables) freeze() []TableView {
-	t.generation++
 	list := make([]TableView, 0, len(t.byName))
 	for name, tb := range t.byName {
 		list = append(list, tb.freeze(name))
@@ -213,25 +176,23 @@ func (t *Tables) freeze() []TableView {
 	return list
 }
 
+// freeze returns a view that shares the rows with the table. A later change copies only the nodes on its path.
 func (tb *table) freeze(name string) TableView {
-	f := TableView{name: name, version: tb.version}
-	for i := range tb.shards {
-		f.shards[i] = tb.shards[i].rows
+	if tb.mirrored { // Clone writes to the tree, and the next Image is cloned from it without a lock
+		return TableView{name: name, version: tb.version, rows: tb.rows}
 	}
-	return f
+	return TableView{name: name, version: tb.version, rows: tb.rows.Clone()}
+}
+
+// all yields the rows in the order of their keys.
+func (f TableView) all(yield func(Row) bool) {
+	if f.rows != nil {
+		f.rows.Ascend(yield)
+	}
 }
 
 // Rows returns the rows, sorted by key.
-func (f TableView) Rows() []Row {
-	var rows []Row
-	for _, shard := range f.shards {
-		for key, r := range shard {
-			rows = append(rows, Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version})
-		}
-	}
-	slices.SortFunc(rows, func(a, b Row) int { return cmp.Compare(a.Key, b.Key) })
-	return rows
-}
+func (f TableView) Rows() []Row { return slices.Collect(f.all) }
 
 // writeTables writes a frame with the clock, unless it is 0, and one or more frames for each table: name, uvarint version, rows.
 // A row is its key, value, varint time of expiry and uvarint version.
@@ -244,7 +205,7 @@ func writeTables(fw *frameWriter, nowMs int64, list []TableView, value RowValue)
 		head = binary.AppendUvarint(head, list[i].version)
 		var buf []byte
 		written := false
-		for _, r := range list[i].Rows() {
+		for r := range list[i].all {
 			if value != nil && fw.err == nil {
 				r.Value, fw.err = value(list[i].name, r)
 			}
@@ -287,16 +248,15 @@ func (t *Tables) load(b []byte, skipValues bool) error {
 	}
 	tb.version = version
 	for len(d.Rest) > 0 {
-		key := d.String(maxTableKey)
-		r := row{value: d.Bytes(maxTableValue), expireMs: d.Varint(), version: d.Uvarint()}
+		r := Row{Key: d.String(maxTableKey), Value: d.Bytes(maxTableValue), ExpireMs: d.Varint(), Version: d.Uvarint()}
 		if d.Err != nil {
 			return fmt.Errorf("table %q: %w", name, d.Err)
 		}
 		if skipValues {
-			r.value = nil
+			r.Value = nil
 		}
-		r.value = slices.Clone(r.value)
-		t.set(name, tb, key, r)
+		r.Value = slices.Clone(r.Value)
+		t.set(name, tb, r)
 	}
 	return d.Err
 }
@@ -304,9 +264,7 @@ func (t *Tables) load(b []byte, skipValues bool) error {
 // Row returns a row, even if it has expired since the last table command.
 func (t *Tables) Row(table, key string) (Row, bool) {
 	if tb := t.byName[table]; tb != nil {
-		if r, ok := tb.find(key); ok {
-			return Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version}, true
-		}
+		return tb.find(key)
 	}
 	return Row{}, false
 }
@@ -318,9 +276,8 @@ func (t *Tables) Scan(table, prefix, after string, yield func(Row) bool) {
 	if tb == nil {
 		return
 	}
-	tb.keys.AscendGreaterOrEqual(max(prefix, after), func(key string) bool {
-		r, _ := tb.find(key)
-		return strings.HasPrefix(key, prefix) && (key == after || yield(Row{Key: key, Value: r.value, ExpireMs: r.expireMs, Version: r.version}))
+	tb.rows.AscendGreaterOrEqual(Row{Key: max(prefix, after)}, func(r Row) bool {
+		return strings.HasPrefix(r.Key, prefix) && (r.Key == after || yield(r))
 	})
 }
 
@@ -330,7 +287,6 @@ func (t *Tables) View(table string) TableView {
 	if tb == nil {
 		return TableView{name: table}
 	}
-	t.generation++
 	return tb.freeze(table)
 }
 

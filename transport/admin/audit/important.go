@@ -11,7 +11,7 @@ import (
 // routine has the patterns of the changes that a program makes for each customer or user. A route that is not listed is important, so a
 // new one is safe by default.
 var routine = []string{
-	"POST /v1/accounts", "POST /v1/accounts/*/apps",
+	"POST /v1/accounts", "POST /v1/accounts/*/apps", "POST /v1/accounts/*/tokens",
 	"PATCH /v1/accounts/*/limits", "PATCH /v1/apps/*/limits",
 	"POST /v1/apps/*/keys", "PATCH /v1/apps/*/keys/*",
 	"POST /v1/apps/*/namespaces", "PATCH /v1/apps/*/namespaces/*",

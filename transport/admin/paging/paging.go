@@ -76,37 +76,6 @@ func One(id string) Source {
 	}
 }
 
-// Union returns the Source of the IDs that any of some sources has.
-func Union(sources ...Source) Source {
-	return func(after string) iter.Seq[string] {
-		return func(yield func(string) bool) {
-			heads, nexts := make([]string, len(sources)), make([]func() (string, bool), len(sources)) // a head is "" at the end
-			for i, source := range sources {
-				next, stop := iter.Pull(source(after))
-				defer stop()
-				nexts[i] = next
-				heads[i], _ = next()
-			}
-			for {
-				least := ""
-				for _, id := range heads {
-					if id != "" && (least == "" || id < least) {
-						least = id
-					}
-				}
-				if least == "" || !yield(least) {
-					return
-				}
-				for i := range heads {
-					if heads[i] == least {
-						heads[i], _ = nexts[i]()
-					}
-				}
-			}
-		}
-	}
-}
-
 // before returns the cursor from which a Source begins with an ID, or with the first one after it.
 func before(id string) string {
 	last := len(id) - 1

@@ -92,6 +92,15 @@ func TestAPageVisitsOnlyItsItems(t *testing.T) {
 	}
 }
 
+func TestMergeHasEveryIDOnce(t *testing.T) {
+	merged := Merge(sourceOf([]string{"a", "c", "e"}, new(int)), sourceOf(nil, new(int)), sourceOf([]string{"b", "c"}, new(int)), One("e"))
+	for after, want := range map[string][]string{"": {"a", "b", "c", "e"}, "b": {"c", "e"}, "e": nil} {
+		if got := slices.Collect(merged(after)); !slices.Equal(got, want) {
+			t.Errorf("after %q: %q, want %q", after, got, want)
+		}
+	}
+}
+
 func TestParameters(t *testing.T) {
 	for _, limit := range []string{"0", "-1", "1001", "ten"} {
 		if _, err := Parse(url.Values{"limit": {limit}}); err == nil || !strings.Contains(err.Error(), "from 1 to 1000") {

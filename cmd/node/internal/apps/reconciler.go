@@ -139,11 +139,12 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 	}
 }
 
-// applyClusterApps applies the apps of a file that was applied to the whole cluster. It returns when their keys and rules are in effect.
+// applyClusterApps applies the apps of a file that was applied to the whole cluster. Their keys and rules take effect with the handler of
+// the table of apps, which runs next.
 func (r *Reconciler) applyClusterApps() {
 	if r.cfg.Catalog.refresh() {
 		r.applyConfig()
-		r.applyStoredApps()
+		r.cfg.View.Tables.Invalidate(authority.TableApps)
 		r.Reloaded() // followConfig does the rest
 	}
 	r.cfg.Catalog.Applied.Look()

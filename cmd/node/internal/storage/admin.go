@@ -14,15 +14,16 @@ import (
 // Admin returns the operations of the admin API on stored messages.
 func (s *Storage) Admin() *admin.Stored {
 	return &admin.Stored{
-		Node: s.env.NodeID, List: s.Stats, Largest: s.largest, Backup: s.backup,
+		Node: s.env.NodeID, List: s.statsOfApp, Largest: s.largest, Backup: s.backup,
 		Delete: s.Messages.Delete, Deletions: s.deletions, AcceptLoss: s.Messages.AcceptLoss,
 	}
 }
 
-// Stats describes the stored messages. It returns nil if the node has none.
-func (s *Storage) Stats() *admin.StoredStats { return s.StatsOf(admin.AllApps.HasApp) }
+func (s *Storage) statsOfApp(id string) *admin.StoredStats {
+	return s.StatsOf(func(app string) bool { return id == "" || app == id })
+}
 
-// StatsOf is Stats with the sums of only some apps.
+// StatsOf describes the stored messages, with the sums of some apps. It returns nil if the node has none.
 func (s *Storage) StatsOf(wanted func(app string) bool) *admin.StoredStats {
 	stats := s.Messages.StatsOf(wanted)
 	if stats == nil {

@@ -64,7 +64,7 @@
   says: have not ended
 - name: a mirror keeps deleted rows
   file: mirrorpage.go
-  old: 'kept || !d.pruned {'
-  new: 'kept || true {'
+  old: 'r.Version); !kept {'
+  new: 'r.Version); !kept && false {'
   run: TestGatewayMirrorWithStaleUpstream
   want: mirror

@@ -95,7 +95,7 @@ func (s *Service) listAccounts(r *control.Request) (any, error) {
 	if q.Limit > 0 {
 		apps.Limit = appsPerAccount
 	}
-	ids := paging.Union(s.c.Lists.Directory().Accounts, s.explicitAccounts, paging.One(authority.DefaultAccount))
+	ids := paging.Merge(s.c.Lists.Directory().Accounts, s.explicitAccounts, paging.One(authority.DefaultAccount))
 	page, next, err := paging.Ordered(q, ids, func(id string) (listedAccount, bool, error) {
 		ids, more, err := paging.Ordered(apps, s.appsOf(id), func(app string) (string, bool, error) { return app, true, nil })
 		return listedAccount{id, ids, more != "", s.labelsOf(id)}, true, err

@@ -41,7 +41,6 @@ type Log interface {
 
 // Apps are the apps that the node has applied.
 type Apps interface {
-	IDs() []string
 	AccountOf(app string) string
 }
 

@@ -1,0 +1,8 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: blocking a user reads all apps
+  file: blocks.go
+  old: 'a.c.Keys.SetBlock(*d.New)'
+  new: 'a.c.Keys.SetBlock(*d.New); _ = a.Apps()'
+  run: TestOtherCustomersCostNothing
+  in: ./cmd/node/sharedrules
+  says: 'the cost grows with the number of customers: control PUT /apps/{app}/blocks/{user}'
