@@ -2,6 +2,7 @@ package sharedrules
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"regexp"
@@ -23,6 +24,7 @@ const scansTheStore = "the message store is ordered by hash, so finding an app's
 var growsWithTheCluster = map[string]string{
 	"admin GET /backup": "it has everything", "admin GET /backup/messages": "it has everything",
 	"control POST /configuration/changes": "it compares a file with all apps",
+	"admin GET /channel":                  "it searches the newest events of all apps, up to a fixed number",
 	"admin GET /messages/deletions":       "it reads the recent deletions of all apps",
 
 	"control GET /apps/{app}/data": scansTheStore, "control GET /apps/{app}/export": scansTheStore,
@@ -54,6 +56,9 @@ func newVisit(p *population, c costs) *visit {
 }
 
 func (v *visit) run() {
+	ctx, closeClients := context.WithCancel(v.app.Context)
+	defer closeClients()
+	v.app.Context = ctx
 	v.signUp()
 	v.controlAPI()
 	v.connections()
