@@ -10,8 +10,8 @@ func TestTallies(t *testing.T) {
 	h.layout.Store(&layout{})
 	ten.tallies.settling.Add(1)
 	fresh := &activation{term: ten, tally: ten.tallies.of(h, "app", "a")}
-	p := &partition{id: 3, at: serving, term: ten}
-	ten.epoch = 9
+	p := &partition{id: 3, at: serving, term: ten, host: h}
+	ten.epoch, ten.partition = 9, p
 	if _, ok := p.meter(); ok {
 		t.Error("the partition is counted before its channels have counted themselves")
 	}

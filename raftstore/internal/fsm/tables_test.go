@@ -99,8 +99,8 @@ func TestTablesFollowFromTheLog(t *testing.T) {
 			}
 			for name, tb := range a.tables.byName {
 				f := tb.freeze(name)
-				if len(f.Rows()) != tb.keys.Len() {
-					t.Fatalf("table %s counts %d rows and has %d", name, tb.keys.Len(), len(f.Rows()))
+				if len(f.Rows()) != tb.rows.Len() {
+					t.Fatalf("table %s counts %d rows and has %d", name, tb.rows.Len(), len(f.Rows()))
 				}
 			}
 			switch rapid.IntRange(0, 9).Draw(t, "then") {

@@ -82,7 +82,7 @@ func withStoredParts(app config.App, stored auth.App) config.App {
 
 // Conflict implements provision.Schema.
 func (s Schema) Conflict(app *auth.App) *control.Problem {
-	merged := PusherAppOf(s.Apps, app.ID, *app)
+	merged, _ := DialectAppOf(s.Apps, app.ID, *app) // A section that cannot be decoded is not served.
 	if conflict := merged.PublicConflict; conflict != "" {
 		return &control.Problem{Field: "pusher.public_channels", Message: conflict}
 	}
