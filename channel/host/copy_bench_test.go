@@ -12,9 +12,9 @@ import (
 
 // pipe carries what one host says to another through the codec, in order.
 type pipe struct {
-	self, other frame.GatewayID
-	to          *Host
-	frames      chan func()
+	self   frame.GatewayID
+	to     *Host
+	frames chan func()
 }
 
 func (p *pipe) ToHost(to frame.GatewayID, _ uint64, part uint32, epoch uint64, m frame.ToHost) bool {

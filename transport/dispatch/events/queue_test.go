@@ -15,18 +15,17 @@ import (
 
 // model plays log and sink for a queue, one decision of rapid at a time, and checks every step.
 type model struct {
-	t         *rapid.T
-	limits    limits
-	now       time.Time
-	log       []dispatch.Event // log[i].Seq == i+1
-	unwanted  map[uint64]bool
-	queue     *queue
-	flying    map[int][]dispatch.Event
-	commit    uint64 // in flight; 0: none
-	logged    uint64 // the cursor in the log
-	accepted  map[uint64]bool
-	perName   map[string][]uint64 // first acceptances, in order
-	attempted map[string]uint64   // highest seq of a channel ever sent
+	t        *rapid.T
+	limits   limits
+	now      time.Time
+	log      []dispatch.Event // log[i].Seq == i+1
+	unwanted map[uint64]bool
+	queue    *queue
+	flying   map[int][]dispatch.Event
+	commit   uint64 // in flight; 0: none
+	logged   uint64 // the cursor in the log
+	accepted map[uint64]bool
+	perName  map[string][]uint64 // first acceptances, in order
 }
 
 func (d *model) append(t *rapid.T) {

@@ -97,7 +97,7 @@ func (b *bench) Run() error {
 		return fmt.Errorf("--window: %d is out of range; it must be 1 or more", b.Window)
 	}
 	if _, err := os.Stat(b.Bin); err != nil {
-		return fmt.Errorf("%w; build it with: go build -o bin/ ./cmd/...", err)
+		return fmt.Errorf("%w; build it with %q", err, "go build -o bin/ ./cmd/...")
 	}
 	var failed []string
 	for _, s := range all {

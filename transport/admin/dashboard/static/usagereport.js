@@ -1,5 +1,5 @@
 // The usage of one account or app over a period, compared with its limits. The Usage view and the customers' page both show it.
-import { el, name, note, say, section, table, tiles, visible } from './dom.js';
+import { el, labeled, name, note, say, section, table, tiles, visible } from './dom.js';
 import { average, bytes, count, failed } from './format.js';
 import { rangeChart, rangeLegend, rangeText } from './ranges.js';
 
@@ -181,9 +181,10 @@ function figures(period, row, stats) {
  */
 function explanationOf({ explanation }) {
   if (!explanation) return [];
-  const list = table('Channels of the peak', ['Channels', 'App', ['Open', 'number'], ['Occupied', 'number minor'], ['Unoccupied', 'number']]);
-  list.body.append(...explanation.parts.map((p) => el('tr', {}, el('th', { scope: 'row' }, p.prefix ? name(`${p.prefix}*`) : 'Other channels'), el('td', {}, p.app ? name(p.app) : 'Other apps'),
-    el('td', { class: 'number' }, count(p.channels)), el('td', { class: 'number minor' }, count(p.occupied)), el('td', { class: 'number' }, count(p.unoccupied)))));
+  const list = table('Channels of the peak', ['Channels', 'App', ['Open', 'number'], ['Occupied', 'number'], ['Unoccupied', 'number']], { stacked: true });
+  list.body.append(...explanation.parts.map((p) => labeled(list.body, el('tr', {},
+    el('th', { scope: 'row' }, p.prefix ? name(`${p.prefix}*`) : 'Other channels'), el('td', {}, p.app ? name(p.app) : 'Other apps'),
+    el('td', { class: 'number' }, count(p.channels)), el('td', { class: 'number' }, count(p.occupied)), el('td', { class: 'number' }, count(p.unoccupied))))));
   return [section('What made up the peak of channels', {}, list.node, note(explanation.remedy),
     !explanation.exact && note('There were many prefixes, so the other channels may include some with the listed ones.'))];
 }
