@@ -13,7 +13,7 @@ func BenchmarkMeter(b *testing.B) {
 	h.layout.Store(l)
 	for i := range l.parts {
 		p := &l.parts[i]
-		p.id, p.at, p.term = uint32(i), serving, &term{epoch: 1}
+		p.id, p.at, p.term = uint32(i), serving, &term{epoch: 1, partition: &partition{host: h}}
 	}
 	for i := range channels {
 		t := l.parts[i%partitions].term

@@ -19,7 +19,8 @@ func TestPrefixOf(t *testing.T) {
 }
 
 func TestUnusedTalliesAreDropped(t *testing.T) {
-	h, ten := &Host{}, &term{}
+	h := &Host{}
+	ten := &term{partition: &partition{host: h}}
 	var channels []*activation
 	for i := range 20 {
 		a := &activation{term: ten, tally: ten.tallies.of(h, "app", fmt.Sprintf("%c:%d", 'a'+min(i, 10), i))}
@@ -41,7 +42,8 @@ func TestUnusedTalliesAreDropped(t *testing.T) {
 
 // BenchmarkTallyCycle is all the work that tallies add to one attach and detach on a new channel.
 func BenchmarkTallyCycle(b *testing.B) {
-	h, ten := &Host{}, &term{}
+	h := &Host{}
+	ten := &term{partition: &partition{host: h}}
 	a := &activation{term: ten}
 	for i := 0; b.Loop(); i++ {
 		a.tally = ten.tallies.of(h, "app", "cycles:12345")
@@ -60,6 +62,9 @@ func BenchmarkTallyCycle(b *testing.B) {
 func TestCommonPrefixAmongManyRareOnes(t *testing.T) {
 	const partitions, rare, common = 16, 100_000, 300
 	h, terms := &Host{}, make([]term, partitions)
+	for i := range terms {
+		terms[i].partition = &partition{host: h}
+	}
 	open := func(i int, name string, occupied bool) {
 		ten := &terms[i%partitions]
 		(&activation{term: ten, tally: ten.tallies.of(h, "app", name)}).tallied(gauge{}, gauge{open: true, occupied: occupied})
