@@ -69,9 +69,10 @@ type billingModel struct {
 	finals   map[string]string // by query: the first report that was not in progress
 	found    []string
 
-	mu       sync.Mutex
-	kills    []time.Time
-	timeline []string
+	mu          sync.Mutex
+	kills       []time.Time
+	killedNodes []int // of kills
+	timeline    []string
 }
 
 func (m *billingModel) note(format string, args ...any) {
@@ -80,11 +81,11 @@ func (m *billingModel) note(format string, args ...any) {
 	m.timeline = append(m.timeline, time.Now().UTC().Format("15:04:05.000 ")+fmt.Sprintf(format, args...))
 }
 
-func (m *billingModel) noteKill() {
+func (m *billingModel) noteKill(node int) {
 	m.note("the leader is killed")
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.kills = append(m.kills, time.Now())
+	m.kills, m.killedNodes = append(m.kills, time.Now()), append(m.killedNodes, node)
 }
 
 // disturbed reports whether a failover may have delayed the recording of a change.
@@ -94,6 +95,19 @@ func (m *billingModel) disturbed(began, ended time.Time) bool {
 	return slices.ContainsFunc(m.kills, func(at time.Time) bool {
 		return at.After(began.Add(-failoverDelay)) && at.Before(ended.Add(recordingDelay))
 	})
+}
+
+// allCrashed reports whether all three nodes were killed before the usage of some time had to be committed.
+func (m *billingModel) allCrashed(at time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	nodes := map[int]bool{}
+	for i, kill := range m.kills {
+		if kill.After(at) && kill.Before(at.Add(uncommittedUsage)) {
+			nodes[m.killedNodes[i]] = true
+		}
+	}
+	return len(nodes) == 3
 }
 
 func (m *billingModel) violate(format string, args ...any) {
@@ -205,7 +219,7 @@ func (m *billingModel) checkJanuary(whole, split usage.Report) {
 func (m *billingModel) checkTotals(whole, split usage.Report) {
 	m.checkReconciled(whole, split)
 	least, most, got := map[string]uint64{}, map[string]uint64{}, map[string]uint64{}
-	var published, billed uint64
+	var published, certain, billed uint64
 	for _, b := range m.batches {
 		owners := map[meter.Account]bool{b.account: true}
 		for _, move := range m.moves {
@@ -213,12 +227,17 @@ func (m *billingModel) checkTotals(whole, split usage.Report) {
 				owners[move.from], owners[move.to] = true, true
 			}
 		}
+		kept := b.messages
+		if m.allCrashed(b.at) {
+			kept = 0
+		}
 		for owner := range owners {
 			if most[owner.Series()] += b.messages; len(owners) == 1 {
-				least[owner.Series()] += b.messages
+				least[owner.Series()] += kept
 			}
 		}
-		least[b.app], most[b.app], published = least[b.app]+b.messages, most[b.app]+b.messages, published+b.messages
+		least[b.app], most[b.app], published = least[b.app]+kept, most[b.app]+b.messages, published+b.messages
+		certain += kept
 	}
 	for _, row := range whole.Rows {
 		if got[seriesOf(&row)] += row.Messages.Total; row.App == "" {
@@ -230,7 +249,7 @@ func (m *billingModel) checkTotals(whole, split usage.Report) {
 			m.violate("%s is billed for %d messages, want %d to %d", series, got[series], least[series], most[series])
 		}
 	}
-	if billed != published || published == 0 {
+	if billed < certain || billed > published || certain == 0 {
 		m.violate("the accounts are billed for %d messages, and %d were published", billed, published)
 	}
 }

@@ -159,7 +159,7 @@ func (r *billingRun) arm(from time.Time, writes int) {
 	left.Store(int64(writes))
 	victim.Disk.OnWritten(func(raftstore.Write) {
 		if !time.Now().Before(from) && left.Add(-1) == 0 {
-			r.noteKill()
+			r.noteKill(victim.Index)
 			victim.CutPower()
 			r.killed.Store(true)
 		}

@@ -138,6 +138,9 @@ func (r *Recorder) assignment(app string) (meter.Assignment, bool) {
 	}
 	if r.Incarnations.OfApp(app) > a.Incarnation { // the next app with the ID may not be recorded yet
 		now, known := r.c.Attributions.Source.Observe(attribution.Subject{Kind: attribution.App, ID: app})
+		if known && now.Incarnation > a.Incarnation { // it may even have been deleted again, during a failover
+			return meter.Assignment{Incarnation: now.Incarnation, Account: now.Account, Ended: now.Ended}, true
+		}
 		return a, !known || now.Ended
 	}
 	return a, true
