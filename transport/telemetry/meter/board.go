@@ -24,6 +24,8 @@ type boot struct {
 	region  string // "" if its node has none
 	goneMs  int64  // when it was found to be no member; 0: live
 
+	startedMs int64 // see Report.StartedMs
+
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did
 }
@@ -47,6 +49,7 @@ func (b *Board) Take(id string, r *Report) {
 		return
 	}
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
+	known.startedMs = r.StartedMs
 	if r.Layout < b.layout {
 		return
 	}

@@ -11,6 +11,7 @@
 // The parts that billing depends on each have a file:
 //
 //   - baselines.go: an account counts each increase of its apps once, also through moves and changes of the leader.
+//   - relay.go: a leader that has just restarted gets the last reports of dead boots from the other nodes.
 //   - shares.go: the usage of an app that has moved, by account.
 //   - final.go: the [Watermark], before which no figure changes.
 //   - composition.go: what a peak consisted of.

@@ -27,6 +27,8 @@ type Watermark struct {
 	ExactFromMs *int64 `json:"exact_from_ms,omitempty"`
 	// Regions are all regions that have had connections since the month of SinceMs, in order.
 	Regions []string `json:"regions,omitempty"`
+	// Boots were members when FinalMs was reached.
+	Boots []string `json:"boots,omitempty"`
 	// Term makes the row change with each leader, which fails the compare-and-swap of the previous one.
 	Term uint64 `json:"term"`
 }

@@ -14,6 +14,10 @@ type Report struct {
 	Apps       []App
 	// OmittedIn and OmittedOut are the messages of the apps that Apps omits, so that the totals of the boot never decrease.
 	OmittedIn, OmittedOut uint64
+	// StartedMs is the time of the boot's first report, or 0 if a released version runs it.
+	StartedMs int64
+	// Of is the dead boot whose counters another node relays with this report. It is "" in a node's own report.
+	Of string
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -35,12 +39,13 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages and the prefixes
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes
 )
 
 // Append writes the report.
 func (r *Report) Append(dst []byte) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(r.append(dst, reportVersion), r.OmittedIn), r.OmittedOut)
+	dst = appendString(binary.AppendUvarint(dst, uint64(max(r.StartedMs, 0))), r.Of)
 	for _, p := range r.Partitions {
 		dst = append(binary.AppendUvarint(dst, uint64(len(p.Prefixes))), p.Prefixes...)
 	}
@@ -102,7 +107,7 @@ func DecodeReport(b []byte) (*Report, error) {
 		r.Apps = append(r.Apps, App{ID: name(), Connections: d.int(), Counters: d.counters()})
 	}
 	if version == reportVersion {
-		r.OmittedIn, r.OmittedOut = d.Uvarint(), d.Uvarint()
+		r.OmittedIn, r.OmittedOut, r.StartedMs, r.Of = d.Uvarint(), d.Uvarint(), d.int(), d.Text()
 		d.Rest = slices.Clone(d.Rest) // all prefixes share this copy
 		for i := range r.Partitions {
 			r.Partitions[i].Prefixes = d.bytes()

@@ -217,9 +217,12 @@ func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*bill
 			time.Sleep(time.Second)
 			r.revive()
 		}
-		time.Sleep(8 * time.Second) // the last messages are committed
-		r.Eventually("January is final", func() error {
-			if !r.export("month=2000-01").Final {
+		// Two exports can be compared only if their period is final, because open channels keep adding minutes.
+		end := time.Now().Add(recordingDelay).Truncate(time.Minute).Add(time.Minute)
+		run := "start=2000-01&end=" + end.UTC().Format(time.RFC3339)
+		time.Sleep(time.Until(end))
+		r.Eventually("the run is final", func() error {
+			if !r.export(run).Final {
 				return fmt.Errorf("it is %v", time.Now())
 			}
 			return nil
@@ -228,7 +231,10 @@ func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*bill
 			r.checkUnchanged(query, r.export(query))
 		}
 		r.checkJanuary(r.export("month=2000-01"), r.export("month=2000-01&split=account"))
-		r.checkTotals(r.export("start=2000-01&end=2000-02"), r.export("start=2000-01&end=2000-02&split=account"))
+		r.checkTotals(r.export(run), r.export(run+"&split=account"))
+		running := r.export("start=2000-01&end=2000-02&split=account")
+		accounts := slices.DeleteFunc(slices.Clone(running.Rows), func(row usage.Row) bool { return row.App != "" })
+		r.checkReconciled(usage.Report{Rows: accounts}, running)
 		r.report(c.T)
 	})
 }

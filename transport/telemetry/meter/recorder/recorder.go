@@ -30,6 +30,7 @@ import (
 type Cluster interface {
 	Self() tables.Member
 	Members() []tables.Member // without those that are dead
+	Leader() string           // its node, or ""
 	IsLeader() bool
 	Leads() bool // this node leads, and holds a lease
 	Term() uint64
@@ -95,6 +96,7 @@ type Recorder struct {
 
 	mu             sync.Mutex
 	n              uint64 // of the last report
+	startedMs      int64  // see meter.Report.StartedMs
 	board          *meter.Board
 	seen           map[string]struct{} // the apps that have been reported
 	term           *term               // nil unless this node leads
@@ -191,7 +193,7 @@ func (r *Recorder) report() {
 	for _, m := range r.c.Cluster.Members() {
 		switch {
 		case m.Node == self.Node:
-		case r.c.PeerLevel == nil || protocol.PeakPrefixes.SupportedBy(r.c.PeerLevel(m.Node)):
+		case r.supports(m.Node, protocol.PeakPrefixes):
 			r.c.Cluster.SendReport(m.Node, current()) // the next one makes up for one that is lost
 		default:
 			r.c.Cluster.SendReport(m.Node, released())
@@ -200,7 +202,26 @@ func (r *Recorder) report() {
 	r.mu.Lock()
 	r.board.Take(self.Boot, report)
 	r.mu.Unlock()
+	r.relay()
 	r.settle()
+}
+
+func (r *Recorder) supports(node string, f protocol.Feature) bool {
+	return r.c.PeerLevel == nil || f.SupportedBy(r.c.PeerLevel(node))
+}
+
+// relay sends the last reports of dead boots to the leader, which may have started after they were sent.
+func (r *Recorder) relay() {
+	leader := r.c.Cluster.Leader()
+	if leader == "" || leader == r.c.Cluster.Self().Node || !r.supports(leader, protocol.RelayedUsage) {
+		return
+	}
+	r.mu.Lock()
+	reports := r.board.Relays()
+	r.mu.Unlock()
+	for _, report := range reports {
+		r.c.Cluster.SendReport(leader, report.Append(nil))
+	}
 }
 
 // OnReport takes the report of another node's boot. It does not block.
@@ -212,15 +233,24 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.board.Take(from.Boot, report)
+	switch {
+	case report.Of == "":
+		r.board.Take(from.Boot, report)
+	case r.term != nil && r.term.meter.Accepts(report, r.c.Clock.Earliest().UnixMilli()):
+		r.board.Take(report.Of, report)
+	}
+}
+
+func (r *Recorder) liveBoots() (boots []string) {
+	for _, m := range r.c.Cluster.Members() {
+		boots = append(boots, m.Boot)
+	}
+	return boots
 }
 
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
-	var live []string
-	for _, m := range r.c.Cluster.Members() {
-		live = append(live, m.Boot)
-	}
+	live := r.liveBoots()
 	var regions map[string]string
 	if r.c.Regions != nil {
 		regions = r.c.Regions()

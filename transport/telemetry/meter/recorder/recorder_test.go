@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,6 +37,10 @@ type node struct {
 	index     int
 	settled   bool
 	announced []string // ids
+
+	requests atomic.Uint64
+	dead     atomic.Bool
+	unheard  atomic.Bool // by node a
 }
 
 func (n *node) lead() (is bool, term uint64) {
@@ -51,9 +56,17 @@ func (n *node) Self() tables.Member {
 
 func (n *node) Members() (list []tables.Member) {
 	for _, x := range n.of.list {
-		list = append(list, x.Self())
+		if !x.dead.Load() {
+			list = append(list, x.Self())
+		}
 	}
 	return list
+}
+
+func (n *node) Leader() string {
+	n.of.mu.Lock()
+	defer n.of.mu.Unlock()
+	return string(rune('a' + n.of.leader))
 }
 
 func (n *node) IsLeader() bool { is, _ := n.lead(); return is }
@@ -68,7 +81,9 @@ func (n *node) Table() (t ring.Table) {
 }
 
 func (n *node) SendReport(to string, report []byte) {
-	n.of.list[to[0]-'a'].OnReport(n.Self(), report)
+	if to != "a" || !n.unheard.Load() {
+		n.of.list[to[0]-'a'].OnReport(n.Self(), report)
+	}
 }
 
 // Meter has two channels of the app shop open, and one connection.
@@ -91,10 +106,13 @@ func start(count int) *nodes {
 	all := &nodes{log: tablestest.New(), term: 1}
 	for i := range count {
 		n := &node{of: all, index: i}
+		n.requests.Store(3)
 		n.Recorder = recorder.New(recorder.Config{
 			Log: all.log, Cluster: n,
 			Host: func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
-			Requests:        func() map[string]meter.RequestCounts { return map[string]meter.RequestCounts{"shop": {Others: 3}} },
+			Requests: func() map[string]meter.RequestCounts {
+				return map[string]meter.RequestCounts{"shop": {Others: n.requests.Load()}}
+			},
 			RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {}, Account: func(string) string { return "acme" },
 			Spread:    func(context.Context, string, uint64) error { return nil },
 			Features:  &all.features,
@@ -165,6 +183,36 @@ func minutesOfTheCluster(t *testing.T, olderLevel int, table string) {
 		first, second := all.list[0], all.list[1]
 		if !first.settled || len(first.announced) != 1 || len(second.announced) != 2 || slices.Contains(second.announced, first.announced[0]) {
 			t.Errorf("settled: %v; announced by the leaders: %q and %q", first.settled, first.announced, second.announced)
+		}
+	})
+}
+
+// The leader counts what only another node has heard of a dead boot.
+func TestLastReportOfADeadBootIsRelayed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(3)
+		victim := all.list[2]
+		ctx, end := context.WithCancel(t.Context())
+		life, kill := context.WithCancel(ctx)
+		var running sync.WaitGroup
+		for i, ctx := range []context.Context{ctx, ctx, life} {
+			running.Go(func() { all.list[i].Run(ctx) })
+		}
+		time.Sleep(20*time.Minute + time.Second/2)
+		victim.unheard.Store(true)
+		victim.requests.Add(100)
+		time.Sleep(time.Second)
+		kill()
+		victim.dead.Store(true)
+		time.Sleep(2 * time.Minute)
+		end()
+		running.Wait()
+		var requests uint64
+		for _, m := range all.find(t, "shop") {
+			requests += m.Row.Counters[meter.APIRequests]
+		}
+		if requests != 109 {
+			t.Errorf("%d requests are counted, want 109", requests)
 		}
 	})
 }

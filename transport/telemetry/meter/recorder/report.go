@@ -59,11 +59,13 @@ func (l *localApps) omitIdle(sinceMs int64) {
 
 // measure is what this boot has now.
 func (r *Recorder) measure() *meter.Report {
-	r.mu.Lock()
-	r.n++
-	report := &meter.Report{N: r.n}
-	r.mu.Unlock()
 	channels, nowMs := r.c.Host().Meter(), r.c.Clock.Earliest().UnixMilli()
+	r.mu.Lock()
+	if r.n++; r.n == 1 || nowMs < r.startedMs { // the clock may have been ahead before it was synchronized
+		r.startedMs = nowMs
+	}
+	report := &meter.Report{N: r.n, StartedMs: r.startedMs}
+	r.mu.Unlock()
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
 	for i, p := range channels.Partitions {
 		report.Partitions[i] = partitionOf(p)

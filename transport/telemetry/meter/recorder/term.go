@@ -107,6 +107,7 @@ func (r *Recorder) resume(t *term) (err error) {
 		t.meter.Recorded = r.assignment
 	}
 	r.configure(t)
+	t.meter.RecallBoots(t.watermark)
 	return t.meter.FindOrphans(read(meter.TableRows), read(meter.TablePacks), t.watermark)
 }
 
@@ -188,7 +189,7 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	if done, err := r.attribute(t, shares); !done {
 		return err
 	}
-	if next.FinalMs = finalMs; next.SinceMs == 0 {
+	if next.FinalMs, next.Boots = finalMs, r.liveBoots(); next.SinceMs == 0 {
 		next.SinceMs = finalMs
 	}
 	return r.writeWatermark(t, r.withExactness(t, next, shares))
