@@ -51,11 +51,11 @@ func (u *upgrade) backlog(ctx context.Context, s *stage) error {
 	}
 
 	s.ps.bin = u.newer
-	lead, err := s.ps.leading()
+	order, err := leaderLast(s)
 	if err != nil {
 		return err
 	}
-	for _, p := range append(slices.DeleteFunc(slices.Clone(s.ps.procs), func(p *proc) bool { return p == lead }), lead) {
+	for _, p := range order {
 		if err := errors.Join(u.restart(ctx, s, crowd, p), visit(p), checkBookmarks(ctx, s.ps.procs, marks)); err != nil {
 			return fmt.Errorf("after the upgrade of %s: %w", p.Name, err)
 		}

@@ -29,6 +29,7 @@ type upgrade struct {
 	modern    bool
 	noFeature bool // skip the second cluster, in which a new feature begins
 	waiting   bool // play only the upgrade with waiting events
+	exporting bool // play only the upgrade with stored usage
 
 	runs   map[*proc]string // the binary of each node
 	due    []string         // channels that came and went
@@ -45,12 +46,13 @@ func upgradeMain(bin string, args []string) int {
 	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
 	noFeature := flags.Bool("no-new-feature", false, "skip the second cluster, in which a feature begins that the release does not know")
 	waiting := flags.Bool("backlog", false, "instead, upgrade while events wait for a backend that is down, and check the release's cursors")
+	exporting := flags.Bool("usage", false, "instead, compare the exports of usage that the release has measured, before and after the upgrade")
 	flags.Parse(args)
 	if flags.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
 		return 2
 	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature, waiting: *waiting}
+	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting}
 	if *quick {
 		u.clients, u.channels, u.rate = 60, 20, 100
 	}
@@ -89,6 +91,8 @@ func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
 	stories := []func(context.Context, *stage) error{u.run}
 	if u.waiting {
 		stories[0] = u.backlog
+	} else if u.exporting {
+		stories[0] = u.exports
 	} else if !u.noFeature {
 		if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
 			return err
@@ -210,17 +214,21 @@ func (u *upgrade) checkStored(ctx context.Context, when string) error {
 // replaceAll replaces each node by one of another version. The leader comes last, so that either version leads the other.
 func (u *upgrade) replaceAll(ctx context.Context, s *stage, crowd talkers, bin string) error {
 	s.ps.bin = bin
-	lead, err := s.ps.leading()
+	order, err := leaderLast(s)
 	if err != nil {
 		return err
 	}
-	order := slices.DeleteFunc(slices.Clone(s.ps.procs), func(p *proc) bool { return p == lead })
-	for _, p := range append(order, lead) {
+	for _, p := range order {
 		if err := u.replace(ctx, s, crowd, p); err != nil {
 			return fmt.Errorf("%s: %w", p.Name, err)
 		}
 	}
 	return nil
+}
+
+func leaderLast(s *stage) ([]*proc, error) {
+	lead, err := s.ps.leading()
+	return append(slices.DeleteFunc(slices.Clone(s.ps.procs), func(p *proc) bool { return p == lead }), lead), err
 }
 
 // replace restarts a node, whose binary has changed, and checks that it shows the same settings and messages as before. Then a
