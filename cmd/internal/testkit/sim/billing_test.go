@@ -252,6 +252,19 @@ func TestBilling(t *testing.T) {
 	})
 }
 
+// An account that is deleted keeps its last plan, even if the leader had no time to record it.
+func TestBillingOfAPlanThatEndsImmediately(t *testing.T) {
+	runBilling(t, 0, 10*time.Second, func(r *billingRun) {
+		app, account := r.apps[0], r.accounts[1]
+		r.step("sign-up", app, r.accounts[0])
+		r.step("create", app, r.accounts[0])
+		r.step("sign-up", app, account)
+		r.publish(1)
+		r.step("plan", app, account)
+		r.step("close", app, account)
+	})
+}
+
 func TestBillingUnderFaults(t *testing.T) {
 	t.Parallel()
 	for i := range *billingSeeds {

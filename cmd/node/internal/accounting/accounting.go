@@ -66,6 +66,7 @@ func New(env *component.Env, view *clusterview.View, customers *Customers) *Acco
 	a.newEnforcer(env, apps)
 	customers.view, customers.limits = view, a.Limits
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
+	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
 	a.newMeter(env)
 	a.newBudget(env, apps.Revision)
 	return a

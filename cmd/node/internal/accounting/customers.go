@@ -2,7 +2,9 @@ package accounting
 
 import (
 	"cmp"
+	"context"
 	"iter"
+	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -24,6 +26,8 @@ type Customers struct {
 
 	view   *clusterview.View
 	limits *enforcer.Enforcer
+	// planPending reports whether a subject has a plan that the leader has yet to record.
+	planPending func(attribution.Subject) bool
 }
 
 func (c *Customers) incarnations() meter.Incarnations {
@@ -112,18 +116,41 @@ func (c *Customers) Reserved(account string) iter.Seq2[string, tenancy.State] {
 // CatchUp implements provision.Accounts.
 func (c *Customers) CatchUp() { c.view.Tables.Update() }
 
+const (
+	// recordingTimeout covers a failover.
+	recordingTimeout = 10 * time.Second
+	recordingPoll    = 50 * time.Millisecond
+)
+
+// AwaitRecorded implements provision.Accounts.
+func (c *Customers) AwaitRecorded(ctx context.Context, scope limits.Scope) {
+	ctx, cancel := context.WithTimeout(ctx, recordingTimeout)
+	defer cancel()
+	poll := time.NewTicker(recordingPoll)
+	defer poll.Stop()
+	for c.CatchUp(); c.planPending(scopeSubject(string(scope))); {
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
 // subjectOf returns the app or account that a row describes, for the tables that Observe depends on.
 var subjectOf = map[string]func(key string) attribution.Subject{
 	authority.TableApps: appSubject,
 	tenancy.Table:       appSubject,
 	accounts.Table:      func(key string) attribution.Subject { return attribution.Subject{Kind: attribution.Account, ID: key} },
-	enforcer.Table: func(key string) attribution.Subject {
-		return attribution.Subject{Kind: attribution.Kind(limits.Scope(key).Kind()), ID: limits.Scope(key).ID()}
-	},
+	enforcer.Table:      scopeSubject,
 	attribution.Table: func(key string) attribution.Subject { // a former leader's entry may arrive late
 		s, _ := attribution.SubjectOf(key)
 		return s
 	},
+}
+
+func scopeSubject(key string) attribution.Subject {
+	return attribution.Subject{Kind: attribution.Kind(limits.Scope(key).Kind()), ID: limits.Scope(key).ID()}
 }
 
 func appSubject(key string) attribution.Subject {

@@ -33,6 +33,8 @@ type Accounts interface {
 	Reserved(account string) iter.Seq2[string, tenancy.State]
 	// CatchUp applies what this node has received of the partition log.
 	CatchUp()
+	// AwaitRecorded waits briefly until the usage records have the plan of an app or account, which its deletion is about to remove.
+	AwaitRecorded(context.Context, limits.Scope)
 }
 
 func (s *Service) accountOps() map[string]control.Op {
@@ -289,6 +291,7 @@ func (s *Service) deleteAccount(r *control.Request) (any, error) {
 			return nil
 		})
 	}
+	s.c.Accounts.AwaitRecorded(ctx, limits.AccountScope(id))
 	before, err := setState(accounts.Deleting, 0)
 	if err == nil {
 		err = s.catchUp(ctx)

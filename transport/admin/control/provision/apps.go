@@ -11,6 +11,7 @@ import (
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -204,6 +205,7 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	case file != nil:
 		return nil, readOnly("app", id)
 	}
+	s.c.Accounts.AwaitRecorded(r.Context(), limits.AppScope(id))
 	if err := s.beginRemoval(r.Context(), id, was); err != nil {
 		return nil, err
 	}

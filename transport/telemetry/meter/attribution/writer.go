@@ -47,6 +47,17 @@ func (w *Writer) ChangedAll() {
 	w.dirty = nil
 }
 
+// PlanPending reports whether an existing subject has another plan than its history. Any node may call it.
+func (w *Writer) PlanPending(s Subject) bool {
+	w.Book.Sync()
+	now, known := w.Source.Observe(s)
+	recorded := ""
+	if last := w.Book.History(s).Last(); last.Incarnation == now.Incarnation {
+		recorded = last.Plan
+	}
+	return known && !now.Ended && now.Plan != recorded
+}
+
 // Pass configures one call of Record.
 type Pass struct {
 	// AtMs is the time of the new entries. It must not precede the watermark.
