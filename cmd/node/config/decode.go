@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -18,17 +19,13 @@ type decoder struct{ *problems }
 
 // section fills a struct from a map; keys without a field are problems.
 func (d decoder) section(path string, in map[string]any, out reflect.Value) {
-	fields := map[string]int{}
-	for i := range out.NumField() {
-		fields[out.Type().Field(i).Tag.Get("koanf")] = i
-	}
+	keys := fieldKeys(out.Type())
 	for _, key := range slices.Sorted(maps.Keys(in)) {
-		if _, ok := fields[key]; !ok && !d.full() {
-			d.unknown(path, key, slices.Sorted(maps.Keys(fields)))
+		if !slices.Contains(keys, key) && !d.full() {
+			d.unknown(path, key, slices.Compact(slices.Sorted(slices.Values(keys))))
 		}
 	}
-	for i := range out.NumField() {
-		key := out.Type().Field(i).Tag.Get("koanf")
+	for i, key := range keys {
 		switch v, ok := in[key]; {
 		case ok && v == nil:
 			d.empty(join(path, key), out.Field(i))
@@ -36,6 +33,20 @@ func (d decoder) section(path string, in map[string]any, out reflect.Value) {
 			d.value(join(path, key), v, out.Field(i))
 		}
 	}
+}
+
+var fieldKeyCache sync.Map // reflect.Type to []string
+
+// fieldKeys returns the key of each field of a struct. The result must not be modified.
+func fieldKeys(t reflect.Type) (keys []string) {
+	if cached, ok := fieldKeyCache.Load(t); ok {
+		return cached.([]string)
+	}
+	for i := range t.NumField() {
+		keys = append(keys, t.Field(i).Tag.Get("koanf"))
+	}
+	fieldKeyCache.Store(t, keys)
+	return keys
 }
 
 // empty warns of a key without a value where a default takes effect, which may not be what was meant. Sections and lists without any

@@ -85,18 +85,28 @@ func (d *decoder) section(path string, in map[string]any, out reflect.Value) {
 		if value == "" && f.Type.Kind() != reflect.Struct {
 			value = nil // Centrifugo writes "" for an unset port, and templates for any unset value.
 		}
-		if value == nil && f.Type.Kind() == reflect.Struct {
-			value = map[string]any{} // The section's defaults still apply.
-		}
 		if value != nil {
 			d.value(join(path, f.Key), value, field, f.Secret)
 		}
-		if f.Default != "" && field.IsZero() {
-			d.value(path, f.Default, field, false)
+		if value == nil || f.Type.Kind() != reflect.Struct {
+			d.preset(f, field)
 		}
 	}
 	for key, value := range rest {
 		d.noteUnknown(join(path, key), value)
+	}
+}
+
+// preset gives a setting its default if it is zero, or does so for all settings of a section.
+func (d *decoder) preset(f Field, out reflect.Value) {
+	if f.Default != "" && out.IsZero() {
+		d.value(f.Key, f.Default, out, false)
+	} else if f.Type.Kind() == reflect.Struct {
+		for _, below := range Fields(f.Type) {
+			if below.Default != "" || below.Type.Kind() == reflect.Struct {
+				d.preset(below, out.FieldByIndex(below.index))
+			}
+		}
 	}
 }
 
