@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"innkeeper/cmd/internal/client"
@@ -99,15 +98,15 @@ func (c *crowd) at(node int) (n int) {
 // once. Exactly the limit are let in, the others are told why and counted; who leaves makes room; and when the leader dies,
 // those it held make room and no more come in.
 func TestConnectionLimitOnThreeNodes(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, err := New(29, Options{Clients: -1, NoHooks: true, Hasty: true})
+	eachLimitSeed(t, func(t *testing.T, seed int) {
+		s, err := New(uint64(29+seed), Options{Clients: -1, NoHooks: true, Hasty: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
 		awaitEven(t, s)
-		const hard, tries, limited = 60, 200, 40150
+		const tries, limited = 200, 40150
+		hard := 60 - seed%47
 		steer(t, s, 0, "PATCH", "/apps/"+App+"/limits", fmt.Sprintf(`{"connections":{"hard":%d}}`, hard))
 		time.Sleep(time.Second)
 		c := &crowd{s: s, web: httpClient(s.Net.Host("10.9.9.7"), false)}
@@ -128,7 +127,7 @@ func TestConnectionLimitOnThreeNodes(t *testing.T) {
 		if !await(8*time.Second, 100*time.Millisecond, func() bool {
 			figures := stats(t, s, 1, "minute")
 			open, counted = peak(figures, "connections.all.peak"), total(figures, "connections.all.refused")
-			return open == hard && counted == tries-hard
+			return open == float64(hard) && counted == float64(tries-hard)
 		}) {
 			t.Errorf("%v were open at once, want %d; %v were counted as refused, want %d", open, hard, counted, tries-hard)
 		}

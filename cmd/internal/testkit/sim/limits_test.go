@@ -4,6 +4,7 @@ package sim
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,19 @@ import (
 	"testing/synctest"
 	"time"
 )
+
+var limitSeeds = flag.Int("limit-seeds", 1, "how many seeds the tests of limits on three nodes run, from -first")
+
+// eachLimitSeed runs a test in fake time for each seed, which also determines its limit.
+func eachLimitSeed(t *testing.T, test func(t *testing.T, seed int)) {
+	t.Parallel()
+	for seed := *first; seed < *first+*limitSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) { test(t, seed) })
+		})
+	}
+}
 
 // steer sends a change to the control API of a node.
 func steer(t *testing.T, s *Sim, node int, method, path, body string) string {
@@ -75,15 +89,15 @@ func openNow(t *testing.T, s *Sim, node int) int {
 // open, all of the limit is used, refused ones are counted, and raising it lets the next ones in. Then the leader dies with
 // the limit used up, and another leader lets in no more.
 func TestHardLimitOnThreeNodes(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, err := New(23, Options{Clients: -1, NoHooks: true, Hasty: true})
+	eachLimitSeed(t, func(t *testing.T, seed int) {
+		s, err := New(uint64(23+seed), Options{Clients: -1, NoHooks: true, Hasty: true})
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Close()
 		awaitEven(t, s)
-		const hard, tries = 100, 300
+		const tries = 300
+		hard := 100 - seed%97
 		steer(t, s, 0, "PATCH", "/apps/"+App+"/limits", fmt.Sprintf(`{"channels":{"hard":%d}}`, hard))
 		time.Sleep(time.Second)
 		burst := func(prefix string) map[int]int {
@@ -108,7 +122,7 @@ func TestHardLimitOnThreeNodes(t *testing.T) {
 		var refused float64
 		if !await(8*time.Second, 100*time.Millisecond, func() bool { // figures are committed every five seconds at least
 			open, refused = openNow(t, s, 1), total(stats(t, s, 2, "minute"), "channels.refused")
-			return open == hard && refused == tries-hard
+			return open == hard && refused == float64(tries-hard)
 		}) {
 			t.Errorf("%d channels were open at once, want %d; %v were counted as refused, want %d", open, hard, refused, tries-hard)
 		}
