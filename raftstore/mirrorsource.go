@@ -47,7 +47,10 @@ func (m *Mirroring) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	for {
 		changed := m.changed.wait()
 		leadership := fsm.Leadership{Term: m.store.Term(), Leader: m.store.Leader(), Servers: m.store.membership.Servers()}
-		answer := locked(m.store, func(s *fsm.State) fsm.MirrorAnswer { return s.AnswerMirror(r, leadership, m.store.config.mirrored) })
+		removals := m.store.levels.Active(protocol.MirroredRemovals)
+		answer := locked(m.store, func(s *fsm.State) fsm.MirrorAnswer {
+			return s.AnswerMirror(r, leadership, m.store.config.mirrored, removals)
+		})
 		if !r.Wait || !answer.Empty() {
 			return answer.Encode(), nil
 		}

@@ -56,6 +56,7 @@ var (
 	IncarnationLabels = Feature{"labeling messages with the incarnation of their app", Level6} // an older node separates incarnations by time
 	BillingRecords    = Feature{"final usage and recorded attributions", Level6}               // an older leader leaves them as they are
 	PeakPrefixes      = Feature{"usage reports with the prefixes of channels", Level6}
+	MirroredRemovals  = Feature{"sending the keys of removed rows to gateway nodes", Level6}
 	RelayedUsage      = Feature{"relaying the last usage report of a dead node", Level6}
 	SparseUsage       = Feature{"usage reports without idle apps", Level6} // an older leader would count such an app twice when it returns
 	UsageShares       = Feature{"usage by account of moved apps, and by quarter hour", Level6}

@@ -134,19 +134,32 @@ func (s *State) MirrorRevision(mirrored func(table string) bool) uint64 {
 type MirrorAnswer struct {
 	request MirrorRequest
 	head    mirrorPage // without tables
-	changed []TableView
+	changed []changedTable
 }
 
-// AnswerMirror returns what the state has beyond a request.
-func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table string) bool) MirrorAnswer {
+// changedTable has the changes after the request's version if they are known and can be sent. Otherwise they are found by reading all rows.
+type changedTable struct {
+	TableView
+	changes TableChanges
+}
+
+// AnswerMirror returns what the state has beyond a request. removals reports whether the mirror can read a list of removed keys.
+func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table string) bool, removals bool) MirrorAnswer {
 	a := MirrorAnswer{request: r, head: mirrorPage{index: s.index, Leadership: l}}
 	if s.version > r.version {
 		a.head.placement = new(s.placement)
 	}
 	for name, tb := range s.tables.byName {
-		if tb.version > r.tables[name] && mirrored(name) {
-			a.changed = append(a.changed, s.tables.View(name))
+		after := r.tables[name]
+		if tb.version <= after || !mirrored(name) {
+			continue
 		}
+		t := changedTable{TableView: s.tables.View(name)}
+		if after > 0 && !tb.mirrored {
+			t.changes = s.tables.ChangesAfter(name, after)
+			t.changes.Known = t.changes.Known && (removals || len(t.changes.Removed) == 0)
+		}
+		a.changed = append(a.changed, t)
 	}
 	return a
 }
@@ -157,10 +170,18 @@ func (a MirrorAnswer) Empty() bool {
 }
 
 // Encode returns as much of the answer as fits into one page.
-func (a MirrorAnswer) Encode() []byte {
-	page, room := a.head, mirrorPageBytes
+func (a MirrorAnswer) Encode() []byte { return a.encode(mirrorPageBytes) }
+
+func (a MirrorAnswer) encode(room int) []byte {
+	page := a.head
 	for i := 0; i < len(a.changed) && !page.more; i++ {
-		room = page.addTable(&a.changed[i], a.request.tables[a.changed[i].name], room)
+		t := &a.changed[i]
+		if size := t.changes.bytes(); t.changes.Known && size < room {
+			page.tables = append(page.tables, tableDelta{name: t.name, version: t.version, written: t.changes.Written, removed: t.changes.Removed})
+			room -= size
+		} else {
+			room = page.addTable(&t.TableView, a.request.tables[t.name], room)
+		}
 	}
 	return page.append(nil)
 }

@@ -10,19 +10,16 @@ import (
 )
 
 // pageFor is what a source with these tables answers, after a trip over the wire.
-func pageFor(t *testing.T, source *Tables, have *Image, room int) *mirrorPage {
+func pageFor(t *testing.T, source *Tables, have *Image, room int, removals bool) *mirrorPage {
 	t.Helper()
 	request, err := DecodeMirrorRequest(have.request(false).append(nil))
 	if err != nil {
 		t.Fatal(err)
 	}
-	page := &mirrorPage{}
-	for _, f := range source.freeze() {
-		if f.version > request.tables[f.name] && !page.more {
-			room = page.addTable(&f, request.tables[f.name], room)
-		}
-	}
-	if page, err = decodeMirrorPage(page.append(nil)); err != nil {
+	state := New()
+	state.tables = *source
+	page, err := decodeMirrorPage(state.AnswerMirror(request, Leadership{}, func(string) bool { return true }, removals).encode(room))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return page
@@ -46,7 +43,7 @@ func TestMirrorEqualsItsSource(t *testing.T) {
 		for range 40 {
 			mutate(rng.IntN(1 + rng.IntN(60)))
 			for more := true; more; {
-				page := pageFor(t, &source, copied, 40)
+				page := pageFor(t, &source, copied, 40+rng.IntN(2)*200, seed%2 == 0)
 				if copied, more = copied.with(page), page.more; more {
 					mutate(rng.IntN(3))
 				}
@@ -63,6 +60,23 @@ func TestMirrorEqualsItsSource(t *testing.T) {
 	}
 }
 
+func TestMirrorReceivesOnlyWhatHasChanged(t *testing.T) {
+	source := newTables()
+	for i := range 1000 {
+		source.change(&TableChange{Put: Put{Table: "t", Key: fmt.Sprint(i), Value: []byte("v")}, NowMs: 1})
+	}
+	copied := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes, true))
+	source.change(&TableChange{Put: Put{Table: "t", Key: "1"}, Remove: true, NowMs: 1})
+	source.change(&TableChange{Put: Put{Table: "t", Key: "2", Value: []byte("w")}, NowMs: 1})
+	got := pageFor(t, &source, copied, mirrorPageBytes, true).tables[0]
+	if got.pruned || len(got.written) != 1 || !reflect.DeepEqual(got.removed, []string{"1"}) {
+		t.Errorf("the mirror receives %+v", got)
+	}
+	if older := pageFor(t, &source, copied, mirrorPageBytes, false).tables[0]; len(older.kept) != 998 || older.removed != nil {
+		t.Errorf("an older mirror receives %d kept versions, and the keys %q", len(older.kept), older.removed)
+	}
+}
+
 func samplePage() *mirrorPage {
 	return &mirrorPage{
 		index: 9, Leadership: Leadership{Term: 2, Leader: "a", Servers: []ServerInfo{{"a", "a:1", true}}},
@@ -70,7 +84,7 @@ func samplePage() *mirrorPage {
 			clusterID: "c", version: 4, members: []Member{{Node: "a", Boot: "b", State: Alive}}, slots: []ring.Slot{{Owner: "a", Epoch: 3}},
 			coldMs: 5, began: 3, before: []uint64{1, 2},
 		},
-		tables: []tableDelta{{name: "t", version: 7, pruned: true, kept: []uint64{1, 4}, written: []Row{{"k", []byte("v"), 1 << 60, 7}}}},
+		tables: []tableDelta{{name: "t", version: 7, pruned: true, kept: []uint64{1, 4}, written: []Row{{"k", []byte("v"), 1 << 60, 7}}}, {name: "u", version: 2, removed: []string{"k"}}},
 	}
 }
 

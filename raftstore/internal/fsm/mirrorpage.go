@@ -29,7 +29,16 @@ type tableDelta struct {
 	// If pruned is set, kept lists the versions of the older rows that still exist, in ascending order.
 	pruned bool
 	kept   []uint64
+	// removed lists keys instead, from feature level 6.
+	removed []string
 }
+
+// How a tableDelta says which rows are gone.
+const (
+	noneRemoved byte = iota
+	keptVersions
+	removedKeys
+)
 
 // addTable adds the changes of a table after a version, as far as they fit in room bytes. It returns the remaining room.
 func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
@@ -73,6 +82,10 @@ func (d *tableDelta) apply(old *table) *table {
 			}
 		}
 	}
+	for _, key := range d.removed {
+		next.rows.Delete(Row{Key: key})
+		changed = append(changed, key)
+	}
 	for _, r := range d.written {
 		next.rows.ReplaceOrInsert(r)
 		changed = append(changed, r.Key)
@@ -97,12 +110,7 @@ func (p *mirrorPage) append(dst []byte) []byte {
 		dst = wire.AppendBytes(wire.AppendBytes(dst, s.appendHead(nil)), s.appendLayout(nil))
 	}
 	for _, t := range p.tables {
-		dst = wire.AppendBool(binary.AppendUvarint(wire.AppendBytes(dst, t.name), t.version), t.pruned)
-		dst = binary.AppendUvarint(dst, uint64(len(t.kept)))
-		previous := uint64(0)
-		for _, version := range t.kept {
-			dst, previous = binary.AppendUvarint(dst, version-previous), version
-		}
+		dst = t.appendGone(binary.AppendUvarint(wire.AppendBytes(dst, t.name), t.version))
 		dst = binary.AppendUvarint(dst, uint64(len(t.written)))
 		for _, r := range t.written {
 			dst = wire.AppendBytes(wire.AppendBytes(dst, r.Key), r.Value)
@@ -110,6 +118,40 @@ func (p *mirrorPage) append(dst []byte) []byte {
 		}
 	}
 	return dst
+}
+
+func (d *tableDelta) appendGone(dst []byte) []byte {
+	if len(d.removed) > 0 {
+		dst = binary.AppendUvarint(append(dst, removedKeys), uint64(len(d.removed)))
+		for _, key := range d.removed {
+			dst = wire.AppendBytes(dst, key)
+		}
+		return dst
+	}
+	kind, previous := noneRemoved, uint64(0)
+	if d.pruned {
+		kind = keptVersions
+	}
+	dst = binary.AppendUvarint(append(dst, kind), uint64(len(d.kept)))
+	for _, version := range d.kept {
+		dst, previous = binary.AppendUvarint(dst, version-previous), version
+	}
+	return dst
+}
+
+func (d *tableDelta) readGone(r *wire.Reader) {
+	kind, previous := r.Byte(), uint64(0)
+	if d.pruned = kind == keptVersions; kind > removedKeys {
+		r.Fail(fmt.Errorf("%d is not a way to list removed rows", kind))
+	}
+	for range r.Count(len(r.Rest)) {
+		if kind == removedKeys {
+			d.removed = append(d.removed, r.String(maxTableKey))
+		} else {
+			previous += r.Uvarint()
+			d.kept = append(d.kept, previous)
+		}
+	}
 }
 
 func decodeMirrorPage(b []byte) (*mirrorPage, error) {
@@ -130,12 +172,8 @@ func decodeMirrorPage(b []byte) (*mirrorPage, error) {
 		p.placement = &s.placement
 	}
 	for len(d.Rest) > 0 {
-		t := tableDelta{name: d.String(maxTableName), version: d.Uvarint(), pruned: d.Bool()}
-		previous := uint64(0)
-		for range d.Count(len(b)) {
-			previous += d.Uvarint()
-			t.kept = append(t.kept, previous)
-		}
+		t := tableDelta{name: d.String(maxTableName), version: d.Uvarint()}
+		t.readGone(&d)
 		for n := d.Count(len(b)); n > 0 && d.Err == nil; n-- {
 			t.written = append(t.written, Row{
 				Key: d.String(maxTableKey), Value: slices.Clone(d.Bytes(maxTableValue)), ExpireMs: d.Varint(), Version: d.Uvarint(),

@@ -16,7 +16,7 @@ func (r recentKeys) with(key string, rows int) recentKeys {
 	return append(r, key)
 }
 
-// withAll returns a copy that includes several versions at once, in which some keys changed. It is valid only for a reader that sees none of
+// withAll returns a copy that includes several versions in one step, in which some keys changed. It is valid only for a reader that sees none of
 // the versions in between.
 func (r recentKeys) withAll(keys []string, versions uint64, rows int) recentKeys {
 	slices.Sort(keys)
@@ -36,6 +36,16 @@ type TableChanges struct {
 	Removed []string // likewise
 	Version uint64   // of the table now
 	Known   bool     // false if the changes are no longer remembered, so that the caller has to read all rows
+}
+
+func (c *TableChanges) bytes() (n int) {
+	for _, r := range c.Written {
+		n += len(r.Key) + len(r.Value)
+	}
+	for _, key := range c.Removed {
+		n += len(key)
+	}
+	return n
 }
 
 // ChangesAfter returns the changes of a table after a version.
