@@ -50,7 +50,7 @@ func (s *Selection) skips(c archive.Channel, e archive.Entry) bool {
 		return true
 	}
 	if !s.readable[c.App] {
-		left, _ := history.Rewrite(e.Data, deletionsOn(c, s.deletions[c.App])...) // nobody can read a publish that cannot be decoded
+		left, _ := history.Rewrite(e.Data, deletionsOn(c, s.deletions[c.App])...) // a publish that cannot be decoded is never served
 		s.readable[c.App] = left != nil
 	}
 	return false

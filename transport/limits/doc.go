@@ -11,7 +11,7 @@
 //   - report.go: the [Report] that a node sends to the leader, and its [Answer].
 //   - allocator.go: on the leader, the allocator grants quota. The sum of its grants never exceeds the limit.
 //   - rates.go, leader.go: the [Leader] divides each rate among the nodes by their demand.
-//   - level.go, monthly.go: when a limit counts as approaching or exceeded.
+//   - tally.go, level.go, monthly.go: when a limit counts as approaching or exceeded.
 //
 // Only Limiters and Quotas have locks, and nothing here starts a goroutine or performs I/O.
 //
@@ -33,6 +33,6 @@
 // since its last report, at most a second earlier, and by the attachments that were waiting while their channel changed its owner. What
 // was open when a limit was lowered stays open.
 //
-// After a pause, a node may use one second's worth of a rate at once, and then its share. In any time t, the cluster therefore admits at
+// After a pause, a node may use one second's worth of a rate in a burst, and then its share. In any time t, the cluster therefore admits at
 // most rate × (t + nodes), and rate × t in the long run.
 package limits

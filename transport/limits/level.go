@@ -28,7 +28,7 @@ const (
 	recoveryDelay = time.Minute
 )
 
-// LevelTracker follows the level of one limit, which rises at once and falls with a delay.
+// LevelTracker follows the level of one limit, which rises immediately and falls with a delay.
 type LevelTracker struct {
 	Level Level
 	since time.Time // when the value fell below the level, or zero

@@ -24,12 +24,10 @@ const (
 
 // clientMemory is what the clients of each app hold on this node, as of the last plan.
 type clientMemory struct {
-	apps      map[string]int64
-	siblings  map[string]int64 // by app: what the other apps of its account hold
-	accounts  map[string]int64
-	accountOf func(app string) string
-	limit     int64    // of the node; 0 if it has none, or if no other app could use the memory
-	full      []string // apps that were refused recently, sorted
+	apps     map[string]int64
+	accounts []int64  // by their numbers in plan.index
+	limit    int64    // of the node; 0 if it has none, or if no other app could use the memory
+	full     []string // apps that were refused recently, sorted
 }
 
 // roomNeeded returns how much memory must be left for new clients, so that an app may add one. These are dynamic thresholds, as for
@@ -55,9 +53,9 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	if v == nil || v.clients.limit == 0 {
 		return true
 	}
-	siblings, known := v.clients.siblings[app]
-	if !known {
-		siblings = v.clients.accounts[v.clients.accountOf(app)]
+	var siblings int64
+	if i, ok := v.index.find(app); ok {
+		siblings = v.clients.accounts[i] - v.clients.apps[app]
 	}
 	room := m.cfg.Guard.ClientRoom()
 	if float64(held) > smallClientShare*float64(v.clients.limit) {
@@ -72,17 +70,14 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	return true
 }
 
-func (p *planner) measureClients(now time.Time, accountOf func(app string) string) clientMemory {
-	c := clientMemory{apps: p.cfg.ClientMemory(), accountOf: accountOf}
-	if p.self.Limit == 0 || accountOf == nil {
+func (p *planner) measureClients(now time.Time, apps map[string]int64, index *tenantIndex) clientMemory {
+	c := clientMemory{apps: apps}
+	if p.self.Limit == 0 || index == nil {
 		return c
 	}
-	c.limit, c.accounts, c.siblings = p.self.Limit, map[string]int64{}, make(map[string]int64, len(c.apps))
-	for app, bytes := range c.apps {
-		c.accounts[accountOf(app)] += bytes
-	}
-	for app, bytes := range c.apps {
-		c.siblings[app] = c.accounts[accountOf(app)] - bytes
+	c.limit, c.accounts = p.self.Limit, make([]int64, len(index.ofGroup))
+	for app, bytes := range apps {
+		c.accounts[index.ofApp[app]] += bytes
 	}
 	for app, at := range p.clientsRefused.Range {
 		if now.Sub(at.(time.Time)) < refusedFor {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -91,7 +90,7 @@ type view struct {
 	local      map[string]host.AppMemory
 	added      map[string]int64 // Accounting.Added by app
 	addedTotal int64
-	scopes     map[limits.Scope]int64 // retained bytes of the scopes with a retainedBytes limit
+	limited    bool // some scope has a retainedBytes limit
 	clients    clientMemory
 	full       []string // nodes without memory for new replicas
 	sized      []string // nodes whose memory is known; nil if that does not matter
@@ -112,8 +111,10 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.reports[boot] = &r
-	m.stale.Store(true)
+	was := m.reports[boot]
+	if m.reports[boot] = &r; was == nil || !r.repeats(was) {
+		m.stale.Store(true)
+	}
 }
 
 // Admit implements host.Budget.
@@ -147,7 +148,7 @@ func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusa
 	}
 	added, total := v.accounting.Added(app)
 	grown := added - v.added[app]
-	if !essential && v.scopes != nil && m.cfg.Limiters.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.scopes[s] + grown }) {
+	if !essential && v.limited && m.cfg.Limiters.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + grown }) {
 		return frame.RetainedLimit
 	}
 	if !v.admits(app, int64(bytes), grown, total-v.addedTotal, essential) {
@@ -222,7 +223,8 @@ type planner struct {
 	atShare           []string // as logged
 	clientsWarned     time.Time
 
-	tenantOf     func(app string) string // as of appsRevision
+	tenants      tenants      // as of appsRevision
+	index        *tenantIndex // likewise; nil if there is only one app
 	appCount     int
 	appsRevision uint64
 }
@@ -287,12 +289,14 @@ func (p *planner) renew(now time.Time) {
 	}
 	peak := p.peak.update(now, staying) - small // a handover does not use up the reserve
 	v.plan = newPlan(nodes, peak, p.cfg.Replicas, p.baseline.bounds(now, v.added))
-	accountOf := p.tenants()
-	if accountOf != nil && !math.IsInf(v.pool, 1) {
-		v.groupByAccount(accountOf)
+	clients := p.cfg.ClientMemory()
+	if p.updateIndex(v.retained, clients); p.index != nil {
+		v.groupByAccount(p.index)
+	}
+	if p.index != nil && !math.IsInf(v.pool, 1) {
 		v.reserveMinimums(p.appCount)
 	}
-	v.clients = p.measureClients(now, accountOf)
+	v.clients = p.measureClients(now, clients, p.index)
 	for _, n := range nodes {
 		if n.Report != nil && (n.Full || v.tooSmall(n.Report, nodes)) {
 			v.full = append(v.full, n.name)
@@ -303,7 +307,7 @@ func (p *planner) renew(now time.Time) {
 	}
 	departed := serving < p.peakMembers.update(now, serving) || now.Sub(p.departure.at) < settleTime
 	v.load = resources.Load{Failover: departed || now.Sub(p.changedAt) < settleTime, Departed: departed, Shared: v.clients.limit > 0}
-	v.scopes = p.limitedScopes(v.retained)
+	v.limited = p.cfg.Limiters.CountWith(limits.RetainedBytes) > 0
 	if p.host != nil {
 		v.handover = p.handover.update(now, &p.self, nodes, v.plan)
 		p.self.Handover = v.handover
@@ -340,46 +344,47 @@ func (p *planner) chargeDeliveries(v *view) {
 	p.deliveries = v.deliveries
 }
 
-// tenants caches the function of the same name, which may look at all apps, and counts the apps.
-func (p *planner) tenants() func(app string) string {
+// updateIndex makes the index cover some apps. It looks at all apps of the cluster only after one has changed.
+func (p *planner) updateIndex(holders ...map[string]int64) {
+	revision := p.appsRevision + 1
 	if p.cfg.AppsRevision != nil {
-		revision := p.cfg.AppsRevision()
-		if revision == p.appsRevision {
-			return p.tenantOf
-		}
-		p.appsRevision = revision
+		revision = p.cfg.AppsRevision()
 	}
-	p.tenantOf, p.appCount = tenants(p.cfg.Apps, p.cfg.Limiters.AccountID), 0
-	for range p.cfg.Apps {
-		p.appCount++
-	}
-	return p.tenantOf
-}
-
-// tenants returns what groups the apps that compete for memory: their account, or the app itself if all are in one account. It returns nil
-// if there is only one app.
-func tenants(apps iter.Seq[string], accountOf func(app string) string) (tenantOf func(app string) string) {
-	first := ""
-	for app := range apps {
-		switch account := accountOf(app); {
-		case first == "":
-			first = account
-		case account != first:
-			return accountOf
-		default:
-			tenantOf = func(app string) string { return app }
+	if revision != p.appsRevision {
+		p.appsRevision, p.tenants, p.appCount, p.index = revision, tenantsOf(p.cfg.Apps, p.cfg.Limiters.AccountID), 0, nil
+		for range p.cfg.Apps {
+			p.appCount++
 		}
 	}
-	return tenantOf
+	if p.tenants.of != nil && (p.index == nil || !p.index.fits(holders...)) {
+		p.index = newTenantIndex(p.tenants, holders...)
+	}
 }
 
 // measure makes this node's report.
 func (p *planner) measure(v *view) {
 	memory := p.cfg.Guard.Memory()
-	p.self = Report{Limit: memory.Limit, Capacity: memory.Capacity, Full: memory.Full, Clients: p.cfg.Clients(), Handover: p.self.Handover}
-	for _, app := range slices.Sorted(maps.Keys(v.local)) {
-		p.self.Apps = append(p.self.Apps, Usage{app, v.local[app].Owned, v.local[app].Replica})
+	apps := usagesOf(v.local, p.self.Apps)
+	p.self = Report{Limit: memory.Limit, Capacity: memory.Capacity, Full: memory.Full, Clients: p.cfg.Clients(), Handover: p.self.Handover, Apps: apps}
+}
+
+// usagesOf lists the memory of apps in order. It follows an earlier list, so that it has to sort only if an app is new.
+func usagesOf(local map[string]host.AppMemory, earlier []Usage) []Usage {
+	list := make([]Usage, 0, len(local))
+	for _, u := range earlier {
+		if memory, ok := local[u.App]; ok {
+			list = append(list, Usage{u.App, memory.Owned, memory.Replica})
+		}
 	}
+	if len(list) == len(local) {
+		return list
+	}
+	list = list[:0]
+	for app, memory := range local {
+		list = append(list, Usage{app, memory.Owned, memory.Replica})
+	}
+	slices.SortFunc(list, func(a, b Usage) int { return strings.Compare(a.App, b.App) })
+	return list
 }
 
 // nodes returns the core members with their reports, and forgets the reports of other boots.
@@ -403,20 +408,6 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 	}
 	p.reports, p.since = kept, since
 	return nodes
-}
-
-// limitedScopes returns the retained bytes of apps and accounts, or nil if none has a limit on them.
-func (p *planner) limitedScopes(retained map[string]int64) map[limits.Scope]int64 {
-	limiters := p.cfg.Limiters
-	if limiters.CountWith(limits.RetainedBytes) == 0 {
-		return nil
-	}
-	scopes := map[limits.Scope]int64{}
-	for app, bytes := range retained {
-		scopes[limits.AppScope(app)] = bytes
-		scopes[limiters.Account(app)] += bytes
-	}
-	return scopes
 }
 
 // report sends this node's report if it has changed materially, and otherwise at a slower pace.

@@ -3,6 +3,8 @@ package budget
 import (
 	"math"
 	"slices"
+
+	"innkeeper/transport/limits"
 )
 
 const (
@@ -52,17 +54,26 @@ type plan struct {
 	starters  float64 // what the apps hold that are small enough for starterShare
 	minimum   float64 // what every app may hold, whatever the others do
 
-	accountOf func(app string) string // nil if every app is an account of its own
-	accounts  map[string]*account     // by ID
-	ofApp     map[string]*account
+	total    int64        // of retained
+	index    *tenantIndex // nil if every app is an account of its own
+	accounts []account    // by their numbers in index
 }
 
 // account is what the apps of one account hold.
-type account struct{ size, starters float64 }
+type account struct {
+	size, starters float64
+	retained       int64
+}
 
 // newPlan derives the plan from the reports. peak is the highest recent number of active nodes.
 func newPlan(nodes []node, peak, replicas int, moving bounds) *plan {
-	p := &plan{retained: map[string]int64{}, pool: math.Inf(1)}
+	apps := 0
+	for _, n := range nodes {
+		if n.Report != nil {
+			apps = max(apps, len(n.Apps))
+		}
+	}
+	p := &plan{retained: make(map[string]int64, apps), pool: math.Inf(1)}
 	active, silent, clients := 0, 0, int64(0)
 	for _, n := range nodes {
 		if n.active() {
@@ -105,6 +116,7 @@ func (p *plan) divide(nodes []node) {
 	}
 	for _, bytes := range p.retained {
 		size := float64(bytes) * p.factor
+		p.total += bytes
 		// An app that has just outgrown the protected part still counts against it, or each new app would get that part again.
 		if p.used += size; !p.isSmall(size / 1.25) {
 			large += size
@@ -130,21 +142,29 @@ func (p *plan) isSmall(size float64) bool { return size <= smallShare*p.pool }
 // allowance is how much an app may still add, and how much all apps may add together. Both can be negative.
 type allowance struct{ own, shared float64 }
 
-// groupByAccount makes accounts share the memory first, and then their apps.
-func (p *plan) groupByAccount(accountOf func(app string) string) {
-	p.accountOf, p.accounts, p.ofApp = accountOf, map[string]*account{}, make(map[string]*account, len(p.retained))
+// groupByAccount makes accounts share the memory first, and then their apps. The index must have all apps that retain something.
+func (p *plan) groupByAccount(index *tenantIndex) {
+	p.index, p.accounts = index, make([]account, len(index.ofGroup))
 	for app, bytes := range p.retained {
-		id, size := accountOf(app), float64(bytes)*p.factor
-		a := p.accounts[id]
-		if a == nil {
-			a = &account{}
-			p.accounts[id] = a
-		}
-		if a.size += size; p.isStarter(size) {
+		a, size := &p.accounts[index.ofApp[app]], float64(bytes)*p.factor
+		if a.size, a.retained = a.size+size, a.retained+bytes; p.isStarter(size) {
 			a.starters += size
 		}
-		p.ofApp[app] = a
 	}
+}
+
+// retainedBy returns the retained bytes of an app, or of the account of an existing app.
+func (p *plan) retainedBy(scope limits.Scope) int64 {
+	if app, ok := scope.App(); ok {
+		return p.retained[app]
+	}
+	if p.index == nil || !p.index.byAccount {
+		return p.total
+	}
+	if i, ok := p.index.ofGroup[scope.ID()]; ok {
+		return p.accounts[i].retained
+	}
+	return 0
 }
 
 // reserveMinimums sets a minimum aside for each of the cluster's apps. It does not shrink with the pool, so that one app's clients cannot
@@ -161,14 +181,10 @@ func (p *plan) reserveMinimums(apps int) {
 // sizes returns what an app holds, and what its account holds.
 func (p *plan) sizes(app string) (own float64, all account) {
 	own = float64(p.retained[app]) * p.factor
-	a := p.ofApp[app]
-	if a == nil && p.accountOf != nil {
-		a = p.accounts[p.accountOf(app)]
+	if i, ok := p.index.find(app); ok {
+		return own, p.accounts[i]
 	}
-	if a == nil {
-		return own, account{size: own}
-	}
-	return own, *a
+	return own, account{size: own}
 }
 
 // allowances returns the ways in which an app may grow, of which one is enough. As smallFree falls, they end in this order:
@@ -256,10 +272,15 @@ func (p *plan) atShare(app string) bool {
 	return p.retained[app] > 0 && p.room(app) < float64(p.retained[app])*p.factor/64
 }
 
+// clearlyBelowShare reports whether an app with some retained bytes would have room even if its account held everything. That saves a lookup.
+func (p *plan) clearlyBelowShare(bytes int64) bool {
+	return min((alpha*p.free-p.used)/(alpha+1), p.smallFree-2*p.starterBand()) > float64(bytes)*p.factor/32
+}
+
 // appsAtShare lists the apps that have used up their shares, sorted.
 func (p *plan) appsAtShare() (apps []string) {
-	for app := range p.retained {
-		if p.atShare(app) {
+	for app, bytes := range p.retained {
+		if !p.clearlyBelowShare(bytes) && p.atShare(app) {
 			apps = append(apps, app)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/transport/limits"
+
 	"innkeeper/channel/history"
 	"innkeeper/channel/host"
 )
@@ -35,7 +37,7 @@ func (m *model) plan() *plan {
 	}
 	p := newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, bounds{})
 	if m.accountOf != nil {
-		p.groupByAccount(m.accountOf)
+		p.groupByAccount(newTenantIndex(tenants{m.accountOf, true}, p.retained))
 		p.reserveMinimums(max(m.apps, len(m.retained)))
 	}
 	return p
@@ -331,11 +333,22 @@ func FuzzMemoryReport(f *testing.F) {
 func TestTenantsAreAccountsOrTheAppsOfTheOnlyAccount(t *testing.T) {
 	for apps, want := range map[string]string{"a1": "none", "a1 a2": "a1", "a1 a2 b1": "a"} {
 		got := "none"
-		if accountOf := tenants(strings.FieldsSeq(apps), func(app string) string { return app[:1] }); accountOf != nil {
+		if accountOf := tenantsOf(strings.FieldsSeq(apps), func(app string) string { return app[:1] }).of; accountOf != nil {
 			got = accountOf("a1")
 		}
 		if got != want {
 			t.Errorf("among %s, the tenant of a1 is %s, want %s", apps, got, want)
+		}
+	}
+}
+
+func TestRetainedBytesOfAScope(t *testing.T) {
+	report := &Report{Apps: []Usage{{App: "a1", Owned: 1}, {App: "a2", Owned: 2}, {App: "b1", Owned: 4}}}
+	for apps, want := range map[string]int64{"a1 a2 b1": 3, "a1 a2": 7} { // an ID without an app cannot be told from those of the only account
+		p := newPlan([]node{{Report: report}}, 1, 0, bounds{})
+		p.groupByAccount(newTenantIndex(tenantsOf(strings.FieldsSeq(apps), func(app string) string { return app[:1] }), p.retained))
+		if app, account := p.retainedBy(limits.AppScope("a2")), p.retainedBy(limits.AccountScope("a")); app != 2 || account != want {
+			t.Errorf("with %s, the app retains %d and its account %d, want 2 and %d", apps, app, account, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package budget
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"innkeeper/cluster/wire"
 )
@@ -69,4 +70,10 @@ func decodeReport(b []byte) (Report, error) {
 		r.Apps = append(r.Apps, Usage{Owned: number(), Replica: number(), App: in.Text()})
 	}
 	return r, in.Err
+}
+
+// repeats reports whether a report differs so little from an earlier one that it can wait for the next periodic plan.
+func (r *Report) repeats(was *Report) bool {
+	return r.Limit == was.Limit && r.Full == was.Full && r.Handover == was.Handover &&
+		max(r.Capacity-was.Capacity, was.Capacity-r.Capacity) <= r.Limit/512 && slices.Equal(r.Apps, was.Apps)
 }

@@ -26,6 +26,9 @@ func (p *plan) shedding(apps map[string]host.AppMemory) map[string]history.Idle 
 	free := min(unusedShare*p.pool, unusedMax) - float64(unused)
 	drop := map[string]history.Idle{}
 	for app, m := range apps {
+		if m.Expired == 0 && m.Unused == 0 {
+			continue
+		}
 		size := float64(p.retained[app]) * p.factor
 		pressed := p.free < pressureShare*p.pool && (!p.isSmall(size) || p.atShare(app))
 		switch {

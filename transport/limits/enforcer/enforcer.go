@@ -65,6 +65,8 @@ type Config struct {
 	// Workers returns an app's usage of a limit on worker groups. On the leader, WorkerApps returns the apps for which that may be changing.
 	Workers    func(n limits.Name, app string) int64
 	WorkerApps func() []string
+	// TakeCounted returns the apps whose counters have grown since the previous call, while this node leads.
+	TakeCounted func() []string
 	// Month returns the counters of a series in the month that begins at startMs.
 	Month    func(series string, startMs int64) meter.Counters
 	Features protocol.Gate
@@ -234,7 +236,7 @@ func (e *Enforcer) OfChannel(app string) (members, rate int) {
 
 // Run reports to the leader, and follows the levels of limits, until ctx ends.
 func (e *Enforcer) Run(ctx context.Context) {
-	// Levels have their own goroutines, so that many events at once do not delay the reports.
+	// Levels have their own goroutines, so that a burst of events does not delay the reports.
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	measure := make(chan struct{}, 1)

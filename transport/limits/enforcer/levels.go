@@ -84,16 +84,42 @@ type levels struct {
 	leader   *leader
 	monthly  *monthly
 
-	mu     sync.Mutex
-	rates  []limits.Share          // as the leader last reported them
-	values map[limits.Key]int64    // of the last second; immutable
-	rows   tables.Copy[limits.Key] // of TableLevels, if their level is not Normal
+	mu    sync.Mutex
+	rates []limits.Share // as the leader last reported them
+	last  measurement
+	rows  tables.Copy[limits.Key] // of TableLevels, if their level is not Normal
 
 	changed map[limits.Scope]struct{} // whose limits have changed since the last review
 
 	// Only run uses these.
 	trackers map[limits.Key]*limits.LevelTracker // nil unless this node leads
 	term     uint64                              // of trackers
+	tally    limits.Tally
+}
+
+// measurement is the usage of the last second. It is immutable.
+type measurement struct {
+	open     map[string]meter.Now
+	retained map[string]int64
+	others   map[limits.Key]int64 // rates and worker groups
+}
+
+// value returns the usage of a limit.
+func (m *measurement) value(k limits.Key, limiters *limits.Limiters) (sum int64) {
+	if k.Name != limits.Channels && k.Name != limits.Connections && k.Name != limits.RetainedBytes {
+		return m.others[k]
+	}
+	for app := range limiters.Apps(k.Scope) {
+		switch k.Name {
+		case limits.Channels:
+			sum += m.open[app].Channels
+		case limits.Connections:
+			sum += m.open[app].Connections
+		default:
+			sum += m.retained[app]
+		}
+	}
+	return sum
 }
 
 func (ls *levels) update(changes tables.Changes) {
@@ -143,8 +169,9 @@ func (ls *levels) Usage(k limits.Key) State {
 		return State{Key: k, Value: ls.workers(k), Level: level, SinceMs: since}
 	}
 	ls.mu.Lock()
-	defer ls.mu.Unlock()
-	return State{Key: k, Value: ls.values[k], Level: level, SinceMs: since}
+	last := ls.last
+	ls.mu.Unlock()
+	return State{Key: k, Value: last.value(k, ls.limiters), Level: level, SinceMs: since}
 }
 
 // States returns all limits that apply on this node.
@@ -200,7 +227,11 @@ func (ls *levels) run(ctx context.Context, due <-chan struct{}) {
 // review measures the usage. On the leader, it returns the changes of levels. Only a limit that is in use, has refused a request or is not
 // Normal can change.
 func (ls *levels) review(now time.Time) (changes []Change) {
-	values := ls.measure()
+	values := map[limits.Key]int64{}
+	measured := measurement{others: values}
+	if measured.open, _ = ls.c.Open(); ls.limiters.CountWith(limits.RetainedBytes) > 0 {
+		measured.retained = ls.c.Retained()
+	}
 	addRate := func(k limits.Key, rate float64) {
 		if value := int64(math.Round(rate)); value > values[k] {
 			values[k] = value
@@ -230,13 +261,13 @@ func (ls *levels) review(now time.Time) (changes []Change) {
 		ls.measureWorkers(values, changed, refused)
 	}
 	ls.mu.Lock()
-	ls.values = values
+	ls.last = measured
 	ls.mu.Unlock()
 	if ls.trackers == nil {
 		return nil
 	}
-	for _, k := range ls.candidates(values, refused) {
-		if change := ls.observe(now, k, values[k], refused[k.Scope][k.Name]); change != nil {
+	for _, k := range ls.candidates(&measured, refused) {
+		if change := ls.observe(now, k, measured.value(k, ls.limiters), refused[k.Scope][k.Name]); change != nil {
 			changes = append(changes, *change)
 		}
 	}
@@ -244,12 +275,21 @@ func (ls *levels) review(now time.Time) (changes []Change) {
 }
 
 // candidates returns the limits whose level may change, in order.
-func (ls *levels) candidates(values map[limits.Key]int64, refused map[limits.Scope][limits.NumNames]uint64) (keys []limits.Key) {
+func (ls *levels) candidates(measured *measurement, refused map[limits.Scope][limits.NumNames]uint64) (keys []limits.Key) {
 	maps.DeleteFunc(ls.trackers, func(k limits.Key, t *limits.LevelTracker) bool {
 		return t.Level == limits.Normal || ls.limiters.Limit(k) == (limits.Limit{})
 	})
 	keys = slices.Collect(maps.Keys(ls.trackers))
-	for k, value := range values {
+	for app, now := range measured.open {
+		l := ls.limiters.Of(app)
+		ls.tally.Add(l, limits.Channels, now.Channels)
+		ls.tally.Add(l, limits.Connections, now.Connections)
+	}
+	for app, bytes := range measured.retained {
+		ls.tally.Add(ls.limiters.Of(app), limits.RetainedBytes, bytes)
+	}
+	keys = slices.AppendSeq(keys, ls.tally.TakeNear())
+	for k, value := range measured.others {
 		if near := ls.limiters.Limit(k).Near(); near > 0 && value >= near {
 			keys = append(keys, k)
 		}
@@ -262,34 +302,6 @@ func (ls *levels) candidates(values map[limits.Key]int64, refused map[limits.Sco
 		}
 	}
 	return sortedKeys(keys)
-}
-
-// measure returns the usage of each limit on what is open or retained. It omits zeros, so an idle app costs nothing.
-func (ls *levels) measure() map[limits.Key]int64 {
-	values := map[limits.Key]int64{}
-	add := func(n limits.Name, app string, value int64) {
-		if value != 0 {
-			for k := range ls.limiters.Of(app).Keys(n) {
-				values[k] += value
-			}
-		}
-	}
-	apps, _ := ls.c.Open()
-	var active []string
-	for app, now := range apps {
-		add(limits.Channels, app, now.Channels)
-		add(limits.Connections, app, now.Connections)
-		if now != (meter.Now{}) {
-			active = append(active, app)
-		}
-	}
-	ls.monthly.noteActive(active)
-	if ls.limiters.CountWith(limits.RetainedBytes) > 0 {
-		for app, bytes := range ls.c.Retained() {
-			add(limits.RetainedBytes, app, bytes)
-		}
-	}
-	return values
 }
 
 var workerNames = [...]limits.Name{limits.WorkerGroups, limits.Workers, limits.Assignments}

@@ -38,9 +38,11 @@ type milestone struct {
 }
 
 const (
-	// dueFor is how long a scope is examined after its last activity. Its usage reaches the meter within that time, also after a failover.
+	// dueFor is how long a scope is examined after its limits have changed. That includes a failover.
 	dueFor = 15 * time.Second
-	// sweepScopes is how many other scopes each check examines, in case their activity was too brief to be seen.
+	// countedDueFor is the same after its usage has grown. It allows for some retries.
+	countedDueFor = 2 * time.Second
+	// sweepScopes is how many other scopes each check examines, in case a former leader has left a milestone unrecorded.
 	sweepScopes = 50
 )
 
@@ -81,15 +83,21 @@ func (m *monthly) allLimitsChanged() {
 	m.enforceAll(m.month())
 }
 
-// noteActive takes the apps that have open connections or channels, whose usage may grow.
-func (m *monthly) noteActive(apps []string) {
+// noteCounted makes the scopes due whose usage has grown.
+func (m *monthly) noteCounted() {
+	if m.limiters.CountWith(limits.MonthlyMessages)+m.limiters.CountWith(limits.MonthlyBytes) == 0 {
+		return
+	}
+	apps := m.c.TakeCounted()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	until := time.Now().Add(dueFor)
+	until := time.Now().Add(countedDueFor)
 	for _, app := range apps {
 		for _, n := range monthlyNames {
 			for k := range m.limiters.Of(app).Keys(n) {
-				m.due[k.Scope] = until
+				if until.After(m.due[k.Scope]) {
+					m.due[k.Scope] = until
+				}
 			}
 		}
 	}
@@ -163,6 +171,7 @@ func (m *monthly) run(ctx context.Context) {
 
 // check admits publishes again in a new month. On the leader, it commits the milestones that were reached.
 func (m *monthly) check(ctx context.Context) error {
+	m.noteCounted()
 	monthMs := m.month()
 	for _, scope := range m.nextScopes(monthMs, m.c.Cluster.Leads()) {
 		for _, n := range monthlyNames {

@@ -15,6 +15,8 @@ type Board struct {
 	former  map[uint32]Partition // of the layout before; nil when it is not needed, or not known
 	boots   map[string]*boot
 	members []string // the live boots, including those that have not reported
+
+	appsLast int // the length of the last result of Apps
 }
 
 type boot struct {
@@ -192,7 +194,7 @@ func (b *Board) Reported(yield func(app string) bool) {
 
 // Apps is what each reported app has open.
 func (b *Board) Apps() map[string]Now {
-	apps := map[string]Now{}
+	apps := make(map[string]Now, b.appsLast)
 	for _, p := range b.counted() {
 		for app, n := range p.Open {
 			v := apps[app]
@@ -210,6 +212,7 @@ func (b *Board) Apps() map[string]Now {
 			apps[a.ID] = v // an app that only counted has its place, too
 		}
 	}
+	b.appsLast = len(apps)
 	return apps
 }
 

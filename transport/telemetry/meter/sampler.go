@@ -16,6 +16,7 @@ type sampler struct {
 	last    []*appLink // the links of the last report, which the next one most likely repeats
 	peaked  []*series  // that have reached the peak of their hour in this round
 	cluster Now        // of this round
+	counted []string   // the apps whose counters have grown in this round; it may repeat one
 
 	nowMs int64 // of this round, or of the last one
 	// previousMs is the time of the previous round, up to which a dormant series had nothing open. After a gap, it is nowMs.
@@ -91,10 +92,13 @@ func (m *Meter) Sample(nowMs int64, b *Board) {
 	m.pack()
 }
 
+// Counted returns the apps whose counters have grown in the last sample. It may repeat an app, and is valid until the next sample.
+func (m *Meter) Counted() []string { return m.sampler.counted }
+
 // begin starts a round.
 func (k *sampler) begin(nowMs int64, b *Board) {
 	k.round++
-	k.linked = k.linked[:0]
+	k.linked, k.counted = k.linked[:0], k.counted[:0]
 	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
 	if nowMs < k.floorMs && nowMs > k.floorMs-maxClockStepMs {
 		nowMs = k.floorMs
@@ -267,7 +271,7 @@ func (m *Meter) countIncreases(l *appLink) {
 		if baseline.seenMs = k.nowMs; !grew {
 			continue
 		}
-		if l.assignment.Ended {
+		if k.counted = append(k.counted, l.name); l.assignment.Ended {
 			l.own.touch(true, deltaRow)
 		} else {
 			l.own.touch(false, peaksRow)

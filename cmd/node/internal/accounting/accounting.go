@@ -93,6 +93,7 @@ func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) 
 		Changed:       func() { a.sources.LimitsChanged() },
 		Retained:      func() map[string]int64 { return a.Budget.Retained() },
 		Open:          func() (map[string]meter.Now, bool) { return a.Meter.Active() },
+		TakeCounted:   func() []string { return a.Meter.TakeCounted() },
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
 		Features:   view.Log,

@@ -11,6 +11,8 @@ package recorder
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -99,6 +101,7 @@ type Recorder struct {
 	startedMs      int64  // see meter.Report.StartedMs
 	board          *meter.Board
 	seen           map[string]struct{} // the apps that have been reported
+	counted        map[string]struct{} // see TakeCounted
 	term           *term               // nil unless this node leads
 	followsRecords bool                // samples use the recorded attributions
 	warned         time.Time           // that the state does not fit
@@ -108,7 +111,7 @@ type Recorder struct {
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
-	r.local.byID, r.seen = map[string]*localApp{}, map[string]struct{}{}
+	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	if c.History != nil {
 		r.ReadFile = c.History.Files().Read
 	}
@@ -273,6 +276,9 @@ func (r *Recorder) sample(nowMs int64) {
 	if t := r.term; t != nil && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
 		t.meter.Totals = totals
 		t.meter.Sample(nowMs, r.board)
+		for _, app := range t.meter.Counted() {
+			r.counted[app] = struct{}{}
+		}
 	}
 	signal(r.due)
 }
@@ -322,6 +328,14 @@ func (r *Recorder) OpenChannels(app string) (n int64, whole bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.board.Channels(app), r.board.Complete()
+}
+
+// TakeCounted returns the apps whose counters have grown in this node's samples since the previous call.
+func (r *Recorder) TakeCounted() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer clear(r.counted)
+	return slices.Collect(maps.Keys(r.counted))
 }
 
 // Month returns the counters of a series in the current month, which began at startMs. On the leader they include the last second;
