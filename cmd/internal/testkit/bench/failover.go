@@ -22,35 +22,39 @@ func (b *bench) failover(ctx context.Context) error {
 		sizes = []int{2000}
 	}
 	for _, channels := range sizes {
-		wait, cpu, err := b.failoverWith(ctx, channels)
+		f, err := b.failoverWith(ctx, channels)
 		if err != nil {
 			return fmt.Errorf("%d channels: %w", channels, err)
 		}
 		what := fmt.Sprintf("leader killed with %d occupied channels: ", channels)
-		b.atMost(what+"longest wait of a publish", wait.Seconds(), "s", 2)
-		b.note(what+"CPU of the other nodes meanwhile", fmt.Sprintf("%.2f s", cpu.Seconds()), "–")
+		b.atMost(what+"longest wait of a publish", f.wait.Seconds(), "s", 2)
+		b.note(what+"until a new leader; CPU of the other nodes before and after that",
+			fmt.Sprintf("%.2f s; %.2f s, %.2f s", f.election.Seconds(), f.electionCPU.Seconds(), (f.cpu-f.electionCPU).Seconds()), "–")
 	}
 	return nil
 }
 
-func (b *bench) failoverWith(ctx context.Context, channels int) (wait, cpu time.Duration, err error) {
+// failoverFigures are measured from the kill. No partition can move before the election has ended.
+type failoverFigures struct{ wait, cpu, election, electionCPU time.Duration }
+
+func (b *bench) failoverWith(ctx context.Context, channels int) (f failoverFigures, err error) {
 	c, err := b.start(ctx, 3, tuning{vacatedDelay: 5 * time.Second, idleClose: time.Minute, retention: 2 * time.Minute})
 	if err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	defer c.stop()
 	defer process.Kill(c.nodes...) // handing over the channels would take longer than the measurement
 	if _, err := c.awaitBalance(ctx); err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	leader, err := c.leads(ctx)
 	if err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	survivors := &cluster{nodes: slices.Delete(slices.Clone(c.nodes), leader, leader+1), client: slices.Delete(slices.Clone(c.client), leader, leader+1)}
 	conns, err := open(ctx, survivors.client, channels/failoverChannelsEach, 4<<10, func(int) string { return "" }, nil)
 	if err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	defer conns.Close()
 	var next atomic.Int64
@@ -60,26 +64,40 @@ func (b *bench) failoverWith(ctx context.Context, channels int) (wait, cpu time.
 		}
 		return err
 	}); err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	probe, err := connect(ctx, survivors.client[0], 4<<10, nil)
 	if err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	defer probe.Close()
 	if err := sleep(ctx, 3*time.Second); err != nil {
-		return 0, 0, err
+		return f, err
 	}
 	stopProfiles := b.profile(ctx, fmt.Sprint("failover-", channels), survivors.nodes)
 	defer stopProfiles()
 	process.Kill(c.nodes[leader])
-	cpu, wait, err = survivors.during(func() error {
+	f.cpu, f.wait, err = survivors.during(func() (err error) {
 		for i := range min(1000, channels) { // enough for every partition
 			if err := probe.Publish(fmt.Sprint("occupied:", 1+i), "x"); err != nil {
 				return err
 			}
 		}
+		if f.electionCPU, f.election, err = survivors.during(func() error { return awaitLeader(ctx, survivors) }); err != nil {
+			return err
+		}
 		return probe.AwaitAcks(ctx, 0)
 	})
-	return wait, cpu, err
+	return f, err
+}
+
+func awaitLeader(ctx context.Context, c *cluster) error {
+	for {
+		if _, err := c.leads(ctx); err == nil {
+			return nil
+		}
+		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
 }

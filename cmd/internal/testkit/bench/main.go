@@ -34,8 +34,9 @@ type bench struct {
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
 	Window    int           `default:"64" help:"Messages that the publisher of the fan-out may be ahead of the slowest subscriber."`
+	Customers int           `default:"10000" help:"How many customers tenants signs up."`
 	Profiles  string        `help:"Write CPU profiles of the nodes to this directory, in tenants and failover." type:"existingdir"`
-	Timeout   time.Duration `default:"15m" help:"Give up after this long."`
+	Timeout   time.Duration `default:"45m" help:"Give up after this long."`
 
 	rows []row
 	out  io.Writer // progress

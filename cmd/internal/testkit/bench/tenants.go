@@ -21,9 +21,12 @@ import (
 // tenants measures three nodes with many customers of package customer, first with one of them, and then with 1%, 10% and all of them
 // connected. Finally it kills the leader, and connects every customer once more.
 func (b *bench) tenants(ctx context.Context) error {
-	r := &tenantRun{bench: b, total: 10_000, span: 10 * time.Second}
+	r := &tenantRun{bench: b, total: b.Customers, span: 10 * time.Second}
 	if b.Quick {
 		r.total, r.span = 200, time.Second
+	}
+	if r.total < 100 {
+		return fmt.Errorf("--customers %d is too few; use at least 100", r.total)
 	}
 	receiver := httptest.NewServer(r)
 	defer receiver.Close()
@@ -59,13 +62,14 @@ type tenantFigures struct {
 	connectMs float64 // p50 for a customer's first connection
 	eventCPU  float64 // µs per event of a burst
 	changeCPU float64 // ms
+	watchCPU  float64 // % of a core for an open dashboard
 }
 
 // tenantRun is a cluster with its customers and their webhook receiver.
 type tenantRun struct {
 	bench   *bench
 	total   int
-	span    time.Duration // of an idle measurement
+	span    time.Duration // the unit of all waits and measurements
 	cluster *cluster
 	webhook string
 
@@ -128,14 +132,10 @@ func (r *tenantRun) connect(ctx context.Context, i int, nodes []string) (*load.C
 func (r *tenantRun) grow(ctx context.Context, customers, connected int) error {
 	had := len(r.customers)
 	r.customers = append(r.customers, make([]customer.Customer, customers-had)...)
-	if err := load.InParallel(ctx, customers-had, func(ctx context.Context, i int) (err error) {
-		if i += had; i%1000 == 999 {
-			r.bench.progress("%d of %d customers", i+1, customers)
+	for from := had; from < customers; from += r.total / 10 {
+		if err := r.signUp(ctx, from, min(from+r.total/10, customers)); err != nil {
+			return err
 		}
-		r.customers[i], err = customer.Create(r.caller(ctx, i), fmt.Sprint("app", i), r.webhook)
-		return err
-	}); err != nil {
-		return err
 	}
 	if customers > had && !r.bench.Quick {
 		if err := sleep(ctx, min(time.Duration(customers-had)*time.Second, 70*time.Second)); err != nil { // their rules and quotas become idle
@@ -154,17 +154,31 @@ func (r *tenantRun) grow(ctx context.Context, customers, connected int) error {
 	return err
 }
 
+func (r *tenantRun) signUp(ctx context.Context, from, to int) error {
+	if to-from > 1 {
+		defer r.bench.profile(ctx, fmt.Sprint("sign-up-", to), r.cluster.nodes)()
+	}
+	used, took, err := r.cluster.during(func() error {
+		return load.InParallel(ctx, to-from, func(ctx context.Context, i int) (err error) {
+			r.customers[from+i], err = customer.Create(r.caller(ctx, from+i), fmt.Sprint("app", from+i), r.webhook)
+			return err
+		})
+	})
+	r.bench.progress("%d of %d customers: %.0f s, and %.0f ms of CPU per sign-up", to, r.total, took.Seconds(), millis(used)/float64(to-from))
+	return err
+}
+
 func (r *tenantRun) measure(ctx context.Context, customers, connected int) (f tenantFigures, err error) {
 	if err := r.grow(ctx, customers, connected); err != nil {
 		return f, err
 	}
-	for _, step := range []func(context.Context, *tenantFigures) error{r.idle, r.burst, r.change, r.firstConnections} {
+	for _, step := range []func(context.Context, *tenantFigures) error{r.idle, r.dashboard, r.burst, r.change, r.firstConnections} {
 		if err := step(ctx, &f); err != nil {
 			return f, err
 		}
 	}
 	what := fmt.Sprintf("%d of %d customers connected: ", connected, customers)
-	r.bench.note(what+"idle CPU; live memory of a node", fmt.Sprintf("%.1f%% of a core; %.0f MB", f.idleCPU, f.memory), "–")
+	r.bench.note(what+"idle CPU; open dashboard; live memory of a node", fmt.Sprintf("%.1f%% of a core; %.1f%%; %.0f MB", f.idleCPU, f.watchCPU, f.memory), "–")
 	r.bench.note(what+"first connection, p50; CPU per event; per change", fmt.Sprintf("%.1f ms; %.0f µs; %.1f ms", f.connectMs, f.eventCPU, f.changeCPU), "–")
 	return f, nil
 }
@@ -186,9 +200,8 @@ func (r *tenantRun) idle(ctx context.Context, f *tenantFigures) error {
 		}
 		f.memory += bytes / 1e6
 	}
-	used, took, err := r.cluster.during(func() error { return sleep(ctx, 2*r.span) })
+	used, took, err := r.cluster.during(func() error { return sleep(ctx, 6*r.span) }) // a minute, so that the meter closes one
 	f.idleCPU = 100 * used.Seconds() / took.Seconds()
-	r.bench.profile(ctx, fmt.Sprint("tenants-", len(r.clients)), r.cluster.nodes)()
 	return err
 }
 
@@ -196,6 +209,33 @@ func (r *tenantRun) idle(ctx context.Context, f *tenantFigures) error {
 func (r *tenantRun) busy(f *tenantFigures, work func() error) (time.Duration, error) {
 	used, took, err := r.cluster.during(work)
 	return used - time.Duration(float64(took)*f.idleCPU/100), err
+}
+
+// dashboard makes the requests of an open Overview page: a stream of summaries, and two polls.
+func (r *tenantRun) dashboard(ctx context.Context, f *tenantFigures) error {
+	admin := r.cluster.nodes[0].Admin
+	requests := []struct {
+		path  string
+		every time.Duration
+	}{{"/live", 0}, {"/channels?sort=subscribers&limit=5", 3 * time.Second}, {"/meter?scope=cluster&unit=minute&consistency=stale", 5 * time.Second}}
+	open, cancel := context.WithTimeout(ctx, 2*r.span)
+	defer cancel()
+	used, err := r.busy(f, func() error {
+		return load.InParallel(ctx, len(requests), func(_ context.Context, i int) (err error) {
+			for err == nil {
+				if _, err = callNode(open, "GET", admin+requests[i].path, ""); err == nil {
+					err = sleep(open, requests[i].every)
+				}
+			}
+			if open.Err() != nil {
+				return nil
+			}
+			return err
+		})
+	})
+	f.watchCPU = 100 * used.Seconds() / (2 * r.span).Seconds()
+	r.bench.profile(ctx, fmt.Sprint("tenants-", len(r.clients)), r.cluster.nodes)()
+	return err
 }
 
 // burst lets the first customer occupy and vacate new channels, and waits for their webhooks.
@@ -227,7 +267,8 @@ func (r *tenantRun) burst(ctx context.Context, f *tenantFigures) error {
 
 // change alternately changes the first customer's Pusher and Centrifugo settings.
 func (r *tenantRun) change(ctx context.Context, f *tenantFigures) error {
-	changes := r.total / 10
+	changes := min(r.total/10, 400)
+	defer r.bench.profile(ctx, fmt.Sprint("changes-", len(r.clients)), r.cluster.nodes)()
 	used, err := r.busy(f, func() (err error) {
 		for i := 0; i < changes && err == nil; i++ {
 			dialect, body := "pusher", fmt.Sprintf(`{"watchlist":%v}`, i%4 == 0)
