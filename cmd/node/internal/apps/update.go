@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/compat"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
@@ -90,9 +89,6 @@ func (r *Reconciler) reconcile(ids []string) (affected []string) {
 
 // needsHigherLevel reports whether some apps use a feature above the cluster's feature level.
 func (r *Reconciler) needsHigherLevel(ids []string, stored map[string]auth.App) bool {
-	if r.cfg.View.Log.Active(protocol.AtLevel("", protocol.LevelNewest)) {
-		return false
-	}
 	usage := compat.Usage{RuntimeApps: stored, MemberEvents: r.MemberEvents.InUse()}
 	for _, id := range ids {
 		usage.Apps = append(usage.Apps, r.env.Live.AppIndex().Only(id)...)
@@ -100,6 +96,5 @@ func (r *Reconciler) needsHigherLevel(ids []string, stored map[string]auth.App) 
 	for _, app := range stored {
 		usage.RegionEvents = usage.RegionEvents || r.env.Config.Node.Region != "" && rules.HasLifecycle(&app)
 	}
-	feature, needed := compat.Required(usage)
-	return needed && !r.cfg.View.Log.Active(feature)
+	return compat.UsesInactive(usage, r.cfg.View.Log)
 }

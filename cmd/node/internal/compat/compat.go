@@ -70,6 +70,11 @@ func Required(u Usage) (protocol.Feature, bool) {
 	return protocol.Feature{}, false
 }
 
+// UsesInactive reports whether a feature is in use that the cluster has yet to activate. It does not examine the use of the others.
+func UsesInactive(u Usage, cluster protocol.Gate) bool {
+	return slices.ContainsFunc(features, func(f gatedFeature) bool { return !cluster.Active(f.Feature) && f.inUse(u) })
+}
+
 // next returns the feature for which the level must be raised. The setting comes last, because an older node can prevent its level while
 // it permits the one that a feature needs.
 func next(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
