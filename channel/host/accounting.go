@@ -6,16 +6,19 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/channel"
 	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
+	"innkeeper/cluster/activeset"
 )
 
 // Accounting tracks the estimated memory of a host's channels and replicas by app. It is safe for concurrent use, and nil is empty.
 type Accounting struct {
 	host           *Host
-	accounts       sync.Map // app → *account
+	accounts       sync.Map                // app → *account
+	active         activeset.Set[*account] // those that hold memory, or did so recently
 	owned, replica atomic.Int64
 	added          atomic.Int64 // see Added
 
@@ -30,6 +33,8 @@ type AppMemory struct {
 }
 
 type account struct {
+	app            string
+	member         activeset.Member
 	owned, replica atomic.Int64
 	added          atomic.Int64
 	idle           [history.IdleExpired + 1]atomic.Int64
@@ -38,10 +43,18 @@ type account struct {
 func (m *Accounting) account(app string) *account {
 	a, ok := m.accounts.Load(app)
 	if !ok {
-		a, _ = m.accounts.LoadOrStore(strings.Clone(app), new(account))
+		app = strings.Clone(app)
+		a, _ = m.accounts.LoadOrStore(app, &account{app: app})
 	}
 	return a.(*account)
 }
+
+func (a *account) held() AppMemory {
+	return AppMemory{a.owned.Load(), a.replica.Load(), a.idle[history.IdleUnused].Load(), a.idle[history.IdleExpired].Load()}
+}
+
+// use must be called after an account has changed.
+func (m *Accounting) use(a *account) { m.active.Use(a.app, a, &a.member) }
 
 // move replaces one footprint by another, and returns the difference in bytes.
 func (a *account) move(was, is channel.Footprint) int64 {
@@ -71,6 +84,7 @@ func (a *activation) recharge(is channel.Footprint) (grown int64) {
 	a.charged = is
 	a.tally.memory.owned.Add(grown)
 	a.term.partition.host.accounting.owned.Add(grown)
+	a.term.partition.host.accounting.use(a.tally.memory)
 	return grown
 }
 
@@ -84,6 +98,7 @@ func (r *replica) charge(app string, c *replicaChannel, is channel.Footprint) {
 	c.charged = is
 	account.replica.Add(grown)
 	r.accounting.replica.Add(grown)
+	r.accounting.use(account)
 }
 
 // discharge takes all channels of the replica off the accounting.
@@ -129,16 +144,25 @@ func (m *Accounting) Added(app string) (bytes, total int64) {
 	return bytes, m.added.Load()
 }
 
-// AllAdded returns Added for every app.
+// AllAdded returns Added for every app for which it is not 0. It resets that of the apps that are idle and hold no memory, so only one caller
+// may use it.
 func (m *Accounting) AllAdded() (apps map[string]int64, total int64) {
 	if m == nil {
 		return nil, 0
 	}
-	apps = map[string]int64{}
-	m.accounts.Range(func(app, a any) bool {
-		apps[app.(string)] = a.(*account).added.Load()
-		return true
+	m.active.Expire(time.Now(), func(a *account) bool {
+		holds := a.held() != AppMemory{}
+		if !holds {
+			a.added.Store(0)
+		}
+		return holds
 	})
+	apps = make(map[string]int64, m.active.Len())
+	for app, a := range m.active.All {
+		if added := a.added.Load(); added != 0 {
+			apps[app] = added
+		}
+	}
 	return apps, m.added.Load()
 }
 
@@ -156,14 +180,12 @@ func (m *Accounting) Apps() map[string]AppMemory {
 		return nil
 	}
 	m.releaseDropped()
-	apps := map[string]AppMemory{}
-	m.accounts.Range(func(app, value any) bool {
-		a := value.(*account)
-		if held := (AppMemory{a.owned.Load(), a.replica.Load(), a.idle[history.IdleUnused].Load(), a.idle[history.IdleExpired].Load()}); held != (AppMemory{}) {
-			apps[app.(string)] = held
+	apps := make(map[string]AppMemory, m.active.Len())
+	for app, a := range m.active.All {
+		if held := a.held(); held != (AppMemory{}) {
+			apps[app] = held
 		}
-		return true
-	})
+	}
 	return apps
 }
 

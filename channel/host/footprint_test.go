@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/activeset"
 )
 
 func liveHeap() int64 {
@@ -44,4 +46,24 @@ func TestFootprintMatchesTheHeap(t *testing.T) {
 		}
 		runtime.KeepAlive(channels)
 	}
+}
+
+func TestIdleAppsLeaveTheAccounting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &Accounting{}
+		for app, bytes := range map[string]int64{"holding": 5, "gone": 0} {
+			a := m.account(app)
+			a.owned.Add(bytes)
+			a.added.Add(7)
+			m.use(a)
+		}
+		if added, _ := m.AllAdded(); len(added) != 2 {
+			t.Errorf("the apps have added %v, want 7 each", added)
+		}
+		time.Sleep(activeset.Linger)
+		added, _ := m.AllAdded()
+		if gone, _ := m.Added("gone"); gone != 0 || len(added) != 1 || m.active.Len() != 1 || m.Apps()["holding"].Owned != 5 {
+			t.Errorf("%d apps are visited, with %v added and %v held; the idle one has added %d", m.active.Len(), added, m.Apps(), gone)
+		}
+	})
 }

@@ -44,6 +44,13 @@ func (s *Set[V]) Use(key string, value V, m *Member) {
 	}
 }
 
+// Len returns the number of values in the set.
+func (s *Set[V]) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.entries)
+}
+
 // All yields the values in the set.
 func (s *Set[V]) All(yield func(key string, value V) bool) {
 	s.mu.Lock()

@@ -253,7 +253,7 @@ func (p *planner) due(now time.Time) bool {
 
 func (p *planner) renew(now time.Time) {
 	v, previous := &view{accounting: p.accounting}, p.view.Load()
-	v.added, v.addedTotal = p.allAdded(previous)
+	v.added, v.addedTotal = p.accounting.AllAdded()
 	v.local = p.accounting.Apps()
 	p.chargeDeliveries(v)
 	members := p.cfg.Members()
@@ -318,16 +318,6 @@ func (p *planner) renew(now time.Time) {
 		p.report(now, changed)
 		p.apply(now, v, previous)
 	}
-}
-
-// allAdded returns Accounting.AllAdded, which covers every app that has ever had a channel here. previous may be nil.
-func (p *planner) allAdded(previous *view) (map[string]int64, int64) {
-	if previous != nil && p.accounting != nil {
-		if _, total := p.accounting.Added(""); total == previous.addedTotal {
-			return previous.added, total
-		}
-	}
-	return p.accounting.AllAdded()
 }
 
 // chargeDeliveries adds the memory of each app's rules to what the app holds on this node.
