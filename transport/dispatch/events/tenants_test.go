@@ -121,24 +121,40 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 	})
 }
 
+func workersAfter(wait time.Duration) int {
+	rest(wait)
+	var stacks strings.Builder
+	pprof.Lookup("goroutine").WriteTo(&stacks, 2)
+	return strings.Count(stacks.String(), "(*Worker).run(")
+}
+
+func TestOnlySomeOfManyIdleRulesKeepTheirConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const apps = runner.ManyRules + 500
+		log, sink := newFakeLog(), &fakeSink{}
+		start(t, log, sink, rulesOfApps(apps)...)
+		rest(time.Second)
+		for i := range apps {
+			log.occupyIn(fmt.Sprint("app", i), "room")
+		}
+		if workers, events := workersAfter(20*time.Second), len(sink.take()); workers > runner.ManyRules || events != apps {
+			t.Errorf("%d rules are running after %d events, want at most %d after %d", workers, events, runner.ManyRules, apps)
+		}
+	})
+}
+
 func TestIdleRulesHoldNoGoroutine(t *testing.T) {
 	goroutines := func(apps int) (atStart, active, afterwards int) {
 		synctest.Test(t, func(t *testing.T) {
 			log, sink := newFakeLog(), &fakeSink{}
 			start(t, log, sink, rulesOfApps(apps)...)
-			count := func(wait time.Duration) int {
-				rest(wait)
-				var stacks strings.Builder
-				pprof.Lookup("goroutine").WriteTo(&stacks, 2)
-				return strings.Count(stacks.String(), "(*Worker).run(")
-			}
-			atStart = count(time.Second)
+			atStart = workersAfter(time.Second)
 			for round := range uint64(2) {
 				for i := range 10 {
 					log.occupyIn(fmt.Sprint("app", i), "room")
 				}
-				active = count(time.Second)
-				afterwards = count(2 * runner.SuspendAfter)
+				active = workersAfter(time.Second)
+				afterwards = workersAfter(2 * runner.SuspendAfter)
 				if got := sink.take(); len(got) != 10*int(round+1) || log.cursor("app9/state") != 10*(round+1) {
 					t.Fatalf("round %d: %d events were delivered and the cursor is %d", round, len(got), log.cursor("app9/state"))
 				}

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"innkeeper/transport/dispatch"
 )
@@ -26,10 +27,11 @@ type Config struct {
 
 // Runtime holds the rules of all apps. It is safe for concurrent use, except that calls of Replace must not overlap.
 type Runtime struct {
-	config Config
-	memory memoryAccounts
-	added  int      // workers that Replace has created
-	woken  sync.Map // the set of workers that have run since Select last found them idle and settled
+	config  Config
+	memory  memoryAccounts
+	added   int          // workers that Replace has created
+	running atomic.Int64 // workers whose target is open
+	woken   sync.Map     // the set of workers that have run since Select last found them idle and settled
 
 	mu   sync.RWMutex
 	apps map[string][]*Worker // the slices are immutable

@@ -12,6 +12,20 @@ import (
 // SuspendAfter is how long an idle rule keeps its goroutine and its connections.
 const SuspendAfter = time.Minute
 
+// While more than ManyRules of a Runtime are running, that time is crowdedSuspendAfter. Otherwise an event for each of many customers would
+// use up the file descriptors of the leader.
+const (
+	ManyRules           = 2048
+	crowdedSuspendAfter = time.Second
+)
+
+func (r *Runtime) suspendAfter() time.Duration {
+	if r.running.Load() > ManyRules {
+		return crowdedSuspendAfter
+	}
+	return SuspendAfter
+}
+
 // Driver connects the queue of one rule to a Session.
 type Driver interface {
 	// Step starts the jobs that are due. It is called after each job, command and deadline. woken is set on the first call and after Wake.
@@ -64,7 +78,7 @@ func (s *Session) loop(d Driver) (idle bool) {
 			return false
 		}
 		if next.Idle && next.Deadline.IsZero() && s.jobs == 0 {
-			if at := s.lastUsed.Add(SuspendAfter); now.Before(at) {
+			if at := s.lastUsed.Add(s.runtime.suspendAfter()); now.Before(at) {
 				next.Deadline = at
 			} else if !s.held() {
 				return true

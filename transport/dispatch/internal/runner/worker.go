@@ -109,6 +109,8 @@ func (w *Worker) run(ctx context.Context, serve Serve) {
 		}
 		sink, err = dispatch.OpenSink(config, &w.Rule, &w.attempts)
 	}
+	w.runtime.running.Add(1)
+	defer w.runtime.running.Add(-1)
 	defer w.clearProgress()
 	defer sink.Close()
 	var background sync.WaitGroup
