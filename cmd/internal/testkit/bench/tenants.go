@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -28,7 +29,9 @@ func (b *bench) tenants(ctx context.Context) error {
 	if r.total < 100 {
 		return fmt.Errorf("--customers %d is too few; use at least 100", r.total)
 	}
-	receiver := httptest.NewServer(r)
+	receiver := httptest.NewUnstartedServer(r)
+	receiver.Config.IdleTimeout = time.Second // this process needs its file descriptors for the clients
+	receiver.Start()
 	defer receiver.Close()
 	var err error
 	if r.cluster, err = b.start(ctx, 3, tuning{vacatedDelay: 50 * time.Millisecond, idleClose: time.Second, retention: 10 * time.Second}); err != nil {
@@ -58,10 +61,11 @@ func (b *bench) tenants(ctx context.Context) error {
 // tenantFigures are measured for one number of connected customers. CPU is that of all nodes, without what they use when they are idle.
 type tenantFigures struct {
 	idleCPU   float64 // % of a core
+	steadyCPU float64 // its median, which omits garbage collections
 	memory    float64 // MB of live heap and stacks, on the first node
 	connectMs float64 // p50 for a customer's first connection
 	eventCPU  float64 // µs per event of a burst
-	changeCPU float64 // ms
+	changeCPU float64 // ms, the median of several rounds
 	watchCPU  float64 // % of a core for an open dashboard
 }
 
@@ -178,7 +182,7 @@ func (r *tenantRun) measure(ctx context.Context, customers, connected int) (f te
 		}
 	}
 	what := fmt.Sprintf("%d of %d customers connected: ", connected, customers)
-	r.bench.note(what+"idle CPU; open dashboard; live memory of a node", fmt.Sprintf("%.1f%% of a core; %.1f%%; %.0f MB", f.idleCPU, f.watchCPU, f.memory), "–")
+	r.bench.note(what+"idle CPU; open dashboard; live memory of a node", fmt.Sprintf("%.1f%% of a core (median %.1f%%); %.1f%%; %.0f MB", f.idleCPU, f.steadyCPU, f.watchCPU, f.memory), "–")
 	r.bench.note(what+"first connection, p50; CPU per event; per change", fmt.Sprintf("%.1f ms; %.0f µs; %.1f ms", f.connectMs, f.eventCPU, f.changeCPU), "–")
 	return f, nil
 }
@@ -200,15 +204,36 @@ func (r *tenantRun) idle(ctx context.Context, f *tenantFigures) error {
 		}
 		f.memory += bytes / 1e6
 	}
-	used, took, err := r.cluster.during(func() error { return sleep(ctx, 6*r.span) }) // a minute, so that the meter closes one
-	f.idleCPU = 100 * used.Seconds() / took.Seconds()
-	return err
+	count := 20 // two minutes, in which each node collects garbage once
+	if len(r.customers) == 1 {
+		count = 5
+	}
+	loads, err := r.loads(ctx, count)
+	if err != nil {
+		return err
+	}
+	f.idleCPU, f.steadyCPU = mean(loads), loads[count/2]
+	r.bench.profile(ctx, fmt.Sprint("tenants-", len(r.clients)), r.cluster.nodes)()
+	return nil
+}
+
+// loads returns the CPU of all nodes in some consecutive intervals, in percent of a core and in ascending order.
+func (r *tenantRun) loads(ctx context.Context, count int) (loads []float64, err error) {
+	for range count {
+		used, took, err := r.cluster.during(func() error { return sleep(ctx, r.span*6/10) })
+		if err != nil {
+			return nil, err
+		}
+		loads = append(loads, 100*used.Seconds()/took.Seconds())
+	}
+	slices.Sort(loads)
+	return loads, nil
 }
 
 // busy returns the CPU time that work needs in addition to that of the idle nodes.
 func (r *tenantRun) busy(f *tenantFigures, work func() error) (time.Duration, error) {
 	used, took, err := r.cluster.during(work)
-	return used - time.Duration(float64(took)*f.idleCPU/100), err
+	return used - time.Duration(float64(took)*f.steadyCPU/100), err
 }
 
 // dashboard makes the requests of an open Overview page: a stream of summaries, and two polls.
@@ -218,10 +243,10 @@ func (r *tenantRun) dashboard(ctx context.Context, f *tenantFigures) error {
 		path  string
 		every time.Duration
 	}{{"/live", 0}, {"/channels?sort=subscribers&limit=5", 3 * time.Second}, {"/meter?scope=cluster&unit=minute&consistency=stale", 5 * time.Second}}
-	open, cancel := context.WithTimeout(ctx, 2*r.span)
-	defer cancel()
-	used, err := r.busy(f, func() error {
-		return load.InParallel(ctx, len(requests), func(_ context.Context, i int) (err error) {
+	open, closePage := context.WithCancel(ctx)
+	failed := make(chan error, 1)
+	go func() {
+		failed <- load.InParallel(ctx, len(requests), func(_ context.Context, i int) (err error) {
 			for err == nil {
 				if _, err = callNode(open, "GET", admin+requests[i].path, ""); err == nil {
 					err = sleep(open, requests[i].every)
@@ -232,9 +257,12 @@ func (r *tenantRun) dashboard(ctx context.Context, f *tenantFigures) error {
 			}
 			return err
 		})
-	})
-	f.watchCPU = 100 * used.Seconds() / (2 * r.span).Seconds()
-	r.bench.profile(ctx, fmt.Sprint("tenants-", len(r.clients)), r.cluster.nodes)()
+	}()
+	loads, err := r.loads(ctx, 5)
+	closePage()
+	if err = errors.Join(err, <-failed); err == nil {
+		f.watchCPU = loads[len(loads)/2] - f.steadyCPU
+	}
 	return err
 }
 
@@ -267,20 +295,27 @@ func (r *tenantRun) burst(ctx context.Context, f *tenantFigures) error {
 
 // change alternately changes the first customer's Pusher and Centrifugo settings.
 func (r *tenantRun) change(ctx context.Context, f *tenantFigures) error {
-	changes := min(r.total/10, 400)
-	defer r.bench.profile(ctx, fmt.Sprint("changes-", len(r.clients)), r.cluster.nodes)()
-	used, err := r.busy(f, func() (err error) {
-		for i := 0; i < changes && err == nil; i++ {
-			dialect, body := "pusher", fmt.Sprintf(`{"watchlist":%v}`, i%4 == 0)
-			if i%2 == 1 {
-				dialect, body = "centrifugo", fmt.Sprintf(`{"client":{"channel_limit":%d}}`, 100+i)
+	changes := min(r.total/50, 40)
+	costs := make([]float64, 5)
+	for round := range costs {
+		used, err := r.busy(f, func() (err error) {
+			for i := 0; i < changes && err == nil; i++ {
+				dialect, body := "pusher", fmt.Sprintf(`{"watchlist":%v}`, i%4 == 0)
+				if i%2 == 1 {
+					dialect, body = "centrifugo", fmt.Sprintf(`{"client":{"channel_limit":%d}}`, 100+i)
+				}
+				_, err = r.caller(ctx, 0)(customer.Admin, "PATCH", "/v1/apps/"+r.customers[0].App+"/dialects/"+dialect, body)
 			}
-			_, err = r.caller(ctx, 0)(customer.Admin, "PATCH", "/v1/apps/"+r.customers[0].App+"/dialects/"+dialect, body)
+			return err
+		})
+		if err != nil {
+			return err
 		}
-		return err
-	})
-	f.changeCPU = micros(used) / 1000 / float64(changes)
-	return err
+		costs[round] = millis(used) / float64(changes)
+	}
+	slices.Sort(costs)
+	f.changeCPU = costs[len(costs)/2]
+	return nil
 }
 
 // firstConnections signs up further customers, and times the first connection of each through a node that has never seen them.
