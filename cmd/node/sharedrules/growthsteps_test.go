@@ -148,13 +148,13 @@ func (v *visit) controlAPI() {
 		control GET /accounts/{account}
 		control PATCH /accounts/{account} {"name":"Shop"}
 		control GET /accounts/{account}/apps
-		control GET /accounts/{account}/stats?limit=1
+		control GET /accounts/{account}/stats?unit=month
 		control GET /apps?limit=10&after=other
 		control GET /apps/{app}
 		control PATCH /apps/{app} {"name":"Shop"}
 		control GET /apps/{app}/data
 		control GET /apps/{app}/export
-		control GET /apps/{app}/stats?limit=1
+		control GET /apps/{app}/stats?unit=month
 		control GET /usage?account={account}
 		control POST /apps/{app}/keys {"id":"more"}
 		control GET /apps/{app}/keys
@@ -294,7 +294,7 @@ func (v *visit) restAPI() {
 		client GET /occupied
 		client GET /members
 		client GET /events?after=0
-		client GET /stats?limit=1
+		client GET /stats?unit=month
 		client POST /keys/{key}/requestToken {"keyName":"{key}","timestamp":` + fmt.Sprint(time.Now().UnixMilli()) + `}
 		client POST /keys/{key}/revokeTokens {"targets":["clientId:bob"]}
 		client PUT /worker-groups/{group} {"prefix":"kept:"}
@@ -352,7 +352,7 @@ func (v *visit) customerPage() {
 	token := v.capture("{whole}", "token", created)
 	for _, path := range []string{"/account/", "/account/usage", "/account/stats", "/account/limits"} {
 		v.costs.measure("client GET "+path, func() {
-			_, err := v.app.Call("GET", v.app.URL(strings.Replace(path, "stats", "stats?limit=1", 1)), "", "Authorization", "Bearer "+token)
+			_, err := v.app.Call("GET", v.app.URL(strings.Replace(path, "stats", "stats?unit=month", 1)), "", "Authorization", "Bearer "+token)
 			v.app.Must(err)
 		})
 	}
