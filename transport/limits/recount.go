@@ -11,6 +11,10 @@ const idleRecounts = 120
 // fullRecountEvery is after how many periodic reports a node recounts all of its scopes, although it has been told of every change.
 const fullRecountEvery = 120
 
+// repeatsMax bounds the unchanged limits that a report repeats because they have no grant yet. After a change of the leader that applies to all of
+// them, and waiting requests would queue behind a large report.
+const repeatsMax = 1000
+
 // ReportOptions select the form of a Report.
 type ReportOptions struct {
 	// Active yields the apps that have connections or channels on this node. If it is nil, the report covers every scope, which keeps spare
@@ -67,6 +71,9 @@ func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
 	continues := r.Base > 0 && !state.lost && !allChanged
 	r.Partial = continues && o.Urgent
 	c := q.newRecount(r)
+	if continues {
+		c.repeats = new(repeatsMax)
+	}
 	for _, id := range changed {
 		c.count(q.limiters.scope(id))
 	}
@@ -96,10 +103,11 @@ type recount struct {
 	report  *Report
 	waiting map[Key]int64
 	counted map[*scope]struct{}
+	repeats *int // that are left of repeatsMax; nil if the leader may have missed something
 }
 
 func (q *Quotas) newRecount(r *Report) recount {
-	c := recount{q, r, map[Key]int64{}, map[*scope]struct{}{}}
+	c := recount{q, r, map[Key]int64{}, map[*scope]struct{}{}, nil}
 	for _, w := range q.waiting {
 		for _, s := range q.limiters.Of(w.app).scopes() {
 			c.waiting[Key{s.id, w.name}]++
@@ -184,13 +192,21 @@ func (c recount) add(s *scope, u Usage) {
 	l.follow(s, u.Name)
 	u.Spare = max(min(l.quota-u.Used, l.spareMax), 0)
 	l.quota = min(l.quota, u.Used+u.Spare)
-	if c.report.Base == 0 || !l.settled || u != l.reported || u.Waiting > 0 {
+	if c.report.Base == 0 || u != l.reported || u.Waiting > 0 || !l.settled && c.mayRepeat() {
 		l.reported, l.reportedUnder, l.settled = u, l.lowered, false
 		c.report.Usage = append(c.report.Usage, u)
 	}
 	if !l.settled || !inUse {
 		c.reporter.watched[u.Scope] = struct{}{}
 	}
+}
+
+func (c recount) mayRepeat() bool {
+	if c.repeats == nil {
+		return true
+	}
+	*c.repeats--
+	return *c.repeats >= 0
 }
 
 func (c recount) release(key Key) {

@@ -68,3 +68,28 @@ func TestOmittedHoldCountsAsZeroOnlyIfTheNodeKnowsTheLimit(t *testing.T) {
 		}
 	}
 }
+
+// The first node to report to a new leader gets no grants, because the other has not reported yet.
+func TestLimitsWithoutGrantsAreRepeatedInPortions(t *testing.T) {
+	const apps = 2*repeatsMax + 500
+	g, leader := limitersOfApps(apps, 1), NewLeader()
+	q := NewQuotas(g, func(Name, string) int64 { return 1 }, func() {})
+	c := Cluster{Live: []string{"a", "b"}, Hard: func(Key) int64 { return 100 }, Open: func(Key) int64 { return 0 }, Since: g.Since}
+	var sizes []int
+	for round := range 6 {
+		if round == 2 {
+			leader.Handle(time.Time{}, "b", &Report{Sparse: true, Version: 1}, c)
+		}
+		r, _ := q.Begin(ReportOptions{Incremental: true})
+		q.End(time.Time{}, leader.Handle(time.Time{}, "a", r, c))
+		sizes = append(sizes, len(r.Usage))
+	}
+	if sizes[0] != apps || sizes[1] != repeatsMax || slices.Max(sizes[1:]) > 2*repeatsMax {
+		t.Errorf("the reports have %v limits", sizes)
+	}
+	for key, l := range q.leases {
+		if l.quota <= 1 {
+			t.Fatalf("%v has no spare quota after reports with %v limits", key, sizes)
+		}
+	}
+}

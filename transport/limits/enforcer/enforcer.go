@@ -22,7 +22,8 @@ import (
 const (
 	reportInterval = 500 * time.Millisecond
 	reportRetry    = 100 * time.Millisecond // while a request waits for quota
-	reportTimeout  = time.Second
+	// A report gets more time for each of its limits. Otherwise the first one to a busy new leader could time out again and again.
+	reportTimeout, reportTimeoutEach = time.Second, 250 * time.Microsecond
 )
 
 // denseScopesMax is the number of scopes with limits up to which a node reports even the idle ones. That keeps spare quota on every

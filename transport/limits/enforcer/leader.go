@@ -27,7 +27,7 @@ func (e *Enforcer) report(ctx context.Context, kind reportKind) {
 	if !ok {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout+time.Duration(len(r.Usage))*reportTimeoutEach)
 	defer cancel()
 	a, err := e.send(ctx, r)
 	if err != nil {
