@@ -47,11 +47,12 @@ type Client struct {
 	conn      net.Conn
 	onMessage func(payload []byte) // nil: ignored
 
-	replies chan int      // attached and detached, one for each command
-	acked   atomic.Int64  // publishes acknowledged
-	room    chan struct{} // cap 1: a nudge for each acknowledgement
-	done    chan struct{} // closed when the reader has ended
-	err     error         // why, after done
+	replies    chan int               // attached and detached, one for each command
+	detachedBy atomic.Pointer[string] // the last DETACHED with an error
+	acked      atomic.Int64           // publishes acknowledged
+	room       chan struct{}          // cap 1: a nudge for each acknowledgement
+	done       chan struct{}          // closed when the reader has ended
+	err        error                  // why, after done
 
 	mu      sync.Mutex // writes
 	out     []byte
@@ -131,6 +132,9 @@ func (c *Client) frame(op byte, payload []byte, connected chan struct{}) error {
 			close(connected)
 		}
 	case actionAttached, actionDetached:
+		if action == actionDetached && bytes.Contains(payload, []byte(`"error"`)) {
+			c.detachedBy.Store(new(string(payload)))
+		}
 		select {
 		case c.replies <- action:
 		default:
@@ -212,7 +216,9 @@ func (c *Client) command(ctx context.Context, action, want int, channel string) 
 	}
 	select {
 	case got := <-c.replies:
-		if got != want {
+		if reason := c.detachedBy.Swap(nil); got != want && reason != nil {
+			return fmt.Errorf("%s in answer to action %d", *reason, action)
+		} else if got != want {
 			return fmt.Errorf("action %d in answer to %d", got, action)
 		}
 		return nil

@@ -36,6 +36,7 @@ func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
 	if err := run(total / 10); err != nil { // warm
 		return err
 	}
+	defer b.profile(ctx, fmt.Sprint("cycles-", nodes), c.nodes)()
 	var took time.Duration
 	used, _, err := c.during(func() error {
 		start := time.Now()

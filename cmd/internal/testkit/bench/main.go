@@ -35,7 +35,8 @@ type bench struct {
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
 	Window    int           `default:"64" help:"Messages that the publisher of the fan-out may be ahead of the slowest subscriber."`
 	Customers int           `default:"10000" help:"How many customers tenants signs up."`
-	Profiles  string        `help:"Write CPU profiles of the nodes to this directory, in tenants and failover." type:"existingdir"`
+	KillOnly  bool          `help:"In tenants, measure only what happens when the leader is killed."`
+	Profiles  string        `help:"Write CPU profiles of the nodes to this directory, in cycles, cycles3, tenants and failover." type:"existingdir"`
 	Timeout   time.Duration `default:"45m" help:"Give up after this long."`
 
 	rows []row

@@ -43,6 +43,15 @@ func (b *bench) tenants(ctx context.Context) error {
 	if err := customer.CreatePlan(r.caller(ctx, 0)); err != nil {
 		return err
 	}
+	if b.KillOnly {
+		if err := r.grow(ctx, r.total, r.total); err != nil {
+			return err
+		}
+		if err := sleep(ctx, r.span); err != nil { // until their events are delivered
+			return err
+		}
+		return r.killLeader(ctx)
+	}
 	alone, err := r.measure(ctx, 1, 1)
 	if err != nil {
 		return err
@@ -141,7 +150,7 @@ func (r *tenantRun) grow(ctx context.Context, customers, connected int) error {
 			return err
 		}
 	}
-	if customers > had && !r.bench.Quick {
+	if customers > had && !r.bench.Quick && !r.bench.KillOnly {
 		if err := sleep(ctx, min(time.Duration(customers-had)*time.Second, 70*time.Second)); err != nil { // their rules and quotas become idle
 			return err
 		}
@@ -347,9 +356,11 @@ func (r *tenantRun) killLeader(ctx context.Context) error {
 	}
 	survivors := slices.Delete(slices.Clone(r.cluster.client), leader, leader+1)
 	process.Kill(r.cluster.nodes[leader])
-	began := time.Now()
+	awaitProfiles := r.bench.profile(ctx, "takeover", slices.Delete(slices.Clone(r.cluster.nodes), leader, leader+1))
+	began, waits := time.Now(), make([]time.Duration, len(r.customers))
 	var refused atomic.Int64
 	err = load.InParallel(ctx, len(r.customers), func(ctx context.Context, i int) error {
+		defer func(start time.Time) { waits[i] = time.Since(start) }(time.Now())
 		client, err := r.connect(ctx, i, survivors)
 		if err == nil {
 			err = client.Attach(ctx, "after")
@@ -361,7 +372,9 @@ func (r *tenantRun) killLeader(ctx context.Context) error {
 		return ctx.Err()
 	})
 	r.bench.atMost("customers that are refused after the leader is killed", float64(refused.Load()), "", 0)
-	r.bench.note("time until all have connected and attached again", fmt.Sprintf("%.1f s", time.Since(began).Seconds()), "–")
+	r.bench.note("time until all have connected and attached again; the longest wait of one",
+		fmt.Sprintf("%.1f s; %.1f s", time.Since(began).Seconds(), slices.Max(waits).Seconds()), "–")
+	awaitProfiles()
 	process.Kill(r.cluster.nodes...) // a graceful stop would deliver the events of all customers first
 	return err
 }
