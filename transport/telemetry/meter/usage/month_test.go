@@ -194,7 +194,7 @@ func (c *cluster) start(index int) {
 	})
 	n.enforcer = enforcer.New(enforcer.Config{
 		Features: new(protocoltest.Gate),
-		Log:      c, Cluster: n, Logger: silent, Open: n.recorder.Open, Month: n.recorder.Month, Changed: func() {},
+		Log:      c, Cluster: n, Logger: silent, Open: n.recorder.Open, Month: n.recorder.Month, TakeCounted: n.recorder.TakeCounted, Changed: func() {},
 		AskLeader: func(context.Context, string, []byte) ([]byte, error) { return []byte("{}"), nil },
 		AccountOf: account, AppsOf: func(id string) iter.Seq[string] {
 			return slices.Values(slices.DeleteFunc(slices.Sorted(maps.Keys(accounts)), func(app string) bool { return account(app) != id }))
