@@ -64,7 +64,7 @@
   says: have not ended
 - name: a mirror keeps deleted rows
   file: mirrorpage.go
-  old: 'r.Version); !kept {'
-  new: 'r.Version); !kept && false {'
+  old: 'next.rows.Delete(Row{Key: key})'
+  new: 'next.rows.Has(Row{Key: key})'
   run: TestGatewayMirrorWithStaleUpstream
   want: mirror
