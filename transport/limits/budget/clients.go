@@ -54,7 +54,7 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 		return true
 	}
 	var siblings int64
-	if i, ok := v.index.find(app); ok {
+	if i, ok := v.index.sharedAccount(app); ok {
 		siblings = v.clients.accounts[i] - v.clients.apps[app]
 	}
 	room := m.cfg.Guard.ClientRoom()
@@ -72,10 +72,10 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 
 func (p *planner) measureClients(now time.Time, apps map[string]int64, index *tenantIndex) clientMemory {
 	c := clientMemory{apps: apps}
-	if p.self.Limit == 0 || index == nil {
+	if p.self.Limit == 0 || index.apps <= 1 {
 		return c
 	}
-	c.limit, c.accounts = p.self.Limit, make([]int64, len(index.ofGroup))
+	c.limit, c.accounts = p.self.Limit, make([]int64, len(index.ofAccount))
 	for app, bytes := range apps {
 		c.accounts[index.ofApp[app]] += bytes
 	}

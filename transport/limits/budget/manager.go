@@ -223,9 +223,7 @@ type planner struct {
 	atShare           []string // as logged
 	clientsWarned     time.Time
 
-	tenants      tenants      // as of appsRevision
-	index        *tenantIndex // likewise; nil if there is only one app
-	appCount     int
+	index        *tenantIndex // as of appsRevision
 	appsRevision uint64
 }
 
@@ -290,11 +288,10 @@ func (p *planner) renew(now time.Time) {
 	peak := p.peak.update(now, staying) - small // a handover does not use up the reserve
 	v.plan = newPlan(nodes, peak, p.cfg.Replicas, p.baseline.bounds(now, v.added))
 	clients := p.cfg.ClientMemory()
-	if p.updateIndex(v.retained, clients); p.index != nil {
-		v.groupByAccount(p.index)
-	}
-	if p.index != nil && !math.IsInf(v.pool, 1) {
-		v.reserveMinimums(p.appCount)
+	p.updateIndex(v.retained, clients)
+	v.groupByAccount(p.index)
+	if p.index.apps > 1 && !math.IsInf(v.pool, 1) {
+		v.reserveMinimums(p.index.apps)
 	}
 	v.clients = p.measureClients(now, clients, p.index)
 	for _, n := range nodes {
@@ -340,14 +337,11 @@ func (p *planner) updateIndex(holders ...map[string]int64) {
 	if p.cfg.AppsRevision != nil {
 		revision = p.cfg.AppsRevision()
 	}
-	if revision != p.appsRevision {
-		p.appsRevision, p.tenants, p.appCount, p.index = revision, tenantsOf(p.cfg.Apps, p.cfg.Limiters.AccountID), 0, nil
-		for range p.cfg.Apps {
-			p.appCount++
-		}
-	}
-	if p.tenants.of != nil && (p.index == nil || !p.index.fits(holders...)) {
-		p.index = newTenantIndex(p.tenants, holders...)
+	switch accountOf := p.cfg.Limiters.AccountID; {
+	case p.index == nil || revision != p.appsRevision:
+		p.appsRevision, p.index = revision, newTenantIndex(tenantsOf(p.cfg.Apps, accountOf), accountOf, holders...)
+	case !p.index.fits(holders...):
+		p.index = newTenantIndex(p.index.tenants, accountOf, holders...)
 	}
 }
 

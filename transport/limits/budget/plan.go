@@ -54,8 +54,7 @@ type plan struct {
 	starters  float64 // what the apps hold that are small enough for starterShare
 	minimum   float64 // what every app may hold, whatever the others do
 
-	total    int64        // of retained
-	index    *tenantIndex // nil if every app is an account of its own
+	index    *tenantIndex // nil until groupByAccount is called
 	accounts []account    // by their numbers in index
 }
 
@@ -116,7 +115,6 @@ func (p *plan) divide(nodes []node) {
 	}
 	for _, bytes := range p.retained {
 		size := float64(bytes) * p.factor
-		p.total += bytes
 		// An app that has just outgrown the protected part still counts against it, or each new app would get that part again.
 		if p.used += size; !p.isSmall(size / 1.25) {
 			large += size
@@ -144,7 +142,7 @@ type allowance struct{ own, shared float64 }
 
 // groupByAccount makes accounts share the memory first, and then their apps. The index must have all apps that retain something.
 func (p *plan) groupByAccount(index *tenantIndex) {
-	p.index, p.accounts = index, make([]account, len(index.ofGroup))
+	p.index, p.accounts = index, make([]account, len(index.ofAccount))
 	for app, bytes := range p.retained {
 		a, size := &p.accounts[index.ofApp[app]], float64(bytes)*p.factor
 		if a.size, a.retained = a.size+size, a.retained+bytes; p.isStarter(size) {
@@ -153,15 +151,12 @@ func (p *plan) groupByAccount(index *tenantIndex) {
 	}
 }
 
-// retainedBy returns the retained bytes of an app, or of the account of an existing app.
+// retainedBy returns the retained bytes of an app or an account. It needs groupByAccount.
 func (p *plan) retainedBy(scope limits.Scope) int64 {
 	if app, ok := scope.App(); ok {
 		return p.retained[app]
 	}
-	if p.index == nil || !p.index.byAccount {
-		return p.total
-	}
-	if i, ok := p.index.ofGroup[scope.ID()]; ok {
+	if i, ok := p.index.ofAccount[scope.ID()]; ok {
 		return p.accounts[i].retained
 	}
 	return 0
@@ -181,7 +176,7 @@ func (p *plan) reserveMinimums(apps int) {
 // sizes returns what an app holds, and what its account holds.
 func (p *plan) sizes(app string) (own float64, all account) {
 	own = float64(p.retained[app]) * p.factor
-	if i, ok := p.index.find(app); ok {
+	if i, ok := p.index.sharedAccount(app); ok {
 		return own, p.accounts[i]
 	}
 	return own, account{size: own}
@@ -272,7 +267,7 @@ func (p *plan) atShare(app string) bool {
 	return p.retained[app] > 0 && p.room(app) < float64(p.retained[app])*p.factor/64
 }
 
-// clearlyBelowShare reports whether an app with some retained bytes would have room even if its account held everything. That saves a lookup.
+// clearlyBelowShare is a quick test that rules out atShare for an app with some retained bytes. It assumes that one account holds all memory.
 func (p *plan) clearlyBelowShare(bytes int64) bool {
 	return min((alpha*p.free-p.used)/(alpha+1), p.smallFree-2*p.starterBand()) > float64(bytes)*p.factor/32
 }

@@ -37,7 +37,7 @@ func (m *model) plan() *plan {
 	}
 	p := newPlan(slices.Repeat([]node{{Report: r}}, m.nodes), m.peak, 1, bounds{})
 	if m.accountOf != nil {
-		p.groupByAccount(newTenantIndex(tenants{m.accountOf, true}, p.retained))
+		p.groupByAccount(newTenantIndex(tenants{severalAccounts: true}, m.accountOf, p.retained))
 		p.reserveMinimums(max(m.apps, len(m.retained)))
 	}
 	return p
@@ -330,25 +330,47 @@ func FuzzMemoryReport(f *testing.F) {
 	})
 }
 
+func firstLetter(app string) string { return app[:1] }
+
+// planOfThreeApps has memory of a1, a2 and b1, whether or not they are among the existing apps.
+func planOfThreeApps(existing string) *plan {
+	report := &Report{Apps: []Usage{{App: "a1", Owned: 1}, {App: "a2", Owned: 2}, {App: "b1", Owned: 4}}}
+	p := newPlan([]node{{Report: report}}, 1, 0, bounds{})
+	p.groupByAccount(newTenantIndex(tenantsOf(strings.FieldsSeq(existing), firstLetter), firstLetter, p.retained))
+	return p
+}
+
 func TestTenantsAreAccountsOrTheAppsOfTheOnlyAccount(t *testing.T) {
-	for apps, want := range map[string]string{"a1": "none", "a1 a2": "a1", "a1 a2 b1": "a"} {
-		got := "none"
-		if accountOf := tenantsOf(strings.FieldsSeq(apps), func(app string) string { return app[:1] }).of; accountOf != nil {
-			got = accountOf("a1")
-		}
-		if got != want {
-			t.Errorf("among %s, the tenant of a1 is %s, want %s", apps, got, want)
+	for apps, want := range map[string]float64{"a1": 1, "a1 a2": 1, "a1 a2 b1": 3} {
+		if _, tenant := planOfThreeApps(apps).sizes("a1"); tenant.size != want {
+			t.Errorf("among %s, the tenant of a1 holds %v, want %v", apps, tenant.size, want)
 		}
 	}
 }
 
-func TestRetainedBytesOfAScope(t *testing.T) {
-	report := &Report{Apps: []Usage{{App: "a1", Owned: 1}, {App: "a2", Owned: 2}, {App: "b1", Owned: 4}}}
-	for apps, want := range map[string]int64{"a1 a2 b1": 3, "a1 a2": 7} { // an ID without an app cannot be told from those of the only account
-		p := newPlan([]node{{Report: report}}, 1, 0, bounds{})
-		p.groupByAccount(newTenantIndex(tenantsOf(strings.FieldsSeq(apps), func(app string) string { return app[:1] }), p.retained))
-		if app, account := p.retainedBy(limits.AppScope("a2")), p.retainedBy(limits.AccountScope("a")); app != 2 || account != want {
-			t.Errorf("with %s, the app retains %d and its account %d, want 2 and %d", apps, app, account, want)
+func TestAnAccountRetainsNothingOfAnotherAccountsFormerApp(t *testing.T) {
+	for _, apps := range []string{"a1 a2 b1", "a1 a2"} {
+		p := planOfThreeApps(apps)
+		if app, account := p.retainedBy(limits.AppScope("a2")), p.retainedBy(limits.AccountScope("a")); app != 2 || account != 3 {
+			t.Errorf("among %s, the app retains %d and its account %d, want 2 and 3", apps, app, account)
 		}
+	}
+}
+
+func TestAppsAtShareOmitsNoApp(t *testing.T) {
+	rng, found := rand.New(rand.NewPCG(1, 2)), 0
+	for range 2000 {
+		m := &model{nodes: 3, peak: 3, capacity: 80 * mb, retained: map[string]int64{}, accountOf: firstLetter}
+		for _, app := range []string{"a1", "a2", "b1", "c1"} {
+			m.retained[app] = rng.Int64N(1 + rng.Int64N(60*mb))
+		}
+		p := m.plan()
+		want := slices.DeleteFunc(slices.Sorted(maps.Keys(p.retained)), func(app string) bool { return !p.atShare(app) })
+		if found += len(want); !slices.Equal(p.appsAtShare(), want) {
+			t.Fatalf("with %v, the apps at their share are %v, want %v", m.retained, p.appsAtShare(), want)
+		}
+	}
+	if found == 0 {
+		t.Error("no app reached its share")
 	}
 }

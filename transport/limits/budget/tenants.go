@@ -2,47 +2,44 @@ package budget
 
 import "iter"
 
-// tenants says which apps compete for memory as one group.
+// tenants summarizes the apps of the cluster.
 type tenants struct {
-	// of returns the group of an app: its account, or the app itself if all are in one account. It is nil if there is only one app.
-	of        func(app string) string
-	byAccount bool // the groups are accounts
+	apps            int
+	severalAccounts bool // otherwise the apps compete for memory as if each had its own account
 }
 
 func tenantsOf(apps iter.Seq[string], accountOf func(app string) string) (t tenants) {
 	first := ""
 	for app := range apps {
-		switch account := accountOf(app); {
-		case first == "":
-			first = account
-		case account != first:
-			return tenants{accountOf, true}
-		default:
-			t.of = func(app string) string { return app }
+		if t.apps++; t.apps == 1 {
+			first = accountOf(app)
+		} else if !t.severalAccounts {
+			t.severalAccounts = accountOf(app) != first
 		}
 	}
 	return t
 }
 
-// tenantIndex numbers the groups of the apps that hold memory, so that a plan can add them up in a slice. It is immutable. Plans share it until
+// tenantIndex numbers the accounts of the apps that hold memory, so that a plan can add them up in a slice. It is immutable. Plans share it until
 // an app joins or moves.
 type tenantIndex struct {
 	tenants
-	ofApp, ofGroup map[string]int
+	accountOf        func(app string) string
+	ofApp, ofAccount map[string]int
 }
 
-func newTenantIndex(t tenants, holders ...map[string]int64) *tenantIndex {
-	x := &tenantIndex{tenants: t, ofApp: make(map[string]int, len(holders[0])), ofGroup: map[string]int{}}
+func newTenantIndex(t tenants, accountOf func(app string) string, holders ...map[string]int64) *tenantIndex {
+	x := &tenantIndex{tenants: t, accountOf: accountOf, ofApp: make(map[string]int, len(holders[0])), ofAccount: map[string]int{}}
 	for _, apps := range holders {
 		for app := range apps {
 			if _, known := x.ofApp[app]; known {
 				continue
 			}
-			group := t.of(app)
-			i, known := x.ofGroup[group]
+			account := accountOf(app)
+			i, known := x.ofAccount[account]
 			if !known {
-				i = len(x.ofGroup)
-				x.ofGroup[group] = i
+				i = len(x.ofAccount)
+				x.ofAccount[account] = i
 			}
 			x.ofApp[app] = i
 		}
@@ -64,13 +61,14 @@ func (x *tenantIndex) fits(holders ...map[string]int64) bool {
 	return len(x.ofApp) <= 2*count
 }
 
-// find returns the number of an app's group, or false if none of its apps is in the index. x may be nil.
-func (x *tenantIndex) find(app string) (i int, ok bool) {
-	if x == nil {
+// sharedAccount returns the number of the account whose memory an app shares. It returns false if the app competes alone, or if its account
+// holds nothing. x may be nil.
+func (x *tenantIndex) sharedAccount(app string) (i int, ok bool) {
+	if x == nil || !x.severalAccounts {
 		return 0, false
 	}
 	if i, ok = x.ofApp[app]; !ok {
-		i, ok = x.ofGroup[x.of(app)]
+		i, ok = x.ofAccount[x.accountOf(app)]
 	}
 	return i, ok
 }
