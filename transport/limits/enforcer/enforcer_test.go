@@ -42,8 +42,9 @@ func (l *log) Announce(ctx context.Context, c enforcer.Change) error {
 
 // nodes are the nodes of a cluster; the first one leads.
 type nodes struct {
-	log  *log
-	list []*node
+	log     *log
+	list    []*node
+	perByte time.Duration // how long the leader takes for a report
 }
 
 type node struct {
@@ -75,7 +76,12 @@ func start(count int, newApps string) *nodes {
 		n.Enforcer = enforcer.New(enforcer.Config{
 			Features: new(protocoltest.Gate),
 			Log:      all.log, Cluster: n,
-			AskLeader: func(_ context.Context, leader string, request []byte) ([]byte, error) {
+			AskLeader: func(ctx context.Context, leader string, request []byte) ([]byte, error) {
+				select {
+				case <-time.After(time.Duration(len(request)) * all.perByte):
+				case <-ctx.Done():
+					return nil, ctx.Err()
+				}
 				if leader != all.list[0].self.Node {
 					return nil, errors.New("no such node")
 				}
@@ -92,6 +98,7 @@ func start(count int, newApps string) *nodes {
 				return 0
 			},
 			ConnectionsOf: func(string) int64 { return 0 },
+			TakeCounted:   func() []string { return nil },
 			Open: func() (map[string]meter.Now, bool) {
 				time.Sleep(time.Duration(n.stall.Swap(0)))
 				sum := int64(0)
@@ -364,5 +371,33 @@ func TestUpdatesHaveTheEffectOfApplyingAllRows(t *testing.T) {
 				r.Fatalf("after the update: %s, want %s", got, want)
 			}
 		}
+	})
+}
+
+// The complete report of 8,000 limits takes this leader more than a second.
+func TestSlowLeaderGrantsQuotaAfterALargeReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all, apps := start(2, `{}`), []string{"shop"}
+		for i := range 8000 {
+			apps = append(apps, fmt.Sprint("app", i))
+		}
+		for _, app := range apps[1:] {
+			if _, err := all.log.Put(t.Context(), tables.Put{Table: enforcer.Table, Key: string(limits.AppScope(app)), Value: []byte(`{"channels":{"hard":9}}`)}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		all.set(t, limits.AppScope("shop"), `{"channels":{"hard":9}}`)
+		all.perByte = 3 * time.Microsecond
+		ctx, end := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
+		}
+		began := time.Now()
+		if got := all.list[1].ask("shop"); got != frame.Accepted || time.Since(began) < time.Second {
+			t.Errorf("the answer is %v after %v, want a channel after more than a second", got, time.Since(began))
+		}
+		end()
+		running.Wait()
 	})
 }

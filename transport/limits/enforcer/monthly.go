@@ -85,10 +85,7 @@ func (m *monthly) allLimitsChanged() {
 
 // noteCounted makes the scopes due whose usage has grown.
 func (m *monthly) noteCounted() {
-	if m.limiters.CountWith(limits.MonthlyMessages)+m.limiters.CountWith(limits.MonthlyBytes) == 0 {
-		return
-	}
-	apps := m.c.TakeCounted()
+	apps := m.c.TakeCounted() // also without monthly limits, or the IDs would accumulate
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	until := time.Now().Add(countedDueFor)

@@ -2,7 +2,7 @@ package meter
 
 import "slices"
 
-// A node that has just restarted may become the leader without having heard the last report of a boot that is dead by now. The other nodes
+// A node that has just restarted may become the leader without having received the last report of a boot that is dead by now. The other nodes
 // relay that report to it. A report has all that a boot has ever counted, so the leader must accept it only while the baselines of that boot
 // cannot have been forgotten.
 

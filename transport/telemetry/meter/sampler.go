@@ -271,7 +271,8 @@ func (m *Meter) countIncreases(l *appLink) {
 		if baseline.seenMs = k.nowMs; !grew {
 			continue
 		}
-		if k.counted = append(k.counted, l.name); l.assignment.Ended {
+		k.counted = append(k.counted, l.name)
+		if l.assignment.Ended {
 			l.own.touch(true, deltaRow)
 		} else {
 			l.own.touch(false, peaksRow)
