@@ -185,7 +185,7 @@ func (r *tenantRun) measure(ctx context.Context, customers, connected int) (f te
 	if err := r.grow(ctx, customers, connected); err != nil {
 		return f, err
 	}
-	for _, step := range []func(context.Context, *tenantFigures) error{r.idle, r.dashboard, r.burst, r.change, r.firstConnections} {
+	for _, step := range []func(context.Context, *tenantFigures) error{r.idle, r.dashboard, r.change, r.burst, r.firstConnections} {
 		if err := step(ctx, &f); err != nil {
 			return f, err
 		}
@@ -302,10 +302,11 @@ func (r *tenantRun) burst(ctx context.Context, f *tenantFigures) error {
 	return err
 }
 
-// change alternately changes the first customer's Pusher and Centrifugo settings.
+// change alternately changes the first customer's Pusher and Centrifugo settings. It runs before the burst, whose channels close later. One
+// garbage collection on all nodes lasts for several rounds, so the median needs many.
 func (r *tenantRun) change(ctx context.Context, f *tenantFigures) error {
 	changes := min(r.total/50, 40)
-	costs := make([]float64, 5)
+	costs := make([]float64, 21)
 	for round := range costs {
 		used, err := r.busy(f, func() (err error) {
 			for i := 0; i < changes && err == nil; i++ {
@@ -324,6 +325,7 @@ func (r *tenantRun) change(ctx context.Context, f *tenantFigures) error {
 	}
 	slices.Sort(costs)
 	f.changeCPU = costs[len(costs)/2]
+	r.bench.progress("a change costs %.1f to %.1f ms of CPU, and %.1f ms on average", costs[0], costs[len(costs)-1], mean(costs))
 	return nil
 }
 
