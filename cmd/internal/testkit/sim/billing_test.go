@@ -252,16 +252,39 @@ func TestBilling(t *testing.T) {
 	})
 }
 
-// An account that is deleted keeps its last plan, even if the leader had no time to record it.
+// An account that is deleted keeps its last plan, even if the leader had no time to record it. The leader records once per second, and
+// could do so between the change and the deletion, so the test tries every part of that second.
 func TestBillingOfAPlanThatEndsImmediately(t *testing.T) {
-	runBilling(t, 0, 10*time.Second, func(r *billingRun) {
+	runBilling(t, 0, 40*time.Second, func(r *billingRun) {
 		app, account := r.apps[0], r.accounts[1]
 		r.step("sign-up", app, r.accounts[0])
 		r.step("create", app, r.accounts[0])
+		for i := range time.Duration(8) {
+			r.step("sign-up", app, account)
+			r.publish(1)
+			time.Sleep(i * time.Second / 8)
+			r.step("plan", app, account)
+			r.step("close", app, account)
+		}
+	})
+}
+
+// The same applies to an app with a plan of its own.
+func TestBillingOfAnAppPlanThatEndsImmediately(t *testing.T) {
+	runBilling(t, 0, 10*time.Second, func(r *billingRun) {
+		app, account := r.apps[0], r.accounts[0]
 		r.step("sign-up", app, account)
+		r.step("create", app, account)
 		r.publish(1)
-		r.step("plan", app, account)
-		r.step("close", app, account)
+		time.Sleep(time.Until(monthEnd) + time.Second) // the model of January has no plans of apps
+		r.publish(1)
+		r.request("PATCH", "/apps/"+app.id+"/limits", `{"plan":"free"}`, "")
+		r.step("delete", app, account)
+		time.Sleep(recordingDelay)
+		rows := r.export("month=2000-02").Rows
+		if !slices.ContainsFunc(rows, func(row usage.Row) bool { return row.App == app.id && row.Plan == "free" }) {
+			r.violate("the deleted app has lost its plan: %+v", rows)
+		}
 	})
 }
 

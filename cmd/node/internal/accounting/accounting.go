@@ -64,7 +64,7 @@ func New(env *component.Env, view *clusterview.View, customers *Customers) *Acco
 		cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
 	}}
 	a.newEnforcer(env, apps)
-	customers.view, customers.limits = view, a.Limits
+	customers.view, customers.limits, customers.logger = view, a.Limits, env.Logger
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
 	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
 	a.newMeter(env)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"log/slog"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -26,6 +27,7 @@ type Customers struct {
 
 	view   *clusterview.View
 	limits *enforcer.Enforcer
+	logger *slog.Logger
 	// planPending reports whether a subject has a plan that the leader has yet to record.
 	planPending func(attribution.Subject) bool
 }
@@ -132,6 +134,7 @@ func (c *Customers) AwaitRecorded(ctx context.Context, scope limits.Scope) {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
+			c.logger.Warn("the usage records do not have the latest plan yet, so exports can show the previous one after this deletion", "scope", scope)
 			return
 		}
 	}
