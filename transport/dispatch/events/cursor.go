@@ -20,9 +20,29 @@ type origin struct {
 	takeover      takeover // the remaining delay of a session that was idle
 }
 
-// start runs a rule during a term.
-func (t *term) start(w, predecessor *runner.Worker, current bool) {
-	from := origin{after: w.Rule.After, gapFrom: w.Rule.GapFrom, current: current, mayBeInFlight: true}
+// originOf returns where a rule begins if nothing is known about its cursor.
+func originOf(rule *dispatch.Rule) origin {
+	return origin{after: rule.After, gapFrom: rule.GapFrom, mayBeInFlight: true}
+}
+
+// inherit returns where a rule begins after this node has applied the cursors of earlier leaders. If they have left it no work, it need not
+// run before its next event. A rule with a Kind always runs, because its target may have background work.
+func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
+	cursor, exists := t.config.Log.Cursor(rule.Cursor())
+	parked := false
+	if t.config.Parked != nil {
+		_, parked = t.config.Parked.Row(ParkedTable, rule.Cursor())
+	}
+	if exists && !parked && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
+		return origin{after: max(rule.After, cursor), current: true}, false
+	}
+	from = originOf(rule)
+	from.current = true
+	return from, true
+}
+
+// start lets a rule run during a term, as soon as it is woken.
+func (t *term) start(w, predecessor *runner.Worker, from origin) {
 	w.Start(t.Group, predecessor, func(s *runner.Session) (idle bool) {
 		d := &driver{Session: s, config: t.config, term: t, row: parkedRow{store: t.config.Parked, key: s.Rule.Cursor()}}
 		missed, err := d.open(from)
@@ -33,7 +53,6 @@ func (t *term) start(w, predecessor *runner.Worker, current bool) {
 		from = d.close(idle, missed)
 		return idle
 	})
-	w.Wake()
 }
 
 // open creates the queue from the rule's cursor and parked events. It returns the gap with which the queue begins, whose To is 0 if there is
@@ -105,7 +124,7 @@ func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed di
 
 // close performs a requested replay, now that no commit is in flight, and returns where the next session begins.
 func (d *driver) close(idle bool, missed dispatch.Event) origin {
-	q, next := d.queue, origin{after: d.Rule.After, gapFrom: d.Rule.GapFrom}
+	q, next := d.queue, originOf(&d.Rule)
 	switch {
 	case idle:
 		return origin{after: max(next.after, q.committed), current: true, takeover: q.takeover}

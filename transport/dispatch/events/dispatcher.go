@@ -75,7 +75,8 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 	}
 	for _, w := range after {
 		if predecessor := runner.Find(before, w.Rule.ID); predecessor != w {
-			t.start(w, predecessor, false)
+			t.start(w, predecessor, originOf(&w.Rule))
+			w.Wake()
 		}
 	}
 	for _, w := range before {
@@ -130,15 +131,29 @@ func (d *Dispatcher) run(t *term) {
 	defer t.Close()
 	current := t.catchUp()
 	_, last, _ := d.config.Log.Read(dispatch.AllApps, 0, 0)
+	var due []*runner.Worker
 	d.mu.Lock()
 	if d.term == t {
 		for _, w := range d.runtime.All() {
-			t.start(w, nil, current)
+			from, hasWork := originOf(&w.Rule), true
+			if current {
+				from, hasWork = t.inherit(&w.Rule)
+			}
+			t.start(w, nil, from)
+			if hasWork {
+				due = append(due, w)
+			}
 		}
 		close(t.started)
 	}
 	d.mu.Unlock()
 	t.Go(func() { t.watch(last) })
+	t.Go(func() {
+		for _, w := range due {
+			w.Wake()
+			yield()
+		}
+	})
 	t.Go(t.cleanUp)
 	t.Go(t.sweep)
 	<-t.Ctx.Done()

@@ -70,6 +70,30 @@ func TestIdleRuleCommitsBeforeAnEventBeyondItsReach(t *testing.T) {
 	})
 }
 
+func TestANewLeaderStartsOnlyTheRulesWithWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, sink := newFakeLog(), &fakeSink{}
+		d := start(t, log, sink, rulesOfApps(100)...)
+		rest(time.Second)
+		d.Lead(false)
+		rest(time.Second)
+		log.occupyIn("app1", "room")
+		log.takeReads()
+		d.Lead(true)
+		rest(time.Minute)
+		reads := log.takeReads()
+		maps.DeleteFunc(reads, func(app string, n int) bool { return n == 1 || app == dispatch.AllApps }) // the check for work
+		if events := len(sink.take()); len(reads) != 1 || reads["app1"] == 0 || events != 1 {
+			t.Errorf("%d rules have run and sent %d events, want that of app1 with one event", len(reads), events)
+		}
+		log.occupyIn("app2", "room")
+		rest(100 * time.Millisecond)
+		if events := len(sink.take()); events != 2 {
+			t.Errorf("%d events have been sent, want 2; one of this term needs no takeover delay", events)
+		}
+	})
+}
+
 func TestSweepAdvancesIdleCursorsAtItsPace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"runtime"
 	"time"
 
 	"innkeeper/cluster/tick"
@@ -20,9 +21,13 @@ func (t *term) watch(after uint64) {
 		} else if n > 0 {
 			t.wake(dispatch.AllApps)
 			for i := range events {
-				if i == 0 || events[i].App != events[i-1].App {
-					t.wake(events[i].App)
+				if i > 0 && events[i].App == events[i-1].App {
+					continue
 				}
+				if i > 0 {
+					yield()
+				}
+				t.wake(events[i].App)
 			}
 		}
 		after = next
@@ -36,6 +41,10 @@ func (t *term) watch(after uint64) {
 	}
 }
 
+// yield is called between the rules of a large batch. A failover can have events for thousands of apps. If all their rules became runnable
+// at once, every step of a client's request and of Raft would wait behind them in the scheduler's queue.
+func yield() { runtime.Gosched() }
+
 func (t *term) wake(app string) {
 	for _, w := range t.runtime.Workers(app) {
 		w.Wake()
@@ -45,11 +54,17 @@ func (t *term) wake(app string) {
 // wakeBehind wakes each rule that has events or a gap after its cursor.
 func (t *term) wakeBehind() {
 	for _, w := range t.runtime.All() {
-		cursor, _ := t.config.Log.Cursor(w.Rule.Cursor())
-		if floor, _, events := t.config.Log.Read(w.Rule.App, cursor, 1); len(events) > 0 || floor > cursor {
+		if cursor, _ := t.config.Log.Cursor(w.Rule.Cursor()); t.behind(w.Rule.App, cursor) {
 			w.Wake()
+			yield()
 		}
 	}
+}
+
+// behind reports whether an app has events or a gap after a cursor.
+func (t *term) behind(app string, cursor uint64) bool {
+	floor, _, events := t.config.Log.Read(app, cursor, 1)
+	return len(events) > 0 || floor > cursor
 }
 
 const (
