@@ -21,9 +21,13 @@ import (
 )
 
 const (
-	// A node with a memory limit looks for changes every checkEvery. Every node makes a new plan at least every planEvery.
+	// A node with a memory limit looks for changes every checkEvery. Every node makes a new plan every planEvery.
 	checkEvery = 100 * time.Millisecond
 	planEvery  = time.Second
+	// A plan takes time for each app that holds memory. Above manyApps, it is kept for up to unchangedPlanKept while the node's channel memory,
+	// its number of clients and the members stay the same, and no report differs from the previous one.
+	manyApps          = 1000
+	unchangedPlanKept = 5 * time.Second
 	// repeatEvery is how often an unchanged report is sent again.
 	repeatEvery = 5 * time.Second
 	// reserveReturnsAfter is how long after a node has left the others begin to reserve memory for the next failure.
@@ -208,6 +212,7 @@ type planner struct {
 
 	planned, shed time.Time
 	self          Report // as of planned
+	channelBytes  int64  // likewise
 	deliveries    int64  // likewise
 	sent          Report
 	sentAt        time.Time
@@ -246,11 +251,20 @@ func (p *planner) differs(a, b int64) bool {
 }
 
 func (p *planner) due(now time.Time) bool {
-	return p.stale.Swap(false) || now.Sub(p.planned) >= planEvery-checkEvery/2 || p.differs(p.accounting.Total()+p.deliveries, p.self.total())
+	if p.stale.Swap(false) || p.differs(p.accounting.Total()+p.deliveries, p.self.total()) {
+		return true
+	}
+	age := now.Sub(p.planned) + checkEvery/2
+	return age >= unchangedPlanKept || age >= planEvery && (len(p.view.Load().retained) <= manyApps || p.changedSincePlan())
+}
+
+func (p *planner) changedSincePlan() bool {
+	return p.accounting.Total() != p.channelBytes || p.cfg.Clients() != p.self.Clients || !slices.Equal(p.cfg.Members(), p.members)
 }
 
 func (p *planner) renew(now time.Time) {
 	v, previous := &view{accounting: p.accounting}, p.view.Load()
+	p.channelBytes = p.accounting.Total()
 	v.added, v.addedTotal = p.accounting.AllAdded()
 	v.local = p.accounting.Apps()
 	p.chargeDeliveries(v)
