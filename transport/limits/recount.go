@@ -31,7 +31,7 @@ type reporter struct {
 	inFlight *Report
 	seq      uint64
 	base     uint64             // see Report.Base
-	lost     bool               // the last report has had no answer, so a partial one would leave out the changes that it had
+	lost     []Usage            // of the last report, if it has had no answer. The leader may or may not have applied it.
 	released []Key              // since base
 	watched  map[Scope]struct{} // they may have something to report without a change of usage, because they are unsettled or idle
 	partly   int                // periodic reports since the last full recount
@@ -39,8 +39,9 @@ type reporter struct {
 
 func (r *reporter) answered(a *Answer) {
 	sent := r.inFlight
-	switch r.inFlight, r.lost = nil, a == nil; {
+	switch r.inFlight, r.lost = nil, nil; {
 	case a == nil:
+		r.lost = sent.Usage
 	case a.Resend:
 		r.base = 0
 	default:
@@ -68,11 +69,14 @@ func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
 	} else {
 		state.base = 0
 	}
-	continues := r.Base > 0 && !state.lost && !allChanged
+	continues := r.Base > 0 && !allChanged
 	r.Partial = continues && o.Urgent
 	c := q.newRecount(r)
 	if continues {
 		c.repeats = new(repeatsMax)
+	}
+	if r.Base > 0 {
+		c.countLost()
 	}
 	for _, id := range changed {
 		c.count(q.limiters.scope(id))
@@ -103,7 +107,7 @@ type recount struct {
 	report  *Report
 	waiting map[Key]int64
 	counted map[*scope]struct{}
-	repeats *int // that are left of repeatsMax; nil if the leader may have missed something
+	repeats *int // that are left of repeatsMax; nil if all are repeated
 }
 
 func (q *Quotas) newRecount(r *Report) recount {
@@ -116,6 +120,18 @@ func (q *Quotas) newRecount(r *Report) recount {
 	return c
 }
 
+// countLost repeats the limits of a report without an answer, even if they have not changed since. It must precede the other counts.
+func (c recount) countLost() {
+	for _, u := range c.reporter.lost {
+		if l := c.leases[u.Key]; l != nil {
+			l.reported = Usage{}
+		}
+	}
+	for _, u := range c.reporter.lost {
+		c.count(c.limiters.scope(u.Scope))
+	}
+}
+
 // countChanged counts the scopes whose usage has changed, and the watched ones.
 func (c recount) countChanged() {
 	for _, l := range c.limiters.takeUsed() {
@@ -124,6 +140,9 @@ func (c recount) countChanged() {
 		}
 	}
 	for id := range c.reporter.watched {
+		if c.repeats != nil && *c.repeats < 0 {
+			break // the others stay watched
+		}
 		if s := c.limiters.scope(id); s != nil {
 			c.count(s)
 		} else {

@@ -69,6 +69,30 @@ func TestOmittedHoldCountsAsZeroOnlyIfTheNodeKnowsTheLimit(t *testing.T) {
 	}
 }
 
+// While the leader is dead, a node with waiting requests tries ten times per second.
+func TestAReportWithoutAnswerIsRepeatedWithoutRecountingTheRest(t *testing.T) {
+	g, leader, counted, used := limitersOfApps(500, 1), NewLeader(), 0, map[string]int64{}
+	q := NewQuotas(g, func(_ Name, app string) int64 {
+		counted++
+		return 1 + used[app]
+	}, func() {})
+	c := Cluster{Live: []string{"a"}, Hard: func(Key) int64 { return 100 }, Open: func(Key) int64 { return 0 }, Since: g.Since}
+	for range 3 {
+		r, _ := q.Begin(ReportOptions{Incremental: true})
+		q.End(time.Time{}, leader.Handle(time.Time{}, "a", r, c))
+	}
+	used["app7"] = 4
+	g.UsageChanged("app7")
+	for attempt := range 3 {
+		counted = 0
+		r, _ := q.Begin(ReportOptions{Incremental: true, Urgent: attempt > 0, Active: slices.Values([]string{"app7"})})
+		q.End(time.Time{}, nil)
+		if len(r.Usage) != 1 || r.Usage[0].Used != 5 || counted != 1 {
+			t.Errorf("attempt %d has %d limits after %d counts, want only that of app7", attempt, len(r.Usage), counted)
+		}
+	}
+}
+
 // The first node to report to a new leader gets no grants, because the other has not reported yet.
 func TestLimitsWithoutGrantsAreRepeatedInPortions(t *testing.T) {
 	const apps = 2*repeatsMax + 500
