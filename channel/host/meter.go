@@ -41,7 +41,7 @@ type Metered struct {
 // Meter returns the open channels. It omits partitions whose takeover is incomplete. Its cost depends on the partitions, the active apps,
 // and the prefixes of the apps whose counts have changed.
 func (h *Host) Meter() Metered {
-	m := Metered{Opened: map[string]uint64{}}
+	m := Metered{Opened: make(map[string]uint64, h.totals.active.Len())}
 	l := h.layout.Load()
 	m.Layout = l.began
 	for i := range l.parts {

@@ -33,7 +33,7 @@ type AppStats struct {
 
 // Metered returns the usage of the apps that have clients, or have used this gateway within activeset.Linger. Call it periodically.
 func (g *Gateway) Metered() map[string]AppStats {
-	apps := map[string]AppStats{}
+	apps := make(map[string]AppStats, g.meters.active.Len())
 	for app, m := range g.meters.all {
 		apps[app] = AppStats{
 			Connections: m.connections.Load(), Connects: m.connects.Load(),

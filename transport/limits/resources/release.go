@@ -17,7 +17,7 @@ const (
 type idleRelease struct {
 	windowStart time.Time
 	allocated   int64 // at windowStart
-	burst       int64 // bytes allocated since the last release, in windows that were not quiet
+	burst       int64 // bytes allocated recently, in windows that were not quiet
 	notBefore   time.Time
 }
 
@@ -32,7 +32,11 @@ func (r *idleRelease) due(now time.Time, u usage) bool {
 		r.burst += allocated
 		return false
 	}
-	return r.burst >= max(minBurstBytes, u.live/4) && !now.Before(r.notBefore)
+	if r.burst < max(minBurstBytes, u.live/4) {
+		r.burst /= 2 // periodic work must not add up to a burst
+		return false
+	}
+	return !now.Before(r.notBefore)
 }
 
 // done records a release.

@@ -28,6 +28,8 @@ func TestMemoryIsReleasedOnceAfterABurst(t *testing.T) {
 		{"light traffic", 1000, quietBytes, 0},
 		{"a burst that is small for this heap", 1, live / 10, 0},
 		{"quiet after it", 10, 0, 0},
+		{"the same again, as periodic work would", 2, live / 10, 0},
+		{"quiet after it", 2, 0, 0},
 		{"a large burst", 10, live, 0},
 		{"quiet after it", 2, 0, 1},
 		{"another burst", 1, live, 0},
