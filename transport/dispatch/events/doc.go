@@ -1,7 +1,8 @@
 // Package events delivers the events of the partition log, on the leader. The documentation of package dispatch follows one event through it.
 //
 // [Dispatcher] runs the rules during each term of leadership. A rule has a queue, which is pure (queue.go, isolate.go, parking.go, gap.go
-// and prefix.go), and a driver, which performs its reads, requests and commits (driver.go, read.go and cursor.go).
+// and prefix.go), and a driver, which performs its reads, requests and commits (driver.go, read.go and cursor.go). A term begins with only those
+// rules for which the former leader has left work. The others start with their next event.
 //
 // # Guarantees
 //
