@@ -254,7 +254,7 @@ func (p *planner) due(now time.Time) bool {
 	if p.stale.Swap(false) || p.differs(p.accounting.Total()+p.deliveries, p.self.total()) {
 		return true
 	}
-	age := now.Sub(p.planned) + checkEvery/2
+	age := now.Add(checkEvery / 2).Sub(p.planned) // before the first plan, this is the largest Duration
 	return age >= unchangedPlanKept || age >= planEvery && (len(p.view.Load().retained) <= manyApps || p.changedSincePlan())
 }
 

@@ -38,10 +38,13 @@ func TestOnlyAnUnchangedPlanOfManyAppsIsKeptLonger(t *testing.T) {
 			Boot: "gateway", Limiters: limits.NewLimiters(), Apps: slices.Values([]string{}), Members: func() []Member { return members },
 			Clients: func() int64 { return clients }, ClientMemory: func() map[string]int64 { return nil },
 		})}
-		report(test.apps)
 		now, kept := time.Now(), checkEvery
 		if !p.due(now) {
 			t.Fatalf("%s: the first plan is not due", name)
+		}
+		report(test.apps)
+		if !p.due(now) {
+			t.Fatalf("%s: no plan is due after the first report", name)
 		}
 		p.renew(now)
 		for test.change(); !p.due(now.Add(kept)); {
