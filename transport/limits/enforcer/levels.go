@@ -94,7 +94,8 @@ type levels struct {
 	// Only run uses these.
 	trackers map[limits.Key]*limits.LevelTracker // nil unless this node leads
 	term     uint64                              // of trackers
-	tally    limits.Tally
+	open     *limits.Tally[meter.Now]            // like trackers, these begin anew in each term
+	retained *limits.Tally[int64]
 }
 
 // measurement is the usage of the last second. It is immutable.
@@ -110,16 +111,21 @@ func (m *measurement) value(k limits.Key, limiters *limits.Limiters) (sum int64)
 		return m.others[k]
 	}
 	for app := range limiters.Apps(k.Scope) {
-		switch k.Name {
-		case limits.Channels:
-			sum += m.open[app].Channels
-		case limits.Connections:
-			sum += m.open[app].Connections
-		default:
+		if k.Name == limits.RetainedBytes {
 			sum += m.retained[app]
+		} else {
+			sum += openOf(m.open[app], k.Name)
 		}
 	}
 	return sum
+}
+
+// openOf returns the channels or the connections.
+func openOf(now meter.Now, n limits.Name) int64 {
+	if n == limits.Channels {
+		return now.Channels
+	}
+	return now.Connections
 }
 
 func (ls *levels) update(changes tables.Changes) {
@@ -279,16 +285,7 @@ func (ls *levels) candidates(measured *measurement, refused map[limits.Scope][li
 	maps.DeleteFunc(ls.trackers, func(k limits.Key, t *limits.LevelTracker) bool {
 		return t.Level == limits.Normal || ls.limiters.Limit(k) == (limits.Limit{})
 	})
-	keys = slices.Collect(maps.Keys(ls.trackers))
-	for app, now := range measured.open {
-		l := ls.limiters.Of(app)
-		ls.tally.Add(l, limits.Channels, now.Channels)
-		ls.tally.Add(l, limits.Connections, now.Connections)
-	}
-	for app, bytes := range measured.retained {
-		ls.tally.Add(ls.limiters.Of(app), limits.RetainedBytes, bytes)
-	}
-	keys = slices.AppendSeq(keys, ls.tally.TakeNear())
+	keys = slices.Concat(slices.Collect(maps.Keys(ls.trackers)), ls.open.Update(measured.open), ls.retained.Update(measured.retained))
 	for k, value := range measured.others {
 		if near := ls.limiters.Limit(k).Near(); near > 0 && value >= near {
 			keys = append(keys, k)
@@ -338,6 +335,8 @@ func (ls *levels) workers(k limits.Key) (sum int64) {
 // restoreTrackers begins to follow the limits that are not Normal according to the log.
 func (ls *levels) restoreTrackers(term uint64) {
 	ls.trackers, ls.term = map[limits.Key]*limits.LevelTracker{}, term
+	ls.open = limits.NewTally(ls.limiters, openOf, limits.Channels, limits.Connections)
+	ls.retained = limits.NewTally(ls.limiters, func(bytes int64, _ limits.Name) int64 { return bytes }, limits.RetainedBytes)
 	rows, _ := ls.c.Log.Rows(TableLevels) // once per term; ls.rows may be behind
 	for _, row := range rows {
 		if k, ok := parseLevelKey(row.Key); ok && !k.Name.Monthly() && len(row.Value) > 0 {
