@@ -111,13 +111,25 @@ func (l *Limiter) Spend(name Name, n int) *Refusal {
 
 // Exceeds reports whether the usage of the app or its account has reached the hard threshold of a limit, and counts that as a refusal.
 func (l *Limiter) Exceeds(name Name, usage func(Scope) int64) bool {
+	s := l.usedUp(name, usage)
+	if s != nil {
+		l.all.Refused(Key{s.id, name})
+	}
+	return s != nil
+}
+
+// Reaches is Exceeds without counting a refusal.
+func (l *Limiter) Reaches(name Name, usage func(Scope) int64) bool {
+	return l.usedUp(name, usage) != nil
+}
+
+func (l *Limiter) usedUp(name Name, usage func(Scope) int64) *scope {
 	for _, s := range l.scopes() {
 		if hard := s.limits[name].Hard; hard > 0 && usage(s.id) >= hard {
-			l.all.Refused(Key{s.id, name})
-			return true
+			return s
 		}
 	}
-	return false
+	return nil
 }
 
 // Single returns the hard threshold of a limit on one channel, connection or publish, or 0.

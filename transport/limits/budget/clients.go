@@ -61,7 +61,11 @@ func (m *Manager) AdmitClient(app string, held, more int64) bool {
 	if float64(held) > smallClientShare*float64(v.clients.limit) {
 		room = m.cfg.Guard.LargeAppRoom()
 	}
-	if room < roomNeeded(held, held+siblings, v.clients.limit) {
+	needed := roomNeeded(held, held+siblings, v.clients.limit)
+	if needed > 0 && !m.pressed.Load() { // it depends on the account's other apps
+		m.pressed.Store(true)
+	}
+	if room < needed {
 		m.countRefusal(app)
 		m.clientsRefused.Store(strings.Clone(app), time.Now())
 		return false

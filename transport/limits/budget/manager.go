@@ -24,10 +24,12 @@ const (
 	// A node with a memory limit looks for changes every checkEvery. Every node makes a new plan every planEvery.
 	checkEvery = 100 * time.Millisecond
 	planEvery  = time.Second
-	// A plan takes time for each app that holds memory. Above manyApps, it is kept for up to unchangedPlanKept while the node's channel memory,
-	// its number of clients and the members stay the same, and no report differs from the previous one.
-	manyApps          = 1000
-	unchangedPlanKept = 5 * time.Second
+	// A plan takes about 3 µs for each app that holds memory. Small changes therefore wait for a pause that grows with those apps.
+	pausePerApp = 500 * time.Microsecond
+	maxPause    = 5 * time.Second
+	// The pause ends after planEvery if an app would reach a retainedBytes limit by growing lookahead times as much as it has on this node
+	// since the plan. Growth that waits for a whole pause thus exceeds a limit by at most 1/lookahead of it per node.
+	lookahead = 16
 	// repeatEvery is how often an unchanged report is sent again.
 	repeatEvery = 5 * time.Second
 	// reserveReturnsAfter is how long after a node has left the others begin to reserve memory for the next failure.
@@ -79,7 +81,9 @@ type Config struct {
 type Manager struct {
 	cfg            Config
 	view           atomic.Pointer[view] // nil before the first plan
-	stale          atomic.Bool          // a report or a refusal calls for a new plan
+	stale          atomic.Bool          // a refusal or a large change in a report calls for a new plan
+	outdated       atomic.Bool          // a report has changed a little, so a new plan is due after the pause
+	pressed        atomic.Bool          // an app is close to a threshold, so the pause is at most planEvery
 	clientsRefused sync.Map             // app → time.Time of its last refused connection or subscription
 	refused        sync.Map             // app → *atomic.Uint64
 
@@ -116,8 +120,10 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was := m.reports[boot]
-	if m.reports[boot] = &r; was == nil || !r.repeats(was) {
+	if m.reports[boot] = &r; was == nil || r.differsMuch(was) {
 		m.stale.Store(true)
+	} else if !slices.Equal(r.Apps, was.Apps) {
+		m.outdated.Store(true)
 	}
 }
 
@@ -152,13 +158,23 @@ func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusa
 	}
 	added, total := v.accounting.Added(app)
 	grown := added - v.added[app]
-	if !essential && v.limited && m.cfg.Limiters.Of(app).Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + grown }) {
+	if !essential && v.limited && m.exceedsLimit(v, app, grown) {
 		return frame.RetainedLimit
 	}
 	if !v.admits(app, int64(bytes), grown, total-v.addedTotal, essential) {
 		return frame.MemoryShare
 	}
 	return frame.Accepted
+}
+
+// exceedsLimit reports whether an app that has grown since the plan has used up a retainedBytes limit.
+func (m *Manager) exceedsLimit(v *view, app string, grown int64) bool {
+	l := m.cfg.Limiters.Of(app)
+	if !l.Reaches(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + max(grown, lookahead*grown) }) {
+		return false
+	}
+	m.pressed.Store(true)
+	return l.Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + grown })
 }
 
 // Postponed implements host.Budget.
@@ -212,7 +228,6 @@ type planner struct {
 
 	planned, shed time.Time
 	self          Report // as of planned
-	channelBytes  int64  // likewise
 	deliveries    int64  // likewise
 	sent          Report
 	sentAt        time.Time
@@ -245,26 +260,26 @@ func (r *recentMax) update(now time.Time, value int) int {
 	return r.value
 }
 
-// differs reports whether two sizes are far enough apart to matter on this node.
-func (p *planner) differs(a, b int64) bool {
-	return p.self.Limit > 0 && max(a-b, b-a) > p.self.Limit/512
-}
-
 func (p *planner) due(now time.Time) bool {
-	if p.stale.Swap(false) || p.differs(p.accounting.Total()+p.deliveries, p.self.total()) {
+	if p.stale.Swap(false) || p.self.differs(p.accounting.Total()+p.deliveries, p.self.total()) {
 		return true
 	}
-	age := now.Add(checkEvery / 2).Sub(p.planned) // before the first plan, this is the largest Duration
-	return age >= unchangedPlanKept || age >= planEvery && (len(p.view.Load().retained) <= manyApps || p.changedSincePlan())
-}
-
-func (p *planner) changedSincePlan() bool {
-	return p.accounting.Total() != p.channelBytes || p.cfg.Clients() != p.self.Clients || !slices.Equal(p.cfg.Members(), p.members)
+	v := p.view.Load()
+	if v == nil {
+		return true
+	}
+	age, apps := now.Add(checkEvery/2).Sub(p.planned), max(len(v.retained), len(v.clients.apps))
+	pause := min(time.Duration(apps)*pausePerApp, maxPause)
+	if age < pause {
+		return age >= planEvery && (p.pressed.Load() || !slices.Equal(p.cfg.Members(), p.members))
+	}
+	return age >= planEvery || p.outdated.Load()
 }
 
 func (p *planner) renew(now time.Time) {
+	p.outdated.Store(false)
+	p.pressed.Store(false)
 	v, previous := &view{accounting: p.accounting}, p.view.Load()
-	p.channelBytes = p.accounting.Total()
 	v.added, v.addedTotal = p.accounting.AllAdded()
 	v.local = p.accounting.Apps()
 	p.chargeDeliveries(v)
@@ -411,7 +426,7 @@ func (p *planner) nodes(now time.Time) (nodes []node) {
 // report sends this node's report if it has changed materially, and otherwise at a slower pace.
 func (p *planner) report(now time.Time, membersChanged bool) {
 	r, was, age := &p.self, &p.sent, now.Sub(p.sentAt)
-	urgent := membersChanged || r.Handover != was.Handover || r.Full != was.Full || p.differs(r.total(), was.total()) || p.differs(r.Capacity, was.Capacity)
+	urgent := membersChanged || r.Handover != was.Handover || r.Full != was.Full || p.self.differs(r.total(), was.total()) || p.self.differs(r.Capacity, was.Capacity)
 	if !urgent && age < repeatEvery && (age < planEvery-checkEvery/2 || slices.Equal(r.Apps, was.Apps)) {
 		return
 	}

@@ -9,40 +9,54 @@ import (
 	"innkeeper/transport/limits"
 )
 
-func TestOnlyAnUnchangedPlanOfManyAppsIsKeptLonger(t *testing.T) {
+func TestOnlySmallChangesWaitForThePause(t *testing.T) {
+	const nodeLimit, appLimit = 1 << 30, 1 << 20
 	var p *planner
-	var clients int64
 	var members []Member
-	report := func(apps int) {
-		var r Report
+	var apps int
+	report := func(first int64) {
+		r := Report{Limit: nodeLimit, Capacity: nodeLimit / 2}
 		for i := range apps {
 			r.Apps = append(r.Apps, Usage{App: fmt.Sprintf("app%05d", i), Owned: 100})
 		}
+		r.Apps[0].Owned = first
 		p.OnReport("a", r.encode())
+	}
+	grow := func(bytes int64) func() {
+		return func() {
+			if p.exceedsLimit(p.view.Load(), "app00000", bytes) || p.cfg.Limiters.RefusalsOf(limits.Key{Scope: limits.AppScope("app00000"), Name: limits.RetainedBytes}) > 0 {
+				t.Errorf("an app is refused after growing by %d of %d bytes", bytes, appLimit)
+			}
+		}
 	}
 	for name, test := range map[string]struct {
 		apps   int
 		change func()
 		want   time.Duration
 	}{
-		"few apps":         {manyApps, func() {}, planEvery},
-		"many apps":        {manyApps + 1, func() {}, unchangedPlanKept},
-		"the same report":  {manyApps + 1, func() { report(manyApps + 1) }, unchangedPlanKept},
-		"another report":   {manyApps + 1, func() { report(manyApps + 2) }, checkEvery},
-		"another client":   {manyApps + 1, func() { clients++ }, planEvery},
-		"another member":   {manyApps + 1, func() { members = append(members, Member{Node: "n2", Boot: "b"}) }, planEvery},
-		"different memory": {manyApps + 1, func() { p.channelBytes++ }, planEvery},
+		"few apps":                  {100, func() {}, planEvery},
+		"few apps, a small change":  {100, func() { report(101) }, checkEvery},
+		"some apps, a small change": {1000, func() { report(101) }, 500 * time.Millisecond},
+		"many apps":                 {6000, func() {}, 3 * time.Second},
+		"very many apps":            {20_000, func() {}, maxPause},
+		"a small change":            {6000, func() { report(101) }, 3 * time.Second},
+		"a large change":            {6000, func() { report(nodeLimit / 256) }, checkEvery},
+		"another member":            {6000, func() { members = append(members, Member{Node: "n2", Boot: "b"}) }, planEvery},
+		"slow growth under a limit": {6000, grow(appLimit / 32), 3 * time.Second},
+		"fast growth under a limit": {6000, grow(appLimit / 8), planEvery},
 	} {
-		members = []Member{{Node: "n1", Boot: "a"}}
+		apps, members = test.apps, []Member{{Node: "n1", Boot: "a"}}
+		limiters := limits.NewLimiters()
+		limiters.Update(1, map[limits.Scope]limits.Set{limits.AppScope("app00000"): {limits.RetainedBytes: {Hard: appLimit}}})
 		p = &planner{Manager: New(Config{
-			Boot: "gateway", Limiters: limits.NewLimiters(), Apps: slices.Values([]string{}), Members: func() []Member { return members },
-			Clients: func() int64 { return clients }, ClientMemory: func() map[string]int64 { return nil },
+			Boot: "gateway", Limiters: limiters, Apps: slices.Values([]string{}), Members: func() []Member { return members },
+			Clients: func() int64 { return 0 }, ClientMemory: func() map[string]int64 { return nil },
 		})}
 		now, kept := time.Now(), checkEvery
 		if !p.due(now) {
 			t.Fatalf("%s: the first plan is not due", name)
 		}
-		report(test.apps)
+		report(100)
 		if !p.due(now) {
 			t.Fatalf("%s: no plan is due after the first report", name)
 		}

@@ -66,14 +66,18 @@ func decodeReport(b []byte) (Report, error) {
 	number := func() int64 { return int64(min(in.Uvarint(), maxValue)) }
 	flags := in.Uvarint()
 	r := Report{Limit: number(), Capacity: number(), Clients: number(), Handover: flags&flagHandover != 0, Full: flags&flagFull != 0}
-	for range in.Count(len(b)) {
+	count := in.Count(len(b))
+	r.Apps = slices.Grow(r.Apps, min(count, len(b)/3))
+	for range count {
 		r.Apps = append(r.Apps, Usage{Owned: number(), Replica: number(), App: in.Text()})
 	}
 	return r, in.Err
 }
 
-// repeats reports whether a report differs so little from an earlier one that it can wait for the next periodic plan.
-func (r *Report) repeats(was *Report) bool {
-	return r.Limit == was.Limit && r.Full == was.Full && r.Handover == was.Handover &&
-		max(r.Capacity-was.Capacity, was.Capacity-r.Capacity) <= r.Limit/512 && slices.Equal(r.Apps, was.Apps)
+// differsMuch reports whether a report differs so much from an earlier one that it calls for a new plan without a pause.
+func (r *Report) differsMuch(was *Report) bool {
+	return r.Limit != was.Limit || r.Full != was.Full || r.Handover != was.Handover || r.differs(r.Capacity, was.Capacity) || r.differs(r.total(), was.total())
 }
+
+// differs reports whether two sizes are far enough apart to matter on the report's node.
+func (r *Report) differs(a, b int64) bool { return r.Limit > 0 && max(a-b, b-a) > r.Limit/512 }
