@@ -42,7 +42,7 @@ func (t *term) watch(after uint64) {
 }
 
 // yield is called between the rules of a large batch. A failover can have events for thousands of apps. If all their rules became runnable
-// at once, every step of a client's request and of Raft would wait behind them in the scheduler's queue.
+// together, they would fill the scheduler's queue and delay every step of a client's request and of Raft.
 func yield() { runtime.Gosched() }
 
 func (t *term) wake(app string) {
