@@ -2,6 +2,7 @@ package ably
 
 import (
 	"fmt"
+	"maps"
 	"net/url"
 	"strings"
 	"testing"
@@ -162,7 +163,7 @@ func TestRefusedFramesOfAnyKindAreCounted(t *testing.T) {
 		if c.f == wire.JSON {
 			want++
 		}
-		if s := w.g.Metered()["demo"]; s.RealtimeFailed+s.RealtimeRefused != want {
+		if s := maps.Collect(w.g.Metered)["demo"]; s.RealtimeFailed+s.RealtimeRefused != want {
 			t.Errorf("%d failed and %d refused, want %d in all", s.RealtimeFailed, s.RealtimeRefused, want)
 		}
 	})
@@ -203,7 +204,7 @@ func TestOnlyWhatIsSentCountsTowardsTheRate(t *testing.T) {
 		}
 		fig := flavored("ice", "fig")
 		want := frame.Size([]frame.Message{fig, fig, fig, fig, fig, last})
-		if s := w.g.Metered()["demo"]; s.Out != 6 || s.OutBytes != uint64(want) {
+		if s := maps.Collect(w.g.Metered)["demo"]; s.Out != 6 || s.OutBytes != uint64(want) {
 			t.Errorf("%d messages of %d bytes are counted as sent, want 6 of %d", s.Out, s.OutBytes, want)
 		}
 	})

@@ -1,6 +1,7 @@
 package ably
 
 import (
+	"maps"
 	"testing"
 	"testing/synctest"
 
@@ -14,7 +15,7 @@ func TestPublishesCountWhenAccepted(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, format string) {
 		counted := func(accepted, refused uint64) {
 			t.Helper()
-			s, all := w.g.Metered()["demo"], w.g.Stats().MessagesIn
+			s, all := maps.Collect(w.g.Metered)["demo"], w.g.Stats().MessagesIn
 			if s.Realtime != accepted || s.RealtimeBytes != accepted*uint64(len("m")+len("text")) || all != accepted || s.RealtimeRefused != refused || s.RealtimeFailed != 0 {
 				t.Errorf("%+v and %d in all are counted, want %d accepted and %d refused", s, all, accepted, refused)
 			}

@@ -27,16 +27,17 @@ func (g *Gateway) Announce(app, meta, event string, data any) {
 	}
 }
 
-// AnnounceKept is like Announce, but publishes even without subscribers, so that a later rewind finds the event. Events with the same
-// id are published once.
-func (g *Gateway) AnnounceKept(app, meta, event, id string, data any) {
-	g.announcer.enqueue(announcement{app, meta, event, data, id})
+// AnnounceKept publishes an event even without subscribers, so that a later rewind finds it. Events with the same id are published once.
+// It waits for the result, and counts a failure.
+func (g *Gateway) AnnounceKept(ctx context.Context, app, meta, event, id string, data any) {
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	g.announcer.publish(ctx, announcement{app, meta, event, data}, id)
 }
 
 type announcement struct {
 	app, meta, event string
 	data             any
-	id               string // empty if the event is only for current subscribers
 }
 
 // announcer publishes events on metachannels, in order, on one goroutine. It caches which of them have subscribers, so events cost
@@ -92,24 +93,24 @@ func (a *announcer) run() {
 	for {
 		select {
 		case e := <-a.queue:
-			a.publish(e)
+			a.publishIfWatched(e)
 		case <-a.ctx.Done():
 			return
 		}
 	}
 }
 
-func (a *announcer) publish(e announcement) {
+func (a *announcer) publishIfWatched(e announcement) {
 	ctx, cancel := context.WithTimeout(a.ctx, announceTimeout)
 	defer cancel()
-	if e.id == "" {
-		if !a.isWatched(ctx, e.app, e.meta) {
-			return
-		}
+	if a.isWatched(ctx, e.app, e.meta) {
 		a.count++
-		e.id = a.g.cfg.Boot + "-" + strconv.FormatUint(a.count, 36) + "_A"
+		a.publish(ctx, e, a.g.cfg.Boot+"-"+strconv.FormatUint(a.count, 36)+"_A")
 	}
-	if err := a.g.channels.PublishMeta(ctx, e.app, e.meta, e.event, e.id, e.data); err != nil {
+}
+
+func (a *announcer) publish(ctx context.Context, e announcement, id string) {
+	if err := a.g.channels.PublishMeta(ctx, e.app, e.meta, e.event, id, e.data); err != nil {
 		a.g.counters.unannounced.Add(1)
 		if !errors.Is(err, context.Canceled) {
 			a.g.cfg.Logger.Debug("metachannel event could not be published", "app", e.app, "metachannel", e.meta, "event", e.event, "err", err)

@@ -31,11 +31,10 @@ type AppStats struct {
 	RESTRefused, RESTFailed         uint64
 }
 
-// Metered returns the usage of the apps that have clients, or have used this gateway within activeset.Linger. Call it periodically.
-func (g *Gateway) Metered() map[string]AppStats {
-	apps := make(map[string]AppStats, g.meters.active.Len())
+// Metered yields the usage of the apps that have clients, or have used this gateway within activeset.Linger. Call it periodically.
+func (g *Gateway) Metered(yield func(app string, usage AppStats) bool) {
 	for app, m := range g.meters.all {
-		apps[app] = AppStats{
+		usage := AppStats{
 			Connections: m.connections.Load(), Connects: m.connects.Load(),
 			ConnectsRefused: m.connectsRefused.Load(), ConnectsFailed: m.connectsFailed.Load(),
 			Realtime: m.realtime.messages.Load(), RealtimeBytes: m.realtime.bytes.Load(),
@@ -44,9 +43,11 @@ func (g *Gateway) Metered() map[string]AppStats {
 			RealtimeRefused: m.realtime.refused.Load(), RealtimeFailed: m.realtime.failed.Load(),
 			RESTRefused: m.rest.refused.Load(), RESTFailed: m.rest.failed.Load(),
 		}
+		if !yield(app, usage) {
+			return
+		}
 	}
 	g.meters.active.Expire(time.Now(), func(m *appMeter) bool { return m.clientBytes() > 0 })
-	return apps
 }
 
 // ConnectionsOfApp returns the number of an app's open connections.

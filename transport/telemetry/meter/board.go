@@ -41,19 +41,21 @@ func NewBoard() *Board {
 }
 
 // Take notes a report. One that is older than what is known changes nothing. The board owns r from now on.
-func (b *Board) Take(id string, r *Report) {
+// It returns a list of apps that it no longer refers to, whose memory the caller may reuse.
+func (b *Board) Take(id string, r *Report) (spare []App) {
 	known := b.boots[id]
 	if known == nil {
 		known = &boot{}
 		b.boots[id] = known
 	}
 	if r.N <= known.n {
-		return
+		return r.Apps
 	}
+	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
 	known.startedMs = r.StartedMs
 	if r.Layout < b.layout {
-		return
+		return spare
 	}
 	b.recut(r.Layout)
 	for _, p := range r.Partitions {
@@ -62,6 +64,7 @@ func (b *Board) Take(id string, r *Report) {
 		}
 	}
 	b.settle()
+	return spare
 }
 
 // Layout says how the ring is cut, as far as the node knows: by the epoch that the layout began with, and its partitions.

@@ -42,8 +42,16 @@ const (
 	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes
 )
 
+// typicalAppBytes is about the encoded size of an app with its counters.
+const typicalAppBytes = 32
+
 // Append writes the report.
 func (r *Report) Append(dst []byte) []byte {
+	size := typicalAppBytes * len(r.Apps)
+	for _, p := range r.Partitions {
+		size += typicalAppBytes*len(p.Open)/2 + len(p.Prefixes)
+	}
+	dst = slices.Grow(dst, size)
 	dst = binary.AppendUvarint(binary.AppendUvarint(r.append(dst, reportVersion), r.OmittedIn), r.OmittedOut)
 	dst = appendString(binary.AppendUvarint(dst, uint64(max(r.StartedMs, 0))), r.Of)
 	for _, p := range r.Partitions {
@@ -79,6 +87,15 @@ func (r *Report) append(dst []byte, version uint64) []byte {
 
 // DecodeReport reads what Append wrote. It keeps nothing of b.
 func DecodeReport(b []byte) (*Report, error) {
+	r := &Report{}
+	if err := r.Decode(b); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// Decode is DecodeReport into an existing report. It reuses the memory of r.Apps.
+func (r *Report) Decode(b []byte) error {
 	d := newReader(b)
 	text := string(b) // all names share this copy
 	name := func() string {
@@ -87,9 +104,9 @@ func DecodeReport(b []byte) (*Report, error) {
 	}
 	version := d.Uvarint()
 	if version != reportVersion && version != releasedReportVersion {
-		return nil, errBad
+		return errBad
 	}
-	r := &Report{N: d.Uvarint(), Layout: d.Uvarint()}
+	*r = Report{N: d.Uvarint(), Layout: d.Uvarint(), Apps: r.Apps[:0]}
 	for range d.count(3) {
 		p := Partition{Part: uint32(d.Uvarint()), Epoch: d.Uvarint()}
 		if n := d.count(2); n > 0 {
@@ -113,5 +130,5 @@ func DecodeReport(b []byte) (*Report, error) {
 			r.Partitions[i].Prefixes = d.bytes()
 		}
 	}
-	return r, d.end()
+	return d.end()
 }

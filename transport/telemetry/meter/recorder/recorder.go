@@ -5,6 +5,7 @@
 //   - recorder.go: what a Recorder needs, reporting and sampling.
 //   - report.go: what this node has, from its channels, connections and requests.
 //   - write.go: committing.
+//   - announce.go: publishing committed minutes.
 //   - term.go: taking over from the last leader, the attributions and the watermark.
 package recorder
 
@@ -48,8 +49,8 @@ type Host interface {
 
 // Gateway are the connections of this node.
 type Gateway interface {
-	Metered() map[string]gateway.AppStats
-	AnnounceKept(app, meta, event, id string, data any)
+	Metered(yield func(app string, usage gateway.AppStats) bool)
+	AnnounceKept(ctx context.Context, app, meta, event, id string, data any)
 }
 
 // Config is what a Recorder is made of.
@@ -95,6 +96,8 @@ type Recorder struct {
 	due             chan struct{} // capacity 1: there may be something to write
 	attributionsDue chan struct{} // capacity 1
 	local           localApps
+	announcer       announcer
+	spareApps       sync.Pool // of *[]meter.App, from reports that the board has replaced
 
 	mu             sync.Mutex
 	n              uint64 // of the last report
@@ -112,6 +115,7 @@ func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
+	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
 		r.ReadFile = c.History.Files().Read
 	}
@@ -160,6 +164,7 @@ func untilSecond(now time.Time) time.Duration {
 func (r *Recorder) Run(ctx context.Context) {
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
+	writing.Go(func() { r.announcer.run(ctx) })
 	if r.c.History != nil {
 		writing.Go(func() { r.c.History.Run(ctx) })
 	}
@@ -203,10 +208,25 @@ func (r *Recorder) report() {
 		}
 	}
 	r.mu.Lock()
-	r.board.Take(self.Boot, report)
+	r.take(self.Boot, report)
 	r.mu.Unlock()
 	r.relay()
 	r.settle()
+}
+
+// newReport returns an empty report. Its list of apps is large and arrives every second, so it reuses the memory of an earlier one.
+func (r *Recorder) newReport() *meter.Report {
+	if spare, ok := r.spareApps.Get().(*[]meter.App); ok {
+		return &meter.Report{Apps: (*spare)[:0]}
+	}
+	return &meter.Report{}
+}
+
+// take gives a report to the board. r.mu is held.
+func (r *Recorder) take(boot string, report *meter.Report) {
+	if spare := r.board.Take(boot, report); cap(spare) > 0 && len(spare) >= cap(spare)/4 {
+		r.spareApps.Put(&spare)
+	}
 }
 
 func (r *Recorder) supports(node string, f protocol.Feature) bool {
@@ -229,8 +249,8 @@ func (r *Recorder) relay() {
 
 // OnReport takes the report of another node's boot. It does not block.
 func (r *Recorder) OnReport(from tables.Member, payload []byte) {
-	report, err := meter.DecodeReport(payload)
-	if err != nil {
+	report := r.newReport()
+	if err := report.Decode(payload); err != nil {
 		r.c.Logger.Error("unreadable meter report of a node ignored", "peer", from.Node, "err", err)
 		return
 	}
@@ -238,9 +258,9 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 	defer r.mu.Unlock()
 	switch {
 	case report.Of == "":
-		r.board.Take(from.Boot, report)
+		r.take(from.Boot, report)
 	case r.term != nil && r.term.meter.Accepts(report, r.c.Clock.Earliest().UnixMilli()):
-		r.board.Take(report.Of, report)
+		r.take(report.Of, report)
 	}
 }
 

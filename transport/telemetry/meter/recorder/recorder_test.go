@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,6 +30,9 @@ type nodes struct {
 	term     uint64
 	features protocoltest.Gate
 	list     []*node
+
+	others      int           // further apps with one connection on each node
+	publishTime time.Duration // of an event on a metachannel
 }
 
 type node struct {
@@ -36,7 +40,7 @@ type node struct {
 	of        *nodes
 	index     int
 	settled   bool
-	announced []string // ids
+	announced []string // ids; guarded by of.mu
 
 	requests atomic.Uint64
 	dead     atomic.Bool
@@ -96,11 +100,18 @@ func (n *node) Meter() host.Metered {
 
 func (n *node) Settled(uint64) { n.settled = true }
 
-func (n *node) Metered() map[string]gateway.AppStats {
-	return map[string]gateway.AppStats{"shop": {Connections: 1}}
+func (n *node) Metered(yield func(string, gateway.AppStats) bool) {
+	for more, i := yield("shop", gateway.AppStats{Connections: 1}), 0; more && i < n.of.others; i++ {
+		more = yield("app"+strconv.Itoa(i), gateway.AppStats{Connections: 1})
+	}
 }
 
-func (n *node) AnnounceKept(_, _, _, id string, _ any) { n.announced = append(n.announced, id) }
+func (n *node) AnnounceKept(_ context.Context, _, _, _, id string, _ any) {
+	time.Sleep(n.of.publishTime)
+	n.of.mu.Lock()
+	defer n.of.mu.Unlock()
+	n.announced = append(n.announced, id)
+}
 
 func start(count int) *nodes {
 	all := &nodes{log: tablestest.New(), term: 1}
@@ -183,6 +194,23 @@ func minutesOfTheCluster(t *testing.T, olderLevel int, table string) {
 		first, second := all.list[0], all.list[1]
 		if !first.settled || len(first.announced) != 1 || len(second.announced) != 2 || slices.Contains(second.announced, first.announced[0]) {
 			t.Errorf("settled: %v; announced by the leaders: %q and %q", first.settled, first.announced, second.announced)
+		}
+	})
+}
+
+// The minutes of all apps end together, and each app gets its own although the owners are in another region.
+func TestEveryAppGetsItsMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(1)
+		all.others, all.publishTime = 5000, 80*time.Millisecond
+		time.Sleep(45 * time.Second)
+		ctx, end := context.WithTimeout(t.Context(), 40*time.Second)
+		defer end()
+		all.list[0].Run(ctx)
+		announced := all.list[0].announced
+		slices.Sort(announced)
+		if count := len(announced); count != all.others+1 || len(slices.Compact(announced)) != count {
+			t.Errorf("%d minutes are published for %d apps", count, all.others+1)
 		}
 	})
 }

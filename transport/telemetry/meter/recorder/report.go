@@ -64,7 +64,8 @@ func (r *Recorder) measure() *meter.Report {
 	if r.n++; r.n == 1 || nowMs < r.startedMs { // the clock may have been ahead before it was synchronized
 		r.startedMs = nowMs
 	}
-	report := &meter.Report{N: r.n, StartedMs: r.startedMs}
+	report := r.newReport()
+	report.N, report.StartedMs = r.n, r.startedMs
 	r.mu.Unlock()
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
 	for i, p := range channels.Partitions {
@@ -74,9 +75,9 @@ func (r *Recorder) measure() *meter.Report {
 	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
 		r.local.omitIdle(min(r.Watermark().FinalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	}
-	report.Apps, report.OmittedIn, report.OmittedOut = make([]meter.App, len(r.local.reported)), r.local.omitted.In, r.local.omitted.Out
-	for i, a := range r.local.reported {
-		report.Apps[i] = a.App
+	report.Apps, report.OmittedIn, report.OmittedOut = slices.Grow(report.Apps, len(r.local.reported)), r.local.omitted.In, r.local.omitted.Out
+	for _, a := range r.local.reported {
+		report.Apps = append(report.Apps, a.App)
 	}
 	return report
 }
@@ -103,7 +104,7 @@ func (r *Recorder) readCounters(opened map[string]uint64, nowMs int64) {
 	r.c.RefusedChannels(func(id string, n uint64) {
 		r.local.update(id, nowMs, func(a *meter.App) { a.Counters[meter.ChannelsRefused] = n })
 	})
-	for id, s := range r.c.Gateway().Metered() {
+	for id, s := range r.c.Gateway().Metered {
 		r.local.update(id, nowMs, func(a *meter.App) {
 			a.Connections = s.Connections
 			c := &a.Counters

@@ -10,7 +10,6 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/gateway"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -60,7 +59,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	if err := r.commit(t, batch); err != nil {
 		return err
 	}
-	r.announce(batch)
+	r.announcer.add(batch.Minutes)
 	r.mu.Lock()
 	t.meter.Wrote(batch)
 	r.mu.Unlock()
@@ -139,17 +138,6 @@ func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
 	if left > 0 && time.Since(r.warned) >= warnAgain {
 		r.warned = time.Now()
 		r.c.Logger.Error("too many apps to meter: when the leader changes, usage can be lost or counted twice", "apps_and_accounts", left, "err", err)
-	}
-}
-
-// announce publishes the minutes that were committed on the apps' metachannels.
-func (r *Recorder) announce(batch *meter.Batch) {
-	for _, e := range batch.Minutes {
-		if r.Incarnations.Current(e.Series) != e.Series {
-			continue // the last minute of a deleted app
-		}
-		app := e.App()
-		r.c.Gateway().AnnounceKept(app, gateway.MetaStatsMinute, "update", "stats-"+app+"-"+e.Unit.ID(e.StartMs), e.Flat(app))
 	}
 }
 

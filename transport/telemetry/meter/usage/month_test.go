@@ -167,14 +167,14 @@ func (n *node) Meter() host.Metered {
 	return host.Metered{Partitions: []host.OpenChannels{partition}}
 }
 
-func (n *node) Metered() map[string]gateway.AppStats {
+func (n *node) Metered(yield func(string, gateway.AppStats) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return maps.Clone(n.apps)
+	maps.All(n.apps)(yield)
 }
 
-func (n *node) Settled(uint64)                        {}
-func (n *node) AnnounceKept(_, _, _, _ string, _ any) {}
+func (n *node) Settled(uint64)                                           {}
+func (n *node) AnnounceKept(_ context.Context, _, _, _, _ string, _ any) {}
 
 func (c *cluster) start(index int) {
 	c.boots++
