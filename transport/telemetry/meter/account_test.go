@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -108,6 +109,28 @@ func TestAppChangesHands(t *testing.T) {
 	f.second(map[string]uint64{"x": 1100, "y": 30, "z": 3})
 	f.want("acme", 1120)
 	f.want("other", 13)
+}
+
+// An app moves while it is idle, and becomes active during a change of the leader. Its former account is ahead of another app then.
+func TestIdleAppThatHasMovedRepaysNothingOfAnotherApp(t *testing.T) {
+	f := newOffice(t, owners{"v": "acme", "w": "acme"})
+	f.second(map[string]uint64{"v": 5})
+	for range 20 {
+		f.second(map[string]uint64{"w": 0})
+	}
+	f.owners["v"] = "other"
+	f.second(map[string]uint64{"w": 1})
+	f.second(map[string]uint64{"w": 16})
+	account := part{f.term, len(f.meter.chunks), hashed(placement(AccountSeries("acme")), len(f.meter.chunks))}.key()
+	for _, p := range f.meter.Due(f.nowMs, true).Puts {
+		if strings.HasPrefix(p.Key, account) {
+			f.log.put(p)
+		}
+	}
+	f.lead()
+	f.second(map[string]uint64{"v": 105, "w": 16})
+	f.want("acme", 21)
+	f.want("other", 100)
 }
 
 // TestAccountChangesDuringASample has each question for an account answered by another one.

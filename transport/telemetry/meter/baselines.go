@@ -1,6 +1,9 @@
 package meter
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // An app's series has a baseline for each boot: how much of that boot's counters its rows include. An account adds the increases of its
 // apps, and its baselines are the sums of theirs. Apps and accounts are committed at different times, so a new leader compares the two, and
@@ -163,6 +166,16 @@ func (m *Meter) reconcile(account, apps *series, doubtful bool) (missed Counters
 		}
 	}
 	return missed
+}
+
+// recentMs is how old the committed baseline of an app can be that was active until the leader changed.
+const recentMs = writeEvery + 10_000
+
+// repaysLast reports whether an app that has moved in this round was idle on a boot before. A debt of its former account is then most likely
+// the usage of the other apps, so those repay it first.
+func (m *Meter) repaysLast(l *appLink, boot string) bool {
+	return l.former != nil && m.debts[baselineKey{l.former, boot}] != nil &&
+		!slices.ContainsFunc(l.own.boots, func(b sum) bool { return b.id == boot && m.sampler.nowMs-b.seenMs <= recentMs })
 }
 
 // repayDebt reduces an app's increase by what its account has already counted.

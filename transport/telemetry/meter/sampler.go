@@ -18,6 +18,8 @@ type sampler struct {
 	cluster Now        // of this round
 	counted []string   // the apps whose counters have grown in this round; it may repeat one
 
+	deferred []reportedApp // of this round; see repaysLast
+
 	nowMs int64 // of this round, or of the last one
 	// previousMs is the time of the previous round, up to which a dormant series had nothing open. After a gap, it is nowMs.
 	previousMs int64
@@ -81,6 +83,9 @@ func (m *Meter) Sample(nowMs int64, b *Board) {
 		}
 		m.countIncreases(l)
 	}
+	for _, a := range k.deferred {
+		m.countIncrease(a)
+	}
 	for _, s := range m.awake {
 		m.visit(s, late && !isShare(s.name))
 	}
@@ -98,7 +103,7 @@ func (m *Meter) Counted() []string { return m.sampler.counted }
 // begin starts a round.
 func (k *sampler) begin(nowMs int64, b *Board) {
 	k.round++
-	k.linked, k.counted = k.linked[:0], k.counted[:0]
+	k.linked, k.counted, k.deferred = k.linked[:0], k.counted[:0], nil
 	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
 	if nowMs < k.floorMs && nowMs > k.floorMs-maxClockStepMs {
 		nowMs = k.floorMs
@@ -262,28 +267,42 @@ func (m *Meter) close(s *series, done []closed) {
 func (m *Meter) countIncreases(l *appLink) {
 	k := &m.sampler
 	for position, boot := range k.boots {
-		reported := l.counters[position]
-		if reported == nil {
-			continue
+		switch {
+		case l.counters[position] == nil:
+		case m.repaysLast(l, boot):
+			k.deferred = append(k.deferred, reportedApp{l, position})
+		default:
+			m.countIncrease(reportedApp{l, position})
 		}
-		increase, grew := l.own.count(k.nowMs, boot, reported)
-		baseline := l.account.boot(boot, k.nowMs)
-		if baseline.seenMs = k.nowMs; !grew {
-			continue
-		}
-		k.counted = append(k.counted, l.name)
-		if l.assignment.Ended {
-			l.own.touch(true, deltaRow)
-		} else {
-			l.own.touch(false, peaksRow)
-		}
-		if l.share != nil {
-			l.share.add(&increase)
-		}
-		baseline.counted.Add(&increase)
-		m.repayDebt(l, boot, &increase)
-		l.account.add(&increase)
 	}
+}
+
+// reportedApp is an app in the report of one boot.
+type reportedApp struct {
+	link     *appLink
+	position int // in sampler.boots
+}
+
+func (m *Meter) countIncrease(a reportedApp) {
+	k, l := &m.sampler, a.link
+	boot := k.boots[a.position]
+	increase, grew := l.own.count(k.nowMs, boot, l.counters[a.position])
+	baseline := l.account.boot(boot, k.nowMs)
+	if baseline.seenMs = k.nowMs; !grew {
+		return
+	}
+	k.counted = append(k.counted, l.name)
+	if l.assignment.Ended {
+		l.own.touch(true, deltaRow)
+	} else {
+		l.own.touch(false, peaksRow)
+	}
+	if l.share != nil {
+		l.share.add(&increase)
+	}
+	baseline.counted.Add(&increase)
+	m.repayDebt(l, boot, &increase)
+	l.account.add(&increase)
 }
 
 // touch marks a chunk as changed.
