@@ -94,7 +94,7 @@ type levels struct {
 	// Only run uses these.
 	trackers map[limits.Key]*limits.LevelTracker // nil unless this node leads
 	term     uint64                              // of trackers
-	open     *limits.Tally[meter.Now]            // like trackers, these begin anew in each term
+	open     *limits.Tally[meter.Now]            // like trackers, these start empty in each term
 	retained *limits.Tally[int64]
 }
 
