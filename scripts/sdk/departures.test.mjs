@@ -24,7 +24,8 @@ const proxyPage = await manual('deploy', 'proxies.md');
 const printed = (language) => proxyPage.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];
 
 // The rows of the table. Each has a script that subscribes to the channel "public:" + id, with the variables of the page below.
-const ably = (options) => `new Ably.Realtime({ key, endpoint: host, port, tlsPort: port, tls, ...${JSON.stringify(options)} }).channels.get(channel).subscribe(() => {})`;
+const ably = (options) => `new Ably.Realtime({ key, endpoint: host, port, tlsPort: port, tls, ...${JSON.stringify(options)} })
+  .channels.get(channel).subscribe(() => {}).then(() => attached.push(channel))`;
 const centrifuge = (transport, scheme) => `new Centrifuge([{ transport: '${transport}', endpoint: ${scheme} + '/connection/${transport}' }],
   { token, emulationEndpoint: http + '/emulation' }).connect()`;
 const unidirectional = (type, scheme, path) => `new ${type}(${scheme} + '/connection/${path}?cf_connect=' + encodeURIComponent(JSON.stringify({ token })))`;
@@ -45,7 +46,7 @@ const clients = {
   })()`,
   'pusher-js': `new Pusher('demo', { cluster: 'none', wsHost: host, wsPort: port, wssPort: port, forceTLS: tls, enabledTransports: ['ws'] }).subscribe(id)`,
 };
-const everyClient = Object.keys(clients), eventSource = '`EventSource` on `/sse`';
+const everyClient = Object.keys(clients), eventSource = '`EventSource` on `/sse`', longPolling = 'ably-js, long polling';
 
 // The columns of the table.
 const dropPackets = (page) => ['-s', '-d'].forEach((side) => execFileSync('iptables', ['-A', 'INPUT', side, page.hosts.join(), '-j', 'DROP']));
@@ -159,7 +160,7 @@ async function openPage(route, names) {
   const path = `/page${lastID}`, sitePort = site.address().port, source = scripts.join('\n');
   const tags = Object.keys(libraries).filter((name) => source.includes(`new ${name}`)).map((name) => `<script src="/${name}"></script>`);
   pages.set(path, `<!doctype html><a href="http://elsewhere.test:${sitePort}/">link</a>${tags.join('')}
-    <script>var kept = [], received = [], opens = 0; ${source}</script>`);
+    <script>var kept = [], attached = [], received = [], opens = 0; ${source}</script>`);
   const tab = await browser.open(`http://site${lastID}.test:${sitePort}${path}`);
   const vacant = () => names.filter((_, i) => timesOf('occupied', channels[i]).length === timesOf('vacated', channels[i]).length);
   await eventually('the clients that have not subscribed', [], vacant, 120_000);
@@ -178,10 +179,18 @@ function visit(route, names) {
   return page;
 }
 
+/** Waits until a long-polling client is attached and its next poll is open. A node cannot see a tab close between two polls. */
+async function awaitOpenPoll(route, page, channel) {
+  await eventually('the long-polling client is attached', true, () => page.evaluate(`attached.includes('${channel}')`), 30_000);
+  const goroutines = () => fetch(routes[route].node.admin(0) + '/debug/pprof/goroutine?debug=1').then((r) => r.text());
+  await eventually('a poll waits on the node', true, async () => (await goroutines()).includes('gateway.(*Relay).Poll'), 30_000);
+}
+
 function measure(route, departure, names) {
   test(`${route}: ${names.length > 1 ? 'a page with every client' : names[0]} ${departure}`, async (t) => {
     const page = await visit(route, names), limits = await Promise.all(names.map((name) => promised(name, departure, route)));
     if (all) await delay(15_000); // the connections become idle
+    if (names.includes(longPolling)) await awaitOpenPoll(route, page, page.channels[names.indexOf(longPolling)]);
     assert.deepEqual(page.vacated(), [], 'vacated before the departure');
     const left = Date.now();
     await departures[departure](page);
