@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin/paging"
@@ -151,6 +152,9 @@ func routes(document []byte) ([]route, error) {
 	return list, nil
 }
 
+// documentedRoutes parses the document only once, because a node builds its handler again when its configuration changes.
+var documentedRoutes = sync.OnceValues(func() ([]route, error) { return routes(OpenAPI) })
+
 // Config is what a handler is made of.
 type Config struct {
 	Access *Access
@@ -169,7 +173,7 @@ func New(c Config) (http.Handler, error) {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	h := &handler{c, make(chan struct{}, 1)}
-	list, err := routes(OpenAPI)
+	list, err := documentedRoutes()
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -35,8 +36,8 @@ type file struct {
 	tag  string
 }
 
-// New returns the handler of all paths below prefix, which begins and ends with a slash.
-func New(prefix string) http.Handler {
+// staticFiles returns the embedded files by name. All handlers share them.
+var staticFiles = sync.OnceValue(func() map[string]file {
 	files := map[string]file{}
 	err := fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
@@ -57,6 +58,12 @@ func New(prefix string) http.Handler {
 	if err != nil {
 		panic("dashboard: " + err.Error()) // embedded files cannot fail
 	}
+	return files
+})
+
+// New returns the handler of all paths below prefix, which begins and ends with a slash.
+func New(prefix string) http.Handler {
+	files := staticFiles()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		head := w.Header()
 		head.Set("Content-Security-Policy", policy)
