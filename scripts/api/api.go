@@ -5,6 +5,9 @@ package api
 import (
 	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"go/types"
 	"slices"
 	"strings"
@@ -27,7 +30,7 @@ type Tree map[string]*types.Package
 // Load type-checks the packages of the surface in the module at dir.
 func (s Surface) Load(dir string) (Tree, error) {
 	mode := packages.NeedName | packages.NeedTypes | packages.NeedImports | packages.NeedDeps
-	roots, err := packages.Load(&packages.Config{Mode: mode, Dir: dir}, s.Packages...)
+	roots, err := packages.Load(&packages.Config{Mode: mode, Dir: dir, ParseFile: parseDeclarations}, s.Packages...)
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", dir, err)
 	}
@@ -35,10 +38,31 @@ func (s Surface) Load(dir string) (Tree, error) {
 	packages.Visit(roots, nil, func(p *packages.Package) {
 		tree[p.PkgPath] = p.Types
 		for _, e := range p.Errors {
-			err = errors.Join(err, e)
+			if e.Kind != packages.TypeError {
+				err = errors.Join(err, e)
+			}
+		}
+		for _, e := range p.TypeErrors {
+			if !e.Soft { // missing function bodies and the imports that only they used
+				err = errors.Join(err, e)
+			}
 		}
 	})
 	return tree, err
+}
+
+// parseDeclarations parses a file and drops its function bodies, which take most of the time to type-check.
+func parseDeclarations(files *token.FileSet, name string, src []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(files, name, src, parser.SkipObjectResolution)
+	if err != nil {
+		return file, err
+	}
+	for _, declaration := range file.Decls {
+		if function, ok := declaration.(*ast.FuncDecl); ok {
+			function.Body = nil
+		}
+	}
+	return file, nil
 }
 
 // Breaks lists the incompatible changes of the surface from the released tree to the current one.

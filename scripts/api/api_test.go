@@ -110,3 +110,15 @@ func TestPlantedBreaksAreFound(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokenDeclarationsAreReported(t *testing.T) {
+	dir := t.TempDir()
+	for name, text := range map[string]string{"go.mod": "module m\ngo 1.26", "a.go": "package m; func New(Missing) {}"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := (Surface{Module: "m", Packages: []string{"m"}}).Load(dir); err == nil || !strings.Contains(err.Error(), "undefined: Missing") {
+		t.Errorf("got %v, want an error that names the missing type", err)
+	}
+}
