@@ -129,7 +129,7 @@ const balancer = createTCPServer((client) => {
   node.sockets.add(client);
   for (const socket of [client, upstream]) socket.on('error', () => {});
   client.on('close', () => (node.sockets.delete(client), upstream.destroy()));
-  upstream.on('close', () => client.end());
+  upstream.on('close', () => client.resume().end()); // a paused socket would never report that it has closed
   client.pipe(upstream).pipe(client);
 }).listen(0, '127.0.0.1');
 await once(balancer, 'listening');
@@ -214,7 +214,12 @@ async function run() {
     backendSecrets = newer;
     await Promise.all(users.map((u) => u.renew?.())); // as the manual says, the old tokens must be out of use
   });
-  await step('old secrets removed', () => reload(newer, undefined, older, ['ably', 'centrifugo', 'pusher', 'admin']));
+  await step('old secrets removed', async () => {
+    const before = accepted;
+    await reload(newer, undefined, older, ['ably', 'centrifugo', 'pusher', 'admin']);
+    // pusher-js reports a closed connection only when it tries again, a second later.
+    await eventually('the Pusher clients reconnect', true, () => accepted - before >= crowd.pusher, patience);
+  });
   expectNoEvents('rotation');
 
   await step('rolling restart', async () => {
