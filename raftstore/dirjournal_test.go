@@ -65,29 +65,6 @@ func nextChange(rng *rand.Rand, model session) func(session) error {
 	return randomChange(rng, first, last)
 }
 
-// TestDirMatchesMemory makes the same random changes to both kinds of disk, and sometimes closes or kills the directory's session.
-func TestDirMatchesMemory(t *testing.T) {
-	for seed := range uint64(4) {
-		rng, d := rand.New(rand.NewPCG(seed, 1)), &dir{path: t.TempDir()}
-		s, model := startSession(t, d), startSession(t, NewMemDisk())
-		for step := range 250 {
-			change := nextChange(rng, model)
-			must(t, errors.Join(change(s), change(model)))
-			if n := rng.IntN(60); n < 2 {
-				if n == 0 {
-					s.kill()
-				}
-				must(t, s.close())
-				s = startSession(t, d)
-			}
-			if got, want := contentOf(s), contentOf(model); got != want {
-				t.Fatalf("seed %d, step %d: %s, want %s", seed, step, got, want)
-			}
-		}
-		must(t, s.close())
-	}
-}
-
 // powerCuts is a journal file that knows which of its bytes are durable. Before and after each operation, it records what a power cut
 // could leave of the data directory.
 type powerCuts struct {
@@ -237,18 +214,6 @@ func playPowerCuts(t *testing.T, seed uint64, bug string) error {
 		return errors.New("the journal was never used")
 	}
 	return nil
-}
-
-func TestPowerCutsLoseNoEntry(t *testing.T) {
-	t.Parallel()
-	for seed := range uint64(2) {
-		must(t, playPowerCuts(t, seed, ""))
-	}
-	for _, bug := range []string{"no sync", "emptied before the entries are moved"} {
-		if playPowerCuts(t, 0, bug) == nil {
-			t.Errorf("the planted bug %q was not found", bug)
-		}
-	}
 }
 
 func formatOf(t *testing.T, s session) (format byte) {

@@ -6,9 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -825,29 +823,11 @@ var (
 	worldLog  = flag.Bool("world.log", false, "print what happens in worlds of publishes")
 )
 
-func TestSeasOfPublishes(t *testing.T) { playSeas(t, false) }
-
-// What was acknowledged is on disk: it survives that power fails on all nodes at once.
-func TestSeasWithBlackouts(t *testing.T) { playSeas(t, true) }
-
-func TestSeasFindDisksThatLie(t *testing.T) {
-	out, err := exec.Command(os.Args[0], "-test.run=^TestSeasWithBlackouts$", "-world.lies", "-world.seeds=60").CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "--- FAIL: TestSeasWithBlackouts") {
-		t.Errorf("messages that were acknowledged before they were on disk are not missed: %v\n%s", err, out)
-	}
-}
-
 // Few seeds show what was once wrong with these: messages that an owner's disk lacked or a replica's disk lost, and an owner that waited for one
 // that had nothing to give.
 func TestSeasWithRareTroubles(t *testing.T) {
 	for _, seed := range []uint64{58, 435, 948, 4439} {
 		playSea(t, seed, true)
-	}
-}
-
-func playSeas(t *testing.T, lasting bool) {
-	for seed := *worldFrom; seed < *worldFrom+uint64(*worldSeeds+1)/2; seed++ {
-		playSea(t, seed, lasting)
 	}
 }
 

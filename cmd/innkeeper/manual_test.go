@@ -62,7 +62,7 @@ func checkCommand(line string, complete bool) error {
 	for _, word := range shellWord.FindAllString(line, -1) {
 		args = append(args, placeholder.ReplaceAllString(strings.Trim(word, `'"`), "1"))
 	}
-	parser := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}, "")
+	parser := newParser(terminal.Env{Stdout: io.Discard, Stderr: io.Discard}, args[0])
 	if complete {
 		_, err := parser.Parse(args)
 		return err

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
 
@@ -12,6 +13,7 @@ import (
 // Each keeps its members and its log, and says whom it met.
 func TestForeignersDoNotMix(t *testing.T) {
 	t.Parallel()
+	process.SkipSlow(t, "starts two clusters")
 	names := []string{"chat:a", "chat:b"}
 	type known struct {
 		config.Config

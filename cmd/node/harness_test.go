@@ -118,11 +118,12 @@ func (r *running) until(what string, ok func() bool) {
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(patience)
-	for !ok() {
+	for began := time.Now(); !ok(); began = time.Now() {
 		if time.Now().After(deadline) {
 			t.Fatalf("no %s after %v", what, patience)
 		}
-		time.Sleep(5 * time.Millisecond)
+		// An expensive condition, such as a TLS handshake, is checked less often.
+		time.Sleep(5*time.Millisecond + min(10*time.Since(began), 100*time.Millisecond))
 	}
 }
 
@@ -361,6 +362,7 @@ func jsonOf(t *testing.T, v any) []byte {
 
 // founders are nodes that found a cluster together, at addresses that they keep.
 func founders(t *testing.T, n int) []config.Config {
+	process.SkipClusters(t, n)
 	dirs := make([]string, n)
 	for i := range dirs {
 		dirs[i] = t.TempDir()
@@ -370,6 +372,7 @@ func founders(t *testing.T, n int) []config.Config {
 
 // start starts nodes together and waits until all serve.
 func start(t *testing.T, cfgs ...config.Config) []*running {
+	process.SkipClusters(t, len(cfgs))
 	var nodes []*running
 	for _, cfg := range cfgs {
 		nodes = append(nodes, run(t, cfg))

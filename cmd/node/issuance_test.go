@@ -19,6 +19,7 @@ import (
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
 
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/certs/certstest"
@@ -214,9 +215,7 @@ func aging(t *testing.T) (config.Config, *testCA) {
 // TestCertificateIsRenewed in the last third of its lifetime. Files serve other names.
 func TestCertificateIsRenewed(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for a certificate to age")
-	}
+	process.SkipSlow(t, "waits for a certificate to age")
 	cfg, a := aging(t)
 	root := certstest.Root(t, "root")
 	cfg.Node.TLS.CertFile, cfg.Node.TLS.KeyFile = root.Issue(t, "from a file").Write(t, t.TempDir())
@@ -232,9 +231,7 @@ func TestCertificateIsRenewed(t *testing.T) {
 // TestForgottenAccount: when the authority no longer knows the account, the cluster makes another one, with a new key.
 func TestForgottenAccount(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("waits for the pause after a failure")
-	}
+	process.SkipSlow(t, "waits for the pause after a failure")
 	cfg, a := aging(t)
 	n := run(t, cfg).ready()
 	n.until("certificate", func() bool { return a.served(n) != "" })

@@ -9,6 +9,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/certs/certstest"
@@ -16,6 +17,7 @@ import (
 
 func TestKeysFileIsRotatedWithoutASignal(t *testing.T) {
 	t.Parallel()
+	process.SkipSlow(t, "waits for a file to be read again")
 	dir := t.TempDir()
 	rotate := func() (path, token string) {
 		public, private, _ := ed25519.GenerateKey(nil)

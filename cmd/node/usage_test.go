@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/usage"
 )
@@ -92,6 +93,7 @@ func TestMonthlyQuotaOfAPlan(t *testing.T) {
 // A day that the first release recorded is moved to a file, and both a backup and a replacement node get it.
 func TestPastUsageInFilesIsBackedUp(t *testing.T) {
 	t.Parallel()
+	process.SkipSlow(t, "waits for usage to move to a file")
 	cfg := settings(t.TempDir())
 	cfg.Meter.MemoryBytes = 1
 	n := run(t, cfg).ready()

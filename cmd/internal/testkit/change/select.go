@@ -16,7 +16,7 @@ const (
 	// goCode runs for a change to any Go package.
 	goCode = "staticcheck race-changed planted-changed"
 	// node runs for a change to a package that nodes are built from.
-	node = goCode + " seeds-change chaos-smoke"
+	node = goCode + " clusters seeds-change chaos-smoke"
 	// everything is selected by a path that has no row.
 	everything = "all"
 )
@@ -32,7 +32,7 @@ var stepsByPath = map[string]string{
 	"docs/deploy/":                "first-cluster sdk",
 	"docs/examples/":              "staticcheck eslint lint-libraries integration sdk",
 
-	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api",
+	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api disk",
 	"cmd/":           goCode + " integration",
 	"cmd/node/":      node + " api",
 	"cmd/innkeeper/": goCode + " integration first-cluster",
@@ -55,6 +55,8 @@ var stepsByPath = map[string]string{
 	kit + "centrifugotest/": goCode + " flask centrifugo",
 	kit + "chaos/":          goCode + " chaos-quick",
 	kit + "checker/":        goCode + " scenarios seeds-change",
+	kit + "conformance/":    goCode + " clusters",
+	kit + "nodetest/":       goCode + " clusters",
 	kit + "firstcluster/":   goCode + " first-cluster",
 	kit + "sim":             goCode + " scenarios seeds-change", // and simulate
 

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	processes "innkeeper/cmd/internal/testkit/process"
 )
 
 var only = flag.String("check", "", "run only checks whose section and name match this expression")
@@ -74,6 +76,9 @@ func TestConformance(t *testing.T) {
 	runs := 0
 	for _, size := range sizes {
 		t.Run(fmt.Sprintf("nodes=%d", size), func(t *testing.T) {
+			if *only == "" {
+				processes.SkipClusters(t, size)
+			}
 			var list []outcome
 			synctest.Test(t, func(t *testing.T) { list = play(t, size, all) })
 			runs += len(list)

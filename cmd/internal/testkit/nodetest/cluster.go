@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/memnet"
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )
@@ -57,12 +58,13 @@ type Cluster struct {
 }
 
 // Run starts a cluster, calls test, and waits for the tasks that it has started with Go. It marks the test as parallel unless Serial is set. A failed test
-// prints the nodes' warnings and errors.
+// prints the nodes' warnings and errors. For tests of several nodes, see process.SkipClusters.
 func Run(t *testing.T, options Options, test func(*Cluster)) {
+	options.Nodes = max(options.Nodes, 1)
+	process.SkipClusters(t, options.Nodes+options.Gateways)
 	if !options.Serial {
 		t.Parallel()
 	}
-	options.Nodes = max(options.Nodes, 1)
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{T: t, Network: memnet.New(1), Backend: http.NewServeMux(), options: options, began: time.Now()}
 		listener, err := c.Network.Host(backendIP).Listen(BackendAddr)

@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
+	"testing"
 )
 
 // TestsAtOnce sets how many parallel tests of this process run at a time, unless the command line does: n, or half of that under
@@ -19,6 +20,22 @@ func TestsAtOnce(n int) {
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == name })
 	if !given {
 		flag.Set(name, strconv.Itoa(n))
+	}
+}
+
+// SkipSlow keeps "go test ./..." short. It skips a test unless the build has the tag integration, or the command line selects tests with -run.
+func SkipSlow(t *testing.T, reason string) {
+	t.Helper()
+	if !Integration && flag.Lookup("test.run").Value.String() == "" {
+		t.Skip(reason + "; run it with -tags integration, or select it with -run")
+	}
+}
+
+// SkipClusters is SkipSlow for a test that starts more than one node.
+func SkipClusters(t *testing.T, nodes int) {
+	t.Helper()
+	if nodes > 1 {
+		SkipSlow(t, "starts several nodes")
 	}
 }
 

@@ -44,9 +44,13 @@ func TestSeeds(t *testing.T) {
 		return
 	}
 	n := *seeds
-	if n == 0 && brief() {
+	switch {
+	case n > 0:
+	case !processes.Integration:
+		n = 3
+	case brief():
 		n = 8
-	} else if n == 0 {
+	default:
 		n = 24
 	}
 	p := &progress{all: n, began: time.Now(), running: make(map[int]time.Time)}
