@@ -16,7 +16,7 @@ const (
 	// goCode runs for a change to any Go package.
 	goCode = "staticcheck race-changed planted-changed"
 	// node runs for a change to a package that nodes are built from.
-	node = goCode + " clusters seeds-change chaos-smoke"
+	node = goCode + " slow seeds-change chaos-smoke"
 	// everything is selected by a path that has no row.
 	everything = "all"
 )
@@ -32,10 +32,11 @@ var stepsByPath = map[string]string{
 	"docs/deploy/":                "first-cluster sdk",
 	"docs/examples/":              "staticcheck eslint lint-libraries integration sdk",
 
-	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api disk",
-	"cmd/":           goCode + " integration",
-	"cmd/node/":      node + " api",
-	"cmd/innkeeper/": goCode + " integration first-cluster",
+	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api",
+	"cmd/":                 goCode + " integration",
+	"cmd/internal/client/": goCode + " slow integration",
+	"cmd/node/":            node + " api",
+	"cmd/innkeeper/":       goCode + " integration first-cluster",
 
 	"transport/":                  node,
 	"transport/ably/":             node + " sdk",
@@ -55,8 +56,9 @@ var stepsByPath = map[string]string{
 	kit + "centrifugotest/": goCode + " flask centrifugo",
 	kit + "chaos/":          goCode + " chaos-quick",
 	kit + "checker/":        goCode + " scenarios seeds-change",
-	kit + "conformance/":    goCode + " clusters",
-	kit + "nodetest/":       goCode + " clusters",
+	kit + "conformance/":    goCode + " slow",
+	kit + "nodetest/":       goCode + " slow",
+	kit + "process/":        goCode + " slow integration",
 	kit + "firstcluster/":   goCode + " first-cluster",
 	kit + "sim":             goCode + " scenarios seeds-change", // and simulate
 
