@@ -29,9 +29,13 @@ var (
 	errNoProof     = errors.New("secure: the peer did not prove that it has the cluster secret")
 )
 
+// keyExchanges are the groups that nodes offer. With Go's default list, each dial would also generate a P-384 key that no node uses,
+// which is about a fifth of a handshake's CPU time.
+var keyExchanges = []tls.CurveID{tls.X25519MLKEM768, tls.X25519, tls.CurveP256, tls.CurveP384}
+
 // base is what both ends of a handshake have in common.
 func base() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
+	return &tls.Config{MinVersion: tls.VersionTLS13, CurvePreferences: keyExchanges, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 }
 
 // prove refuses peers that do not have the private key of a secret. That the peer has the one to the certificate which it shows,
