@@ -10,11 +10,11 @@ apt_install() {
 # compressor installs the program that compresses the layers of the container image.
 compressor() { command -v libdeflate-gzip >/dev/null || apt_install libdeflate-tools; }
 
-# browser installs Chromium through apt where there is none. CHROMIUM names another one.
+# browser installs Chromium through apt where there is none, with its headless shell if the distribution has it. CHROMIUM names another one.
 browser() {
 	[ -n "${CHROMIUM:-}" ] && return
 	for c in chromium chromium-browser google-chrome; do type -P $c >/dev/null && return; done
-	apt_install chromium
+	apt_install chromium '?exact-name(chromium-headless-shell)'
 }
 
 # proxies installs nginx, HAProxy and Caddy through apt where they are missing. No service starts: policy-rc.d forbids it during the

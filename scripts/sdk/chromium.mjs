@@ -7,12 +7,15 @@ import { chromium } from 'playwright-core';
 
 export const executablePath = process.env.CHROMIUM ?? ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(existsSync);
 
+// The headless shell is Chromium without its windows and tabs, which Playwright also uses by default. It needs about half the CPU time.
+export const headlessPath = process.env.CHROMIUM ?? ['/usr/bin/chromium-headless-shell'].find(existsSync) ?? executablePath;
+
 // launchChromium resolves to {context, close}. More arguments are for the browser.
 export async function launchChromium(...args) {
-  if (!executablePath) throw new Error('no Chromium: scripts/test installs it through apt, or set CHROMIUM');
+  if (!headlessPath) throw new Error('no Chromium: scripts/test installs it through apt, or set CHROMIUM');
   const profile = await mkdtemp(join(tmpdir(), 'innkeeper-chromium-'));
   const context = await chromium.launchPersistentContext(profile, {
-    executablePath,
+    executablePath: headlessPath,
     headless: true,
     args: ['--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync', ...args],
   });
