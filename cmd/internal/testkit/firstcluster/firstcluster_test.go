@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -25,9 +26,9 @@ func run(t *testing.T, dir string, line ...string) {
 	}
 }
 
-func build(t *testing.T, source string) string {
+func build(t *testing.T, source string, flags ...string) string {
 	program := filepath.Join(t.TempDir(), "innkeeper")
-	run(t, source, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w", "-o", program, "./cmd/innkeeper")
+	run(t, source, slices.Concat([]string{"go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-w", "-o", program}, flags, []string{"./cmd/innkeeper"})...)
 	return program
 }
 
@@ -122,7 +123,7 @@ func TestFirstCluster(t *testing.T) {
 		source := t.TempDir()
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
-		hosts := install(t, build(t, source))
+		hosts := install(t, build(t, source, "-gcflags=innkeeper/...=-N -l -dwarf=false")) // it runs briefly, and compiles sooner without optimizations
 		configure(hosts)
 		restart(hosts...)
 		expectOneCluster(t, hosts)
