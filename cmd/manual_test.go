@@ -202,6 +202,29 @@ func TestIndexLeadsToEveryPage(t *testing.T) {
 	}
 }
 
+// A new cluster starts at the highest level, so the guides for new users have no reason to mention one.
+func TestOnlyTheUpgradeGuideExplainsFeatureLevels(t *testing.T) {
+	mention := regexp.MustCompile(`(?i)feature\s+level`)
+	exempt := regexp.MustCompile(`^(docs/(reference|internals|decisions)/.*|CHANGELOG\.md|` + upgradeGuide + `)$`)
+	for name, text := range texts(t) {
+		if path.Ext(name) == ".md" && !exempt.MatchString(name) && mention.MatchString(text) {
+			t.Errorf("%s mentions a feature level; move the remark to %s", name, upgradeGuide)
+		}
+	}
+}
+
+func TestEachVersionHasAtMostFiveHighlights(t *testing.T) {
+	versions := strings.Split(texts(t)["CHANGELOG.md"], "\n## ")
+	for _, version := range versions[1 : len(versions)-1] { // the first release has nothing to compare with
+		name, _, _ := strings.Cut(version, "\n")
+		_, highlights, _ := strings.Cut(version, "### Highlights\n")
+		highlights, _, _ = strings.Cut(highlights, "\n### ")
+		if n := strings.Count(highlights, "\n- "); n < 1 || n > 5 {
+			t.Errorf("CHANGELOG.md: %s has %d highlights, want 1 to 5", name, n)
+		}
+	}
+}
+
 func TestAnchors(t *testing.T) {
 	got := anchors("# One `two`, three\n## Again\n```\n# no heading\n```\n## Again\n## See [this](x.md) & that\n<a id=\"old\"></a>\n")
 	for _, want := range []string{"one-two-three", "again", "again-1", "see-this--that", "old"} {
