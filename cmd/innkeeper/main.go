@@ -161,7 +161,10 @@ func newParser(env terminal.Env, only string) *kong.Kong {
 }
 
 // run executes one command line and returns the exit code.
-func run(args []string, env terminal.Env) (code int) {
+func run(args []string, env terminal.Env) int { return runWith(newNode, args, env) }
+
+// runWith is run with the nodes of a factory.
+func runWith(nodes serve.NodeFactory, args []string, env terminal.Env) (code int) {
 	defer func() {
 		if e := recover(); e != nil {
 			c, ok := e.(parserExit)
@@ -198,7 +201,7 @@ func run(args []string, env terminal.Env) (code int) {
 	if command == "serve" || command == "dev" || command == "work" { // Their logs escape values, and a worker passes on its processes' output.
 		commandEnv.Stdout, commandEnv.Stderr = terminal.Raw(env.Stdout), terminal.Raw(env.Stderr)
 	}
-	err = ctx.Run(commandEnv, newNode, cli.Kind(command))
+	err = ctx.Run(commandEnv, nodes, cli.Kind(command))
 	if err == nil || errors.Is(err, terminal.ErrReaderGone) {
 		return terminal.ExitOK
 	}
@@ -224,8 +227,8 @@ func checkFilled(ctx *kong.Context) error {
 	return nil
 }
 
-// newNode builds the nodes of serve and dev. Tests replace it.
-var newNode serve.NodeFactory = func(o node.Options) (serve.Node, error) {
+// newNode builds the nodes of serve and dev.
+func newNode(o node.Options) (serve.Node, error) {
 	o.Release = release
 	n, err := node.New(o)
 	if err != nil {

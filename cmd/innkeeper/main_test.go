@@ -87,9 +87,7 @@ type session struct {
 func start(t *testing.T, environ []string, shape func(*fakeNode), args ...string) *session {
 	t.Helper()
 	s := &session{t: t, signals: make(chan os.Signal, 2), exits: make(chan int, 1), code: make(chan int, 1)}
-	built := newNode
-	t.Cleanup(func() { newNode = built })
-	newNode = func(o node.Options) (serve.Node, error) {
+	newFake := func(o node.Options) (serve.Node, error) {
 		n := &fakeNode{cfg: o.Config, fail: make(chan error, 1), killed: make(chan struct{})}
 		if shape != nil {
 			shape(n)
@@ -98,7 +96,7 @@ func start(t *testing.T, environ []string, shape func(*fakeNode), args ...string
 		return n, nil
 	}
 	go func() {
-		s.code <- run(args, terminal.Env{Environ: environ, Stdout: &s.out, Stderr: &s.err, Signals: s.signals, Exit: func(c int) { s.exits <- c }})
+		s.code <- runWith(newFake, args, terminal.Env{Environ: environ, Stdout: &s.out, Stderr: &s.err, Signals: s.signals, Exit: func(c int) { s.exits <- c }})
 	}()
 	return s
 }
