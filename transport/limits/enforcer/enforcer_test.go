@@ -165,6 +165,9 @@ func TestChannelsOfTheCluster(t *testing.T) {
 		var got []frame.Refusal
 		for i := range 4 {
 			got = append(got, all.list[i%2].ask("shop"))
+			if i == 2 {
+				time.Sleep(2 * time.Second) // usage is measured each second, and a level between two measurements is skipped
+			}
 		}
 		if want := []frame.Refusal{frame.Accepted, frame.Accepted, frame.Accepted, frame.TooManyChannels}; !slices.Equal(got, want) {
 			t.Errorf("answers are %v, want %v", got, want)
