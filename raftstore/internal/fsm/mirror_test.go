@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"reflect"
+	"sync"
 	"testing"
 
 	"innkeeper/cluster/ring"
@@ -75,6 +76,28 @@ func TestMirrorReceivesOnlyWhatHasChanged(t *testing.T) {
 	if older := pageFor(t, &source, copied, mirrorPageBytes, false).tables[0]; len(older.kept) != 998 || older.removed != nil {
 		t.Errorf("an older mirror receives %d kept versions, and the keys %q", len(older.kept), older.removed)
 	}
+}
+
+// A gateway node polls for changes while it confirms its leases, and each of these updates begins with the same image.
+func TestUpdatesOfOneImageMayOverlap(t *testing.T) {
+	source := newTables()
+	put := func(value string) {
+		source.change(&TableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}, NowMs: 1})
+	}
+	valueIn := func(m *Image) string { return string(m.tables["t"].freeze("t").Rows()[0].Value) }
+	put("old")
+	shared := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes, true))
+	var updates sync.WaitGroup
+	for _, value := range []string{"a", "b", "c"} {
+		put(value)
+		page := pageFor(t, &source, shared, mirrorPageBytes, true)
+		updates.Go(func() {
+			if got, kept := valueIn(shared.with(page)), valueIn(shared); got != value || kept != "old" {
+				t.Errorf("the new image has %q and the shared one %q, want %q and the old value", got, kept, value)
+			}
+		})
+	}
+	updates.Wait()
 }
 
 func samplePage() *mirrorPage {

@@ -70,7 +70,7 @@ func (p *mirrorPage) addTable(f *TableView, after uint64, room int) int {
 func (d *tableDelta) apply(old *table) *table {
 	next := newTable()
 	if old != nil {
-		next.rows = old.rows.Clone()
+		next.rows = old.cloneRows()
 	}
 	next.version, next.mirrored = d.version, true
 	var changed []string

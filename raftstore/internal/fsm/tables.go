@@ -178,10 +178,16 @@ func (t *Tables) freeze() []TableView {
 
 // freeze returns a view that shares the rows with the table. A later change copies only the nodes on its path.
 func (tb *table) freeze(name string) TableView {
-	if tb.mirrored { // Clone writes to the tree, and the next Image is cloned from it without a lock
-		return TableView{name: name, version: tb.version, rows: tb.rows}
+	return TableView{name: name, version: tb.version, rows: tb.cloneRows()}
+}
+
+// cloneRows returns a copy-on-write clone of the rows. It is safe for concurrent use if the table is mirrored.
+func (tb *table) cloneRows() *btree.BTreeG[Row] {
+	rows := tb.rows
+	if tb.mirrored { // Clone writes to its receiver, but only later changes of the table would need that
+		rows = new(*rows)
 	}
-	return TableView{name: name, version: tb.version, rows: tb.rows.Clone()}
+	return rows.Clone()
 }
 
 // all yields the rows in the order of their keys.
