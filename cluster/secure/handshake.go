@@ -30,7 +30,7 @@ var (
 )
 
 // keyExchanges are the groups that nodes offer. With Go's default list, each dial would also generate a P-384 key that no node uses,
-// which is about a fifth of a handshake's CPU time.
+// which is about 20% of a handshake's CPU time.
 var keyExchanges = []tls.CurveID{tls.X25519MLKEM768, tls.X25519, tls.CurveP256, tls.CurveP384}
 
 // base is what both ends of a handshake have in common.
