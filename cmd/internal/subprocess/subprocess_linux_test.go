@@ -123,7 +123,11 @@ func TestWatchdogTerminatesAndThenKills(t *testing.T) {
 	s := supervise(t)
 	sc := run(t, s, time.Hour, `trap 'echo saving' TERM; `+daemon+`while :; do sleep 0.02; done`)
 	pid := sc.line()
-	until(t, "SIGTERM", func() bool { s.SetDeadline(time.Now(), time.Hour); return sc.line() == "saving" })
+	awaitCommand(t, s)
+	s.SetDeadline(time.Now(), time.Hour)
+	if line := sc.line(); line != "saving" {
+		t.Errorf("after SIGTERM, the command prints %q", line)
+	}
 	s.SetDeadline(time.Now(), 0)
 	if r := <-sc.result; r.Signal != syscall.SIGKILL {
 		t.Errorf("the result is %+v, want SIGKILL", r)
