@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/protocol"
@@ -23,6 +24,8 @@ type env struct {
 
 	ctx   context.Context // ends with Stop
 	tasks sync.WaitGroup  // Stop waits for them
+
+	foundersLevel atomic.Int64 // see Cluster.FoundersLevel
 }
 
 func newEnv(ctx context.Context, cfg Config) *env {

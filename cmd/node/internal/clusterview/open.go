@@ -62,10 +62,11 @@ func Open(env *component.Env, cfg Config) (*View, error) {
 	return v, nil
 }
 
-// foundingLevel returns the level that a new cluster may start at. The founder has a link to every node that takes part in the bootstrap,
-// including those that get no vote at first.
+// foundingLevel returns the level that a new cluster may start at. It considers every node that has taken part in the bootstrap,
+// including those that get no vote at first, and the nodes that are about to join.
 func (v *View) foundingLevel() raftstore.Level {
 	level := cmp.Or(v.env.Config.Cluster.FeatureLevel, protocol.LevelNewest)
+	level = min(level, cmp.Or(v.Cluster.FoundersLevel(), level))
 	for _, node := range v.Cluster.Linked() {
 		level = min(level, cmp.Or(v.Cluster.PeerLevel(node), level))
 	}
