@@ -64,6 +64,7 @@ const (
 
 // TestOtherCustomersCostNothing runs every route and client command for one customer, beside 50 and beside 1,000 others.
 func TestOtherCustomersCostNothing(t *testing.T) {
+	needsExactAllocations(t)
 	few, many := 50, *growthCustomers
 	if testing.Short() {
 		many = 200 // enough to find a planted loop

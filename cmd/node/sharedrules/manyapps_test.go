@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
 
@@ -55,7 +56,14 @@ func allocated(step func(round int)) float64 {
 	return float64(slices.Min(rounds))
 }
 
+func needsExactAllocations(t *testing.T) {
+	if process.Raced {
+		t.Skip("under the race detector, sync.Pool drops items at random; CI runs this test without it")
+	}
+}
+
 func TestAppsOfTheFileCostNothing(t *testing.T) {
+	needsExactAllocations(t)
 	measure := func(others int) map[string]float64 {
 		costs := map[string]float64{}
 		nodetest.Run(t, nodetest.Options{Serial: true, Configure: withIdleApps(others)}, func(c *nodetest.Cluster) {
