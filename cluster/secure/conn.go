@@ -116,12 +116,9 @@ func (c *conn) accepted() {
 		c.err = errors.New("secure: the connecting node has a cluster secret, but this node has none")
 		return
 	case first[0] == recordHandshake:
-		cfg, with := l.accept()
+		cfg, with := l.accept(func() { c.keys.peers.refused(c.RemoteAddr(), errors.New("it has a different cluster secret")) })
 		secured := tls.Server(buffered{c.Conn, bufio.NewReaderSize(in, bufferSize)}, cfg)
 		if err := secured.Handshake(); err != nil {
-			if *with == nil || errors.Is(err, errNoProof) {
-				c.keys.peers.refused(c.RemoteAddr(), errors.New("it has a different cluster secret"))
-			}
 			c.err = fmt.Errorf("secure: %w", err)
 			return
 		}

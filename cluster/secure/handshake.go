@@ -66,20 +66,28 @@ func (l *list) dial() (cfg *tls.Config, with **key) {
 	return cfg, &agreed
 }
 
-// accept is the handshake of the end that was dialed. with is the key that it agreed on, nil if there was none in common.
-func (l *list) accept() (cfg *tls.Config, with **key) {
+// accept is the handshake of the end that was dialed. with is the key that it agreed on, nil if there was none in common. The handshake
+// calls refuse if the peer has a different secret, before it tells the peer.
+func (l *list) accept(refuse func()) (cfg *tls.Config, with **key) {
 	var agreed *key
 	cfg = base()
 	cfg.NextProtos = []string{l.keys[0].name} // refuses whoever offers others
 	cfg.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
 		if agreed = l.named(h.SupportedProtos...); agreed == nil {
+			refuse()
 			return nil, nil
 		}
 		cfg := base()
 		cfg.NextProtos = []string{agreed.name}
 		cfg.Certificates = []tls.Certificate{agreed.cert}
 		cfg.ClientAuth = tls.RequireAnyClientCert // which prove judges
-		cfg.VerifyConnection = agreed.prove
+		cfg.VerifyConnection = func(s tls.ConnectionState) error {
+			err := agreed.prove(s)
+			if err != nil {
+				refuse()
+			}
+			return err
+		}
 		return cfg, nil
 	}
 	return cfg, &agreed
