@@ -2,16 +2,13 @@ package helm
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/lint"
-	"helm.sh/helm/v3/pkg/lint/support"
 	corev1 "k8s.io/api/core/v1"
 )
 
@@ -199,14 +196,8 @@ func TestScrapeToken(t *testing.T) {
 
 func TestLint(t *testing.T) {
 	for _, c := range installations {
-		values, err := chartutil.ReadValues([]byte(c.values))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range lint.All(chartDir, values, "rooms", true).Messages {
-			if m.Severity > support.InfoSev {
-				t.Errorf("%s: %v", c.name, m)
-			}
+		if _, err := runHelm(t, "lint", "--strict", chartDir, "--namespace", namespace, "--values", valuesFile(t, c.values)); err != nil {
+			t.Errorf("%s: %v", c.name, err)
 		}
 	}
 }
@@ -394,11 +385,22 @@ func TestPackage(t *testing.T) {
 	if out, err := exec.Command("../chart", dist, "1.2.3-rc.1").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	c, err := loader.Load(filepath.Join(dist, "innkeeper-1.2.3-rc.1.tgz"))
+	archive := filepath.Join(dist, "innkeeper-1.2.3-rc.1.tgz")
+	metadata, err := runHelm(t, "show", "chart", archive)
+	if err != nil || !strings.Contains(metadata, "\nversion: 1.2.3-rc.1\n") || !strings.Contains(metadata, "\nappVersion: 1.2.3-rc.1\n") {
+		t.Errorf("packaged %s: %v", metadata, err)
+	}
+	listed, err := exec.Command("tar", "-tzf", archive).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Metadata.Version != "1.2.3-rc.1" || c.Metadata.AppVersion != "1.2.3-rc.1" || len(c.Templates) != len(loadChart(t).Templates) {
-		t.Errorf("packaged %+v with %d templates", c.Metadata, len(c.Templates))
+	templates, err := os.ReadDir(chartDir + "/templates")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, template := range templates {
+		if !strings.Contains(string(listed), "innkeeper/templates/"+template.Name()+"\n") {
+			t.Errorf("the archive lacks the template %s", template.Name())
+		}
 	}
 }
