@@ -24,7 +24,7 @@ func (s *Store) Digests(c Channel, r Range, yield func(Digest) bool) error {
 }
 
 func (s *Store) digests(c Channel, r Range, most int64, yield func(Digest) bool) error {
-	return s.publishes(c, r, func(iter *pebble.Iterator) error {
+	return readPublishes(s, c, r, func(iter *pebble.Iterator) error {
 		var d Digest
 		more := true
 		for ok := iter.First(); ok && more; ok = iter.Next() {

@@ -22,7 +22,7 @@ const pebbleFormat = pebble.FormatValueSeparation
 //
 // Nothing takes Pebble snapshots, because compactions preserve deleted values that a snapshot can see.
 type engine struct {
-	db    *pebble.DB
+	db    any // use pebbleDB
 	files *engineFS
 	users sync.WaitGroup // calls of Store.use in progress
 	// walTurn is held during a commit and while Pebble switches to a new WAL. Pebble serializes these with a mutex, but waiting for a
@@ -35,6 +35,13 @@ type engine struct {
 
 	garbage garbage
 }
+
+// pebbleDB returns the database of an engine.
+//
+// A package compiles the generic code of all types that it can reach through fields and method signatures, even unexported ones. Pebble's
+// types would add 850 functions to every package that can reach a Store. So only functions and the writer name them, and Store has no
+// field or method that names the writer.
+func pebbleDB(e *engine) *pebble.DB { return e.db.(*pebble.DB) }
 
 // pebbleOptions configures a small cache and small memtables, because nodes of any size run this, and Bloom filters, so that channels
 // without messages cost no read. onDamage runs inside Pebble's read path and must not block.
@@ -129,7 +136,7 @@ func (e *engine) flush(ctx context.Context) (obsolete []string, err error) {
 	}
 	var flushed <-chan struct{}
 	if obsolete, err = listFiles(e.files, e.files.opt.Dir, walSuffix); err == nil {
-		flushed, err = e.db.AsyncFlush()
+		flushed, err = pebbleDB(e).AsyncFlush()
 	}
 	if e.walTurn.release(); err != nil {
 		return nil, err
@@ -167,7 +174,7 @@ func (e *engine) compactRange(ctx context.Context, first, last []byte) error {
 	}
 	release := sync.OnceFunc(e.walTurn.release)
 	defer release()
-	return e.db.Compact(notifyOnWait{ctx, release}, first, append(slices.Clip(last), 0), false)
+	return pebbleDB(e).Compact(notifyOnWait{ctx, release}, first, append(slices.Clip(last), 0), false)
 }
 
 // notifyOnWait is a context that reports when its user starts to wait.
@@ -183,7 +190,7 @@ func (c notifyOnWait) Done() <-chan struct{} {
 
 // get reads a row.
 func (e *engine) get(key []byte) (value []byte, found bool, err error) {
-	b, closer, err := e.db.Get(key)
+	b, closer, err := pebbleDB(e).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, false, nil
 	}
@@ -196,7 +203,7 @@ func (e *engine) get(key []byte) (value []byte, found bool, err error) {
 
 // each calls visit for every row of one kind.
 func (e *engine) each(kind byte, visit func(key, value []byte) error) error {
-	iter, err := e.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
+	iter, err := pebbleDB(e).NewIter(&pebble.IterOptions{LowerBound: []byte{kind}, UpperBound: []byte{kind + 1}})
 	if err != nil {
 		return err
 	}

@@ -25,20 +25,20 @@ func isSystemError(err error) bool {
 	return (path || errno) && !errors.Is(err, fs.ErrNotExist)
 }
 
-// start opens the database in the directory, or a new one if that is damaged.
-func (s *Store) start() (w *writer, err error) {
+// startWriter opens the database in the directory, or a new one if that is damaged.
+func startWriter(s *Store) (w *writer, err error) {
 	if s.quarantined, err = listQuarantined(s.opt.FS, s.opt.Dir); err != nil {
 		return nil, err
 	}
 	e := s.newEngine()
 	if err = s.verify(e); err == nil {
-		w, err = s.load(e, nil)
+		w, err = loadDatabase(s, e, nil)
 	}
 	if err == nil || errors.Is(err, errFormat) || isSystemError(err) {
 		return w, err
 	}
 	s.reportDamage(e, err)
-	return s.replace(nil)
+	return replaceDatabase(s, nil)
 }
 
 func (s *Store) newEngine() *engine {
@@ -129,9 +129,9 @@ func (f tablesOnly) List(dir string) ([]string, error) {
 	}), err
 }
 
-// load opens the database and makes it the current one. A database that replaces a damaged one starts with the given marks, or else with
+// loadDatabase opens the database and makes it the current one. A database that replaces a damaged one starts with the given marks, or else with
 // those that can be salvaged.
-func (s *Store) load(e *engine, inherited map[string][]byte) (_ *writer, err error) {
+func loadDatabase(s *Store, e *engine, inherited map[string][]byte) (_ *writer, err error) {
 	o := pebbleOptions(&s.opt, e.files, func(err error) { s.reportDamage(e, err) })
 	o.Lock = s.lock
 	if e.db, err = pebble.Open(s.opt.Dir, o); err != nil {
@@ -182,8 +182,8 @@ func (s *Store) load(e *engine, inherited map[string][]byte) (_ *writer, err err
 	return w, nil
 }
 
-// replace quarantines the files of a damaged database, which is closed, and opens an empty one.
-func (s *Store) replace(marks map[string][]byte) (*writer, error) {
+// replaceDatabase quarantines the files of a damaged database, which is closed, and opens an empty one.
+func replaceDatabase(s *Store, marks map[string][]byte) (*writer, error) {
 	dir, err := quarantine(s.opt.FS, s.opt.Dir, s.newestQuarantined())
 	if err != nil {
 		return nil, err
@@ -194,5 +194,5 @@ func (s *Store) replace(marks map[string][]byte) (*writer, error) {
 	s.mu.Unlock()
 	e := s.newEngine()
 	e.files.mayWait.Store(running)
-	return s.load(e, marks)
+	return loadDatabase(s, e, marks)
 }

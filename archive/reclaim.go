@@ -178,7 +178,7 @@ func (e *engine) compact(ctx context.Context, spans []keySpan, removeWALs bool, 
 	if err != nil {
 		return err
 	}
-	levels, err := e.db.SSTables()
+	levels, err := pebbleDB(e).SSTables()
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
 		tables   map[string]bool
 	)
 	err := s.useUntil(ctx, func(ctx context.Context, e *engine) (err error) {
-		if e.db.Metrics().WAL.Size > 0 {
+		if pebbleDB(e).Metrics().WAL.Size > 0 {
 			_, err = e.flush(ctx)
 		}
 		if err == nil {
@@ -31,7 +31,7 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
 	}
 	options := readerOptions(&s.opt)
 	for path := range tables {
-		if err := s.scrubTable(scrubbed, path, options, pace); err != nil {
+		if err := scrubTable(s, scrubbed, path, options, pace); err != nil {
 			return err
 		}
 	}
@@ -39,7 +39,7 @@ func (s *Store) Scrub(ctx context.Context, pace func(bytes int) error) error {
 }
 
 // scrubTable does not hold the database while it reads, because that is slow.
-func (s *Store) scrubTable(scrubbed *engine, path string, options sstable.ReaderOptions, pace func(int) error) error {
+func scrubTable(s *Store, scrubbed *engine, path string, options sstable.ReaderOptions, pace func(int) error) error {
 	file := &pacedFile{pace: pace}
 	var invalid error
 	if file.ReadableFile, invalid = s.opt.FS.Open(path); invalid == nil {
@@ -82,7 +82,7 @@ func (f *pacedFile) ReadAt(b []byte, offset int64) (int, error) {
 
 // liveTables returns the paths of the tables that the database consists of.
 func (e *engine) liveTables() (map[string]bool, error) {
-	levels, err := e.db.SSTables()
+	levels, err := pebbleDB(e).SSTables()
 	paths := map[string]bool{}
 	for _, level := range levels {
 		for i := range level {

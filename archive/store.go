@@ -130,11 +130,11 @@ func Open(opt Options) (*Store, error) {
 	if free, _, err := s.Free(); err == nil {
 		s.ReleaseBallast(free)
 	}
-	w, err := s.start()
+	w, err := startWriter(s)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the message store in %s: %w", opt.Dir, err), s.lock.Close())
 	}
-	go func() { s.ended <- s.run(w) }()
+	go func() { s.ended <- runWriters(s, w) }()
 	return s, nil
 }
 
@@ -166,8 +166,8 @@ type Range struct {
 	Backwards bool   // the newest first
 }
 
-// bounds are the keys of a range.
-func (r Range) bounds(number uint64) *pebble.IterOptions {
+// rangeBounds returns the keys of a range.
+func rangeBounds(r Range, number uint64) *pebble.IterOptions {
 	o := &pebble.IterOptions{LowerBound: numberKey(rowEntry, number), UpperBound: upTo(numberKey(rowEntry, number))}
 	if r.After != (Serial{}) {
 		o.LowerBound = append(entryKey(number, r.After), 0)
@@ -178,14 +178,14 @@ func (r Range) bounds(number uint64) *pebble.IterOptions {
 	return o
 }
 
-// publishes calls read with an iterator over a range of a channel, unless the channel is empty.
-func (s *Store) publishes(c Channel, r Range, read func(*pebble.Iterator) error) error {
+// readPublishes calls read with an iterator over a range of a channel, unless the channel is empty.
+func readPublishes(s *Store, c Channel, r Range, read func(*pebble.Iterator) error) error {
 	return s.use(func(e *engine) error {
 		number, found, err := e.number(c)
 		if err != nil || !found {
 			return err
 		}
-		iter, err := e.db.NewIter(r.bounds(number))
+		iter, err := pebbleDB(e).NewIter(rangeBounds(r, number))
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (s *Store) publishes(c Channel, r Range, read func(*pebble.Iterator) error)
 // Read gives publishes in order until yield says false. The data is valid during the call only. yield must return promptly and must not
 // wait for a write, because an open read delays erasure and repair.
 func (s *Store) Read(c Channel, r Range, yield func(at Serial, data []byte) bool) error {
-	return s.publishes(c, r, func(iter *pebble.Iterator) error {
+	return readPublishes(s, c, r, func(iter *pebble.Iterator) error {
 		begin, next := iter.First, iter.Next
 		if r.Backwards {
 			begin, next = iter.Last, iter.Prev
@@ -219,7 +219,7 @@ func (s *Store) Changes(c Channel, from, to Serial, yield func(of, at Serial, da
 		if err != nil || !found {
 			return err
 		}
-		iter, err := e.db.NewIter(&pebble.IterOptions{
+		iter, err := pebbleDB(e).NewIter(&pebble.IterOptions{
 			LowerBound: changeKey(number, from, Serial{}), UpperBound: append(changeKey(number, to, last), 0),
 		})
 		if err != nil {
@@ -229,7 +229,7 @@ func (s *Store) Changes(c Channel, from, to Serial, yield func(of, at Serial, da
 		if !iter.First() {
 			return nil
 		}
-		entries, err := iter.Clone(pebble.CloneOptions{IterOptions: Range{}.bounds(number)}) // sees the same state
+		entries, err := iter.Clone(pebble.CloneOptions{IterOptions: rangeBounds(Range{}, number)}) // sees the same state
 		if err != nil {
 			return err
 		}
@@ -279,7 +279,7 @@ func (e *engine) channels(from, to uint64, after Channel) (page []ChannelUsage, 
 	if after != (Channel{}) && after.Hash >= from {
 		o.LowerBound = append(channelKey(after), 0)
 	}
-	iter, err := e.db.NewIter(o)
+	iter, err := pebbleDB(e).NewIter(o)
 	if err != nil {
 		return nil, err
 	}
@@ -328,7 +328,7 @@ func (s *Store) OutOfSpace() bool {
 // DiskBytes is what the archive takes on disk, without WAL files that are retained for recycling and without quarantined files.
 func (s *Store) DiskBytes() (n uint64) {
 	_ = s.use(func(e *engine) error { // a database that is being replaced counts as empty
-		m := e.db.Metrics()
+		m := pebbleDB(e).Metrics()
 		n = m.DiskSpaceUsage() - m.WAL.ObsoletePhysicalSize
 		return nil
 	})
@@ -378,5 +378,5 @@ func (s *Store) Stalled() time.Duration {
 
 // Checkpoint makes a copy of the archive in a directory that does not exist yet, of which most are hard links.
 func (s *Store) Checkpoint(dir string) error {
-	return s.use(func(e *engine) error { return e.db.Checkpoint(dir, pebble.WithFlushedWAL()) })
+	return s.use(func(e *engine) error { return pebbleDB(e).Checkpoint(dir, pebble.WithFlushedWAL()) })
 }

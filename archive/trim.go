@@ -36,7 +36,7 @@ func (w *writer) due(r *row, ms int64) {
 // removeOld trims channels that have something too old.
 func (w *writer) removeOld() error {
 	now := w.opt.Now()
-	iter, err := w.db.NewIter(&pebble.IterOptions{LowerBound: []byte{rowDue}, UpperBound: []byte{rowDue + 1}})
+	iter, err := pebbleDB(w.engine).NewIter(&pebble.IterOptions{LowerBound: []byte{rowDue}, UpperBound: []byte{rowDue + 1}})
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (w *writer) trim(r *row) error {
 	if r.keep.Age > 0 {
 		oldest = w.opt.Now() - r.keep.Age.Milliseconds()
 	}
-	iter, err := w.db.NewIter(Range{After: r.gone}.bounds(r.number)) // this batch may have removed some already
+	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{After: r.gone}, r.number)) // this batch may have removed some already
 	if err != nil {
 		return err
 	}
@@ -215,7 +215,7 @@ func (w *writer) newestBefore(r *row, before Serial) (newest Serial, err error) 
 	if !r.stored {
 		return newest, nil
 	}
-	iter, err := w.db.NewIter(Range{After: later(r.gone, newest), Until: before}.bounds(r.number))
+	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{After: later(r.gone, newest), Until: before}, r.number))
 	if err != nil {
 		return newest, err
 	}

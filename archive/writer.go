@@ -150,8 +150,8 @@ const rowsMax = 1 << 15
 // bytesMax is how much goes into one commit, so that the first of many waits no longer than it must.
 const bytesMax = 4 << 20
 
-// run writes until the archive is closed, and replaces the database whenever it is damaged.
-func (s *Store) run(w *writer) error {
+// runWriters writes until the archive is closed, and replaces the database whenever it is damaged.
+func runWriters(s *Store, w *writer) error {
 	for {
 		unwritten, damaged := w.run()
 		if err := w.close(); !damaged {
@@ -161,7 +161,7 @@ func (s *Store) run(w *writer) error {
 		marks := maps.Clone(s.marks)
 		s.mu.Unlock()
 		var err error
-		if w, err = s.replace(marks); err != nil {
+		if w, err = replaceDatabase(s, marks); err != nil {
 			err = fmt.Errorf("replacing the damaged message store in %s: %w", s.opt.Dir, err)
 			s.opt.Fatal(err)
 			return err
@@ -226,7 +226,7 @@ func (w *writer) close() error {
 	if w.watermark.file != nil {
 		w.watermark.close()
 	}
-	return w.db.Close()
+	return pebbleDB(w.engine).Close()
 }
 
 // take is what is to be written next.
@@ -248,7 +248,7 @@ func (w *writer) take() (ops []op, closed bool) {
 
 // commit writes ops and removes what is too old or too much.
 func (w *writer) commit(ops []op, late bool) error {
-	w.batch, w.sums = w.db.NewBatch(), map[string]Usage{}
+	w.batch, w.sums = pebbleDB(w.engine).NewBatch(), map[string]Usage{}
 	clear(w.touched)
 	clear(w.discarded)
 	before := w.committed
@@ -460,7 +460,7 @@ func (w *writer) loadRow(r *row) error {
 		return fmt.Errorf("%w: channel %d has no state", errKey, r.number)
 	}
 	r.state, r.stored, r.summed = st, true, st.Digest
-	iter, err := w.db.NewIter(Range{}.bounds(r.number))
+	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{}, r.number))
 	if err != nil {
 		return err
 	}
