@@ -9,6 +9,8 @@ trap 'for lane in ${lanes[@]+"${lanes[@]}"}; do kill -- "-$lane" 2>/dev/null || 
 
 is_step() { declare -F "step_${1//-/_}" >/dev/null; }
 
+is_planned() { [[ " ${planned[*]} " == *" $1 "* ]]; }
+
 has_ended() { grep -q "^$1 " "$results/steps"; }
 
 # low_disk prints a message if nodes in the temporary directory would report low disk space: below a seventh of the disk, or of 100 GB.

@@ -87,7 +87,7 @@ func (f *flags) run(ctx context.Context) (bool, error) {
 	}
 	defer os.RemoveAll(dir)
 	binary := filepath.Join(dir, "sim.test")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-o", binary, "innkeeper/cmd/internal/testkit/sim")
+	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-o", binary, "innkeeper/cmd/internal/testkit/sim")
 	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		return false, fmt.Errorf("building the simulation: %w", err)
