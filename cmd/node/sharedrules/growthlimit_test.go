@@ -1,5 +1,3 @@
-//go:build integration
-
 package sharedrules
 
 import (
@@ -15,6 +13,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/customer"
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/cmd/node/config"
 )
 
@@ -64,6 +63,7 @@ const (
 
 // TestOtherCustomersCostNothing runs every route and client command for one customer, beside 50 and beside 1,000 others.
 func TestOtherCustomersCostNothing(t *testing.T) {
+	process.SkipSlow(t, "creates 1,000 customers")
 	needsExactAllocations(t)
 	few, many := 50, *growthCustomers
 	if testing.Short() {
