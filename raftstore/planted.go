@@ -1,5 +1,3 @@
-//go:build planted
-
 package raftstore
 
 import (
@@ -8,11 +6,12 @@ import (
 	"innkeeper/raftstore/internal/fsm"
 )
 
-// With the build tag planted this version has a command that no release knows, for tests of upgrades (scripts/chaos upgrade).
-func init() { fsm.SetPlantedLevel(int(LevelNewest)) }
-
-// PutPlanted is Put by the planted command.
-func (t *Tables) PutPlanted(ctx context.Context, p Put) error {
-	_, err := t.write(ctx, &fsm.TableChange{Put: p, Planted: true})
-	return err
+// PlantCommand gives this version a command that no release knows, and returns a function that does a Put with it. Only the upgrade
+// tests call it, before they open a store.
+func PlantCommand() func(context.Context, *Tables, Put) error {
+	fsm.SetPlantedLevel(int(LevelNewest))
+	return func(ctx context.Context, t *Tables, p Put) error {
+		_, err := t.write(ctx, &fsm.TableChange{Put: p, Planted: true})
+		return err
+	}
 }

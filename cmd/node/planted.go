@@ -16,6 +16,8 @@ import (
 // kindPlanted is a kind of frame that no release knows, as the planted command of the log.
 const kindPlanted = 239
 
+var putPlanted = raftstore.PlantCommand()
+
 // plantedEvery is the pause between two uses of what is planted.
 const plantedEvery = 100 * time.Millisecond
 
@@ -66,7 +68,7 @@ func (f *plantedFeature) note(ctx context.Context) {
 	row := raftstore.Put{Table: "planted", Key: f.env.NodeID, Value: []byte(time.Now().Format(time.RFC3339Nano))}
 	way, err := "new", error(nil)
 	if f.view.Store.Levels().Check(protocol.AtLevel("the planted feature", protocol.LevelNewest)).Usable() {
-		err = f.view.Store.Tables().PutPlanted(ctx, row)
+		err = putPlanted(ctx, f.view.Store.Tables(), row)
 	} else {
 		way = "old"
 		_, err = f.view.Store.Tables().Put(ctx, row)

@@ -75,8 +75,8 @@ func buildRelease(ctx context.Context, dir, commit, into string) (bin string, er
 		// From elsewhere than the root git would archive that directory alone.
 		{strings.TrimSpace(root), []string{"git", "archive", "--format=tar", "--prefix=src/", "--output=" + filepath.Join(into, "src.tar"), commit}},
 		{into, []string{"tar", "-xf", "src.tar"}},
-		// Without paths and version stamps, the build cache serves every later run.
-		{filepath.Join(into, "src"), []string{"go", "build", "-trimpath", "-buildvcs=false", "-o", bin, "./cmd/innkeeper"}},
+		// Without paths and version stamps, the build cache serves every later run. Without inlining, the first one ends sooner.
+		{filepath.Join(into, "src"), []string{"go", "build", "-trimpath", "-buildvcs=false", "-gcflags=work=-dwarf=false -l", "-o", bin, "./cmd/innkeeper"}},
 	} {
 		if _, err := output(ctx, step.dir, step.line...); err != nil {
 			return "", fmt.Errorf("building commit %s: %w", commit, err)

@@ -123,7 +123,7 @@ func TestFirstCluster(t *testing.T) {
 		source := t.TempDir()
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
-		hosts := install(t, build(t, source, "-gcflags=innkeeper/...=-N -l -dwarf=false")) // it runs briefly, and compiles sooner without optimizations
+		hosts := install(t, build(t, source, "-gcflags=work=-dwarf=false -l")) // as scripts/chaos builds it, so both share the build cache
 		configure(hosts)
 		restart(hosts...)
 		expectOneCluster(t, hosts)
