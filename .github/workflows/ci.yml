@@ -29,7 +29,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.parts.outputs.list) }} # together, they are .ci/run
+        part: ${{ fromJSON(needs.parts.outputs.list) }} # together, they are .ci/run and "scripts/test race"
     steps:
     - uses: actions/checkout@v4
       with:
