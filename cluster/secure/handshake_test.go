@@ -83,3 +83,23 @@ func TestInterruptedHandshakeIsNotLoggedAsADifferentSecret(t *testing.T) {
 		t.Errorf("logged %q", after)
 	}
 }
+
+// The name of a key is visible on the network. This peer offers it, and does not verify the node, so the node sees its certificate.
+func TestRightKeyNameWithAWrongKeyIsRefusedAndLogged(t *testing.T) {
+	node := newSide(t, secretA)
+	cfg := base()
+	cfg.InsecureSkipVerify = true
+	cfg.NextProtos = []string{node.inUse.Load().keys[0].name}
+	cfg.Certificates = []tls.Certificate{newSide(t, secretB).inUse.Load().keys[0].cert}
+	c, err := dialTCP(t.Context(), node.serve(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if ask(tls.Client(c, cfg)) == nil {
+		t.Error("the node accepted a peer without the secret")
+	}
+	if logged := node.logged(); !strings.Contains(logged, "it has a different cluster secret") {
+		t.Errorf("logged %q", logged)
+	}
+}
