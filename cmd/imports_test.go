@@ -259,7 +259,7 @@ func TestLibrariesLeaveTheProcessToCmd(t *testing.T) {
 			continue
 		}
 		for _, file := range p.GoFiles {
-			found, err := forbidden(filepath.Join(p.Dir, file), nil)
+			found, err := forbidden(calls, filepath.Join(p.Dir, file), nil)
 			if err != nil {
 				t.Error(err)
 			}
@@ -270,8 +270,26 @@ func TestLibrariesLeaveTheProcessToCmd(t *testing.T) {
 	}
 }
 
-// forbidden lists the calls in a file that only cmd may make. src is the text, nil to read the file.
-func forbidden(file string, src any) (found []string, err error) {
+// The upgrade tests give the log a command that no release knows. Only a file with their build tag may ask for it.
+func TestReleasesPlantNoCommand(t *testing.T) {
+	hooks := map[string]string{"raftstore.PlantCommand": "released versions cannot apply that command"}
+	if found, err := forbidden(hooks, "node/planted.go", nil); err != nil || len(found) != 1 {
+		t.Fatalf("found %q, %v; want the call in the tagged file", found, err)
+	}
+	for _, p := range packages(t) {
+		if !slices.Contains(p.Imports, module+"raftstore") {
+			continue
+		}
+		for _, file := range p.GoFiles {
+			if found, err := forbidden(hooks, filepath.Join(p.Dir, file), nil); err != nil || len(found) > 0 {
+				t.Errorf("%s: %q, %v", file, found, err)
+			}
+		}
+	}
+}
+
+// forbidden lists a file's uses of the given calls. src is the text, nil to read the file.
+func forbidden(calls map[string]string, file string, src any) (found []string, err error) {
 	fset := token.NewFileSet()
 	tree, err := parser.ParseFile(fset, file, src, parser.SkipObjectResolution)
 	if err != nil {
@@ -303,7 +321,7 @@ func forbidden(file string, src any) (found []string, err error) {
 
 // TestTheScanSees keeps the scan honest: a test that finds nothing anywhere proves nothing.
 func TestTheScanSees(t *testing.T) {
-	found, err := forbidden("x.go", `package x
+	found, err := forbidden(calls, "x.go", `package x
 import ("net"; system "os"; "log/slog")
 type thing struct{}
 func (thing) Listen() {}
