@@ -95,7 +95,7 @@ func selectTests(paths []string, imports map[string][]string) selection {
 		}
 	}
 	if slices.Contains(s.steps, everything) {
-		return selection{steps: []string{everything}}
+		s.steps = []string{everything}
 	}
 	isChanged := func(pkg string) bool { return changed[strings.TrimPrefix(pkg, module)] }
 	for _, pkg := range slices.Sorted(maps.Keys(imports)) {

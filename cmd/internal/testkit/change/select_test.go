@@ -24,6 +24,7 @@ func TestSelectTests(t *testing.T) {
 		{"transport/pusher/session.go packaging/helm/innkeeper/values.yaml", always + " " + node + " sdk helm", "innkeeper/cmd/node innkeeper/transport/pusher"},
 		{"docs/faq.md go.mod", everything, ""},
 		{"scripts/test", everything, ""},
+		{"go.mod raftstore/store.go", everything, "innkeeper/cmd/node innkeeper/raftstore"},
 	} {
 		got := selectTests(strings.Fields(c.paths), imports)
 		if strings.Join(got.steps, " ") != c.steps || strings.Join(got.raced, " ") != c.raced {
