@@ -118,7 +118,8 @@ func selection(ctx context.Context, dir string) (string, error) {
 
 // stress builds the tests of one package as program, and repeats those that are selected.
 func stress(ctx context.Context, program, dir, selected string) error {
-	if _, err := output(ctx, "go", "test", "-c", "-vet=off", fmt.Sprint("-race=", *race), "-tags", *tags, "-o", program, dir); err != nil {
+	// The detector needs cgo, with which Pebble would otherwise use a C library for compression instead of the Go package of releases.
+	if _, err := output(ctx, "go", "test", "-c", "-vet=off", fmt.Sprint("-race=", *race), "-tags", "pebblegozstd,"+*tags, "-o", program, dir); err != nil {
 		return err
 	}
 	defer compete(*load)()
