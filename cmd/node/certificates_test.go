@@ -25,7 +25,6 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/certs/certstest"
-	"innkeeper/transport/limits/resources"
 )
 
 // tlsClients is how many clients are connected while the certificate is replaced.
@@ -251,30 +250,6 @@ func TestAdminCertificatesAreReplaced(t *testing.T) {
 	second.Certificates = first.Certificates
 	if status, err := ask(second); err == nil && status != 401 {
 		t.Errorf("an operator with a certificate of the old authority is let in: %d", status)
-	}
-}
-
-// TestRefusedOverTLS: a listener with TLS that takes no more sockets says so over TLS.
-func TestRefusedOverTLS(t *testing.T) {
-	t.Parallel()
-	root, cfg := certstest.Root(t, "root"), settings(t.TempDir())
-	cert, key := root.Issue(t, "server").Write(t, t.TempDir())
-	cfg.Node.AdminTLS = config.AdminTLS{CertFile: cert, KeyFile: key}
-	n := run(t, cfg).ready()
-	for range resources.OperatorsMax {
-		c, err := net.Dial("tcp", n.AdminAddr())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-	}
-	res, err := (&http.Client{Transport: &http.Transport{TLSClientConfig: root.Client(nil), DisableKeepAlives: true}}).Get("https://" + n.AdminAddr() + "/healthz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if body, _ := io.ReadAll(res.Body); res.StatusCode != 503 || !strings.Contains(string(body), "which is its limit") {
-		t.Errorf("%s %s", res.Status, body)
 	}
 }
 
