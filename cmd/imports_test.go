@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -27,11 +28,16 @@ type pkg struct {
 	Imports, TestImports, XTestImports []string
 }
 
-func packages(t *testing.T) []pkg {
-	t.Helper()
+// listPackages runs go list once for all tests.
+var listPackages = sync.OnceValues(func() ([]byte, error) {
 	cmd := exec.Command("go", "list", "-e", "-json=Dir,ImportPath,GoFiles,Imports,TestImports,XTestImports", "./...")
 	cmd.Dir = ".."
-	out, err := cmd.Output()
+	return cmd.Output()
+})
+
+func packages(t *testing.T) []pkg {
+	t.Helper()
+	out, err := listPackages()
 	if err != nil {
 		if e, ok := errors.AsType[*exec.ExitError](err); ok {
 			t.Fatalf("go list: %v\n%s", err, e.Stderr)

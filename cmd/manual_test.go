@@ -143,6 +143,9 @@ func TestNamedPagesExist(t *testing.T) {
 	files := texts(t)
 	delete(files, "cmd/manual_test.go")
 	for name, text := range files {
+		if !strings.Contains(text, "docs/") { // much faster than the regular expression
+			continue
+		}
 		for _, m := range inDocs.FindAllStringSubmatch(text, -1) {
 			if !exists(m[2]) {
 				t.Errorf("%s names %s, which does not exist", name, m[2])
