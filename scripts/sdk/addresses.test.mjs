@@ -13,9 +13,7 @@ before(async () => {
 });
 after(async () => assert.equal(await node?.stop(), 0, 'innkeeper stops cleanly on SIGTERM'));
 
-// realtime connects a client that looks for the internet nowhere but here.
-const realtime = (options) =>
-  node.realtime(0, { disableConnectivityCheck: true, wsConnectivityCheckUrl: `ws://127.0.0.1:${node.port(0)}/`, disconnectedRetryTimeout: 500, ...options });
+const realtime = (options) => node.realtime(0, { disconnectedRetryTimeout: 500, ...options });
 
 test('clients that come too fast are disconnected for a moment, and all of them connect', async () => {
   const states = [];

@@ -7,6 +7,7 @@
 // where steady is who has been there all the time since the last line "settle".
 import { createInterface } from 'node:readline';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 import { roundabout } from './roundabout.mjs';
 
 const plan = JSON.parse(process.argv[2]);
@@ -17,7 +18,7 @@ const within = (ms, promise) => Promise.race([promise, new Promise((_, no) => se
 async function client(i) {
   const way = await roundabout(plan.ports, i);
   const c = new Ably.Realtime({
-    key: plan.key, clientId: `sdk${i}`, endpoint: '127.0.0.1', port: way.port, tls: false, logHandler: () => {}, useBinaryProtocol: i % 2 === 1,
+    key: plan.key, clientId: `sdk${i}`, ...ablyAddress(way.port), logHandler: () => {}, useBinaryProtocol: i % 2 === 1,
     disconnectedRetryTimeout: 200,
   });
   const means = {}; // data by channel; undefined: not present

@@ -5,6 +5,7 @@ import { createServer } from 'node:http';
 import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
+import { ablyAddress } from './ably-address.mjs';
 import { launchChromium } from './chromium.mjs';
 import { start, key } from './server.mjs';
 
@@ -31,10 +32,10 @@ for (const useBinaryProtocol of [false, true]) {
     const page = await browser.context.newPage();
     await page.goto(origin);
     const seen = await page.evaluate(
-      async ({ key, ports, useBinaryProtocol }) => {
-        const options = (port) => ({ key, endpoint: '127.0.0.1', port, tls: false, useBinaryProtocol, transports: ['web_socket'] });
-        const a = new Ably.Realtime(options(ports[0]));
-        const b = new Ably.Realtime(options(ports[1]));
+      async ({ key, nodes, useBinaryProtocol }) => {
+        const options = (address) => ({ key, ...address, useBinaryProtocol, transports: ['web_socket'] });
+        const a = new Ably.Realtime(options(nodes[0]));
+        const b = new Ably.Realtime(options(nodes[1]));
         const name = 'page:' + useBinaryProtocol;
         const heard = [];
         let done;
@@ -45,13 +46,13 @@ for (const useBinaryProtocol of [false, true]) {
         });
         await b.channels.get(name).publish('hello', { from: 'b' });
         await arrived;
-        const details = await new Ably.Rest(options(ports[1])).channels.get(name).status();
+        const details = await new Ably.Rest(options(nodes[1])).channels.get(name).status();
         await a.connection.ping();
         a.close();
         b.close();
         return { heard, details };
       },
-      { key, ports: [cluster.port(0), cluster.port(1)], useBinaryProtocol },
+      { key, nodes: [0, 1].map((i) => ablyAddress(cluster.port(i))), useBinaryProtocol },
     );
     await page.close();
     assert.deepEqual(seen.heard.at(-1), ['hello', { from: 'b' }]);

@@ -9,6 +9,7 @@ import { Centrifuge } from 'centrifuge';
 import { Centrifuge as ProtobufCentrifuge } from 'centrifuge/build/protobuf';
 import { EventSource } from 'eventsource';
 import WebSocket from 'ws';
+import { ablyAddress } from './ably-address.mjs';
 import { secret, startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
 import { session } from './centrifuge-session.mjs';
 import { launchChromium } from './chromium.mjs';
@@ -150,7 +151,7 @@ test('centrifuge and ably-js share a channel', options, async (t) => {
   const [publication, joined] = ['publication', 'join'].map((name) => events(sub, name));
   sub.subscribe();
   await joined();
-  const ably = new Ably.Realtime({ key, clientId: 'bob', endpoint: '127.0.0.1', port: cluster.port(1), tls: false, logLevel: 0, echoMessages: false });
+  const ably = new Ably.Realtime({ key, clientId: 'bob', ...ablyAddress(cluster.port(1)), logLevel: 0, echoMessages: false });
   t.after(() => ably.close());
   const channel = ably.channels.get('room:shared');
   const messages = queue('messages');

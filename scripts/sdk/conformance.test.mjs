@@ -62,6 +62,7 @@ for (const nodes of [1, 3]) {
         const here = import.meta.dirname;
         const files = {
           '/ably.js': await readFile(join(dirname(createRequire(import.meta.url).resolve('ably')), '..', 'build', 'ably.min.js')),
+          '/ably-address.mjs': await readFile(join(here, 'ably-address.mjs')),
           '/vcdiff.js': await readFile(join(dirname(createRequire(import.meta.url).resolve('@ably/vcdiff-decoder')), '..', '..', 'dist', 'vcdiff-decoder.min.js')),
         };
         for (const name of await readdir(join(here, 'conformance'))) files['/' + name] = await readFile(join(here, 'conformance', name));

@@ -13,6 +13,7 @@ import { Centrifuge } from 'centrifuge';
 import Backend from 'pusher';
 import Pusher from 'pusher-js';
 import WebSocket from 'ws';
+import { ablyAddress } from './ably-address.mjs';
 import { secret, startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
 import { launchChromium } from './chromium.mjs';
 import { binary, key, queue } from './server.mjs';
@@ -47,7 +48,7 @@ function centrifugoClient(node, claims) {
 }
 
 function ablyClient(node, options) {
-  const client = new Ably.Realtime({ key, endpoint: '127.0.0.1', port: cluster.port(node), tls: false, logLevel: 0, ...options });
+  const client = new Ably.Realtime({ key, ...ablyAddress(cluster.port(node)), logLevel: 0, ...options });
   cleanups.push(() => client.close());
   return client;
 }

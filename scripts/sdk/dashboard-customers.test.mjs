@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 import { launchChromium } from './chromium.mjs';
 
 const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
@@ -37,7 +38,7 @@ async function signUp(app, port) {
   await control('POST', `apps/${app}/rules`, { id: 'state', source: 'channel.state', target: { url: `http://127.0.0.1:${backend.address().port}/` } });
   if (!failing.includes(app)) return;
   const { key } = await control('POST', `apps/${app}/keys`, {});
-  const client = new Ably.Realtime({ key, endpoint: '127.0.0.1', port, tls: false, logLevel: 0 });
+  const client = new Ably.Realtime({ key, ...ablyAddress(port), logLevel: 0 });
   clients.push(client);
   await client.channels.get('orders').attach();
 }

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Ably from 'ably';
 import { chromium } from 'playwright-core';
+import { ablyAddress } from './ably-address.mjs';
 import { headlessPath as executablePath } from './chromium.mjs';
 
 const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
@@ -66,7 +67,7 @@ async function startNode(i, all, gossip, url) {
 }
 
 function realtime(i, options = {}) {
-  const c = new Ably.Realtime({ key, endpoint: '127.0.0.1', port: nodes[i].client, tls: false, logLevel: 0, ...options });
+  const c = new Ably.Realtime({ key, ...ablyAddress(nodes[i].client), logLevel: 0, ...options });
   clients.push(c);
   return c;
 }

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 import { within, key, freeBase } from './server.mjs';
 
 const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
@@ -56,7 +57,7 @@ export async function proxy(port) {
 
 export function realtime(port, options = {}) {
   return new Ably.Realtime({
-    key, endpoint: '127.0.0.1', port, tls: false, logLevel: 0, disconnectedRetryTimeout: 200, ...options,
+    key, ...ablyAddress(port), logLevel: 0, disconnectedRetryTimeout: 200, ...options,
   });
 }
 

@@ -4,6 +4,7 @@
 // A line "calm" on its standard input tells it to change nothing any more: the clients with an even number keep what they
 // hold, the others leave. It ends with its input.
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 
 const plan = JSON.parse(process.argv[2]);
 
@@ -24,7 +25,7 @@ const say = (client, node, channel, what, at = Date.now()) => process.stdout.wri
 async function life(id, channels, stays) {
   const node = plan.nodes[random(plan.nodes.length)];
   const client = new Ably.Realtime({
-    key: plan.key, endpoint: node.host, port: node.port, tls: false, logLevel: 0,
+    key: plan.key, ...ablyAddress(node.port, node.host), logLevel: 0,
     disconnectedRetryTimeout: 500, fallbackHosts: [], transports: ['web_socket'],
   });
   const open = new Set(); // channels asked for and not left, as this client believes

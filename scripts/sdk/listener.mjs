@@ -5,6 +5,7 @@
 // once nothing more arrives, and end.
 import { createInterface } from 'node:readline';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 import { roundabout } from './roundabout.mjs';
 
 const plan = JSON.parse(process.argv[2]);
@@ -14,7 +15,7 @@ let lastHeard = Date.now();
 async function client(i) {
   const way = await roundabout(plan.ports, i);
   const c = new Ably.Realtime({
-    key: plan.key, endpoint: '127.0.0.1', port: way.port, tls: false, logHandler: () => {}, useBinaryProtocol: i % 2 === 1,
+    key: plan.key, ...ablyAddress(way.port), logHandler: () => {}, useBinaryProtocol: i % 2 === 1,
     disconnectedRetryTimeout: 200, echoMessages: true,
   });
   const heard = {};

@@ -9,6 +9,7 @@ import { Centrifuge } from 'centrifuge';
 import PusherServer from 'pusher';
 import Pusher from 'pusher-js';
 import WebSocket from 'ws';
+import { ablyAddress } from './ably-address.mjs';
 import { Model, wake } from './agent.mjs';
 import { startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
 import { key, within } from './server.mjs';
@@ -52,7 +53,7 @@ async function eventsOf(name) {
 }
 
 function ably(node, options) {
-  const client = new Ably.Realtime({ endpoint: '127.0.0.1', port: cluster.port(node), tls: false, logLevel: 0, ...options });
+  const client = new Ably.Realtime({ ...ablyAddress(cluster.port(node)), logLevel: 0, ...options });
   closing(() => client.close());
   return client;
 }

@@ -9,6 +9,7 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Ably from 'ably';
+import { localChecks } from './ably-address.mjs';
 import { connected, name, realtime, serve } from './faults.mjs';
 import { freeBase, key, queue, within } from './server.mjs';
 
@@ -106,7 +107,7 @@ async function launch(kind, id, changes = []) {
   const clients = [];
   const it = {
     port, lines,
-    options: { key, endpoint: '127.0.0.1', tlsPort: port, tls: true, logLevel: 0 },
+    options: { key, endpoint: '127.0.0.1', tlsPort: port, tls: true, logLevel: 0, ...localChecks(`wss://127.0.0.1:${port}/`) },
     realtime(options) {
       const client = new Ably.Realtime({ ...it.options, ...options });
       clients.push(client);

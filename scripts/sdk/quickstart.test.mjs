@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { once } from 'node:events';
 import { build } from 'esbuild';
 import ts from 'typescript';
+import { ablyAddress } from './ably-address.mjs';
 import { launchChromium } from './chromium.mjs';
 import { start, queue, key } from './server.mjs';
 
@@ -119,7 +120,7 @@ test('ably/react: state, messages and members of two pages', async () => {
   for (const clientId of ['alice', 'bob']) {
     const { tab } = await page(code, 'jsx');
     await tab.waitForFunction(() => window.show);
-    await tab.evaluate((options) => window.show(options), { key, clientId, endpoint: '127.0.0.1', port: cluster.port(0), tls: false });
+    await tab.evaluate((options) => window.show(options), { key, clientId, ...ablyAddress(cluster.port(0)) });
     tabs.push(tab);
   }
   for (const tab of tabs) {

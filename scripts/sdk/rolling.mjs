@@ -20,6 +20,7 @@ import PusherBackend from 'pusher';
 import Pusher from 'pusher-js';
 import { Webhook } from 'standardwebhooks';
 import WebSocket from 'ws';
+import { ablyAddress } from './ably-address.mjs';
 import { eventually } from './faults.mjs';
 import { binary, freeBase } from './server.mjs';
 
@@ -157,7 +158,7 @@ const protocols = {
       const [kid, secret] = secrets.ably.split(':');
       done(null, jwt(secret, { 'x-ably-clientId': id }, { kid }));
     });
-    const client = new Ably.Realtime({ endpoint: '127.0.0.1', port, tls: false, logLevel: 0, authCallback, realtimeRequestTimeout: 60_000 });
+    const client = new Ably.Realtime({ ...ablyAddress(port), logLevel: 0, authCallback, realtimeRequestTimeout: 60_000 });
     const channel = client.channels.get(`room:${id}`);
     channel.presence.enter().catch((err) => problems.push(`${id} could not enter: ${err.message}`));
     return { id, channels: 1, back: () => client.connection.state === 'connected' && channel.state === 'attached', renew: () => client.auth.authorize() };

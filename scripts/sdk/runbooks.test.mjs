@@ -11,6 +11,7 @@ import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 import { binary, freeBase, key, within } from './server.mjs';
 
 const run = promisify(execFile);
@@ -88,7 +89,7 @@ class Machine {
   occupied = async () => (await this.get('/occupied?consistency=leader')).channels.map((c) => c.channel).sort();
   // client is an SDK client of this node.
   client() {
-    const c = new Ably.Realtime({ key, endpoint: '127.0.0.1', port: this.base, tls: false, logLevel: 0, disconnectedRetryTimeout: 200 });
+    const c = new Ably.Realtime({ key, ...ablyAddress(this.base), logLevel: 0, disconnectedRetryTimeout: 200 });
     this.site.clients.push(c);
     return c;
   }

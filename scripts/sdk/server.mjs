@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { once } from 'node:events';
 import Ably from 'ably';
+import { ablyAddress } from './ably-address.mjs';
 
 export const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
 
@@ -116,9 +117,9 @@ async function run(nodes, base, args) {
     url: (i) => `http://127.0.0.1:${base + i}`,
     output: () => output,
     signal: (name) => child.kill(name),
-    // realtime and rest are unmodified SDK clients; only host and port are ours.
+    // realtime and rest are unmodified SDK clients; only the addresses are ours.
     realtime(i, options = {}) {
-      const client = new Ably.Realtime({ key, endpoint: '127.0.0.1', port: base + i, tls: false, logLevel: 0, ...options });
+      const client = new Ably.Realtime({ key, ...ablyAddress(base + i), logLevel: 0, ...options });
       clients.push(client);
       return client;
     },

@@ -12,6 +12,7 @@ import { dirname, join } from 'node:path';
 import { connect } from 'node:tls';
 import { promisify } from 'node:util';
 import WebSocket from 'ws';
+import { localChecks } from './ably-address.mjs';
 import { launchChromium } from './chromium.mjs';
 import { key, serve, within } from './server.mjs';
 
@@ -41,7 +42,7 @@ after(async () => {
 
 // options name the node, and no host on the internet to ask when it is slow.
 const options = () => ({
-  key, endpoint: 'localhost', tlsPort: node.port(0), disableConnectivityCheck: true, wsConnectivityCheckUrl: `wss://localhost:${node.port(0)}/`,
+  key, endpoint: 'localhost', tlsPort: node.port(0), ...localChecks(`wss://localhost:${node.port(0)}/`),
 });
 
 // exchange runs in Node and in the page: a message over wss, and a question over https.

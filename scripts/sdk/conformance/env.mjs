@@ -1,4 +1,5 @@
 // What a conformance check is given. Runs in Node and in browsers: nothing here knows where it is.
+import { ablyAddress } from '../ably-address.mjs';
 
 // setup is the app that checks use, as POST /apps takes it. Keys are named by their places.
 export const KEY = { all: 0, plain: 1, subscribe: 2, publish: 3, revocable: 4 };
@@ -121,9 +122,7 @@ export class Env {
     const credentials = ['key', 'token', 'tokenDetails', 'authCallback', 'authUrl'].some((k) => k in options) ? {} : { key: this.key() };
     return {
       ...credentials,
-      endpoint: '127.0.0.1',
-      port: this.ports[node % this.ports.length],
-      tls: false,
+      ...ablyAddress(this.ports[node % this.ports.length]),
       useBinaryProtocol: this.format === 'msgpack',
       transports: ['web_socket'],
       disconnectedRetryTimeout: 300,

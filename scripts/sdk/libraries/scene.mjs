@@ -75,8 +75,7 @@ export class Scene {
 
   /** Returns an ably-js client that contacts nothing but the cluster. */
   client(options = {}) {
-    const url = this.url(this.home);
-    const client = realtime(this.cluster.port(this.home), { connectivityCheckUrl: `${url}/time`, wsConnectivityCheckUrl: url.replace('http', 'ws'), ...options });
+    const client = realtime(this.cluster.port(this.home), options);
     this.defer(() => client.close());
     return client;
   }
