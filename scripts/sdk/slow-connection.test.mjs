@@ -14,7 +14,6 @@ async function connectSlowly(t, options) {
   const gate = createServer().listen(0, '127.0.0.1');
   t.after(() => gate.close());
   await once(gate, 'listening');
-  const accepted = once(gate, 'connection');
   let logHandler;
   const checked = new Promise((resolve) => {
     let checks = 0;
@@ -23,10 +22,14 @@ async function connectSlowly(t, options) {
   const client = node.realtime(0, { port: gate.address().port, webSocketSlowTimeout: 1, logLevel: 3, logHandler, ...options });
   t.after(() => client.close());
   const outcome = new Promise((resolve) => client.connection.on(['connected', 'disconnected'], (change) => resolve(change.current)));
-  accepted.then(async ([socket]) => {
+  // Only the first connection is forwarded, so a fallback to long polling cannot succeed.
+  gate.once('connection', async (socket) => {
+    gate.close();
     socket.on('error', () => {});
     await checked;
-    const upstream = connect(node.port(0), '127.0.0.1').on('error', () => {});
+    const upstream = connect(node.port(0), '127.0.0.1');
+    upstream.on('error', () => {});
+    upstream.on('close', () => socket.destroy());
     socket.pipe(upstream).pipe(socket);
   });
   return within(30_000, 'the end of the first attempt', outcome);
