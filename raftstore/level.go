@@ -31,8 +31,10 @@ const (
 	Level4 Level = protocol.Level4
 	// Level5 is the level of the fifth release, commit afab5115.
 	Level5 Level = protocol.Level5
-	// Level6 is everything added since the fifth release.
+	// Level6 is the level of the sixth release, commit bdec04a7.
 	Level6 Level = protocol.Level6
+	// Level7 is everything added since the sixth release.
+	Level7 Level = protocol.Level7
 	// LevelNewest is what this version understands.
 	LevelNewest Level = protocol.LevelNewest
 )

@@ -10,6 +10,7 @@ const (
 	Level4        = protocol.Level4
 	Level5        = protocol.Level5
 	Level6        = protocol.Level6
+	Level7        = protocol.Level7
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its

@@ -17,8 +17,10 @@ const (
 	Level4 = 4
 	// Level5 is the fifth release, commit afab5115.
 	Level5 = 5
-	// Level6 is everything added since the fifth release.
+	// Level6 is the sixth release, commit bdec04a7.
 	Level6 = 6
+	// Level7 is everything added since the sixth release.
+	Level7 = 7
 	// LevelNewest is the level of this version. It changes with each release, so a feature names a numbered level.
-	LevelNewest = Level6
+	LevelNewest = Level7
 )

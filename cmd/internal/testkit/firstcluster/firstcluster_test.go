@@ -15,7 +15,7 @@ import (
 )
 
 // previousRelease is the commit of version 0.5.
-const previousRelease = "afab5115"
+const previousRelease = "bdec04a7"
 
 func run(t *testing.T, dir string, line ...string) {
 	t.Helper()
