@@ -3,6 +3,7 @@ package raftstore
 import (
 	"errors"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -10,42 +11,67 @@ import (
 	"innkeeper/raftstore/internal/raftnet"
 )
 
-var errAbdicated = errors.New("this node gave up leadership because of its disk")
+var errAbdicated = errors.New("this node gave up leadership")
+
+// abdication is a reason why a node must not lead.
+type abdication uint32
+
+const (
+	badDisk abdication = 1 << iota
+	stalledLeader
+)
+
+// abdications is a set that is safe for concurrent use.
+type abdications struct{ bits atomic.Uint32 }
+
+// Load reports whether there is any reason.
+func (a *abdications) Load() bool { return a.bits.Load() != 0 }
+
+func (a *abdications) has(reason abdication) bool { return a.bits.Load()&uint32(reason) != 0 }
 
 // Abdicate gives up leadership without using the disk, and keeps this node from being elected until Reinstate. An orderly transfer
 // is impossible while Raft's main loop waits for a write, and heartbeats come from other goroutines, so the followers would never
 // elect another leader. Abdicate stops all outgoing Raft requests and tells the most up-to-date of the successors to start an
 // election. The node still follows the log and votes, as far as its disk allows, and a hung write no longer stops it.
 func (s *Store) Abdicate(successors []string) {
-	if s.gate.closed.Swap(true) || s.raft.State() != raft.Leader {
-		return
+	successor := s.abdicate(badDisk, successors)
+	if successor != "" {
+		s.log.Warn("giving up leadership because the disk is not responding", "successor", successor)
+	}
+}
+
+// abdicate returns the node that it has asked to start an election, if any.
+func (s *Store) abdicate(reason abdication, successors []string) (successor string) {
+	before := s.gate.closed.bits.Or(uint32(reason))
+	if before != 0 || s.raft.State() != raft.Leader {
+		return ""
 	}
 	s.gate.closing.fire()
 	nudge(s.leaderMoved)
 	var best ServerInfo
-	for _, server := range s.membership.Servers() {
-		for _, id := range successors {
-			if server.ID == id && server.Voter && (best.ID == "" || s.calls.Confirmed(id) > s.calls.Confirmed(best.ID)) {
-				best = server
-			}
+	term := s.Term()
+	for _, voter := range (followers{s}).voters() {
+		if slices.Contains(successors, voter.ID) && (best.ID == "" || s.calls.Confirmed(voter.ID, term) > s.calls.Confirmed(best.ID, term)) {
+			best = voter
 		}
 	}
 	if best.ID == "" {
-		return // the followers elect a leader when they miss the heartbeats, as they do if the request below fails
+		return "" // the followers elect a leader when they miss the heartbeats, as they do if the request below fails
 	}
-	s.log.Warn("giving up leadership because the disk is not responding", "successor", best.ID)
-	self := []byte(s.config.NodeID)
-	request := &raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: self, Addr: self}}
 	s.spawnLoop(func() {
-		if err := s.calls.TimeoutNow(raft.ServerID(best.ID), raft.ServerAddress(best.Addr), request, &raft.TimeoutNowResponse{}); err != nil {
+		if err := (followers{s}).startElection(best); err != nil {
 			s.log.Info("the successor could not be told to start an election", "successor", best.ID, "error", err)
 		}
 	})
+	return best.ID
 }
 
 // Reinstate undoes Abdicate.
-func (s *Store) Reinstate() {
-	if s.gate.closed.Swap(false) {
+func (s *Store) Reinstate() { s.reinstate(badDisk) }
+
+func (s *Store) reinstate(reason abdication) {
+	before := s.gate.closed.bits.And(^uint32(reason))
+	if before == uint32(reason) {
 		nudge(s.leaderMoved)
 	}
 }
@@ -53,7 +79,7 @@ func (s *Store) Reinstate() {
 // leadershipGate is a transport that, while closed, fails the requests which only leaders and candidates send.
 type leadershipGate struct {
 	raftnet.Transport
-	closed  atomic.Bool
+	closed  abdications
 	closing signal      // fired when a leader abdicates
 	leads   func() bool // Raft's state is Leader
 }

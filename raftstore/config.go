@@ -70,7 +70,7 @@ type Config struct {
 	VoterWait time.Duration
 
 	// A snapshot is taken when this many entries came since the last one, looked at every one to two intervals; this
-	// many entries before it stay for followers that lag. Full entries have 64 KB. Defaults 4096, 30s, 1024.
+	// many entries before the end of the log stay for followers that lag. Full entries have 64 KB. Defaults 4096, 30s, 1024.
 	SnapshotEntries  uint64
 	SnapshotInterval time.Duration
 	TrailingEntries  uint64

@@ -10,6 +10,7 @@
 // and stops a [Store]. Callers use the Store's parts: [Channels], [Events], [Tables], [Membership], [Levels], [WorkerLog] and [Mirroring].
 // proposer.go is the owner's side of a proposal, collector.go the leader's, and forward.go the protocol between them. disk.go defines the
 // disk, which dir*.go implement on a data directory and memdisk.go in memory. guard.go handles the failures of either.
+// transfer.go passes leadership on, and abdicate.go gives it up without the help of Raft.
 //
 // # Proposals
 //
@@ -42,7 +43,8 @@
 // blocks of the occupied set and chunks of events are never changed once shared, so a snapshot of ten million channels,
 // or a page of an enumeration, costs the writer a few copies of 4 KB. Views are immutable behind an atomic pointer.
 //
-// A Store runs one goroutine that sends proposals (proposer.run), one that spreads news (watch), one that tries a leader's disk (tryDisk), one until the cluster
+// A Store runs one goroutine that sends proposals (proposer.run), one that spreads news (watch), one that tries a leader's disk (tryDisk),
+// one that replaces a leader which commits nothing (watchForStalls), one until the cluster
 // has its id on a bootstrapped node (found), and one per raft future in flight, which ends when the future does. Raft
 // brings its own. Close and Kill wait for all of them; raft's futures are waited for before raft is shut down, since
 // some would never be answered after that. Only the callback OnFatal is not waited for: it may call Close.

@@ -109,6 +109,7 @@ const (
 	FatalCorrupt                      // what was read back from the disk is damaged
 	FatalCommand                      // a committed command is unknown to this version or cannot be decoded
 	FatalCluster                      // the log belongs to another cluster than the data dir
+	FatalStalled                      // Raft makes no progress for an unknown reason
 )
 
 // FatalError is what Config.OnFatal receives: this node must not go on.
@@ -125,6 +126,8 @@ func (e *FatalError) Error() string {
 		return fmt.Sprintf("stored log is damaged: %v", e.Cause)
 	case FatalCommand:
 		return fmt.Sprintf("cannot apply a committed command (was it written by a newer version?): %v", e.Cause)
+	case FatalStalled:
+		return fmt.Sprintf("stopping because Raft is blocked: %v", e.Cause)
 	case FatalCluster:
 		return fmt.Sprintf("wrong cluster: %v", e.Cause)
 	}

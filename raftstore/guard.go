@@ -38,6 +38,8 @@ type guardedDisk struct {
 	dispensable func() bool     // the other voters are a quorum
 	lastIndex   func() uint64   // of the log or the latest snapshot
 	closing     <-chan struct{} // closed when the store begins to stop
+
+	writing atomic.Int32 // writes to the log or the stable store that are in progress
 }
 
 // write runs a write under the watchdog. A leader whose disk hangs still sends heartbeats, so nobody would replace it. A
@@ -50,6 +52,8 @@ func (g *guardedDisk) writes(op string, n uint64, fn func() error) error {
 	if g.stopping() {
 		return ErrClosed
 	}
+	g.writing.Add(1)
+	defer g.writing.Add(-1)
 	err := g.watched(op, time.Duration(n-1)*g.timeout, func() error { return g.retryWhileFull(fn) })
 	if err != nil {
 		g.stop(&FatalError{FatalDisk, fmt.Errorf("%s: %w", op, err)})

@@ -52,3 +52,24 @@ func TestGapReplacesWhatIsCached(t *testing.T) {
 		}
 	}
 }
+
+// The follower has uncommitted entries of an earlier leader that end before, at or after the end of the snapshot.
+func TestSnapshotReplacesAConflictingTail(t *testing.T) {
+	for _, tail := range []uint64{9, 10, 11, 20} {
+		withScriptedLeader(t, func(l *scriptedLeader) {
+			l.send(0, tail, 5)
+			l.term, l.inherited = l.term+1, 5
+			l.install(10)
+			l.send(10, 10, 10)
+			l.send(10, 12, 12)
+			l.send(12, 13, 13)
+			l.wantApplied(13)
+			for i := uint64(1); i <= 20; i++ {
+				var entry raft.Log
+				if err := l.follower.disk.GetLog(l.base+i, &entry); err == nil && entry.Term != l.termOf(i) {
+					l.t.Errorf("tail %d: entry %d of term %d remains", tail, i, entry.Term)
+				}
+			}
+		})
+	}
+}

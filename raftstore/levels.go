@@ -2,7 +2,6 @@ package raftstore
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -26,6 +25,7 @@ type Levels struct {
 	store   *Store
 	stored  Level         // in force according to the disk; constant after the start
 	seen    Level         // in force at the last call of applied; owned by Raft's FSM goroutine
+	fallen  bool          // the row was below that level; owned by the same goroutine
 	changed chan struct{} // cap 1, for run: the members or the level in force changed
 }
 
@@ -118,15 +118,8 @@ func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Le
 		if l.store.View().ClusterID == "" { // the members are not known yet
 			return ErrNoCluster
 		}
-		was := uint64(0)
-		if row, there := l.store.tables.Row(fsm.TableVersions, fsm.KeyLevel); there {
-			was = row.Version
-		}
-		value := fsm.LevelRow{Level: f.Level(), Release: l.store.config.Release}.Encode()
-		change := &fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: value}, Was: &was}
-		v, err := l.store.tables.write(ctx, change)
-		// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
-		if v.Version != 0 && !v.Exists || v.uncertain && l.Active(f) {
+		raised, err := l.record(ctx, fsm.LevelRow{Level: f.Level(), Release: l.store.config.Release})
+		if raised {
 			l.store.log.Log(ctx, severity, "feature level raised; nodes of older releases are refused from now on", "feature_level", f.Level(), "feature", f.String())
 		}
 		if err != nil {
@@ -136,19 +129,17 @@ func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Le
 	return nil
 }
 
-// checkRaise repeats the check of Require on the leader, whose list of members is authoritative. Other changes pass.
-func (l *Levels) checkRaise(c *fsm.TableChange) error {
-	if c.Table != fsm.TableVersions || c.Key != fsm.KeyLevel {
-		return nil
-	}
-	level := fsm.DecodeLevelRow(c.Value).Level
-	return l.Check(protocol.AtLevel(fmt.Sprintf("feature level %d", level), level)).Err()
-}
-
 // applied runs on raft's FSM goroutine when the level in force may have risen. From its return on nothing of this node
 // reaches a process that does not understand it: what it makes possible is proposed later.
 func (l *Levels) applied() {
 	view := l.store.View()
+	recorded, _ := l.recorded()
+	fallen := recorded < int(view.Level)
+	if fallen && !l.fallen {
+		l.store.log.Warn("feature level was lowered in the partition log; this node keeps the higher one", "lowered_to", recorded, "feature_level", int(view.Level))
+		nudge(l.changed)
+	}
+	l.fallen = fallen
 	if view.Level <= l.seen {
 		return
 	}
@@ -161,8 +152,8 @@ func (l *Levels) applied() {
 	nudge(l.changed)
 }
 
-// run announces this node, keeps the level in force on its disk, and on the leader forgets nodes that are gone.
-func (l *Levels) run(saved Level) {
+// run announces this node, keeps the level in force on its disk and in the log, and on the leader forgets nodes that are gone.
+func (l *Levels) run(saved fsm.LevelRow) {
 	again := time.NewTimer(announceAgain)
 	defer again.Stop()
 	for {
@@ -172,28 +163,32 @@ func (l *Levels) run(saved Level) {
 		case <-l.changed:
 		case <-again.C:
 		}
-		if v := l.store.View(); v.Level > saved {
-			l.store.disk.Set(keyLevel, v.levelRow().Encode())
-			saved = v.Level
+		if v := l.store.View(); int(v.Level) > saved.Level {
+			saved = v.levelRow()
+			l.store.disk.Set(keyLevel, saved.Encode())
 		}
 		if err := l.announce(); err != nil {
 			l.store.log.Debug("version not announced yet", "error", err)
 			again.Reset(announceAgain)
 		}
+		if err := l.restore(l.store.ctx, saved); err != nil {
+			l.store.log.Debug("feature level not restored yet", "error", err)
+			again.Reset(announceAgain)
+		}
 	}
+}
+
+// isMember reports whether this node has applied the entry that admits its current boot.
+func (l *Levels) isMember() bool {
+	config := &l.store.config
+	return slices.ContainsFunc(l.store.View().Members, func(m Member) bool { return m.Node == config.NodeID && m.Boot == config.Boot && m.State != Dead })
 }
 
 // announce writes the row of this node once it is a member, and on the leader removes the rows that no longer hold.
 func (l *Levels) announce() error {
-	view, self := l.store.View(), l.store.config.NodeID
-	for _, m := range view.Members {
-		if m.Node != self || m.Boot != l.store.config.Boot || m.State == Dead {
-			continue
-		}
-		value := announcement{m.Boot, l.store.config.Level, l.store.config.Release}.encode()
-		if row, there := l.store.tables.Row(fsm.TableVersions, keyReader+self); there && string(row.Value) == string(value) {
-			break
-		}
+	self := l.store.config.NodeID
+	value := announcement{l.store.config.Boot, l.store.config.Level, l.store.config.Release}.encode()
+	if row, _ := l.store.tables.Row(fsm.TableVersions, keyReader+self); l.isMember() && string(row.Value) != string(value) {
 		if _, err := l.store.tables.Put(l.store.ctx, Put{Table: fsm.TableVersions, Key: keyReader + self, Value: value}); err != nil {
 			return err
 		}

@@ -18,11 +18,13 @@ type machine struct {
 	onFatal   func(*FatalError) // an entry cannot be applied; called without mu
 	onApplied func(notes)       // after each batch or restore, from raft's goroutine; must not block
 
-	view   atomic.Pointer[View]
-	halted atomic.Bool // applies nothing any more
+	view     atomic.Pointer[View]
+	halted   atomic.Bool // applies nothing any more
+	applying atomic.Bool // ApplyBatch is running
 
-	mu    sync.Mutex
-	state *fsm.State // guarded by mu
+	mu      sync.Mutex
+	state   *fsm.State   // guarded by mu
+	highest fsm.LevelRow // guarded by mu; the highest level that state has had, which an earlier release may have lowered
 }
 
 // notes describe what a batch of entries has changed.
@@ -57,6 +59,8 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 		}
 		return results
 	}
+	m.applying.Store(true)
+	defer m.applying.Store(false)
 	var n notes
 	var fatal error
 	m.mu.Lock()
@@ -76,8 +80,10 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 			}
 			results[i] = result
 			n.placement = n.placement || placed
-			_, tabled := result.(fsm.TableResult)
-			n.tables = n.tables || tabled
+			if _, tabled := result.(fsm.TableResult); tabled {
+				n.tables = true
+				m.noteLevel()
+			}
 			n.entries++
 			n.bytes += uint64(len(l.Data))
 		}
@@ -104,9 +110,17 @@ func (m *machine) apply(b []byte) (result any, placed bool, err error) {
 	return m.state.Apply(b)
 }
 
+// noteLevel updates highest. The caller holds mu.
+func (m *machine) noteLevel() {
+	if level := m.state.Tables().Level(); level.Level > m.highest.Level {
+		m.highest = level
+	}
+}
+
 // publish updates the View. The caller holds mu.
 func (m *machine) publish() {
-	cluster, level := m.state.Cluster(), m.state.Tables().Level()
+	m.noteLevel()
+	cluster, level := m.state.Cluster(), m.highest
 	m.view.Store(&View{
 		Index: m.state.Index(), ClusterID: cluster.ID, Members: cluster.Members, Table: cluster.Table, ColdMs: cluster.ColdMs,
 		LastSeq: m.state.Events().LastSeq(), Level: Level(level.Level), LevelRelease: level.Release,

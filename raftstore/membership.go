@@ -13,7 +13,10 @@ import (
 )
 
 // Membership changes the Raft configuration, the members of the cluster and the placement of partitions.
-type Membership struct{ store *Store }
+type Membership struct {
+	store        *Store
+	transferring chan struct{} // cap 1; full during a leadership transfer
+}
 
 // HasState reports whether this node has a log: it was bootstrapped, or a leader added it.
 func (m *Membership) HasState() bool {
@@ -85,58 +88,32 @@ func (m *Membership) addrOf(node string) string {
 	return ""
 }
 
-func (m *Membership) votersElsewhere() bool {
-	for _, server := range m.Servers() {
-		if server.Voter && server.ID != m.store.config.NodeID {
-			return true
-		}
-	}
-	return false
-}
-
 // AddNonvoter makes a node receive the log, or changes its address. Leader only.
 func (m *Membership) AddNonvoter(ctx context.Context, id, addr string) error {
-	return m.store.op("add non-voter", m.store.await(ctx, func() error {
+	return m.store.op("add non-voter", m.store.awaitWrite(ctx, func() error {
 		return m.store.raft.AddNonvoter(raft.ServerID(id), raft.ServerAddress(addr), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Promote gives a node a vote, or changes its address. Leader only.
 func (m *Membership) Promote(ctx context.Context, id, addr string) error {
-	return m.store.op("promote", m.store.await(ctx, func() error {
+	return m.store.op("promote", m.store.awaitWrite(ctx, func() error {
 		return m.store.raft.AddVoter(raft.ServerID(id), raft.ServerAddress(addr), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Demote takes a node's vote; it still receives the log. Leader only.
 func (m *Membership) Demote(ctx context.Context, id string) error {
-	return m.store.op("demote", m.store.await(ctx, func() error {
+	return m.store.op("demote", m.store.awaitWrite(ctx, func() error {
 		return m.store.raft.DemoteVoter(raft.ServerID(id), 0, m.store.config.ApplyTimeout).Error()
 	}))
 }
 
 // Remove takes a node out of the log; addr is not looked at. Leader only.
 func (m *Membership) Remove(ctx context.Context, id, addr string) error {
-	return m.store.op("remove", m.store.await(ctx, func() error {
+	return m.store.op("remove", m.store.awaitWrite(ctx, func() error {
 		return m.store.raft.RemoveServer(raft.ServerID(id), 0, m.store.config.ApplyTimeout).Error()
 	}))
-}
-
-// Transfer hands leadership to the voter that is most up to date. Leader only.
-func (m *Membership) Transfer(ctx context.Context) error {
-	return m.store.op("transfer leadership", m.store.await(ctx, func() error { return m.store.raft.LeadershipTransfer().Error() }))
-}
-
-// TransferTo hands leadership to a node that has a vote. Leader only.
-func (m *Membership) TransferTo(ctx context.Context, id string) error {
-	for _, server := range m.Servers() {
-		if server.ID == id && server.Voter {
-			return m.store.op("transfer leadership", m.store.await(ctx, func() error {
-				return m.store.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(server.Addr)).Error()
-			}))
-		}
-	}
-	return fmt.Errorf("transfer leadership: %w: node %s is not a voter", ErrInvalid, id)
 }
 
 // Commit changes members and table at once. Leader only. ErrConflict when they changed since c.IfVersion;

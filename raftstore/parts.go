@@ -4,7 +4,7 @@ func (s *Store) initParts() {
 	s.channels = Channels{store: s}
 	s.events = Events{store: s}
 	s.tables = Tables{store: s, changed: make(chan struct{}, 1)}
-	s.membership = Membership{store: s}
+	s.membership = Membership{store: s, transferring: make(chan struct{}, 1)}
 	s.levels = Levels{store: s, changed: make(chan struct{}, 1)}
 	s.workers = WorkerLog{store: s}
 	s.mirroring = Mirroring{store: s}

@@ -152,6 +152,6 @@ func (q *reads) ask(ctx context.Context) (uint64, error) {
 // confirmedView is the leader's side. A barrier that commits proves that this node still leads, and that it has applied all
 // that earlier leaders committed; what it knew before as leader may be neither.
 func (s *Store) confirmedView(ctx context.Context) (*View, error) {
-	err := s.await(ctx, func() error { return s.raft.Barrier(s.config.ApplyTimeout).Error() })
+	err := s.awaitWrite(ctx, func() error { return s.raft.Barrier(s.config.ApplyTimeout).Error() })
 	return s.View(), err
 }

@@ -14,6 +14,7 @@ type resendFilter struct {
 		raft.LogStore
 		raft.SnapshotStore
 	}
+	cache    raft.LogStore // the log as Raft sees it
 	progress func() (p raftProgress, running bool)
 }
 
@@ -96,4 +97,35 @@ func (f resendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
 	} else {
 		r.PrevLogEntry, r.PrevLogTerm, r.Entries = first, r.Entries[at].Term, r.Entries[at+1:]
 	}
+}
+
+// followsOnlySnapshot reports whether a request continues the newest snapshot, whose last entry the log contradicts or no longer has. Raft compares
+// the request with the log and rejects it, so the leader would send the same snapshot again and again.
+func (f resendFilter) followsOnlySnapshot(r *raft.AppendEntriesRequest) bool {
+	if p, running := f.progress(); !running || r.Term < p.term || r.PrevLogEntry == 0 || r.PrevLogEntry != p.applied {
+		return false
+	}
+	var stored raft.Log
+	if err := f.cache.GetLog(r.PrevLogEntry, &stored); err == nil && stored.Term == r.PrevLogTerm {
+		return false
+	}
+	return f.newestSnapshot() == logPosition{r.PrevLogTerm, r.PrevLogEntry}
+}
+
+// continueSnapshot makes Raft accept a request for which followsOnlySnapshot is true. It deletes the entries that the snapshot covers, because
+// some were never committed and must not reach another node. Raft replaces the later ones itself, and must be idle.
+func (f resendFilter) continueSnapshot(r *raft.AppendEntriesRequest) error {
+	first, err := f.cache.FirstIndex()
+	if err != nil {
+		return err
+	}
+	last, err := f.cache.LastIndex()
+	if err != nil {
+		return err
+	}
+	if first != 0 && first <= r.PrevLogEntry {
+		err = f.cache.DeleteRange(first, min(last, r.PrevLogEntry))
+	}
+	r.PrevLogEntry, r.PrevLogTerm = 0, 0
+	return err
 }

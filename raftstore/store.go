@@ -35,6 +35,7 @@ type Store struct {
 	calls    *raftnet.QuietTransport
 	gate     leadershipGate
 	priority verifyPriority
+	writes   writeGate
 	raft     *raft.Raft
 	stats    counters
 	votes    *voteGuard
@@ -100,7 +101,7 @@ func Open(config Config) (*Store, error) {
 		session: session, timeout: config.DiskTimeout, stats: &s.stats,
 		leading:  func() bool { return s.started.Load() && s.IsLeader() },
 		led:      func() bool { return s.started.Load() && s.calls.HeardWithin(2*config.Heartbeat+config.RPCTimeout) },
-		observer: config.DiskObserver, abdicated: s.gate.closed.Load, dispensable: s.membership.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
+		observer: config.DiskObserver, abdicated: func() bool { return s.gate.closed.has(badDisk) }, dispensable: s.membership.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
 		stop:     s.fail,
 		stopping: s.cut.Load,
 		postpone: func(err error) {
@@ -155,6 +156,7 @@ func (s *Store) start() error {
 	if s.mirror == nil {
 		s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
 		s.loops.Go(s.saveRepairState)
+		s.loops.Go(func() { watchForStalls(s) })
 	}
 	s.channels.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
 	s.channels.proposer = proposer{
@@ -164,7 +166,7 @@ func (s *Store) start() error {
 	s.loops.Go(func() { s.channels.proposer.run(s.ctx) })
 	s.loops.Go(func() { s.watch(string(id)) })
 	s.loops.Go(s.tryDisk)
-	s.loops.Go(func() { s.levels.run(s.levels.stored) })
+	s.loops.Go(func() { s.levels.run(known) })
 	if len(pending) > 0 {
 		s.loops.Go(func() { s.membership.found(pending) })
 	}
@@ -173,6 +175,11 @@ func (s *Store) start() error {
 
 // startRaft makes raft run. What is damaged on the disk shows here, as an error or as a panic of raft.
 func (s *Store) startRaft() error {
+	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
+	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
+	if err != nil {
+		return err
+	}
 	logger := newRaftLogger(s.log)
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                s.stream,
@@ -182,7 +189,7 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	guarded := newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, func() (raftProgress, bool) {
+	guarded := newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, log, func() (raftProgress, bool) {
 		if !s.started.Load() {
 			return raftProgress{}, false
 		}
@@ -194,11 +201,7 @@ func (s *Store) startRaft() error {
 	transport := orderedHeartbeats{Transport: s.calls, mainLoop: guarded.deliver, follows: func(term uint64) bool {
 		return s.started.Load() && term <= s.raft.CurrentTerm() && s.raft.State() == raft.Follower
 	}}
-	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
-	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
-	if err == nil {
-		err = checkSnapshots(s.disk)
-	}
+	err = checkSnapshots(s.disk)
 	if err == nil {
 		err = snapshotError(s.disk.file(), guard(s.disk.file(), func() error {
 			s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
@@ -309,10 +312,10 @@ func (s *Store) stop(graceful bool) {
 
 // handOver gives leadership away, if there is somebody to take it.
 func (s *Store) handOver() {
-	if s.cut.Load() || !s.IsLeader() || !s.membership.votersElsewhere() {
+	if s.cut.Load() || !s.IsLeader() || len(followers{s}.voters()) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 2*s.config.Election)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*s.config.Election)
 	defer cancel()
 	if err := s.membership.Transfer(ctx); err != nil {
 		s.log.Info("leadership transfer failed", "error", err)
@@ -383,12 +386,26 @@ func (s *Store) await(ctx context.Context, call func() error) error {
 	}
 }
 
+// awaitWrite is await for a call that appends a barrier or a configuration to the log.
+func (s *Store) awaitWrite(ctx context.Context, call func() error) error {
+	return s.await(ctx, func() error { return s.writes.do(call) })
+}
+
+// appendCommand returns the response of the state machine, or an error of Raft.
+func (s *Store) appendCommand(ctx context.Context, cmd []byte) (response any, err error) {
+	err = s.writes.do(func() error {
+		response, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
+		return err
+	})
+	return response, err
+}
+
 // raftError translates raft's errors.
 func (s *Store) raftError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress), errors.Is(err, raft.ErrEnqueueTimeout):
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrEnqueueTimeout):
 		leader := s.Leader()
 		if leader == s.config.NodeID {
 			leader = ""
@@ -405,7 +422,7 @@ func (s *Store) applyFuture(cmd []byte) (any, error) {
 	if err := s.levels.admit(s.ctx, cmd); err != nil {
 		return nil, err
 	}
-	response, err := s.priority.apply(s.ctx, s.raft, cmd, s.config.ApplyTimeout)
+	response, err := s.appendCommand(s.ctx, cmd)
 	return response, s.raftError(err)
 }
 
@@ -421,7 +438,7 @@ func (s *Store) apply(ctx context.Context, cmd []byte) (result any, err error) {
 	var r any
 	err = s.await(ctx, func() (err error) {
 		defer close(done)
-		r, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
+		r, err = s.appendCommand(ctx, cmd)
 		return err
 	})
 	if err != nil {

@@ -236,8 +236,12 @@ func (t *Tables) try(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, 
 // apply commits a change on the leader, with the leader's time. If an earlier leader has put the log's clock ahead, it extends the row's
 // lifetime by the difference, so that the row does not expire early.
 func (t *Tables) apply(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, error) {
-	if err := t.store.levels.checkRaise(c); err != nil {
+	permitted, err := t.store.levels.permits(ctx, c)
+	if err != nil {
 		return fsm.TableResult{}, err
+	}
+	if !permitted {
+		return fsm.TableResult{Version: t.Version(c.Table), Exists: true}, nil
 	}
 	for again := true; ; again = false {
 		now := t.store.config.Clock.Now()

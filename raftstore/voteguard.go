@@ -127,6 +127,13 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 			return
 		}
 		t.resends.skipCompacted(r)
+		if t.resends.followsOnlySnapshot(r) {
+			t.awaitIdle()
+			if err := t.resends.continueSnapshot(r); err != nil {
+				rpc.Respond(&raft.AppendEntriesResponse{}, err)
+				return
+			}
+		}
 		if catchesUp {
 			t.receiveLastBatch(rpc, r.Term)
 			return

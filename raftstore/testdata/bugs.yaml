@@ -27,3 +27,21 @@
   run: TestFollowerLimitsTheCommitIndex
   in: ./raftstore
   says: applied up to 4, want 1
+- name: the founder lowers the feature level
+  file: levelrow.go
+  old: 'if level >= to.Level {'
+  new: 'if false {'
+  also:
+  - {file: levelrow.go, old: 'proposed <= current', new: 'proposed == current'}
+  - {file: membership.go, old: "\t}\n\tm.store.disk.Set(keyPending, nil)", new: "\t}\n\tm.store.levels.record(m.store.ctx, fsm.LevelRow{Level: 2})"}
+  run: TestInterruptedTransfers
+  want: level
+- name: a failed leadership transfer makes the node refuse writes
+  file: tables.go
+  old: 'if !permitted {'
+  new: "if len(t.store.membership.transferring) > 0 { return fsm.TableResult{}, ErrNotLeader }\n\tif !permitted {"
+  also:
+  - {file: transfer.go, old: 'defer func() { <-m.transferring }()', new: ''}
+  run: TestInterruptedTransfers
+  want: availability
+  says: accepts no write

@@ -76,8 +76,8 @@ func TestEarlyCalls(t *testing.T) {
 
 				began, stored := time.Now(), q.Storing([]*raft.Log{&c.entry})
 				time.Sleep(c.leaderSync)
-				if got := to.take(); got != c.early || q.Confirmed("n1") != 7 {
-					t.Errorf("during the sync: sent %q, want %q; entry %d counts as confirmed", got, c.early, q.Confirmed("n1"))
+				if got := to.take(); got != c.early || q.Confirmed("n1", 2) != 7 {
+					t.Errorf("during the sync: sent %q, want %q; entry %d counts as confirmed", got, c.early, q.Confirmed("n1", 2))
 				}
 				stored()
 				held.Wait()

@@ -177,11 +177,11 @@ func (t *QuietTransport) wake() {
 	}
 }
 
-// Confirmed returns the last entry that a follower is known to have, or 0 if its latest response was a failure.
-func (t *QuietTransport) Confirmed(id string) uint64 {
+// Confirmed returns the last entry that a follower has acknowledged in a term, or 0 if its latest response was a failure.
+func (t *QuietTransport) Confirmed(id string, term uint64) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if f := t.followers[raft.ServerID(id)]; f != nil {
+	if f := t.followers[raft.ServerID(id)]; f != nil && f.next.Term == term {
 		return f.next.PrevLogEntry
 	}
 	return 0

@@ -242,8 +242,10 @@ func versions(s cluster.Status) string {
 		return "not known to this node, which runs " + older + "; ask another one"
 	}
 	n := map[string]int{}
+	var levels []int
 	for _, m := range s.Members {
 		if m.Level > 0 {
+			levels = append(levels, m.Level)
 			n[cmp.Or(m.Version, older)]++
 		}
 	}
@@ -255,7 +257,11 @@ func versions(s cluster.Status) string {
 	if len(s.Older) > 0 {
 		text += fmt.Sprintf("; new features wait until %s is upgraded", nodeLabels(s, s.Older))
 	}
-	return fmt.Sprintf("%s (feature level %d)", text, s.Level)
+	text = fmt.Sprintf("%s (feature level %d)", text, s.Level)
+	if len(levels) > 0 && len(s.Older) == 0 && slices.Min(levels) > s.Level {
+		text += fmt.Sprintf("; to use all features, set cluster.feature_level: %d on a node and restart it, which rules out a rollback", slices.Min(levels))
+	}
+	return text
 }
 
 // older stands for the version of a node that announces none.

@@ -36,7 +36,7 @@ func post[T any](env terminal.Env, flags apiclient.OperatorFlags, query url.Valu
 }
 
 type clusterLeaderCmd struct {
-	Transfer leaderTransferCmd `cmd:"" help:"Transfer leadership to the most up-to-date node."`
+	Transfer leaderTransferCmd `cmd:"" help:"Transfer leadership to a voter that has caught up."`
 }
 
 type leaderTransferCmd struct {

@@ -54,6 +54,8 @@ func drawNodeFault(rng *rand.Rand, name NodeFault) Fault {
 		f.For = between(rng, 500*time.Millisecond, 25*time.Second)
 	case BitFlip, Truncation:
 		f.File, f.Share, f.Stopped = damage.Kinds[rng.IntN(len(damage.Kinds))], rng.Float64(), rng.IntN(2) == 0
+	case InterruptedTransfer:
+		f.Peer, f.Delay = rng.IntN(6), time.Duration(rng.Int64N(int64(8*time.Millisecond))) // a transfer takes about that long
 	case Stall:
 		f.Delay = between(rng, time.Second, 2500*time.Millisecond)
 	case ResyncHang, ResyncCrash, ResyncPowerLoss:
@@ -76,7 +78,7 @@ func (f Fault) describeNodeFault() string {
 	switch f.Name {
 	case ClockOffset, ClockStep:
 		return fmt.Sprintf("%s by %v", f.Name, f.Offset)
-	case DiskSlow, PowerLoss, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss:
+	case DiskSlow, PowerLoss, InterruptedTransfer, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss:
 		return fmt.Sprintf("%s (%v)", f.Name, f.Delay)
 	case PartialCut:
 		return fmt.Sprintf("%s (%s)", f.Name, f.Shape)

@@ -42,7 +42,7 @@ const LoseZone NodeFault = "lose-zone"
 const PartialCut NodeFault = "partial-cut"
 
 // TopologyFaults involve several nodes, or take long. Schedules include them only when they are named.
-var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss, PublishBurst, ReadStorm, SlowSubscriber}
+var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, ResyncCrash, ResyncPowerLoss, PublishBurst, ReadStorm, SlowSubscriber, InterruptedTransfer}
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
@@ -87,6 +87,8 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.injectOverload(n, f)
 	case LoseZone:
 		s.loseDomain(n, f)
+	case InterruptedTransfer:
+		s.interruptTransfers(f)
 	case Stall:
 		s.stallRepeatedly(n, f)
 	case ResyncHang, ResyncCrash, ResyncPowerLoss:

@@ -64,6 +64,7 @@ func (s *Sim) Run(schedule Schedule) (*History, []Violation) {
 	healed := s.healedBy()
 	s.stopWriters()
 	time.Sleep(time.Until(healed))
+	s.checkWrites("at the end")
 	stop()
 	wg.Wait()
 	s.note("clients are left alone")

@@ -327,9 +327,9 @@ func (s *Sim) Failures() []Violation {
 // logger is where a node's own words go.
 func (s *Sim) logger(node int) *slog.Logger {
 	if s.Options.Log == nil {
-		return slog.New(slog.NewTextHandler(logRecorder{&s.rec}, nil)).With("on", node)
+		return slog.New(slog.NewTextHandler(levelCheck{s, logRecorder{&s.rec}}, nil)).With("on", node)
 	}
-	h := slog.NewTextHandler(s.Options.Log, &slog.HandlerOptions{Level: slog.LevelDebug})
+	h := slog.NewTextHandler(levelCheck{s, s.Options.Log}, &slog.HandlerOptions{Level: slog.LevelDebug})
 	return slog.New(h).With("on", node)
 }
 

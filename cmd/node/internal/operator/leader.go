@@ -27,7 +27,7 @@ func (o *Operator) asLeader(ctx context.Context, fn func(context.Context) error)
 	return err
 }
 
-// Transfer passes leadership to the most up-to-date voter, and waits until it has taken over.
+// Transfer passes leadership to a voter that has caught up, and waits until it has taken over.
 func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
 	self := o.env.NodeID
 	err = o.asLeader(ctx, func(ctx context.Context) error {
@@ -40,7 +40,11 @@ func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
 		if others == 0 {
 			return conflict("there is no other voter that could become the leader")
 		}
-		if err := o.view.Store.Membership().Transfer(ctx); err != nil {
+		err := o.view.Store.Membership().Transfer(ctx)
+		if errors.Is(err, raftstore.ErrNoSuccessor) {
+			return conflict("no other voter is reachable and has caught up with the leader; check innkeeper cluster status, and retry")
+		}
+		if err != nil {
 			return err
 		}
 		for leader = o.view.Store.Leader(); leader == "" || leader == self; leader = o.view.Store.Leader() {
