@@ -1,6 +1,7 @@
 package applied
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -256,14 +257,15 @@ func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
 	if err != nil {
 		return err
 	}
-	if err := k.record(ctx, s, apps); err != nil {
+	if err := k.record(ctx, s, apps, value); err != nil {
 		k.Logger.Warn("the configuration history was not updated; files that predate this change count as stale", "err", err)
 	}
 	return k.Spread(ctx, Table, version)
 }
 
-// record appends apps to the history in s. The history is a separate row, so that nodes of older versions preserve it.
-func (k *Keeper) record(ctx context.Context, s State, apps Apps) error {
+// record appends apps to the history in s, unless their row no longer has the value that was written.
+// The history is a separate row, so that nodes of older versions preserve it.
+func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte) error {
 	var before entries
 	if s.Apps != nil {
 		before = entriesOf(s.Apps.Apps)
@@ -274,10 +276,20 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps) error {
 		}
 	}
 	value, err := json.Marshal(s.history.with(newRevision(apps.Digest, before, entriesOf(apps.Apps))))
-	if err == nil {
-		_, err = k.Log.Put(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value})
+	if err != nil {
+		return err
 	}
-	return err
+	for {
+		// In this order, a late write cannot replace the history of later apps, which are written before their history.
+		stored, _ := k.Log.Row(Table, keyHistory)
+		if current, _ := k.Log.Row(Table, keyApps); !bytes.Equal(current.Value, written) {
+			return nil
+		}
+		_, err = k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, stored.Version, false)
+		if !errors.Is(err, tables.ErrExists) {
+			return err
+		}
+	}
 }
 
 // warn logs which nodes have other apps in their files, unless it is those that it was told of, and returns them.
