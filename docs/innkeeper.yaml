@@ -181,6 +181,7 @@ apps:
   #   client_events: false
   #   subscription_count: false
   #   watchlist: false
+  #   require_pong: true         # disconnect pages that connect as pusher-js but do not answer pusher:ping
   #   authorize_within: 30s      # close connections that present no valid signature in this time; no limit by default
   #   allowed_origins: [shop.example.com, "*.example.org"]   # all by default
   #   payloads: pusher           # or soketi
@@ -309,6 +310,8 @@ admin:
   # What can be read without a token: viewer (the dashboard, channels, client addresses and rules), metrics (health and metrics) or none
   # (health only).
   anonymous: viewer
+  # Accounts besides default that are yours and not a customer's, so that their problems affect the status and the alerts.
+  # own_accounts: [acme]
   # Single sign-on to the dashboard with OpenID Connect.
   # oidc:
   #   issuer: https://login.example.com/realms/ops

@@ -63,4 +63,6 @@ var (
 	Accounts          = Feature{"accounts and their tokens", Level6}                                      // an older node serves a suspended account
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
 	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
+
+	PongSetting = Feature{"pusher.require_pong", Level7} // an older node cannot decode the section
 )

@@ -98,7 +98,7 @@ groups:
       summary: "App {{ $labels.app }} has used up its share of memory, so its publishes are rejected"
       action: "innkeeper usage shows the memory of each app. Shorten its retention, or add memory or nodes. docs/deploy/sizing.md"
   - alert: InnkeeperWebhookBehind
-    expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300 unless on (job, app) innkeeper_app_info{account!="default"}
+    expr: max by (job, app, rule) (innkeeper_rule_lag_seconds) > 300 unless on (job, app) (innkeeper_app_info{account!="default"} unless on (job, account) innkeeper_own_account)
     for: 5m
     labels: {severity: ticket}
     annotations:
@@ -118,7 +118,7 @@ groups:
       summary: "Rule {{ $labels.rule }} (app {{ $labels.app }}) is paused: its target answered 410 Gone"
       action: "Correct the URL, or remove the rule"
   - alert: InnkeeperWebhookMissedEvents
-    expr: max by (job, app, rule) (increase(innkeeper_rule_gaps_total[15m])) > 0 unless on (job, app) count_over_time(innkeeper_app_info{account!="default"}[15m])
+    expr: max by (job, app, rule) (increase(innkeeper_rule_gaps_total[15m])) > 0 unless on (job, app) (count_over_time(innkeeper_app_info{account!="default"}[15m]) unless on (job, account) innkeeper_own_account)
     labels: {severity: ticket}
     annotations:
       summary: "The target of rule {{ $labels.rule }} (app {{ $labels.app }}) missed events because it was down for longer than the retention"
@@ -126,8 +126,10 @@ groups:
   - alert: InnkeeperLimitExceeded
     expr: |
       max by (job, scope, id, limit) (innkeeper_limit_level{scope="account", id="default"}) == 2
+      or max by (job, scope, id, limit) (innkeeper_limit_level{scope="account"}) == 2
+        and on (job, id) label_replace(innkeeper_own_account, "id", "$1", "account", "(.*)")
       or max by (job, scope, id, limit) (innkeeper_limit_level{scope="app"}) == 2
-        unless on (job, id) label_replace(innkeeper_app_info{account!="default"}, "id", "$1", "app", "(.*)")
+        unless on (job, id) label_replace((innkeeper_app_info{account!="default"} unless on (job, account) innkeeper_own_account), "id", "$1", "app", "(.*)")
     for: 5m
     labels: {severity: info}
     annotations:
@@ -145,7 +147,7 @@ groups:
     expr: |
       count by (job) (group by (job, account) (innkeeper_customer_problem{kind="rule_failing"})) >= 20
       and count by (job) (group by (job, account) (innkeeper_customer_problem{kind="rule_failing"}))
-        > count by (job) (group by (job, account) (innkeeper_app_info{account!="default"} and on (job, app) innkeeper_rule_attempts_total > 0)) / 2
+        > count by (job) (group by (job, account) ((innkeeper_app_info{account!="default"} unless on (job, account) innkeeper_own_account) and on (job, app) innkeeper_rule_attempts_total > 0)) / 2
     for: 5m
     labels: {severity: ticket}
     annotations:
@@ -270,7 +272,7 @@ groups:
       summary: "{{ $labels.instance }} has not erased deleted messages from its disk for ten minutes"
       action: "Check the log of the node and the free space: erasing rewrites files"
   - alert: InnkeeperChannelsWaiting
-    expr: max by (app, group) (innkeeper_worker_group_waiting_channels unless on (job, app) innkeeper_app_info{account!="default"}) > 0
+    expr: max by (app, group) (innkeeper_worker_group_waiting_channels unless on (job, app) (innkeeper_app_info{account!="default"} unless on (job, account) innkeeper_own_account)) > 0
     for: 5m
     labels: {severity: ticket}
     annotations:

@@ -276,6 +276,26 @@ tests:
     - {labels: '{alertname="InnkeeperLimitExceeded", severity="info", id="default"}', value: 1}
     - {labels: '{alertname="InnkeeperCustomerBackendsFailing", severity="info"}', value: 1}
     - {labels: '{alertname="InnkeeperCustomerLimitsExceeded", severity="info"}', value: 1}
+- name: the operator's other accounts raise tickets
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_own_account{job="j", account="team"}', values: 1x60}
+  - {series: 'innkeeper_app_info{job="j", app="own", account="team"}', values: 1x60}
+  - {series: 'innkeeper_rule_lag_seconds{job="j", app="own", rule="r"}', values: 900x60}
+  - {series: 'innkeeper_rule_gaps_total{job="j", app="own", rule="r"}', values: 0+1x60}
+  - {series: 'innkeeper_worker_group_waiting_channels{job="j", app="own", group="g"}', values: 1x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="app", id="own", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="account", id="team", limit="channels"}', values: 2x60}
+  - {series: 'innkeeper_limit_level{job="j", scope="account", id="acme", limit="channels"}', values: 2x60}
+  promql_expr_test:
+  - expr: count by (alertname, severity, app, id) (ALERTS{alertstate="firing"})
+    eval_time: 30m
+    exp_samples:
+    - {labels: '{alertname="InnkeeperWebhookBehind", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperWebhookMissedEvents", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperChannelsWaiting", severity="ticket", app="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperLimitExceeded", severity="info", id="own"}', value: 1}
+    - {labels: '{alertname="InnkeeperLimitExceeded", severity="info", id="team"}', value: 1}
 - name: InnkeeperManyCustomerBackendsFailing
   interval: 1m
   input_series:

@@ -14,17 +14,26 @@ var (
 	appConnections = prometheus.NewDesc("innkeeper_app_connections", "Client connections of the app across the cluster, sampled every second.", []string{"app"}, nil)
 )
 
-var appInfo = desc("app_info", "1 for each app, with its account as a label.", "app", "account")
+var (
+	appInfo    = desc("app_info", "1 for each app, with its account as a label.", "app", "account")
+	ownAccount = desc("own_account", "1 for each account that belongs to the operator and not to a customer.", "account")
+)
 
-// AccountCollector exports the account of each app that it yields, so that queries can join it to the app's other series.
-type AccountCollector iter.Seq2[string, string]
+// AccountCollector exports who owns apps and accounts, so that queries can join that to their other series.
+type AccountCollector struct {
+	Apps iter.Seq2[string, string] // with their accounts
+	Own  func() []string           // the operator's accounts
+}
 
 // Describe implements prometheus.Collector. The apps are not known in advance.
 func (AccountCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (accounts AccountCollector) Collect(out chan<- prometheus.Metric) {
-	for app, account := range accounts {
+	for _, account := range accounts.Own() {
+		gauge(out, ownAccount, 1, account)
+	}
+	for app, account := range accounts.Apps {
 		gauge(out, appInfo, 1, app, account)
 	}
 }

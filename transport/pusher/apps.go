@@ -29,6 +29,7 @@ type App struct {
 	ClientEvents      bool
 	SubscriptionCount bool
 	Watchlist         bool
+	PongOptional      bool          // browsers need not answer pusher:ping either
 	Soketi            bool          // payloads have soketi's forms where those differ from Pusher's
 	AllowedOrigins    []string      // patterns; see checkOrigin
 	AuthorizeWithin   time.Duration // if not 0, closes connections that present no valid signature in this time

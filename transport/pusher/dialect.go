@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 	"unique"
 
 	"innkeeper/transport/errcode"
@@ -21,13 +20,6 @@ const (
 	oldestProtocol = 5
 	newestProtocol = 7
 )
-
-// scriptClient is the name of pusher-js. It is the only official client that answers pusher:ping.
-const scriptClient = "js"
-
-// scriptPing finds pages whose script no longer runs, as in the back/forward cache, where the browser still answers WebSocket pings. Such
-// a page is disconnected within 38 seconds, and a pause of less than 24 seconds has no effect.
-var scriptPing = gateway.PingPolicy{Interval: 14 * time.Second, Timeout: 24 * time.Second}
 
 // Dialect serves Pusher's WebSocket protocol. All fields are required.
 type Dialect struct {
@@ -79,9 +71,7 @@ func (d *Dialect) Open(r *http.Request) gateway.Handshake {
 	}
 	sdk := unique.Make(gateway.SDKName(query.Get("client"), query.Get("version")))
 	h := gateway.Handshake{Format: format, Handler: &handler{dialect: d, app: app, sdk: sdk}, Login: login, NoResume: true}
-	if query.Get("client") == scriptClient {
-		h.Ping = scriptPing
-	}
+	h.Ping = pingPolicy(app, query.Get("client"), r.Header)
 	return h
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"innkeeper/transport/admin"
-	"innkeeper/transport/auth/authority"
 )
 
 const (
@@ -33,7 +32,7 @@ func (a *assessment) addForApp(k kind, p admin.Problem) {
 
 // addForCustomer records a problem and returns true, unless the account is the operator's.
 func (a *assessment) addForCustomer(k kind, account string, p admin.Problem) bool {
-	if account == "" || account == authority.DefaultAccount {
+	if account == "" || slices.Contains(a.OwnAccounts, account) {
 		return false
 	}
 	p.Kind, p.Severity, p.Account = k.name, k.severity, account

@@ -27,6 +27,8 @@ type Facts struct {
 	WorkerGroups []workers.Health
 	// AccountOf returns the account of an app. If it is nil, all apps are the operator's.
 	AccountOf func(app string) string
+	// OwnAccounts are the operator's. All others belong to customers.
+	OwnAccounts []string
 }
 
 // kind is a type of problem.

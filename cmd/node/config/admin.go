@@ -41,6 +41,11 @@ func (base checker) admin() {
 	if _, err := control.ParseAnonymous(a.Anonymous); err != nil {
 		c.bad("admin.anonymous", "%v", err)
 	}
+	for i, account := range a.OwnAccounts {
+		if account == "" || strings.TrimSpace(account) != account {
+			c.bad(fmt.Sprintf("admin.own_accounts[%d]", i), "%q is not the ID of an account; write it as innkeeper accounts list shows it", account)
+		}
+	}
 	c.oidc()
 }
 

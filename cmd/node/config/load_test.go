@@ -76,7 +76,7 @@ apps:
        timeout: 1500ms, lanes: 4, batch_size: 50, linger: 0s, tls: {server_name: sink.example}}
 state_events: {vacated_delay: 6s, restart_grace: 31s, reconnect_grace: 32s, retention: 5000, retention_max: 6000, retention_max_bytes: 7000000, retention_age: 8h}
 channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2, min_replicas: 1}
-admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics,
+admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics, own_accounts: [acme],
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
 limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, plans: {free: {connections: 2, messageRate: {hard: 7}}}, address_connections: 50, address_requests: 500}
 websocket: {compression: true, compression_level: 6, compression_min_size: 100}
@@ -120,7 +120,7 @@ log: {level: debug, format: json}
 		}},
 		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, ReconnectGrace: new(32 * time.Second), Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
 		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1},
-		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OIDC: AdminOIDC{
+		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OwnAccounts: []string{"acme"}, OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
 		Limits:    Limits{NewApps: map[string]map[string]int{"channels": {"soft": 8, "hard": 10}, "messageSize": {"hard": 2048}}, NewAppsPlan: "free", Plans: map[string]LimitSet{"free": {"connections": {Hard: 2}, "messageRate": {Hard: 7}}}, AddressConnections: 50, AddressRequests: 500},
@@ -336,6 +336,7 @@ func TestRefused(t *testing.T) {
 		{"two tokens of one name", "admin: {access: [{name: a, role: viewer, token: a-token-that-is-long}, {name: a, role: admin, token: another-long-token-x}]}" + app, []string{"admin.access[1].name: \"a\" is also the name of admin.access[0]"}},
 		{"one token twice", "admin: {access: [{name: a, role: viewer, token: a-token-that-is-long}, {name: b, role: admin, token: a-token-that-is-long}]}" + app, []string{"admin.access[1].token: is also the token of admin.access[0]"}},
 		{"a list of tokens with roles", "admin: {access: [a-token-that-is-long]}" + app, []string{"admin.access[0]: is text"}},
+		{"own account", "admin: {own_accounts: ['']}" + app, []string{"admin.own_accounts[0]"}},
 		{"anonymous", "admin: {anonymous: everybody}" + app, []string{"admin.anonymous: \"everybody\" is not known; it must be viewer, metrics or none"}},
 		{"half an identity provider", "admin: {oidc: {client_id: x}}" + app, []string{"admin.oidc.issuer: is missing"}},
 		{"an identity provider that anybody could pose as", "admin: {tokens: [a-token-that-is-long], oidc: {issuer: 'http://login.example', url: 'https://ops.example', client_id: x, claim: groups, client_secret: a-secret-of-the-client, values: [sre], scopes: [groups]}}" + app, []string{"admin.oidc.issuer: \"http://login.example\" is not usable"}},

@@ -23,6 +23,7 @@ type Pusher struct {
 	ClientEvents      bool            `koanf:"client_events" help:"Allow clients to send events on private and presence channels." reload:"yes"`
 	SubscriptionCount bool            `koanf:"subscription_count" help:"Send the number of subscribers to clients and webhooks, except on presence channels." reload:"yes"`
 	Watchlist         bool            `koanf:"watchlist" help:"Tell signed-in users when the users on their watchlist go online and offline." reload:"yes"`
+	RequirePong       *bool           `koanf:"require_pong" help:"Disconnect pages that connect as pusher-js but do not answer pusher:ping, such as those in the back/forward cache. A change applies to new connections. Default: true." example:"false" reload:"yes"`
 	AuthorizeWithin   *time.Duration  `koanf:"authorize_within" help:"Close connections that neither sign in nor subscribe to a private or presence channel in this time. Default: no limit." example:"30s" reload:"yes"`
 	AllowedOrigins    []string        `koanf:"allowed_origins" help:"Hosts or origins from which clients may connect, in which * matches any text. Clients must then send an Origin header. Default: all." example:"[shop.example.com, \"*.example.org\"]" reload:"yes"`
 	Payloads          string          `koanf:"payloads" help:"Server whose payloads to send where they differ: pusher or soketi. Default: pusher." example:"soketi" reload:"yes"`

@@ -187,7 +187,7 @@ func TestPusherPagesMustAnswerPings(t *testing.T) {
 		app := c.App().CreateWithAllDialects()
 		events := watchEndings(app)
 		open := func(client string) *nodetest.Session { // it answers only WebSocket pings by itself
-			s, err := app.Dial("/app/"+app.ID+"?protocol=7&client="+client, true)
+			s, err := app.Dial("/app/"+app.ID+"?protocol=7&client="+client, true, browserHandshake...)
 			app.Must(err)
 			app.Must(s.Await("connection_established", nodetest.PusherFailure))
 			s.Hello = s.Last

@@ -6,7 +6,6 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
 )
 
@@ -25,9 +24,10 @@ func (s *Service) addRaisedLimits(sum *admin.Summary) {
 		}
 		sum.Limits = append(sum.Limits, state)
 	}
+	own := s.c.OwnAccounts()
 	slices.SortStableFunc(sum.Limits, func(a, b admin.LimitState) int {
 		exceeded := limits.Exceeded.String()
-		return cmp.Or(operatorFirst(a.Account, b.Account), trueFirst(a.Level == exceeded, b.Level == exceeded))
+		return cmp.Or(trueFirst(slices.Contains(own, a.Account), slices.Contains(own, b.Account)), trueFirst(a.Level == exceeded, b.Level == exceeded))
 	})
 }
 
@@ -67,11 +67,6 @@ func (s *Service) limitState(k limits.Key, limit limits.Limit) admin.LimitState 
 		state.DefaultSoft = limit.Near()
 	}
 	return state
-}
-
-// operatorFirst orders the default account before those of customers.
-func operatorFirst(a, b string) int {
-	return trueFirst(a == authority.DefaultAccount, b == authority.DefaultAccount)
 }
 
 func trueFirst(a, b bool) int {

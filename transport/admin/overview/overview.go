@@ -105,7 +105,9 @@ type Config struct {
 	Limits     Limits
 	Thresholds Thresholds
 	AccountOf  func(app string) string
-	Meter      interface {
+	// OwnAccounts lists the accounts that do not belong to customers.
+	OwnAccounts func() []string
+	Meter       interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 		Totals() (channels int64, boots map[string]meter.Flow, whole bool)
 	}

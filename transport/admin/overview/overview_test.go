@@ -248,6 +248,7 @@ func (n *node) serve(called string) {
 		Security:  func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
 		Fetching:  func() int { return n.lacks },
 		RuleIndex: n.of, Thresholds: n.of.limits, AccountOf: func(string) string { return "default" },
+		OwnAccounts: func() []string { return []string{"default"} },
 	})
 }
 

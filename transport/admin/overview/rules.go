@@ -24,6 +24,7 @@ type ruleStatus struct {
 	Owners int `json:"owners,omitempty"` // nodes whose counts these are the sum of; 0 for a rule that one node serves
 
 	Account     string         `json:"account"`
+	Customer    bool           `json:"customer,omitempty"` // the account is not one of the operator's own
 	State       dispatch.State `json:"state"`
 	StateDetail string         `json:"state_detail,omitempty"`
 }
@@ -181,9 +182,12 @@ func (s *Service) combined(sends dispatch.Status, taps map[string][]dispatch.Rul
 	slices.SortFunc(out.Rules[first:], func(a, b ruleStatus) int {
 		return cmp.Or(strings.Compare(a.App, b.App), strings.Compare(a.Rule, b.Rule))
 	})
+	own := s.c.OwnAccounts()
 	for i := range out.Rules {
 		r := &out.Rules[i]
-		if r.Account = s.c.AccountOf(r.App); out.Leading || r.Owners > 0 {
+		r.Account = s.c.AccountOf(r.App)
+		r.Customer = !slices.Contains(own, r.Account)
+		if out.Leading || r.Owners > 0 {
 			r.State, r.StateDetail = r.RuleStatus.State()
 		} else {
 			r.State, r.StateDetail = dispatch.StateUnknown, "no node is delivering"
@@ -210,7 +214,7 @@ func (r *Rules) cut() {
 	}
 	slices.SortStableFunc(r.Rules, func(a, b ruleStatus) int {
 		return cmp.Or(
-			trueFirst(a.State != dispatch.StateHealthy, b.State != dispatch.StateHealthy), operatorFirst(a.Account, b.Account),
+			trueFirst(a.State != dispatch.StateHealthy, b.State != dispatch.StateHealthy), trueFirst(!a.Customer, !b.Customer),
 			trueFirst(a.failing(), b.failing()), cmp.Compare(b.LagSeconds, a.LagSeconds),
 		)
 	})

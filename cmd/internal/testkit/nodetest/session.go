@@ -125,8 +125,12 @@ func (a *App) receive(next func() ([]string, error)) *Session {
 
 // Dial opens a WebSocket on the client listener, for a test that sends its own frames. It answers WebSocket pings, and
 // Centrifugo's pings unless silent is set.
-func (a *App) Dial(path string, silent bool) (*Session, error) {
-	socket, _, err := websocket.Dial(a.Context, a.URL(path), &websocket.DialOptions{HTTPClient: a.HTTP})
+func (a *App) Dial(path string, silent bool, header ...string) (*Session, error) {
+	handshake := http.Header{}
+	for pair := range slices.Chunk(header, 2) {
+		handshake.Set(pair[0], pair[1])
+	}
+	socket, _, err := websocket.Dial(a.Context, a.URL(path), &websocket.DialOptions{HTTPClient: a.HTTP, HTTPHeader: handshake})
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,7 @@ type gatedFeature struct {
 
 // features is ordered by descending level.
 var features = []gatedFeature{
+	{protocol.PongSetting, usesPongSetting},
 	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
 	{protocol.Outboxes, func(u Usage) bool {

@@ -17,3 +17,9 @@ func TestNewPusherSettingsRequireLevel4(t *testing.T) {
 		}
 	}
 }
+
+func TestRequirePongRequiresLevel7(t *testing.T) {
+	if got, _ := Required(Usage{Apps: []config.App{{Pusher: &config.Pusher{RequirePong: new(false)}}}}); got != protocol.PongSetting {
+		t.Errorf("got the feature %q", got)
+	}
+}

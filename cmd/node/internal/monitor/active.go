@@ -6,7 +6,6 @@ import (
 
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/telemetry/meter"
@@ -48,9 +47,12 @@ func (m *Monitor) ActiveApps() admin.AppSelection {
 		add(app)
 	}
 
-	selection := admin.AppSelection{Apps: map[string]bool{}, Accounts: map[string]bool{authority.DefaultAccount: true}}
-	for app := range cfg.Catalog.Authority.Directory().AppsOf(authority.DefaultAccount, "") {
-		selection.Apps[app] = true
+	selection := admin.AppSelection{Apps: map[string]bool{}, Accounts: map[string]bool{}}
+	for _, account := range m.ownAccounts() {
+		selection.Accounts[account] = true
+		for app := range cfg.Catalog.Authority.Directory().AppsOf(account, "") {
+			selection.Apps[app] = true
+		}
 	}
 	for _, scope := range m.active.update(time.Now(), scopes) {
 		if app, ok := scope.App(); ok {

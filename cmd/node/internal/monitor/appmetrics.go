@@ -28,7 +28,7 @@ func (m *Monitor) AppCollectors() []admin.PerApp {
 }
 
 func (m *Monitor) accountCollector(apps admin.AppSelection) prometheus.Collector {
-	return admin.AccountCollector(func(yield func(app, account string) bool) {
+	return admin.AccountCollector{Own: m.ownAccounts, Apps: func(yield func(app, account string) bool) {
 		ids := maps.Keys(apps.Apps)
 		if apps.All {
 			ids = m.cfg.Catalog.AppsAfter("")
@@ -38,7 +38,7 @@ func (m *Monitor) accountCollector(apps admin.AppSelection) prometheus.Collector
 				return
 			}
 		}
-	})
+	}}
 }
 
 func (m *Monitor) openCollector(apps admin.AppSelection) prometheus.Collector {

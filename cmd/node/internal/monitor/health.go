@@ -11,7 +11,6 @@ import (
 
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/dispatch"
 )
@@ -40,9 +39,14 @@ func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.
 
 func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
 	return diagnosis.Facts{
-		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Authority.AccountOf,
+		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Authority.AccountOf, OwnAccounts: m.ownAccounts(),
 		WorkerGroups: m.cfg.View.Store.Workers().Health(diagnosis.GroupMayHaveProblems),
 	}
+}
+
+// ownAccounts lists the accounts whose problems are the operator's.
+func (m *Monitor) ownAccounts() []string {
+	return m.cfg.Catalog.Authority.OwnAccounts(m.env.Live.Load().Admin.OwnAccounts)
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.
@@ -88,15 +92,15 @@ func (m *Monitor) conditions() admin.Conditions {
 	}
 	slices.Sort(c.SlowLinks)
 	if set := m.Outboxes.Load(); set != nil {
-		c.Outboxes, c.Stalls = outboxProblems(set.Stats(), m.cfg.Catalog.Authority.AccountOf)
+		c.Outboxes, c.Stalls = outboxProblems(set.Stats(), m.cfg.Catalog.Authority.AccountOf, m.ownAccounts())
 	}
 	return c
 }
 
 // outboxProblems reports the operator's outboxes first, so that those of customers cannot displace them.
-func outboxProblems(list []outbox.Stats, accountOf func(app string) string) (failures []admin.OutboxFailure, stalls []admin.OutboxStall) {
+func outboxProblems(list []outbox.Stats, accountOf func(app string) string, ownAccounts []string) (failures []admin.OutboxFailure, stalls []admin.OutboxStall) {
 	rank := func(o outbox.Stats) int {
-		if accountOf(o.App) == authority.DefaultAccount {
+		if slices.Contains(ownAccounts, accountOf(o.App)) {
 			return 0
 		}
 		return 1

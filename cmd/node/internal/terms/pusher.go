@@ -29,7 +29,7 @@ func PusherApps(apps []DialectApp) (list []pusher.App) {
 			ID: a.ID, PusherID: p.AppID, Key: p.Key, Secret: p.Secret, PreviousSecret: p.PreviousSecret, Disabled: a.Disabled || a.Deleting, InFile: a.InFile,
 			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
-			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins,
+			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins, PongOptional: p.RequirePong != nil && !*p.RequirePong,
 		}
 		for i := range p.Webhooks {
 			app.Webhooks |= pusherEvents(p, &p.Webhooks[i])

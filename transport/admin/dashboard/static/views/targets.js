@@ -36,7 +36,7 @@ export function judge(r) {
 export function rulesOf(summary) {
   const weight = { bad: 0, warn: 1, good: 2 };
   return (summary.rules?.rules ?? []).map((r) => ({ ...r, leading: summary.rules.leading }))
-    .sort((a, b) => weight[judge(a)[0]] - weight[judge(b)[0]] || (b.account === 'default') - (a.account === 'default'));
+    .sort((a, b) => weight[judge(a)[0]] - weight[judge(b)[0]] || !b.customer - !a.customer);
 }
 
 // senders says who sends the events of some rules.
