@@ -49,7 +49,7 @@ func fencedBlocks(page, language string) (blocks []string) {
 
 var (
 	// invocation matches the arguments of an innkeeper command, up to a comment, redirection or pipe.
-	invocation  = regexp.MustCompile(`(?m)(?:^|^sudo (?:\S+=\S+ )?|; |-- |go run \./cmd/|exec (?:-T )?(?:n1|innkeeper) )innkeeper ([^#|<>;)\n]+)`)
+	invocation  = regexp.MustCompile(`(?m)(?:^|^sudo (?:\S+=\S+ )?|; |-- |go run \./cmd/|^bin/|&& bin/|exec (?:-T )?(?:n1|innkeeper) )innkeeper ([^#|<>;)\n]+)`)
 	inlineCode  = regexp.MustCompile("`([^`\n]+)`")
 	shellWord   = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
 	placeholder = regexp.MustCompile(`^(SEQ|N|…)$`)
