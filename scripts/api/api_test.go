@@ -81,6 +81,16 @@ func TestReleasedAPIIsKept(t *testing.T) {
 	}
 }
 
+func TestReleasedLibraryIsKept(t *testing.T) {
+	library := Surface{Module: "innkeeper", Packages: []string{"innkeeper/packaging/libraries/go/backend"}}
+	current := load(t, library, root)
+	for _, commit := range releases[slices.Index(releases, "bdec04a7"):] {
+		for _, change := range library.Breaks(load(t, library, checkout(t, commit)), current) {
+			t.Errorf("incompatible with %s: %s", commit, change)
+		}
+	}
+}
+
 func TestPlantedBreaksAreFound(t *testing.T) {
 	surface := Surface{Module: "m", Packages: []string{"m/front"}}
 	const (
