@@ -4,8 +4,8 @@ package raftstore
 // process did not run.
 const (
 	stalledAfter = 5
-	// stalledAfterOutage applies if the other voters have not been a quorum throughout. The library waits for up to 10.24 s before it sends
-	// entries to a follower that has failed.
+	// stalledAfterOutage applies if too few voters have responded at some point to form a quorum without the leader. The library waits
+	// for up to 10.24 s before it sends entries to a follower that has failed.
 	stalledAfterOutage = 11
 	// stalledAfterIfApplying applies while the state machine works on one batch, which would take a successor just as long.
 	stalledAfterIfApplying = 30
@@ -23,6 +23,18 @@ type leaderSample struct {
 	applying  bool
 	voters    int               // including this node
 	answered  map[string]uint64 // the last index of each other voter that has answered a ping since the previous check
+}
+
+func (s leaderSample) quorum() int { return s.voters/2 + 1 }
+
+// replaceable reports whether another node could win an election. If that needs this node's vote, it needs this node's whole log.
+func (s leaderSample) replaceable() bool {
+	for _, index := range s.answered {
+		if index >= s.lastIndex {
+			return true
+		}
+	}
+	return len(s.answered) >= s.quorum()
 }
 
 // stallPolicy decides whether a leader has a quorum but commits nothing. It has no side effects.
@@ -52,10 +64,9 @@ func (p *stallPolicy) observe(s leaderSample) (ping, stalled bool) {
 			p.checks = 0
 		}
 	}
-	quorum := s.voters/2 + 1
-	p.outage = p.outage || len(s.answered) < quorum
+	p.outage = p.outage || len(s.answered) < s.quorum()
 	switch {
-	case len(s.answered)+1 < quorum: // another leader would wait for the same followers
+	case len(s.answered)+1 < s.quorum(): // another leader would wait for the same followers
 		p.checks = 0
 	case !s.writing:
 		p.checks++

@@ -91,8 +91,9 @@ func (w stallWatch) tryWrite() {
 // could not follow its successor either.
 func (w stallWatch) resign(sample leaderSample) {
 	s := w.store
-	if sample.voters == 1 {
-		s.log.Error("the only voter commits nothing; restart it if this continues", "applying", sample.applying)
+	if !sample.replaceable() { // an election would only interrupt the leases
+		s.log.Error("the leader commits nothing, and no other voter can replace it; start all voters and check the network, or restart this node",
+			"applying", sample.applying)
 		return
 	}
 	s.log.Error("giving up leadership because nothing is committed although a quorum responds",

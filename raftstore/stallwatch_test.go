@@ -41,16 +41,40 @@ func (c smallPackets) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// newClusterWithSmallPackets applies smallPackets to the node whose ID is stored in broken.
+func newClusterWithSmallPackets(t *testing.T) (c *testCluster, broken *atomic.Value) {
+	broken = new(atomic.Value)
+	c = newTestCluster(t, 3, func(c *Config) {
+		dial, id := c.Dial, c.Disk.NodeID()
+		c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			conn, err := dial(ctx, addr)
+			return smallPackets{conn, func() bool { return broken.Load() == id }}, err
+		}
+	})
+	return c, broken
+}
+
+func TestStalledLeaderStaysUntilItCanBeReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, broken := newClusterWithSmallPackets(t)
+		defer c.close()
+		leader, s := c.leader()
+		term, down := s.Term(), followers{s}.voters()[0].ID
+		c.kill(down)
+		broken.Store(leader)
+		go s.Tables().Put(context.Background(), Put{Table: "probe", Key: "key", Value: make([]byte, 4000)})
+		time.Sleep(time.Minute)
+		if !s.leadsIn(term) {
+			t.Error("the leader resigned although only it can be elected")
+		}
+		c.open(down)
+		wantWritesWithin(t, s, 15*time.Second)
+	})
+}
+
 func TestLeaderThatCannotReplicateIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var broken atomic.Value
-		c := newTestCluster(t, 3, func(c *Config) {
-			dial, id := c.Dial, c.Disk.NodeID()
-			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-				conn, err := dial(ctx, addr)
-				return smallPackets{conn, func() bool { return broken.Load() == id }}, err
-			}
-		})
+		c, broken := newClusterWithSmallPackets(t)
 		defer c.close()
 		leader, s := c.leader()
 		broken.Store(leader)

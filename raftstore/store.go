@@ -315,7 +315,7 @@ func (s *Store) handOver() {
 	if s.cut.Load() || !s.IsLeader() || len(followers{s}.voters()) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*s.config.Election)
+	ctx, cancel := context.WithTimeout(context.Background(), 4*s.config.Election)
 	defer cancel()
 	if err := s.membership.Transfer(ctx); err != nil {
 		s.log.Info("leadership transfer failed", "error", err)

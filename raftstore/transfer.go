@@ -58,7 +58,11 @@ func (t transfer) run(ctx context.Context, voters []ServerInfo) error {
 	}
 	s.writes.pause()
 	defer s.writes.resume()
-	if !t.await(ctx, s.config.Election, func() bool { return s.writes.load().running == 0 && t.hasEntry(successor, s.raft.LastIndex()) }) {
+	// The writes in progress can take two syncs of the leader's disk, whose slowness may be the reason for the transfer.
+	if !t.await(ctx, 4*s.config.Election, func() bool { return s.writes.load().running == 0 }) {
+		return t.unlessDeposed(errors.New("the leader's pending writes did not complete in time; check the disks of the voters, and retry"))
+	}
+	if !t.await(ctx, s.config.Election, func() bool { return t.hasEntry(successor, s.raft.LastIndex()) }) {
 		return t.unlessDeposed(ErrNoSuccessor)
 	}
 	failed := make(chan error, 1)

@@ -110,3 +110,20 @@ func TestTransferUnderLoadTakesOneElection(t *testing.T) {
 		}
 	})
 }
+
+func TestBusyLeaderWithASlowDiskTransfers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, leader, followers := hungDisks(t)
+		defer c.close()
+		s := c.stores[leader]
+		c.hang(leader, 600*time.Millisecond)
+		for range 3 {
+			go commitNothing(s)
+			time.Sleep(50 * time.Millisecond)
+		}
+		must(t, s.Membership().TransferTo(context.Background(), followers[0]))
+		if id, _ := c.leader(); id != followers[0] {
+			t.Errorf("%s leads, want %s", id, followers[0])
+		}
+	})
+}

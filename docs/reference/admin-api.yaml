@@ -75,7 +75,7 @@ paths:
       parameters:
       - name: health
         in: query
-        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy. Its field customers summarizes the problems of accounts other than default.
+        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy. Its field customers summarizes the problems of customers.
         schema:
           type: boolean
       responses:

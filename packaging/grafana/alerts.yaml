@@ -1,6 +1,6 @@
 # Alerts for Prometheus: name this file under rule_files, or put its groups into the spec of a PrometheusRule.
 # They take each job for one cluster. page: somebody has to act now; ticket: within days; info: normal operation.
-# They work with /metrics?apps=active. Backends and limits of accounts other than default have their own alerts, with "Customer" in the name.
+# They work with /metrics?apps=active. Backends and limits of customers have their own alerts, with "Customer" in the name.
 groups:
 - name: innkeeper
   rules:

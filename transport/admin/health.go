@@ -26,7 +26,7 @@ type Health struct {
 	Status string `json:"status"`
 	// Problems are those that the operator has to solve. They determine the status.
 	Problems []Problem `json:"problems"`
-	// Customers has the failing backends and the reached limits of the accounts other than default.
+	// Customers has the failing backends and the reached limits of customers.
 	Customers []CustomerProblems `json:"customers,omitempty"`
 }
 
@@ -100,7 +100,7 @@ type OutboxStall struct {
 var (
 	healthStatus    = desc("health_status", "1 for the status of the cluster as this node sees it, 0 for the others: healthy, degraded or unavailable.", "status")
 	healthProblem   = desc("health_problem", "1 for each problem that this node knows without asking the others. Labels that do not apply are empty.", "kind", "severity", "node", "app", "rule")
-	customerProblem = desc("customer_problem", "1 for each failing backend or reached limit of an account other than default that this node knows. It does not affect the status.", "kind", "severity", "account", "app", "rule")
+	customerProblem = desc("customer_problem", "1 for each failing backend or reached limit of a customer that this node knows. It does not affect the status.", "kind", "severity", "account", "app", "rule")
 )
 
 // HealthCollector exports Health, read at each scrape.

@@ -94,7 +94,7 @@ type ClusterStatusCmd struct {
 }
 
 func (ClusterStatusCmd) Help() string {
-	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. Failing backends and reached limits of accounts other than default are summarized separately, and leave the cluster healthy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
+	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. Failing backends and reached limits of customers are summarized separately, and leave the cluster healthy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
 }
 
 // Run shows the cluster as one node sees it.

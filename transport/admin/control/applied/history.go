@@ -82,6 +82,18 @@ func newRevision(digest string, before, after entries) revision {
 // history lists revisions, oldest first.
 type history []revision
 
+// decodeHistory returns a stored history that ends with the apps in effect, which have the given digest.
+func decodeHistory(value []byte, digest string) (h history) {
+	err := json.Unmarshal(value, &h)
+	if err != nil {
+		h = nil // without a history, every file that is not based on the apps in effect counts as outdated
+	}
+	if len(h) == 0 || h[len(h)-1].Digest != digest {
+		h = append(h, revision{Digest: digest, Unknown: true, unrecorded: true})
+	}
+	return h
+}
+
 // with returns a copy of the history that ends with r.
 func (h history) with(r revision) history {
 	h = append(slices.Clone(h), r)

@@ -17,6 +17,7 @@ func TestLateWriteDoesNotShortenTheHistory(t *testing.T) {
 	})
 	apply := func(digest string) (recordAgain func() error) {
 		before, _ := k.State()
+		before.history = nil // as if it had been read before the previous revision was recorded
 		apps := Apps{Digest: digest, Apps: json.RawMessage(`[{"id":"` + digest + `"}]`)}
 		if err := k.write(t.Context(), before, apps); err != nil {
 			t.Fatal(err)
@@ -28,7 +29,7 @@ func TestLateWriteDoesNotShortenTheHistory(t *testing.T) {
 	apply("second")
 	err := late()
 	state, _ := k.State()
-	if last := state.history[len(state.history)-1]; err != nil || last.Digest != "second" || last.unrecorded {
+	if last := state.history[len(state.history)-1]; err != nil || last.Digest != "second" || last.unrecorded || state.history.index("first") < 0 {
 		t.Errorf("the history is %+v, %v", state.history, err)
 	}
 }

@@ -275,17 +275,18 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 			before = *previous
 		}
 	}
-	value, err := json.Marshal(s.history.with(newRevision(apps.Digest, before, entriesOf(apps.Apps))))
-	if err != nil {
-		return err
-	}
+	added := newRevision(apps.Digest, before, entriesOf(apps.Apps))
 	for {
 		// In this order, a late write cannot replace the history of later apps, which are written before their history.
 		stored, _ := k.Log.Row(Table, keyHistory)
 		if current, _ := k.Log.Row(Table, keyApps); !bytes.Equal(current.Value, written) {
 			return nil
 		}
-		_, err = k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, stored.Version, false)
+		if s.Apps != nil { // their revision may have been recorded since s was read
+			s.history = decodeHistory(stored.Value, s.Apps.Digest)
+		}
+		value, _ := json.Marshal(s.history.with(added)) // plain data
+		_, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, stored.Version, false)
 		if !errors.Is(err, tables.ErrExists) {
 			return err
 		}

@@ -118,12 +118,7 @@ func read(rows []tables.Row, before *State) (s State, err error) {
 		s.history = before.history
 		return s, nil
 	}
-	if json.Unmarshal(stored.Value, &s.history) != nil {
-		s.history = nil // without a history, every file that is not based on the apps in force counts as outdated
-	}
-	if n := len(s.history); n == 0 || s.history[n-1].Digest != s.Apps.Digest {
-		s.history = append(s.history, revision{Digest: s.Apps.Digest, Unknown: true, unrecorded: true})
-	}
+	s.history = decodeHistory(stored.Value, s.Apps.Digest)
 	return s, nil
 }
 

@@ -12,7 +12,7 @@ const example = (p) => el('li', {}, el('a', { href: viewOf(p), title: visible(p.
 // customers is a section that is hidden while no customer has a problem.
 export function customers() {
   const list = el('div');
-  const node = section('Customers', { id: 'customer-problems', hidden: true }, note('These concern the backends and limits of accounts other than “default”, and leave the cluster healthy.'), list);
+  const node = section('Customers', { id: 'customer-problems', hidden: true }, note('These concern the backends and limits of accounts that are not your own (admin.own_accounts), and leave the cluster healthy.'), list);
   return {
     node,
     /** @param {Group[]} groups */
