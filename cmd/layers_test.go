@@ -66,12 +66,13 @@ var layers = []layer{
 	{path: "raftstore/workers", reason: "assignments are a pure function of the partition log"},
 	{path: "raftstore/journal", reason: "it stores bytes, independently of Raft"},
 	{path: "raftstore/internal/raftnet", reason: "it carries Raft's requests without reading the log"},
+	{path: "raftstore/internal/leadership", imports: "raftstore/internal/raftnet", reason: "it moves leadership without reading the log"},
 	{
 		path: "raftstore/internal/fsm", imports: "cluster/ring raftstore/workers", never: "cluster/clock cluster/tick github.com/hashicorp/raft/... os/...",
 		reason: "the state is a pure function of the partition log",
 	},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/fsm raftstore/internal/raftnet raftstore/journal raftstore/workers",
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/raftnet raftstore/journal raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

@@ -48,10 +48,10 @@ func (s *Store) abdicate(reason abdication, successors []string) (successor stri
 	}
 	s.gate.closing.fire()
 	nudge(s.leaderMoved)
-	var best ServerInfo
+	var best raft.Server
 	term := s.Term()
-	for _, voter := range (followers{s}).voters() {
-		if slices.Contains(successors, voter.ID) && (best.ID == "" || s.calls.Confirmed(voter.ID, term) > s.calls.Confirmed(best.ID, term)) {
+	for _, voter := range s.node.OtherVoters() {
+		if slices.Contains(successors, string(voter.ID)) && (best.ID == "" || s.calls.Confirmed(string(voter.ID), term) > s.calls.Confirmed(string(best.ID), term)) {
 			best = voter
 		}
 	}
@@ -59,11 +59,11 @@ func (s *Store) abdicate(reason abdication, successors []string) (successor stri
 		return "" // the followers elect a leader when they miss the heartbeats, as they do if the request below fails
 	}
 	s.spawnLoop(func() {
-		if err := (followers{s}).startElection(best); err != nil {
+		if err := s.node.StartElection(best); err != nil {
 			s.log.Info("the successor could not be told to start an election", "successor", best.ID, "error", err)
 		}
 	})
-	return best.ID
+	return string(best.ID)
 }
 
 // Reinstate undoes Abdicate.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/clock"
@@ -145,7 +146,7 @@ const appendEntriesMax = 32
 // cachedEntries stay in memory for followers: 8 MB when they are full.
 const cachedEntries = 128
 
-func (c *Config) raft(logger *raftLogger) *raft.Config {
+func (c *Config) raft(logger hclog.Logger) *raft.Config {
 	return &raft.Config{
 		ProtocolVersion:    3,
 		HeartbeatTimeout:   c.Heartbeat,

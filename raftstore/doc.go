@@ -10,7 +10,7 @@
 // and stops a [Store]. Callers use the Store's parts: [Channels], [Events], [Tables], [Membership], [Levels], [WorkerLog] and [Mirroring].
 // proposer.go is the owner's side of a proposal, collector.go the leader's, and forward.go the protocol between them. disk.go defines the
 // disk, which dir*.go implement on a data directory and memdisk.go in memory. guard.go handles the failures of either.
-// transfer.go passes leadership on, and abdicate.go gives it up without the help of Raft.
+// Package internal/leadership passes leadership on, and abdicate.go gives it up without the help of Raft.
 //
 // # Proposals
 //

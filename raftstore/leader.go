@@ -21,9 +21,6 @@ func (s *Store) Leader() string {
 // IsLeader reports whether this node believes that it leads. Use Verify before relying on it.
 func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gate.closed.Load() }
 
-// leadsIn reports whether this node believes that it is the leader of a term.
-func (s *Store) leadsIn(term uint64) bool { return s.IsLeader() && s.Term() == term }
-
 // Term is raft's present term.
 func (s *Store) Term() uint64 {
 	if s.mirror != nil {

@@ -2,9 +2,7 @@ package raftstore
 
 import (
 	"context"
-	"fmt"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -51,11 +49,6 @@ func (l *Levels) permits(ctx context.Context, c *fsm.TableChange) (bool, error) 
 	}
 	err = l.assess(proposed)
 	return err == nil, err
-}
-
-// assess returns an error unless all members support a level.
-func (l *Levels) assess(level int) error {
-	return protocol.Assess(protocol.AtLevel(fmt.Sprintf("feature level %d", level), level), l.Readers()).Err()
 }
 
 // restore raises a row that an earlier release has lowered to the highest level that this node has seen, in the log or on its disk.

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -58,6 +59,11 @@ func (l *Levels) Check(f protocol.Feature) protocol.Support {
 		return protocol.Support{Feature: f}
 	}
 	return protocol.Assess(f, l.Readers())
+}
+
+// assess returns an error unless all members support a level.
+func (l *Levels) assess(level int) error {
+	return protocol.Assess(protocol.AtLevel(fmt.Sprintf("feature level %d", level), level), l.Readers()).Err()
 }
 
 // awaitSupport waits up to requireWait for nodes that are starting, and returns an error unless the feature is usable.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/leadership"
 	"innkeeper/raftstore/internal/raftnet"
 )
 
@@ -35,7 +36,7 @@ type Store struct {
 	calls    *raftnet.QuietTransport
 	gate     leadershipGate
 	priority verifyPriority
-	writes   writeGate
+	node     *leadership.Node
 	raft     *raft.Raft
 	stats    counters
 	votes    *voteGuard
@@ -90,6 +91,7 @@ func Open(config Config) (*Store, error) {
 	}
 	s.initParts()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.node = &leadership.Node{ID: config.NodeID, Transport: s.calls, Election: config.Election, IsLeader: s.IsLeader, Life: s.ctx, Go: s.spawnLoop}
 	if config.Mirror {
 		s.mirror = newMirror()
 	}
@@ -180,7 +182,7 @@ func (s *Store) startRaft() error {
 	if err != nil {
 		return err
 	}
-	logger := newRaftLogger(s.log)
+	logger := raftnet.NewLogger(s.log)
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                s.stream,
 		ServerAddressProvider: raftnet.ByNodeID{},
@@ -219,6 +221,7 @@ func (s *Store) startRaft() error {
 		}
 		return err
 	}
+	s.node.Raft = s.raft
 	s.raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation:
@@ -312,7 +315,7 @@ func (s *Store) stop(graceful bool) {
 
 // handOver gives leadership away, if there is somebody to take it.
 func (s *Store) handOver() {
-	if s.cut.Load() || !s.IsLeader() || len(followers{s}.voters()) == 0 {
+	if s.cut.Load() || !s.IsLeader() || len(s.node.OtherVoters()) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 4*s.config.Election)
@@ -388,12 +391,12 @@ func (s *Store) await(ctx context.Context, call func() error) error {
 
 // awaitWrite is await for a call that appends a barrier or a configuration to the log.
 func (s *Store) awaitWrite(ctx context.Context, call func() error) error {
-	return s.await(ctx, func() error { return s.writes.do(call) })
+	return s.await(ctx, func() error { return s.node.Writes.Do(call) })
 }
 
 // appendCommand returns the response of the state machine, or an error of Raft.
 func (s *Store) appendCommand(ctx context.Context, cmd []byte) (response any, err error) {
-	err = s.writes.do(func() error {
+	err = s.node.Writes.Do(func() error {
 		response, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
 		return err
 	})

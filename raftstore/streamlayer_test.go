@@ -24,7 +24,7 @@ func testTransport(c *testCluster, l net.Listener, node string) *raft.NetworkTra
 		InForce: func() int { return int(LevelReleased) }, Linked: func(string) int { return 0 },
 	})
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: line, ServerAddressProvider: raftnet.ByNodeID{}, MaxPool: 1, Timeout: time.Second, Logger: newRaftLogger(c.stores["n0"].log),
+		Stream: line, ServerAddressProvider: raftnet.ByNodeID{}, MaxPool: 1, Timeout: time.Second, Logger: raftnet.NewLogger(c.stores["n0"].log),
 	})
 }
 

@@ -41,7 +41,7 @@
   old: 'if !permitted {'
   new: "if len(t.store.membership.transferring) > 0 { return fsm.TableResult{}, ErrNotLeader }\n\tif !permitted {"
   also:
-  - {file: transfer.go, old: 'defer func() { <-m.transferring }()', new: ''}
+  - {file: leadership.go, old: 'defer func() { <-m.transferring }()', new: ''}
   run: TestInterruptedTransfers
   want: availability
   says: accepts no write

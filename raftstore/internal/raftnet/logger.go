@@ -1,4 +1,4 @@
-package raftstore
+package raftnet
 
 import (
 	"context"
@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
-
-	"innkeeper/raftstore/internal/raftnet"
 )
 
 // raftLogQuiet is for how long a message of raft is not repeated: it says the same thing at every failed heartbeat.
@@ -32,7 +30,8 @@ type quiet struct {
 	last map[string]time.Time // guarded by mu; raft's messages are constants, so it stays small
 }
 
-func newRaftLogger(log *slog.Logger) *raftLogger {
+// NewLogger returns a logger for the Raft library.
+func NewLogger(log *slog.Logger) hclog.Logger {
 	return &raftLogger{Logger: hclog.NewNullLogger(), log: log, quiet: &quiet{last: map[string]time.Time{}}}
 }
 
@@ -54,7 +53,7 @@ func (l *raftLogger) Error(msg string, args ...any) {
 	switch err := errorOf(args); {
 	case msg == "failed to accept connection", errors.Is(err, net.ErrClosed), errors.Is(err, context.Canceled):
 		level = slog.LevelDebug // what it used was closed under it: this node is stopping
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET), errors.Is(err, raftnet.ErrNoServer):
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET), errors.Is(err, ErrNoServer):
 		level = slog.LevelInfo // the other process has ended; whether that is worth a warning, the membership says
 	case msg == "peer has newer term, stopping replication":
 		level = slog.LevelInfo // leadership was transferred, or another node was elected

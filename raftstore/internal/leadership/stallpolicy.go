@@ -1,4 +1,4 @@
-package raftstore
+package leadership
 
 // The number of checks without progress after which a leader counts as stalled. Counting checks instead of time ignores a period in which the
 // process did not run.

@@ -1,9 +1,9 @@
-package raftstore
+package leadership
 
 import "sync"
 
-// writeGate counts the calls that append to the Raft log, and holds new ones back during a leadership transfer. It is safe for concurrent use.
-type writeGate struct {
+// WriteGate counts the calls that append to the Raft log, and holds new ones back during a leadership transfer. It is safe for concurrent use.
+type WriteGate struct {
 	mu     sync.Mutex
 	counts writeCounts
 	paused chan struct{} // closed at the end of the pause; nil if there is none
@@ -15,8 +15,8 @@ type writeCounts struct {
 	failing   bool // the latest call has failed
 }
 
-// do runs a call that appends to the log, after the end of any pause.
-func (g *writeGate) do(call func() error) error {
+// Do runs a call that appends to the log, after the end of any pause.
+func (g *WriteGate) Do(call func() error) error {
 	for paused := g.enter(); paused != nil; paused = g.enter() {
 		<-paused
 	}
@@ -32,7 +32,7 @@ func (g *writeGate) do(call func() error) error {
 }
 
 // enter counts a call, or returns the pause that it has to wait for.
-func (g *writeGate) enter() <-chan struct{} {
+func (g *WriteGate) enter() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.paused == nil {
@@ -42,20 +42,20 @@ func (g *writeGate) enter() <-chan struct{} {
 }
 
 // pause holds back new calls until resume, which must follow within a bounded time. Pauses must not overlap.
-func (g *writeGate) pause() {
+func (g *WriteGate) pause() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.paused = make(chan struct{})
 }
 
-func (g *writeGate) resume() {
+func (g *WriteGate) resume() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	close(g.paused)
 	g.paused = nil
 }
 
-func (g *writeGate) load() writeCounts {
+func (g *WriteGate) load() writeCounts {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.counts
