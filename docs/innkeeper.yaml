@@ -243,7 +243,7 @@ apps:
       # routing_key: "#{channelName}"   # not for PostgreSQL; also for Kinesis
       # aws: {region: eu-west-1, endpoint: "…", access_key_id: "…", secret_access_key: "…", session_token: "…",
       #   default_credentials: false, role_arn: "…", external_id: "…", sts_endpoint: "…", async: false}
-      # kafka: {sasl: scram-sha-512, max_message_bytes: 1000012}
+      # kafka: {sasl: scram-sha-512, max_message_bytes: 1000012, compression: snappy}
       # nats: {token: "…", credentials: "…"}
       # amqp: {exchange: events, message_ttl: 1h, allow_unroutable: false}
       # postgres: {table: innkeeper_events, occupied_table: occupied_channels}

@@ -101,7 +101,7 @@ func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 		if !result.ruleCursor.IsZero() {
 			to.sendCursor(a.state.App(), a.state.Name(), result.ruleCursor.Position())
 		}
-		if result.change.What != 0 {
+		if result.change.What != 0 || result.change.closing {
 			a.notifyRules(result.change)
 		}
 	} else {
@@ -159,6 +159,9 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 		effects = a.state.Step(now, batch[i], effects)
 		if batch[i].Kind == channel.InSettings && a.state.Profile().Persist == (channel.Persist{}) {
 			now.Replicas, now.Disk = to.Replicas, nil // what follows does not wait for the disk
+		}
+		if batch[i].Kind == channel.InQuery {
+			a.noteQuery()
 		}
 		if begin, changed := a.applyRuleSources(now); changed { // the rule receives the rest of the batch
 			ruleCursor = serial.Max(ruleCursor, begin)

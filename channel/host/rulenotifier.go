@@ -15,6 +15,8 @@ type RuleNotifier interface {
 	// Changed reports that a channel has undelivered publishes or changed counts. At the start of a term, it is called for every watched
 	// channel that is not up to date.
 	Changed(Change)
+	// Closing reports that the closed event of a channel may be waiting for its occupancy rules. Host.Counted or Host.AllowClose ends the wait.
+	Closing(Change)
 	// TermEnded reports that this node no longer owns a partition under an epoch.
 	TermEnded(part uint32, epoch uint64)
 }
@@ -34,6 +36,8 @@ type Change struct {
 	Began string
 	// MayBeInFlight is set at the start of a term, when the previous owner may still have been delivering the same change.
 	MayBeInFlight bool
+
+	closing bool // RuleNotifier.Closing is due
 }
 
 // ruleProgress is the progress of the rules that watch a channel. It is guarded by activation.mu.
@@ -43,6 +47,7 @@ type ruleProgress struct {
 	shown     channel.Stamp       // the latest publish that was reported as a Change
 	sum       frame.Counts        // the latest counts that were reported as a Change
 	begun     bool
+	closing   bool // RuleNotifier.Closing was called, and the channel has not been used since
 	inherited bool // the channel comes from a takeover, and change has not run yet
 }
 
@@ -56,8 +61,8 @@ func (a *activation) setReported(counts frame.Counts) {
 	}
 }
 
-// applyRuleSources applies a change of the rules that watch a served channel, and reports whether there was one. A new rule begins with the next change
-// of the counts, or with the publishes after from, which is otherwise zero. a.mu is held.
+// applyRuleSources applies a change of the rules that watch a served channel, and reports whether there was one. A new rule begins with the
+// current counts, or with the publishes after from, which is otherwise zero. a.mu is held.
 func (a *activation) applyRuleSources(now channel.Moment) (from channel.Stamp, changed bool) {
 	s, wanted, had := &a.state, channel.RuleSources(0), channel.RuleSources(0)
 	if a.term.partition.host.cfg.RuleNotifier != nil {
@@ -88,6 +93,7 @@ func (a *activation) applyRuleSources(now channel.Moment) (from channel.Stamp, c
 	if begins&channel.SourceOccupancy != 0 {
 		a.progress.sum = s.Counts()
 		a.setReported(a.progress.sum)
+		a.repeatCounts()
 	}
 	return from, true
 }
@@ -109,11 +115,15 @@ func (a *activation) change() (n Change) {
 	if t.what&channel.SourceOccupancy != 0 && (s.Status().OpenLogged || !s.Profile().Lifecycle) { // wait until the next owner would find the channel in the log
 		if t.sum != s.Counts() || !t.begun && s.Status().Open {
 			t.sum = s.Counts()
+			t.closing = false
+			a.setReported(unknownCounts) // a target can have received counts without having confirmed them
 			n.What |= channel.SourceOccupancy
 			n.MayBeInFlight = n.MayBeInFlight || inherited
 		}
 		t.begun = true
 	}
+	closing := t.what&channel.SourceOccupancy != 0 && s.Profile().ClosedWaits && s.Status().OpenLogged && !s.Status().Open
+	n.closing, t.closing = closing && !t.closing, closing
 	n.Part, n.Epoch, n.App, n.Name = a.term.partition.id, a.term.epoch, s.App(), s.Name()
 	return n
 }
@@ -138,7 +148,12 @@ func (a *activation) notifyRules(n Change) {
 			break
 		}
 	}
-	p.host.cfg.RuleNotifier.Changed(n)
+	if n.What != 0 {
+		p.host.cfg.RuleNotifier.Changed(n)
+	}
+	if n.closing {
+		p.host.cfg.RuleNotifier.Closing(n)
+	}
 }
 
 // Delivered advances and replicates the rules' cursor of a channel. It never blocks, and does nothing under another epoch.

@@ -26,6 +26,8 @@ func (t *fakeObserver) Changed(n Change) {
 	t.news = append(t.news, n)
 }
 
+func (*fakeObserver) Closing(Change) {}
+
 func (t *fakeObserver) TermEnded(_ uint32, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

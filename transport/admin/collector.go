@@ -174,7 +174,7 @@ var (
 	lastSeq          = desc("events_last_seq", "Seq of the newest event.")
 	occupiedAll      = desc("log_channels_occupied", "Occupied channels in the cluster, according to this node's copy of the partition log.")
 	ruleLag          = desc("rule_lag_events", "Events of the rule's app that the rule has not processed yet.", "app", "rule")
-	ruleLagTime      = desc("rule_lag_seconds", "Age of the oldest event that the rule's target has not accepted, in seconds. Only the leader reports it.", "app", "rule")
+	ruleLagTime      = desc("rule_lag_seconds", "Age of the oldest event that the rule's target has not accepted, in seconds. Every node reports it for message, presence and occupancy rules, and the leader for the others.", "app", "rule")
 	ruleLast         = desc("rule_last_sent_seq", "Highest seq that the rule's target accepted from this node.", "app", "rule")
 	ruleSent         = desc("rule_sent_events_total", "Events that the rule's target accepted from this node.", "app", "rule")
 	ruleAttempts     = desc("rule_attempts_total", "Requests that this node made to the rule's target.", "app", "rule")

@@ -192,6 +192,7 @@ type Rule struct {
 	Disabled   bool            `json:"disabled,omitempty"`
 	After      uint64          `json:"after"`             // seq of the last event before it was made, or switched on again
 	GapFrom    uint64          `json:"gapFrom,omitempty"` // seq of the first event that it did not send when it was switched off; 0: it never was
+	ResumedMs  int64           `json:"resumed,omitempty"` // see dispatch.Rule.Resumed
 	Config     json.RawMessage `json:"config"`
 }
 

@@ -38,14 +38,16 @@
 //     messages.app.forget drops it once all rules have delivered it.
 //
 // If the owner fails before step 4, the next owner reports the channel as changed, and its rules continue at the replicated position.
-// An occupancy rule takes the same path, but reads the current counts, and then delays the channel for a second.
+// An occupancy rule takes the same path, but reads the current counts, and then delays the channel for a second. If the channel closes
+// before they are accepted, messages.countSync.storeFinals records it in the partition log, where any later owner finds it.
 //
 // # A failed request
 //
 //  1. The queue passes the error to health.Target.Failed, which schedules the retry. A batch that was too large or timed out is halved.
-//     Retry-After and 410 pause the whole rule. Any other error doubles the backoff.
+//     Retry-After and 410 pause the whole rule. Any other error doubles the backoff. Events that the target has [Accepted] are finished.
 //  2. health.Target.Blame confirms that some events are the cause if the target rejects them again after it has accepted others. Package
-//     events finds their channel by bisection and parks it. Package messages sends each channel alone, and delays the one that fails.
+//     events finds their channel by bisection and parks it. Package messages sends each channel alone, and parks the one that fails.
+//     Until the target has accepted something, health.Prober chooses the channel that is tried next.
 //  3. runner.Session.ReportFailure logs the first failure of an outage, and publishes it on the app's metachannel.
 //
 // The files in testdata/scripts of both engines show the resulting requests for each kind of response.

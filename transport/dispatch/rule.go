@@ -49,6 +49,9 @@ type HookPolicy struct {
 // sources are all that a rule can have.
 var sources = []string{SourceChannelState, SourceChannelLifecycle, SourceChannelMessage, SourceChannelPresence, SourceChannelOccupancy, SourceChannelMembers, SourceLimits}
 
+// Sources returns the sources whose events are delivered to targets.
+func Sources() []string { return slices.Clone(sources) }
+
 // kindsOf are the kinds of events that a source has.
 var kindsOf = map[string][2]Kind{
 	SourceChannelState:     {Occupied, Vacated},
@@ -116,6 +119,8 @@ type Rule struct {
 	// Since is for messages what After is for events: when a rule was made at run time, in Unix ms. Its target is sent nothing older; 0: all that is
 	// kept and untold.
 	Since int64
+	// Resumed is when an occupancy rule was last enabled again or given other channels, in Unix ms, or 0. Each value causes a gap marker.
+	Resumed int64
 
 	// Deliver, when set, takes the batches instead of a URL, and the rule is of all apps, and no business of Status. It ends
 	// within Timeout or soon after ctx, and may be called from several goroutines.

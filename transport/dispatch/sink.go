@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"innkeeper/channel/frame"
@@ -80,7 +81,7 @@ func OpenWebhook(c *SinkConfig, r *Rule) (*webhook.Target, error) {
 func (r *Rule) targetConfig(c *SinkConfig) target.Config {
 	t := target.Config{
 		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, Headers: r.Headers, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes,
-		Dial: c.Dial, Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)),
+		Dial: c.Dial, Now: c.Clock.Now, Logger: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)),
 	}
 	if t.Dial == nil {
 		t.Dial = target.HostDial
@@ -101,6 +102,11 @@ func (s *Sink) Occupancy(channel string, nowMs int64, active bool, counts *frame
 // Gap encodes that the publishes of a channel after a position were not delivered.
 func (s *Sink) Gap(channel, after, reason string) Item {
 	return s.codec.gap(s.rule, channel, after, reason)
+}
+
+// CountsGap encodes that any earlier count of an occupancy rule may be out of date. The item has no channel.
+func (s *Sink) CountsGap(nowMs int64) Item {
+	return s.codec.gap(s.rule, "", strconv.FormatInt(nowMs, 10), "counts were skipped; the current counts follow")
 }
 
 // occupied returns the occupied channels that match the rule.
@@ -148,7 +154,7 @@ func (s *Sink) items(ctx context.Context, events []Event) ([]Item, error) {
 	return items, nil
 }
 
-// Deliver sends items and records the attempt. ids has the ID, the channel and the trace of each item.
+// Deliver sends items and records the attempt. ids has the ID, the channel and the trace of each item. After an error, see [Accepted].
 func (s *Sink) Deliver(ctx context.Context, items []Item, ids []Event) (err error) {
 	omitted := func(it Item) bool { return it.Omit }
 	if slices.ContainsFunc(items, omitted) {
@@ -176,6 +182,9 @@ func (s *Sink) Deliver(ctx context.Context, items []Item, ids []Event) (err erro
 		a.SetRequest(s.rule, records[0].Body)
 		a.Report(s.config.Console, s.rule)
 		s.attempts.Add(a)
+	}
+	if err != nil && !s.rule.batched() && len(records) == len(ids) {
+		return withAccepted(err, records)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ type RuleStatus struct {
 	Lag    uint64 `json:"lag"`      // the app's events after the cursor, including those that the rule does not select
 
 	// LagSeconds is the age of the oldest event that the rule wants, this node has read and the sink has not accepted, or for how long it
-	// has not accepted the marker of a gap; 0 when there is neither, and on a node that does not lead.
+	// has not accepted the marker of a gap; 0 when there is neither, and on a node that does not deliver the rule.
 	LagSeconds float64 `json:"lag_seconds"`
 
 	LastSent  uint64                 `json:"last_sent_seq"` // highest seq the sink accepted
@@ -48,6 +48,9 @@ type RuleStatus struct {
 	ParkedFull     bool `json:"parked_full,omitempty"` // further rejected events block other channels
 	Failing        bool `json:"failing,omitempty"`     // the last request of some lane failed
 	Ignored        bool `json:"ignored,omitempty"`     // a node cannot serve the rule, whatever its target does
+
+	// Waiting counts the events that this node has read and the target has not accepted. For the rules of package messages, it counts channels.
+	Waiting int `json:"-"`
 }
 
 // CountFailure records a failed request.

@@ -29,6 +29,7 @@ type TargetAWS struct {
 type TargetKafka struct {
 	SASL            string `koanf:"sasl" help:"SASL mechanism for username and password: plain, scram-sha-256 or scram-sha-512." example:"scram-sha-512" reload:"yes"`
 	MaxMessageBytes int    `koanf:"max_message_bytes" help:"Largest record batch to produce. It must not exceed the topic's max.message.bytes. Default: 1000012." example:"2000000" reload:"yes"`
+	Compression     string `koanf:"compression" help:"Compression of record batches: none, gzip, snappy, lz4 or zstd. Default: snappy." example:"none" reload:"yes"`
 }
 
 // TargetNATS configures nats:// and natss:// targets.

@@ -96,7 +96,7 @@ func (a tenant) create(account string) {
 		a.Change("POST", "/namespaces", `{"id":"`+namespace+`","persist":"24h"}`)
 	}
 	a.Change("PATCH", "/limits", `{"monthlyMessages":{"hard":1000}}`)
-	for _, source := range []string{"state", "message", "members", "lifecycle"} {
+	for _, source := range []string{"state", "message", "members", "lifecycle", "occupancy"} {
 		a.Change("POST", "/rules", fmt.Sprintf(`{"id":%q,"source":"channel.%[1]s","target":{"url":"http://%s/%s"}}`, source, nodetest.BackendAddr, account))
 	}
 }
@@ -129,6 +129,9 @@ func (a tenant) fill() {
 	a.must(a.CentrifugoAPI("block_user", `{"user":"carol"}`))
 
 	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/state/parked", former, true)
+	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/occupancy/parked", former+"-rejected", true)
+	a.Change("POST", "/rules/occupancy/skip", `{"all":true}`)
+	a.awaitAdmin("/backup", a.ID+"/marker/occupancy", true)
 	a.awaitAdmin("/v1/apps/"+a.ID+"/rules/message/attempts", former, true)
 	a.Change("PATCH", "/limits", `{"monthlyMessages":{"hard":10}}`)
 	a.awaitAdmin("/v1/apps/"+a.ID+"/limits", `"exceeded"`, true)

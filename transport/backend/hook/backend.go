@@ -28,6 +28,7 @@ func openBackend(c *Config, r *dispatch.Rule) (backend, error) {
 	}
 	f, err := aws.NewFunction(target.Config{
 		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes, Dial: c.Dial, Logger: c.Logger,
+		Now: c.Clock.Now,
 	})
 	return lambdaBackend{f}, err
 }

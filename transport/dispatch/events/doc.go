@@ -13,8 +13,8 @@
 // The requests of a former leader are fenced in three ways. It cancels them and resets their connections (target.FencedDialer), it begins
 // none without its lease, and its successor lets a slow target finish them (health.TakeoverDelay).
 //
-// A batch ID is derived from the events in the batch. A failed batch is repeated unchanged, unless it was too large, timed out or is being
-// bisected. A new leader may cut batches differently, so only the IDs of events identify duplicates reliably.
+// A batch ID is derived from the events in the batch. A failed batch is repeated unchanged, unless it was too large, timed out, was partly
+// accepted or is being bisected. A new leader may cut batches differently, so only the IDs of events identify duplicates reliably.
 //
 // # Failures
 //

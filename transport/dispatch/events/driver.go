@@ -106,10 +106,26 @@ func (d *driver) sendBatch(lane int, batch []dispatch.Event) {
 		case errNoLease:
 			d.queue.aborted(now, lane, d.config.Rand())
 		default:
+			if accepted := dispatch.Accepted(err); accepted != nil {
+				d.queue.sentPart(now, lane, accepted, err)
+				d.countPart(batch, accepted)
+			}
 			d.queue.failed(now, lane, err, d.config.Rand())
 		}
 		d.report(now, err)
 	})
+}
+
+// countPart counts the accepted events of a failed request, and returns their number.
+func (d *driver) countPart(batch []dispatch.Event, accepted []bool) (n int) {
+	var last uint64
+	for i, ok := range accepted {
+		if ok {
+			n, last = n+1, max(last, batch[i].Seq)
+		}
+	}
+	d.CountSent(n, last)
+	return n
 }
 
 // sendGap sends the marker of a gap. With a format that has none, the gap is only logged and counted.
@@ -142,6 +158,9 @@ func (d *driver) sendRetry(retry *parkedRetry) {
 		batch[0].App = d.Rule.App
 	}
 	d.send(batch, func(now time.Time, err error) {
+		if accepted := dispatch.Accepted(err); accepted != nil {
+			d.queue.retryAcceptedPart(now, d.countPart(batch, accepted))
+		}
 		if err != nil {
 			d.retryFailed(now, c, err)
 			return

@@ -36,7 +36,7 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 	case !found:
 		l.bisecting, l.retry, l.backoff.Until = l.retry, 0, soon
 	case !q.parking.admits(targetWorks):
-		q.probe(l, jitter)
+		q.scheduleProbe(l)
 	default:
 		q.park(now, l, name, err, jitter)
 		l.backoff.Until, l.retry = soon, 0
@@ -47,7 +47,7 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 		case targetWorks: // rejected channels often come in runs, so try the next event alone
 			l.backoff.Failures, l.bisecting = 0, 1
 		default:
-			q.probe(l, jitter)
+			q.scheduleProbe(l)
 		}
 	}
 }
@@ -89,21 +89,42 @@ func (q *queue) park(now time.Time, l *lane, name string, err error, jitter floa
 	q.parking.add(c)
 }
 
-// probe makes the lane's next request a single event of another channel, to find out whether the target accepts anything. It alternates
-// between the newest channel and a random one, so that a run of rejected channels cannot hide the others.
-func (q *queue) probe(l *lane, jitter float64) {
-	queued, ok := q.decode(l.seqs)
-	if !ok {
+// scheduleProbe makes the lane's next request a single event, to find out whether the target accepts anything.
+func (q *queue) scheduleProbe(l *lane) {
+	l.retry, l.bisecting, l.probing = 0, 1, true
+	for _, name := range q.channelsOf(l) {
+		q.probeEarly(l, name)
+	}
+}
+
+// probeEarly shortens the backoff of a probing lane if one of its channels need not wait for it.
+func (q *queue) probeEarly(l *lane, channel string) {
+	if at, ok := q.target.Prober.Early(channel); ok && len(q.parking.channels) < parkedChannelsMax {
+		l.backoff.Expedite(at)
+	}
+}
+
+// beginProbe moves the first event of the chosen channel to the front of the lane.
+func (q *queue) beginProbe(l *lane) {
+	names := q.channelsOf(l)
+	if len(names) == 0 {
 		return
 	}
-	pick := len(l.seqs) - 1
-	if l.backoff.Failures%2 == 0 {
-		pick = int(jitter * float64(len(l.seqs)))
-	}
-	name := queued[pick].Channel
-	first := slices.IndexFunc(queued, func(e dispatch.Event) bool { return e.Channel == name })
+	name := q.target.Prober.Choose(names)
+	first := slices.Index(names, name)
+	seq := l.seqs[first]
 	copy(l.seqs[1:], l.seqs[:first])
-	l.seqs[0], l.retry, l.bisecting, l.reordered = queued[first].Seq, 0, 1, true
+	l.seqs[0], l.probing, l.reordered = seq, false, true
+}
+
+// channelsOf returns the channel of each event in a lane, or nil if the queue is lost.
+func (q *queue) channelsOf(l *lane) (names []string) {
+	if queued, ok := q.decode(l.seqs); ok {
+		for i := range queued {
+			names = append(names, queued[i].Channel)
+		}
+	}
+	return names
 }
 
 // divert adds an event to the parked set if its channel is parked.
@@ -132,6 +153,15 @@ func (q *queue) retryAccepted(now time.Time) {
 	}
 	q.parking.delivered(now, q.prefix.finish)
 	q.delivered = true
+}
+
+// retryAcceptedPart is retryAccepted for the first n events of a failed retry. The others stay in flight until retryFailed is called.
+func (q *queue) retryAcceptedPart(now time.Time, n int) {
+	part, rest := *q.parking.inFlight, *q.parking.inFlight
+	part.events, rest.events = part.events[:n], rest.events[n:]
+	q.parking.inFlight = &part
+	q.retryAccepted(now)
+	q.parking.inFlight = &rest
 }
 
 // retryFailed schedules the next attempt of a parked channel. It reports whether the channel is known to have caused this failure.

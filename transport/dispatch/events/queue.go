@@ -36,6 +36,7 @@ type lane struct {
 	suspect   health.Suspect
 	bisecting int  // leading events, one of which the target rejects
 	streak    int  // channels parked since the lane's last accepted request
+	probing   bool // the next request is a probe, whose channel is chosen when it begins
 	reordered bool // the first event may not be the oldest
 }
 
@@ -119,6 +120,9 @@ func (q *queue) take(now time.Time, e dispatch.Event) {
 		l.takeover = q.takeover.until
 	}
 	l.seqs = append(l.seqs, e.Seq)
+	if l.probing {
+		q.probeEarly(l, e.Channel)
+	}
 }
 
 // drop records that nothing else up to seq needs to be sent.
@@ -144,6 +148,9 @@ func (q *queue) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) 
 		full := l.backoff.Failures == 0 && len(l.seqs) >= limit
 		if l.inFlight > 0 || len(l.seqs) == 0 || now.Before(l.takeover) || !full && now.Before(l.backoff.Until) {
 			continue
+		}
+		if l.probing {
+			q.beginProbe(l)
 		}
 		size := l.retry
 		if size == 0 {
@@ -190,6 +197,26 @@ func (q *queue) sent(now time.Time, lane int) {
 	}
 	l.inFlight, l.retry, l.streak, l.backoff = 0, 0, 0, health.Backoff{Until: now}
 	q.accepted(now, q.request(n, now.Sub(l.sentAt)), recovered)
+}
+
+// sentPart finishes the events that the target has accepted of a lane's failed request. The others stay in flight until failed is called.
+func (q *queue) sentPart(now time.Time, lane int, accepted []bool, err error) {
+	l := &q.lanes[lane]
+	n := len(accepted)
+	for i, ok := range slices.Backward(accepted) {
+		if ok {
+			q.prefix.finish(l.seqs[i])
+		} else {
+			n--
+			l.seqs[n] = l.seqs[i]
+		}
+	}
+	q.finished, q.delivered = q.finished+uint64(n), true
+	l.seqs, l.inFlight, l.bisecting, l.streak, l.backoff = l.seqs[n:], l.inFlight-n, max(l.bisecting-n, 0), 0, health.Backoff{}
+	if !health.Rejects(err) {
+		l.suspect, l.bisecting = health.Suspect{}, 0
+	}
+	q.accepted(now, health.Request{Events: n}, false)
 }
 
 // accepted records that the target accepted a request. If its previous attempt had failed, the target has probably recovered, and the other
@@ -329,7 +356,9 @@ func (q *queue) progress() runner.Progress {
 		ParkedEvents: q.parking.size(), ParkedChannels: len(q.parking.channels), ParkedFull: q.parking.exhausted(),
 		InBackoff: len(q.parking.channels) > 0 || q.gap.backoff.Failures > 0 && q.gap.waiting(),
 	}
+	p.Waiting = p.ParkedEvents
 	for i := range q.lanes {
+		p.Waiting += len(q.lanes[i].seqs)
 		p.InBackoff = p.InBackoff || q.lanes[i].backoff.Failures > 0 && q.lanes[i].inFlight == 0
 	}
 	if q.gap.marker != nil && (p.OldestMs == 0 || q.gap.sinceMs < p.OldestMs) {

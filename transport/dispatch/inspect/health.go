@@ -2,7 +2,6 @@ package inspect
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"innkeeper/transport/dispatch"
@@ -49,12 +48,20 @@ func (s *Service) addHealth(ctx context.Context, app string, rules ...map[string
 	}
 }
 
-// Undelivered reports whether some node holds undelivered events for an app's rules, or does not respond.
-func (s *Service) Undelivered(ctx context.Context, app string) bool {
+// Undelivered sums dispatch.RuleStatus.Waiting for each rule of an app. complete is false if a node did not respond.
+func (s *Service) Undelivered(ctx context.Context, app string) (byRule map[string]int, complete bool) {
 	responses, silent := s.askAll(ctx, request{Op: opStatus, App: app})
-	return len(silent) > 0 || slices.ContainsFunc(responses, func(r response) bool {
-		return slices.ContainsFunc(r.Rules, func(rule dispatch.RuleStatus) bool { return rule.Held > 0 })
-	})
+	byRule = map[string]int{}
+	for _, r := range responses {
+		for i := range r.Rules {
+			waiting, known := r.Waiting[r.Rules[i].Rule]
+			if !known {
+				waiting = r.Rules[i].Held
+			}
+			byRule[r.Rules[i].Rule] += waiting
+		}
+	}
+	return byRule, len(silent) == 0
 }
 
 func (s *Service) unsigned(app, id string) bool {

@@ -1,7 +1,7 @@
 // Package inspect implements the operations of the control API that debug deliveries: health, attempts, parked events, retry, skip and test.
 //
-// Any node accepts them. It asks the leader about parked events, and every node about the rest, because each node delivers the messages
-// of its own channels and calls hooks for its own clients.
+// Any node accepts them. It asks the leader about the parked events of the partition log, and every node about the rest, because each node
+// delivers the messages of its own channels and calls hooks for its own clients.
 package inspect
 
 import (
@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
+	"innkeeper/transport/dispatch/messages"
 )
 
 // askTimeout bounds the wait for other nodes.
@@ -41,6 +42,7 @@ type NodeRules interface {
 type Config struct {
 	Dispatcher Dispatcher
 	NodeRules  NodeRules
+	Messages   *messages.Engine
 
 	Node   string
 	Others func() []string // IDs of the other live nodes
@@ -62,6 +64,11 @@ const (
 	opParked   = "parked"
 	opRetry    = "retry"
 	opSkip     = "skip"
+
+	// These concern the rules of package messages. A node below level 7 answers them with an error.
+	opOwnerParked = "owner-parked"
+	opOwnerRetry  = "owner-retry"
+	opOwnerSkip   = "owner-skip"
 )
 
 type request struct {
@@ -76,6 +83,10 @@ type response struct {
 	Attempts []dispatch.Attempt    `json:"attempts,omitempty"`
 	Parked   json.RawMessage       `json:"parked,omitempty"`
 	Skipped  int                   `json:"skipped,omitempty"`
+
+	Waiting  map[string]int           `json:"waiting,omitempty"` // dispatch.RuleStatus.Waiting by rule; older nodes omit it
+	Channels []messages.ParkedChannel `json:"channels,omitempty"`
+	Retried  bool                     `json:"retried,omitempty"`
 
 	NotParked string `json:"not_parked,omitempty"` // the text of events.ErrNotParked
 }
@@ -100,6 +111,16 @@ func (s *Service) answer(ctx context.Context, q request) (r response, err error)
 		if events := s.c.Dispatcher.Select(dispatch.OfApps(q.App)); events.Leading {
 			r.Rules = append(r.Rules, events.Rules...)
 		}
+		r.Waiting = map[string]int{}
+		for i := range r.Rules {
+			r.Waiting[r.Rules[i].Rule] = r.Rules[i].Waiting
+		}
+	case opOwnerParked:
+		r.Channels = oldestParked(s.c.Messages.Parked(q.App, q.Rule))
+	case opOwnerRetry:
+		r.Retried = q.Channel != nil && s.c.Messages.RetryParked(q.App, q.Rule, *q.Channel)
+	case opOwnerSkip:
+		r.Skipped = s.c.Messages.Skip(q.App, q.Rule, q.Channel)
 	case opAttempts:
 		if p := s.probe(q.App, q.Rule); p != nil {
 			r.Attempts = p.Attempts.List()

@@ -85,7 +85,7 @@ func (s *Service) attempts(r *control.Request, p *dispatch.Probe) (any, error) {
 	return map[string]any{"attempts": dispatch.SortAttempts(list)[:min(len(list), attemptsShown)], "unreachable": silent}, nil
 }
 
-// parks reports whether a rule reads the partition log. Only such rules have a parked set.
+// parks reports whether a rule reads the partition log. The leader has the parked set of such a rule.
 func (s *Service) parks(p *dispatch.Probe) bool {
 	return s.c.Dispatcher.Probe(p.Rule.App, p.Rule.ID) != nil
 }
@@ -95,6 +95,9 @@ func notParking(p *dispatch.Probe) error {
 }
 
 func (s *Service) parked(r *control.Request, p *dispatch.Probe) (any, error) {
+	if dispatch.IsTap(p.Rule.Source) {
+		return s.parkedOnOwners(r, p.Rule)
+	}
 	if !s.parks(p) {
 		return map[string]any{"channels": json.RawMessage("[]")}, nil
 	}
@@ -128,6 +131,10 @@ func (s *Service) retry(r *control.Request, p *dispatch.Probe) (any, error) {
 		_, err := s.askLeader(r.Context(), q)
 		return control.NoContent, err
 	}
+	if in.Channel != nil && dispatch.IsTap(p.Rule.Source) {
+		_, err := s.changeOnOwners(r.Context(), opOwnerRetry, p.Rule, in.Channel)
+		return control.NoContent, err
+	}
 	if in.Channel != nil {
 		return nil, notParking(p)
 	}
@@ -147,6 +154,10 @@ func (s *Service) skip(r *control.Request, p *dispatch.Probe) (any, error) {
 	}
 	if in.All == (in.Channel != nil) {
 		return nil, control.Invalid(control.Problem{Message: "set either channel, or all to true"})
+	}
+	if dispatch.IsTap(p.Rule.Source) {
+		skipped, err := s.changeOnOwners(r.Context(), opOwnerSkip, p.Rule, in.Channel)
+		return map[string]int{"skipped": skipped}, err
 	}
 	if !s.parks(p) {
 		return nil, notParking(p)

@@ -16,11 +16,13 @@ const waitingChannelBytes = 400
 // rule is one version of a rule.
 type rule struct {
 	*runner.Worker
-	cfg    *Config
-	app    *app
-	source channel.RuleSources
-	since  int64  // see sinceOf
-	queue  *queue // guarded by app.mu
+	cfg        *Config
+	app        *app
+	source     channel.RuleSources
+	since      int64  // see sinceOf
+	queue      *queue // guarded by app.mu
+	countStore *countStore
+	marker     marker // guarded by app.mu
 
 	overflowed bool // dropped channels have been logged during this outage; belongs to the worker's goroutine
 }
@@ -30,7 +32,7 @@ type rule struct {
 // The new version takes over the queue immediately. If it seemed to have nothing to deliver even briefly, the app's other rules would advance
 // the stored positions past its messages.
 func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
-	r := &rule{Worker: w, cfg: &e.cfg, app: a, source: channel.SourceHistory, since: sinceOf(&w.Rule, time.Now())}
+	r := &rule{Worker: w, cfg: &e.cfg, countStore: e.countStore, app: a, source: channel.SourceHistory, since: sinceOf(&w.Rule, time.Now())}
 	l := limits{
 		lanes: w.Rule.Lanes, batch: w.Rule.Batch, channels: waitingChannelsMax, timeout: w.Rule.Timeout, linger: w.Rule.Linger,
 		takeover: health.TakeoverDelay(w.Rule.Timeout, e.cfg.LeaseTTL),
@@ -51,7 +53,8 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	w.Start(e.group, predecessor, func(s *runner.Session) (idle bool) {
 		if reconfigure { // the predecessor's last results are in
 			a.mu.Lock()
-			r.queue.reconfigure(time.Now(), l)
+			r.queue.reconfigure(l)
+			r.dropExcludedCounts()
 			a.mu.Unlock()
 			reconfigure = false
 		}
@@ -62,6 +65,16 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 		w.Wake()
 	}
 	return r
+}
+
+// dropExcludedCounts removes the channels that a narrowed occupancy rule no longer selects. Their counts could follow its gap marker, and
+// nothing would correct them. No job is in flight, and a.mu is held.
+func (r *rule) dropExcludedCounts() {
+	for name := range r.queue.entries {
+		if r.source == channel.SourceOccupancy && name != allChannels && !r.watches(r.source, name) {
+			r.queue.remove(name)
+		}
+	}
 }
 
 // watches reports whether the rule delivers one of some sources for a channel of its app.
@@ -88,9 +101,12 @@ func (d *driver) Step(now time.Time, _ bool) runner.Next {
 		d.session.Touch(now)
 		d.session.Go(j.run, func(now time.Time, err error) { d.finish(now, b, err) })
 	}
-	deadline, dropped := q.deadline(), q.dropped
+	deadline, dropped, lost := q.deadline(), q.dropped, q.lost
 	q.dropped = 0
 	d.app.mu.Unlock()
+	if lost {
+		d.countStore.wake(d.Rule.App)
+	}
 	if dropped > 0 {
 		d.reportDropped(dropped)
 	}
@@ -115,7 +131,13 @@ func (d *driver) finish(now time.Time, b *batch, err error) {
 	pause, isolated := q.target.Pause, len(q.suspects) > 0
 	for _, t := range b.tasks {
 		a.forget(t.channel)
-		if t.complete && d.source == channel.SourceOccupancy && a.delivered(d.source, t.channel) {
+		switch {
+		case !t.complete || d.source != channel.SourceOccupancy:
+		case t.channel == allChannels:
+			d.marker.accepted = true
+			d.countStore.wake(d.Rule.App)
+		case q.owns(t.channel) && a.delivered(d.source, t.channel):
+			a.finals.accept(t.channel)
 			counted = append(counted, t)
 		}
 	}
@@ -129,7 +151,7 @@ func (d *driver) finish(now time.Time, b *batch, err error) {
 	case blamed != "":
 		d.CountFailure(now, err)
 		if first {
-			d.Warn("target rejects the events of one channel but accepts others; retrying until they expire", "channel", blamed, "err", err)
+			d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", blamed, "err", err)
 		}
 	case err != nil:
 		d.session.ReportFailure(now, err, pause)

@@ -3,7 +3,8 @@
 // through it.
 //
 // [Engine] receives the host's notifications. A rule has a queue of channels, which is pure (queue.go, rejections.go and oversize.go), and
-// a driver, which starts a job for each batch of channels (driver.go, job.go and read.go).
+// a driver, which starts a job for each batch of channels (driver.go, job.go and read.go). The count store keeps what occupancy rules still have to
+// deliver in the partition log (countstore.go, finals.go and marker.go).
 package messages
 
 import (
@@ -46,6 +47,9 @@ type Config struct {
 	Keeps    func(app, channel string) time.Duration
 	Debounce time.Duration // least time between two deliveries of a channel's occupancy; 1 s when zero
 
+	// CountStore is optional. Without it, undelivered counts exist only in memory.
+	CountStore *CountStoreConfig
+
 	// See events.Config.
 	LeaseTTL time.Duration
 	Report   func(app, rule string, failure error)
@@ -62,10 +66,11 @@ type Config struct {
 // Engine serves the rules of the channels that this node owns. It implements host.RuleNotifier. Its methods may be called from any
 // goroutine, except that calls of Replace and Pause must not overlap. Only Close blocks.
 type Engine struct {
-	cfg     Config
-	runtime *runner.Runtime
-	group   *runner.Group
-	apps    sync.Map // app ID → *app
+	cfg        Config
+	runtime    *runner.Runtime
+	group      *runner.Group
+	countStore *countStore // may be nil
+	apps       sync.Map    // app ID → *app
 }
 
 // New returns an Engine without rules.
@@ -75,10 +80,14 @@ func New(c Config) *Engine {
 	if c.Rand == nil {
 		c.Rand = rand.Float64
 	}
-	return &Engine{cfg: c, group: runner.NewGroup(), runtime: runner.New(runner.Config{
+	e := &Engine{cfg: c, group: runner.NewGroup(), runtime: runner.New(runner.Config{
 		Report: c.Report, Defaults: dispatch.Defaults{Lanes: dispatch.DefaultLanes, Batch: dispatch.DefaultBatch},
 		Sink: dispatch.SinkConfig{Dial: c.Dial, Client: c.Client, Site: c.Site, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger},
 	})}
+	if c.CountStore != nil {
+		e.countStore = &countStore{CountStoreConfig: c.CountStore, engine: e, active: map[string]bool{}}
+	}
+	return e
 }
 
 // Replace sets the rules of an app. A changed rule continues with its undelivered channels after its canceled requests have ended.
@@ -87,17 +96,28 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 	found, _ := e.apps.LoadOrStore(id, &app{})
 	a := found.(*app)
 	a.mu.Lock()
-	defer a.mu.Unlock()
+	counted, started := a.watchesCounts(), false
 	next := make([]*rule, len(workers))
 	for i, w := range workers {
 		next[i] = a.rule(w.Rule.ID)
 		if next[i] == nil || next[i].Worker != w {
 			next[i] = e.start(a, w, next[i])
+			started = started || next[i].source == channel.SourceOccupancy
 		}
 	}
 	a.rules = next
+	if started {
+		a.finals.requeue()
+	}
 	if len(next) == 0 {
 		e.apps.Delete(id)
+	}
+	a.mu.Unlock()
+	if counted || started {
+		e.countStore.wake(id)
+	}
+	if counted && started && e.countStore != nil { // for an app's first such rule, the channels report when their settings change
+		e.countStore.Owner().RepeatCounts(id)
 	}
 	return err
 }
@@ -129,17 +149,15 @@ func (e *Engine) Wants(id, name string) (sources channel.RuleSources) {
 
 // Changed implements host.RuleNotifier.
 func (e *Engine) Changed(c host.Change) {
-	e.withApp(c.App, func(a *app) {
-		for _, r := range a.rules {
-			if !r.watches(c.What, c.Name) {
-				continue
-			}
-			for _, dropped := range r.queue.add(time.Now(), &c) {
-				a.forget(dropped)
-			}
-			r.Wake()
-		}
-	})
+	e.withApp(c.App, func(a *app) { a.changed(&c) })
+}
+
+// Closing implements host.RuleNotifier.
+func (e *Engine) Closing(c host.Change) {
+	if e.countStore != nil {
+		e.withApp(c.App, func(a *app) { a.finals.await(time.Now(), c) })
+		e.countStore.wake(c.App)
+	}
 }
 
 // TermEnded implements host.RuleNotifier.
@@ -159,7 +177,7 @@ func (e *Engine) TermEnded(part uint32, epoch uint64) {
 func (e *Engine) Retry(id, ruleID string) (found bool) {
 	e.withApp(id, func(a *app) {
 		if r := a.rule(ruleID); r != nil {
-			r.queue.resetBackoff(time.Now())
+			r.queue.resetBackoff()
 			r.Wake()
 			found = true
 		}
@@ -175,7 +193,7 @@ func (e *Engine) Select(sel dispatch.Selection) []dispatch.RuleStatus {
 	return e.runtime.Select(sel, func(w *runner.Worker) (status dispatch.RuleStatus, found bool) {
 		e.withApp(w.Rule.App, func(a *app) {
 			if r := a.rule(w.Rule.ID); r != nil {
-				status, found = r.Status(r.queue.progress()), true
+				status, found = r.Status(r.queue.progress(time.Now())), true
 			}
 		})
 		return status, found
@@ -193,6 +211,32 @@ type app struct {
 	counting sync.Mutex // taken before mu; it keeps the calls of ChannelSource.Counted in order
 	mu       sync.Mutex // guards the rules and their queues; the host calls in with its own locks held
 	rules    []*rule
+	finals   finals
+}
+
+// changed queues a channel for the rules that watch it, and reports whether there are any.
+func (a *app) changed(c *host.Change) (watched bool) {
+	for _, r := range a.rules {
+		if !r.watches(c.What, c.Name) {
+			continue
+		}
+		for _, dropped := range r.queue.add(time.Now(), c) {
+			a.forget(dropped)
+		}
+		r.Wake()
+		watched = true
+	}
+	return watched
+}
+
+func (a *app) watchesCounts() bool {
+	return slices.ContainsFunc(a.rules, func(r *rule) bool { return r.source == channel.SourceOccupancy })
+}
+
+func (a *app) locked(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	f()
 }
 
 func (a *app) rule(id string) *rule {

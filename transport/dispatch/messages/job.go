@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
@@ -63,7 +64,7 @@ func (j *job) run() error {
 	if j.session.Ctx.Err() != nil {
 		return nil
 	}
-	if j.err != nil && j.abandonsGap() {
+	if j.err != nil && (j.discardsLeftover() || j.abandonsGap()) {
 		j.CountFailure(time.Now(), j.err)
 		return nil // the next attempt begins immediately
 	}
@@ -71,7 +72,9 @@ func (j *job) run() error {
 }
 
 // finish records that all that was read from a channel is delivered.
-func (t *task) finish() { t.complete, t.cursor, t.lastItem = true, cmp.Or(t.end, t.cursor), "" }
+func (t *task) finish() {
+	t.complete, t.cursor, t.lastItem, t.skipTo = true, cmp.Or(t.end, t.cursor), "", ""
+}
 
 func (j *job) maySend() bool {
 	return j.err == nil && j.session.Ctx.Err() == nil && (len(j.accepted) == 0 || !time.Now().After(j.until))
@@ -113,6 +116,7 @@ func (j *job) send(all bool) {
 		r, err := j.request(j.waiting[:n], full)
 		if err != nil {
 			j.failed, j.err = r, err
+			n -= j.acceptPart(dispatch.Accepted(err))
 			j.itemsRejected(j.waiting[:n])
 			return
 		}
@@ -139,6 +143,24 @@ func (j *job) request(waiting []item, full bool) (health.Request, error) {
 	return r, err
 }
 
+// acceptPart advances the channels by the accepted items of a failed request. It removes those items, and returns their number.
+func (j *job) acceptPart(accepted []bool) int {
+	if accepted == nil {
+		return 0
+	}
+	var sent, rest []item
+	for i, it := range j.waiting {
+		if i < len(accepted) && accepted[i] {
+			sent = append(sent, it)
+		} else {
+			rest = append(rest, it)
+		}
+	}
+	j.accepted, j.waiting = append(j.accepted, health.Request{Events: len(sent)}), rest
+	j.itemsAccepted(sent)
+	return len(sent)
+}
+
 // itemsAccepted advances the channels of a successful request.
 func (j *job) itemsAccepted(items []item) {
 	j.CountSent(len(items), 0)
@@ -161,6 +183,9 @@ func (j *job) itemsAccepted(items []item) {
 			t.cursor, t.lastItem = it.upTo, ""
 		}
 		if i+1 == len(items) || items[i+1].task != t {
+			if it.TimestampMs != 0 && (t.more || !t.complete) {
+				t.reached = time.Now().Add(-max(j.cfg.Clock.Now().Sub(time.UnixMilli(it.TimestampMs)), 0))
+			}
 			j.storePosition(t)
 		}
 	}
@@ -170,6 +195,13 @@ func (j *job) itemsAccepted(items []item) {
 func (j *job) itemsRejected(items []item) {
 	for i := range items {
 		items[i].task.rejected = true
+	}
+	for i := range j.waiting {
+		it, b := &j.waiting[i], &j.waiting[i].task.backlog
+		if b.events == 0 {
+			b.firstID, b.firstType = it.ID, cmp.Or(it.Event, it.Name)
+		}
+		b.events += max(it.Count, 1)
 	}
 	if it, t := &items[0].Item, items[0].task; len(items) == 1 {
 		t.size = verdictOn(it, j.err, t.failures)
@@ -194,6 +226,24 @@ func (j *job) storePosition(t *task) {
 	if lowest != "" {
 		j.cfg.Source.Delivered(t.part, t.epoch, j.Rule.App, t.channel, lowest)
 	}
+}
+
+// discardsLeftover gives up the rejected item if it would otherwise never expire, and its time is up or an operator has skipped it.
+func (j *job) discardsLeftover() bool {
+	it, t := &j.waiting[0], j.waiting[0].task
+	leftover := it.last && (it.Name == dispatch.GapName && it.Of == "" || j.source == channel.SourceOccupancy && t.counts == frame.Counts{})
+	if !leftover || !t.skip && !t.expired || !health.Rejects(j.err) {
+		return false
+	}
+	t.discarded = true
+	t.finish()
+	j.storePosition(t)
+	if !t.skip {
+		j.CountSkipped(1)
+		j.Warn("last event of a channel discarded because the target keeps rejecting it; make it respond with 2xx to events that it cannot use",
+			"channel", t.channel, "type", it.Event, "err", j.err)
+	}
+	return true
 }
 
 // abandonsGap decides whether the next attempt leaves out the gap item that has failed. A gap never expires, so a receiver that rejects

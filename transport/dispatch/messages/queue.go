@@ -23,7 +23,7 @@ type limits struct {
 	batch    int // events in a request
 	channels int // that wait
 	timeout  time.Duration
-	linger   time.Duration // least time between two jobs
+	linger   time.Duration // least time between two jobs, unless the second is full
 	debounce time.Duration // least time between two deliveries of a channel; set only for occupancy, which has no position
 	takeover time.Duration // see health.TakeoverDelay
 }
@@ -37,6 +37,7 @@ type position struct {
 	origin   origin // used without a cursor
 	split    string // the serial of a publish that is too large for one item
 	omitGap  bool   // the next attempt leaves out its leading gap item; see job.abandonsGap
+	skipTo   string // the last publish that an operator has skipped; see job.readSkipped
 }
 
 // phase says where a channel is in the queue.
@@ -44,7 +45,7 @@ type phase uint8
 
 const (
 	idle     phase = iota // only its position is kept
-	ready                 // it is in queue.ready
+	ready                 // it is in queue.ready, or in queue.retries if it is a suspect
 	delayed               // it is in queue.delays
 	inFlight              // a job has it
 )
@@ -57,6 +58,9 @@ type entry struct {
 	ended     bool      // its ownership term ended while it was in flight
 	notBefore time.Time // while it is delayed
 	oversized oversized
+	since     time.Time // when its oldest undelivered change became due; zero if there is none
+	failures  int       // consecutive requests
+	changedAt time.Time // when pending was set
 }
 
 // delay is a channel that waits until a time.
@@ -79,6 +83,8 @@ type task struct {
 	channel  string
 	replace  string // the ID of an oversized item, which is replaced by a gap
 	failures int    // consecutive, before this task
+	skip     bool   // an operator has skipped its events
+	expired  bool   // a leftover is discarded if the target rejects it again
 
 	stored string       // the cursor that the queue knows
 	end    string       // the cursor after all that was read
@@ -89,6 +95,9 @@ type task struct {
 	accepted, rejected bool // a request with some of its items was
 	size               sizeVerdict
 	omitNextGap        bool
+	discarded          bool      // it is complete, although the target has not accepted its last item
+	reached            time.Time // when its last accepted item was published, by the local clock
+	backlog            backlog   // what the target has not accepted
 }
 
 // batch is the work and the result of one job.
@@ -110,15 +119,20 @@ type queue struct {
 
 	entries  map[string]*entry
 	ready    []string             // oldest first; it may name channels that have left that phase
+	retries  []string             // likewise; see rejections.go
 	delays   [delayCauses][]delay // by time; likewise
 	inFlight int                  // jobs
 	linger   time.Time            // no job before
+	hurry    bool                 // a job has left part of its work, which does not linger again
 	dropped  int                  // channels that exceeded the limit and have not been counted yet
+	lost     bool                 // counts were dropped, and the count store has not recorded that yet
 
 	// See rejections.go.
 	backoff  health.Backoff // while it has failures, one channel is sent at a time
 	suspects map[string]*suspect
-	jumped   bool // the last attempt was out of order
+	parked   int      // suspects that are confirmed
+	recent   []string // the channels that changed last while there were suspects, oldest first
+	retried  bool     // the last job was from retries
 }
 
 func newQueue(l limits) *queue {
@@ -126,9 +140,9 @@ func newQueue(l limits) *queue {
 }
 
 // reconfigure applies the limits of a changed rule, which may have another target.
-func (q *queue) reconfigure(now time.Time, l limits) {
+func (q *queue) reconfigure(l limits) {
 	q.limits, q.target = l, health.NewTarget(l.batch, l.timeout, health.MaxMessagePause)
-	q.resetBackoff(now)
+	q.resetBackoff()
 }
 
 // add records a change. If too many channels wait, it drops and returns the oldest ones, whose events would also expire first.
@@ -144,19 +158,27 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 		// The target has all earlier messages. With an older cursor, those that expired would look like a gap. On disk they did not expire.
 		e.cursor = max(e.cursor, c.Prev)
 	}
+	if !e.pending {
+		e.changedAt, e.since = now, health.Sooner(e.since, now)
+	}
 	e.part, e.epoch, e.cursor, e.pending, e.ended = c.Part, c.Epoch, max(e.cursor, c.Delivered), true, false
 	if c.MayBeInFlight && q.limits.takeover > 0 && e.phase != inFlight {
 		q.delay(forTakeover, c.Name, now.Add(q.limits.takeover))
 	} else if e.phase == idle {
 		q.release(c.Name, e)
 	}
-	for ; len(q.ready) > q.limits.channels; q.ready = q.ready[1:] {
-		if name := q.ready[0]; q.isReady(name) {
-			q.remove(name)
+	q.noteActivity(now, c.Name)
+	for len(q.ready)+len(q.retries) > q.limits.channels {
+		list := &q.retries
+		if len(q.retries) == 0 {
+			list = &q.ready
+		}
+		if name := (*list)[0]; q.isReady(name) {
+			q.drop(name)
 			dropped = append(dropped, name)
 		}
+		*list = (*list)[1:]
 	}
-	q.dropped += len(dropped)
 	return dropped
 }
 
@@ -164,7 +186,8 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 func (q *queue) release(name string, e *entry) {
 	e.phase = idle
 	if e.pending {
-		e.phase, q.ready = ready, append(q.ready, name)
+		list := q.listOf(name)
+		e.phase, *list = ready, append(*list, name)
 	} else if q.limits.debounce > 0 {
 		q.remove(name)
 	}
@@ -178,7 +201,14 @@ func (q *queue) delay(cause int, name string, until time.Time) {
 
 func (q *queue) remove(name string) {
 	delete(q.entries, name)
-	delete(q.suspects, name)
+	q.clearSuspect(name)
+}
+
+// drop removes a channel with undelivered events.
+func (q *queue) drop(name string) {
+	q.remove(name)
+	q.dropped++
+	q.lost = q.limits.debounce > 0
 }
 
 func (q *queue) isReady(name string) bool {
@@ -222,55 +252,92 @@ func (q *queue) endTerm(part uint32, epoch uint64) (found bool) {
 // nextStart returns when the next job may begin. ok is false if there is none, or if it has to wait for one in flight.
 func (q *queue) nextStart() (at time.Time, ok bool) {
 	alone := q.throttled || q.backoff.Failures > 0 || q.target.Pause.Open
-	if len(q.ready) == 0 || q.inFlight >= q.limits.lanes || alone && q.inFlight > 0 {
+	if len(q.ready)+len(q.retries) == 0 || q.inFlight >= q.limits.lanes || alone && q.inFlight > 0 {
 		return time.Time{}, false
 	}
-	return q.target.Pause.Earliest(health.Later(q.linger, q.backoff.Until), q.inFlight), true
+	switch {
+	case q.backoff.Failures > 0:
+		at = q.probeTime()
+	case len(q.retries) == 0 && q.lingers():
+		at = q.linger
+	}
+	return q.target.Pause.Earliest(at, q.inFlight), true
 }
+
+func (q *queue) batchChannels() int { return min(batchChannelsMax, q.target.Events.Current) }
+
+// lingers reports whether the ready channels wait for more.
+func (q *queue) lingers() bool { return !q.hurry && len(q.ready) < q.batchChannels() }
 
 // next returns a batch that is due, or nil. It is in flight until done is called.
 func (q *queue) next(now time.Time) *batch {
 	for cause, list := range q.delays {
 		for ; len(list) > 0 && !now.Before(list[0].until); list = list[1:] {
 			if e := q.entries[list[0].channel]; e != nil && e.phase == delayed && !now.Before(e.notBefore) {
+				if cause == forDebounce && e.pending {
+					e.since = now
+				}
 				q.release(list[0].channel, e)
 			}
 		}
 		q.delays[cause] = list
 	}
-	if at, ok := q.nextStart(); !ok || now.Before(at) {
-		return nil
-	}
-	size := min(batchChannelsMax, q.target.Events.Current)
-	if q.backoff.Failures > 0 {
-		size = 1
-		q.preferUnsuspected()
-	}
-	var tasks []*task
-	for ; len(q.ready) > 0 && len(tasks) < size; q.ready = q.ready[1:] {
-		name, failures := q.ready[0], 0
-		if !q.isReady(name) {
-			continue
+	for at, ok := q.nextStart(); ok && !now.Before(at); at, ok = q.nextStart() {
+		if tasks := q.nextTasks(now); tasks != nil {
+			q.inFlight++
+			return &batch{tasks: tasks, events: q.target.Events.Current, bytes: q.target.Bytes.Current}
 		}
-		if s := q.suspects[name]; s != nil { // it is sent alone, so that a failure shows whether it is the cause
-			if tasks != nil {
-				break
-			}
-			size, failures = 1, s.Failures
+	}
+	return nil
+}
+
+// nextTasks takes a probe, a suspect or a batch of other channels. The last two alternate, so that neither waits for all of the other kind.
+// It returns nil if it has only emptied a list.
+func (q *queue) nextTasks(now time.Time) []*task {
+	if q.backoff.Failures > 0 {
+		return q.take(now, q.chooseProbe(), 1)
+	}
+	due := len(q.ready) > 0 && (!q.lingers() || !now.Before(q.linger))
+	q.retried = len(q.retries) > 0 && (!due || !q.retried)
+	if q.retried {
+		return q.take(now, &q.retries, 1)
+	}
+	tasks := q.take(now, &q.ready, q.batchChannels())
+	q.linger, q.hurry = now.Add(q.limits.linger), q.hurry && len(q.ready) > 0
+	return tasks
+}
+
+// take puts up to size channels from the front of a list in flight.
+func (q *queue) take(now time.Time, list *[]string, size int) (tasks []*task) {
+	for ; len(*list) > 0 && len(tasks) < size; *list = (*list)[1:] {
+		name := (*list)[0]
+		if !q.isReady(name) || q.listOf(name) != list {
+			continue
 		}
 		e := q.entries[name]
 		e.phase, e.pending = inFlight, false
-		tasks = append(tasks, &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), failures: failures, stored: e.cursor})
+		t := &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), stored: e.cursor}
+		if s := q.suspects[name]; s != nil {
+			t.failures, t.skip, t.expired = s.Failures, s.skip, s.expired(now, name)
+		}
+		tasks = append(tasks, t)
 	}
-	if len(q.ready) == 0 {
-		q.ready = nil
+	if len(*list) == 0 {
+		*list = nil
 	}
-	if tasks == nil {
-		return nil
+	return tasks
+}
+
+// updateLag advances since by what a task has delivered.
+func (e *entry) updateLag(t *task) {
+	switch {
+	case !t.complete || t.more:
+		e.since = health.Later(e.since, t.reached)
+	case e.pending:
+		e.since = e.changedAt
+	default:
+		e.since = time.Time{}
 	}
-	q.inFlight++
-	q.linger = now.Add(q.limits.linger)
-	return &batch{tasks: tasks, events: q.target.Events.Current, bytes: q.target.Bytes.Current}
 }
 
 // done records the result of a batch. If one channel is known to have caused err, it returns its name, and whether that is news.
@@ -278,11 +345,12 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 	q.inFlight--
 	for _, r := range b.accepted {
 		q.target.Accepted(now, r)
-		q.backoff, q.jumped = health.Backoff{}, false
+		q.backoff = health.Backoff{}
 	}
 	for _, t := range b.tasks {
 		if t.complete || t.accepted {
-			delete(q.suspects, t.channel)
+			q.clearSuspect(t.channel)
+			q.entries[t.channel].failures = 0
 		}
 	}
 	tasks := b.tasks
@@ -301,8 +369,14 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 		}
 		e.oversized.rejected(now, t.size)
 		e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
+		e.skipTo = t.skipTo
+		e.updateLag(t)
 		e.pending = e.pending || !t.complete || t.more
+		q.hurry = q.hurry || !t.complete || t.more
+		q.lost = q.lost || t.discarded && q.limits.debounce > 0 && t.channel != allChannels
 		switch {
+		case t.rejected && len(q.suspects) > q.limits.channels:
+			q.drop(t.channel)
 		case e.phase == delayed: // by failed
 		case q.limits.debounce > 0 && t.complete:
 			q.delay(forDebounce, t.channel, now.Add(q.limits.debounce))
@@ -325,7 +399,23 @@ func (q *queue) deadline() time.Time {
 }
 
 // progress describes the queue for the rule's status.
-func (q *queue) progress() runner.Progress {
-	failing := q.backoff.Failures > 0 && (q.inFlight > 0 || len(q.ready) > 0) || len(q.suspects) > 0
-	return runner.Progress{Held: len(q.entries), InFlight: q.inFlight, InBackoff: failing, Failing: failing, Pause: q.target.Pause}
+func (q *queue) progress(now time.Time) runner.Progress {
+	p := runner.Progress{Held: len(q.entries), InFlight: q.inFlight, Pause: q.target.Pause, ParkedChannels: q.parked}
+	p.Failing = q.backoff.Failures > 0 && q.inFlight+len(q.ready)+len(q.retries) > 0 || len(q.suspects) > q.parked
+	p.InBackoff = p.Failing || q.parked > 0
+	for _, s := range q.suspects {
+		if s.parked {
+			p.ParkedEvents += s.backlog.events
+		}
+	}
+	for name, e := range q.entries {
+		if e.since.IsZero() {
+			continue
+		}
+		p.Waiting++
+		if debounced := q.limits.debounce > 0 && e.phase == delayed && q.suspects[name] == nil; !debounced {
+			p.Lag = max(p.Lag, now.Sub(e.since))
+		}
+	}
+	return p
 }

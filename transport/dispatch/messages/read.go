@@ -19,14 +19,22 @@ const readMax = 100
 func (j *job) read(t *task) ([]dispatch.Item, error) {
 	ctx, cancel := context.WithTimeout(j.session.Ctx, j.Rule.Timeout)
 	defer cancel()
-	if j.source == channel.SourceHistory {
+	switch {
+	case j.source == channel.SourceHistory && t.skip:
+		return j.readSkipped(ctx, t)
+	case j.source == channel.SourceHistory:
 		return j.readHistory(ctx, t)
+	case t.channel == allChannels:
+		return []dispatch.Item{j.session.Sink.CountsGap(j.cfg.Clock.Now().UnixMilli())}, nil
 	}
 	r, err := j.cfg.Source.Query(ctx, j.Rule.App, t.channel)
 	if err := readError(r.Refusal, err); err != nil {
 		return nil, err
 	}
-	t.counts = r.Counts
+	t.counts, t.discarded = r.Counts, t.skip
+	if t.skip {
+		return nil, nil
+	}
 	return []dispatch.Item{j.session.Sink.Occupancy(t.channel, j.cfg.Clock.Now().UnixMilli(), r.Active, &r.Counts)}, nil
 }
 
@@ -92,6 +100,22 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 		}
 	}
 	return items, nil
+}
+
+// readSkipped returns a gap item for all that the channel had published at the first attempt after an operator's skip.
+func (j *job) readSkipped(ctx context.Context, t *task) ([]dispatch.Item, error) {
+	r, err := j.history(ctx, t, frame.History{Backwards: true, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	latest := max(frame.SerialPosition(r.Serial), t.cursor)
+	if t.skipTo == "" {
+		t.skipTo = latest
+	}
+	t.end, t.more = t.skipTo, t.skipTo < latest
+	marker := j.session.Sink.Gap(t.channel, t.cursor, "skipped by an operator")
+	marker.Rename(marker.ID + "-" + t.skipTo)
+	return []dispatch.Item{marker}, nil
 }
 
 // origin says where the undelivered messages of a persisted channel begin if its owner has no position. See host.Change for the fields.

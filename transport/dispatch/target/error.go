@@ -47,7 +47,11 @@ type Error struct {
 	Record *Record
 	// RetryAfter is the pause that the system asked for, or 0.
 	RetryAfter time.Duration
-	Err        error
+	// Throttled marks an error of the class Retry that reports a rate limit or a full queue. No channel is to blame for it.
+	Throttled bool
+	// Crashed marks an error of the class Refused that reports a failure of the receiver's code. An outage can cause that as well as a record.
+	Crashed bool
+	Err     error
 }
 
 func (e *Error) Error() string { return e.Err.Error() }
@@ -64,6 +68,11 @@ func ClassOf(err error) Class {
 // Rejection returns the error for a response of the system. record may be nil.
 func Rejection(class Class, code string, record *Record, err error) *Error {
 	return &Error{Class: class, Stage: Response, Code: code, Record: record, Err: err}
+}
+
+// Throttling returns the error for a response that reports a rate limit or a full queue.
+func Throttling(code string, err error) *Error {
+	return &Error{Stage: Response, Code: code, Throttled: true, Err: err}
 }
 
 // Blame attributes a Refused or TooLarge error to a record if that was the only one in the request.

@@ -3,13 +3,15 @@ package target
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Session is a client of a broker or database. One goroutine uses it at a time.
 type Session interface {
-	// Write returns nil once all records are accepted. When ctx ends, the session's sockets are reset.
+	// Write returns nil once all records are accepted. Otherwise it sets Accepted in those that are. When ctx ends, the session's sockets are reset.
 	Write(ctx context.Context, records []*Record) error
 	// Close releases the client. Its sockets are reset if that takes too long.
 	Close()
@@ -21,9 +23,10 @@ const closeTimeout = time.Second
 // Pool is a Target that gives each concurrent Send its own Session. A session whose request failed or was abandoned is
 // discarded together with everything that it has buffered, so no client library retries in the background.
 type Pool struct {
-	config  *Config
-	split   func([]Record) [][]*Record
-	connect func(context.Context, *Sockets) (Session, error)
+	config    *Config
+	split     func([]Record) [][]*Record
+	servers   []Connector
+	preferred atomic.Int64 // the index of the server that connected last
 
 	mu   sync.Mutex
 	idle []*pooledSession // at most one per concurrent Send
@@ -47,21 +50,28 @@ func (s *pooledSession) disconnect() {
 	s.sockets.Reset()
 }
 
-// NewPool returns a Pool without sessions. split is Rounds or Whole. connect must dial through the given Sockets.
-func NewPool(c *Config, split func([]Record) [][]*Record, connect func(context.Context, *Sockets) (Session, error)) *Pool {
-	return &Pool{config: c, split: split, connect: connect}
+// NewPool returns a Pool without sessions. split is Rounds or Whole. Any one of the servers is enough.
+func NewPool(c *Config, split func([]Record) [][]*Record, servers ...Connector) *Pool {
+	return &Pool{config: c, split: split, servers: servers}
 }
 
 // Send implements Target.
 func (p *Pool) Send(ctx context.Context, batch []Record) error {
+	for i := range batch {
+		batch[i].Accepted = false
+	}
 	for _, records := range p.split(batch) {
 		s := p.takeCurrent()
 		err := p.write(ctx, s, records)
 		if e, ok := errors.AsType[*Error](err); ok && s != nil && e.Stage == Broken {
+			records = slices.DeleteFunc(records, func(r *Record) bool { return r.Accepted })
 			err = p.write(ctx, nil, records) // the server may have closed the session while it was idle
 		}
 		if err != nil {
 			return err
+		}
+		for _, r := range records {
+			r.Accepted = true
 		}
 	}
 	return nil
@@ -70,21 +80,14 @@ func (p *Pool) Send(ctx context.Context, batch []Record) error {
 // write makes one request. It connects first if s is nil.
 func (p *Pool) write(ctx context.Context, s *pooledSession, records []*Record) error {
 	if s == nil {
-		s = &pooledSession{sockets: NewSockets(p.config.Dial)}
-		err := p.request(ctx, s, func(ctx context.Context) (err error) {
-			s.Session, err = p.connect(ctx, s.sockets)
-			if _, classified := errors.AsType[*Error](err); err != nil && !classified {
-				return &Error{Stage: Connect, Err: err}
-			}
-			return err
-		})
+		var err error
+		s, err = p.connect(ctx)
 		if err != nil {
-			s.sockets.Reset()
 			return err
 		}
 	}
 	err := p.request(ctx, s, func(ctx context.Context) error { return s.Write(ctx, records) })
-	if class := ClassOf(err); err == nil || class == Refused || class == TooLarge {
+	if e := Classify(err); err == nil || e.Class == Refused || e.Class == TooLarge || e.Throttled {
 		p.mu.Lock()
 		p.idle = append(p.idle, s)
 		p.mu.Unlock()

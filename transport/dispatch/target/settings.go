@@ -35,6 +35,7 @@ type AWS struct {
 type Kafka struct {
 	SASL            string // plain, scram-sha-256 or scram-sha-512
 	MaxMessageBytes int    // 0 is Kafka's default
+	Compression     string // none, gzip, snappy, lz4 or zstd; "" is snappy
 }
 
 // NATS configures JetStream targets.

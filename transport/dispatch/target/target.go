@@ -23,10 +23,11 @@ import (
 // Target delivers the records of one rule.
 type Target interface {
 	// Send returns nil once the system has durably accepted every record. Records of one channel are written in order, and
-	// none is written before the earlier ones were accepted. After an error any part of the batch may have been written.
+	// none is written before the earlier ones were accepted. After an error any part of the batch may have been written, and
+	// Record.Accepted is set in the records that certainly were.
 	//
 	// Send may split the batch into several requests. It applies Config.Timeout to each one, and returns soon after ctx ends.
-	// It is safe for concurrent use, provided that concurrent batches have no channel in common. It does not modify the batch.
+	// It is safe for concurrent use, provided that concurrent batches have no channel in common. It modifies nothing else.
 	Send(ctx context.Context, batch []Record) error
 	// Close releases all connections. The caller must wait for Send and Run to return first.
 	Close() error
@@ -61,6 +62,9 @@ type Record struct {
 	Headers     map[string]string // added by the format or by tracing; may be nil
 
 	Message Message // only for messages and presence
+
+	// Accepted is a result of a failed Send: the system has durably accepted this record, so it need not be sent again.
+	Accepted bool
 }
 
 // JSON returns the body as a JSON document. A bare payload that is not JSON becomes a string, in base64 if it is not text.
@@ -146,6 +150,8 @@ type Config struct {
 
 	Dial   DialFunc
 	Logger *slog.Logger
+	// Now returns the cluster's time, for signatures. nil selects the local clock.
+	Now func() time.Time
 	// Occupied returns the occupied channels that match the rule. The read must be linearizable: it reflects every event that
 	// was committed before the call. Only rules with the source channel.state need it.
 	Occupied func(ctx context.Context) (Snapshot, error)

@@ -270,7 +270,10 @@ func (c appsDeleteCmd) Run(env terminal.Env) error {
 	}); err != nil {
 		return err
 	}
-	_, err := c.steer(env, "DELETE", nil, "apps", c.App)
+	answer, err := c.request(env, "DELETE", url.Values{"report": {"true"}}, nil, "apps", c.App)
+	if err == nil {
+		warnOfUndelivered(env.Stderr, answer)
+	}
 	if err == nil && c.Wait {
 		err = c.awaitRemoval(env, c.App)
 	}

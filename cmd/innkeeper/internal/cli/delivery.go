@@ -115,7 +115,8 @@ type rulesParkedCmd struct{ ruleArgs }
 // Run lists the parked channels.
 func (c rulesParkedCmd) Run(env terminal.Env) error {
 	var answer struct {
-		Channels []struct {
+		Unreachable []string
+		Channels    []struct {
 			Channel   string
 			Since     time.Time
 			Events    int
@@ -126,6 +127,9 @@ func (c rulesParkedCmd) Run(env terminal.Env) error {
 	}
 	if err := c.call(env, "GET", "parked", nil, &answer); err != nil || c.JSON {
 		return err
+	}
+	if len(answer.Unreachable) > 0 {
+		fmt.Fprintf(env.Stderr, "warning: the channels of these nodes are missing because they did not respond: %s\n", terminal.Printable(strings.Join(answer.Unreachable, ", ")))
 	}
 	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(out, "CHANNEL\tEVENTS\tSINCE\tNEXT EVENT\tLAST ERROR")

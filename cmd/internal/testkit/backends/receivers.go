@@ -33,6 +33,7 @@ type receiver struct {
 	*host
 	stop    func()
 	serving sync.WaitGroup
+	filters sync.Map // by destination, a func([][]byte) int that returns the HTTP status of a refusal, or 0
 
 	mu     sync.Mutex
 	bodies map[string][][]byte // by destination
@@ -79,6 +80,14 @@ func (r *receiver) create(scheme, name string) Destination {
 	}
 }
 
+// refusal returns the HTTP status with which a destination's filter refuses a request, or 0.
+func (r *receiver) refusal(name string, bodies [][]byte) int {
+	if filter, ok := r.filters.Load(name); ok {
+		return filter.(func([][]byte) int)(bodies)
+	}
+	return 0
+}
+
 // store reports whether the destination exists.
 func (r *receiver) store(name string, bodies [][]byte) bool {
 	r.mu.Lock()
@@ -121,11 +130,14 @@ func (h *httpReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			bodies = append(bodies, event)
 		}
 	}
+	refusal := h.refusal(req.Header.Get(DestinationHeader), bodies)
 	switch given := req.Header.Get("Authorization"); {
 	case given != password:
 		http.Error(w, "unknown credentials "+given, http.StatusUnauthorized)
 	case len(body) > ReceiverMaxBytes:
 		w.WriteHeader(http.StatusRequestEntityTooLarge)
+	case refusal != 0:
+		w.WriteHeader(refusal)
 	case !h.store(req.Header.Get(DestinationHeader), bodies):
 		w.WriteHeader(http.StatusGone)
 	}
@@ -163,9 +175,14 @@ func (g *grpcReceiver) deliver(_ any, ctx context.Context, decode func(any) erro
 		bodies = append(bodies, fieldValues(event, bodyField)...)
 	}
 	header := func(name string) string { return append(metadata.ValueFromIncomingContext(ctx, name), "")[0] }
+	refusal := g.refusal(header(DestinationHeader), bodies)
 	switch given := header("authorization"); {
 	case given != password:
 		return nil, status.Error(codes.Unauthenticated, "unknown credentials "+given)
+	case refusal == http.StatusTooManyRequests:
+		return nil, status.Error(codes.ResourceExhausted, "rate limit exceeded")
+	case refusal != 0:
+		return nil, status.Error(codes.NotFound, "unknown room")
 	case !g.store(header(DestinationHeader), bodies):
 		return nil, status.Error(codes.Unimplemented, "unknown destination")
 	}

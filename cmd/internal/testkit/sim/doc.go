@@ -12,6 +12,7 @@
 // the runs that are no random schedule. access_test.go changes apps and keys under their clients, and check_access.go judges that.
 // custody_test.go passes app IDs from one customer to the next, and check_custody.go judges whose data each of them finds.
 // billing_test.go changes apps, accounts and plans around the end of a month, and billing_check_test.go judges the bills.
+// occupancyrules_test.go changes occupancy rules during outages and restarts, and judges the counts of their receivers.
 //
 // # How to run it
 //

@@ -19,6 +19,7 @@ import (
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/dispatch/events"
+	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 )
@@ -64,6 +65,7 @@ var Registry = []Entry{
 	table("used quotas", enforcer.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
+	table("undelivered counts", messages.CountTable, prefixed("/")),
 	{
 		Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold", "frame:frameAppFold", "frame:frameWaiting"},
 		remove: (*remover).events, read: (*reader).events,

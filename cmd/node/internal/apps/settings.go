@@ -23,6 +23,7 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().Active(protocol.RegionEvents) // with ClosedWaits, the app has not asked for Lifecycle
+		s.ClosedWaits = s.RuleSources&channel.SourceOccupancy != 0
 		if row, _ := r.cfg.Catalog.Authority.App(app); row.Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
 		}

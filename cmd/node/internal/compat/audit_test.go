@@ -76,6 +76,10 @@ var gated = map[string]struct {
 	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
 	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
 	"table:configuration":                 {raftstore.Level2, Usage{Applied: &applied.Apps{By: "deploy"}}},
+
+	"setting:rules.target.kafka.compression": {raftstore.Level7, Usage{RuntimeApps: map[string]auth.App{
+		"shop": {Rules: []auth.Rule{{Config: json.RawMessage(`{"target":{"kafka":{"compression":"none"}}}`)}}},
+	}}},
 }
 
 const issuersReason = "set in files only, which an older node refuses; without the setting it rejects the issuer's tokens"
@@ -105,6 +109,9 @@ var ungated = map[string]string{
 	"table:message-store":          "only makes a node open its store; an older node opens it when a namespace sets persist, as it always did",
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
+
+	"field:rules.resumed":  "an older node sends no gap marker for an occupancy rule, as it always did",
+	"table:pending-counts": "the owner of a channel calls Require before it writes a row",
 
 	"table:outbox-checkpoints": "written only while all nodes have level 5; an older node repeats rows, as it always did",
 

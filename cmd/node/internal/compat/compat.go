@@ -43,6 +43,7 @@ type gatedFeature struct {
 // features is ordered by descending level.
 var features = []gatedFeature{
 	{protocol.PongSetting, usesPongSetting},
+	{protocol.KafkaCompression, usesKafkaCompression},
 	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
 	{protocol.Outboxes, func(u Usage) bool {

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"encoding/json"
 	"slices"
 
 	"innkeeper/cmd/node/config"
@@ -22,4 +23,20 @@ func usesLevel3Rules(u Usage) bool {
 		}
 	}
 	return false
+}
+
+func usesKafkaCompression(u Usage) bool {
+	for _, app := range u.RuntimeApps {
+		for i := range app.Rules {
+			var stored struct {
+				Target struct{ Kafka struct{ Compression string } }
+			}
+			if json.Unmarshal(app.Rules[i].Config, &stored) == nil && stored.Target.Kafka.Compression != "" {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(u.Apps, func(app config.App) bool {
+		return slices.ContainsFunc(app.Rules, func(r config.Rule) bool { return r.Target.Kafka.Compression != "" })
+	})
 }

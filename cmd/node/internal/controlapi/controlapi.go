@@ -24,7 +24,7 @@ type Config struct {
 	Monitor    *monitor.Monitor
 	Tenancy    *tenancy.Service
 	// Undelivered implements provision.Config.Undelivered.
-	Undelivered func(ctx context.Context, app string) bool
+	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
 }
 
 // API provides the operations on apps, limits, usage and configuration files.

@@ -81,6 +81,11 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 			}
 		}
 		for i := range app.Rules {
+			if app.Rules[i].Target.Kafka.Compression != "" {
+				if err := features.Check(protocol.KafkaCompression).Err(); err != nil {
+					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)
+				}
+			}
 			if feature := app.Rules[i].Level3Feature(); feature != "" {
 				if err := features.Check(protocol.NewRules.Named(feature)).Err(); err != nil {
 					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)

@@ -10,6 +10,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/channels"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -65,6 +66,9 @@ func New(env *component.Env, cfg Config) *Delivery {
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
 	}
 	d.Messages = messages.New(messages.Config{
+		CountStore: &messages.CountStoreConfig{
+			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts, Lifecycle: d.Lifecycle.Of,
+		},
 		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
@@ -93,9 +97,10 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	if _, err := d.Rules.Update(configured); err != nil {
 		return err
 	}
+	view.Follow(tables.Handler{Table: messages.CountTable, Update: d.Messages.CountStoreChanged})
 	view.OnLeadership(d.Dispatcher.Lead)
 	d.Inspector = inspect.New(inspect.Config{
-		Dispatcher: d.Dispatcher, NodeRules: d.NodeRules(), Node: env.NodeID, Others: view.Others, Leader: view.Leader,
+		Dispatcher: d.Dispatcher, NodeRules: d.NodeRules(), Messages: d.Messages, Node: env.NodeID, Others: view.Others, Leader: view.Leader,
 		Ask: view.Requester(protocol.KindDelivery),
 	})
 	view.Serve(protocol.KindDelivery, d.Inspector.Answer)

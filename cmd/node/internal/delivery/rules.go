@@ -107,6 +107,11 @@ func (s *ruleSource) keepsCursor(cursor string) bool {
 	return retained || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
 }
 
+// keepsCounts reports whether an app has rules that may be served again, although this node does not serve them now.
+func (s *ruleSource) keepsCounts(app string) bool {
+	return s.retained(s.env.Live.AppIndex(), app) || len(s.ignoredRules(dispatch.OfApps(app))) > 0
+}
+
 // ignoredRules returns the rules that are enabled but still cannot be served, as failing.
 func (s *ruleSource) ignoredRules(sel dispatch.Selection) (list []dispatch.RuleStatus) {
 	for cursor, value := range s.ignored.Range {

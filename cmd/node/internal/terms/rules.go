@@ -79,7 +79,7 @@ func Made(app config.App, one *auth.Rule, read func(config.TLS) (*tls.Config, er
 	app.Rules = []config.Rule{rule}
 	list, unread := Rules([]config.App{app}, read)
 	made = list[0]
-	made.After, made.GapFrom, made.Since = one.After, one.GapFrom, one.CreatedMs
+	made.After, made.GapFrom, made.Since, made.Resumed = one.After, one.GapFrom, one.CreatedMs, one.ResumedMs
 	return made, unread, nil
 }
 

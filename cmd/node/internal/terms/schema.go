@@ -69,6 +69,11 @@ func (s Schema) Rule(app *auth.App, given map[string]any) (provision.Part, []con
 			problems = append(problems, config.Problem{Key: "target", Text: err.Error()})
 		}
 	}
+	if len(problems) == 0 && r.Target.Kafka.Compression != "" {
+		if err := s.Features.Check(protocol.KafkaCompression).Err(); err != nil {
+			problems = append(problems, config.Problem{Key: "target.kafka.compression", Text: err.Error()})
+		}
+	}
 	part := partOf(r.ID, r)
 	if text := r.Doubt(); text != "" {
 		part.Shown["warning"] = text

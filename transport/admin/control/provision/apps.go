@@ -188,8 +188,10 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 		return nil, err
 	}
 	file, app, was, err := s.look(id)
+	var left []undelivered
 	if err == nil && file == nil && s.needsRetiring(&app) {
-		if err := s.retire(r.Context(), id); err != nil {
+		left, err = s.retire(r.Context(), id)
+		if err != nil {
 			return nil, err
 		}
 		if file, app, was, err = s.look(id); err == nil && !app.Deleting {
@@ -221,6 +223,9 @@ func (s *Service) deleteApp(r *control.Request) (any, error) {
 	}
 	if err == nil {
 		err = blockOps{&s.c}.removeAll(r.Context(), id)
+	}
+	if len(left) > 0 && r.Query().Get("report") == "true" {
+		return map[string]any{"undelivered": left}, err
 	}
 	return control.NoContent, err
 }

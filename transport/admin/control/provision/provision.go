@@ -123,8 +123,8 @@ type Config struct {
 	// Occupied reports whether an app has occupied or open channels in the log. If it is nil, deleting an app does not wait for its last events.
 	Occupied func(app string) bool
 	Logger   *slog.Logger // required with Occupied
-	// Undelivered reports whether a node may hold undelivered messages, presence changes or counts for an app's rules. It may be nil.
-	Undelivered func(ctx context.Context, app string) bool
+	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond. It may be nil.
+	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
 }
 
 // Service does the operations. It is safe for concurrent use.

@@ -47,15 +47,16 @@ func (s *Service) needsRetiring(app *auth.App) bool {
 }
 
 // retire prepares the deletion of an app: it disconnects the clients, has the channels vacated and closed immediately, and waits until the rules
-// have delivered those events or retireTimeout has passed. If the request is interrupted, the app remains disabled.
-func (s *Service) retire(ctx context.Context, id string) error {
+// have delivered those events or retireTimeout has passed. If the request is interrupted, the app remains disabled. It returns what
+// the rules have not delivered.
+func (s *Service) retire(ctx context.Context, id string) ([]undelivered, error) {
 	// Two changes, so that every owner has dropped the vacate delay before the first client leaves.
 	if _, err := s.change(ctx, id, func(_ *App, app *auth.App) error { app.Deleting = true; return nil }); err != nil {
-		return err
+		return nil, err
 	}
 	app, err := s.change(ctx, id, func(_ *App, app *auth.App) error { app.Disabled = true; return nil })
 	if err != nil {
-		return err
+		return nil, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
@@ -65,8 +66,11 @@ func (s *Service) retire(ctx context.Context, id string) error {
 	var last uint64 // no event of the app follows it
 	for vacant := false; ; {
 		// The last presence leave is not in the log, and may follow the last vacated. The owners are therefore asked one poll later.
-		if vacant && len(onOwners) > 0 && (s.c.Undelivered == nil || !s.c.Undelivered(waiting, id)) {
-			onOwners = nil
+		if vacant && len(onOwners) > 0 {
+			counts, complete := s.waitingEvents(waiting, id)
+			if complete && !slices.ContainsFunc(onOwners, func(rule string) bool { return counts[rule] > 0 }) {
+				onOwners = nil
+			}
 		}
 		if !vacant && !s.c.Occupied(id) {
 			vacant, last = true, s.c.Log.LastSeq()
@@ -76,15 +80,49 @@ func (s *Service) retire(ctx context.Context, id string) error {
 			return vacant && done >= last
 		})
 		if len(inLog)+len(onOwners) == 0 {
-			return nil
+			return s.leftUndelivered(ctx, &app, nil), nil
 		}
 		select {
 		case <-poll.C:
 		case <-waiting.Done():
-			if ctx.Err() == nil {
-				s.c.Logger.Warn("app is deleted before its rules have delivered their last events", "app", id, "rules", append(inLog, onOwners...), "waited", retireTimeout)
+			if ctx.Err() != nil {
+				return nil, ctx.Err()
 			}
-			return ctx.Err()
+			return s.leftUndelivered(ctx, &app, append(inLog, onOwners...)), nil
 		}
 	}
+}
+
+// undelivered is what one rule loses when its app is deleted. The numbers are lower bounds, and both are 0 if they are unknown.
+type undelivered struct {
+	Rule     string `json:"rule"`
+	Events   int    `json:"events,omitempty"`   // of the partition log
+	Channels int    `json:"channels,omitempty"` // with messages, presence changes or counts
+}
+
+func (s *Service) waitingEvents(ctx context.Context, app string) (byRule map[string]int, complete bool) {
+	if s.c.Undelivered == nil {
+		return nil, true
+	}
+	return s.c.Undelivered(ctx, app)
+}
+
+// leftUndelivered lists and logs the rules that still have events. A rule that is not among the unfinished ones can have parked events.
+func (s *Service) leftUndelivered(ctx context.Context, app *auth.App, unfinished []string) (list []undelivered) {
+	counts, complete := s.waitingEvents(ctx, app.ID)
+	inLog, onOwners := s.deliveringRules(app)
+	for _, rule := range inLog {
+		if counts[rule] > 0 || slices.Contains(unfinished, rule) {
+			list = append(list, undelivered{Rule: rule, Events: counts[rule]})
+		}
+	}
+	for _, rule := range onOwners {
+		if counts[rule] > 0 || !complete && slices.Contains(unfinished, rule) {
+			list = append(list, undelivered{Rule: rule, Channels: counts[rule]})
+		}
+	}
+	for _, u := range list {
+		s.c.Logger.Warn("app is deleted before its rules have delivered their last events", "app", app.ID, "rule", u.Rule, "events", u.Events, "channels", u.Channels)
+	}
+	return list
 }

@@ -3,6 +3,7 @@ package provision
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"innkeeper/transport/admin/control"
@@ -218,6 +219,7 @@ func (s *Service) updateRule(r *control.Request) (any, error) {
 		}
 		next.CreatedMs, next.ModifiedMs = one.CreatedMs, s.c.Clock.Now().UnixMilli()
 		s.followOn(app.ID, one, &next)
+		next.ResumedMs = resumedAt(one, &next)
 		*one = next
 		out = s.showRule(app, one)
 		return nil
@@ -248,6 +250,22 @@ func (s *Service) followOn(app string, was, is *auth.Rule) {
 			is.GapFrom = 0
 		}
 	}
+}
+
+// resumedAt returns ResumedMs for a changed rule. It increases if the target of an occupancy rule may have counts that nothing would correct.
+func resumedAt(was, is *auth.Rule) int64 {
+	var before, after struct {
+		Source   string
+		Channels any
+	}
+	unreadable := json.Unmarshal(was.Config, &before) != nil
+	if is.Disabled || json.Unmarshal(is.Config, &after) != nil || after.Source != dispatch.SourceChannelOccupancy {
+		return was.ResumedMs
+	}
+	if was.Disabled || unreadable || !reflect.DeepEqual(before, after) {
+		return max(is.ModifiedMs, was.ResumedMs+1)
+	}
+	return was.ResumedMs
 }
 
 // followsEvents reports whether a rule reads the event log, where it has a cursor.

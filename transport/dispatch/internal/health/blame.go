@@ -1,13 +1,17 @@
 package health
 
-import "innkeeper/transport/dispatch/target"
+import (
+	"time"
+
+	"innkeeper/transport/dispatch/target"
+)
 
 // Blame says how likely it is that the events of a failed request caused the failure.
 type Blame uint8
 
 // The degrees of blame, in ascending order.
 const (
-	// Unrelated means that no event can cause the error. Examples are a refused connection and a pause.
+	// Unrelated means that no event can cause the error. Examples are a refused connection, throttling and a pause.
 	Unrelated Blame = iota
 	// Possible means that the target reports a temporary error, times out or hangs up, which a certain event might provoke.
 	Possible
@@ -21,14 +25,19 @@ const (
 // system's errors is complete, so otherwise one event with an unforeseen error could block a whole rule.
 const outlierLimit = 3
 
+// throttledLimit is how long a target must accept others while it throttles every attempt of a Suspect, before that counts as a temporary
+// error. The limit then belongs to one channel, such as its own full queue, and must not block the rule.
+const throttledLimit = 5 * time.Minute
+
 // Suspect is the record of a batch or a channel that keeps failing. Reset it when its events are accepted.
 type Suspect struct {
 	Failures   int
 	Rejections int // failures that were at least Suspected
 
-	firstRejected uint64 // Target.accepts at the first rejection
-	lastFailed    uint64 // Target.accepts at the last failure
-	outliers      int    // failures with a temporary error that followed another request's success
+	firstRejected uint64    // Target.accepts at the first rejection
+	lastFailed    uint64    // Target.accepts at the last failure
+	outliers      int       // failures with a temporary error that followed another request's success
+	passedAt      time.Time // when another request first succeeded between two throttled attempts
 }
 
 // RestoredSuspect returns the record of a channel that an earlier leader has confirmed, for an unknown error.
@@ -37,6 +46,12 @@ func RestoredSuspect() Suspect { return Suspect{Rejections: 1, outliers: outlier
 // Blame records a failure of s, and judges it.
 func (t *Target) Blame(s *Suspect, err error) Blame {
 	blame := classify(err)
+	if Throttles(err) && s.Failures > 0 && t.accepts > s.lastFailed {
+		s.passedAt = Sooner(s.passedAt, t.acceptedAt)
+	}
+	if Throttles(err) && !s.passedAt.IsZero() && t.acceptedAt.Sub(s.passedAt) >= throttledLimit {
+		blame = Possible
+	}
 	if blame == Possible && s.Failures > 0 && t.accepts > s.lastFailed {
 		s.outliers++
 	}
@@ -59,9 +74,18 @@ func (t *Target) Blame(s *Suspect, err error) Blame {
 	return blame
 }
 
+// Throttles reports whether an error is a rate limit or a full queue that does not pause the rule.
+func Throttles(err error) bool {
+	e := target.Classify(err)
+	return e.Throttled && e.RetryAfter == 0
+}
+
+// Rejects reports whether an error shows that the target does not want the events of a request.
+func Rejects(err error) bool { return classify(err) == Suspected }
+
 func classify(err error) Blame {
 	switch e := target.Classify(err); {
-	case e.RetryAfter > 0:
+	case e.RetryAfter > 0, e.Throttled:
 	case e.Class == target.Refused, e.Class == target.TooLarge:
 		return Suspected
 	case e.Class == target.Retry && e.Stage != "" && e.Stage != target.Connect:

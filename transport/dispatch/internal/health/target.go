@@ -3,6 +3,7 @@
 //
 //   - [Target] takes the result of each request, and updates the [Backoff], the [Pause] and the [BatchLimit].
 //   - [Target.Blame] tells a failing target from a channel whose events it rejects.
+//   - [Prober] chooses the channel that tests whether the target accepts anything.
 //   - [Reporter] decides which failures and recoveries are reported.
 package health
 
@@ -18,15 +19,17 @@ const maxBatchBytes = 1_000_000
 // Target is what one rule knows about its target.
 type Target struct {
 	Pause  Pause
+	Prober Prober
 	Events BatchLimit
 	Bytes  BatchLimit // applies to requests whose size is known in advance
 
 	timeout  time.Duration
 	maxPause time.Duration
 
-	accepts    uint64   // requests that the target has accepted
-	suspect    *Suspect // the first unconfirmed one that has failed since the last of them
-	widespread bool     // another one has failed too
+	acceptedAt time.Time // of the last accepted request
+	accepts    uint64    // requests that the target has accepted
+	suspect    *Suspect  // the first unconfirmed one that has failed since the last of them
+	widespread bool      // another one has failed too
 }
 
 // NewTarget returns the state of a target that has not failed. batch and timeout are the rule's settings.
@@ -46,7 +49,8 @@ type Request struct {
 // Accepted records a successful request, and reports whether it ends a pause.
 func (t *Target) Accepted(now time.Time, r Request) (resumed bool) {
 	t.accepts++
-	t.suspect, t.widespread = nil, false
+	t.acceptedAt = now
+	t.suspect, t.widespread, t.Prober = nil, false, Prober{}
 	if r.Full {
 		// Twice the events must fit into the timeout. A request from before the last increase does not show that.
 		t.Events.grow(3*r.Took < t.timeout && 2*r.Events > t.Events.Current)
@@ -59,6 +63,7 @@ func (t *Target) Accepted(now time.Time, r Request) (resumed bool) {
 // shrink only a few times, so those attempts follow quickly.
 func (t *Target) Failed(now time.Time, b *Backoff, r Request, err error, jitter float64) (shrunk bool) {
 	b.Fail(now, jitter)
+	t.Prober.failed(now, err)
 	shrunk = r.Divisible && (TooLarge(err) || TimedOut(err))
 	if shrunk {
 		b.Until = now.Add(Delay(1, jitter))

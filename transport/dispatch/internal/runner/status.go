@@ -10,12 +10,13 @@ import (
 // Progress is the part of a rule's status that describes its queue. See dispatch.RuleStatus for the fields.
 type Progress struct {
 	Cursor                       uint64
-	Held, InFlight               int
+	Held, Waiting, InFlight      int
 	ParkedEvents, ParkedChannels int
 	ParkedFull                   bool
 	InBackoff, Failing           bool
 	Pause                        health.Pause
-	OldestMs                     int64 // when the oldest undelivered event occurred; 0 if there is none or it is unknown
+	OldestMs                     int64         // when the oldest undelivered event occurred; 0 if there is none or it is unknown
+	Lag                          time.Duration // replaces OldestMs for a queue that measures the wait itself
 }
 
 // SetProgress stores the state of the queue until the worker's goroutine ends.
@@ -47,6 +48,7 @@ func (w *Worker) Status(p Progress) dispatch.RuleStatus {
 	s.Cursor, s.Held, s.InFlight, s.InBackoff = p.Cursor, p.Held, p.InFlight, p.InBackoff
 	s.ParkedEvents, s.ParkedChannels, s.ParkedFull = p.ParkedEvents, p.ParkedChannels, p.ParkedFull
 	s.Paused, s.NextTry = p.Pause.Gone, p.Pause.Until
+	s.Waiting, s.LagSeconds = p.Waiting, p.Lag.Seconds()
 	if p.OldestMs != 0 { // the clock that dated the event may be ahead of ours
 		s.LagSeconds = max(w.runtime.config.Sink.Clock.Now().Sub(time.UnixMilli(p.OldestMs)), 0).Seconds()
 	}

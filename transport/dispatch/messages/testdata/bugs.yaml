@@ -13,3 +13,21 @@
   run: TestChannelRulesSurviveTheirOwner
   want: G4
   says: last delivered
+- name: the next owner ignores the final counts in the count store
+  file: finals.go
+  old: 'if !a.changed(&c) {'
+  new: 'if c.MayBeInFlight {'
+  run: TestOccupancyRules/restart
+  want: G16
+- name: a resumed occupancy rule sends no gap marker
+  file: marker.go
+  old: 'r.queue.add(time.Now(), &c)'
+  new: 'r.marker.accepted = true'
+  run: TestOccupancyRules/disabled
+  want: G16
+- name: counts are not repeated after a gap marker
+  file: marker.go
+  old: 'if local.repeatedMs != m.AcceptedMs {'
+  new: 'if local.repeatedMs < 0 {'
+  run: TestOccupancyRules/disabled
+  want: G16

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -32,7 +31,7 @@ var Kind = target.Kind{
 			return nil, err
 		}
 		e.config = &c
-		return target.NewPool(&c, target.Rounds, e.connect), nil
+		return target.NewPool(&c, target.Rounds, e.Connectors(e.connect)...), nil
 	},
 }
 
@@ -82,18 +81,7 @@ func parse(url string, s *target.Settings, p *target.Problems) *exchange {
 	return e
 }
 
-// connect tries the servers in turn. It starts at a random one, so that a server that hangs does not use up every attempt.
-func (e *exchange) connect(ctx context.Context, sockets *target.Sockets) (s target.Session, err error) {
-	start := rand.IntN(len(e.Servers))
-	for i := range e.Servers {
-		if s, err = e.connectTo(ctx, sockets, e.Servers[(start+i)%len(e.Servers)]); err == nil || ctx.Err() != nil {
-			break
-		}
-	}
-	return s, err
-}
-
-func (e *exchange) connectTo(ctx context.Context, sockets *target.Sockets, server string) (target.Session, error) {
+func (e *exchange) connect(ctx context.Context, sockets *target.Sockets, server string) (target.Session, error) {
 	var auth amqp.Authentication = &amqp.ExternalAuth{}
 	if e.User != "" {
 		auth = &amqp.PlainAuth{Username: e.User, Password: e.Password}
@@ -160,37 +148,52 @@ func (p *publisher) publish(ctx context.Context, records []*target.Record) error
 		}
 	}
 	acked := true
-	for _, confirm := range confirms {
-		ok, err := confirm.WaitContext(ctx)
-		if err != nil {
-			return err
-		}
-		acked = acked && ok
+	for i, confirm := range confirms {
+		records[i].Accepted, _ = confirm.WaitContext(ctx) // its only error is that of ctx
+		acked = acked && records[i].Accepted
 	}
+	refusal := p.takeReturned(records)
 	switch {
-	case !acked && p.channel.IsClosed():
+	case acked:
+		return refusal
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case p.channel.IsClosed():
 		return p.closeReason(ctx, records)
-	case !acked:
-		return target.Rejection(target.Retry, "nack", nil, errors.New("the broker did not accept a message; a queue may be full or unavailable"))
 	}
-	// The broker returns an unroutable message before it confirms it.
-	var first error
+	return target.Throttling("nack", errors.New("the broker did not accept a message; a queue may be full or unavailable"))
+}
+
+// takeReturned clears Accepted in the unroutable records, which the broker returns and then confirms. It returns the error of the first.
+func (p *publisher) takeReturned(records []*target.Record) (first error) {
+	if len(p.returned) == 0 {
+		return nil
+	}
+	c, byID := p.exchange.config, make(map[string]*target.Record, len(records))
+	for _, r := range records {
+		byID[c.DedupID(r)] = r
+	}
 	for len(p.returned) > 0 {
-		if returned := <-p.returned; first == nil {
-			first = unroutable(c, &returned, records)
+		returned := <-p.returned
+		r := byID[returned.MessageId]
+		if r != nil {
+			r.Accepted = false
+		}
+		if first == nil {
+			first = unroutable(c, &returned, r)
 		}
 	}
 	return first
 }
 
 // unroutable blames the record, because with a routing key per channel the other channels may have a queue.
-func unroutable(c *target.Config, returned *amqp.Return, records []*target.Record) error {
+func unroutable(c *target.Config, returned *amqp.Return, r *target.Record) error {
 	e := target.Rejection(target.Refused, strconv.Itoa(int(returned.ReplyCode)), nil, fmt.Errorf(
 		"no queue is bound to exchange %q for routing key %q; bind one, or set amqp.allow_unroutable", returned.Exchange, returned.RoutingKey))
 	if key := c.Settings.RoutingKey; key != "" && !strings.Contains(key, "#{") {
 		e.Class = target.Setup // all records have this key
-	} else if i := slices.IndexFunc(records, func(r *target.Record) bool { return c.DedupID(r) == returned.MessageId }); i >= 0 {
-		e.Record = records[i]
+	} else {
+		e.Record = r
 	}
 	return e
 }

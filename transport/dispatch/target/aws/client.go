@@ -23,8 +23,6 @@ import (
 	"strings"
 	"time"
 
-	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
-
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/web/httpclient"
 	"innkeeper/transport/web/redact"
@@ -39,7 +37,7 @@ type client struct {
 	service     string
 	endpoint    string // without a trailing slash
 	http        *http.Client
-	signer      *v4.Signer
+	signer      clusterSigner
 	credentials *credentialSource
 	classes     map[string]target.Class // by error name
 }
@@ -53,10 +51,11 @@ func newClient(c *target.Config, service string, classes map[string]target.Class
 		}),
 		CheckRedirect: httpclient.NoRedirects,
 	}
+	signer := newClusterSigner(c.Now)
 	return &client{
-		config: c, service: service, http: h, signer: v4.NewSigner(), classes: classes,
+		config: c, service: service, http: h, signer: signer, classes: classes,
 		endpoint:    cmp.Or(strings.TrimRight(settings.Endpoint, "/"), publicEndpoint(service, settings.Region)),
-		credentials: &credentialSource{settings: settings, dial: c.Dial, http: &http.Client{Transport: h.Transport, Timeout: c.Timeout}},
+		credentials: &credentialSource{settings: settings, signer: signer, dial: c.Dial, http: &http.Client{Transport: h.Transport, Timeout: c.Timeout}},
 	}
 }
 
@@ -88,7 +87,7 @@ func (c *client) post(ctx context.Context, path string, header http.Header, body
 		req.Header = header
 		req.Header.Set("User-Agent", "innkeeper")
 		sum := sha256.Sum256(body)
-		if err := c.signer.SignHTTP(ctx, credentials, req, hex.EncodeToString(sum[:]), c.service, c.config.Settings.AWS.Region, time.Now()); err != nil {
+		if err := c.signer.SignHTTP(ctx, credentials, req, hex.EncodeToString(sum[:]), c.service, c.config.Settings.AWS.Region, time.Time{}); err != nil {
 			return err
 		}
 		resp, err := c.http.Do(req)
@@ -146,6 +145,11 @@ var setupErrors = []string{
 	"ResourceNotFound", "UnrecognizedClient",
 }
 
+// throttles reports whether the name of an error stands for a rate limit.
+func throttles(name string) bool {
+	return strings.Contains(name, "Throttl") || strings.Contains(name, "ThroughputExceeded") || strings.HasPrefix(name, "LimitExceeded")
+}
+
 // rejection classifies an error response.
 func (c *client) rejection(resp *http.Response, answer []byte) error {
 	var body struct {
@@ -160,7 +164,7 @@ func (c *client) rejection(resp *http.Response, answer []byte) error {
 	short := strings.TrimSuffix(name, "Exception")
 	class, known := c.classes[short]
 	switch {
-	case known:
+	case known, throttles(name):
 	case resp.StatusCode == http.StatusRequestEntityTooLarge:
 		class = target.TooLarge
 	case resp.StatusCode == http.StatusForbidden, resp.StatusCode == http.StatusNotFound, slices.Contains(setupErrors, short):
@@ -168,7 +172,8 @@ func (c *client) rejection(resp *http.Response, answer []byte) error {
 	}
 	code := strings.TrimSpace(fmt.Sprintf("%d %.64s", resp.StatusCode, name))
 	e := target.Rejection(class, code, nil, fmt.Errorf("%s responded with %s: %s", c.service, code, body.Message))
-	e.RetryAfter = httpclient.RetryAfter(resp.Header, time.Now())
+	e.RetryAfter = httpclient.RetryAfter(resp.Header, c.signer.now())
+	e.Throttled = class == target.Retry && (resp.StatusCode == http.StatusTooManyRequests || throttles(name))
 	return e
 }
 

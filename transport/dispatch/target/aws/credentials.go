@@ -30,6 +30,7 @@ type credentialSource struct {
 	settings *target.AWS
 	dial     target.DialFunc
 	http     *http.Client // for STS
+	signer   clusterSigner
 
 	mu       sync.Mutex
 	provider sdk.CredentialsProvider
@@ -61,7 +62,7 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 		provider = loaded.Credentials
 	}
 	if a.RoleARN != "" {
-		options := sts.Options{Region: a.Region, Credentials: provider, HTTPClient: s.http, Retryer: sdk.NopRetryer{}}
+		options := sts.Options{Region: a.Region, Credentials: provider, HTTPClient: s.http, HTTPSignerV4: s.signer, Retryer: sdk.NopRetryer{}}
 		if a.STSEndpoint != "" {
 			options.BaseEndpoint = &a.STSEndpoint
 		}
@@ -72,7 +73,7 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 			}
 		})
 		// With the provider's own type, the cache would keep returning expired credentials for a minute or more after a failed refresh.
-		provider = sdk.NewCredentialsCache(sdk.CredentialsProviderFunc(role.Retrieve), refreshEarly)
+		provider = sdk.NewCredentialsCache(s.signer.withLocalExpiry(role), refreshEarly)
 	}
 	s.provider = provider
 	return provider, nil

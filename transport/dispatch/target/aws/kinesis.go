@@ -142,9 +142,12 @@ func (s *stream) put(ctx context.Context, records []*target.Record) (failed []*t
 			return target.Rejection(target.Retry, "200", nil, errors.New("kinesis did not confirm every record; check aws.endpoint"))
 		}
 		for i, result := range out.Records {
+			records[i].Accepted = result.ErrorCode == ""
 			if result.ErrorCode != "" {
 				failed = append(failed, records[i])
-				err = target.Rejection(target.Retry, "200 "+result.ErrorCode, nil, fmt.Errorf("kinesis rejected a record with %s: %s", result.ErrorCode, result.ErrorMessage))
+				e := target.Rejection(target.Retry, "200 "+result.ErrorCode, nil, fmt.Errorf("kinesis rejected a record with %s: %s", result.ErrorCode, result.ErrorMessage))
+				e.Throttled = throttles(result.ErrorCode)
+				err = e
 			}
 		}
 		return err

@@ -65,7 +65,9 @@ func (f *Function) invoke(ctx context.Context, invocation string, payload []byte
 	header := http.Header{"Content-Type": {"application/json"}, "X-Amz-Invocation-Type": {invocation}}
 	err = f.post(ctx, f.path, header, payload, func(resp *http.Response, answer []byte) error {
 		if resp.Header.Get("X-Amz-Function-Error") != "" {
-			return target.Rejection(target.Refused, "500 FunctionError", nil, fmt.Errorf("the function failed: %s", answer))
+			e := target.Rejection(target.Refused, "500 FunctionError", nil, fmt.Errorf("the function failed: %s", answer))
+			e.Crashed = true
+			return e
 		}
 		result = answer
 		return nil
@@ -83,6 +85,7 @@ func (f *Function) Send(ctx context.Context, batch []target.Record) error {
 		if _, err := f.invoke(ctx, invocation, batch[i].JSON()); err != nil {
 			return target.Blame(err, &batch[i])
 		}
+		batch[i].Accepted = true
 	}
 	return nil
 }

@@ -120,21 +120,29 @@ func (q *queue) Send(ctx context.Context, batch []target.Record) error {
 
 func (q *queue) sendBatch(ctx context.Context, entries []sqsEntry, records []*target.Record) error {
 	var out struct {
-		Successful []struct{}
-		Failed     []struct {
+		Successful []struct {
+			ID string `json:"Id"`
+		}
+		Failed []struct {
 			ID            string `json:"Id"`
 			Code, Message string
 			SenderFault   bool
 		}
 	}
 	return q.call(ctx, "1.0", "AmazonSQS.SendMessageBatch", map[string]any{"QueueUrl": q.url, "Entries": entries}, &out, func() error {
+		for _, s := range out.Successful {
+			if i, err := strconv.Atoi(s.ID); err == nil && i >= 0 && i < len(records) {
+				records[i].Accepted = true
+			}
+		}
 		if len(out.Failed) > 0 {
 			f := out.Failed[0]
 			class, known := sqsErrors[f.Code]
-			if !known && f.SenderFault && !strings.Contains(f.Code, "Throttl") {
+			if !known && f.SenderFault && !throttles(f.Code) {
 				class = target.Refused
 			}
 			e := target.Rejection(class, "200 "+f.Code, nil, fmt.Errorf("sqs rejected a message with %s: %s", f.Code, f.Message))
+			e.Throttled = throttles(f.Code)
 			if i, err := strconv.Atoi(f.ID); err == nil && i >= 0 && i < len(records) {
 				return target.Blame(e, records[i])
 			}

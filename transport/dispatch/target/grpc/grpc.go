@@ -111,6 +111,9 @@ func (s *Target) Send(ctx context.Context, batch []target.Record) error {
 		} else if err != nil {
 			return err
 		}
+		for i := range n {
+			batch[i].Accepted = true
+		}
 		batch = batch[n:]
 	}
 	return nil
@@ -179,7 +182,10 @@ func (s *Target) failure(ctx context.Context, conn *grpcConn, err error, answere
 	case st.Code() == codes.DeadlineExceeded:
 		return target.Failed(target.Timeout, text)
 	case st.Code() != codes.Unavailable || answered || conn.GetState() == connectivity.Ready:
-		return &target.Error{Class: classOfStatus(st, answered), Stage: target.Response, Err: text}
+		e := target.Rejection(classOfStatus(st, answered), "", nil, text)
+		e.Throttled = e.Class == target.Retry && st.Code() == codes.ResourceExhausted
+		e.Crashed = e.Class == target.Refused && (st.Code() == codes.Unknown || st.Code() == codes.Internal)
+		return e
 	default:
 		return target.Failed(target.Connect, errors.New(st.Message()))
 	}

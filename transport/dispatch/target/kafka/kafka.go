@@ -36,7 +36,7 @@ var Kind = target.Kind{
 			return nil, err
 		}
 		t.config = &c
-		return target.NewPool(&c, target.Whole, t.connect), nil
+		return target.NewPool(&c, target.Whole, t.Connectors(t.connect)...), nil
 	},
 }
 
@@ -50,12 +50,17 @@ const (
 
 var topicName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,249}$`)
 
+var codecs = map[string]kgo.CompressionCodec{
+	"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+}
+
 type topic struct {
 	target.Endpoint
 	config    *target.Config
 	key       target.Template
 	mechanism sasl.Mechanism // nil without authentication
 	maxBytes  int
+	codec     kgo.CompressionCodec
 }
 
 func parse(url string, s *target.Settings, p *target.Problems) *topic {
@@ -65,6 +70,10 @@ func parse(url string, s *target.Settings, p *target.Problems) *topic {
 		p.Add("kafka.max_message_bytes", "%d is out of range; it must be from %d to %d", t.maxBytes, minMaxBytes, maxMaxBytes)
 	}
 	var ok bool
+	t.codec, ok = codecs[cmp.Or(strings.ToLower(s.Kafka.Compression), "snappy")]
+	if !ok {
+		p.Add("kafka.compression", "%q is not supported; it must be none, gzip, snappy, lz4 or zstd", s.Kafka.Compression)
+	}
 	if t.Endpoint, ok = target.ParseEndpoint(url, s, "9092", example, p); !ok {
 		return t
 	}
@@ -92,9 +101,10 @@ func parse(url string, s *target.Settings, p *target.Problems) *topic {
 	return t
 }
 
-func (t *topic) connect(ctx context.Context, sockets *target.Sockets) (target.Session, error) {
+// connect gives the client only one seed, because it would wait for a silent one. It learns of the other brokers from that seed.
+func (t *topic) connect(ctx context.Context, sockets *target.Sockets, seed string) (target.Session, error) {
 	options := []kgo.Opt{
-		kgo.SeedBrokers(t.Servers...), kgo.ClientID("innkeeper"), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(seed), kgo.ClientID("innkeeper"), kgo.DisableClientMetrics(),
 		kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := sockets.Dial(ctx, network, addr)
 			if err != nil || t.Scheme != "kafkas" {
@@ -109,7 +119,7 @@ func (t *topic) connect(ctx context.Context, sockets *target.Sockets) (target.Se
 		}),
 		kgo.DefaultProduceTopic(t.Path), kgo.AllowAutoTopicCreation(), // the broker's auto.create.topics.enable decides
 		kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(0), kgo.ManualFlushing(),
-		kgo.ProducerBatchMaxBytes(int32(t.maxBytes)),
+		kgo.ProducerBatchMaxBytes(int32(t.maxBytes)), kgo.ProducerBatchCompression(t.codec, kgo.NoCompression()),
 		kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)), // murmur2, as in the Java client
 		// The dispatcher retries, so report the cause of a failure before the request times out.
 		kgo.AllowIdempotentProduceCancellation(), kgo.RecordRetries(3), kgo.UnknownTopicRetries(2), kgo.MetadataMinAge(100 * time.Millisecond),
@@ -170,7 +180,9 @@ func (p *producer) Write(ctx context.Context, records []*target.Record) error {
 	}
 	var first result
 	for range messages {
-		if r := <-results; r.err != nil && (first.err == nil || r.index < first.index) {
+		r := <-results
+		records[r.index].Accepted = r.err == nil
+		if r.err != nil && (first.err == nil || r.index < first.index) {
 			first = r
 		}
 	}
@@ -194,6 +206,10 @@ func classify(err error, r *target.Record) error {
 	switch e {
 	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
 		return target.Rejection(target.TooLarge, e.Message, r, err)
+	case kerr.UnsupportedCompressionType:
+		return target.Rejection(target.Setup, e.Message, nil, fmt.Errorf("%w; set kafka.compression to none", err))
+	case kerr.ThrottlingQuotaExceeded:
+		return target.Throttling(e.Message, err)
 	case kerr.InvalidRecord:
 		return target.Rejection(target.Refused, e.Message, r, err)
 	case kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.SaslAuthenticationFailed, kerr.UnsupportedSaslMechanism,

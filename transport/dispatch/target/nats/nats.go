@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -32,7 +32,7 @@ var Kind = target.Kind{
 			return nil, err
 		}
 		s.config = &c
-		return target.NewPool(&c, target.Rounds, s.connect), nil
+		return target.NewPool(&c, target.Rounds, s.Connectors(s.connect)...), nil
 	},
 }
 
@@ -40,6 +40,9 @@ var Kind = target.Kind{
 const (
 	codeMessageTooLarge jetstream.ErrorCode = 10054
 	codeHeaderTooLarge  jetstream.ErrorCode = 10097
+	codeNoResources     jetstream.ErrorCode = 10023
+	codeAccountFull     jetstream.ErrorCode = 10002
+	codeStoreFailed     jetstream.ErrorCode = 10077 // also for a full stream that discards new messages
 )
 
 var literalSubject = regexp.MustCompile(`^[^.*>\s\x00]+(\.[^.*>\s\x00]+)*$`)
@@ -104,20 +107,17 @@ func credentials(text string) (nats.Option, bool) {
 type dialer struct {
 	ctx     context.Context
 	sockets *target.Sockets
-	timeout time.Duration
 	err     error
 }
 
 func (d *dialer) Dial(network, addr string) (conn net.Conn, _ error) {
-	ctx, cancel := context.WithTimeout(d.ctx, d.timeout)
-	defer cancel()
-	conn, d.err = d.sockets.Dial(ctx, network, addr)
+	conn, d.err = d.sockets.Dial(d.ctx, network, addr)
 	return conn, d.err
 }
 
-func (s *stream) connect(ctx context.Context, sockets *target.Sockets) (target.Session, error) {
+func (s *stream) connect(ctx context.Context, sockets *target.Sockets, server string) (target.Session, error) {
 	p := &publisher{stream: s, failed: make(chan error, 1)}
-	dial := &dialer{ctx: ctx, sockets: sockets, timeout: s.config.Timeout / time.Duration(len(s.Servers))}
+	dial := &dialer{ctx: ctx, sockets: sockets}
 	options := []nats.Option{
 		nats.Name("innkeeper"), nats.NoReconnect(), nats.SkipHostLookup(), nats.SetCustomDialer(dial), nats.Timeout(s.config.Timeout),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { p.fail(err) }),
@@ -130,7 +130,7 @@ func (s *stream) connect(ctx context.Context, sockets *target.Sockets) (target.S
 		options = append(options, nats.Secure(s.config.TLSFor("")))
 	}
 	var err error
-	if p.conn, err = nats.Connect("nats://"+strings.Join(s.Servers, ",nats://"), options...); err != nil {
+	if p.conn, err = nats.Connect("nats://"+server, options...); err != nil {
 		if errors.Is(err, nats.ErrNoServers) && dial.err != nil {
 			return nil, dial.err
 		}
@@ -179,6 +179,7 @@ func (p *publisher) Write(ctx context.Context, records []*target.Record) error {
 	for i, ack := range acks {
 		select {
 		case <-ack.Ok():
+			records[i].Accepted = true
 		case err := <-ack.Err():
 			if first == nil {
 				first = s.classify(err, records[i])
@@ -199,6 +200,10 @@ func (s *stream) classify(err error, r *target.Record) error {
 		code := strconv.Itoa(int(e.ErrorCode))
 		if e.ErrorCode == codeMessageTooLarge || e.ErrorCode == codeHeaderTooLarge {
 			return target.Rejection(target.TooLarge, code, r, fmt.Errorf("%w; raise the stream's max_msg_size", err))
+		}
+		full := e.ErrorCode == codeStoreFailed && !strings.Contains(e.Description, "per subject") // that limit concerns one channel
+		if full || e.ErrorCode == codeNoResources || e.ErrorCode == codeAccountFull || e.Code == http.StatusTooManyRequests {
+			return target.Throttling(code, err)
 		}
 		return target.Rejection(target.Retry, code, nil, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -129,7 +130,7 @@ func (d *database) connectConfig() (*pgconn.Config, error) {
 		config.RuntimeParams["options"] = options
 	}
 	if len(e.Servers) > 1 {
-		config.ConnectTimeout = d.config.Timeout / 2 // per server
+		config.ConnectTimeout = d.config.Timeout / time.Duration(len(e.Servers)) // per server
 	}
 	if d.config.TLS != nil {
 		secure := func(parsed *tls.Config, host string) *tls.Config {
@@ -287,6 +288,8 @@ func classify(err error, records []*target.Record) error {
 	switch e.Code[:2] {
 	case "21", "22", "23", "44", "P0": // invalid data, or a collation, constraint, view or trigger that the user added
 		return target.Rejection(target.Refused, e.Code, only, err)
+	case "53": // insufficient resources, such as connections or disk space
+		return target.Throttling(e.Code, err)
 	case "54":
 		return target.Rejection(target.TooLarge, e.Code, only, err)
 	case "28", "3D", "3F", "42":

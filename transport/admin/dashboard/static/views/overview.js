@@ -66,7 +66,7 @@ export function overview(_, world) {
 
   function summary(s, sums) {
     const members = current(s.members), rules = rulesOf(s);
-    const worst = rules.filter((r) => r.leading && !r.owners).reduce((a, r) => (!a || r.lag_seconds > a.lag_seconds ? r : a), null);
+    const worst = rules.filter((r) => r.leading || r.owners).reduce((a, r) => (!a || r.lag_seconds > a.lag_seconds ? r : a), null);
     tiles(main, [
       ['Open channels', count(sums.total.channels_open), s.occupied ? `${count(s.occupied)} occupied` : ''],
       ['Connections', count(sums.total.connections)],

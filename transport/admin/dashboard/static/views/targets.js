@@ -15,7 +15,7 @@ const failureKinds = { connect: 'connection failed', timeout: 'timeout', broken:
 
 const figures = [
   ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}${r.parked_events ? `, ${count(r.parked_events)} parked` : ''}`; }],
-  ['Lag', (r) => (r.leading && !r.owners ? span(r.lag_seconds) : '–')],
+  ['Lag', (r) => (r.leading || r.owners ? span(r.lag_seconds) : '–')],
   ['Delivered', (r) => count(r.sent)],
   ['Cursor (seq)', (r) => (r.owners ? '–' : count(r.cursor))],
   ['Requests', (r) => count(r.attempts)],

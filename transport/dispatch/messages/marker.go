@@ -1,0 +1,131 @@
+package messages
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"innkeeper/channel"
+	"innkeeper/channel/host"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+)
+
+// An occupancy rule that has missed counts sends one gap marker for all channels, after which its receiver forgets them. The node that sends
+// the marker records its acceptance, and every node then repeats the counts of its channels. The counts therefore follow the marker.
+
+// allChannels is the name under which a marker is queued. No channel has it, but it has an owner as they do.
+const allChannels = ""
+
+// markerInterval is the least time between a marker and one for further losses, because each repeats all counts.
+const markerInterval = 10 * time.Minute
+
+// markerRow is the stored state of a rule's markers. A rule without a row has the zero value.
+type markerRow struct {
+	Losses     uint64 `json:"losses,omitempty"`   // how often counts were dropped
+	Reported   uint64 `json:"reported,omitempty"` // the Losses that the last marker has reported
+	Resumed    int64  `json:"resumed,omitempty"`  // the dispatch.Rule.Resumed that the last marker has reported
+	AcceptedMs int64  `json:"accepted,omitempty"` // of the last marker
+}
+
+// marker is what this node knows about a rule's markers.
+type marker struct {
+	accepted   bool   // and not recorded yet
+	losses     uint64 // of the row when the marker was queued
+	repeatedMs int64  // the AcceptedMs after which this node has repeated its counts
+}
+
+func (k *countSync) markerPrefix() string { return k.id + "/marker/" }
+
+func (k *countSync) readMarker(r *rule) (m markerRow, version uint64) {
+	row, exists := k.Log.Row(CountTable, k.markerPrefix()+r.Rule.ID)
+	if exists && json.Unmarshal(row.Value, &m) != nil {
+		m = markerRow{Losses: 1}
+	}
+	return m, row.Version
+}
+
+func (k *countSync) writeMarker(ctx context.Context, r *rule, m markerRow, was uint64) error {
+	if err := k.Log.Require(ctx, protocol.PendingCounts); err != nil {
+		return err
+	}
+	value, _ := json.Marshal(m) // numbers always encode
+	_, err := k.Log.Swap(ctx, tables.Put{Table: CountTable, Key: k.markerPrefix() + r.Rule.ID, Value: value}, was, false)
+	return err
+}
+
+func (k *countSync) occupancyRules() (rules []*rule) {
+	k.app.locked(func() { rules = slices.Clone(k.app.rules) })
+	return slices.DeleteFunc(rules, func(r *rule) bool { return r.source != channel.SourceOccupancy })
+}
+
+// recordLosses moves queue.lost of each rule to its row.
+func (k *countSync) recordLosses(ctx context.Context, usable bool) error {
+	for _, r := range k.occupancyRules() {
+		var lost bool
+		k.app.locked(func() { lost, r.queue.lost = r.queue.lost, r.queue.lost && !usable })
+		k.unfinished = k.unfinished || lost
+		if !lost || !usable {
+			continue
+		}
+		m, version := k.readMarker(r)
+		m.Losses++
+		if err := k.writeMarker(ctx, r, m, version); err != nil {
+			k.app.locked(func() { r.queue.lost = true })
+			return err
+		}
+	}
+	return nil
+}
+
+// sendMarkers advances the markers of the app's rules, and deletes the rows of former rules.
+func (k *countSync) sendMarkers(ctx context.Context) (err error) {
+	for _, r := range k.occupancyRules() {
+		err = errors.Join(err, k.sendMarker(ctx, r))
+	}
+	needed := func(row tables.Row) bool {
+		return k.engine.runtime.Worker(k.id, strings.TrimPrefix(row.Key, k.markerPrefix())) != nil
+	}
+	orphans, owner := slices.DeleteFunc(k.Log.Scan(CountTable, tables.Range{Prefix: k.markerPrefix()}), needed), false
+	if len(orphans) > 0 {
+		k.unfinished = k.unfinished || !k.Keep(k.id)
+		k.Owner().IfOwner(k.id, allChannels, func(host.Change) { owner = true })
+	}
+	if !owner {
+		return err
+	}
+	return errors.Join(err, k.removeOrphans(ctx, orphans, needed))
+}
+
+func (k *countSync) sendMarker(ctx context.Context, r *rule) error {
+	m, version := k.readMarker(r)
+	var local marker
+	k.app.locked(func() { local, r.marker.repeatedMs = r.marker, m.AcceptedMs })
+	if local.repeatedMs != m.AcceptedMs {
+		k.Owner().RepeatCounts(k.id)
+	}
+	nowMs, resumed, lost := k.engine.cfg.Clock.Now().UnixMilli(), r.Rule.Resumed > m.Resumed, m.Losses > m.Reported
+	k.unfinished = k.unfinished || resumed || lost
+	switch {
+	case local.accepted:
+		next := markerRow{Losses: m.Losses, Reported: min(max(m.Reported, local.losses), m.Losses), Resumed: max(m.Resumed, r.Rule.Resumed), AcceptedMs: max(nowMs, m.AcceptedMs+1)}
+		if err := k.writeMarker(ctx, r, next, version); err != nil {
+			return err
+		}
+		k.app.locked(func() { r.marker.accepted = false })
+	case (resumed || lost && nowMs-m.AcceptedMs >= markerInterval.Milliseconds()) && k.usable():
+		k.Owner().IfOwner(k.id, allChannels, func(c host.Change) {
+			k.app.mu.Lock()
+			defer k.app.mu.Unlock()
+			if !r.marker.accepted && r.queue.upToDate(allChannels) {
+				r.marker.losses, c.MayBeInFlight = m.Losses, true
+				r.queue.add(time.Now(), &c)
+				r.Wake()
+			}
+		})
+	}
+	return nil
+}
