@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync/atomic"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -14,7 +15,8 @@ import (
 // rabbitMQ uses three ports: for AMQP, for Erlang's port mapper, and for Erlang's distribution.
 type rabbitMQ struct {
 	*host
-	epmd *process.Process
+	epmd   *process.Process
+	latest atomic.Pointer[string] // the name of the last destination
 }
 
 func (r *rabbitMQ) Start(ctx context.Context) (err error) {
@@ -39,7 +41,7 @@ log.console = true
 	if err := errors.Join(os.WriteFile(r.path("rabbitmq.conf"), []byte(settings), 0o600), os.WriteFile(r.path("env.conf"), nil, 0o600)); err != nil {
 		return err
 	}
-	ready := func(context.Context) error { return r.with(func(*amqp.Channel) error { return nil }) }
+	ready := func(context.Context) error { return r.with(r.bindLatest) }
 	return r.run(ctx, ready, "env", "-C", r.dir, "HOME="+r.dir, "LC_ALL=C.UTF-8",
 		"ERL_EPMD_ADDRESS=127.0.0.1", fmt.Sprint("ERL_EPMD_PORT=", r.ports[1]), fmt.Sprint("RABBITMQ_DIST_PORT=", r.ports[2]),
 		"ERL_FLAGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1} +S 2 +sbwt none +sbwtdcpu none +sbwtdio none",
@@ -47,6 +49,15 @@ log.console = true
 		"RABBITMQ_NODENAME=rabbit@localhost", "RABBITMQ_CONFIG_FILE="+r.path("rabbitmq.conf"), "RABBITMQ_CONF_ENV_FILE="+r.path("env.conf"),
 		"RABBITMQ_ADVANCED_CONFIG_FILE="+r.path("advanced.config"), "RABBITMQ_ENABLED_PLUGINS_FILE="+r.path("plugins"),
 		"RABBITMQ_MNESIA_BASE="+r.path("data"), "RABBITMQ_LOG_BASE="+r.path("logs"), program("rabbitmq-server"))
+}
+
+// bindLatest repeats the last binding, which RabbitMQ can lose if it is killed soon afterwards.
+func (r *rabbitMQ) bindLatest(channel *amqp.Channel) error {
+	name := r.latest.Load()
+	if name == nil {
+		return nil
+	}
+	return channel.QueueBind(*name, "events.*", *name, false, nil)
 }
 
 func (r *rabbitMQ) Close() {
@@ -75,6 +86,7 @@ func (r *rabbitMQ) with(do func(*amqp.Channel) error) error {
 // Create binds a durable queue to a topic exchange with the pattern "events.*", so a channel name that became more than one word
 // is not routed.
 func (r *rabbitMQ) Create(_ context.Context, name string) (Destination, error) {
+	r.latest.Store(&name)
 	d := Destination{Target: r.target("amqps://" + r.addr(0))}
 	d.Target.AMQP.Exchange, d.Target.RoutingKey = name, "events.#{channelName}"
 	// Messages are never acknowledged, so each Read sees the whole queue and a crash cannot cause redeliveries.
