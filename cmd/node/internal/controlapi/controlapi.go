@@ -40,7 +40,7 @@ func New(env *component.Env, cfg Config) *API { return &API{env, cfg} }
 func (a *API) Extend(ops map[string]control.Op) {
 	provisioning := a.newProvisioning()
 	maps.Copy(ops, provisioning.Ops())
-	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.AppIndex(), Stored: a.cfg.Catalog.Authority.App, InEffect: &a.cfg.Catalog.Dialects}))
+	maps.Copy(ops, provisioning.DialectOps(terms.DialectSchema{File: a.env.Live.AppIndex(), Stored: a.cfg.Catalog.Authority.App, InEffect: &a.cfg.Catalog.Dialects, Features: a.cfg.View.Log}))
 	ops["getUsage"] = a.newUsage().Get
 	ops["getConfiguration"] = a.getConfiguration
 	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }

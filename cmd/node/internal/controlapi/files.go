@@ -75,6 +75,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, control.Conflict("%v; until then, change the file of each node and restart it", err)
 	}
 	for _, app := range apps {
+		if err := terms.CheckDialectFeatures(&app, features); err != nil {
+			return nil, control.Conflict("app %s: %v", app.ID, err)
+		}
 		if app.Plan != "" || len(app.Limits) > 0 {
 			if err := features.Check(protocol.DeclaredLimits).Err(); err != nil {
 				return nil, control.Conflict("app %s: %v", app.ID, err)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
@@ -107,6 +108,7 @@ type DialectSchema struct {
 	File     AppIndex
 	Stored   func(id string) (auth.App, bool)
 	InEffect *DialectIndex
+	Features protocol.Gate
 }
 
 // Names lists the dialects.
@@ -135,5 +137,19 @@ func (s DialectSchema) Check(id, name string, section map[string]any) []control.
 	if problems := app.SetDialect(name, section); len(problems) > 0 {
 		return Problems(problems)
 	}
+	if err := CheckDialectFeatures(&app, s.Features); err != nil {
+		return []control.Problem{{Message: err.Error()}}
+	}
 	return Problems(config.CheckDialect(app, s.InEffect.Rivals(app), name))
+}
+
+// CheckDialectFeatures refuses settings that an older member cannot decode, because it would stop serving the whole section.
+func CheckDialectFeatures(app *config.App, features protocol.Gate) error {
+	switch {
+	case app.Pusher != nil && app.Pusher.RequirePong != nil:
+		return features.Check(protocol.PongSetting).Err()
+	case app.HasPreviousSecrets():
+		return features.Check(protocol.PreviousSecrets).Err()
+	}
+	return nil
 }
