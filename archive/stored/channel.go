@@ -25,7 +25,7 @@ func serialOf(p channel.Stamp) archive.Serial {
 func stampOf(s archive.Serial) channel.Stamp { return channel.StampOf(s.Ms, s.N) }
 
 func entryOf(one channel.Stored) archive.Entry {
-	e := archive.Entry{At: serialOf(one.At), Data: one.Data, Aside: kindOf(one.Data) == archive.Aside, Sent: one.Sent}
+	e := archive.Entry{At: serialOf(one.At), Data: one.Data, Aside: len(one.Of) == 0 && kindOf(one.Data) != archive.Message, Sent: one.Sent}
 	for _, of := range one.Of {
 		e.Of = append(e.Of, serialOf(of))
 	}
@@ -33,7 +33,9 @@ func entryOf(one channel.Stored) archive.Entry {
 }
 
 func kindOf(data []byte) archive.Kind {
-	switch {
+	switch receipt, edits := frame.StoredReceipt(data); {
+	case receipt != nil && receipt.Role != frame.RoleLabel && (edits || frame.IsMarker(data)):
+		return archive.Change // it must stay for as long as persist_last keeps the message that it acknowledges
 	case frame.IsPresence(data), frame.IsMarker(data):
 		return archive.Aside
 	case frame.IsChange(data):

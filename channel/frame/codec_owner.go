@@ -63,7 +63,7 @@ func AppendToOwner(dst []byte, m ToOwner) []byte {
 		w.text(m.Prefix)
 		w.uint(uint64(min(max(m.Limit, 0), math.MaxInt32)))
 	case *History:
-		w.offsetQuery(m.ByOffset)
+		w.historyOptions(m)
 		w.byte(frameHistoryAsked)
 		w.uint(m.Req)
 		w.name(m.App, m.Name)

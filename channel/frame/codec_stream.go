@@ -38,13 +38,18 @@ func (w *writer) publishOptions(m *Publish) {
 	fields.uint(m.Version)
 	fields.text(Bounded(m.VersionEpoch))
 	fields.bool(m.RemoveHistory)
-	if m.Fence != 0 {
+	if m.Fence != 0 || m.hasOptional() {
 		fields.uint(m.Fence)
 	}
+	fields.receipt(m.Receipt)
 	w.extension(fields)
 }
 
-func (w *writer) offsetQuery(q *OffsetQuery) {
+func (w *writer) historyOptions(m *History) {
+	q := m.ByOffset
+	if m.ReceiptOf != "" {
+		q = &OffsetQuery{} // the fixed fields precede the optional ones
+	}
 	if q == nil {
 		return
 	}
@@ -54,6 +59,10 @@ func (w *writer) offsetQuery(q *OffsetQuery) {
 	fields.text(Bounded(q.Epoch))
 	fields.int(int64(min(max(q.Limit, -1), math.MaxInt32)))
 	fields.bool(q.Reverse)
+	if m.ReceiptOf != "" {
+		fields.byte(tagReceiptOf)
+		fields.text(m.ReceiptOf)
+	}
 	w.extension(fields)
 }
 
@@ -88,6 +97,7 @@ func (w *writer) deliveryExtension(d *Delivery) {
 		fields.text(m.Key)
 		fields.byte(byte(m.Retained))
 	}
+	fields.receipt(d.Receipt)
 	w.extension(fields)
 }
 
@@ -137,11 +147,15 @@ func (r *reader) extendToOwner(m ToOwner) {
 		if r.left() > 0 {
 			m.Fence = r.uint()
 		}
+		m.Receipt = r.receipt()
 	case *Query:
 		m.Region = r.string()
 	case *History:
 		m.ByOffset = &OffsetQuery{
 			Since: r.bool(), Offset: r.uint(), Epoch: r.string(), Limit: int(min(max(r.int(), -1), math.MaxInt32)), Reverse: r.bool(),
+		}
+		if r.optional(tagReceiptOf) {
+			m.ByOffset, m.ReceiptOf = nil, r.string()
 		}
 	default:
 		r.fail("extension of a frame that has none")
@@ -173,4 +187,5 @@ func (r *reader) extendDelivery(d *Delivery) {
 			Durable: r.bool(), Key: r.string(), Retained: Retained(r.byte()),
 		}
 	}
+	d.Receipt = r.receipt()
 }

@@ -78,6 +78,8 @@ type Publish struct {
 
 	// Fence is the fencing token of a worker's assignment, or 0. Assignments exist only when all nodes support level 4.
 	Fence uint64
+	// Receipt is set in the writes of jobs, which may have no messages. It needs level 7.
+	Receipt *Receipt
 }
 
 // NoSerial is the MsgSerial of a publish on behalf of a connection that did not come over it, and so has no turn there.
@@ -106,6 +108,9 @@ type History struct {
 
 	// ByOffset reads the channel's stream. Only App, Name and Req apply then. It needs level 3.
 	ByOffset *OffsetQuery
+	// ReceiptOf asks only for the latest publish that has the position of this worker group, without its messages. Of the bounds, only
+	// After applies. It needs level 7.
+	ReceiptOf string
 }
 
 // Of says what kind of publishes a History is about.
@@ -164,6 +169,8 @@ type Delivery struct {
 	Epoch   string // of the stream that Offset belongs to
 	Exclude string // a connection that must not receive the messages
 	Mark    *Mark  // for owners and replicas; gateways ignore it
+
+	Receipt *Receipt // nil unless a job has written it
 }
 
 // Occupancy is a channel's counts over the whole cluster, sent to gateways with watchers. Last value wins.
@@ -311,6 +318,6 @@ func (*Refused) toGateway() {}
 func (d *Delivery) Light() *Delivery {
 	return &Delivery{
 		Serial: strings.Clone(d.Serial), Prev: strings.Clone(d.Prev), ID: strings.Clone(d.ID), ConnID: strings.Clone(d.ConnID),
-		TimeMs: d.TimeMs, Offset: d.Offset, Epoch: d.Epoch, Mark: d.Mark,
+		TimeMs: d.TimeMs, Offset: d.Offset, Epoch: d.Epoch, Mark: d.Mark, Receipt: d.Receipt,
 	}
 }

@@ -36,7 +36,7 @@ func newerFields(m any) (level int, used bool) {
 	case *Query:
 		return Level3, m.Region != ""
 	case *History:
-		return Level3, m.ByOffset != nil
+		return Level3, m.ByOffset != nil || m.ReceiptOf != ""
 	case *HistoryResult:
 		return Level3, m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
 	case *ListResult:
@@ -126,7 +126,7 @@ func plainDelivery(d *Delivery) *Delivery {
 		return &Delivery{}
 	}
 	c := *d
-	c.Offset, c.Epoch, c.Exclude, c.Mark = 0, "", "", nil
+	c.Offset, c.Epoch, c.Exclude, c.Mark, c.Receipt = 0, "", "", nil, nil
 	return &c
 }
 

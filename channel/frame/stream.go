@@ -60,9 +60,10 @@ const (
 func (d *Delivery) IsEmpty() bool { return len(d.Messages)+len(d.Presence) == 0 }
 
 func (d *Delivery) extended() bool {
-	return d.Offset != 0 || d.Epoch != "" || d.Exclude != "" || d.Mark != nil
+	return d.Offset != 0 || d.Epoch != "" || d.Exclude != "" || d.Mark != nil || d.Receipt != nil
 }
 
 func (m *Publish) extended() bool {
-	return m.Exclude != "" || m.SkipHistory || m.IdempotencyKey != "" || m.Version != 0 || m.VersionEpoch != "" || m.RemoveHistory || m.Fence != 0
+	return m.Exclude != "" || m.SkipHistory || m.IdempotencyKey != "" || m.Version != 0 || m.VersionEpoch != "" || m.RemoveHistory || m.Fence != 0 ||
+		m.hasOptional()
 }

@@ -15,7 +15,7 @@ func level3Frames() []any {
 		Mark: &Mark{Top: 7, Floor: 2, ExpiresMs: 3, ForgetMs: 4, Version: 5, VersionEpoch: "v", Durable: true, Key: "k"},
 	}
 	retained := &Delivery{Serial: "r", Epoch: "e", Mark: &Mark{Top: 6, Retained: RetainedState}}
-	return []any{
+	return append([]any{
 		d,
 		&Registered{App: "a", Name: "c", Epoch: "e"},
 		&Caused{Registered: &Registered{Offset: 1, Epoch: "e"}, Trace: Trace{ID: [16]byte{1}}},
@@ -28,7 +28,7 @@ func level3Frames() []any {
 		&History{Req: 1, ByOffset: &OffsetQuery{Since: true, Offset: 3, Epoch: "e", Limit: -1, Reverse: true}},
 		&CopyPart{Deliveries: []*Delivery{retained, d}},
 		&PastPage{Channels: []PastChannel{{Deliveries: []*Delivery{retained, d}}}},
-	}
+	}, receiptFrames()...)
 }
 
 func encodeAny(m any) (encoded []byte, decode func([]byte) (any, error)) {
@@ -86,6 +86,7 @@ func FuzzLevel3Frames(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		IsMarker(b)
+		StoredReceipt(b)
 		for _, like := range []any{&Publish{}, &Delivery{}, &CopyPart{}} {
 			_, decode := encodeAny(like)
 			if m, err := decode(b); err == nil {

@@ -89,7 +89,7 @@ type waiter struct {
 
 // DeliverySize estimates the memory of a delivery.
 func DeliverySize(d *frame.Delivery) int {
-	n := entryCost + messagesSize(d.Messages)
+	n := entryCost + messagesSize(d.Messages) + receiptSize(d.Receipt)
 	for i := range d.Presence {
 		n += d.Presence[i].Size()
 	}

@@ -225,6 +225,8 @@ func (r *Read) Request() (*frame.History, *frame.Lookup) { return r.history, r.l
 // Run performs the read. It blocks, and does not touch the Log.
 func (r *Read) Run(archive Source, c frame.Position) (*Page, error) {
 	switch {
+	case r.history != nil && r.history.ReceiptOf != "":
+		return readReceipt(archive, c, r.history, r.upTo)
 	case r.history != nil:
 		return readHistory(archive, c, r)
 	case r.lookup != nil:
@@ -242,7 +244,7 @@ func (l *Log) readHistory(env *Env, q *frame.History) *Read {
 }
 
 // ReadForEdit returns what must be read before a publish can change its messages, or nil if they are in memory. The channel must be
-// mutable and persisted. A retry needs nothing, because it is answered as before.
+// persisted. A retry needs nothing, because it is answered as before.
 func (l *Log) ReadForEdit(p *frame.Publish) *Read {
 	if !frame.Edits(p.Messages) {
 		return nil

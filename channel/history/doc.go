@@ -27,5 +27,6 @@
 //   - versions.go, edit.go and survivors.go derive the current version of mutable messages.
 //   - stream*.go number messages by offset, and keep the latest ones beyond the retention.
 //   - disk.go and recover.go combine memory with the disk of a persisted channel, and reader.go reads it.
+//   - receipts.go finds the position of a worker group.
 //   - forget.go erases messages, and size.go estimates memory.
 package history

@@ -60,8 +60,8 @@ func (l *Log) IsRetry(p *frame.Publish) bool {
 
 // NewDelivery returns the delivery for an accepted publish, with its offsets.
 func (l *Log) NewDelivery(env *Env, p *frame.Publish) *frame.Delivery {
-	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace}
-	if frame.Edits(p.Messages) {
+	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace, Receipt: p.Receipt}
+	if frame.Edits(p.Messages) && !env.joinsStream(p) {
 		return d
 	}
 	d.Exclude = p.Exclude

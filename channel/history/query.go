@@ -16,6 +16,9 @@ const (
 
 // Query answers a history request. If it needs the disk, it returns a Read instead, and must be called again with the resulting page.
 func (l *Log) Query(env *Env, q *frame.History, page *Page) (*frame.HistoryResult, *Read) {
+	if q.ReceiptOf != "" {
+		return l.findReceipt(env, q, page)
+	}
 	if q.ByOffset != nil {
 		r := l.buf.viewStream(env).query(q.ByOffset)
 		r.Req, r.Serial = q.Req, l.highWatermark.Format(env.Series)

@@ -113,6 +113,8 @@ func Rewrite(data []byte, deletions ...Forgotten) ([]byte, error) {
 	switch {
 	case left == d:
 		return data, nil
+	case left.Receipt != nil: // otherwise, its question would be answered again
+		return frame.AppendToGateway(nil, left), nil
 	case left.IsEmpty() && !hasState(left): // a mark stays, or its offsets could be used again after a restart
 		return nil, nil
 	default:

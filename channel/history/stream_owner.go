@@ -60,7 +60,7 @@ func (env *Env) floor(m *frame.Mark) uint64 {
 }
 
 func (env *Env) joinsStream(p *frame.Publish) bool {
-	return env.HasStream() && !p.SkipHistory && !p.Ephemeral && len(p.Messages) > 0 && !frame.Edits(p.Messages)
+	return env.HasStream() && !p.SkipHistory && !p.Ephemeral && len(p.Messages) > 0 && p.Receipt.Standalone(&p.Messages[0])
 }
 
 // Ack is the answer to the publish that made a delivery.

@@ -45,14 +45,14 @@ func (b *buffer) inferSurvivor(e *entry, number uint64) {
 	}
 }
 
-// addSurvivor adds a survivor. by is any publish of the channel.
+// addSurvivor adds a survivor. by is a publish that has created or changed it.
 func (b *buffer) addSurvivor(message string, r *record, by *frame.Delivery) {
 	if b.survivors == nil {
 		b.survivors = make(map[string]*entry)
 	}
 	text, _, _ := serial.SplitMessage(message)
 	b.survivors[plainSerial(message)] = &entry{
-		kept:  &frame.Delivery{App: by.App, Name: by.Name, Serial: text, TimeMs: r.versions[0].message.Edit.CreatedMs},
+		kept:  &frame.Delivery{App: by.App, Name: by.Name, Serial: text, TimeMs: r.versions[0].message.Edit.CreatedMs, Receipt: by.Receipt},
 		stamp: serial.Parse(text),
 		extra: &extra{records: []*record{r}},
 	}

@@ -158,15 +158,16 @@ func (e *entry) newest(index int) *frame.Message {
 	return &e.delivery().Messages[index]
 }
 
-// CheckEdits returns the refusal for a publish whose target messages do not exist or may not be changed by it.
+// CheckEdits returns the refusal for a publish whose target messages do not exist or may not be changed by it. A job may change
+// the messages of its own group, in any channel.
 func (l *Log) CheckEdits(env *Env, p *frame.Publish) frame.Refusal {
-	if !env.Mutable {
+	if !env.Mutable && p.Receipt == nil {
 		return frame.NotMutable
 	}
 	for i := range p.Messages {
 		m := &p.Messages[i]
 		e, index := l.buf.findTarget(m.Edit.Serial)
-		if e == nil {
+		if e == nil || p.Receipt != nil && !e.kept.IsFrom(p.Receipt.Group) {
 			return frame.NotFound
 		}
 		if m.Edit.Annotates() {

@@ -67,4 +67,5 @@ var (
 	PongSetting      = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section
 	KafkaCompression = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
 	PendingCounts    = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
+	JobReceipts      = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
 )

@@ -1572,6 +1572,8 @@ paths:
       description: >-
         Requires an API key with work on the group's prefix. After status 410, stop all jobs and send cursor 0. Requests can be repeated
         and can overlap. They count toward apiRequestRate, but a worker that has joined can always make four in each eighth of its lease.
+      parameters:
+      - {name: receipts, in: query, schema: {type: boolean}, description: 'The jobs record their positions. Otherwise, later jobs skip the messages from their time.'}
       requestBody:
         content:
           application/json:
@@ -1605,6 +1607,7 @@ paths:
                           After a stop or a final run, finished means that the job has saved its work, and failed is logged and counted.
                           With cursor 0, finished is treated as released.
                       error: {type: string, description: The first 256 bytes are kept.}
+                      progress: {type: boolean, description: 'The job has acknowledged a message, which resets the backoff. Only for assignments with receipts.'}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
         '200':
@@ -1637,6 +1640,110 @@ paths:
                 type: object
         '404':
           description: The group does not exist.
+        default:
+          $ref: '#/components/responses/Error'
+  /jobs/stream:
+    get:
+      operationId: streamJobMessages
+      summary: Receive the messages of all jobs of a worker
+      description: >-
+        Requires an API key with work, and counts as one connection. Each line is a JSON object with a type, or an empty heartbeat. The first is
+        opened, with the session, and the last is closed, possibly with an error. The others name a reader. A message has serial, name, data,
+        encoding, extras (as JSON text), client_id and time_ms. skipped has a serial up to which nothing more was selected. live follows the backlog.
+        expired means that the history does not reach back to after, which is usual on idle channels, and gap that later messages may have been
+        missed. After detached, attach a new reader. refused is permanent.
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
+        default:
+          $ref: '#/components/responses/Error'
+  /jobs/attach:
+    post:
+      operationId: attachJobReaders
+      summary: Add readers to a stream on any node, and remove others
+      description: The stream's key needs work and subscribe on the channels. Results arrive on the stream. The request can be repeated.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [session]
+              properties:
+                session: {type: string}
+                detach: {type: array, maxItems: 200, items: {type: string}}
+                attach:
+                  type: array
+                  maxItems: 200
+                  items:
+                    type: object
+                    required: [reader, channel, group, after]
+                    properties:
+                      reader: {type: string, description: An ID that is new on this stream.}
+                      channel: {type: string}
+                      group: {type: string, description: The writes of this group are omitted.}
+                      after: {type: string}
+                      names: {type: array, maxItems: 32, items: {type: string}, description: The default is all names.}
+            example: {session: from-the-stream, attach: [{reader: '1', channel: 'chat:a', group: agents, after: '1797610919000', names: [question]}]}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema: {type: object}
+        '404':
+          description: The stream has ended.
+        default:
+          $ref: '#/components/responses/Error'
+  /jobs/write:
+    post:
+      operationId: writeJobs
+      summary: Reply, publish and record positions for several jobs
+      description: >-
+        Requires the API key that has received the assignments. The writes run concurrently. Each gets one line with its id, and either an error or the
+        next position. For open, gap says that messages may have expired while the channel had no job. Messages count toward the message rates,
+        and the request does not count toward apiRequestRate.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                writes:
+                  type: array
+                  maxItems: 200
+                  items:
+                    type: object
+                    required: [op, id, token]
+                    properties:
+                      op:
+                        type: string
+                        enum: [open, save, publish, begin, append, reply, cancel, interrupt, fail]
+                        description: >-
+                          save only records the position, and publish ignores it. begin creates or restarts a draft. reply has the whole text, and
+                          closes the draft if there is one. cancel and interrupt close it as it is. fail publishes a notice.
+                          reply, cancel and fail acknowledge the question.
+                      id: {type: string, maxLength: 64, description: 'Random, and the same in a retry.'}
+                      token: {type: string, description: That of the assignment.}
+                      position:
+                        type: object
+                        properties:
+                          after: {type: string, description: The last acknowledged serial.}
+                          question: {type: string}
+                          attempts: {type: integer}
+                          draft: {type: string}
+                      name: {type: string}
+                      data: {type: string}
+                      encoding: {type: string, enum: [json, base64]}
+            example: {writes: [{op: open, id: Zk3vQ9xT1mPa, token: from-the-assignment}]}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/x-ndjson:
+              schema: {type: string}
         default:
           $ref: '#/components/responses/Error'
 components:
@@ -1769,6 +1876,8 @@ components:
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
         after: {type: string, description: 'The value of the channel parameter after that starts at since_ms. Only in start, and only if all nodes run version 0.6 or later.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
+        receipts: {type: boolean, description: The token is valid for /jobs/write.}
+        failures: {type: integer, description: How many jobs of the channel have failed or were lost in a row.}
     Message:
       type: object
       properties:

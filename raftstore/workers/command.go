@@ -27,8 +27,8 @@ type Op string
 const (
 	OpCreate Op = "create" // Prefix, Quotas
 	OpDelete Op = "delete"
-	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining, FinalRun; it does nothing if the worker exists
-	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Releases
+	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining, FinalRun, Receipts; it does nothing if the worker exists
+	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Receipts, Releases
 	OpLeave  Op = "leave"  // Worker
 	OpExpire Op = "expire" // Sessions
 	OpLimit  Op = "limit"  // Quotas
@@ -51,6 +51,8 @@ type Release struct {
 	Token   uint64  `json:"fencing_token"`
 	Outcome Outcome `json:"outcome,omitempty"`
 	Error   string  `json:"error,omitempty"`
+	// Progress says that the job has acknowledged a message, so its earlier failures no longer count. It needs Level7.
+	Progress bool `json:"progress,omitempty"`
 }
 
 // Command changes one group. It is stored in the partition log as JSON; never rename its fields. Every command can be repeated safely.
@@ -69,9 +71,12 @@ type Command struct {
 	Sessions []uint64  `json:"sessions,omitempty"`
 	Quotas   []Quota   `json:"quotas,omitempty"`
 	FinalRun bool      `json:"final_run,omitempty"` // needs Level5
+	Receipts bool      `json:"receipts,omitempty"`  // the worker's jobs record their positions; needs Level7
 
 	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
 	Level5 bool `json:"-"`
+	// Level7 is stored likewise, and gives the group floors.
+	Level7 bool `json:"-"`
 }
 
 // WantsLevel5 reports whether the rules of feature level 5 would treat the command differently.
@@ -133,6 +138,9 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		return NoGroup(c.Group)
 	}
 	g.Level5 = g.Level5 || c.Level5
+	if c.Level7 && !g.hasFloors() {
+		g.resetFloors(c.TimeMs)
+	}
 	var err error
 	peers := g.peers()
 	switch c.Op {
@@ -177,6 +185,9 @@ func (s *State) create(c *Command, occupied Occupied) error {
 	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas, Level5: c.Level5}, tasks: map[string]*task{}}
 	s.advance(c.TimeMs)
 	s.insert(g)
+	if c.Level7 {
+		g.resetFloors(c.TimeMs)
+	}
 	for name, timeMs := range occupied(c.App) {
 		if hasPrefix(name, g.Prefix) {
 			g.add(string(name), timeMs)
@@ -255,6 +266,7 @@ func (s *State) join(g *group, c *Command) error {
 	s.advance(c.TimeMs)
 	record := workerRecord{
 		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
+		Receipts: c.Receipts && c.Level7,
 	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
 	g.followWorkers()
@@ -270,8 +282,12 @@ func (s *State) update(g *group, c *Command) error {
 		return ErrNoSession
 	}
 	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
+	w.Receipts = c.Receipts && c.Level7
 	for _, r := range c.Releases {
 		if t := s.held[r.Token]; t != nil && t.worker == w {
+			if r.Progress && c.Level7 {
+				t.forgetFailures()
+			}
 			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), r.Error, c.TimeMs)
 		}
 	}

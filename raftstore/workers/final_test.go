@@ -213,7 +213,7 @@ func TestPrepareKeepsUselessCommandsOut(t *testing.T) {
 			t.Errorf("%+v: predicted %+v and %v, but Apply returned %v", c, p, err, applied)
 		}
 	}
-	c := update(Release{Token: 7}, Release{own, OutcomeFailed, "exit status 3"}, Release{Token: own})
+	c := update(Release{Token: 7}, Release{Token: own, Outcome: OutcomeFailed, Error: "exit status 3"}, Release{Token: own})
 	if p, err := w.Prepare(&c); err != nil || !p.Changes || len(c.Releases) != 1 || len(p.FailedSaves) != 1 || p.FailedSaves[0].Channel != "feed:a" {
 		t.Errorf("got %+v, %v and %+v", p, err, c)
 	}

@@ -54,6 +54,6 @@ func (s *State) prepareUpdate(w *worker, c *Command) (p Preview) {
 		seen[r.Token], kept = true, append(kept, r)
 	}
 	c.Releases = kept
-	p.Changes = len(kept) > 0 || c.Capacity != w.Capacity || c.Draining && !w.Draining
+	p.Changes = len(kept) > 0 || c.Capacity != w.Capacity || c.Draining && !w.Draining || c.Receipts != w.Receipts
 	return p
 }

@@ -126,13 +126,14 @@ type Worker struct {
 	FinalRun bool   `json:"final_run,omitempty"`
 	Failing  bool   `json:"failing,omitempty"`
 
-	Session uint64 `json:"-"`
+	Session  uint64 `json:"-"`
+	Receipts bool   `json:"-"`
 }
 
 func (w *worker) describe() Worker {
 	return Worker{
 		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
-		FinalRun: w.FinalRun, Failing: w.failing(),
+		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts,
 	}
 }
 
@@ -170,13 +171,14 @@ type Channel struct {
 	RetryMs  int64  `json:"retry_ms,omitempty"`
 	Error    string `json:"error,omitempty"` // of its last failure
 
-	FinalRun bool `json:"-"`
+	FinalRun bool  `json:"-"`
+	Start    Start `json:"-"`
 }
 
 func (t *task) describe() Channel {
 	c := Channel{
 		Name: t.channel, State: t.Phase.String(), Token: t.Token, SinceMs: t.OccupiedMs, Failures: t.Failures, RetryMs: t.RetryMs, Error: t.Error,
-		FinalRun: t.Phase.final(),
+		FinalRun: t.Phase.final(), Start: t.Start,
 	}
 	if t.worker != nil {
 		c.Worker = t.worker.ID

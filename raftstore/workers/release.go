@@ -24,6 +24,7 @@ func (s *State) release(g *group, t *task, outcome Outcome, cause string, nowMs 
 		w.judge(t, outcome, nowMs)
 	}
 	t.settle(outcome)
+	g.leaveUnserved(t, nowMs)
 	if t.Phase.stopping() || !final && nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
 		t.forgetFailures()
 	}

@@ -8,7 +8,8 @@
 // the last number that it has seen.
 //
 // A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
-// final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop.
+// final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
+// floors (floor.go).
 package workers
 
 import (
@@ -64,6 +65,8 @@ type groupRecord struct {
 	Level5      bool   `json:"level5,omitempty"`
 	FinalRuns   bool   `json:"final_runs,omitempty"`   // vacated channels owe a final run
 	FailedSaves uint64 `json:"failed_saves,omitempty"` // the part of Failed that has a During
+
+	FloorMs int64 `json:"floor_ms,omitempty"` // the lowest floor of a new task; 0 below level 7
 }
 
 type worker struct {
@@ -80,6 +83,7 @@ type workerRecord struct {
 	JoinedMs int64  `json:"joined_ms"`
 	Draining bool   `json:"draining,omitempty"`
 	FinalRun bool   `json:"final_run,omitempty"`
+	Receipts bool   `json:"receipts,omitempty"`
 	breaker
 }
 
@@ -106,6 +110,7 @@ type taskRecord struct {
 	Tried []uint64 `json:"w,omitempty"` // the sessions on which it has failed, newest last; replaced, never modified
 	Error string   `json:"e,omitempty"` // of its last failure
 	obligation
+	Start
 }
 
 // Failure is a failed assignment, or the loss of a worker with its assignments.
@@ -206,7 +211,7 @@ func (s *State) requestStop(t *task, nowMs int64) {
 }
 
 func (g *group) add(channel string, occupiedMs int64) {
-	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: occupiedMs}}
+	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: occupiedMs, Start: g.startOf(occupiedMs)}}
 	g.tasks[channel] = t
 	g.enterPhase(t, Waiting)
 }
@@ -275,6 +280,9 @@ func (s *State) Reincarnate(nowMs int64) {
 	for _, g := range s.allGroups() {
 		for len(g.workers) > 0 {
 			s.remove(g, g.workers[0], OutcomeReleased, nowMs)
+		}
+		if g.hasFloors() { // the old cluster may have answered messages that are restored without their receipts
+			g.resetFloors(nowMs)
 		}
 	}
 }

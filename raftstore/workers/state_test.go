@@ -18,6 +18,7 @@ type world struct {
 	nowMs    int64
 	occupied map[string]int64
 	level5   bool
+	level7   bool
 }
 
 func newWorld(t testing.TB) *world {
@@ -34,7 +35,7 @@ func (w *world) try(c Command) error {
 	if err != nil {
 		w.Fatal(err)
 	}
-	decoded.Level5 = w.level5
+	decoded.Level5, decoded.Level7 = w.level5, w.level7
 	return w.Apply(decoded, func(string) iter.Seq2[[]byte, int64] {
 		return func(yield func([]byte, int64) bool) {
 			for name, ms := range w.occupied {

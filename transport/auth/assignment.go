@@ -12,18 +12,38 @@ import (
 
 // The claims of the token of a worker's assignment.
 const (
-	claimChannel = "x-innkeeper-channel"
-	claimFence   = "x-innkeeper-fencing-token"
+	claimChannel  = "x-innkeeper-channel"
+	claimFence    = "x-innkeeper-fencing-token"
+	claimGroup    = "x-innkeeper-group"
+	claimFloor    = "x-innkeeper-floor"
+	claimUnserved = "x-innkeeper-unserved"
 )
 
 // assignmentLifetime is only formal: the token ends with its assignment.
 const assignmentLifetime = 10 * 365 * 24 * time.Hour
 
+// Assignment is what the token of a worker's assignment states.
+type Assignment struct {
+	Channel string
+	Fence   uint64
+
+	// These are set only if the job may write receipts. See workers.Start for the times.
+	Group               string
+	FloorMs, UnservedMs int64
+}
+
+// maxGroupBytes is the longest ID of a worker group.
+const maxGroupBytes = 128
+
 // AssignmentToken signs the token of an assignment. It is passive, and allows what the key allows on that one channel.
-func AssignmentToken(key *Key, channel string, fence uint64, now time.Time) string {
-	return signJWT(key, jwt.MapClaims{
-		"iat": now.Unix(), "exp": now.Add(assignmentLifetime).Unix(), claimClientID: Wildcard, claimChannel: channel, claimFence: fence,
-	})
+func AssignmentToken(key *Key, a Assignment, now time.Time) string {
+	claims := jwt.MapClaims{
+		"iat": now.Unix(), "exp": now.Add(assignmentLifetime).Unix(), claimClientID: Wildcard, claimChannel: a.Channel, claimFence: a.Fence,
+	}
+	if a.Group != "" {
+		claims[claimGroup], claims[claimFloor], claims[claimUnserved] = a.Group, a.FloorMs, a.UnservedMs
+	}
+	return signJWT(key, claims)
 }
 
 // readAssignment reads the claims of AssignmentToken, if the JWT has them.
@@ -31,26 +51,38 @@ func (t *Token) readAssignment(claims jwt.MapClaims) (why string) {
 	if claims[claimFence] == nil {
 		return ""
 	}
-	number, _ := claims[claimFence].(json.Number)
-	t.fence, _ = strconv.ParseUint(string(number), 10, 64)
-	if t.channel, _ = claims[claimChannel].(string); t.fence == 0 || t.channel == "" {
+	number := func(name string) uint64 {
+		text, _ := claims[name].(json.Number)
+		n, _ := strconv.ParseUint(string(text), 10, 64)
+		return n
+	}
+	a := &Assignment{Fence: number(claimFence), FloorMs: int64(number(claimFloor)), UnservedMs: int64(number(claimUnserved))}
+	a.Channel, _ = claims[claimChannel].(string)
+	a.Group, _ = claims[claimGroup].(string)
+	if a.Fence == 0 || a.Channel == "" {
 		return "the claim " + claimFence + " must be a positive integer, together with the claim " + claimChannel
 	}
-	t.Passive = true
+	if len(a.Group) > maxGroupBytes {
+		return "the claim " + claimGroup + " must be the ID of a worker group"
+	}
+	t.assignment, t.Passive = a, true
 	return ""
 }
 
-// Fence returns the fencing token of the assignment that the identity acts for, or 0.
-func (i *Identity) Fence() uint64 {
-	if i.Token == nil {
-		return 0
+// Assignment returns the assignment that the identity acts for, or the zero value.
+func (i *Identity) Assignment() Assignment {
+	if i.Token == nil || i.Token.assignment == nil {
+		return Assignment{}
 	}
-	return i.Token.fence
+	return *i.Token.assignment
 }
+
+// Fence returns the fencing token of the assignment that the identity acts for, or 0.
+func (i *Identity) Fence() uint64 { return i.Assignment().Fence }
 
 // checkAssignment refuses the token of an assignment that has ended.
 func (k *Keys) checkAssignment(app string, t *Token) *errcode.Error {
-	if ended := k.AssignmentEnded.Load(); t.fence != 0 && ended != nil && (*ended)(app, t.fence) {
+	if ended := k.AssignmentEnded.Load(); t.assignment != nil && ended != nil && (*ended)(app, t.assignment.Fence) {
 		return errcode.New(errcode.AssignmentEnded)
 	}
 	return nil

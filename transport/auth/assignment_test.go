@@ -13,7 +13,7 @@ func TestAssignmentToken(t *testing.T) {
 	keys.AssignmentEnded.Store(new(func(_ string, token uint64) bool { return ended && token == 1<<52+1 }))
 	for _, channel := range []string{"feed:a", "feed:*", "*"} {
 		ended = false
-		credentials := Credentials{Token: AssignmentToken(&key, channel, 1<<52+1, time.Now().Add(-48*time.Hour))}
+		credentials := Credentials{Token: AssignmentToken(&key, Assignment{Channel: channel, Fence: 1<<52 + 1}, time.Now().Add(-48*time.Hour))}
 		id, err := keys.Authenticate(credentials)
 		c := id.Capability
 		if err != nil || !id.Passive || id.Fence() != 1<<52+1 || c.Ops(channel) != Publish|ChannelMetadata {

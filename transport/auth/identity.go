@@ -177,7 +177,7 @@ func (k *Keys) authenticateToken(c Credentials, now time.Time) (Identity, *errco
 	if err != nil {
 		return Identity{}, err
 	}
-	if key.Revocable && t.fence == 0 { // revocations are kept for that long and no longer
+	if key.Revocable && t.assignment == nil { // revocations are kept for that long and no longer
 		t.ExpiresMs = min(t.ExpiresMs, t.IssuedMs+RevocableTTLMax.Milliseconds())
 	}
 	if now.UnixMilli() >= t.ExpiresMs {

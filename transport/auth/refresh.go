@@ -56,8 +56,8 @@ func (id *Identity) permit(key *Key) {
 	if id.Passive = key.Passive || t.Passive; !t.Whole {
 		id.Capability = t.Capability.Intersect(key.Capability)
 	}
-	if t.fence != 0 { // clients choose channel names, so the name must not be read as a pattern
-		id.Capability = Capability{rules: []rule{{resource: t.channel, literal: true, ops: id.Capability.Ops(t.channel) &^ (Work | Stats)}}}
+	if a := t.assignment; a != nil { // clients choose channel names, so the name must not be read as a pattern
+		id.Capability = Capability{rules: []rule{{resource: a.Channel, literal: true, ops: id.Capability.Ops(a.Channel) &^ (Work | Stats)}}}
 	}
 }
 

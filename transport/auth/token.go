@@ -35,8 +35,7 @@ type Token struct {
 	Capability Capability // unless Whole
 	Passive    bool
 
-	channel    string      // of an assignment
-	fence      uint64      // likewise; see AssignmentToken
+	assignment *Assignment // nil for other tokens; see AssignmentToken
 	userClaims []userClaim // of a JWT
 	ofIssuer   bool        // an issuer has signed it, so it does not depend on the key's secret
 	inSeconds  bool        // IssuedMs is a whole second, and the token may be younger by up to one

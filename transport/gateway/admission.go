@@ -36,6 +36,14 @@ type Draft struct {
 	conn *Conn
 }
 
+// authorizedAs returns the kind whose capability a publish needs. The edits of a job only build its own reply, which the owner verifies.
+func (d *Draft) authorizedAs() PublishKind {
+	if d.Publish.Receipt != nil {
+		return KindMessages
+	}
+	return d.Kind
+}
+
 // PublishHook decides on a publish that has passed all other checks. It runs on the publisher's read loop or HTTP handler and may block,
 // so it delays only that publisher and preserves the order of its publishes.
 type PublishHook interface {
@@ -97,7 +105,7 @@ func (a *Admission) runHooks(id *auth.Identity, d Draft, hooks ...PublishHook) *
 
 func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	p := d.Publish
-	if err := authorize(id, d.Kind, p.Name); err != nil {
+	if err := authorize(id, d.authorizedAs(), p.Name); err != nil {
 		return err
 	}
 	if d.Invalid != nil {
@@ -116,7 +124,9 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	case KindEdit:
 		var err *errcode.Error
 		p.MaxBytes, p.Ephemeral = maxSize, false
-		p.OwnOnly, err = id.Change(&p.Messages[0], p.Name)
+		if d.authorizedAs() == KindEdit {
+			p.OwnOnly, err = id.Change(&p.Messages[0], p.Name)
+		}
 		return err
 	case KindAnnotations:
 		p.Ephemeral = false

@@ -42,6 +42,7 @@ type AttachOptions struct {
 	OnLoss     LossPolicy
 	OnThrottle LossPolicy // applies instead, if it is stricter, when the outbound rate limit has skipped messages
 	Selector   Selector   // delivers only the selected messages; unlike Filter, it allows all modes
+	Job        *JobReader // replaces Filter, Selector and Deltas
 	Recovery   *Recovery
 	CatchUp    *CatchUp // omits the messages before its starting point from a replay
 	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.

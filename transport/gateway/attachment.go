@@ -170,8 +170,8 @@ func (a *attachment) markFailed() {
 // grant replaces the subscription, and the state that depends on it.
 func (a *attachment) grant(s subscription) {
 	a.granted, a.view, a.watch = s, nil, nil
-	if o := s.options; o != nil && s.modes.Has(frame.ModeSubscribe) && (o.Deltas || o.Filter != nil || o.Selector != nil) {
-		a.view = &viewState{deltas: o.Deltas, filter: o.Filter, selector: o.Selector}
+	if o := s.options; o != nil && s.modes.Has(frame.ModeSubscribe) && (o.Deltas || o.Filter != nil || o.Selector != nil || o.Job != nil) {
+		a.view = &viewState{deltas: o.Deltas, filter: o.Filter, selector: o.Selector, job: o.Job}
 	}
 	if s.occupancy {
 		a.watch = &occupancyWatch{category: s.options.Category}

@@ -97,6 +97,7 @@ type Format struct {
 	Framing      ws.Framing
 	Encoder      Encoder
 	WholeAppends bool // the format cannot express appends, so each one is sent as an update with the whole message
+	NoEdits      bool // the format cannot express edits, so a job's streamed reply is sent only when it is complete
 	SplitLines   bool // each line of the Encoder's output is a WebSocket message of its own
 
 	compression ws.Compression // set in the copies that compressedFormats makes
@@ -190,6 +191,7 @@ type Attached struct {
 	HasMembers bool           // pages of members follow
 	Occupancy  bool           // occupancy events follow
 	Err        *errcode.Error // why messages may have been missed
+	Progress   Progress       // only with AttachOptions.Job
 
 	// With AttachOptions.Recovery.
 	Offset  uint64 // of the latest publish in the channel's stream

@@ -24,6 +24,9 @@ type viewState struct {
 	selector        Selector
 	behind          bool // a delivery was withheld since the client last received a serial
 	reportScheduled bool
+
+	skipped uint16 // deliveries since the job last received a serial
+	job     *JobReader
 }
 
 // resetDeltas makes the next message go out whole. v may be nil.
@@ -125,6 +128,8 @@ func (f *fanout) unicast(a *attachment, d *frame.Delivery) {
 // send is the hot path: plain messages and presence events.
 func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bool {
 	switch {
+	case d.Receipt.Unfinished() && a.conn.format.NoEdits:
+		return false
 	case len(d.Messages) > 0 && (d.Messages[0].Edit != nil || a.view != nil):
 		return f.sendVariant(a, d, usage)
 	case d.Presence == nil:
@@ -150,6 +155,9 @@ func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bo
 
 // sendVariant handles edits, annotations, filters and deltas.
 func (f *fanout) sendVariant(a *attachment, d *frame.Delivery, usage *outboundUsage) (sent bool) {
+	if a.view != nil && a.view.job != nil {
+		return f.sendToJob(a, d, usage)
+	}
 	cache, variant := f.sender.cache.of(d), d
 	filtered := a.view != nil && a.view.filter != nil
 	switch need := a.appends.need(d, filtered); {

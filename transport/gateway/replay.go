@@ -255,6 +255,7 @@ func (p *replayer) finish(r *replay, reached string) {
 	a := r.attachment
 	a.replay, a.pending, a.resumeFrom, a.attached = nil, false, "", true
 	appends := a.appends
+	p.sender.progress(a, reached, ProgressCaughtUp)
 	p.continuity.listen(a, reached)
 	if appends.since != "" { // it resumed, and has received everything since then
 		a.appends, a.appends.resumed = appends, true

@@ -27,7 +27,7 @@ func CachedEvent(ctx context.Context, g *gateway.Gateway, app, channel string) (
 		return nil, expires, false, err
 	}
 	d := result.Deliveries[0]
-	_, data, ok = wire.EventOf(&d.Messages[0])
+	_, data, ok = wire.EventOf(&d.Messages[0], d.Receipt)
 	return data, time.UnixMilli(d.TimeMs).Add(CacheTTL), ok, nil
 }
 

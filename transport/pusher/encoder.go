@@ -16,7 +16,7 @@ import (
 // determines how soon they notice a node that has stopped responding.
 const activityTimeout = 30
 
-var format = &gateway.Format{Name: "pusher", Protocol: Protocol, Framing: ws.Text, SplitLines: true, Encoder: encoder{}}
+var format = &gateway.Format{Name: "pusher", Protocol: Protocol, Framing: ws.Text, SplitLines: true, NoEdits: true, Encoder: encoder{}}
 
 // encoder implements gateway.Encoder.
 type encoder struct{}
@@ -24,7 +24,7 @@ type encoder struct{}
 func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
 	for i := range d.Messages {
 		m := &d.Messages[i]
-		event, data, ok := wire.EventOf(m)
+		event, data, ok := wire.EventOf(m, d.Receipt)
 		if !ok {
 			continue
 		}

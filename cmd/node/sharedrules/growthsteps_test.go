@@ -248,7 +248,7 @@ func (v *visit) connections() {
 			v.costs.measure(entry.Name+": disconnect", s.Close)
 		}
 	}
-	for _, path := range []string{"/sse", "/event-stream"} {
+	for _, path := range []string{"/sse", "/event-stream", "/jobs/stream"} {
 		v.stream("client GET "+path, v.app.URL(path+v.expand("?v=1.2&channels=private:room&{auth}")))
 	}
 	for _, end := range []string{"close", "disconnect"} {
@@ -299,11 +299,13 @@ func (v *visit) restAPI() {
 		client POST /keys/{key}/revokeTokens {"targets":["clientId:bob"]}
 		client PUT /worker-groups/{group} {"prefix":"kept:"}
 		client POST /worker-groups/{group}/workers/{worker} {}
+		client POST /jobs/write {"writes":[]}
 		client GET /worker-groups
 		client GET /worker-groups/{group}
 		client GET /worker-groups/{group}/details
 		client DELETE /worker-groups/{group}/workers/{worker}
 		client DELETE /worker-groups/{group}`)
+	v.request("client POST /jobs/attach", `{"session":"ended"}`, 404)
 	v.capture("{serial}", "serial", v.request("client POST /chat/v4/rooms/{room}/messages", `{"text":"x"}`))
 	v.requests(`
 		client GET /chat/v4/rooms/{room}/messages

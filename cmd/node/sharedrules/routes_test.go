@@ -30,6 +30,7 @@ var uncheckedRoutes = map[string]string{
 
 	"client GET /sse": "a connection", "client GET /event-stream": "a connection", "client GET /comet/connect": "a connection",
 	"client GET /comet/{connectionKey}/recv": "a connection", "client POST /comet/{connectionKey}/send": "a connection",
+	"client GET /jobs/stream":                 "a connection",
 	"client GET /comet/{connectionKey}/close": "a connection", "client GET /comet/{connectionKey}/disconnect": "a connection",
 
 	"admin GET /healthz": "public", "admin GET /readyz": "public", "admin GET /dashboard/": "public",

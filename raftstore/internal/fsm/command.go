@@ -39,6 +39,8 @@ const (
 	cmdWorkers command = 32
 	// cmdWorkers5 has the layout of cmdWorkers, and switches its group to the rules of feature level 5.
 	cmdWorkers5 command = 33
+	// cmdWorkers7 has that layout too, and switches its group to the rules of feature level 7.
+	cmdWorkers7 command = 37
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -90,6 +92,8 @@ func (c command) String() string {
 		return "workers"
 	case cmdWorkers5:
 		return "workers-5"
+	case cmdWorkers7:
+		return "workers-7"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -283,7 +287,7 @@ func CheckCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers, cmdWorkers5:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

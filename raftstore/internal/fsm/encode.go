@@ -52,9 +52,12 @@ func EncodeNotice(n Notice) []byte { return n.append(nil) }
 // EncodeTableChange returns the command that writes or removes a row. Its result is a TableResult.
 func EncodeTableChange(c TableChange) []byte { return c.append(nil) }
 
-// EncodeWorkers returns a command for a worker group. level5 switches the group to the rules of feature level 5.
-func EncodeWorkers(c workers.Command, level5 bool) []byte {
-	if level5 {
+// EncodeWorkers returns a command for a worker group. Its number stores c.Level5 and c.Level7.
+func EncodeWorkers(c workers.Command) []byte {
+	switch {
+	case c.Level7:
+		return c.Append(cmdWorkers7.head(nil))
+	case c.Level5:
 		return c.Append(cmdWorkers5.head(nil))
 	}
 	return c.Append(cmdWorkers.head(nil))

@@ -76,3 +76,17 @@ func TestGoldenFinalRuns(t *testing.T) {
 		t.Errorf("a restored cluster has %+v", g)
 	}
 }
+
+func TestGoldenFloors(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "chat:"}, {Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000, Receipts: true}} {
+		c.App, c.Group, c.TimeMs, c.Level7 = "app", "g", 1_700_000_000_000, true
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers7-"+string(c.Op)), EncodeWorkers(c)))
+	}
+	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Occupied, App: "app", Name: "chat:a", TimeMs: 1_700_000_090_000}))
+	golden(t, "snapshot-workers7", snapshotBytes(t, s))
+	if got := reloaded(t, s).workers.Jobs("app", "chat:a")[0].Start.FloorMs; got != 1_700_000_030_000 {
+		t.Errorf("the floor is %d", got)
+	}
+}

@@ -64,6 +64,8 @@ type Assignment struct {
 	After        string `json:"after,omitempty"`    // the channel parameter that starts at SinceMs; empty unless all nodes support it
 	Token        string `json:"token,omitempty"`
 	FinalRun     bool   `json:"final_run,omitempty"` // the channel is vacant, so the job must save its work and end
+	Receipts     bool   `json:"receipts,omitempty"`  // the token is valid for the API of package jobs
+	Failures     int    `json:"failures,omitempty"`  // of the channel's previous jobs, in a row
 }
 
 func (p *Poll) validate() error {
@@ -111,6 +113,7 @@ func (c *call) poll() (any, error) {
 		return nil, err
 	}
 	demoted := p.demoteFinished()
+	c.receipts = c.declaresReceipts(p.Cursor == 0)
 	w, err := c.session(&p)
 	if err != nil {
 		return nil, err
@@ -118,7 +121,7 @@ func (c *call) poll() (any, error) {
 	if err := c.renew(c.ctx, c.term, w.Session); err != nil {
 		return nil, err
 	}
-	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining {
+	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining || c.receipts != w.Receipts {
 		err := c.apply(workers.Command{Op: workers.OpUpdate, Session: w.Session, Capacity: capacity, Draining: p.Draining, Releases: p.Release})
 		if err != nil {
 			return nil, err
@@ -207,7 +210,7 @@ func (c *call) changes(s *workers.State, cursor uint64) (workers.Changes, error)
 		changes, err := s.Changes(c.id.App, c.group, c.worker, cursor, limit)
 		size := 0
 		for _, ch := range changes.Start {
-			size += 4*channelBytes + 3*jsonscan.QuotedLen(ch.Name) // the token repeats the name, in base64
+			size += 6*channelBytes + 3*jsonscan.QuotedLen(ch.Name) // the token repeats the name, in base64
 		}
 		for _, ch := range changes.Stop {
 			size += channelBytes + jsonscan.QuotedLen(ch.Name)
@@ -226,8 +229,10 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}}
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
+		claims := c.claims(ch)
 		u.Start = append(u.Start, Assignment{
-			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, ch.Name, ch.Token, now), FinalRun: ch.FinalRun,
+			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, claims, now), FinalRun: ch.FinalRun,
+			Receipts: claims.Group != "", Failures: ch.Failures,
 		})
 	}
 	if len(u.Start) > 0 && c.cfg.Features.Check(protocol.CatchUp).Usable() {

@@ -103,8 +103,8 @@ func Message(data []byte, tags map[string]string, info *protocol.ClientInfo, del
 	return m
 }
 
-// Visible reports whether Centrifugo clients receive a message. Their protocol cannot express edits and annotations.
-func Visible(m *frame.Message) bool { return m.Edit == nil }
+// Visible reports whether Centrifugo clients receive message i. Their protocol cannot express edits and annotations.
+func Visible(d *frame.Delivery, i int) bool { return d.Receipt.Standalone(&d.Messages[i]) }
 
 // Decode returns message i of a delivery as a publication, and whether it may be sent as a delta. With forJSON, binary data becomes a
 // base64 string, so that no publisher can disconnect JSON subscribers.
@@ -136,7 +136,7 @@ func infoPayload(info []byte, forJSON bool) []byte {
 func From(d *frame.Delivery, forJSON bool) []*protocol.Publication {
 	list := make([]*protocol.Publication, 0, len(d.Messages))
 	for i := range d.Messages {
-		if Visible(&d.Messages[i]) {
+		if Visible(d, i) {
 			p, _ := Decode(d, i, forJSON)
 			list = append(list, p)
 		}

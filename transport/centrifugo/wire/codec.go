@@ -53,7 +53,7 @@ var (
 )
 
 func newCodec(c Codec, f ws.Framing) *Codec {
-	c.format = gateway.Format{Name: "centrifugo-" + c.Protocol(), Protocol: Protocol, Framing: f, Encoder: &c, SplitLines: c.Unidirectional && f == ws.Text}
+	c.format = gateway.Format{Name: "centrifugo-" + c.Protocol(), Protocol: Protocol, Framing: f, Encoder: &c, NoEdits: true, SplitLines: c.Unidirectional && f == ws.Text}
 	return &c
 }
 

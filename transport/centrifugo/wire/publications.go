@@ -52,7 +52,7 @@ func (s *publicationSequence) startAfter(d *frame.Delivery) {
 // append appends the publications of a delivery. Recovered ones become deltas even if their publisher did not ask for that.
 func (s *publicationSequence) append(dst []*protocol.Publication, d *frame.Delivery, recovered bool) []*protocol.Publication {
 	for i := range d.Messages {
-		if !publication.Visible(&d.Messages[i]) {
+		if !publication.Visible(d, i) {
 			continue
 		}
 		p, asDelta := publication.Decode(d, i, s.json)

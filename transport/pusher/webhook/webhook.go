@@ -141,12 +141,12 @@ func (e Endpoint) Messages(d *frame.Delivery) (items [][]byte) {
 // isClientEvent tells client events from triggers that exclude a socket, which carry a connection ID too: only a publish that came over
 // the connection has an ID that is derived from it.
 func isClientEvent(d *frame.Delivery, m *frame.Message) bool {
-	_, _, expressible := wire.EventOf(m)
+	_, _, expressible := wire.EventOf(m, d.Receipt)
 	return expressible && names.IsClientEvent(m.Name) && d.ConnID != "" && strings.HasPrefix(d.ID, d.ConnID+":")
 }
 
 func (e Endpoint) clientEventItem(channel, connectionID, id string, m *frame.Message) []byte {
-	event, data, _ := wire.EventOf(m)
+	event, data, _ := wire.EventOf(m, nil)
 	b := appendField(startItem(ClientEvent, channel), "event", event)
 	types := wire.TypesOf(m)
 	b = wire.AppendData(append(b, `,"data":`...), data, types.RawData && e.Soketi)

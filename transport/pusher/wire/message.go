@@ -27,9 +27,9 @@ func NewMessage(event string, data []byte) frame.Message {
 }
 
 // EventOf converts a message to an event. It reports false for what Pusher cannot express: binary data, changes of earlier messages,
-// and names that clients would take for messages of the protocol.
-func EventOf(m *frame.Message) (event string, data []byte, ok bool) {
-	if m.Edit != nil || m.Kind == frame.BinaryData || names.IsReservedEvent(m.Name) {
+// and names that clients would take for messages of the protocol. receipt is that of the delivery, and may be nil.
+func EventOf(m *frame.Message, receipt *frame.Receipt) (event string, data []byte, ok bool) {
+	if !receipt.Standalone(m) || m.Kind == frame.BinaryData || names.IsReservedEvent(m.Name) {
 		return "", nil, false
 	}
 	event, data = m.Name, m.Data

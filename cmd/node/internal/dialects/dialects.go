@@ -17,6 +17,7 @@ import (
 	"innkeeper/transport/ably/comet"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/admin/overview"
+	"innkeeper/transport/backend/jobs"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/peraddress"
@@ -74,7 +75,8 @@ func (s *Set) ChannelSettings(native func(app, name string) channel.Settings) fu
 
 // Connects reports whether a request opens a client connection in some dialect.
 func (s *Set) Connects(r *http.Request) bool {
-	return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || s.Centrifugo.server.Connects(r) || comet.Connects(r.URL.Path)
+	return handshake.Asked(r) || eventstream.Serves(r.URL.Path) || s.Centrifugo.server.Connects(r) || comet.Connects(r.URL.Path) ||
+		r.URL.Path == jobs.StreamPath
 }
 
 // Publishes reports whether a POST request has the path of a publish in some dialect. Its response is not a stream.

@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/backend/jobs"
 	"innkeeper/transport/backend/work"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
@@ -52,6 +53,9 @@ func New(env *component.Env, cfg Config) *work.Service {
 		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
+	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, &jobs.API{
+		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
+	})
 	groups := func(app string) (list []workers.Group) {
 		view.Store.Workers().Read(func(state *workers.State) { list = state.Groups(app) })
 		return list

@@ -1,0 +1,58 @@
+package frame
+
+// Receipt accompanies every write of a job. It holds the position of the job's worker group in the channel, so a reply and the
+// acknowledgment of its question are one publish (guarantee G15). The latest receipt with a position is the group's complete state. A
+// receipt is immutable, has no user data, and exists only at feature level 7.
+type Receipt struct {
+	Group string
+	Role  ReceiptRole
+
+	After    string // the serial of the last acknowledged message or publish; empty if there is none
+	Question string // the serial of the message that Attempts and Draft belong to
+	Attempts int32
+	Draft    string // the serial of an unfinished reply; empty in the publish that creates it
+}
+
+// ReceiptRole is what a job's write does. The numbers are stored.
+type ReceiptRole uint8
+
+// The roles.
+const (
+	RoleLabel    ReceiptRole = iota // only names the group, and has no position
+	RolePosition                    // has a whole reply, or no message
+	RoleDraft                       // creates, restarts or extends a streamed reply
+	RoleClose                       // ends a streamed reply with its whole text
+	RoleAbandon                     // ends a streamed reply that does not answer its question
+)
+
+// IsFrom reports whether a job of the group has written the delivery.
+func (d *Delivery) IsFrom(group string) bool { return d.Receipt != nil && d.Receipt.Group == group }
+
+// HasPositionOf reports whether the delivery records the position of a group.
+func (d *Delivery) HasPositionOf(group string) bool {
+	return d.IsFrom(group) && d.Receipt.Role != RoleLabel
+}
+
+// Unfinished reports whether a write belongs to a streamed reply, and does not complete it. r may be nil.
+func (r *Receipt) Unfinished() bool {
+	return r != nil && (r.Role == RoleDraft || r.Role == RoleAbandon)
+}
+
+// Standalone reports whether protocols without edits deliver a message that has this receipt. To them, a streamed reply is only its
+// closing update. r may be nil.
+func (r *Receipt) Standalone(m *Message) bool {
+	return r != nil && r.Role == RoleClose || m.Edit == nil && !r.Unfinished()
+}
+
+// StoredReceipt returns the receipt in the frame of a Delivery, or nil. It does not decode the messages. edits reports whether they change
+// earlier ones.
+func StoredReceipt(frame []byte) (_ *Receipt, edits bool) {
+	fields, inner, ok := splitExtended(frame)
+	if !ok {
+		return nil, false
+	}
+	var d Delivery
+	r := reader{text: string(fields)}
+	r.extendDelivery(&d)
+	return d.Receipt, IsChange(inner)
+}

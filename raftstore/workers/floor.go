@@ -1,0 +1,44 @@
+package workers
+
+import "time"
+
+// A job that reads messages starts at the later of its group's receipt in the channel and its floor, a time. The floor excludes the
+// messages that may have been answered without a receipt. Floors exist from a group's first command of feature level 7.
+
+// lookBack is how long before its channel became occupied a message is still answered. Users publish before their subscription is confirmed.
+const lookBack = time.Minute
+
+// Start is where a job begins to read. It is stored in snapshots; never rename its JSON fields.
+type Start struct {
+	FloorMs    int64 `json:"l,omitempty"`
+	UnservedMs int64 `json:"i,omitempty"` // since when the channel has had no job
+}
+
+func (g *group) hasFloors() bool { return g.FloorMs != 0 }
+
+// resetFloors excludes all earlier messages, in every channel of the group.
+func (g *group) resetFloors(nowMs int64) {
+	g.FloorMs = max(nowMs, 1)
+	for _, t := range g.tasks {
+		t.Start = Start{g.FloorMs, g.FloorMs}
+	}
+}
+
+// startOf returns the start of a channel that has become occupied.
+func (g *group) startOf(occupiedMs int64) Start {
+	if !g.hasFloors() {
+		return Start{}
+	}
+	return Start{max(g.FloorMs, occupiedMs-lookBack.Milliseconds()), max(g.FloorMs, occupiedMs)}
+}
+
+// leaveUnserved records the end of a task's assignment. The group's floor covers the channel after its task has been deleted.
+func (g *group) leaveUnserved(t *task, nowMs int64) {
+	if !g.hasFloors() {
+		return
+	}
+	t.UnservedMs = nowMs
+	if !t.worker.Receipts {
+		g.FloorMs, t.FloorMs = max(g.FloorMs, nowMs), max(t.FloorMs, nowMs)
+	}
+}

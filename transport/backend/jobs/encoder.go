@@ -1,0 +1,97 @@
+package jobs
+
+import (
+	"encoding/base64"
+	"strings"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/ws"
+)
+
+var format = &gateway.Format{Name: "jobs", Protocol: gateway.Protocol{Name: "jobs"}, Framing: ws.Unframed, Encoder: encoder{}}
+
+// event is one line of a stream.
+type event struct {
+	Type    string   `json:"type"`
+	Session string   `json:"session,omitempty"`
+	Reader  string   `json:"reader,omitempty"`
+	Serial  string   `json:"serial,omitempty"`
+	Error   *failure `json:"error,omitempty"`
+
+	// A publisher's JSON stays text, so that no message can make a worker's parser fail on the line.
+	Name     string  `json:"name,omitempty"`
+	Data     *string `json:"data,omitempty"`
+	Encoding string  `json:"encoding,omitempty"`
+	Extras   string  `json:"extras,omitempty"`
+	ClientID string  `json:"client_id,omitempty"`
+	TimeMs   int64   `json:"time_ms,omitempty"`
+}
+
+// encoder implements gateway.Encoder.
+type encoder struct{}
+
+func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
+	for i := range d.Messages {
+		m := &d.Messages[i]
+		e := event{
+			Type: "message", Reader: v.Name, Serial: frame.MessageSerial(d.Serial, i), Name: m.Name, Encoding: m.Encoding, Extras: string(m.Extras),
+			ClientID: m.ClientID, TimeMs: d.TimeMs,
+		}
+		if m.Edit != nil { // the delivery may be a part of its publish
+			e.Serial = m.Edit.Version
+		}
+		switch m.Kind {
+		case frame.StringData:
+			e.Data = new(string(m.Data))
+		case frame.BinaryData:
+			e.Data, e.Encoding = new(base64.StdEncoding.EncodeToString(m.Data)), strings.TrimPrefix(m.Encoding+"/base64", "/")
+		}
+		dst = appendLine(dst, e)
+	}
+	return dst
+}
+
+func (encoder) AppendAccepted(dst []byte, a gateway.Accepted) []byte {
+	return appendLine(dst, event{Type: "opened", Session: a.Session})
+}
+
+func (encoder) AppendAttached(dst []byte, a gateway.Attached) []byte {
+	e := event{Reader: a.Name, Serial: a.Serial}
+	switch {
+	case a.Progress == gateway.ProgressSkipped:
+		e.Type = "skipped"
+	case a.Progress == gateway.ProgressCaughtUp:
+		e.Type = "live"
+	case a.Err == nil:
+		return dst
+	case a.Ref != 0: // usual for an idle channel
+		e.Type = "expired"
+	default:
+		e.Type = "gap"
+	}
+	return appendLine(dst, e)
+}
+
+func (encoder) AppendDetached(dst []byte, d gateway.Detached) []byte {
+	e := event{Type: "detached", Reader: d.Name, Error: failureOf(d.Err)}
+	switch {
+	case d.Err == nil:
+		return dst
+	case d.Permanent:
+		e.Type = "refused"
+	}
+	return appendLine(dst, e)
+}
+
+func (encoder) AppendNotice(dst []byte, _ gateway.Notice) []byte { return append(dst, heartbeat...) }
+
+func (encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
+	return appendLine(dst, event{Type: "closed", Error: failureOf(c.Err)}), 0, ""
+}
+
+// A stream has no presence, occupancy or publishes.
+
+func (encoder) AppendMembers(dst []byte, _ gateway.View, _ gateway.MemberPage) []byte  { return dst }
+func (encoder) AppendOccupancy(dst []byte, _ gateway.View, _ gateway.Occupancy) []byte { return dst }
+func (encoder) AppendResults(dst []byte, _ []gateway.Result) []byte                    { return dst }

@@ -1,0 +1,157 @@
+package jobs
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"strconv"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
+	"innkeeper/transport/errcode"
+)
+
+// op is what a write does.
+type op string
+
+const (
+	opOpen      op = "open"      // waits for the writes of earlier jobs, and returns the position
+	opSave      op = "save"      // records the position
+	opPublish   op = "publish"   // publishes a message, and leaves the position as it is
+	opBegin     op = "begin"     // creates the draft of a reply, or replaces the text of the existing one
+	opAppend    op = "append"    // extends the draft
+	opReply     op = "reply"     // acknowledges the question with a message, which closes the draft if there is one
+	opCancel    op = "cancel"    // acknowledges the question, and closes the draft with the text that it has
+	opInterrupt op = "interrupt" // closes the draft, and leaves the question open
+	opFail      op = "fail"      // acknowledges the question with a message that reports its failure
+)
+
+// effect describes the publish of an op.
+type effect struct {
+	role         frame.ReceiptRole // if it creates a message or has none
+	editRole     frame.ReceiptRole // if it changes an existing draft; RoleLabel if it never does
+	creates      bool              // without a draft, it creates a message
+	acknowledges bool
+	status       string // in extras.headers
+}
+
+var effects = map[op]effect{
+	opOpen:      {role: frame.RoleLabel},
+	opSave:      {role: frame.RolePosition},
+	opPublish:   {role: frame.RoleLabel, creates: true},
+	opBegin:     {role: frame.RoleDraft, editRole: frame.RoleDraft, creates: true, status: "streaming"},
+	opAppend:    {role: frame.RolePosition, editRole: frame.RoleDraft, status: "streaming"},
+	opReply:     {role: frame.RolePosition, editRole: frame.RoleClose, creates: true, acknowledges: true, status: "complete"},
+	opCancel:    {role: frame.RolePosition, editRole: frame.RoleClose, acknowledges: true, status: "cancelled"},
+	opInterrupt: {role: frame.RolePosition, editRole: frame.RoleAbandon, status: "interrupted"},
+	opFail:      {role: frame.RolePosition, creates: true, acknowledges: true, status: "failed"},
+}
+
+// position is the state of a job, as in frame.Receipt. A worker sends it with each write, and receives the next one.
+type position struct {
+	After    string `json:"after,omitempty"` // can also be the floor, in Unix milliseconds
+	Question string `json:"question,omitempty"`
+	Attempts int32  `json:"attempts,omitempty"`
+	Draft    string `json:"draft,omitempty"`
+}
+
+// write is one entry of a batch.
+type write struct {
+	Op       op       `json:"op"`
+	ID       string   `json:"id"` // random, and the same in a retry
+	Token    string   `json:"token"`
+	Position position `json:"position"`
+
+	Name     string  `json:"name"`
+	Data     *string `json:"data"`
+	Encoding string  `json:"encoding"`
+}
+
+const (
+	maxIDBytes     = 64
+	maxSerialBytes = 128
+)
+
+func (w *write) validate() *errcode.Error {
+	p := &w.Position
+	switch e, known := effects[w.Op]; {
+	case !known:
+		return errcode.Errorf(errcode.BadParamValue, "op is %.40q; it must be open, save, publish, begin, append, reply, cancel, interrupt or fail", w.Op)
+	case w.ID == "" || len(w.ID) > maxIDBytes:
+		return errcode.Errorf(errcode.BadParamValue, "id has %d bytes; it must have 1 to %d", len(w.ID), maxIDBytes)
+	case max(len(p.After), len(p.Question), len(p.Draft)) > maxSerialBytes || p.Attempts < 0:
+		return errcode.Errorf(errcode.BadParamValue, "the position is invalid; send the one that the previous write has returned")
+	case e.status != "" && serial.PublishOf(p.Question).IsZero():
+		return errcode.Errorf(errcode.BadParamValue, "position.question is %q; %s needs the serial of a message", p.Question, w.Op)
+	}
+	return nil
+}
+
+// publish returns the publish of a valid write.
+func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
+	e, at := effects[w.Op], w.Position
+	edits := at.Draft != "" && e.editRole != frame.RoleLabel
+	r := &frame.Receipt{Group: group, Role: e.role}
+	if edits {
+		r.Role = e.editRole
+	}
+	switch {
+	case e.acknowledges:
+		r.After = at.Question
+	case r.Role == frame.RoleAbandon:
+		r.After, r.Question, r.Attempts = at.After, at.Question, at.Attempts
+	case r.Role != frame.RoleLabel:
+		r.After, r.Question, r.Attempts, r.Draft = at.After, at.Question, at.Attempts, at.Draft
+	}
+	p := frame.Publish{ID: w.ID, MsgSerial: frame.NoSerial, Receipt: r}
+	if !edits && !e.creates {
+		return p, nil
+	}
+	m, err := w.message(e.status)
+	switch {
+	case w.Op == opAppend:
+		m.Edit = &frame.Edit{Action: frame.MessageAppend, Serial: at.Draft}
+	case edits:
+		m.Edit = &frame.Edit{Action: frame.MessageUpdate, Serial: at.Draft}
+		if e.creates && m.Kind == frame.NoData { // an update without data would keep the text of an earlier attempt
+			m.Kind = frame.StringData
+		}
+	}
+	p.Messages = []frame.Message{m}
+	return p, err
+}
+
+func (w *write) message(status string) (m frame.Message, _ *errcode.Error) {
+	m.Name = w.Name
+	if status != "" {
+		m.Extras, _ = json.Marshal(map[string]map[string]string{"headers": {"question": w.Position.Question, "status": status}})
+	}
+	switch {
+	case w.Data == nil:
+	case w.Encoding == "", w.Encoding == "json" && json.Valid([]byte(*w.Data)):
+		m.Kind, m.Data, m.Encoding = frame.StringData, []byte(*w.Data), w.Encoding
+	default:
+		data, err := base64.StdEncoding.DecodeString(*w.Data)
+		if err != nil || w.Encoding != "base64" {
+			return m, errcode.Errorf(errcode.BadData, "the data does not have the encoding %.40q; send text without an encoding, json or base64", w.Encoding)
+		}
+		m.Kind, m.Data = frame.BinaryData, data
+	}
+	return m, nil
+}
+
+// positionAfter returns the position that the publish with a serial has recorded.
+func positionAfter(r *frame.Receipt, publish string) position {
+	p := position{After: r.After, Question: r.Question, Attempts: r.Attempts, Draft: r.Draft}
+	if r.Role == frame.RoleDraft && r.Draft == "" {
+		p.Draft = serial.OfMessage(publish, 0)
+	}
+	return p
+}
+
+// notBefore moves a position up to a floor.
+func (p position) notBefore(floorMs int64) position {
+	if serial.PublishOf(p.After).UnixMs() < floorMs {
+		p.After = strconv.FormatInt(floorMs, 10)
+	}
+	return p
+}
