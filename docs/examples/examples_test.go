@@ -289,7 +289,7 @@ func TestWorker(t *testing.T) {
 	}
 }
 
-// TestAgent has a viewer leave in the middle of an answer and return: the answer waits for it, and is there as a whole.
+// TestAgent has a viewer leave in the middle of an answer and return: the question is answered again.
 func TestAgent(t *testing.T) {
 	t.Parallel()
 	e := run(t, "node", "agent")
@@ -309,22 +309,13 @@ func TestAgent(t *testing.T) {
 	}
 	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "think") })
 	e.until("stopped " + asked.Channel)
-	first := text
-	text = ""
-	watch(t, stream.URL, func(m message) bool {
-		add(m)
-		if !strings.HasPrefix(text, first) {
-			t.Fatalf("the viewer that returned sees %q, which does not begin with %q", text, first)
-		}
-		return strings.Contains(text, "sixty seconds. 0 1 2")
-	})
-	if want := "You asked: why I shall think about it for sixty seconds. 0 1 2"; !strings.HasPrefix(text, want) {
+	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "thirty seconds. 0 1 2") })
+	if want := "You asked: why I shall think about it for thirty seconds. 0 1 2"; !strings.HasPrefix(text, want) {
 		t.Errorf("the answer is %q, want it to begin with %q", text, want)
 	}
-	watch(t, stream.URL, func(m message) bool { // a running agent hears the next question
-		if add(m); strings.HasSuffix(text, " 4 ") || strings.HasSuffix(text, "0 ") {
-			read(t, agent+"/ask?question=how&channel="+url.QueryEscape(asked.Channel), &asked)
-		}
+	read(t, agent+"/ask?question=how&channel="+url.QueryEscape(asked.Channel), &asked) // it cancels the running answer
+	watch(t, stream.URL, func(m message) bool {
+		add(m)
 		return strings.HasPrefix(text, "You asked: how")
 	})
 }

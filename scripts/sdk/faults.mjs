@@ -11,7 +11,7 @@ import Ably from 'ably';
 import { ablyAddress } from './ably-address.mjs';
 import { within, key, freeBase } from './server.mjs';
 
-const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
+export const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
 
 // name is one that no other test uses.
 export const name = (base) => `${base}:${Math.random().toString(36).slice(2)}`;
@@ -74,14 +74,14 @@ export async function closed(...clients) {
   }
 }
 
-// serve runs nodes as processes of their own, which can be killed. args are flags of all of them, and rules belong to their app.
-export async function serve(count, args = [], rules = []) {
+// serve runs nodes as processes of their own, which can be killed. args are flags of all of them, and rules and further settings belong to their app.
+export async function serve(count, args = [], rules = [], settings = {}) {
   const dir = await mkdtemp(join(tmpdir(), 'innkeeper-continuity-'));
   const base = await freeBase(Array.from({ length: 10 * count }, (_, i) => i));
   const port = (i, kind) => base + 10 * i + kind;
   const join_ = Array.from({ length: count }, (_, i) => `127.0.0.1:${port(i, 3)}`);
   const config = join(dir, 'innkeeper.yaml');
-  await writeFile(config, `apps: [{id: demo, keys: [{key: "${key}", capability: {"[*]*": ["*"]}}], rules: ${JSON.stringify(rules)}}]\n`);
+  await writeFile(config, `apps: ${JSON.stringify([{ id: 'demo', keys: [{ key, capability: { '[*]*': ['*'] } }], rules, ...settings }])}\n`);
   const nodes = [];
   const run = (i, founding = ['--node.join', join_.join(','), '--node.bootstrap_expect', String(count)]) => {
     const child = spawn(binary, ['serve', '--config', config, '--node.data_dir', join(dir, `n${i}`), '--log.level', 'warn',

@@ -12,6 +12,8 @@ import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
+import * as recipes from './libraries/recipes.mjs';
+import * as replies from './libraries/replies.mjs';
 import { Scene } from './libraries/scene.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
@@ -25,7 +27,7 @@ before(async () => {
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-libraries-'));
   libraries = await install(dir, process.env.LANGUAGES?.split(','));
   target = await webhookTarget();
-  cluster = await serve(3, flags, [target.rule]);
+  cluster = await serve(3, flags, [target.rule], replies.dialects);
 });
 after(async () => {
   await cluster?.stop();
@@ -56,9 +58,14 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('catchup', 'a job receives the earlier and the live messages once', work.catchUp);
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
+  if (work.previousRelease) return;
+  scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
+  scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);
+  scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 
 describe('on a failing cluster', () => {
+  if (!work.previousRelease) scenario('replies', "the manual's workers answer users of all protocols once", replies.oneAnswerEach);
   for (const node of long ? [0, 1, 2] : [0]) {
     scenario(`dead${node}`, 'a dead node restarts no job', faults.deadNode(node, jobs));
     if (long) scenario(`frozen${node}`, 'a frozen node restarts no job', faults.frozenNode(node, jobs));
@@ -71,8 +78,12 @@ describe('on a failing cluster', () => {
 
 if (long) {
   scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
+  scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
+  scenario('latency', 'the time from a question to its reply', replies.latency);
+  scenario('recipes', "the manual's recipes work in their frameworks", recipes.frameworks);
+  scenario('store', "the manual's PostgreSQL store handles a burst", recipes.postgresStore);
 
-  test("types: the README's example passes tsc --strict with the installed package and ably-js", async () => {
+  test("types: the README's example passes tsc --strict with the installed package", async () => {
     const { dir } = libraries.find(({ name }) => name === 'node'), modules = join(root, 'scripts/sdk/node_modules');
     await writeFile(join(dir, 'readme.mts'), await example('README.md', 'js', 'work('));
     await run(dir, join(modules, '.bin/tsc'), '--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022', '--typeRoots', join(modules, '@types'), '--types', 'node', 'readme.mts');

@@ -1,4 +1,4 @@
-# Single node for the example. Responses are streamed as appends, which require mutable_messages.
+# Single node for the example.
 node:
   data_dir: ${DATA}
   listen: ${LISTEN}
@@ -9,7 +9,7 @@ apps:
 - id: demo
   keys:
   - {key: "demo.root:secret", capability: {"[*]*": ["*"]}}
-  - {key: "demo.agent:secret", capability: {"answer:*": [work, subscribe, publish, history, message-update-any]}}
+  - {key: "demo.agent:secret", capability: {"answer:*": [work, subscribe, publish]}}
   namespaces:
-  - {id: answer, mutable_messages: true, persist: 1h, vacated_delay: 3s}
+  - {id: answer, persist: 1h, vacated_delay: 3s}
 log: {level: warn}

@@ -21,7 +21,7 @@ async function serve(request, response) {
     response.writeHead(400).end('unknown conversation')
   } else if (pathname === '/ask') {
     const headers = { authorization: 'Basic ' + btoa(BROKER_KEY), 'content-type': 'application/json' }
-    const body = JSON.stringify({ name: 'question', data: searchParams.get('question') ?? '' })
+    const body = JSON.stringify([{ name: 'cancel' }, { name: 'question', data: searchParams.get('question') ?? '' }])
     const published = await fetch(`${BROKER_URL}/channels/${channel}/messages`, { method: 'POST', headers, body })
     response.writeHead(published.ok ? 200 : 502).end(JSON.stringify({ channel }))
   } else if (pathname === '/stream') { // where to watch a conversation

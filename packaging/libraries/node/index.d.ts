@@ -35,13 +35,15 @@ export interface WorkOptions extends ConnectionOptions {
   finalRunTimeout?: number | undefined;
   /** How long jobs keep running after a shutdown has begun. Default: 0. */
   drainTimeout?: number | undefined;
+  /** How long a message that is being handled may take after `drainTimeout`. Another worker then starts it again. Default: 20,000. */
+  finishTimeout?: number | undefined;
   /** How long a handler may take to return after its job was stopped. Default: 5,000. */
   stopTimeout?: number | undefined;
   /** Shut down on SIGTERM and SIGINT. Default: true. */
   handleSignals?: boolean | undefined;
 }
 
-export type StopReason = 'vacated' | 'shutdown' | 'lease-lost' | 'unreachable' | 'timeout';
+export type StopReason = 'vacated' | 'shutdown' | 'lease-lost' | 'unreachable' | 'timeout' | 'ended';
 
 /** Options for the constructors of ably-js. */
 export interface ClientOptions {
@@ -58,7 +60,42 @@ export interface ClientOptions {
   disconnectedRetryTimeout: number;
 }
 
+export interface MessageOptions {
+  /** The name of the message with which a user cancels all earlier ones. */
+  cancel?: string | undefined;
+  /** How often a message may fail the job. It is then skipped, and NAME.failed is published. Default: 3. */
+  maxAttempts?: number | undefined;
+}
+
+export interface Message<Data = any> {
+  readonly name: string;
+  /** Text, a Buffer, or decoded JSON. It is untrusted input. */
+  readonly data: Data;
+  readonly extras: Record<string, unknown>;
+  /** Identifies the message in its channel. Use it as the idempotency key of your own side effects. */
+  readonly serial: string;
+  readonly clientId: string | undefined;
+  /** In Unix milliseconds. */
+  readonly timestamp: number;
+  /** Counts from 1. */
+  readonly attempt: number;
+  /** Aborted when the user cancels the message, or when the job must stop. */
+  readonly signal: AbortSignal;
+  /**
+   * Publishes the one reply, and acknowledges the message in the same write. `data` is text, bytes, a value for JSON, an async iterable of
+   * text to stream, or a promise of one of those. Code that follows may never run.
+   */
+  reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
+}
+
 export interface Job {
+  /**
+   * Yields the messages with these names, or all, that the group has not acknowledged, until the job must stop. Requesting the next message
+   * acknowledges the previous one. A job has one such loop. Throws if the cluster has a node older than 0.7.
+   */
+  messages<Data = any>(names?: string | readonly string[], options?: MessageOptions): AsyncIterableIterator<Message<Data>>;
+  /** Publishes on the job's channel. It acknowledges nothing, so a job that handles a message again repeats it. */
+  publish(name: string, data?: unknown): Promise<void>;
   readonly channel: string;
   /** A passive token for this channel, which is valid until the job has ended. */
   readonly token: string;
@@ -73,7 +110,7 @@ export interface Job {
   readonly clientOptions: ClientOptions;
   /** Aborted when the job must stop. */
   readonly signal: AbortSignal;
-  /** Resolves when the job must stop. It never rejects. */
+  /** Resolves when the job must stop, or with 'ended' when its handler has ended. It never rejects. */
   readonly stopped: Promise<StopReason>;
   /** Undefined until the job must stop. */
   readonly reason: StopReason | undefined;
@@ -91,6 +128,21 @@ export interface Job {
  * An unreachable cluster is retried indefinitely.
  */
 export function work(options: WorkOptions, handler: (job: Job) => unknown): Promise<void>;
+
+export interface SentMessage {
+  name: string;
+  data: unknown;
+}
+
+export interface FakeJob extends Job {
+  /** What the handler has replied and published. A streamed reply appears once, with its whole text. */
+  readonly sent: readonly SentMessage[];
+  /** Vacates the channel. That also happens when the loop has handled all messages. */
+  stop(): void;
+}
+
+/** Returns a job for the unit tests of a handler. It needs no cluster. */
+export function fakeJob(options?: { channel?: string; messages?: readonly { name: string; data?: unknown; clientId?: string }[] }): FakeJob;
 
 export interface Change {
   type: 'occupied' | 'vacated';
@@ -131,12 +183,13 @@ export interface WebhookEvent {
 }
 
 /** Stores how far the events of each app, rule and channel have been handled. */
-export interface Positions {
+export interface Positions<Transaction = void> {
   /**
    * Calls `handle` with the key's position, if it has one, and stores the result. If `handle` rejects, so must this.
-   * A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does.
+   * A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does. The transaction that it passes
+   * reaches the event handler.
    */
-  update(key: string, handle: (position: string | null | undefined) => Promise<string>): Promise<unknown>;
+  update(key: string, handle: (position: string | null | undefined, transaction: Transaction) => Promise<string>): Promise<unknown>;
 }
 
 /** Keeps the most recently updated positions in memory. */
@@ -146,11 +199,11 @@ export class MemoryPositions implements Positions {
   update(key: string, handle: (position: string | undefined) => Promise<string>): Promise<void>;
 }
 
-export interface ReceiveOptions {
+export interface ReceiveOptions<Transaction = void> {
   /** The rule's secrets. A signature with any of them is accepted. */
   secrets: string | readonly string[];
   /** Default: one MemoryPositions for the whole process. */
-  positions?: Positions | undefined;
+  positions?: Positions<Transaction> | undefined;
 }
 
 /** The headers of node:http or of the Fetch API. */
@@ -163,6 +216,7 @@ export class SignatureError extends Error {}
  * Verifies a webhook request, and calls the handler for each new event, in order for each channel. Respond with 2xx if it resolves.
  * It rejects with a SignatureError, or with the handler's error.
  */
-export function receive(
-  body: string | Uint8Array | ArrayBuffer, headers: RequestHeaders, options: ReceiveOptions, handler: (event: WebhookEvent) => unknown,
+export function receive<Transaction = void>(
+  body: string | Uint8Array | ArrayBuffer, headers: RequestHeaders, options: ReceiveOptions<Transaction>,
+  handler: (event: WebhookEvent, transaction: Transaction) => unknown,
 ): Promise<void>;

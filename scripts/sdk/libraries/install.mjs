@@ -23,7 +23,7 @@ const languages = {
     async install(dir, dist) {
       await writeFile(join(dir, 'package.json'), '{}');
       await run(dir, 'npm', 'install', '--offline', '--no-audit', '--no-fund', join(dist, `innkeeper_${version}_node.tgz`));
-      await symlink(join(root, 'scripts/sdk/node_modules/ably'), join(dir, 'node_modules/ably'));
+      for (const name of ['ably', 'express', 'fastify', 'postgres']) await symlink(join(root, 'scripts/sdk/node_modules', name), join(dir, 'node_modules', name));
       return async (name, source) => {
         await writeFile(join(dir, `${name}.mjs`), source);
         return [process.execPath, join(dir, `${name}.mjs`)];

@@ -7,7 +7,7 @@ import { freeBase } from '../server.mjs';
 import { listen } from './scene.mjs';
 import { runExample } from './work.mjs';
 
-const secret = `whsec_${btoa('the secret of the webhook rule')}`;
+export const secret = `whsec_${btoa('the secret of the webhook rule')}`;
 const otherSecret = `whsec_${btoa('a secret that is being rotated')}`;
 
 /** The target of the cluster's rule, which has the default of eight lanes. The scenario sets `deliver`. */
@@ -20,7 +20,7 @@ export async function webhookTarget() {
   return target;
 }
 
-function signed(events, { rule = 'state', key = secret, age = 0 } = {}) {
+export function signed(events, { rule = 'state', key = secret, age = 0 } = {}) {
   const body = JSON.stringify({ app: 'demo', rule, events: events.map((event) => ({ app: 'demo', ...event })) });
   const time = new Date(Date.now() - age * 1000);
   return { body, headers: { 'webhook-id': 'id', 'webhook-timestamp': String(Math.floor(time / 1000)), 'webhook-signature': new Webhook(key).sign('id', time, body) } };

@@ -138,31 +138,35 @@ export async function runExample(scene, language, page, text, edit = (source) =>
   const id = `${scene.name}-${language}-${page.replace(/\W/g, '')}`.toLowerCase();
   const source = edit((await example(page, language === 'node' ? 'js' : language, text)).replace('agents', id).replace('chat:', scene.prefix));
   const env = { INNKEEPER_URL: scene.url(0), INNKEEPER_KEY: 'demo.root:secret' };
-  return [Object.assign(scene.adopt(new Program(await library.build(id, source), env)), { library })];
+  const command = await library.build(id, source);
+  const start = () => Object.assign(scene.adopt(new Program(command, env)), { library, group: id, start });
+  return [start()];
 }
+
+/** A group answers no question from before its creation. */
+export const joined = (scene, workers) => scene.each(workers, async ({ group }) => assert.ok((await scene.get(`/worker-groups/${group}`)).workers > 0));
 
 export async function manualExamples(scene) {
   const page = 'docs/backend/workers.md';
   assert.equal(await example('README.md', 'js', 'work('), await example(page, 'js', 'work('));
-  const [agents, python, go, watchers] = await Promise.all([
-    runExample(scene, 'node', page, 'work('), runExample(scene, 'python', page, 'work('), runExample(scene, 'go', page, 'Work('),
+  const [agents, tests, watchers] = await Promise.all([
+    runExample(scene, 'node', page, 'work('), runExample(scene, 'node', 'docs/backend/replies.md', 'fakeJob('),
     runExample(scene, 'node', 'docs/backend/pulling.md', 'watch('),
   ]);
+  await joined(scene, agents);
   const { channels: [name], leave } = scene.occupy('chat');
   await scene.settled();
   const client = scene.client(), answers = [];
   await client.channels.get(name).subscribe('answer', ({ data }) => answers.push(data));
   await client.channels.get(name).publish('question', 'why');
-  await scene.each(agents, (agent) => (previousRelease ? assert.match(agent.stderr, /upgrade all nodes/) : assert.equal(answers[0], 'You asked: why')));
+  await scene.each(agents, (agent) => (previousRelease ? assert.match(agent.stderr, /upgrade them/) : assert.equal(answers[0], 'You asked: why')));
   const printed = (...lines) => (program) => assert.deepEqual(program.lines.slice(-lines.length), lines.map((line) => `${line} ${name}`));
-  await scene.each([...python, ...go], printed('started'));
   await scene.each(watchers, printed('occupied'));
   client.close();
   leave();
-  await scene.each([...python, ...go], printed('started', 'stopped'));
   await scene.each(watchers, printed('occupied', 'vacated'));
-  for (const worker of [...agents, ...python, ...go]) worker.signal('SIGTERM');
-  await scene.each([...agents, ...python, ...go], (worker) => assert.equal(worker.status, 0));
+  for (const worker of agents) worker.signal('SIGTERM');
+  await scene.each([...agents, ...tests], (worker) => assert.equal(worker.status, 0));
 }
 
 /** Reports what 10,000 idle jobs cost. The values are measurements, so only the jobs themselves are checked. */

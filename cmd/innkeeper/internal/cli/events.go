@@ -211,6 +211,9 @@ func (t *tail) print(data string) error {
 	return err
 }
 
+const replayNote = "A receiver that drops duplicates, such as receive() in the backend libraries, skips the events that it has already handled. " +
+	"To handle them again, first delete its stored positions, or restart it if they are in memory, and then replay."
+
 type replayCmd struct {
 	adminFlags
 	From uint64 `required:"" placeholder:"SEQ" help:"Seq of the first event to resend."`
@@ -220,6 +223,8 @@ type replayCmd struct {
 
 func (replayCmd) Help() string {
 	return `Resends all events starting at SEQ, with their original IDs and sequence numbers, and then continues normally. Requests in flight are canceled. If SEQ is no longer retained, the error shows the oldest available event.
+
+` + replayNote + `
 
 Example:
   innkeeper events replay --rule state --from 12345`
@@ -250,7 +255,7 @@ func (c replayCmd) Run(env terminal.Env) error {
 		return err
 	}
 	return c.tell(env, map[string]any{"app": app, "rule": c.Rule, "from": c.From},
-		"Rule %s of app %s is replaying its events from seq %d. Watch it with: innkeeper cluster rules\n", c.Rule, app, c.From)
+		"Rule %s of app %s is replaying its events from seq %d. Watch it with: innkeeper cluster rules\n%s\n", c.Rule, app, c.From, replayNote)
 }
 
 // rules reads only the rules of --app, if that has any.

@@ -62,12 +62,20 @@ func (r *workRun) environment(job *backend.Job) []string {
 		config.EnvPrefix+"CHANNEL="+job.Channel, fmt.Sprint(apiclient.FencingTokenEnv, "=", job.FencingToken), fmt.Sprint(config.EnvPrefix, "SINCE_MS=", job.Since.UnixMilli()))
 }
 
+// skips finishes a job for which no process can be started. A failure would let any client mark this worker as failing.
+func (r *workRun) skips(job *backend.Job) bool {
+	if !strings.ContainsRune(job.Channel, 0) {
+		return false
+	}
+	r.output.log(terminal.Printable(job.Channel), "skipped, because an environment variable cannot hold the NUL character in its name")
+	job.Finish()
+	return true
+}
+
 // runJob runs the command for one assignment, and logs how it ended.
 func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun}
-	if strings.ContainsRune(job.Channel, 0) { // a failure would let any client mark this worker as failing
-		r.output.log(name, "skipped, because an environment variable cannot hold the NUL character in its name")
-		job.Finish()
+	if r.skips(job) {
 		return nil
 	}
 	r.tokens.Store(job.Token, nil)

@@ -49,6 +49,10 @@ type Cmd struct {
 	DrainTimeout    time.Duration `default:"20s" placeholder:"DURATION" help:"How long running processes may continue after this command receives SIGTERM. Default: ${default}."`
 	FinalRun        bool          `help:"Run the command once more, with INNKEEPER_FINAL_RUN=1, for a vacated channel whose last process did not exit with status 0."`
 	FinalRunTimeout time.Duration `default:"1m" placeholder:"DURATION" help:"How long a final run may take before it receives SIGTERM. Default: ${default}."`
+	Each            []string      `placeholder:"NAME" help:"Run the command once for each message with this name, instead of once for each channel. It reads the data from standard input, and its output is the reply."`
+	Reply           string        `default:"answer" placeholder:"NAME" help:"With --each, the name of the replies. Default: ${default}."`
+	Cancel          string        `placeholder:"NAME" help:"With --each, the name of the message with which a user cancels all earlier ones."`
+	MaxAttempts     int           `default:"3" placeholder:"N" help:"With --each, how often the command may fail for one message before that is skipped. Default: ${default}."`
 	Command         []string      `arg:"" passthrough:"partial" help:"The command and its arguments, after --. It runs without a shell."`
 }
 
@@ -57,9 +61,12 @@ func (Cmd) Help() string {
 
 Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_AFTER, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied.
 
+With --each, the messages of a channel are handled one at a time. A process also receives INNKEEPER_MESSAGE_NAME, INNKEEPER_MESSAGE_SERIAL and INNKEEPER_MESSAGE_CLIENT_ID. Status 0 acknowledges the message, and publishes the output, if any, without its final line breaks.
+
 On SIGTERM, the worker takes no new channels and waits for --drain-timeout. On SIGINT or a second signal, it stops its processes immediately.
 
 Examples:
+  innkeeper work --group agents --prefix chat: --each question -- tr a-z A-Z
   innkeeper work --group feeds --prefix feed: --capacity 50 -- ./feed.sh
   innkeeper work --group clock --prefix clock: -- sh -c 'while sleep 1; do innkeeper publish "$INNKEEPER_CHANNEL" tick; done'
   innkeeper work --group documents --prefix doc: --final-run --lease-grace 5s -- node document.mjs`
@@ -80,6 +87,10 @@ func (c *Cmd) check() error {
 		return errors.New("--stop-timeout and --drain-timeout must not be negative")
 	case c.LeaseGrace < 0 || c.LeaseGrace > maxLeaseGrace:
 		return fmt.Errorf("--lease-grace is %v; it must be from 0s to %v", c.LeaseGrace, maxLeaseGrace)
+	case c.MaxAttempts < 1:
+		return fmt.Errorf("--max-attempts is %d; it must be at least 1", c.MaxAttempts)
+	case c.Cancel != "" && len(c.Each) == 0:
+		return errors.New("--cancel needs --each, as in: --each question --cancel cancel")
 	case c.FinalRunTimeout <= 0:
 		return fmt.Errorf("--final-run-timeout is %v; it must be positive", c.FinalRunTimeout)
 	}
@@ -95,7 +106,7 @@ func (c Cmd) Run(env terminal.Env) error {
 		return terminal.UsageError(err)
 	}
 	cfg := backend.WorkConfig{
-		Group: c.Group, Capacity: c.Capacity, Lease: c.Lease, FinalRuns: c.FinalRun,
+		Group: c.Group, Capacity: c.Capacity, Lease: c.Lease, FinalRuns: c.FinalRun, NoReceipts: len(c.Each) == 0,
 		StopTimeout: backend.NoTimeout, FinalRunTimeout: backend.NoTimeout, // the supervisor enforces these with signals
 	}
 	if c.Prefix != nil {
@@ -132,7 +143,11 @@ func (c Cmd) Run(env terminal.Env) error {
 	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
 	cfg.Drain, cfg.OnLease, cfg.OnError, cfg.OnNodes = drain, r.renewed, r.failed, r.learned
 	cfg.OnNotice = r.warn
-	err = backend.Work(ctx, cfg, r.runJob)
+	if len(c.Each) > 0 {
+		err = r.workOnMessages(ctx, cfg)
+	} else {
+		err = backend.Work(ctx, cfg, r.runJob)
+	}
 	stop()
 	wg.Wait()
 	if said, ok := errors.AsType[*backend.Error](err); ok {
@@ -231,8 +246,15 @@ func (r *workRun) renewed(lease backend.Lease) {
 }
 
 func (r *workRun) failed(err error) {
-	if _, ok := errors.AsType[*backend.JobError](err); ok {
-		return // runJob has logged it
+	if job, ok := errors.AsType[*backend.JobError](err); ok {
+		if len(r.cmd.Each) > 0 { // otherwise, runJob has logged it
+			r.output.log(terminal.Printable(job.Channel), "failed with %v; the channel continues after a backoff", job.Err)
+		}
+		return
+	}
+	if message, ok := errors.AsType[*backend.MessageError](err); ok {
+		r.output.log(terminal.Printable(message.Channel), "%v", message.Err)
+		return
 	}
 	said, refused := errors.AsType[*backend.Error](err)
 	switch {

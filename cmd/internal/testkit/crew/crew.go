@@ -179,6 +179,7 @@ func (c *Crew) Restart(place int) {
 	}
 	c.wg.Go(func() {
 		err := backend.Work(ctx, backend.WorkConfig{
+			NoReceipts: true,
 			HTTPClient: &http.Client{Transport: m}, URLs: urls, Key: c.cfg.Key, Group: Group, WorkerID: m.id, Capacity: c.cfg.Capacity,
 			Prefix: c.cfg.Prefix, AllChannels: c.cfg.Prefix == "", FinalRuns: c.cfg.FinalRuns, Logger: slog.New(slog.DiscardHandler),
 			StopTimeout: backend.NoTimeout, FinalRunTimeout: backend.NoTimeout, // the record of a job must end before its release

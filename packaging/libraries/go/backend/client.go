@@ -64,7 +64,7 @@ func newClient(key string, custom *http.Client) (*client, error) {
 		c.http = &http.Client{
 			Transport: &http.Transport{
 				Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, TLSHandshakeTimeout: 10 * time.Second,
-				IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 4, ForceAttemptHTTP2: true,
+				IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 4 + maxWriteRequests, ForceAttemptHTTP2: true,
 				HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter}, // hedged requests would share a dead connection
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -147,9 +147,12 @@ func errUnexpected(address string, status int) error {
 func errorLogger(logger *slog.Logger) func(error) {
 	var logged time.Time
 	return func(err error) {
+		lost, isMessage := errors.AsType[*MessageError](err)
 		switch failed, isJob := errors.AsType[*JobError](err); {
 		case isJob:
 			logger.Error("innkeeper job failed", "channel", failed.Channel, "err", failed.Err)
+		case isMessage:
+			logger.Error("innkeeper message not handled", "channel", lost.Channel, "err", lost.Err)
 		case errors.Is(err, ErrLeaseLost):
 			logger.Warn("innkeeper lease lost; stopping all jobs and joining again")
 		case time.Since(logged) >= logEvery:

@@ -4,5 +4,5 @@
 //   - [Watch] keeps an exact set of the occupied channels, and reports each change.
 //   - [Receive] verifies and deduplicates webhooks.
 //
-// The package does not publish or subscribe. Use a realtime SDK or the REST API for that, with the token of a [Job].
+// A job reads its channel with [Job.Messages]. For presence and other features, use a realtime SDK with the token of the [Job].
 package backend

@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -43,7 +44,8 @@ type Job struct {
 	// FinalRun is set if the channel is already vacant. The handler must read the history, save, and return.
 	FinalRun bool
 
-	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK.
+	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. For ably-go,
+	// use Endpoint instead of Host.
 	URL  string
 	Host string
 	Port int
@@ -51,8 +53,9 @@ type Job struct {
 	// FallbackURLs are the other nodes that the worker knows. FallbackHosts are those with the same port, because SDKs accept only one.
 	FallbackURLs, FallbackHosts []string
 
-	after    string
-	finished atomic.Bool
+	after        string
+	finished     atomic.Bool
+	conversation *conversation
 }
 
 // newJob describes an assignment that arrived through urls[node].
@@ -94,7 +97,19 @@ func (j *Job) After(serial string) (string, error) {
 	if j.after == "" {
 		return "", fmt.Errorf("%w: the channel parameter after needs Innkeeper 0.6 or later on every node; upgrade them, or read the history from Job.Since", errors.ErrUnsupported)
 	}
+	if j.conversation != nil {
+		j.conversation.cluster.usesSDK.Store(true)
+	}
 	return cmp.Or(serial, j.after), nil
+}
+
+// Endpoint returns Host for the option WithEndpoint of ably-go. It refuses a name without a dot, which that option takes for a region of
+// Ably's own service, so that the job's token would be sent there.
+func (j *Job) Endpoint() (string, error) {
+	if j.Host != "localhost" && !strings.Contains(j.Host, ".") && !strings.Contains(j.Host, "::") {
+		return "", fmt.Errorf("the SDK would take the host %q for a part of Ably's own service; use a full domain name or an IP address in the URL", j.Host)
+	}
+	return j.Host, nil
 }
 
 // JobError reports a job that has failed. Its channel is assigned again after a backoff.
@@ -130,7 +145,7 @@ func judge(job *Job, cause, result error) (outcome, error) {
 // runHandler calls a handler and reports its result. If the handler is still running stopTimeout after ctx has ended, a failure is
 // reported first.
 func runHandler(ctx context.Context, handler Handler, job *Job, stopTimeout time.Duration, report func(error)) {
-	returned := make(chan struct{})
+	returned, conversation := make(chan struct{}), job.conversation
 	stopWatching := context.AfterFunc(ctx, func() {
 		select {
 		case <-returned:
@@ -143,6 +158,7 @@ func runHandler(ctx context.Context, handler Handler, job *Job, stopTimeout time
 		if value := recover(); value != nil {
 			result = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
 		}
+		result = conversation.close(job, result)
 		stopWatching()
 		close(returned)
 		report(result)

@@ -38,12 +38,15 @@ type assignment struct {
 	After        string `json:"after"`
 	Token        string `json:"token"`
 	FinalRun     bool   `json:"final_run"`
+	Receipts     bool   `json:"receipts"`
+	Failures     int    `json:"failures"`
 }
 
 type release struct {
-	Token   uint64  `json:"fencing_token"`
-	Outcome outcome `json:"outcome,omitempty"`
-	Error   string  `json:"error,omitempty"`
+	Token    uint64  `json:"fencing_token"`
+	Outcome  outcome `json:"outcome,omitempty"`
+	Error    string  `json:"error,omitempty"`
+	Progress bool    `json:"progress,omitempty"`
 }
 
 type outcome string

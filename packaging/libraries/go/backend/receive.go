@@ -147,10 +147,10 @@ func (rc *receiver) handle(ctx context.Context, e Event) error {
 	}
 	defer unlock()
 	ctx = context.WithoutCancel(ctx)
-	if positionOf(e.ID).origin == "" {
-		return rc.handler(ctx, e)
-	}
 	return rc.Positions.Update(ctx, key, func(ctx context.Context, stored string) (string, error) {
+		if positionOf(e.ID).origin == "" { // it has no order, but the handler needs the store's transaction
+			return stored, rc.handler(ctx, e)
+		}
 		next, isNew := advancePosition(stored, e.ID)
 		if !isNew {
 			return stored, nil

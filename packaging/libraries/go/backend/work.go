@@ -24,6 +24,7 @@ const (
 	minLease               = 2 * time.Second
 	maxLease               = 4 * time.Minute
 	defaultStopTimeout     = 5 * time.Second
+	defaultFinishTimeout   = 20 * time.Second
 	defaultFinalRunTimeout = time.Minute
 )
 
@@ -64,6 +65,12 @@ type WorkConfig struct {
 	FinalRunTimeout time.Duration
 	// DrainTimeout is how long jobs continue after the context of Work has ended. The default is to stop them immediately.
 	DrainTimeout time.Duration
+	// FinishTimeout is how long a message that is being handled may take after DrainTimeout. Another worker then starts it again. The
+	// default is 20 seconds.
+	FinishTimeout time.Duration
+	// NoReceipts declares that the handler does not use Job.Messages. A later worker that does will then not receive the messages from this
+	// worker's time. Calling Job.After has the same effect.
+	NoReceipts bool
 	// StopTimeout is how long a stopped handler may take to return. The job then fails, and Work no longer waits for its goroutine. The
 	// default is 5 seconds.
 	StopTimeout time.Duration
@@ -78,7 +85,7 @@ type WorkConfig struct {
 
 	// The callbacks run on the goroutine that called Work. They must not block, because that goroutine also renews the lease.
 
-	// OnError receives each *JobError, ErrLeaseLost, and the errors of requests that are retried.
+	// OnError receives each *JobError and *MessageError, ErrLeaseLost, and the errors of requests that are retried.
 	OnError func(error)
 	// OnNotice receives the cluster's warnings about the configuration.
 	OnNotice func(text string)
@@ -121,6 +128,7 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 func (c *WorkConfig) complete() (err error) {
 	c.Capacity, c.Lease = cmp.Or(c.Capacity, defaultCapacity), cmp.Or(c.Lease, defaultLease)
 	c.StopTimeout, c.FinalRunTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout), cmp.Or(c.FinalRunTimeout, defaultFinalRunTimeout)
+	c.FinishTimeout = cmp.Or(c.FinishTimeout, defaultFinishTimeout)
 	c.WorkerID = cmp.Or(c.WorkerID, newWorkerID())
 	logger := cmp.Or(c.Logger, slog.Default()).With("group", c.Group)
 	if c.OnError == nil {

@@ -49,12 +49,17 @@ type worker struct {
 	requests           sync.WaitGroup
 	answers            chan *request
 	ends               chan end
+
+	link      *link
+	messaging *messaging
+	reports   chan error // for OnError, from other goroutines
 }
 
 type running struct {
-	job    *Job
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	job          *Job
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	conversation *conversation
 }
 
 // lane holds a request until it is answered or late.
@@ -83,7 +88,7 @@ type end struct {
 func newWorker(cfg WorkConfig, c *client, handler Handler) *worker {
 	w := &worker{
 		WorkConfig: cfg, client: c, handler: handler, jobs: map[uint64]*running{}, stopTimer: time.NewTimer(0), answered: time.Now(),
-		answers: make(chan *request), ends: make(chan end),
+		answers: make(chan *request), ends: make(chan end), reports: make(chan error),
 	}
 	w.stopTimer.Stop()
 	return w
@@ -95,6 +100,7 @@ func (w *worker) run(caller context.Context) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(caller))
 	defer w.requests.Wait()
 	defer cancel()
+	w.startMessaging(ctx)
 	stop, drain := caller.Done(), w.Drain
 	var drained <-chan time.Time
 	for !w.draining || len(w.jobs) > 0 {
@@ -110,6 +116,8 @@ func (w *worker) run(caller context.Context) error {
 			w.hedge(&w.releasing)
 		case e := <-w.ends:
 			w.ended(e)
+		case err := <-w.reports:
+			w.OnError(err)
 		case <-w.stopTimer.C:
 			w.reset()
 		case <-drain:
@@ -117,11 +125,30 @@ func (w *worker) run(caller context.Context) error {
 		case <-stop:
 			w.draining, w.announce, stop, drained = true, true, nil, expiry(w.DrainTimeout)
 		case <-drained:
-			w.stopJobs(ErrShutdown)
+			for _, job := range w.jobs {
+				job.conversation.shutDown(w.FinishTimeout)
+			}
 		}
 	}
 	w.leave(ctx)
 	return nil
+}
+
+// startMessaging starts the goroutines through which jobs read and write. They connect only when a job does.
+func (w *worker) startMessaging(ctx context.Context) {
+	w.link = &link{client: w.client, urls: slices.Clone(w.URLs), report: func(err error) {
+		select {
+		case w.reports <- err:
+		case <-ctx.Done():
+		}
+	}}
+	in, out := newJobStream(w.link), &writer{link: w.link, queue: make(chan *queuedWrite)}
+	w.messaging = &messaging{group: w.Group, attach: in.attach, detach: in.detach, write: out.write, report: w.link.report}
+	w.messaging.usesSDK.Store(w.NoReceipts)
+	w.requests.Go(func() { in.run(ctx) })
+	for range maxWriteRequests {
+		w.requests.Go(func() { out.run(ctx) })
+	}
 }
 
 // send starts the requests that are due. After a reset, the worker is silent until its jobs have ended.
@@ -174,7 +201,11 @@ func (w *worker) start(ctx context.Context, p poll) lane {
 }
 
 func (w *worker) address(node int) string {
-	return w.URLs[node%len(w.URLs)] + "/worker-groups/" + url.PathEscape(w.Group) + "/workers/" + url.PathEscape(w.WorkerID)
+	address := w.URLs[node%len(w.URLs)] + "/worker-groups/" + url.PathEscape(w.Group) + "/workers/" + url.PathEscape(w.WorkerID)
+	if w.messaging.recordsPositions() {
+		address += "?receipts=true"
+	}
+	return address
 }
 
 // hedge frees the lane of a late request, so that another one is sent, to the next node if there are several.
@@ -187,6 +218,7 @@ func (w *worker) hedge(l *lane) {
 }
 
 func (w *worker) avoid(node int) {
+	w.link.avoid(w.URLs[node])
 	if w.healthy = false; node == w.node {
 		w.node = (w.node + 1) % len(w.URLs)
 	}
@@ -261,7 +293,7 @@ func (w *worker) apply(ctx context.Context, r *request) {
 		case w.draining:
 			w.releases = append(w.releases, release{Token: token})
 		default:
-			w.startJob(ctx, newJob(one, w.URLs, r.node))
+			w.startJob(ctx, one, r.node)
 		}
 	}
 	for _, one := range r.update.Stop {
@@ -284,14 +316,16 @@ func (w *worker) learn(base string, nodes []string) {
 			}
 		}
 	}
+	w.link.learn(w.URLs)
 	if len(w.URLs) > known && w.OnNodes != nil {
 		w.OnNodes(slices.Clone(w.URLs))
 	}
 }
 
-func (w *worker) startJob(ctx context.Context, job *Job) {
-	r := &running{job: job}
-	r.ctx, r.cancel = context.WithCancelCause(ctx)
+func (w *worker) startJob(ctx context.Context, a assignment, node int) {
+	job, c := newJob(a, w.URLs, node), newConversation(ctx, w.messaging, a)
+	job.conversation = c
+	r := &running{job: job, ctx: c.job, cancel: c.stop, conversation: c}
 	if job.FinalRun && w.FinalRunTimeout > 0 {
 		timer := time.AfterFunc(w.FinalRunTimeout, func() { r.cancel(ErrFinalRunTimeout) })
 		context.AfterFunc(r.ctx, func() { timer.Stop() })
@@ -314,23 +348,18 @@ func (w *worker) ended(e end) {
 	w.checkLease()
 	cause := context.Cause(e.ctx)
 	e.cancel(nil)
+	e.conversation.revoke()
 	delete(w.jobs, e.token)
 	result, err := judge(e.job, cause, e.result)
-	r := release{Token: e.token, Outcome: result}
+	r := release{Token: e.token, Outcome: result, Progress: e.conversation.progress.Load()}
 	if err != nil {
 		text := err.Error()
 		r.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
 		w.OnError(&JobError{Channel: e.job.Channel, Err: err})
-	} else if cause == ErrLeaseLost {
+	} else if cause == ErrLeaseLost && !e.conversation.used.Load() { // writes in flight must be fenced by a new token
 		return // if the session has survived, the job starts again
 	}
 	w.releases = append(w.releases, r)
-}
-
-func (w *worker) stopJobs(cause error) {
-	for _, job := range w.jobs {
-		job.cancel(cause)
-	}
 }
 
 // reset stops all jobs after the loss of the lease. The worker starts again from cursor 0 when they have ended.
@@ -338,7 +367,10 @@ func (w *worker) reset() {
 	if w.cursor != 0 {
 		w.OnError(ErrLeaseLost)
 	}
-	w.stopJobs(ErrLeaseLost)
+	for _, job := range w.jobs {
+		job.cancel(ErrLeaseLost)
+		job.conversation.revoke()
+	}
 	w.stopTimer.Stop()
 	w.cursor, w.stopAt, w.healthy = 0, time.Time{}, false
 	w.epoch++

@@ -1,9 +1,16 @@
 // HTTP requests to the nodes of a cluster.
+import http from 'node:http';
+import https from 'node:https';
 
 /** @import { ConnectionOptions } from '../index.js' */
 
 /** The shortest time between two reports of failed requests. */
 const REPORT_INTERVAL = 5000;
+/** Nodes send a heartbeat every second in a response of JSON lines. */
+const MAX_SILENCE = 3000;
+export const RETRY_PAUSE = 200;
+
+/** @typedef {{ message: string, code: number, statusCode: number }} Failure */
 
 export class InnkeeperError extends Error {
   /**
@@ -18,6 +25,9 @@ export class InnkeeperError extends Error {
     this.status = status;
   }
 }
+
+/** @param {Failure} failure */
+export const errorOf = ({ message, code, statusCode }) => new InnkeeperError(message, code, statusCode);
 
 /**
  * Reports whether repeating the request cannot help.
@@ -48,6 +58,8 @@ export class Client {
   #authorization;
   #onError;
   #reportedAt = -Infinity;
+  /** The connections for the messages of jobs, which are separate from those for the lease. */
+  #agents = { http: new http.Agent({ keepAlive: true, timeout: 30_000 }), https: new https.Agent({ keepAlive: true, timeout: 30_000 }) };
 
   /** @param {ConnectionOptions} options */
   constructor({ urls = process.env.INNKEEPER_URL || 'http://127.0.0.1:8080', key = process.env.INNKEEPER_KEY, onError }) {
@@ -130,9 +142,62 @@ export class Client {
     }
     const answer = parseObject(text);
     if (response.status === 200 && answer) return answer;
-    if (typeof answer?.error?.code === 'number') throw new InnkeeperError(answer.error.message ?? '', answer.error.code, response.status);
-    throw new Error(`unexpected response from ${base} (status ${response.status}); is it the client address of a node?`);
+    throw refusal(base, response.status, text);
   }
+
+  /**
+   * Makes a request whose response is JSON lines, and passes on each line. It uses node:http, which takes much less CPU time than fetch.
+   * @param {string} base
+   * @param {string} path
+   * @param {string | undefined} body
+   * @param {AbortSignal | undefined} signal
+   * @param {(line: any) => void} onLine
+   * @returns {Promise<void>}
+   */
+  lines(base, path, body, signal, onLine) {
+    return new Promise((resolve, reject) => {
+      const secure = base.startsWith('https:');
+      const request = (secure ? https : http).request(base + path, {
+        method: body ? 'POST' : 'GET', headers: { authorization: this.#authorization, 'content-type': 'application/json' },
+        agent: secure ? this.#agents.https : this.#agents.http, timeout: MAX_SILENCE, signal,
+      });
+      const fail = (/** @type {unknown} */ error) => {
+        reject(error instanceof InnkeeperError ? error : new Error(`request to ${base} failed: ${describe(error)}`));
+        request.destroy();
+      };
+      request.on('error', fail).on('timeout', () => fail(`no response within ${MAX_SILENCE} ms`)).on('response', (response) => {
+        const { statusCode = 0 } = response;
+        let rest = '';
+        response.setEncoding('utf8').on('error', fail).on('end', () => (statusCode === 200 ? resolve() : reject(refusal(base, statusCode, rest))));
+        response.on('data', (/** @type {string} */ chunk) => {
+          const lines = statusCode === 200 ? chunk.split('\n') : [chunk];
+          lines[0] = rest + lines[0];
+          rest = lines.pop() ?? '';
+          try {
+            for (const line of lines) onLine(JSON.parse(line));
+          } catch (error) {
+            fail(error);
+          }
+        });
+      }).end(body);
+    });
+  }
+
+  close() {
+    this.#agents.http.destroy();
+    this.#agents.https.destroy();
+  }
+}
+
+/**
+ * @param {string} base
+ * @param {number} status
+ * @param {string} text
+ */
+function refusal(base, status, text) {
+  const error = parseObject(text)?.error;
+  if (typeof error?.code === 'number') return new InnkeeperError(error.message ?? '', error.code, status);
+  return new Error(`unexpected response from ${base} (status ${status}); is it the client address of a node?`);
 }
 
 /**

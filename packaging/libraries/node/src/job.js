@@ -1,13 +1,30 @@
 // One assignment: the handler's view of it, its deadlines and its outcome.
 import { describe } from './client.js';
+import { Conversation } from './conversation.js';
 
-/** @import { ClientOptions, Job, StopReason } from '../index.js' */
+/** @import { ClientOptions, Job, MessageOptions, StopReason } from '../index.js' */
 /** @import { Client } from './client.js' */
+/** @import { Stream } from './stream.js' */
+/** @import { Writer } from './writer.js' */
 
-/** @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string }} Assignment */
+/**
+ * @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string, receipts?: boolean,
+ *   failures?: number }} Assignment
+ */
 /** @typedef {{ outcome: 'finished' | 'released' } | { outcome: 'failed', error: unknown }} Result */
 
-/** @typedef {{ client: Client, stopTimeout: number, finalRunTimeout: number, onEnd: (run: Run, result: Result) => void }} Environment */
+/**
+ * @typedef {object} Environment
+ * @property {Client} client
+ * @property {Pick<Stream, 'attach' | 'detach'>} stream
+ * @property {Pick<Writer, 'write'>} writer
+ * @property {number} stopTimeout
+ * @property {number} finishTimeout
+ * @property {number} finalRunTimeout
+ * @property {'messages' | 'sdk'} [reads] how the handler reads, once that is known
+ * @property {(run: Run, result: Result) => void} onEnd
+ * @property {() => void} [onIdle] called when a loop has handled all messages so far
+ */
 
 /** The worker's side of a job. */
 export class Run {
@@ -19,6 +36,12 @@ export class Run {
    */
   pinnedTo;
   finished = false;
+  /** The worker shuts down, and waits for the current message. */
+  finishing = false;
+  /** The job can no longer write. */
+  revoked = false;
+  /** @type {Conversation | undefined} */
+  conversation;
   controller = new AbortController();
   /** @type {(reason: StopReason) => void} */
   #resolveStopped = () => {};
@@ -40,18 +63,50 @@ export class Run {
   /** @param {(job: Job) => unknown} handler */
   start(handler) {
     if (this.assignment.final_run) this.#deadline = setTimeout(() => this.stop('timeout'), this.environment.finalRunTimeout);
-    Promise.resolve(new JobView(this)).then(handler).then(() => this.#end(this.#returned()), (error) => this.#end(this.#threw(error)));
+    Promise.resolve(new JobView(this)).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#settle(this.#threw(error)));
+  }
+
+  converse() {
+    if (!this.assignment.receipts) {
+      throw new Error('job.messages() and job.publish() need Innkeeper 0.7 or later on every node; upgrade them, or use an SDK with job.params()');
+    }
+    this.conversation ??= new Conversation(this);
+    return this.conversation;
+  }
+
+  /** Stops the job after its current message. */
+  shutDown() {
+    if (this.reason || !this.conversation?.busy) return this.stop('shutdown');
+    this.finishing = true;
+    clearTimeout(this.#deadline);
+    this.#deadline = setTimeout(() => this.stop('shutdown'), this.environment.finishTimeout);
   }
 
   /** @param {StopReason} reason */
   stop(reason) {
+    this.revoked ||= reason === 'lease-lost';
     if (this.reason || this.#ended) return;
-    this.reason = reason;
     const { stopTimeout } = this.environment;
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#end(failure(`the handler did not return within stopTimeout (${stopTimeout} ms)`)), stopTimeout);
+    this.signalStop(reason);
+  }
+
+  /** @param {StopReason} reason */
+  signalStop(reason) {
+    this.reason = reason;
     this.#resolveStopped(reason);
     this.controller.abort(new DOMException(`the job was stopped: ${reason}`, 'AbortError'));
+    this.conversation?.stop();
+  }
+
+  /** @param {Result} result of the handler */
+  async #settle(result) {
+    try {
+      this.#end(this.conversation ? await this.conversation.close(result) : result);
+    } catch (error) {
+      this.#end(result.outcome === 'failed' ? result : this.#threw(error));
+    }
   }
 
   /** @returns {Result} */
@@ -81,13 +136,13 @@ export class Run {
   /** @param {Result} result */
   #end(result) {
     if (this.#ended) return;
-    this.#ended = true;
+    this.#ended = this.revoked = true;
     clearTimeout(this.#deadline);
     if (result.outcome === 'failed') {
       const message = `the job for ${JSON.stringify(this.assignment.channel)} failed: ${describe(result.error)}`;
       this.environment.client.report(new Error(message, typeof result.error === 'string' ? {} : { cause: result.error }));
     }
-    this.controller.abort(new DOMException('the job has ended', 'AbortError')); // ends what the handler has left running
+    if (!this.reason) this.signalStop('ended'); // ends what the handler has left running
     this.environment.onEnd(this, result);
   }
 }
@@ -99,7 +154,7 @@ export class Run {
 const failure = (error) => ({ outcome: 'failed', error });
 
 /** @implements {Job} */
-class JobView {
+export class JobView {
   #run;
 
   /** @param {Run} run */
@@ -150,7 +205,25 @@ class JobView {
     if (!after) {
       throw new Error('job.params() needs the channel parameter "after", which this cluster lacks; upgrade all nodes to 0.6 or later, or read the history');
     }
+    this.#run.environment.reads ??= 'sdk';
     return { after: serial || after };
+  }
+
+  /**
+   * @param {string | readonly string[]} [names]
+   * @param {MessageOptions} [options]
+   */
+  messages(names = [], options = {}) {
+    this.#run.environment.reads = 'messages';
+    return this.#run.converse().messages([names].flat(), options);
+  }
+
+  /**
+   * @param {string} name
+   * @param {unknown} [data]
+   */
+  async publish(name, data) {
+    await this.#run.converse().publish(name, data);
   }
 
   finish() {

@@ -47,9 +47,9 @@ const defaultPositions = new MemoryPositions();
 const queues = new Map();
 
 /** @type {typeof import('../index.js').receive} */
-export async function receive(body, headers, { secrets, positions = defaultPositions }, handler) {
+export async function receive(body, headers, { secrets, positions }, handler) {
   if (typeof body !== 'string' && !(body instanceof Uint8Array) && !(body instanceof ArrayBuffer)) {
-    throw new TypeError('the signature covers the raw body, so pass a string or bytes instead of parsed JSON');
+    throw new TypeError('the signature covers the raw body, so pass a string or bytes instead of parsed JSON; in Express, put express.raw() before express.json()');
   }
   const bytes = typeof body === 'string' ? Buffer.from(body) : Buffer.from(new Uint8Array(body));
   verify(bytes, headers, [secrets].flat());
@@ -60,8 +60,9 @@ export async function receive(body, headers, { secrets, positions = defaultPosit
   // Channels are independent, and run concurrently. An event without a channel, such as a gap, keeps its place among all of them.
   /** @type {Map<string, WebhookEvent[]>} */
   const channels = new Map();
+  const store = /** @type {Positions<any>} */ (positions ?? defaultPositions);
   const flush = async () => {
-    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, positions, handler))));
+    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, store, handler))));
     channels.clear();
     for (const result of results) {
       if (result.status === 'rejected') throw result.reason;
@@ -128,18 +129,15 @@ async function enqueue(key, task) {
 /**
  * @param {string} key
  * @param {WebhookEvent[]} events of one channel, in order
- * @param {Positions} positions
- * @param {(event: WebhookEvent) => unknown} handler
+ * @param {Positions<any>} positions
+ * @param {(event: WebhookEvent, transaction?: any) => unknown} handler
  */
 async function deliver(key, events, positions, handler) {
   for (const event of events) {
-    if (!event.channel || !placeOf(event.id)) {
-      await handler(event);
-      continue;
-    }
-    await positions.update(key, async (position) => {
-      const next = advance(position ?? '', event.id);
-      if (next !== position) await handler(event);
+    const ordered = event.channel && placeOf(event.id);
+    await positions.update(key, async (position, transaction) => {
+      const next = ordered ? advance(position ?? '', event.id) : position ?? '';
+      if (!ordered || next !== position) await handler(event, transaction);
       return next;
     });
   }

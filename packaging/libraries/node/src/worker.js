@@ -2,13 +2,16 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Client, InnkeeperError, describe, isPermanent } from './client.js';
+import { Client, InnkeeperError, RETRY_PAUSE, describe, isPermanent } from './client.js';
 import { Run } from './job.js';
+import { onTermination } from './signals.js';
+import { Stream } from './stream.js';
+import { Writer } from './writer.js';
 
 /** @import { Job, StopReason, WorkOptions } from '../index.js' */
 /** @import { Assignment, Environment, Result } from './job.js' */
 
-/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string }} Release */
+/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined }} Release */
 /** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string }} Update */
 /** @typedef {'polling' | 'releasing'} Lane */
 /**
@@ -25,7 +28,6 @@ import { Run } from './job.js';
  */
 
 const WORKER_GONE = 41000;
-const RETRY_PAUSE = 200;
 /** A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains. */
 const RENEWAL = 1 / 8;
 /** After this fraction of the lease, a request is late, and another one is sent. */
@@ -43,17 +45,13 @@ export async function work(options, handler) {
   const worker = new Worker(options, handler);
   const { signal, handleSignals = true } = options;
   if (signal?.aborted) return;
-  const signals = handleSignals ? ['SIGTERM', 'SIGINT'] : [];
-  const shutDown = () => {
-    for (const name of signals) process.off(name, shutDown); // a second signal ends the process
-    worker.shutDown();
-  };
-  for (const name of signals) process.on(name, shutDown);
+  const shutDown = () => worker.shutDown();
+  const release = handleSignals ? onTermination(shutDown) : undefined;
   signal?.addEventListener('abort', shutDown);
   try {
     await worker.run();
   } finally {
-    for (const name of signals) process.off(name, shutDown);
+    release?.();
     signal?.removeEventListener('abort', shutDown);
   }
 }
@@ -75,6 +73,7 @@ class Worker {
   #options;
   #handler;
   #client;
+  #stream;
   #path;
   #capacity;
   #lease;
@@ -131,12 +130,21 @@ class Worker {
     this.#capacity = inRange('capacity', options.capacity ?? 1000, 1, 100_000);
     this.#lease = inRange('lease', options.lease ?? 8000, 2000, 240_000);
     this.#drainTimeout = inRange('drainTimeout', options.drainTimeout ?? 0, 0, MAX_TIMER);
+    this.#stream = new Stream(this.#client, options.group);
     this.#environment = {
       client: this.#client,
+      stream: this.#stream,
+      writer: new Writer(this.#client),
+      finishTimeout: inRange('finishTimeout', options.finishTimeout ?? 20_000, 0, MAX_TIMER),
       stopTimeout: inRange('stopTimeout', options.stopTimeout ?? 5000, 1, MAX_TIMER),
       finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
       onEnd: (run, result) => this.#ended(run, result),
     };
+  }
+
+  /** A handler that reads with an SDK records no position, so the cluster must not offer its messages again. */
+  get #target() {
+    return this.#environment.reads === 'sdk' ? this.#path : `${this.#path}?receipts=true`;
   }
 
   async run() {
@@ -156,6 +164,8 @@ class Worker {
       clearTimeout(this.#drainTimer);
       for (const poll of this.#open) this.#abandon(poll);
       await probing;
+      await this.#stream.close();
+      this.#client.close();
     }
     await this.#leave();
   }
@@ -163,7 +173,7 @@ class Worker {
   shutDown() {
     if (this.#draining) return;
     this.#draining = true;
-    this.#drainTimer = setTimeout(() => this.#stopJobs('shutdown'), this.#drainTimeout);
+    this.#drainTimer = setTimeout(() => this.#jobs.forEach((run) => run.shutDown()), this.#drainTimeout);
     this.#wake();
   }
 
@@ -199,7 +209,7 @@ class Worker {
       release: releases.length > 0 ? releases : undefined,
     };
     const { signal } = poll.controller;
-    this.#client.request('POST', poll.url, this.#path, { body, timeout: due + MAX_OPEN_TIME, signal })
+    this.#client.request('POST', poll.url, this.#target, { body, timeout: due + MAX_OPEN_TIME, signal })
       .then((update) => this.#receive(poll, asUpdate(update, poll.url), undefined))
       .catch(async (error) => {
         await sleep(RETRY_PAUSE, undefined, { signal }).catch(() => {});
@@ -330,10 +340,13 @@ class Worker {
     const token = run.assignment.fencing_token;
     this.#jobs.delete(token);
     this.#wake();
+    const progress = run.conversation?.progress || undefined;
     if (result.outcome === 'failed') {
-      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH) });
+      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH), progress });
     } else if (this.#cursor !== 0 || run.reason === 'vacated') {
-      this.#releases.set(token, { fencing_token: token, outcome: result.outcome });
+      this.#releases.set(token, { fencing_token: token, outcome: result.outcome, progress });
+    } else if (run.conversation) { // its successor needs a new fencing token, because writes may still be in flight
+      this.#releases.set(token, { fencing_token: token, outcome: 'released' });
     } // Otherwise the lease is lost. If the session has survived, the job starts again.
   }
 
@@ -400,7 +413,7 @@ class Worker {
     let succeeded = false;
     while (!signal.aborted && performance.now() < deadline) {
       const { url } = this.#client;
-      this.#client.request(method, url, this.#path, { body, timeout: this.#lease, signal }).then(() => {
+      this.#client.request(method, url, this.#target, { body, timeout: this.#lease, signal }).then(() => {
         succeeded = true;
         settled.abort();
       }, (error) => isPermanent(error) && settled.abort());

@@ -4,7 +4,9 @@ All durations are in seconds. Problems from which the library recovers go to the
 """
 
 from ._client import InnkeeperError
+from ._fake import FakeJob
 from ._job import ClientOptions, Job, StopReason
+from ._message import Message
 from ._receive import Event, MemoryPositions, Positions, SignatureError, receive
 from ._watch import Change, watch
 from ._worker import work
@@ -13,9 +15,11 @@ __all__ = [
     "Change",
     "ClientOptions",
     "Event",
+    "FakeJob",
     "InnkeeperError",
     "Job",
     "MemoryPositions",
+    "Message",
     "Positions",
     "SignatureError",
     "StopReason",

@@ -8,16 +8,22 @@ import logging
 import math
 import os
 import time
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any
 from urllib.parse import urlsplit
 
 import aiohttp
 
+from ._resolver import Resolver
+
 logger = logging.getLogger("innkeeper")
 
 OnError = Callable[[Exception], object]
+Line = dict[str, Any]
 
+RETRY_PAUSE = 0.2
+MAX_SILENCE = 3.0
+"""Nodes send a heartbeat every second in a response of JSON lines."""
 REPORT_INTERVAL = 5.0
 """The shortest time between two reports of failed requests."""
 
@@ -32,6 +38,10 @@ class InnkeeperError(Exception):
 
     def __str__(self) -> str:
         return f"{self.args[0]} (code {self.code})"
+
+
+def error_of(line: Line) -> InnkeeperError:
+    return InnkeeperError(line["error"]["message"], line["error"]["code"], line["error"]["statusCode"])
 
 
 def is_permanent(error: Exception) -> bool:
@@ -49,6 +59,12 @@ async def settle(result: object) -> None:
         await result
 
 
+async def cancel_all(tasks: Sequence["asyncio.Task[Any]"]) -> None:
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
 def parse_url(text: str) -> str:
     url = urlsplit(text.strip())
     if url.scheme not in ("http", "https") or not url.hostname:
@@ -57,7 +73,7 @@ def parse_url(text: str) -> str:
 
 
 class Client:
-    """Knows the nodes, and has its own connection pool, which jobs cannot fill."""
+    """Knows the nodes, and has its own connection pool and resolver, which jobs cannot fill."""
 
     def __init__(self, urls: str | Sequence[str] | None, key: str | None, on_error: OnError | None) -> None:
         key = key or os.environ.get("INNKEEPER_KEY", "")
@@ -75,11 +91,13 @@ class Client:
         self._reported_at = -math.inf
 
     async def __aenter__(self) -> "Client":
-        self._session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), headers=self._headers)
+        self._resolver = Resolver()
+        self._session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0, resolver=self._resolver), headers=self._headers)
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self._session.close()
+        await self._resolver.close()
 
     def avoid(self, url: str) -> None:
         """Move on to the next node, unless that has already happened."""
@@ -119,13 +137,49 @@ class Client:
                 text = await response.read()
         except (aiohttp.ClientError, OSError, asyncio.TimeoutError) as error:
             raise ConnectionError(f"request to {base} failed: {describe(error)}") from None
-        try:
-            answer = json.loads(text)
-        except ValueError:
-            answer = None
-        if response.status == 200 and isinstance(answer, dict | list):
+        if response.status == 200 and isinstance(answer := parse_json(text), dict | list):
             return answer
-        match answer:
-            case {"error": {"code": int(code), "message": str(message)}}:
-                raise InnkeeperError(message, code, response.status)
-        raise ConnectionError(f"unexpected response from {base} (status {response.status}); is it the client address of a node?")
+        raise refusal(base, response.status, text)
+
+    async def lines(self, base: str, path: str, body: bytes | None, on_line: Callable[[Line], None]) -> None:
+        """Make a request whose response is JSON lines, and pass on each line. Raise InnkeeperError or ConnectionError."""
+        method, headers = "POST" if body else "GET", {"Content-Type": "application/json"}
+        timeout = aiohttp.ClientTimeout(sock_read=MAX_SILENCE)
+        try:
+            request = self._session.request(method, base + path, data=body, headers=headers, allow_redirects=False, timeout=timeout)
+            async with await within(MAX_SILENCE, request) as response:
+                if response.status != 200:
+                    raise refusal(base, response.status, await response.read())
+                rest = b""
+                async for chunk in response.content.iter_any():
+                    *lines, rest = (rest + chunk).split(b"\n")
+                    for line in lines:
+                        on_line(dict(json.loads(line)))
+        except (aiohttp.ClientError, OSError, asyncio.TimeoutError, ValueError, TypeError) as error:
+            raise ConnectionError(f"request to {base} failed: {describe(error)}") from None
+
+
+async def within(timeout: float, request: Awaitable[aiohttp.ClientResponse]) -> aiohttp.ClientResponse:
+    """Like asyncio.wait_for, which can swallow a cancellation before Python 3.12."""
+    task = asyncio.ensure_future(request)
+    try:
+        await asyncio.wait([task], timeout=timeout)
+    finally:
+        late = task.cancel()
+    if late:
+        raise asyncio.TimeoutError
+    return task.result()
+
+
+def parse_json(text: bytes) -> object:
+    try:
+        return json.loads(text)
+    except ValueError:
+        return None
+
+
+def refusal(base: str, status: int, text: bytes) -> Exception:
+    match parse_json(text):
+        case {"error": {"code": int(code), "message": str(message)}}:
+            return InnkeeperError(message, code, status)
+    return ConnectionError(f"unexpected response from {base} (status {status}); is it the client address of a node?")

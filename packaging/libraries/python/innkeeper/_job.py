@@ -1,15 +1,20 @@
 """One assignment: the handler's view of it, its deadlines and its outcome."""
 
 import asyncio
+import functools
+import importlib.metadata
 import sys
-from collections.abc import Awaitable, Callable, Generator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypedDict
-from urllib.parse import urlsplit
+from urllib.parse import SplitResult, urlsplit
 
-from ._client import Client
+from ._client import Client, Line
+from ._conversation import Conversation
+from ._message import Message
+from ._stream import Source
 
-StopReason = Literal["vacated", "shutdown", "lease-lost", "unreachable", "timeout"]
+StopReason = Literal["vacated", "shutdown", "lease-lost", "unreachable", "timeout", "ended"]
 Outcome = Literal["finished", "released", "failed"]
 Handler = Callable[["Job"], Awaitable[object]]
 
@@ -27,13 +32,37 @@ class ClientOptions(TypedDict):
     connectivity_check_url: str
 
 
-@dataclass(frozen=True)
+@functools.cache
+def sdk_version() -> str:
+    try:
+        return importlib.metadata.version("ably")
+    except importlib.metadata.PackageNotFoundError:
+        return ""
+
+
+def check_sdk_address(url: SplitResult) -> None:
+    """Refuse an address for which the installed ably-python would send the token elsewhere."""
+    version, host = sdk_version(), url.hostname or ""
+    if not version.startswith(("1.", "2.")) and "." not in host and "::" not in host and host != "localhost":
+        raise RuntimeError(f"ably-python would take the host {host!r} for a part of Ably's own service; use a full name or an IP address")
+    if version.startswith(("3.0.", "3.1.")) and url.port not in (None, 443 if url.scheme == "https" else 80):
+        raise RuntimeError(
+            f"ably-python {version} would ignore the port {url.port} in realtime connections; "
+            "use the default port, or job.messages() and job.publish(), or build a REST client from job.url and job.token"
+        )
+
+
+@dataclass
 class Environment:
     client: Client
-    handler: Handler
+    source: Source
+    write: Callable[[Line], Awaitable[Line]]
     stop_timeout: float
+    finish_timeout: float
     final_run_timeout: float
     on_end: Callable[["Run", Outcome, str], None]
+    reads: Literal["messages", "sdk"] | None = None
+    """How the handler reads, once that is known."""
 
 
 class Run:
@@ -46,34 +75,78 @@ class Run:
         self.pinned_to: str | None = None
         """The node that the job's SDK uses, if the SDK cannot fall back to all other nodes."""
         self.finished = False
+        self.finishing = False
+        """The worker shuts down, and waits for the current message."""
+        self.revoked = False
+        """The job can no longer write."""
+        self.conversation: Conversation | None = None
         self._stopped = asyncio.Event()
         self._ended = False
         self._deadline: asyncio.TimerHandle | None = None
-        if assignment.get("final_run"):
-            self._set_deadline(environment.final_run_timeout, lambda: self.stop("timeout"))
-        self._task = asyncio.create_task(self._call())
+
+    def start(self, handler: Handler) -> None:
+        if self.assignment.get("final_run"):
+            self._set_deadline(self.environment.final_run_timeout, lambda: self.stop("timeout"))
+        self._task = asyncio.create_task(self._call(handler))
         self._task.add_done_callback(self._done)
 
-    async def _call(self) -> None:
-        await self.environment.handler(Job(self))
+    async def _call(self, handler: Handler) -> None:
+        await handler(Job(self))
+
+    def converse(self) -> Conversation:
+        if not self.assignment.get("receipts"):
+            raise RuntimeError(
+                "job.messages() and job.publish() need Innkeeper 0.7 or later on every node; upgrade them, or use an SDK with job.params()"
+            )
+        self.conversation = self.conversation or Conversation(self)
+        return self.conversation
+
+    def ends_when_idle(self) -> bool:
+        """Report whether a loop ends when it has handled all messages so far."""
+        return bool(self.assignment.get("final_run"))
+
+    def shut_down(self) -> None:
+        """Stop the job after its current message."""
+        if self.reason or not self.conversation or not self.conversation.busy:
+            self.stop("shutdown")
+        else:
+            self.finishing = True
+            self._set_deadline(self.environment.finish_timeout, lambda: self.stop("shutdown"))
 
     def stop(self, reason: StopReason) -> None:
-        if self.reason or self._task.done():
+        if reason == "lease-lost":
+            self._revoke()
+        if self.reason:
             return
-        self.reason = reason
         self._set_deadline(self.environment.stop_timeout, self._give_up)
-        self._task.cancel()
+        if self._task.cancel():
+            self.signal_stop(reason)
+
+    def signal_stop(self, reason: StopReason) -> None:
+        self.reason = reason
         self._stopped.set()
+        if self.conversation:
+            self.conversation.stop()
+
+    def _revoke(self) -> None:
+        self.revoked = True
+        if self.conversation:
+            self.conversation.abandon_writes()
+
+    def absorb_cancellation(self) -> bool:
+        """Let a task that was waiting for the stop continue, so that it can save its work. Return False if the job was not stopped."""
+        if self.reason is None or self._ended:
+            return False
+        if sys.version_info >= (3, 11) and (task := asyncio.current_task()):
+            task.uncancel()
+        return True
 
     def __await__(self) -> Generator[Any, None, StopReason]:
         try:
             yield from self._stopped.wait().__await__()
         except asyncio.CancelledError:
-            # The handler was waiting for exactly this, so it continues and can save its work.
-            if self.reason is None or asyncio.current_task() is not self._task:
+            if not self.absorb_cancellation():
                 raise
-            if sys.version_info >= (3, 11):
-                self._task.uncancel()
         assert self.reason is not None
         return self.reason
 
@@ -83,29 +156,49 @@ class Run:
         self._deadline = asyncio.get_running_loop().call_later(seconds, action)
 
     def _give_up(self) -> None:
-        if self._task.cancel():
+        if self._task.cancel() or self.conversation:
             self._end("failed", f"the handler did not return within stop_timeout ({self.environment.stop_timeout:g} s)")
 
     def _done(self, task: "asyncio.Task[None]") -> None:
         returned = not task.cancelled()
         if returned and (error := task.exception()):
-            self._end("failed", f"{type(error).__name__}: {error}", error)
+            self._settle("failed", f"{type(error).__name__}: {error}", error)
         elif self.reason == "timeout":
             limit = self.environment.final_run_timeout
-            self._end("failed", f"the final run did not return within final_run_timeout ({limit:g} s); it must not wait for job.stopped")
+            self._settle("failed", f"the final run did not return within final_run_timeout ({limit:g} s); it must not wait for job.stopped")
         elif self.reason:
-            self._end("finished" if returned and self.reason == "vacated" else "released")
+            self._settle("finished" if returned and self.reason == "vacated" else "released")
         elif not returned:
-            self._end("failed", "the handler was cancelled although the job was not stopped")
+            self._settle("failed", "the handler was cancelled although the job was not stopped")
         elif self.finished or self.assignment.get("final_run"):
-            self._end("finished")
+            self._settle("finished")
         else:
-            self._end("failed", "the handler returned before the job was stopped; await job.stopped, or call job.finish() first")
+            self._settle("failed", "the handler returned before the job was stopped; await job.stopped, or call job.finish() first")
+
+    def _settle(self, outcome: Outcome, message: str = "", cause: BaseException | None = None) -> None:
+        """End the job when its position has been recorded."""
+
+        def closed(task: "asyncio.Task[Outcome]") -> None:
+            error = None if task.cancelled() else task.exception()
+            if not task.cancelled() and not error:
+                self._end(task.result(), message, cause)
+            elif outcome == "failed":
+                self._end(outcome, message, cause)
+            else:
+                self._end("failed" if error else "released", str(error or ""), error)
+
+        if self.conversation and not self._ended:
+            self._closing = asyncio.create_task(self.conversation.close(outcome))
+            self._closing.add_done_callback(closed)
+        else:
+            self._end(outcome, message, cause)
 
     def _end(self, outcome: Outcome, message: str = "", cause: BaseException | None = None) -> None:
         if self._ended:
             return
         self._ended = True
+        self._revoke()
+        self.signal_stop(self.reason or "ended")
         if self._deadline:
             self._deadline.cancel()
         if outcome == "failed":
@@ -132,7 +225,7 @@ class Job:
 
     @property
     def stopped(self) -> Awaitable[StopReason]:
-        """Completes when the job must stop. If the handler awaits it directly, it receives the reason instead of CancelledError."""
+        """Completes when the job must stop, or has ended. A task that awaits it receives the reason instead of CancelledError."""
         return self._run
 
     @property
@@ -147,7 +240,9 @@ class Job:
 
     @property
     def client_options(self) -> ClientOptions:
+        """Raise RuntimeError if ably-python would not connect to this cluster."""
         url = urlsplit(self.url)
+        check_sdk_address(url)
         others = [urlsplit(other) for other in self._run.environment.client.urls if other != self.url]
         fallbacks = [other for other in others if (other.scheme, other.port) == (url.scheme, url.port)]  # SDKs use one port for all hosts
         if len(fallbacks) < len(others):
@@ -175,7 +270,25 @@ class Job:
                 'job.params() needs the channel parameter "after", which this cluster lacks; '
                 "upgrade all nodes to 0.6 or later, or read the history"
             )
+        self._run.environment.reads = self._run.environment.reads or "sdk"
         return {"after": serial or after}
+
+    def messages(self, names: str | Sequence[str] = (), *, cancel: str | None = None, max_attempts: int = 3) -> AsyncIterator[Message]:
+        """Yield the messages with these names, or all, that the group has not acknowledged, until the job must stop.
+
+        Requesting the next message acknowledges the previous one. A job has one such loop. Raise RuntimeError if the cluster has a node
+        older than 0.7.
+
+        Args:
+            cancel: The name of the message with which a user cancels all earlier ones.
+            max_attempts: How often a message may fail the job. It is then skipped, and NAME.failed is published.
+        """
+        self._run.environment.reads = "messages"
+        return self._run.converse().messages([names] if isinstance(names, str) else list(names), cancel, max_attempts)
+
+    async def publish(self, name: str, data: object = None) -> None:
+        """Publish on the job's channel. This acknowledges nothing, so a job that handles a message again repeats it."""
+        await self._run.converse().publish(name, data)
 
     def finish(self) -> None:
         """Declare that the work is complete, so that the handler may return before a stop.

@@ -45,10 +45,11 @@ class Event:
 class Positions(Protocol):
     """Stores how far the events of each app, rule and channel have been handled."""
 
-    async def update(self, key: str, handle: Callable[[str | None], Awaitable[str]], /) -> object:
+    async def update(self, key: str, handle: Callable[..., Awaitable[str]], /) -> object:
         """Call `handle` with the key's position, if it has one, and store the result. Let the exceptions of `handle` propagate.
 
-        A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does.
+        A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does. If it passes its
+        transaction as a second argument, so does `receive` to the event handler.
         """
 
 
@@ -86,7 +87,7 @@ _queues_lock = threading.Lock()
 async def receive(
     body: bytes | str,
     headers: Headers,
-    handler: Callable[[Event], object],
+    handler: Callable[[Event], object] | Callable[[Event, Any], object],
     *,
     secrets: str | Sequence[str],
     positions: Positions = _default_positions,
@@ -165,19 +166,17 @@ async def _turn(key: str) -> AsyncIterator[None]:
             leave()
 
 
-async def _deliver(key: str, events: list[Event], positions: Positions, handler: Callable[[Event], object]) -> None:
-    async def handle(event: Event, position: str | None) -> str:
-        following = _advance(position or "", event.id)
-        if following != position:
-            await settle(handler(event))
+async def _deliver(key: str, events: list[Event], positions: Positions, handler: Callable[..., object]) -> None:
+    async def handle(event: Event, position: str | None, *transaction: object) -> str:
+        ordered = event.channel and _place_of(event.id)
+        following = _advance(position or "", event.id) if ordered else position or ""
+        if not ordered or following != position:
+            await settle(handler(event, *transaction))
         return following
 
     async with _turn(key):
         for event in events:
-            if event.channel and _place_of(event.id):
-                await positions.update(key, functools.partial(handle, event))
-            else:
-                await settle(handler(event))
+            await positions.update(key, functools.partial(handle, event))
 
 
 def _place_of(event_id: str) -> tuple[str, tuple[int, ...]] | None:

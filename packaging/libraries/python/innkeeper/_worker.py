@@ -13,12 +13,13 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 from urllib.parse import quote
 
-from ._client import Client, InnkeeperError, OnError, is_permanent
+from ._client import RETRY_PAUSE, Client, InnkeeperError, OnError, cancel_all, is_permanent
 from ._job import Environment, Handler, Outcome, Run, StopReason
 from ._signals import on_termination
+from ._stream import Stream
+from ._writer import MAX_REQUESTS, Writer
 
 WORKER_GONE = 41000
-RETRY_PAUSE = 0.2
 RENEWAL = 1 / 8
 """A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains."""
 HEDGE = 1 / 16
@@ -46,6 +47,7 @@ async def work(
     final_runs: bool = False,
     final_run_timeout: float = 60,
     drain_timeout: float = 0,
+    finish_timeout: float = 20,
     stop_timeout: float = 5,
     handle_signals: bool = True,
     on_error: OnError | None = None,
@@ -64,8 +66,9 @@ async def work(
         final_runs: Also run the handler for vacated channels whose last job did not finish.
         final_run_timeout: How long a final run may take.
         drain_timeout: How long jobs keep running after a shutdown has begun.
+        finish_timeout: How long a message that is being handled may take after drain_timeout. Another worker then starts it again.
         stop_timeout: How long a handler may take to return after its job was stopped.
-        handle_signals: Set this to False if a framework handles the signals, and cancel the task instead.
+        handle_signals: Shut down on SIGTERM and SIGINT, and then pass the signal on to a server's own handler.
         on_error: Receives the errors from which the library recovers, and the cluster's warnings. Default: the logger "innkeeper".
     """
     for name, value, low, high in (
@@ -73,6 +76,7 @@ async def work(
         ("lease", lease, 2, 240),
         ("final_run_timeout", final_run_timeout, 0.001, math.inf),
         ("drain_timeout", drain_timeout, 0, math.inf),
+        ("finish_timeout", finish_timeout, 0, math.inf),
         ("stop_timeout", stop_timeout, 0.001, math.inf),
     ):
         if not low <= value <= high:
@@ -80,7 +84,7 @@ async def work(
     if not group:
         raise ValueError("the argument group is empty; name a worker group")
     async with Client(urls, key, on_error) as client:
-        settings = Settings(group, prefix, capacity, lease, final_runs, final_run_timeout, drain_timeout, stop_timeout)
+        settings = Settings(group, prefix, capacity, lease, final_runs, final_run_timeout, drain_timeout, finish_timeout, stop_timeout)
         worker = Worker(client, handler, settings)
         with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
             await worker.run()
@@ -95,6 +99,7 @@ class Settings:
     final_runs: bool
     final_run_timeout: float
     drain_timeout: float
+    finish_timeout: float
     stop_timeout: float
 
 
@@ -114,7 +119,10 @@ class Worker:
     def __init__(self, client: Client, handler: Handler, settings: Settings) -> None:
         self._client = client
         self._settings = settings
-        self._environment = Environment(client, handler, settings.stop_timeout, settings.final_run_timeout, self._ended)
+        self._handler = handler
+        self._stream, self._writer = Stream(client, settings.group), Writer(client)
+        timeouts = settings.stop_timeout, settings.finish_timeout, settings.final_run_timeout
+        self._environment = Environment(client, self._stream, self._writer.write, *timeouts, self._ended)
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
         self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
@@ -135,9 +143,16 @@ class Worker:
         self._refusal: Exception | None = None
         self._wake = asyncio.Event()
 
+    @property
+    def _target(self) -> str:
+        """A handler that reads with an SDK records no position, so the cluster must not offer its messages again."""
+        return self._path if self._environment.reads == "sdk" else self._path + "?receipts=true"
+
     async def run(self) -> None:
         cancellation: asyncio.CancelledError | None = None
-        probing = asyncio.create_task(self._probe_pinned_nodes())
+        background = [
+            asyncio.create_task(run()) for run in (self._probe_pinned_nodes, self._stream.run, *[self._writer.run] * MAX_REQUESTS)
+        ]
         try:
             while not self._draining or self._jobs:
                 if self._refusal:
@@ -153,7 +168,7 @@ class Worker:
                     self.shut_down()
         finally:
             self._stop_jobs("shutdown")
-            await cancel_all([probing, *self._open.values()])
+            await cancel_all([*background, *self._open.values()])
         await self._leave()
         if cancellation:
             raise cancellation
@@ -180,7 +195,8 @@ class Worker:
         now = time.monotonic()
         if now >= self._drain_ends:
             self._drain_ends = math.inf
-            self._stop_jobs("shutdown")
+            for run in self._jobs.values():
+                run.shut_down()
         for poll in [poll for poll in self._lanes.values() if now >= poll.late_at]:
             # Another request is sent, to the next node if there are several.
             del self._lanes[poll.lane]
@@ -226,7 +242,7 @@ class Worker:
 
     async def _exchange(self, poll: Poll, body: object, timeout: float) -> None:
         try:
-            result = await self._client.request("POST", poll.url, self._path, timeout, body=body)
+            result = await self._client.request("POST", poll.url, self._target, timeout, body=body)
             if not {"cursor", "lease_ms", "start", "stop"} <= set(result):
                 raise ConnectionError(f"unexpected response from {poll.url}; is it the client address of a node?")
         except Exception as error:
@@ -282,6 +298,7 @@ class Worker:
                 self._release(token, "released")
             else:
                 self._jobs[token] = Run(assignment, self._environment)
+                self._jobs[token].start(self._handler)
         for assignment in update["stop"]:
             token = assignment["fencing_token"]
             if token in self._jobs:
@@ -298,6 +315,10 @@ class Worker:
         # Otherwise the lease is lost. If the session has survived, the job starts again.
         if outcome == "failed" or self._cursor != 0 or run.reason == "vacated":
             self._release(token, outcome, error)
+        elif run.conversation:  # its successor needs a new fencing token, because writes may still be in flight
+            self._release(token, "released")
+        if run.conversation and run.conversation.progress:
+            self._releases[token]["progress"] = True
 
     def _release(self, token: int, outcome: Outcome, error: str = "") -> None:
         self._releases[token] = {"fencing_token": token, "outcome": outcome}
@@ -352,7 +373,7 @@ class Worker:
         async def attempt(url: str) -> None:
             succeeded = True
             try:
-                await self._client.request(method, url, self._path, self._lease, body=body)
+                await self._client.request(method, url, self._target, self._lease, body=body)
             except (InnkeeperError, ConnectionError) as error:
                 if not is_permanent(error):
                     return
@@ -371,9 +392,3 @@ class Worker:
             return False
         finally:
             await cancel_all(attempts)
-
-
-async def cancel_all(tasks: Sequence["asyncio.Task[None]"]) -> None:
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)

@@ -20,3 +20,10 @@
   run: TestWatchReportsDifferences
   in: ./packaging/libraries/go/backend
   says: 'gap: '
+- name: a job writes again after a write with an unknown outcome
+  file: conversation.go
+  old: 'c.unknown = err'
+  new: ''
+  run: TestNothingFollowsAWriteWithAnUnknownOutcome
+  in: ./packaging/libraries/go/backend
+  says: the writes are

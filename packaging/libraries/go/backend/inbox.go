@@ -1,0 +1,104 @@
+package backend
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// maxUnreadBytes is how much a job may leave unread. It then receives nothing until it has caught up.
+const maxUnreadBytes = 1 << 20
+
+// inboxItem is a message, or a position up to which nothing was selected.
+type inboxItem struct {
+	streamLine
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+}
+
+func (i *inboxItem) size() int       { return 512 + len(i.Name) + len(i.text()) + len(i.Extras) }
+func (i *inboxItem) isMessage() bool { return i.Type == "message" }
+func (i *inboxItem) cancelled() bool { return context.Cause(i.ctx) == ErrCancelled }
+
+// inbox holds the messages that a job has received and not yet handled.
+type inbox struct {
+	ctx        context.Context // of the loop
+	cancelName string
+	wake       bell
+
+	mu      sync.Mutex
+	items   []*inboxItem
+	current *inboxItem
+	bytes   int
+	paused  bool
+	status  inboxStatus
+}
+
+type inboxStatus struct {
+	live    bool // it has received the backlog, and follows the live messages
+	gap     bool // messages may have been missed
+	resume  bool // the reader must be attached again
+	refusal *Error
+}
+
+// receive is reader.receive.
+func (b *inbox) receive(line streamLine) (more bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	defer b.wake.ring()
+	switch line.Type {
+	case "live":
+		b.status.live = true
+	case "gap":
+		b.status.gap = true
+	case "refused":
+		b.status.refusal = line.Error
+	case "message", "skipped":
+		b.add(line)
+	}
+	return !b.paused
+}
+
+func (b *inbox) add(line streamLine) {
+	if b.cancelName != "" && line.Name == b.cancelName {
+		for _, item := range b.items {
+			item.cancel(ErrCancelled)
+		}
+		if b.current != nil {
+			b.current.cancel(ErrCancelled)
+		}
+		return
+	}
+	item := &inboxItem{streamLine: line}
+	item.ctx, item.cancel = context.WithCancelCause(b.ctx)
+	b.items, b.bytes = append(b.items, item), b.bytes+item.size()
+	if b.bytes >= maxUnreadBytes {
+		b.paused, b.status.live = true, false
+	}
+}
+
+// take ends the previous item. It returns none while the backlog is arriving, because that may cancel its first messages.
+func (b *inbox) take() (*inboxItem, inboxStatus) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.current != nil {
+		b.current.cancel(nil)
+	}
+	status := b.status
+	b.current, b.status.gap = nil, false
+	if len(b.items) > 0 && (status.live || b.paused) {
+		b.current, b.bytes = b.items[0], b.bytes-b.items[0].size()
+		b.items = slices.Delete(b.items, 0, 1)
+	}
+	if b.paused && len(b.items) == 0 {
+		b.paused, status.resume = false, true
+	}
+	return b.current, status
+}
+
+// drained reports whether all messages so far have been taken.
+func (b *inbox) drained() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.status.live && !slices.ContainsFunc(b.items, (*inboxItem).isMessage)
+}

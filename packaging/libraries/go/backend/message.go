@@ -1,0 +1,150 @@
+package backend
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+)
+
+// ErrCancelled is the cause of a message's context if its user has cancelled it.
+var ErrCancelled = errors.New("the message was cancelled")
+
+// MessageOptions configures [Job.Messages].
+type MessageOptions struct {
+	// Names selects up to 30 names. The default is all messages.
+	Names []string
+	// Cancel is the name of the message with which a user cancels all earlier ones.
+	Cancel string
+	// MaxAttempts is how often a message may fail the job. It is then skipped, and NAME.failed is published. The default is 3.
+	MaxAttempts int
+}
+
+// Message is a message that a job has to handle. Its contents are untrusted input.
+type Message struct {
+	Name string
+	// Data is text, binary data, or JSON if Encoding is "json".
+	Data     []byte
+	Encoding string
+	Extras   json.RawMessage
+	// Serial identifies the message in its channel. Use it as the idempotency key of your own side effects.
+	Serial   string
+	ClientID string
+	Time     time.Time
+	// Attempt counts from 1.
+	Attempt int
+
+	conversation *conversation
+	item         *inboxItem
+}
+
+// MessageError reports a message that was skipped or may have been lost, although its job continues.
+type MessageError struct {
+	Channel string
+	Err     error
+}
+
+// Error implements the error interface.
+func (e *MessageError) Error() string { return fmt.Sprintf("on %q, %v", e.Channel, e.Err) }
+
+// Unwrap returns Err.
+func (e *MessageError) Unwrap() error { return e.Err }
+
+// Messages yields the messages that the group has not acknowledged, until the job is stopped or ctx ends. Continuing the loop acknowledges
+// the previous message. If the handler fails instead, the next job receives that message again. A job has one such loop.
+//
+// An error ends the loop, and the handler should return it. It wraps [errors.ErrUnsupported] if the cluster has a node older than 0.7.
+func (j *Job) Messages(ctx context.Context, options MessageOptions) iter.Seq2[*Message, error] {
+	return func(yield func(*Message, error) bool) {
+		err := errNoCluster
+		if c := j.conversation; c != nil {
+			err = c.loop(ctx, options, func(m *Message) bool { return yield(m, nil) })
+		}
+		if err != nil {
+			yield(nil, err)
+		}
+	}
+}
+
+var errNoCluster = errors.New("the job does not come from Work; in a test, use NewFakeJob")
+
+// Publish publishes on the job's channel, also while the job stops. It acknowledges nothing, so a job that handles a message again repeats
+// it. data is a string, a []byte for binary data, nil, or a value for JSON.
+func (j *Job) Publish(name string, data any) error {
+	if j.conversation == nil {
+		return errNoCluster
+	}
+	p, err := encodePayload(name, data)
+	if err == nil {
+		_, err = j.conversation.send(write{Op: "publish", payload: p})
+	}
+	return err
+}
+
+// Context ends when the user cancels the message, when the job must stop, and when the loop continues.
+func (m *Message) Context() context.Context { return m.item.ctx }
+
+// Text returns Data as a string. It decodes a JSON string, which is how Centrifugo clients send text.
+func (m *Message) Text() string {
+	text := string(m.Data)
+	if m.Encoding == "json" {
+		_ = json.Unmarshal(m.Data, &text) // other values stay as they are
+	}
+	return text
+}
+
+// Reply publishes the one reply, and acknowledges the message in the same write. Code that follows may never run. See [Job.Publish] for
+// data. If the message was cancelled, Reply only acknowledges it.
+func (m *Message) Reply(name string, data any) error {
+	return m.conversation.reply(m.item, func() (payload, error) { return encodePayload(name, data) })
+}
+
+// Stream is Reply for text that is still being produced. The source should end when [Message.Context] does.
+func (m *Message) Stream(name string, source iter.Seq2[string, error]) error {
+	c := m.conversation
+	return c.reply(m.item, func() (payload, error) {
+		text, err := streamDraft(m.item.ctx, source, func(op, piece string) error { return c.write(op, payload{Name: name, Data: &piece}) })
+		return payload{Name: name, Data: &text}, err
+	})
+}
+
+// payload is the content of a message, whose data travels as text with an encoding.
+type payload struct {
+	Name     string  `json:"name,omitempty"`
+	Data     *string `json:"data,omitempty"`
+	Encoding string  `json:"encoding,omitempty"`
+}
+
+func encodePayload(name string, data any) (payload, error) {
+	switch data := data.(type) {
+	case nil:
+		return payload{Name: name}, nil
+	case string:
+		return payload{Name: name, Data: &data}, nil
+	case []byte:
+		return payload{name, new(base64.StdEncoding.EncodeToString(data)), "base64"}, nil
+	}
+	text, err := json.Marshal(data)
+	return payload{name, new(string(text)), "json"}, err
+}
+
+func (p payload) text() string {
+	if p.Data == nil {
+		return ""
+	}
+	return *p.Data
+}
+
+// decode returns the data and its remaining encoding.
+func (p payload) decode() ([]byte, string) {
+	if rest, binary := strings.CutSuffix(p.Encoding, "base64"); binary {
+		if data, err := base64.StdEncoding.DecodeString(p.text()); err == nil {
+			return data, strings.TrimSuffix(rest, "/")
+		}
+	}
+	return []byte(p.text()), p.Encoding
+}

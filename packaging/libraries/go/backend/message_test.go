@@ -1,0 +1,75 @@
+package backend
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestFakeJob(t *testing.T) {
+	long := strings.Repeat("x", maxUnreadBytes)
+	job := NewFakeJob("chat:a", FakeMessage{Name: "question"}, FakeMessage{Name: "cancel"}, FakeMessage{Name: "other"},
+		FakeMessage{Name: "question", Data: long}, FakeMessage{Name: "question", Data: `"why"`, Encoding: "json"})
+	for m, err := range job.Messages(t.Context(), MessageOptions{Names: []string{"question"}, Cancel: "cancel"}) {
+		if err != nil || m.Reply("answer", len(m.Text())) != nil || m.Reply("again", nil) == nil {
+			t.Fatalf("want exactly one reply to succeed; the loop's error is %v", err)
+		}
+	}
+	want := []FakeMessage{{Name: "answer", Data: "1048576", Encoding: "json"}, {Name: "answer", Data: "3", Encoding: "json"}}
+	if got := job.Sent(); !slices.Equal(got, want) {
+		t.Errorf("sent %v, want %v", got, want)
+	}
+}
+
+// The reply may have been published, so recording the failed attempt would offer its question again.
+func TestNothingFollowsAWriteWithAnUnknownOutcome(t *testing.T) {
+	job := NewFakeJob("chat:a", FakeMessage{Name: "question"})
+	var ops []string
+	job.conversation.cluster.write = func(_ context.Context, w write) (_ written, err error) {
+		ops = append(ops, w.Op)
+		if w.Op == "reply" {
+			err = errors.New("timeout")
+		}
+		return written{}, err
+	}
+	var result error
+	for m := range job.Messages(t.Context(), MessageOptions{}) {
+		result = m.Reply("answer", nil)
+		if result != nil {
+			break
+		}
+	}
+	if err := job.conversation.close(job.Job, result); err == nil || !slices.Equal(ops, []string{"open", "reply"}) {
+		t.Errorf("the writes are %v, and the result is %v", ops, err)
+	}
+}
+
+func TestDraftJoinsPiecesAndSplitsNoCharacter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const whole = "a🙂🙂🙂bcd"
+		var writes []string
+		text, err := streamDraft(t.Context(), func(yield func(string, error) bool) {
+			for i := 0; i < len(whole) && yield(whole[i:i+1], nil); i++ {
+				time.Sleep(6 * time.Millisecond)
+			}
+		}, func(op, piece string) error {
+			writes = append(writes, op+" "+piece)
+			return nil
+		})
+		if text != whole || err != nil || !slices.Equal(writes, []string{"begin a", "append 🙂", "append 🙂🙂b"}) {
+			t.Errorf("got %q, %v with the writes %q", text, err, writes)
+		}
+	})
+}
+
+func TestEndpointRefusesANameWithoutADot(t *testing.T) {
+	for host, usable := range map[string]bool{"innkeeper": false, "innkeeper.svc": true, "localhost": true, "::1": true} {
+		if got, err := (&Job{Host: host}).Endpoint(); (err == nil && got == host) != usable {
+			t.Errorf("%s: got %q, %v", host, got, err)
+		}
+	}
+}

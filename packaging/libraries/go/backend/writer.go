@@ -1,0 +1,155 @@
+package backend
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+const (
+	maxWriteRequests = 6
+	maxWrites        = 200
+	maxBatchBytes    = 256 << 10
+	// retryTime bounds the retries of a write. Nodes recognize them for two minutes by default.
+	retryTime = time.Minute
+)
+
+// jobPosition is the state of a group in a channel. Each write records it, and returns the next one.
+type jobPosition struct {
+	After    string `json:"after,omitempty"`
+	Question string `json:"question,omitempty"`
+	Attempts int    `json:"attempts,omitempty"`
+	Draft    string `json:"draft,omitempty"`
+}
+
+type write struct {
+	Op       string      `json:"op"`
+	ID       string      `json:"id"`
+	Token    string      `json:"token"`
+	Position jobPosition `json:"position"`
+	payload
+}
+
+type written struct {
+	ID       string
+	Position jobPosition
+	Gap      bool
+	Error    *Error
+}
+
+// queuedWrite is one attempt of a write.
+type queuedWrite struct {
+	id     string
+	json   []byte
+	result written
+	done   chan error
+}
+
+// writer sends the writes of all jobs of a worker, in batches. Its queue is unbuffered, and each job has one write at a time.
+type writer struct {
+	*link
+	queue chan *queuedWrite
+}
+
+// write retries until it has a result. Nothing was written if isRefusal accepts the error. After any other, the outcome is unknown.
+func (w *writer) write(ctx context.Context, one write) (written, error) {
+	one.ID = rand.Text()
+	body, _ := json.Marshal(one)
+	deadline := time.Now().Add(retryTime)
+	for first := true; ctx.Err() == nil; first = false {
+		result, err := w.attempt(ctx, &queuedWrite{id: one.ID, json: body, done: make(chan error, 1)})
+		switch {
+		case err == nil || first && isRefusal(err):
+			return result, err
+		case ctx.Err() != nil:
+		case isRefusal(err) || time.Now().After(deadline):
+			return result, fmt.Errorf("a write was not confirmed: %v", err)
+		default:
+			w.report(err)
+			sleep(ctx, retryPause)
+		}
+	}
+	return written{}, ctx.Err()
+}
+
+func (w *writer) attempt(ctx context.Context, q *queuedWrite) (written, error) {
+	for queue := w.queue; ; {
+		select {
+		case queue <- q:
+			queue = nil
+		case err := <-q.done:
+			return q.result, err
+		case <-ctx.Done():
+			return written{}, ctx.Err()
+		}
+	}
+}
+
+// run makes one request at a time, until ctx ends.
+func (w *writer) run(ctx context.Context) {
+	for {
+		select {
+		case next := <-w.queue:
+			for next != nil {
+				var batch []*queuedWrite
+				batch, next = w.collect(next)
+				w.send(ctx, batch)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// collect returns a batch with the waiting writes, and one that did not fit.
+func (w *writer) collect(first *queuedWrite) (batch []*queuedWrite, rest *queuedWrite) {
+	batch = append(batch, first)
+	for size := len(first.json); len(batch) < maxWrites; {
+		select {
+		case q := <-w.queue:
+			size += len(q.json)
+			if size > maxBatchBytes {
+				return batch, q
+			}
+			batch = append(batch, q)
+		default:
+			return batch, nil
+		}
+	}
+	return batch, nil
+}
+
+func (w *writer) send(ctx context.Context, batch []*queuedWrite) {
+	url, open, parts := w.url(), map[string]*queuedWrite{}, [][]byte{}
+	for _, q := range batch {
+		open[q.id], parts = q, append(parts, q.json)
+	}
+	body := fmt.Appendf(nil, `{"writes":[%s]}`, bytes.Join(parts, []byte(",")))
+	err := readLines(ctx, w.client, url+"/jobs/write", body, func(result written) {
+		q := open[result.ID]
+		delete(open, result.ID)
+		switch {
+		case q == nil: // a heartbeat
+		case result.Error == nil:
+			q.result = result
+			q.done <- nil
+		default:
+			if result.Error.StatusCode >= http.StatusInternalServerError {
+				w.avoid(url)
+			}
+			q.done <- result.Error
+		}
+	})
+	if len(open) > 0 && !isRefusal(err) {
+		w.avoid(url)
+	}
+	for _, q := range open {
+		q.done <- cmp.Or(err, io.ErrUnexpectedEOF)
+	}
+}

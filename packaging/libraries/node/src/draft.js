@@ -1,0 +1,50 @@
+// Sends the text of a streamed reply while it is produced.
+import { Bell } from './bell.js';
+
+const APPEND_INTERVAL = 40;
+
+/**
+ * Returns the whole text. It rejects as soon as the signal is aborted, even if the source ignores that.
+ * @param {AsyncIterable<unknown>} source
+ * @param {AbortSignal} signal
+ * @param {(op: 'begin' | 'append', text: string) => Promise<unknown>} write
+ */
+export async function streamDraft(source, signal, write) {
+  const bell = new Bell(), ring = () => bell.ring();
+  let text = '', unsent = '', ended = false;
+  const reading = (async () => {
+    const decoder = new TextDecoder();
+    for await (const chunk of source) {
+      if (ended) return;
+      const piece = chunk instanceof Uint8Array ? decoder.decode(chunk, { stream: true }) : chunk ?? '';
+      if (typeof piece !== 'string') throw new TypeError(`a streamed reply has yielded a value of the type ${typeof piece}; yield only its text`);
+      text += piece;
+      unsent += piece;
+      ring();
+    }
+  })();
+  reading.catch(() => {}).then(() => {
+    ended = true;
+    ring();
+  });
+  signal.addEventListener('abort', ring);
+  try {
+    for (let due = 0; !ended && !signal.aborted;) {
+      const piece = unsent.replace(/[\uD800-\uDBFF]$/, ''); // half of a surrogate pair waits for the other
+      if (!piece || performance.now() < due) {
+        await bell.wait(piece ? due - performance.now() : undefined);
+        continue;
+      }
+      const op = due === 0 ? 'begin' : 'append';
+      due = performance.now() + APPEND_INTERVAL;
+      unsent = unsent.slice(piece.length);
+      await write(op, piece);
+    }
+    signal.throwIfAborted(); // a source may end early and quietly when it is aborted
+    await reading;
+    return text;
+  } finally {
+    ended = true;
+    signal.removeEventListener('abort', ring);
+  }
+}

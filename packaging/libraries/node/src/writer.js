@@ -1,0 +1,89 @@
+// The writes of all jobs of a worker, in batches and with retries.
+import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
+
+/** @import { Client, Failure } from './client.js' */
+/** @import { Payload } from './payload.js' */
+
+/** @typedef {{ after?: string | undefined, question?: string, attempts?: number, draft?: string | undefined }} Position */
+/** @typedef {Payload & { op: string, token?: string | undefined, position?: Position, name?: string }} Write */
+/** @typedef {{ position: Position, gap?: boolean }} Written */
+/** @typedef {{ id: string, json: string, resolve: (result: Written) => void, reject: (error: unknown) => void }} Entry */
+
+const MAX_REQUESTS = 6;
+const MAX_WRITES = 200;
+const MAX_BATCH_LENGTH = 256 * 1024;
+/** Nodes recognize a retry for two minutes by default. */
+const RETRY_TIME = 60_000;
+
+export class Writer {
+  #client;
+  /**
+   * At most one write of each job.
+   * @type {Entry[]}
+   */
+  #queue = [];
+  #requests = 0;
+
+  /** @param {Client} client */
+  constructor(client) {
+    this.#client = client;
+  }
+
+  /**
+   * Rejects with an InnkeeperError only if nothing was written. After any other error, the outcome is unknown.
+   * @param {Write} write
+   * @param {{ readonly revoked: boolean }} job
+   * @returns {Promise<Written>}
+   */
+  async write(write, job) {
+    const id = randomBytes(12).toString('base64url'), json = JSON.stringify({ ...write, id }), deadline = performance.now() + RETRY_TIME;
+    for (let first = true; !job.revoked; first = false) {
+      try {
+        return await new Promise((resolve, reject) => {
+          if (this.#queue.push({ id, json, resolve, reject }) === 1) setImmediate(() => this.#flush());
+        });
+      } catch (error) {
+        if (first && isPermanent(error)) throw error;
+        if (job.revoked) break;
+        if (isPermanent(error) || performance.now() > deadline) throw new Error(`a write was not confirmed: ${describe(error)}`, { cause: error });
+        this.#client.reportRetry(error);
+        await sleep(RETRY_PAUSE);
+      }
+    }
+    throw new DOMException('the job has ended or has lost its lease', 'AbortError');
+  }
+
+  #flush() {
+    while (this.#queue.length > 0 && this.#requests < MAX_REQUESTS) {
+      let length = 0;
+      const end = this.#queue.findIndex(({ json }, i) => {
+        length += json.length;
+        return i === MAX_WRITES || (i > 0 && length > MAX_BATCH_LENGTH);
+      });
+      this.#send(this.#queue.splice(0, end < 0 ? Infinity : end));
+    }
+  }
+
+  /** @param {Entry[]} batch */
+  async #send(batch) {
+    const { url } = this.#client, open = new Map(batch.map((entry) => [entry.id, entry]));
+    const settle = (/** @type {Written & { id: string, error?: Failure }} */ result) => {
+      if (result.error) open.get(result.id)?.reject(errorOf(result.error));
+      else open.get(result.id)?.resolve(result);
+      if (result.error && result.error.statusCode >= 500) this.#client.avoid(url);
+      open.delete(result.id);
+    };
+    this.#requests++;
+    try {
+      await this.#client.lines(url, '/jobs/write', `{"writes":[${batch.map(({ json }) => json)}]}`, undefined, settle);
+      if (open.size > 0) throw new Error(`incomplete response from ${url}`);
+    } catch (error) {
+      if (!isPermanent(error)) this.#client.avoid(url);
+      for (const entry of open.values()) entry.reject(error);
+    }
+    this.#requests--;
+    this.#flush();
+  }
+}

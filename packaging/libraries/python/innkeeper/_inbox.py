@@ -1,0 +1,89 @@
+"""The messages that a job has received and not yet handled."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import Protocol
+
+from ._client import Line, error_of
+from ._stream import Reader, Source
+
+MAX_UNREAD = 1 << 20
+"""With this much unread, a job receives nothing until it has caught up."""
+
+
+class Listener(Protocol):
+    def on_cancel(self) -> None: ...
+    def on_gap(self) -> None: ...
+
+
+def size_of(line: Line) -> int:
+    return 512 + sum(len(line.get(name) or "") for name in ("name", "data", "extras"))
+
+
+class Inbox:
+    def __init__(self, source: Source, channel: str, names: Sequence[str], cancel: str | None, listener: Listener) -> None:
+        self.reader = Reader(channel, [*names, cancel] if names and cancel else names, self._receive)
+        self.live = False
+        """It has received the backlog, and follows the live messages."""
+        self.refusal: Exception | None = None
+        self._source = source
+        self._cancel = cancel
+        self._listener = listener
+        self._items: list[Line] = []  # messages, and positions up to which nothing was selected
+        self._size = 0
+        self._paused = False
+        self._waiter: asyncio.Future[None] | None = None
+
+    @property
+    def drained(self) -> bool:
+        return self.live and not any(item["type"] == "message" for item in self._items)
+
+    def _receive(self, line: Line) -> None:
+        match line["type"]:
+            case "live":
+                self.live = True
+            case "gap":
+                self._listener.on_gap()
+            case "refused":
+                self.refusal = error_of(line)
+            case "message" | "skipped":
+                self._add(line)
+        self.wake()
+
+    def _add(self, line: Line) -> None:
+        self.reader.after = line["serial"]
+        if self._cancel and line.get("name") == self._cancel:
+            for item in self._items:
+                item["cancelled"] = True
+            self._listener.on_cancel()
+            return
+        self._items.append(line)
+        self._size += size_of(line)
+        if self._size >= MAX_UNREAD:
+            self._paused, self.live = True, False
+            self._source.detach(self.reader)
+
+    def take(self) -> Line | None:
+        """Return nothing while the backlog is arriving, because that may cancel its first messages."""
+        if not self._items or not (self.live or self._paused):
+            return None
+        item = self._items.pop(0)
+        self._size -= size_of(item)
+        if self._paused and not self._items:
+            self._paused = False
+            self._source.attach(self.reader)
+        return item
+
+    async def wait(self, timeout: float | None) -> None:
+        loop = asyncio.get_running_loop()
+        self._waiter = loop.create_future()
+        timer = None if timeout is None else loop.call_later(timeout, self.wake)
+        try:
+            await self._waiter
+        finally:
+            if timer:
+                timer.cancel()
+
+    def wake(self) -> None:
+        if self._waiter and not self._waiter.done():
+            self._waiter.set_result(None)

@@ -1,0 +1,83 @@
+"""The writes of all jobs of a worker, in batches and with retries."""
+
+import asyncio
+import json
+import secrets
+import time
+from collections import deque
+from typing import NamedTuple
+
+from ._client import RETRY_PAUSE, Client, InnkeeperError, Line, error_of, is_permanent
+
+MAX_REQUESTS = 6
+MAX_WRITES = 200
+MAX_BATCH_BYTES = 256 * 1024
+RETRY_TIME = 60.0
+"""Nodes recognize a retry for two minutes by default."""
+
+
+class Entry(NamedTuple):
+    id: str
+    body: bytes
+    result: "asyncio.Future[Line | Exception]"
+
+    def settle(self, result: Line | Exception) -> None:
+        if not self.result.done():
+            self.result.set_result(result)
+
+
+class Writer:
+    def __init__(self, client: Client) -> None:
+        self._client = client
+        self._queue: deque[Entry] = deque()  # at most one write of each job
+        self._wake = asyncio.Event()
+
+    async def write(self, write: Line) -> Line:
+        """Raise InnkeeperError only if nothing was written. After any other error, the outcome is unknown."""
+        write_id, deadline, first = secrets.token_urlsafe(12), time.monotonic() + RETRY_TIME, True
+        body = json.dumps({**write, "id": write_id}, ensure_ascii=False).encode(errors="replace")
+        while True:
+            entry = Entry(write_id, body, asyncio.get_running_loop().create_future())
+            self._queue.append(entry)
+            self._wake.set()
+            result = await entry.result
+            if not isinstance(result, Exception):
+                return result
+            if first and is_permanent(result):
+                raise result
+            if is_permanent(result) or time.monotonic() > deadline:
+                raise ConnectionError(f"a write was not confirmed: {result}")
+            first = False
+            self._client.report_retry(result)
+            await asyncio.sleep(RETRY_PAUSE)
+
+    async def run(self) -> None:
+        """Make one request at a time, until the task is cancelled."""
+        while True:
+            while not self._queue:
+                self._wake.clear()
+                await self._wake.wait()
+            batch: dict[str, Entry] = {}
+            size = 0
+            while self._queue and len(batch) < MAX_WRITES and (not batch or size + len(self._queue[0].body) <= MAX_BATCH_BYTES):
+                entry = self._queue.popleft()
+                batch[entry.id] = entry
+                size += len(entry.body)
+            await self._send(self._client.url, batch)
+
+    async def _send(self, url: str, batch: dict[str, Entry]) -> None:
+        def receive(line: Line) -> None:
+            if entry := batch.pop(line.get("id", ""), None):
+                entry.settle(error_of(line) if "error" in line else line)
+            if "error" in line and error_of(line).status >= 500:
+                self._client.avoid(url)
+
+        try:
+            await self._client.lines(url, "/jobs/write", b'{"writes":[%b]}' % b",".join(entry.body for entry in batch.values()), receive)
+            if batch:
+                raise ConnectionError(f"incomplete response from {url}")
+        except (InnkeeperError, ConnectionError) as error:
+            if not is_permanent(error):
+                self._client.avoid(url)
+            for entry in batch.values():
+                entry.settle(error)

@@ -1,0 +1,39 @@
+"""A worker for the scenario "loops". It repeats each question, unless that names another behavior."""
+
+import asyncio
+import os
+from collections.abc import AsyncIterator
+
+from innkeeper import FakeJob, Job, work
+
+
+async def stall(fails: bool) -> AsyncIterator[str]:
+    yield "first"
+    await asyncio.sleep(0.1 if fails else 3600)
+    raise ValueError("planted failure")
+
+
+async def handle(job: Job) -> None:
+    async for m in job.messages("question", cancel="cancel"):
+        if m.data in ("ignore", "abort"):
+            print(m.data)
+        if m.data == "abort":
+            await m.cancelled.wait()
+            raise ValueError("aborted")
+        if m.data == "apologize":
+            try:
+                await m.reply("answer", stall(True))
+            except ValueError:
+                await m.reply("answer", "sorry")
+        elif m.data != "ignore":
+            await m.reply("answer", stall(False) if m.data == "endless" and not job.final_run else m.data)
+
+
+async def main() -> None:
+    fake = FakeJob([("question", None), ("cancel", None), ("other", None), ("question", [1])])
+    await handle(fake)
+    assert (fake.sent, await fake.stopped) == ([("answer", [1])], "vacated")
+    await work(handle, group=os.environ["GROUP"], prefix=os.environ["PREFIX"], final_runs=True, lease=24)
+
+
+asyncio.run(main())
