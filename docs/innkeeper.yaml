@@ -149,6 +149,8 @@ apps:
     presence_members: 1000
     # Allow retained messages to be updated, deleted, appended to and annotated. Chat rooms always allow this.
     mutable_messages: true
+    # Send updates and appends to Pusher and Centrifugo clients, as the messages NAME.update and NAME.append.
+    forward_edits: false
     # Store messages on disk for this long, so that they survive a restart of all nodes.
     persist: 72h
     # Also limit the stored messages of each channel by count and by size.

@@ -68,4 +68,5 @@ var (
 	KafkaCompression = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
 	PendingCounts    = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
 	JobReceipts      = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
+	ForwardedEdits   = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
 )

@@ -65,6 +65,8 @@ type Config struct {
 	AdmitClient func(app string, held, more int64) bool
 	// MaxMembers returns the member limit of a channel, or 0. It must not block. If it is nil, only the limit in Limiters applies.
 	MaxMembers func(app, channel string) int
+	// ForwardEdits reports whether formats with NoEdits receive a channel's updates and appends as messages. It must not block. Optional.
+	ForwardEdits func(app, channel string) bool
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 

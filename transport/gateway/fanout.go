@@ -128,8 +128,8 @@ func (f *fanout) unicast(a *attachment, d *frame.Delivery) {
 // send is the hot path: plain messages and presence events.
 func (f *fanout) send(a *attachment, d *frame.Delivery, usage *outboundUsage) bool {
 	switch {
-	case d.Receipt.Unfinished() && a.conn.format.NoEdits:
-		return false
+	case len(d.Messages) > 0 && (d.Receipt != nil || d.Messages[0].Edit != nil) && a.conn.format.NoEdits && needsEdits(d):
+		return f.forwardEdit(a, d, usage)
 	case len(d.Messages) > 0 && (d.Messages[0].Edit != nil || a.view != nil):
 		return f.sendVariant(a, d, usage)
 	case d.Presence == nil:

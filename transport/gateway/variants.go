@@ -21,6 +21,7 @@ const (
 	wholeMessages variantKind = iota // appends replaced by the whole message
 	summaries                        // annotations replaced by their summaries
 	matching                         // only the messages that pass a filter; nil if none does
+	forwardedEdit                    // see forwardEdit; nil if the channel does not forward edits
 )
 
 // variant returns a variant of the current event.

@@ -125,6 +125,8 @@ type Namespace struct {
 	PresenceMembers *int `koanf:"presence_members" help:"Overrides channels.presence_members." example:"1000" reload:"yes"`
 	// MutableMessages lets messages be updated, deleted, appended to and annotated.
 	MutableMessages bool `koanf:"mutable_messages" help:"Allow retained messages to be updated, deleted, appended to and annotated." reload:"yes"`
+	// ForwardEdits lets the clients of protocols without edits follow a message that changes.
+	ForwardEdits bool `koanf:"forward_edits" help:"Send updates and appends to Pusher and Centrifugo clients, as the messages NAME.update and NAME.append." reload:"yes"`
 	// Persist keeps messages on disk as well.
 	Persist         *time.Duration `koanf:"persist" help:"Store messages on disk for this long, so that they survive a restart of all nodes. Default: in memory only, for channels.retention." example:"72h" reload:"yes"`
 	PersistMessages *int           `koanf:"persist_messages" help:"Store approximately this many publishes per channel on disk. If persist is also set, the stricter limit applies." example:"10000" reload:"yes"`

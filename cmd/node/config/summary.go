@@ -113,6 +113,9 @@ func (a *App) parts() []part {
 		if ns.MutableMessages {
 			about += "  mutable_messages"
 		}
+		if ns.ForwardEdits {
+			about += "  forward_edits"
+		}
 		if ns.Persist != nil {
 			about += fmt.Sprintf("  persist: %v", *ns.Persist)
 		}

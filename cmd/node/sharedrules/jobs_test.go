@@ -409,3 +409,36 @@ func TestJobsNeedLevel7(t *testing.T) {
 		c.expectReplies("complete: upgraded")
 	})
 }
+
+func TestForwardEdits(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"mutable_messages":true,"forward_edits":true`)
+		defer c.agent()()
+		expect := func(user *nodetest.Session, want ...string) {
+			text, _ := user.Collect(5 * time.Second)
+			lines := slices.DeleteFunc(strings.Split(strings.ReplaceAll(text, `\`, ""), "\n"), func(line string) bool { return !strings.Contains(line, `"answer`) })
+			if len(lines) != len(want) {
+				c.Fatalf("want %q, got %s", want, text)
+			}
+			for i, line := range lines {
+				name, data, _ := strings.Cut(want[i], ":")
+				c.Expect(line, `"`+name+`"`, `"data":"`+data+`"`)
+			}
+		}
+		for _, entry := range []string{"pusher/websocket", "centrifugo/websocket"} {
+			user := c.MustOpen(entry, nodetest.Ann, chatChannel)
+			c.ask("a b c")
+			time.Sleep(1500 * time.Millisecond)
+			late := c.MustOpen(entry, nodetest.Ann, chatChannel)
+			expect(user, "answer.update:a ", "answer.update:a b ", "answer.append:c", "answer:a b c")
+			expect(late, "answer.update:a b c", "answer:a b c")
+
+			c.send(chatChannel, "answer", "x") // as a job does that appends with an SDK
+			messages := c.history(chatChannel)
+			for _, text := range []string{"y", "z"} {
+				c.rest("PATCH", "/channels/"+chatChannel+"/messages/"+messages[len(messages)-1].Serial, `{"action":5,"data":"`+text+`"}`)
+			}
+			expect(user, "answer:x", "answer.update:xy", "answer.append:z")
+		}
+	})
+}

@@ -44,6 +44,7 @@ type Namespace struct {
 	PresenceMembers       *int
 	OccupiedByConnections bool
 	Mutable               bool
+	ForwardEdits          bool
 	// Of messages on disk: how long they are kept, and how many publishes and bytes a channel has there at most; 0 is no bound. The
 	// newest publish stays for PersistLast, whatever these say.
 	PersistAge, PersistLast       time.Duration

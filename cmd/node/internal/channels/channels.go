@@ -121,9 +121,10 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
 		ReconnectGrace: *cmp.Or(c.StateEvents.ReconnectGrace, &c.StateEvents.RestartGrace), StreamLifetime: c.Node.StreamLifetime,
-		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
-		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
-		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
+		MaxMembers:   func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
+		ForwardEdits: func(app, channel string) bool { return cfg.Settings.Of(app, channel).ForwardEdits },
+		Compression:  ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
+		Logger:       env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
 	})
 }
 

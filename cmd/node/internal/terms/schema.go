@@ -47,6 +47,11 @@ func (s Schema) Namespace(app string, given map[string]any) (provision.Part, []c
 			problems = append(problems, config.Problem{Key: "persist", Text: err.Error()})
 		}
 	}
+	if n.ForwardEdits {
+		if err := s.Features.Check(protocol.ForwardedEdits).Err(); err != nil {
+			problems = append(problems, config.Problem{Key: "forward_edits", Text: err.Error()})
+		}
+	}
 	return partOf(n.ID, n), Problems(problems)
 }
 
@@ -171,7 +176,7 @@ func Namespace(n auth.Namespace) (config.Namespace, error) {
 func Overrides(n config.Namespace) authority.Namespace {
 	return authority.Namespace{
 		VacatedDelay: n.VacatedDelay, PresenceMembers: n.PresenceMembers,
-		OccupiedByConnections: n.OccupiedBy == "connections", Mutable: n.MutableMessages,
+		OccupiedByConnections: n.OccupiedBy == "connections", Mutable: n.MutableMessages, ForwardEdits: n.ForwardEdits,
 		PersistAge: orZero(n.Persist), PersistMessages: orZero(n.PersistMessages), PersistBytes: orZero(n.PersistBytes),
 		PersistLast: orZero(n.PersistLast),
 	}

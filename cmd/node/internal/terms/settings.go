@@ -31,7 +31,7 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 		if n.PresenceMembers != nil {
 			s.MembersMax, s.MembersMaxSet = *n.PresenceMembers, true
 		}
-		s.OccupiedByConnections, s.Mutable = n.OccupiedByConnections, n.Mutable
+		s.OccupiedByConnections, s.Mutable, s.ForwardEdits = n.OccupiedByConnections, n.Mutable, n.ForwardEdits
 		s.Persist = Persist(n)
 		if s.Persist != (channel.Persist{}) {
 			s.Retention = max(s.Retention, time.Minute) // what is on disk was in memory first
