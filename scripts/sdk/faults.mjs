@@ -11,7 +11,7 @@ import Ably from 'ably';
 import { ablyAddress } from './ably-address.mjs';
 import { within, key, freeBase } from './server.mjs';
 
-export const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
+const binary = process.env.INNKEEPER ?? join(import.meta.dirname, '..', '..', 'bin', 'innkeeper');
 
 // name is one that no other test uses.
 export const name = (base) => `${base}:${Math.random().toString(36).slice(2)}`;

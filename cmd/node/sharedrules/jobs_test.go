@@ -442,3 +442,24 @@ func TestForwardEdits(t *testing.T) {
 		}
 	})
 }
+
+// The worker moves through the nodes in this order, so it always loses the one that it uses.
+func TestJobContinuesWhenItsNodeDies(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"vacated_delay":"10m"`)
+		c.visit()
+		defer c.agent()()
+		for _, n := range slices.Backward(cluster.Nodes) {
+			n.Kill()
+			deadline := time.After(5 * time.Second)
+			c.ask("why")
+			<-deadline
+			if messages := c.history(chatChannel); messages[len(messages)-1].Name != "answer" {
+				c.Fatalf("no answer within 5 s after the death of node %d: %s", n.Index, c.reported())
+			}
+			cluster.Start()
+			time.Sleep(10 * time.Second)
+		}
+		c.expectReplies("complete: why", "complete: why", "complete: why")
+	})
+}

@@ -59,7 +59,7 @@ export class Client {
   #onError;
   #reportedAt = -Infinity;
   /** The connections for the messages of jobs, which are separate from those for the lease. */
-  #agents = { http: new http.Agent({ keepAlive: true, timeout: 30_000 }), https: new https.Agent({ keepAlive: true, timeout: 30_000 }) };
+  #agents = { http: new http.Agent({ keepAlive: true, timeout: 10_000 }), https: new https.Agent({ keepAlive: true, timeout: 10_000 }) };
 
   /** @param {ConnectionOptions} options */
   constructor({ urls = process.env.INNKEEPER_URL || 'http://127.0.0.1:8080', key = process.env.INNKEEPER_KEY, onError }) {

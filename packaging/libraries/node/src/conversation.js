@@ -42,7 +42,7 @@ export class Conversation {
   constructor(run) {
     this.#run = run;
     this.#suspect = Boolean(run.assignment.failures);
-    this.#stopped = run.controller.signal.aborted;
+    this.#stopped = Boolean(run.reason);
   }
 
   /**

@@ -165,8 +165,13 @@ export class JobView {
     this.fencingToken = run.assignment.fencing_token;
     this.sinceMs = run.assignment.since_ms ?? 0;
     this.finalRun = run.assignment.final_run ?? false;
-    this.signal = run.controller.signal;
+    Object.defineProperty(this, 'signal', ownSignal);
     this.stopped = run.stopped;
+  }
+
+  /** Node creates a signal when it is first read; most idle jobs never need one. */
+  get signal() {
+    return this.#run.controller.signal;
   }
 
   get reason() {
@@ -230,3 +235,6 @@ export class JobView {
     this.#run.finished = true;
   }
 }
+
+/** Keeps the signal in a copy of a job, such as { ...job }. */
+const ownSignal = { ...Object.getOwnPropertyDescriptor(JobView.prototype, 'signal'), enumerable: true };
