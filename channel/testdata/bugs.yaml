@@ -5,7 +5,7 @@
   new: 'if true {'
   also:
     - file: ../transport/auth/assignment.go
-      old: 'ended != nil && (*ended)(app, t.fence)'
+      old: 'ended != nil && (*ended)(app, t.assignment.Fence)'
       new: 'ended != nil && false'
   run: TestWorkerHandover
   want: G13
