@@ -24,7 +24,6 @@ const headStart = 250 * time.Millisecond
 // so a silent server costs little time, and a slow one still has the whole timeout.
 func (p *Pool) connect(ctx context.Context) (winner *pooledSession, failure error) {
 	type result struct {
-		server  int
 		session *pooledSession
 		err     error
 	}
@@ -38,8 +37,8 @@ func (p *Pool) connect(ctx context.Context) (winner *pooledSession, failure erro
 			started++
 			next = time.After(headStart)
 			go func() {
-				s, err := p.connectTo(ctx, p.servers[server])
-				results <- result{server, s, err}
+				s, err := p.connectTo(ctx, server)
+				results <- result{s, err}
 			}()
 		}
 		if finished == started {
@@ -52,7 +51,7 @@ func (p *Pool) connect(ctx context.Context) (winner *pooledSession, failure erro
 			switch {
 			case r.err == nil && winner == nil:
 				winner, failure = r.session, nil
-				p.preferred.Store(int64(r.server))
+				p.preferred.Store(int64(winner.server))
 				cancel()
 			case r.err == nil:
 				r.session.discard()
@@ -63,10 +62,10 @@ func (p *Pool) connect(ctx context.Context) (winner *pooledSession, failure erro
 	}
 }
 
-func (p *Pool) connectTo(ctx context.Context, server Connector) (*pooledSession, error) {
-	s := &pooledSession{sockets: NewSockets(p.config.Dial)}
+func (p *Pool) connectTo(ctx context.Context, server int) (*pooledSession, error) {
+	s := &pooledSession{sockets: NewSockets(p.config.Dial), server: server}
 	err := p.request(ctx, s, func(ctx context.Context) (err error) {
-		s.Session, err = server(ctx, s.sockets)
+		s.Session, err = p.servers[server](ctx, s.sockets)
 		if _, classified := errors.AsType[*Error](err); err != nil && !classified {
 			return &Error{Stage: Connect, Err: err}
 		}

@@ -26,7 +26,7 @@ type Pool struct {
 	config    *Config
 	split     func([]Record) [][]*Record
 	servers   []Connector
-	preferred atomic.Int64 // the index of the server that connected last
+	preferred atomic.Int64 // the index of the server to try first
 
 	mu   sync.Mutex
 	idle []*pooledSession // at most one per concurrent Send
@@ -34,7 +34,9 @@ type Pool struct {
 
 type pooledSession struct {
 	Session
-	sockets *Sockets
+	sockets   *Sockets
+	server    int // its index in Pool.servers
+	throttled int // consecutive requests that were throttled entirely
 }
 
 // discard ends a session without a closing handshake.
@@ -87,19 +89,35 @@ func (p *Pool) write(ctx context.Context, s *pooledSession, records []*Record) e
 		}
 	}
 	err := p.request(ctx, s, func(ctx context.Context) error { return s.Write(ctx, records) })
-	if e := Classify(err); err == nil || e.Class == Refused || e.Class == TooLarge || e.Throttled {
+	if p.keeps(s, records, err) {
 		p.mu.Lock()
 		p.idle = append(p.idle, s)
 		p.mu.Unlock()
 		return err
 	}
 	s.discard()
+	if ctx.Err() == nil { // a server that is cut off from its cluster would win every handshake
+		p.preferred.CompareAndSwap(int64(s.server), int64((s.server+1)%len(p.servers)))
+	}
 	if StageOf(err) == Timeout { // the idle sessions are probably dead too, and each would cost another timeout
 		for idle := p.take(); idle != nil; idle = p.take() {
 			idle.discard()
 		}
 	}
 	return err
+}
+
+// keeps records the result of a request, and reports whether its session is used again. A broker may report an unreachable queue as it does a
+// full one, so another server is tried if several requests in a row are throttled entirely.
+func (p *Pool) keeps(s *pooledSession, records []*Record, err error) bool {
+	const throttledMax = 3
+	e := Classify(err)
+	if e.Throttled && !slices.ContainsFunc(records, func(r *Record) bool { return r.Accepted }) {
+		s.throttled++
+		return s.throttled < throttledMax || len(p.servers) == 1
+	}
+	s.throttled = 0
+	return err == nil || e.Class == Refused || e.Class == TooLarge || e.Throttled
 }
 
 func (p *Pool) request(ctx context.Context, s *pooledSession, do func(context.Context) error) error {
