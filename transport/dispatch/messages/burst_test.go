@@ -157,3 +157,27 @@ func TestASlowTargetShowsItsLag(t *testing.T) {
 		}
 	})
 }
+
+func TestParkedChannelsDoNotEndTheLinger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := tapRule("all", dispatch.SourceChannelMessage)
+		r.Linger = 5 * time.Second
+		w := newTapWorld(t, r)
+		defer w.taps.Close()
+		w.bad, w.badAs, w.page = "deleted", http.StatusNotFound, readMax
+		for i := range 30 {
+			w.publish(fmt.Sprint("deleted", i), "last")
+			w.keepBusy(10 * time.Second)
+			rest(700 * time.Millisecond)
+		}
+		before := w.taps.Status()[0]
+		for range 600 {
+			w.publish("live", "text")
+			rest(100 * time.Millisecond)
+		}
+		after := w.taps.Status()[0]
+		if n := after.Attempts - after.Failures - (before.Attempts - before.Failures); n > 13 {
+			t.Errorf("the target has accepted %d requests in a minute", n)
+		}
+	})
+}

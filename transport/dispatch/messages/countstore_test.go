@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -114,6 +115,32 @@ func TestNoRowsBesideAnOlderNode(t *testing.T) {
 			if rows, closed := len(w.rows("")), w.closed.Load(); rows != 0 || closed != want {
 				t.Errorf("with lifecycle events %t: %d channels have closed, and there are %d rows", lifecycle, closed, rows)
 			}
+		})
+	}
+}
+
+func TestOtherChannelsCauseOneGapMarker(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*dispatch.Rule)
+		want   []string
+	}{
+		"in the file":     {func(r *dispatch.Rule) { r.Channels = regexp.MustCompile("^a") }, []string{"gap"}},
+		"through the API": {func(r *dispatch.Rule) { r.Channels, r.Resumed = regexp.MustCompile("^a"), 1 }, []string{"gap"}},
+		"another setting": {func(r *dispatch.Rule) { r.Batch = 7 }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, r := newCountStoreWorld(t, protocol.Level7, false), tapRule("all", dispatch.SourceChannelOccupancy)
+				w.restart(0, r)
+				c.change(&r)
+				if err := w.taps.Replace("demo", []dispatch.Rule{r}); err != nil {
+					t.Fatal(err)
+				}
+				rest(2 * markerInterval)
+				if got := w.texts("/all"); !slices.Equal(got, c.want) {
+					t.Errorf("the target has the markers %v, want %v", got, c.want)
+				}
+			})
 		})
 	}
 }

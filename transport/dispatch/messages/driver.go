@@ -45,6 +45,7 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	inherited := previous != nil && previous.Rule.Source == w.Rule.Source
 	if inherited {
 		r.queue, predecessor = previous.queue, previous.Worker
+		r.queue.lost = r.queue.lost || needsMarker(&previous.Rule, &w.Rule)
 		if previous.Rule.Since == w.Rule.Since {
 			r.since = previous.since // Since may have been ahead of the clock then; see sinceOf
 		}

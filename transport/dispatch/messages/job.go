@@ -232,7 +232,8 @@ func (j *job) storePosition(t *task) {
 func (j *job) discardsLeftover() bool {
 	it, t := &j.waiting[0], j.waiting[0].task
 	leftover := it.last && (it.Name == dispatch.GapName && it.Of == "" || j.source == channel.SourceOccupancy && t.counts == frame.Counts{})
-	if !leftover || !t.skip && !t.expired || !health.Rejects(j.err) {
+	rejected := health.Rejects(j.err) || t.outlier && health.MayReject(j.err)
+	if !leftover || !t.skip && !t.expired || !rejected {
 		return false
 	}
 	t.discarded = true

@@ -12,6 +12,7 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/dispatch"
 )
 
 // An occupancy rule that has missed counts sends one gap marker for all channels, after which its receiver forgets them. The node that sends
@@ -36,6 +37,14 @@ type marker struct {
 	accepted   bool   // and not recorded yet
 	losses     uint64 // of the row when the marker was queued
 	repeatedMs int64  // the AcceptedMs after which this node has repeated its counts
+}
+
+// needsMarker reports whether an occupancy rule was given other channels in the configuration file, which does not change Resumed.
+func needsMarker(before, after *dispatch.Rule) bool {
+	if after.Source != dispatch.SourceChannelOccupancy || after.Resumed > before.Resumed || after.Channels == nil {
+		return false
+	}
+	return before.Channels == nil || before.Channels.String() != after.Channels.String()
 }
 
 func (k *countSync) markerPrefix() string { return k.id + "/marker/" }

@@ -85,6 +85,7 @@ type task struct {
 	failures int    // consecutive, before this task
 	skip     bool   // an operator has skipped its events
 	expired  bool   // a leftover is discarded if the target rejects it again
+	outlier  bool   // it is parked, and the target has accepted another request since its last failure
 
 	stored string       // the cursor that the queue knows
 	end    string       // the cursor after all that was read
@@ -319,6 +320,7 @@ func (q *queue) take(now time.Time, list *[]string, size int) (tasks []*task) {
 		t := &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), stored: e.cursor}
 		if s := q.suspects[name]; s != nil {
 			t.failures, t.skip, t.expired = s.Failures, s.skip, s.expired(now, name)
+			t.outlier = s.parked && q.target.AcceptsOthers(&s.Suspect)
 		}
 		tasks = append(tasks, t)
 	}
@@ -372,7 +374,7 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 		e.skipTo = t.skipTo
 		e.updateLag(t)
 		e.pending = e.pending || !t.complete || t.more
-		q.hurry = q.hurry || !t.complete || t.more
+		q.hurry = q.hurry || (!t.complete || t.more) && q.suspects[t.channel] == nil
 		q.lost = q.lost || t.discarded && q.limits.debounce > 0 && t.channel != allChannels
 		switch {
 		case t.rejected && len(q.suspects) > q.limits.channels:
@@ -382,6 +384,9 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 			q.delay(forDebounce, t.channel, now.Add(q.limits.debounce))
 		default:
 			q.release(t.channel, e)
+		}
+		if s := q.suspects[t.channel]; s != nil && s.skip && !t.skip { // the skip covers all that is published until the next attempt
+			q.expedite(now, t.channel)
 		}
 	}
 	return blamed, first

@@ -46,13 +46,13 @@ func RestoredSuspect() Suspect { return Suspect{Rejections: 1, outliers: outlier
 // Blame records a failure of s, and judges it.
 func (t *Target) Blame(s *Suspect, err error) Blame {
 	blame := classify(err)
-	if Throttles(err) && s.Failures > 0 && t.accepts > s.lastFailed {
+	if Throttles(err) && t.AcceptsOthers(s) {
 		s.passedAt = Sooner(s.passedAt, t.acceptedAt)
 	}
 	if Throttles(err) && !s.passedAt.IsZero() && t.acceptedAt.Sub(s.passedAt) >= throttledLimit {
 		blame = Possible
 	}
-	if blame == Possible && s.Failures > 0 && t.accepts > s.lastFailed {
+	if blame == Possible && t.AcceptsOthers(s) {
 		s.outliers++
 	}
 	s.Failures++
@@ -82,6 +82,12 @@ func Throttles(err error) bool {
 
 // Rejects reports whether an error shows that the target does not want the events of a request.
 func Rejects(err error) bool { return classify(err) == Suspected }
+
+// MayReject reports whether the events of a request can have caused an error. Only the success of other requests shows that they have.
+func MayReject(err error) bool { return classify(err) != Unrelated || Throttles(err) }
+
+// AcceptsOthers reports whether the target has accepted a request since the last failure of s.
+func (t *Target) AcceptsOthers(s *Suspect) bool { return s.Failures > 0 && t.accepts > s.lastFailed }
 
 func classify(err error) Blame {
 	switch e := target.Classify(err); {

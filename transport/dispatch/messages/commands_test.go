@@ -1,0 +1,86 @@
+package messages
+
+import (
+	"net/http"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"innkeeper/transport/dispatch"
+)
+
+// keepBusy gives a healthy channel an event every 10 seconds.
+func (w *tapWorld) keepBusy(d time.Duration) {
+	for range d / (10 * time.Second) {
+		w.publish("live", "text")
+		w.count("live", 1)
+		rest(10 * time.Second)
+	}
+}
+
+func TestChannelsParkedForTemporaryErrorsEnd(t *testing.T) {
+	for _, status := range []int{http.StatusBadGateway, http.StatusTooManyRequests} {
+		for _, source := range []string{dispatch.SourceChannelMessage, dispatch.SourceChannelOccupancy} {
+			t.Run(http.StatusText(status)+"/"+source, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newTapWorld(t, tapRule("all", source))
+					defer w.taps.Close()
+					w.bad, w.badAs = "deleted", status
+					w.publish("deleted", "text")
+					w.count("deleted", 0)
+					w.keepBusy(10 * time.Minute)
+					if s := w.taps.Status()[0]; s.ParkedChannels != 1 {
+						t.Fatalf("the status is %+v", s)
+					}
+					if source == dispatch.SourceChannelMessage {
+						w.taps.Skip("demo", "all", nil)
+						w.keepBusy(time.Minute)
+					} else {
+						w.keepBusy(parkedExpiry)
+					}
+					if s := w.taps.Status()[0]; !s.Settled() || s.Skipped != 1 {
+						t.Errorf("the final status is %+v", s)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestAnOutageDiscardsNoParkedCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelOccupancy))
+		defer w.taps.Close()
+		w.bad, w.badAs = "deleted", http.StatusNotFound
+		w.count("deleted", 0)
+		w.keepBusy(time.Minute)
+		w.mu.Lock()
+		w.status = http.StatusBadGateway
+		w.mu.Unlock()
+		w.keepBusy(2 * parkedExpiry)
+		if s := w.taps.Status()[0]; s.ParkedChannels != 1 || s.Skipped != 0 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
+}
+
+func TestSkipDuringARequestSparesLaterMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+		defer w.taps.Close()
+		w.bad, w.badAs, w.slow["/all"] = "poison", http.StatusBadRequest, time.Second
+		w.publish("room", "poison")
+		rest(2 * time.Minute)
+		for w.taps.Status()[0].InFlight == 0 {
+			rest(100 * time.Millisecond)
+		}
+		w.taps.Skip("demo", "all", nil)
+		rest(5 * time.Second)
+		w.publish("room", "later")
+		rest(time.Minute)
+		if got := w.texts("/all"); !slices.Equal(got, []string{"gap", "later"}) {
+			t.Errorf("the target has %v", got)
+		}
+	})
+}
