@@ -20,6 +20,7 @@ type Moment struct {
 	Replicas *history.Replicas
 	Disk     *history.Disk // nil unless the channel is persisted
 	Outage   occupancy.Outage
+	Suspect  occupancy.Suspect
 	Regions  *occupancy.GatewayRegions
 	Fences   Fences
 }
@@ -38,7 +39,7 @@ const (
 	InQuery                          // From sends Query
 	InCommitted                      // the oldest outstanding proposal of the kind Done is committed
 	InFailed                         // a proposal was rejected because this owner's epoch is over
-	InBarrierPassed                  // after Restore, every live gateway has sent its full sync; see HistoryRestored
+	InBarrierPassed                  // after Restore, every live gateway has sent its full sync; see HistoryRestored and Failover
 	InHistory                        // From sends History
 	InBacklog                        // the replica Stream needs the retained publishes after UpTo
 	InPresence                       // From sends Presence
@@ -55,6 +56,7 @@ type Input struct {
 	Kind            InputKind
 	FullSync        bool
 	HistoryRestored bool // the channel has the previous owner's complete history
+	Failover        bool // a node has failed, and no owner has passed on which clients it had
 	Done            event.Kind
 	From            Gateway
 	Register        *frame.Register

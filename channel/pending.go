@@ -30,7 +30,7 @@ func (x *stepper) postpone(in *Input) bool {
 		}
 	case in.Kind == InPublish && x.mustAwaitFence(in.Publish):
 		x.awaitFence(in)
-	case !s.occupancy.IsOpen() && x.gated():
+	case !s.occupancy.Metered() && x.gated():
 		x.requestPermit()
 		x.enqueue(&s.extras.admission.requests, in)
 	default:
@@ -50,7 +50,9 @@ func (x *stepper) enqueue(queue *[]Input, in *Input) bool {
 }
 
 // gated reports whether the channel needs a permit to open.
-func (x *stepper) gated() bool { return x.now.Gated && !x.s.profile.Meta }
+func (x *stepper) gated() bool {
+	return x.now.Gated && !x.s.profile.Meta && !x.s.occupancy.AwaitsClients(&x.occupancy)
+}
 
 // requestPermit opens a closed channel that needs no permit, and otherwise requests one. It reports whether the channel must wait.
 func (x *stepper) requestPermit() bool {
@@ -74,7 +76,7 @@ func (x *stepper) applyPermit(refusal frame.Refusal) {
 	}
 	requests := s.extras.admission.requests
 	s.extras.admission = nil
-	if refusal == frame.Accepted || t.IsOpen() {
+	if refusal == frame.Accepted || t.Metered() {
 		if t.Attached() || len(requests) > 0 {
 			t.Touch(&x.occupancy)
 		}

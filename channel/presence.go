@@ -28,12 +28,13 @@ func (x *stepper) changePresence(in *Input) {
 	if s.presence == nil {
 		s.presence = &presence.Set{}
 	}
+	known := x.addLiveMembers(nil, c.ConnID)
 	past := presence.Past{HasID: s.history.HasID, LeftAfter: s.history.LeftAfter}
 	events, refusal := s.presence.Change(x.now.time(), in.From, c, s.profile.MembersMax, past)
 	events = x.dropExcessLeaves(events)
 	s.extras.members().ExpectAck(in.From, c.Req)
 	s.extras.members().Claim(c.ConnID)
-	x.noteConnection(c.ConnID)
+	x.noteConnection(known, c.ConnID)
 	if len(events) == 0 {
 		x.send(in.From, &frame.Published{Req: c.Req, Refusal: refusal})
 	} else {
@@ -75,10 +76,14 @@ func (x *stepper) registerPresence(in *Input) {
 	if in.FullSync {
 		s.presence.Retain(x.now.time(), in.From, holds)
 	}
+	var known memberSet
+	for i := range holds {
+		known = x.addLiveMembers(known, holds[i].ConnID)
+	}
 	s.presence.Register(x.now.time(), in.From, holds)
 	for i := range holds {
 		s.extras.members().Claim(holds[i].ConnID)
-		x.noteConnection(holds[i].ConnID)
+		x.noteConnection(known, holds[i].ConnID)
 	}
 }
 

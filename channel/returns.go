@@ -7,56 +7,165 @@ import (
 
 // This file passes departures and arrivals to occupancy.Returns.
 
-// expect notes clients that were disconnected, and returns how many of them have occupied the channel.
-func (s *State) expect(env *occupancy.Env, d *frame.Departures) (clients int32) {
-	if d == nil || s.profile.NoReturn {
-		return 0
-	}
+// needReturns returns the channel's expected clients, and allocates them if necessary.
+func (s *State) needReturns(env *occupancy.Env) *occupancy.Returns {
 	e := s.needExtras()
 	if e.returning == nil {
 		e.returning = &occupancy.Returns{}
 	}
 	env.Returns = e.returning
-	return e.returning.Expect(env, d)
+	return e.returning
 }
 
-// countReturns follows a registration. before has the channel's counts without it.
+// expect notes clients that have gone without a goodbye, and returns how many of them have occupied the channel.
+func (s *State) expect(env *occupancy.Env, d *frame.Departures) (clients int32) {
+	if d == nil || s.profile.NoReturn || d.Attachments == 0 && d.Subscribers == 0 && len(d.Members) == 0 {
+		return 0
+	}
+	return s.needReturns(env).Expect(env, d)
+}
+
+// waitsAfterFailures reports whether the clients of a failed node get more than the vacate delay.
+func (s *State) waitsAfterFailures() bool {
+	return s.profile.ReconnectGrace > 0 && !s.profile.NoReturn && !s.profile.Meta
+}
+
+// expectClientsOf must precede the removal of a dead gateway's attachments and connections.
+func (x *stepper) expectClientsOf(dead Gateway) {
+	s, env := x.s, &x.occupancy
+	if !s.waitsAfterFailures() {
+		return
+	}
+	counts := s.occupancy.CountsOf(dead)
+	d := frame.Departures{RemainMs: env.ReconnectGrace.Milliseconds(), Attachments: counts[frame.Connections], Subscribers: counts[frame.Subscribers]}
+	for _, m := range s.presence.All() {
+		if s.presence.IsLiveOn(m.ConnID, dead) {
+			d.Members = append(d.Members, frame.DepartedMember{ClientID: m.ClientID})
+		}
+	}
+	s.expect(env, &d)
+	env.Returns.Resolve(env, dead)
+}
+
+// expectAfterFailover waits for the clients that a failed node may have had. Their number is unknown. The users are known from the log,
+// and inherited has their connections if the presence set was replicated.
+func (x *stepper) expectAfterFailover(inherited memberSet) {
+	s, env := x.s, &x.occupancy
+	if !s.waitsAfterFailures() {
+		return
+	}
+	if s.occupancy.Status(&env.Config).Occupied {
+		s.needReturns(env).ExpectUncounted(env, env.ReconnectGrace)
+	}
+	if s.extras.members() == nil {
+		return
+	}
+	d := frame.Departures{RemainMs: env.ReconnectGrace.Milliseconds()}
+	for _, m := range s.presence.All() {
+		if !s.presence.IsLive(m.ConnID) {
+			d.Members = append(d.Members, frame.DepartedMember{ClientID: m.ClientID})
+		}
+	}
+	hadConnection := make(map[string]bool, len(inherited))
+	for m := range inherited {
+		hadConnection[m.clientID] = true
+	}
+	for clientID := range s.extras.members().ClientIDs {
+		if !hadConnection[clientID] { // the previous owner may have been waiting for it
+			d.Members = append(d.Members, frame.DepartedMember{ClientID: clientID})
+		}
+	}
+	s.expect(env, &d)
+}
+
+// finishTakeover applies what the gateways have reported during a takeover, and finds out who is missing and who has returned.
+func (x *stepper) finishTakeover(in *Input) {
+	s, restored := x.s, in.HistoryRestored && x.s.profile.Retention > 0
+	var inherited memberSet
+	if restored && (in.Failover && s.extras.members() != nil || x.occupancy.Returns.ExpectsUsers()) {
+		inherited = memberSet{}
+		inherited.add(s.presence.All())
+	}
+	s.occupancy.FinishTakeover()
+	s.presence.FinishTakeover(x.now.time(), restored)
+	if in.Failover {
+		x.expectAfterFailover(inherited)
+	}
+	x.noteArrivals(inherited, s.presence.All())
+}
+
+// countReturns follows a registration. before has the channel's counts without it. If a full sync repeats departures, the counts do not
+// fall again, so they cancel out as arrivals.
 func (x *stepper) countReturns(in *Input, before frame.Counts) {
-	env := &x.occupancy
-	departed := x.s.expect(env, in.Register.Departures)
-	if !in.FullSync { // that also repeats the clients that never left
-		env.Returns.Arrived(env.Occupants(x.s.Counts()) - env.Occupants(before) + departed)
+	s, env := x.s, &x.occupancy
+	gained := env.Occupants(s.Counts()) - env.Occupants(before) + s.expect(env, in.Register.Departures)
+	if in.FullSync && s.Restoring() {
+		env.Returns.Synced(gained)
+		return
+	}
+	suspect := x.now.Suspect
+	if suspect.Until > env.Since && s.waitsAfterFailures() && s.occupancy.CountsOf(suspect.Gateway) != (frame.Counts{}) {
+		s.needReturns(env).Suspect(suspect)
+	}
+	env.Returns.Resolve(env, in.From)
+	env.Returns.Arrived(gained)
+}
+
+// memberSet has the presence members from before a change. They are no arrivals, whatever they do: an expected user may have another
+// tab that stayed connected. If it is nil, arrivals are not noted.
+type memberSet map[memberKey]bool
+
+type memberKey struct{ conn, clientID string }
+
+func (set memberSet) add(members []*frame.Member) {
+	for _, m := range members {
+		set[memberKey{m.ConnID, m.ClientID}] = true
 	}
 }
 
-// noteConnection follows a change or a report of a connection's members. An expected user is back, so its placeholder leaves. That
-// comes after the new member's enter, so clients that fold presence by user see no change.
-func (x *stepper) noteConnection(conn string) {
+// addLiveMembers adds the members of a connection that is about to change, if it is open. It returns the set, like append.
+func (x *stepper) addLiveMembers(known memberSet, conn string) memberSet {
+	if !x.occupancy.Returns.ExpectsUsers() {
+		return nil
+	}
+	if known == nil {
+		known = memberSet{}
+	}
+	if x.s.presence.IsLive(conn) {
+		known.add(x.s.presence.MembersOf(conn))
+	}
+	return known
+}
+
+// noteConnection follows a change or a report of a connection's members.
+func (x *stepper) noteConnection(known memberSet, conn string) {
+	if known != nil {
+		x.noteArrivals(known, x.s.presence.MembersOf(conn))
+	}
+}
+
+// noteArrivals finds the members that are new or have resumed. An expected user is back, so its placeholder leaves. That comes after the
+// new member's enter, so clients that fold presence by user see no change.
+func (x *stepper) noteArrivals(known memberSet, members []*frame.Member) {
 	returns, set := x.occupancy.Returns, x.s.presence
-	if !returns.ExpectsUsers() || !set.IsLive(conn) {
+	if known == nil || !returns.ExpectsUsers() {
 		return
 	}
 	var replaced []string
-	for _, m := range set.MembersOf(conn) {
-		replaced = append(replaced, returns.UserArrived(m.ClientID))
+	for _, m := range members {
+		if key := (memberKey{m.ConnID, m.ClientID}); !known[key] && set.IsLive(m.ConnID) {
+			known[key] = true
+			replaced = append(replaced, returns.UserArrived(m.ClientID))
+		}
 	}
 	for _, placeholder := range replaced {
 		set.RemoveLost(x.now.time(), placeholder)
 	}
 }
 
-// noteLiveConnections is noteConnection for all connections. After a takeover, it finds the users that have returned during it.
-func (x *stepper) noteLiveConnections() {
-	if !x.occupancy.Returns.ExpectsUsers() {
-		return
-	}
-	var conns []string
-	for _, m := range x.s.presence.All() {
-		if len(conns) == 0 || conns[len(conns)-1] != m.ConnID {
-			conns = append(conns, m.ConnID)
-		}
-	}
-	for _, conn := range conns {
-		x.noteConnection(conn)
-	}
+// Wait returns when and why the channel will be vacated, or false if that is not due.
+func (s *State) Wait(now Moment) (occupancy.Wait, bool) {
+	env := occupancy.Env{Returns: s.extras.returns()}
+	s.fillOccupancyEnv(&env, &now)
+	return s.occupancy.Wait(&env)
 }

@@ -10,6 +10,8 @@ import (
 // Settings is the configuration of one channel.
 type Settings struct {
 	VacateDelay           time.Duration // how long the channel must be empty before vacated is proposed
+	ReconnectGrace        time.Duration // how long it waits for the clients of a node that has failed
+	LossGrace             time.Duration // how long it waits for a client that has lost its connection; gateways apply this
 	IdleClose             time.Duration // how long it stays open without attachments or publishes
 	OccupancyInterval     time.Duration // how long changed counts may wait, unless they cross zero
 	Meta                  bool          // a metachannel causes no events and is not metered
@@ -67,7 +69,7 @@ func (s *Settings) fillHistoryConfig(c *history.Config) {
 
 func (s *Settings) fillOccupancyConfig(c *occupancy.Config) {
 	c.VacateDelay, c.IdleClose, c.NotifyInterval = s.VacateDelay, s.IdleClose, s.OccupancyInterval
-	c.Meta, c.ByConnections = s.Meta, s.OccupiedByConnections
+	c.Meta, c.ByConnections, c.ReconnectGrace = s.Meta, s.OccupiedByConnections, s.ReconnectGrace
 	c.Lifecycle, c.MemberEvents, c.RegionEvents = s.Lifecycle, s.MemberEvents, s.RegionEvents
 }
 

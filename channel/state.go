@@ -43,9 +43,12 @@ func (s *State) Profile() *Profile { return s.profile }
 // History returns the channel's history, for the host's work on replicas, the disk and rules. Only Step may add publishes to it.
 func (s *State) History() *history.Log { return &s.history }
 
-// Open reports whether the channel counts as open for metering and listing: it is attached or was used within IdleClose, and is not
+// Open reports whether the channel counts as open in listings: it is attached or was used within IdleClose, and is not
 // a metachannel.
 func (s *State) Open() bool { return s.occupancy.IsOpen() && !s.profile.Meta }
+
+// Metered reports whether the channel counts toward usage and limits: it is open, and not only because of a failure.
+func (s *State) Metered() bool { return s.occupancy.Metered() && !s.profile.Meta }
 
 // Status returns the state of the channel's occupancy.
 func (s *State) Status() occupancy.Status {
@@ -96,6 +99,7 @@ func (s *State) Wake() time.Duration {
 		return 0
 	}
 	at := input.Earliest(t.CloseDeadline(s.profile.IdleClose, s.unreported()), s.history.Deadline(s.profile.Retention, s.profile.IDRetention()))
+	at = input.Earliest(at, e.returns().Deadline()) // to free them
 	if e.awaitsFence() {
 		at = input.Earliest(at, e.recheckAt)
 	}

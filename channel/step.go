@@ -73,16 +73,14 @@ func (x *stepper) apply(in *Input) {
 		x.register(in)
 		x.registerPresence(in)
 	case InDrop:
-		s.occupancy.Drop(&x.occupancy, in.From)
+		x.drop(in)
 		x.dropPresence(in)
 	case InCommitted:
 		s.committed(in.Done)
 	case InFailed:
 		return // the next owner finds out from the log whether the proposal was committed
 	case InBarrierPassed:
-		s.occupancy.FinishTakeover()
-		s.presence.FinishTakeover(x.now.time(), in.HistoryRestored && s.profile.Retention > 0)
-		x.noteLiveConnections()
+		x.finishTakeover(in)
 	case InPermit:
 		x.applyPermit(in.Refusal)
 	case InSettings:
@@ -144,6 +142,7 @@ func (x *stepper) register(in *Input) {
 	if !t.Register(&x.occupancy, in.From, in.Register, in.FullSync) {
 		return
 	}
+	gated := x.gated() // before this return ends the wait
 	x.countReturns(in, before)
 	switch x.s.history.Observe(&x.history, serial.Parse(in.Register.Serial), in.FullSync) {
 	case history.GatewayGap:
@@ -151,9 +150,19 @@ func (x *stepper) register(in *Input) {
 	case history.ChannelGap:
 		t.MarkGap(0)
 	}
-	if t.Attached() && (in.FullSync || t.Restoring() || !x.gated()) {
+	if t.Attached() && (in.FullSync || t.Restoring() || !gated) {
 		t.Open() // attachments from before a takeover need no permit
 	}
+}
+
+// drop removes the counts of a gateway that is dead, or whose full sync omits the channel.
+func (x *stepper) drop(in *Input) {
+	if in.FullSync {
+		x.s.occupancy.Drop(&x.occupancy, in.From)
+		return
+	}
+	x.expectClientsOf(in.From)
+	x.s.occupancy.DropDead(&x.occupancy, in.From)
 }
 
 func (x *stepper) reconfigure(p *Profile) {
@@ -182,7 +191,7 @@ func (x *stepper) settle() {
 	if s.extras != nil {
 		s.extras.traffic.expire(x.now.Since)
 	}
-	if !t.IsOpen() && (s.extras.awaitsPermit() || t.Attached()) {
+	if !t.Metered() && (s.extras.awaitsPermit() || t.Attached()) {
 		if x.setLeaseRetry(!x.now.Leased); !x.now.Leased || x.requestPermit() {
 			return
 		}

@@ -39,11 +39,14 @@ func (s *State) Timers(now Moment) *frame.Remains {
 	var env occupancy.Env
 	s.fillOccupancyEnv(&env, &now)
 	r := s.occupancy.Timers(&env)
-	for _, d := range s.extras.returns().Remaining(now.time()) {
+	if returns := s.extras.returns(); !returns.Over(now.Since) {
 		if r == nil {
 			r = &frame.Remains{VacateMs: -1, UsedMs: -1}
 		}
-		r.AddDepartures(d)
+		for _, d := range returns.Remaining(now.time()) {
+			r.AddDepartures(d)
+		}
+		r.AddHandover(returns.Handover(&env, s.Counts()))
 	}
 	if r != nil {
 		r.App, r.Name = s.App(), s.name
@@ -58,6 +61,9 @@ func (s *State) InheritTimers(now Moment, r *frame.Remains) {
 	s.occupancy.InheritTimers(&env, r)
 	for _, d := range r.Departures() {
 		s.expect(&env, d)
+	}
+	if h, ok := r.Handover(); ok {
+		s.needReturns(&env).Inherit(&env, h)
 	}
 }
 

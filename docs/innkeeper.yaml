@@ -143,6 +143,7 @@ apps:
   # These settings apply to channels whose names start with "chat:".
   - id: chat
     vacated_delay: 2s
+    # loss_grace: 2m
     # Which attachments occupy a channel: subscribers (only those that may subscribe) or connections (all).
     occupied_by: subscribers
     # Maximum number of presence members per channel.
@@ -260,9 +261,12 @@ state_events:
   # How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event.
   vacated_delay: 5s
   # How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect.
-  restart_grace: 30s
-  # How long channels and members wait for a client that a node has asked to reconnect. The default is restart_grace.
+  restart_grace: 75s
+  # How long channels and members wait for the clients of a node that drains, crashes or hangs. The default is restart_grace.
   # reconnect_grace: 2m
+  # How long they wait for a client whose connection breaks or goes silent. The default, 0s, applies only vacated_delay. In production, use
+  # 75s, which covers a restarted proxy and a phone that changes its network.
+  loss_grace: 75s
   # Number of events retained for GET /events and for replay.
   retention: 1000000
   # While a target is behind, more events are retained until one of these limits is reached. After that, the target receives a gap marker and

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Departures describes the clients of one channel that a node has disconnected and asked to reconnect. The owner waits for their return
+// Departures describes the clients of one channel whose connections have ended without a goodbye. The owner waits for their return
 // before it proposes vacated or member_removed. It needs level 6.
 type Departures struct {
 	RemainMs    int64 // how long the clients may still take

@@ -149,6 +149,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 	if now.Replicas = to.Replicas; a.disk != nil && a.state.Profile().Persist != (channel.Persist{}) {
 		effects = a.withDisk(&now, to, effects)
 	}
+	wasOpen := a.state.Open()
 	for i := range batch {
 		if i > 0 && a.putBack(now, batch[i:]) {
 			break
@@ -179,6 +180,9 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 	if !a.retired {
 		a.charge(a.state.Footprint())
 	}
+	if !wasOpen {
+		a.countOpening()
+	}
 	if !a.releasePermit(batch) {
 		a.recount()
 	}
@@ -195,7 +199,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 // recount updates the host's gauges. a.mu is held.
 func (a *activation) recount() {
 	if !a.retired {
-		a.count(gauge{a.state.Open(), a.state.Status().Occupied})
+		a.count(gauge{a.state.Metered(), a.state.Status().Occupied})
 		if a.settled() {
 			a.term.partition.nudge() // Lists may wait for it
 		}

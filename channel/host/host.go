@@ -41,6 +41,7 @@ type Host struct {
 	counters counters
 	totals   totalsByApp
 	outage   atomic.Pointer[knownOutage]
+	failures failures
 	regions  atomic.Pointer[occupancy.GatewayRegions]
 
 	roster atomic.Pointer[roster] // replaced, never written to, under mu
@@ -214,7 +215,10 @@ func (h *Host) elapsed() time.Duration { return h.sys.At(time.Now()) }
 func (h *Host) moment() channel.Moment {
 	t := time.Now()
 	leased := h.cfg.Lease.Held() // read first, because the lease returns only after an outage is known
-	return channel.Moment{Since: h.sys.At(t), UnixMs: h.cfg.Clock.Now().UnixMilli(), Leased: leased, Outage: h.lastOutage(), Regions: h.regions.Load()}
+	return channel.Moment{
+		Since: h.sys.At(t), UnixMs: h.cfg.Clock.Now().UnixMilli(), Leased: leased, Outage: h.lastOutage(), Regions: h.regions.Load(),
+		Suspect: h.failures.currentSuspect(),
+	}
 }
 
 // knownOutage is the latest outage, with the wall time at which its grace period ends.

@@ -48,6 +48,7 @@ func (h *Host) Follow(part uint32, order []replication.Peer, local ...string) {
 
 // Parted reports the end of a session with a member. The goroutine that calls Follow calls it before it names a new session with that member.
 func (h *Host) Parted(from frame.GatewayID, session uint64) {
+	h.failures.linkBroke(h.gateway(from), h.elapsed())
 	parts := h.layout.Load().parts
 	for i := range parts {
 		parts[i].withSender(func(s *replication.Sender) { s.Disconnected(replication.Peer{GatewayID: from, Session: session}) })

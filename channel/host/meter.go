@@ -88,7 +88,14 @@ func (p *partition) meter() (open OpenChannels, ok bool) {
 	return OpenChannels{Part: p.id, Epoch: p.term.epoch, Apps: p.term.tallies.read()}, true
 }
 
-// tallied counts a channel for its app and prefix. One that was open before the term does not count as opened. a.mu is held.
+// countOpening follows a batch of a closed channel. One that was open before the term does not count as opened. a.mu is held.
+func (a *activation) countOpening() {
+	if a.state.Metered() && !a.settling && !a.retired && a.tally != nil {
+		a.tally.totals.opened.Add(1)
+	}
+}
+
+// tallied counts a channel for its app and prefix. a.mu is held.
 func (a *activation) tallied(was, is gauge) {
 	if a.tally == nil {
 		return
@@ -98,9 +105,6 @@ func (a *activation) tallied(was, is gauge) {
 		return
 	}
 	totals := a.tally.totals
-	if is.open && !a.settling {
-		totals.opened.Add(1)
-	}
 	totals.open.Add(delta(was.open, is.open))
 	a.tally.active.Use(totals.app, totals, &totals.activity)
 	if changed := a.term.partition.host.cfg.OpenChanged; changed != nil {

@@ -303,7 +303,7 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 	if p.term != t || p.at != rebuilding || !p.barrier.Passed() || !p.takeOver(true) {
 		return nil // the state changed while the log was read, which also nudges the partition again
 	}
-	now := p.host.moment()
+	now, failover := p.host.moment(), p.failedOver()
 	var content *replica
 	var timers []*frame.Remains
 	if t.sender != nil {
@@ -341,7 +341,7 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 		if a.progress != nil {
 			a.progress.inherited = true // nothing has run yet
 		}
-		a.Offer(channel.Input{Kind: channel.InBarrierPassed, HistoryRestored: content != nil && !content.outdated}, actor.NoLimit)
+		a.Offer(channel.Input{Kind: channel.InBarrierPassed, HistoryRestored: content != nil && !content.outdated, Failover: failover}, actor.NoLimit)
 		return true
 	})
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,

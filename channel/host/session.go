@@ -24,6 +24,7 @@ func (p *partition) snapshot(g channel.Gateway, epoch uint64, m *frame.Snapshot)
 		return true, nil
 	}
 	p.host.counters.snapshots.Add(1)
+	p.host.failures.linkRestored(g)
 	s := &session{epoch: epoch, snapshot: m}
 	p.sessions[g] = s
 	if p.term == nil || epoch != p.term.epoch {

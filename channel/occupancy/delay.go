@@ -31,10 +31,13 @@ func (d *Delay) Cancel() { d.set(0) }
 func (d *Delay) Shorten(env *Env) { d.set(min(d.Deadline(), env.Since+env.VacateDelay)) }
 
 // ExtendForOutage makes the delay last until clients have had time to return, if there was an outage since Activate.
-func (d *Delay) ExtendForOutage(env *Env) {
-	if d.outage != env.Outage.Number {
-		d.set(max(d.Deadline(), env.Outage.Grace))
+func (d *Delay) ExtendForOutage(env *Env) { d.set(max(d.Deadline(), d.outageDeadline(env))) }
+
+func (d *Delay) outageDeadline(env *Env) time.Duration {
+	if d.outage == env.Outage.Number {
+		return 0
 	}
+	return env.Outage.Grace
 }
 
 // extendForReturn continues a delay that has ended, while a client is expected back until a deadline. It extends in short steps, because

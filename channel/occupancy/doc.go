@@ -4,7 +4,7 @@
 //   - [Tracker] sums the counts of all gateways, and proposes occupied, vacated, opened and closed.
 //   - [Members] proposes member_added and member_removed, and [Regions] proposes region.active and region.inactive.
 //   - [Delay] is the vacate delay of all three.
-//   - [Returns] extends it for clients that their node has disconnected and asked to reconnect.
+//   - [Returns] extends it for clients whose connections have ended without a goodbye. [Tracker.Wait] explains the result.
 //   - [Barrier] holds back a new owner until every live gateway has reported its counts.
 //
 // # Phases
@@ -50,11 +50,13 @@
 //     calls channel.State.Restore for each. [Tracker.Restore] enters the phase delaying and starts a new delay.
 //  5. host.partition.apply passes the stored counts to the channels, followed by InBarrierPassed, which calls [Tracker.FinishTakeover].
 //     Nothing is proposed before that, because a partial sum could cause a false vacated.
-//  6. Steps 4 to 9 above follow. After an outage of the whole cluster, [Delay.ExtendForOutage] also waits for clients to return.
+//  6. Steps 4 to 9 above follow, but the failed node may have had subscribers, so [Returns.ExpectUncounted] extends the delay. After an
+//     outage of the whole cluster, [Outage] does the same.
 //
 // If the old owner's proposal was committed before the new epoch, the log no longer lists the channel, so there is no second vacated.
 // If the leader fails in step 9, its successor continues at the stored cursor, and may deliver the event again with the same ID.
 //
 // A planned move takes the same path, except that the delay continues: [Tracker.Timers] passes it to [Tracker.InheritTimers]. If only
-// a gateway fails, host.partition.dropHolder sends InDrop after its death is committed, and [Tracker.Drop] takes the place of step 3.
+// a gateway fails, host.partition.dropHolder sends InDrop after its death is committed, and [Tracker.DropDead] takes the place of step 3.
+// The owner knows that gateway's clients, so the wait ends when they are back.
 package occupancy

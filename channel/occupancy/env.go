@@ -11,6 +11,7 @@ import (
 // Config has the settings of a channel that concern its occupancy.
 type Config struct {
 	VacateDelay    time.Duration // how long a channel, user or region must be absent before that is proposed
+	ReconnectGrace time.Duration // how long they wait for the clients of a node that has failed
 	IdleClose      time.Duration // how long a channel stays open without attachments or publishes
 	NotifyInterval time.Duration // how long changed counts may wait, unless one becomes zero or stops being zero
 	Meta           bool          // a metachannel is never occupied

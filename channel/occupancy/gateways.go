@@ -44,7 +44,7 @@ func (t *Tracker) setCounts(env *Env, r *registration, counts frame.Counts, pass
 	if wasInUse && !t.inUse(&env.Config) && t.isOpen { // subscribers that were never admitted do not restart the delay
 		t.delay.Start(env)
 	}
-	if wasAttached && !t.Attached() {
+	if wasAttached && !t.Attached() && !t.dormant {
 		t.usedAt = env.Since
 	}
 }
@@ -59,6 +59,23 @@ func (t *Tracker) Drop(env *Env, gateway input.Gateway) {
 		g.setWatch(r, nil)
 		g.remove(i)
 	}
+}
+
+// DropDead is Drop for a gateway that has failed, so it is unknown when its clients last used the channel.
+func (t *Tracker) DropDead(env *Env, gateway input.Gateway) {
+	wasAttached := t.Attached()
+	t.Drop(env, gateway)
+	if wasAttached && !t.Attached() && t.isOpen {
+		t.keepOpen(env)
+	}
+}
+
+// CountsOf returns the attachments on one gateway.
+func (t *Tracker) CountsOf(gateway input.Gateway) frame.Counts {
+	if i := t.gateways.index(gateway); i >= 0 {
+		return t.gateways.at(i).counts
+	}
+	return frame.Counts{}
 }
 
 // DropAll removes all registrations, and calls dropped for each.

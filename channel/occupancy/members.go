@@ -110,6 +110,13 @@ func NewMembers(channel string, logged []string) *Members {
 	return t
 }
 
+// ClientIDs yields the tracked users, in no order.
+func (t *Members) ClientIDs(yield func(string) bool) {
+	if t != nil {
+		maps.Keys(t.users)(yield)
+	}
+}
+
 // stale reports whether the tracker has to be rebuilt from the presence set.
 func (t *Members) stale(env *Env) bool { return !t.synced || t.enabled != env.MemberEvents }
 

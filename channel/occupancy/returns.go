@@ -13,17 +13,21 @@ import (
 // recheckReturns is how often a delay that is only extended for Returns checks whether that is still needed.
 const recheckReturns = time.Second
 
-// Returns tracks the clients of a channel that their node has disconnected and asked to reconnect. The delays of the channel, its
-// regions and these clients' users last until the clients are back or their time is over.
+// Returns tracks the clients of a channel whose connections have ended without a goodbye. The delays of the channel, its regions and
+// these clients' users last until the clients are back or their time is over.
 //
 // Most clients come back under a new identity, so attachments are only counted: each new one stands for one that was expected. Users are
 // matched by their client ID. A nil Returns expects no client.
 type Returns struct {
-	clients  int32         // expected attachments of the kind that occupies the channel
-	deadline time.Duration // of the latest of them
-	users    map[string]*expectedUser
-	last     time.Duration // no deadline is later
-	pruneAt  int           // the number of users at which the overdue ones are removed
+	clients   int32         // expected attachments of the kind that occupies the channel
+	stayed    int32         // during a takeover, the previous owner's attachments that no full sync has repeated yet
+	inherited bool          // stayed is known
+	deadline  time.Duration // of the latest of clients
+	uncounted time.Duration // until when an unknown number of clients is expected, so that no arrival ends the wait
+	users     map[string]*expectedUser
+	early     *earlyReturns
+	last      time.Duration // no deadline is later
+	pruneAt   int           // the number of users at which the overdue ones are removed
 }
 
 type expectedUser struct {
@@ -44,7 +48,7 @@ func (r *Returns) Expect(env *Env, d *frame.Departures) (clients int32) {
 	deadline := env.Since + time.Duration(d.RemainMs)*time.Millisecond
 	r.last = max(r.last, deadline)
 	if clients = env.Occupants(frame.Counts{frame.Connections: d.Attachments, frame.Subscribers: d.Subscribers}); clients > 0 {
-		if r.clientDeadline() <= env.Since {
+		if r.clients == 0 || r.deadline <= env.Since {
 			r.clients, r.deadline = 0, 0
 		}
 		r.clients, r.deadline = r.clients+clients, max(r.deadline, deadline)
@@ -67,20 +71,42 @@ func (r *Returns) Expect(env *Env, d *frame.Departures) (clients int32) {
 	return clients
 }
 
+// ExpectUncounted notes that any number of clients may return within a time.
+func (r *Returns) ExpectUncounted(env *Env, within time.Duration) {
+	r.uncounted = max(r.uncounted, env.Since+within)
+	r.last = max(r.last, r.uncounted)
+}
+
 // Arrived notes that the channel has gained n attachments that occupy it. It ignores a negative n.
 func (r *Returns) Arrived(n int32) {
-	if r != nil && n > 0 {
-		r.clients = max(r.clients-n, 0)
+	if r == nil || n <= 0 {
+		return
+	}
+	expected := min(n, r.clients)
+	r.clients -= expected
+	if r.early != nil {
+		r.early.clients += n - expected
 	}
 }
 
+// Synced is Arrived for a full sync during a takeover, which also repeats the attachments that the previous owner had.
+func (r *Returns) Synced(n int32) {
+	if r == nil || !r.inherited || n <= 0 {
+		return
+	}
+	repeated := min(n, r.stayed)
+	r.stayed -= repeated
+	r.Arrived(n - repeated)
+}
+
 // ExpectsUsers reports whether UserArrived could have an effect.
-func (r *Returns) ExpectsUsers() bool { return r != nil && len(r.users) > 0 }
+func (r *Returns) ExpectsUsers() bool { return r != nil && (len(r.users) > 0 || r.early != nil) }
 
 // UserArrived notes that a user has a new or a resumed connection. It returns the placeholder that this connection replaces, if any.
 func (r *Returns) UserArrived(clientID string) (placeholder string) {
 	u := r.users[clientID]
 	if u == nil {
+		r.early.addUser(clientID)
 		return ""
 	}
 	if placeholder, u.placeholders = u.placeholders[0], u.placeholders[1:]; len(u.placeholders) == 0 {
@@ -91,14 +117,26 @@ func (r *Returns) UserArrived(clientID string) (placeholder string) {
 
 // Over reports whether no client is expected any more.
 func (r *Returns) Over(now time.Duration) bool {
-	return r == nil || r.last <= now || r.clients == 0 && len(r.users) == 0
+	return r == nil || r.last <= now || r.clients == 0 && len(r.users) == 0 && r.uncounted <= now && r.early == nil
 }
 
-func (r *Returns) clientDeadline() time.Duration {
-	if r == nil || r.clients == 0 {
+// Deadline returns when Over will be true at the latest, or 0 for a nil Returns.
+func (r *Returns) Deadline() time.Duration {
+	if r == nil {
 		return 0
 	}
-	return r.deadline
+	return r.last
+}
+
+// clientDeadline returns until when any attachment is expected.
+func (r *Returns) clientDeadline() time.Duration {
+	switch {
+	case r == nil:
+		return 0
+	case r.clients == 0:
+		return r.uncounted
+	}
+	return max(r.deadline, r.uncounted)
 }
 
 func (r *Returns) userDeadline(clientID string) time.Duration {
@@ -113,7 +151,7 @@ func (r *Returns) Remaining(now input.Time) (list []*frame.Departures) {
 	if r == nil {
 		return nil
 	}
-	if remain := r.clientDeadline() - now.Since; remain > 0 {
+	if remain := r.deadline - now.Since; remain > 0 && r.clients > 0 {
 		list = append(list, &frame.Departures{RemainMs: remain.Milliseconds(), Attachments: r.clients, Subscribers: r.clients})
 	}
 	bySecond := map[time.Duration]*frame.Departures{}
@@ -133,4 +171,15 @@ func (r *Returns) Remaining(now input.Time) (list []*frame.Departures) {
 		}
 	}
 	return list
+}
+
+// Handover returns what the next owner needs besides Remaining. counts has the channel's attachments.
+func (r *Returns) Handover(env *Env, counts frame.Counts) frame.Handover {
+	return frame.Handover{Occupants: env.Occupants(counts), UncountedMs: max(r.uncounted-env.Since, 0).Milliseconds()}
+}
+
+// Inherit applies the previous owner's Handover.
+func (r *Returns) Inherit(env *Env, h frame.Handover) {
+	r.stayed, r.inherited = h.Occupants, true
+	r.ExpectUncounted(env, time.Duration(h.UncountedMs)*time.Millisecond)
 }

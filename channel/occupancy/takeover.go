@@ -12,7 +12,7 @@ func (t *Tracker) Restore(env *Env, isOccupied bool) {
 	t.restoring = true
 	if isOccupied {
 		t.phase = delaying
-		t.Touch(env)
+		t.keepOpen(env)
 		t.delay.Start(env)
 	}
 }
@@ -20,7 +20,7 @@ func (t *Tracker) Restore(env *Env, isOccupied bool) {
 // RestoreOpen notes, after Restore, that the log lists the channel as open. Its idle time starts now.
 func (t *Tracker) RestoreOpen(env *Env) {
 	t.lifecycle = open
-	t.Touch(env)
+	t.keepOpen(env)
 }
 
 // FinishTakeover notes that every live gateway has sent its full sync, so the counts are complete.
@@ -35,7 +35,7 @@ func (t *Tracker) Timers(env *Env) *frame.Remains {
 	case vacating:
 		r.VacateMs = 0
 	}
-	if t.isOpen && !t.Attached() {
+	if t.Metered() && !t.Attached() {
 		r.UsedMs = max((env.Since - t.usedAt).Milliseconds(), 0)
 	}
 	if r.VacateMs < 0 && r.UsedMs < 0 {
@@ -50,6 +50,6 @@ func (t *Tracker) InheritTimers(env *Env, r *frame.Remains) {
 		t.delay.set(env.Since + time.Duration(r.VacateMs)*time.Millisecond)
 	}
 	if r.UsedMs >= 0 {
-		t.isOpen, t.usedAt = true, env.Since-min(time.Duration(r.UsedMs)*time.Millisecond, env.IdleClose)
+		t.isOpen, t.dormant, t.usedAt = true, false, env.Since-min(time.Duration(r.UsedMs)*time.Millisecond, env.IdleClose)
 	}
 }

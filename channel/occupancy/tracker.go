@@ -39,6 +39,7 @@ type Tracker struct {
 	phase        phase
 	lifecycle    lifecycle
 	isOpen       bool // the channel is in use, whether or not the log records that
+	dormant      bool // it is open only because of a failure, and has not been used since
 	restoring    bool // the takeover barrier has not been passed
 	regionsStale bool // the counts or settings have changed since Regions.Reconcile
 }
@@ -62,6 +63,10 @@ func (t *Tracker) Status(c *Config) Status {
 // IsOpen is Status.Open.
 func (t *Tracker) IsOpen() bool { return t.isOpen }
 
+// Metered reports whether the channel counts toward usage and limits. After a failure its last use is unknown, so it stays open for a
+// whole idle time. Metering that would raise the app's peak.
+func (t *Tracker) Metered() bool { return t.isOpen && !t.dormant }
+
 // Restoring reports whether a takeover is in progress.
 func (t *Tracker) Restoring() bool { return t.restoring }
 
@@ -84,10 +89,13 @@ func (t *Tracker) Idle() bool {
 }
 
 // Open opens the channel for an attachment.
-func (t *Tracker) Open() { t.isOpen = true }
+func (t *Tracker) Open() { t.isOpen, t.dormant = true, false }
 
 // Touch opens the channel and restarts its idle time.
-func (t *Tracker) Touch(env *Env) { t.isOpen, t.usedAt = true, env.Since }
+func (t *Tracker) Touch(env *Env) { t.isOpen, t.dormant, t.usedAt = true, false, env.Since }
+
+// keepOpen is Touch for a channel whose last use is unknown.
+func (t *Tracker) keepOpen(env *Env) { t.isOpen, t.dormant, t.usedAt = true, true, env.Since }
 
 // Reconfigure notes that the settings have changed from before to those of env. If the channel's attachments no longer occupy it, the
 // vacate delay starts as if they had left.
@@ -105,7 +113,7 @@ func (t *Tracker) Shorten(env *Env) { t.delay.Shorten(env) }
 // occupied and delaying.
 func (t *Tracker) Advance(env *Env) {
 	if t.isOpen && !t.Attached() && env.Since >= t.usedAt+env.IdleClose {
-		t.isOpen = false
+		t.isOpen, t.dormant = false, false
 	}
 	switch inUse := t.inUse(&env.Config); {
 	case t.phase == occupied && !inUse:
@@ -114,8 +122,7 @@ func (t *Tracker) Advance(env *Env) {
 		t.phase = occupied
 	}
 	if t.phase == delaying {
-		t.delay.ExtendForOutage(env)
-		t.delay.set(max(t.delay.Deadline(), env.Returns.clientDeadline())) // a return changes the phase, and the next leave restarts it
+		t.delay.set(max(t.delay.Deadline(), t.returnDeadline(env))) // a return changes the phase, and the next leave restarts it
 	}
 	if g := t.gateways; g != nil && g.watching == 0 {
 		g.notifyAt = 0

@@ -24,6 +24,11 @@ func (p *Set) IsLive(conn string) bool {
 	return h != nil && h.gateway != 0 && h.until == 0
 }
 
+// IsLiveOn reports whether a certain gateway has the connection open.
+func (p *Set) IsLiveOn(conn string, g input.Gateway) bool {
+	return p.IsLive(conn) && p.connections[conn].gateway == g
+}
+
 // Register applies a gateway's reports about its connections.
 func (p *Set) Register(now input.Time, from input.Gateway, holds []frame.Hold) {
 	for i := range holds {

@@ -58,6 +58,11 @@ func (p *Partition) Inherited() (History, []*frame.Remains) {
 	return t.history.history, t.timers.timers
 }
 
+// TimersLost reports whether a completed takeover has found a previous owner that did not pass on its timers.
+func (p *Partition) TimersLost() bool {
+	return p.takeover.record.Epoch != 0 && !p.takeover.timers.complete
+}
+
 // Serve ends the takeover and starts the replicas that are missing.
 func (p *Partition) Serve() {
 	p.takeover, p.receiver.incoming, p.sender.serving = nil, nil, true

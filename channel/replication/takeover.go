@@ -109,6 +109,7 @@ func (t *takeover) handle(from frame.GatewayID, m frame.ToHost) {
 	case *frame.CopyHave:
 		switch {
 		case t.timers.stream == m.Stream && t.timers.to == from:
+			t.timers.complete = true
 			t.timers.finish()
 		case t.fetch.probe == m.Stream && t.fetch.to == from:
 			t.fetch.stalled, t.fetch.retryAt = true, t.env.Now()
@@ -155,7 +156,8 @@ func (t *takeover) abort() *localReplica {
 // timerFetch fetches the pending vacate and idle timers from the previous owner, if it is still alive.
 type timerFetch struct {
 	request
-	timers []*frame.Remains
+	timers   []*frame.Remains
+	complete bool // the previous owner has answered
 }
 
 // step reports whether there is nothing more to wait for.

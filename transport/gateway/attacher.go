@@ -26,6 +26,7 @@ type attacher struct {
 	departures *departureTracker
 
 	deadlines []attachDeadline // in order; settled ones are skipped
+	slow      int              // how many of them are older than slowAttach
 	size      atomic.Int64     // attachments, for Stats
 	failures  atomic.Uint64
 }
@@ -225,6 +226,7 @@ func (t *attacher) refused(ch *localChannel, m *frame.Refused) {
 
 // tick fails the attaches that were not confirmed in time.
 func (t *attacher) tick(now time.Time) {
+	t.markSlow(now)
 	n := 0
 	for ; n < len(t.deadlines); n++ {
 		if d := &t.deadlines[n]; !d.settled() {
@@ -234,8 +236,19 @@ func (t *attacher) tick(now time.Time) {
 			t.timeOut(d.attachment)
 		}
 	}
+	t.slow = max(t.slow-n, 0)
 	if t.deadlines = slices.Delete(t.deadlines, 0, n); len(t.deadlines) == 0 && cap(t.deadlines) > maxIdleCapacity {
 		t.deadlines = nil
+	}
+}
+
+// markSlow marks the connections whose attaches have just become slow; see ending.keptWaiting.
+func (t *attacher) markSlow(now time.Time) {
+	limit := now.Add(t.cfg.AttachTimeout - slowAttach)
+	for ; t.slow < len(t.deadlines) && !t.deadlines[t.slow].at.After(limit); t.slow++ {
+		if d := &t.deadlines[t.slow]; !d.settled() {
+			d.attachment.conn.slowAttachAt.Store(uint32(now.Unix()))
+		}
 	}
 }
 
@@ -261,7 +274,7 @@ func (t *attacher) fail(a *attachment, d Detached, keepMembers bool) {
 	d.Ref, d.Name, d.Options = a.ref, a.name, a.granted.options
 	reportDetached(a.conn, a, &d)
 	closes := !d.Permanent && a.granted.onLoss() == LossClose
-	placeholder := closes && t.departures.add(a, t.cfg.returnGrace(CloseContinuity))
+	placeholder := closes && t.departures.add(a, t.cfg.ReconnectGrace)
 	t.remove(a, keepMembers || placeholder)
 	t.failures.Add(1)
 	a.markFailed()

@@ -53,6 +53,8 @@ type Config struct {
 	// ReconnectGrace is how long channels and users wait for a client that this gateway has asked to reconnect. If it is 0, they wait
 	// only for their vacate delay.
 	ReconnectGrace time.Duration
+	// LossGrace returns how long a channel waits for a client that has lost its connection. It must not block. Optional.
+	LossGrace func(app, channel string) time.Duration
 	// StreamLifetime is the longest time for which a stream stays open if its client cannot answer pings. 0 means no limit.
 	StreamLifetime time.Duration
 

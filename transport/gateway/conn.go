@@ -27,13 +27,16 @@ type Conn struct {
 	graceMs      int32 // Handshake.PresenceGrace
 	openedFenced bool  // the node had no lease when the request was authenticated
 	noResume     bool
+	expectsPongs bool // its PingPolicy has a timeout
 
 	// input is held while the Handler or a function passed to Do runs.
-	input     sync.Mutex
-	pipelined bool         // the client has already sent another message; guarded by input
-	deferred  atomic.Int32 // functions that DoLater has not finished
-	user      *userEntry   // the first of its entries in userIndex, or nil
-	wait      atomic.Pointer[connWait]
+	input      sync.Mutex
+	pipelined  bool         // the client has already sent another message; guarded by input
+	closeFrame bool         // reading has ended with a close frame; owned by the goroutine that calls release
+	heardAt    shortTime    // of the latest message; guarded by input
+	deferred   atomic.Int32 // functions that DoLater has not finished
+	user       *userEntry   // the first of its entries in userIndex, or nil
+	wait       atomic.Pointer[connWait]
 
 	// Set by login. Other goroutines may read session once identity is set, and the rest once they hold an attachment or a request.
 	session session
@@ -52,6 +55,8 @@ type Conn struct {
 	expiry      expiryEntry
 	slot        tableSlot
 	appIndex    int32 // in the appConns of meter
+
+	slowAttachAt atomic.Uint32 // Unix time at which an attach had last been waiting for slowAttach
 }
 
 // link is the transport of a connection: a WebSocket or an HTTP stream.
@@ -85,6 +90,7 @@ func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 	h := d.Open(r)
 	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
 	c.handler, c.noResume = h.Handler, h.NoResume
+	c.expectsPongs, c.heardAt = h.Ping.Timeout > 0, shortTimeOf(time.Now())
 	if h.NoResume {
 		c.graceMs = 1 // owners take 0 for their default
 	}
@@ -130,6 +136,7 @@ func (c *Conn) receive(message []byte, pipelined bool) bool {
 }
 
 func (c *Conn) dispatch(message []byte) {
+	c.heardAt = shortTimeOf(time.Now())
 	c.g.counters.framesIn.Add(1)
 	c.g.counters.bytesIn.Add(uint64(len(message)))
 	c.handler.Receive(c, message)

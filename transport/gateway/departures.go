@@ -8,27 +8,10 @@ import (
 	"innkeeper/channel/frame"
 )
 
-const (
-	// streamRenewalGrace replaces a longer Config.ReconnectGrace for a stream that has reached its lifetime. Such a client reconnects
-	// immediately, with the credentials that it has, and the lifetime exists to find the clients that do not.
-	streamRenewalGrace = 10 * time.Second
-	// placeholderGrace is the longest time for which the member of a connection that cannot be resumed stays present. Owners allow no more.
-	placeholderGrace = 15 * time.Second
-)
+// placeholderGrace is the longest time for which the member of a connection that cannot be resumed stays present. Owners allow no more.
+const placeholderGrace = 15 * time.Second
 
-// returnGrace returns how long channels wait for a client whose connection was closed for a reason, or 0 if the vacate delay applies.
-// They wait only if the cause lies with the cluster, and the client has given no sign of leaving.
-func (cfg *Config) returnGrace(reason CloseReason) time.Duration {
-	switch reason {
-	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated:
-		return cfg.ReconnectGrace
-	case CloseLifetime:
-		return min(cfg.ReconnectGrace, streamRenewalGrace)
-	}
-	return 0
-}
-
-// departures holds the clients that this gateway has disconnected from one channel, until the owner has confirmed them or their time is
+// departures holds the clients that have gone from one channel without a goodbye, until the owner has confirmed them or their time is
 // over. Unlike counts they are not absolute: one that a new session repeats can make the owner wait longer than needed, but never beyond
 // its deadline.
 type departures struct {

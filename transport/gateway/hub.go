@@ -172,11 +172,11 @@ func (h *hub) enqueue(r *request, inline bool) bool {
 }
 
 // connectionClosed removes the attachments of a closed connection.
-func (h *hub) connectionClosed(attachments []*attachment, reason CloseReason) {
+func (h *hub) connectionClosed(attachments []*attachment, end ending) {
 	if len(attachments) == 0 {
 		return
 	}
-	grace := h.cfg.returnGrace(reason)
+	reason, wait := end.reason, end.wait(h.cfg.ReconnectGrace)
 	byShard := make([][]*attachment, len(h.shards))
 	for _, a := range attachments {
 		i := ring.Partition(a.hash, len(h.shards))
@@ -188,7 +188,7 @@ func (h *hub) connectionClosed(attachments []*attachment, reason CloseReason) {
 		}
 		h.push(list[0].hash, func(s *shard) {
 			for _, a := range list {
-				placeholder := s.departures.add(a, grace)
+				placeholder := s.departures.add(a, wait.on(h.cfg, a.key))
 				s.attacher.remove(a, placeholder || !a.conn.noResume && reason.keepsMembers())
 			}
 		})

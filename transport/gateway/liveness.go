@@ -46,6 +46,14 @@ func newLiveness(idle time.Duration, heartbeats bool) liveness {
 // fast reports whether the connection needs more than one visit per round.
 func (l *liveness) fast() bool { return int64(l.idleMs) < DefaultIdleInterval.Milliseconds() }
 
+// silenceAtDeath returns how long ago a dead connection was sent the last ping that it has answered.
+func (l *liveness) silenceAtDeath() time.Duration {
+	if l.fast() {
+		return (fastPings + 1) * fastSlots * sweepEvery
+	}
+	return 2 * sweepRound
+}
+
 // visit records one visit. Unless the connection is dead, the caller pings it.
 func (l *liveness) visit(alive bool) (dead, heartbeat bool) {
 	if alive {

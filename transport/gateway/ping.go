@@ -67,6 +67,11 @@ func (w *pingWheel) advance(scratch []*Conn, b *ws.Batch) []*Conn {
 	}
 	if w.patient() {
 		visit(min(probeAfter, n-1), func(c *Conn) { probeTransport(c, b) })
+	} else if w.timeout > 0 { // only to tell a cached page from a lost network; see ending.socketAlive
+		visit(min(probeAfter, w.timeout-1), func(c *Conn) {
+			c.link.alive()
+			probeTransport(c, b)
+		})
 	}
 	visit(0, func(c *Conn) { w.ping(c, b) })
 	return scratch

@@ -85,6 +85,7 @@ func (l *socketLink) HandleEnd(err error) {
 	case ws.ErrExpandsTooMuch:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}
+	_, c.closeFrame = err.(*ws.CloseError)
 	c.release()
 }
 

@@ -44,7 +44,7 @@
   want: G11
 - name: a channel does not wait for the clients that a node has disconnected
   file: tracker.go
-  old: 'max(t.delay.Deadline(), env.Returns.clientDeadline())'
+  old: 'max(t.delay.Deadline(), t.returnDeadline(env))'
   new: 't.delay.Deadline()'
   run: TestChannelWaitsForDisconnectedClients
   in: ./channel

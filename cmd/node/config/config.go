@@ -130,6 +130,8 @@ type Namespace struct {
 	PersistMessages *int           `koanf:"persist_messages" help:"Store approximately this many publishes per channel on disk. If persist is also set, the stricter limit applies." example:"10000" reload:"yes"`
 	PersistBytes    *int           `koanf:"persist_bytes" help:"Store approximately this many bytes per channel on disk. If persist is also set, the stricter limit applies." example:"104857600" reload:"yes"`
 	PersistLast     *time.Duration `koanf:"persist_last" help:"Store the newest message of each channel for this long, regardless of the other limits." example:"8760h" reload:"yes"`
+
+	LossGrace *time.Duration `koanf:"loss_grace" help:"Overrides state_events.loss_grace." example:"75s" reload:"yes"`
 }
 
 // Rule sends events to a target.
@@ -182,7 +184,8 @@ type TLS struct {
 type StateEvents struct {
 	VacatedDelay   time.Duration  `koanf:"vacated_delay" help:"How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event." reload:"yes"`
 	RestartGrace   time.Duration  `koanf:"restart_grace" help:"How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect."`
-	ReconnectGrace *time.Duration `koanf:"reconnect_grace" help:"How long channels and members wait for a client that a node has asked to reconnect, for example while it drains. With 0s, only vacated_delay applies. Default: restart_grace." example:"2m"`
+	ReconnectGrace *time.Duration `koanf:"reconnect_grace" help:"How long channels and members wait for the clients of a node that drains, crashes or hangs. With 0s, only vacated_delay applies. Default: restart_grace." example:"2m"`
+	LossGrace      time.Duration  `koanf:"loss_grace" help:"How long channels and members wait for a client whose connection breaks or goes silent, from its last sign of life. With 0s, only vacated_delay applies. 75s covers the official SDKs." reload:"yes"`
 	Retention      int            `koanf:"retention" help:"Number of state events retained for GET /events and for replay."`
 	// Bounds of what is kept while a sink is behind. Beyond them events are folded for it.
 	RetentionMax      int           `koanf:"retention_max" help:"Maximum number of state events retained while a target is behind."`

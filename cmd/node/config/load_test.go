@@ -74,7 +74,7 @@ apps:
     target:
       {url: "https://127.0.0.1:9000/events", format: centrifugo, headers: {X-Key: abc}, secrets: [whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw],
        timeout: 1500ms, lanes: 4, batch_size: 50, linger: 0s, tls: {server_name: sink.example}}
-state_events: {vacated_delay: 6s, restart_grace: 31s, reconnect_grace: 32s, retention: 5000, retention_max: 6000, retention_max_bytes: 7000000, retention_age: 8h}
+state_events: {vacated_delay: 6s, restart_grace: 31s, reconnect_grace: 32s, loss_grace: 33s, retention: 5000, retention_max: 6000, retention_max_bytes: 7000000, retention_age: 8h}
 channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2, min_replicas: 1}
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics, own_accounts: [acme],
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
@@ -118,7 +118,7 @@ log: {level: debug, format: json}
 				},
 			}},
 		}},
-		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, ReconnectGrace: new(32 * time.Second), Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
+		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, ReconnectGrace: new(32 * time.Second), LossGrace: 33 * time.Second, Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
 		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1},
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OwnAccounts: []string{"acme"}, OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
@@ -325,6 +325,7 @@ func TestRefused(t *testing.T) {
 		{"too many partitions", "cluster: {partitions: 5000}" + app, []string{"5000", "a power of two from 8 to 4096"}},
 		{"odd partitions", "cluster: {partitions: 100}" + app, []string{"100", "a power of two from 8 to 4096"}},
 		{"negative delay", "state_events: {vacated_delay: -1s}" + app, []string{"state_events.vacated_delay: -1s is negative"}},
+		{"negative loss grace", "state_events: {loss_grace: -1s}" + app, []string{"state_events.loss_grace"}},
 		{"negative reconnect grace", "state_events: {reconnect_grace: -1s}" + app, []string{"state_events.reconnect_grace"}},
 		{"short stream lifetime", "node: {stream_lifetime: 10ms}" + app, []string{"node.stream_lifetime"}},
 		{"negative grace", "state_events: {restart_grace: -1s}" + app, []string{"state_events.restart_grace"}},

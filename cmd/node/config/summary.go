@@ -107,6 +107,9 @@ func (a *App) parts() []part {
 		if ns.VacatedDelay != nil {
 			about += fmt.Sprintf("  vacated_delay: %v", *ns.VacatedDelay)
 		}
+		if ns.LossGrace != nil {
+			about += fmt.Sprintf("  loss_grace: %v", *ns.LossGrace)
+		}
 		if ns.PresenceMembers != nil {
 			about += fmt.Sprintf("  presence_members: %d", *ns.PresenceMembers)
 		}

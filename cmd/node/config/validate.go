@@ -217,6 +217,7 @@ func (c checker) durations() {
 	c.delay("node.drain_timeout", c.cfg.Node.DrainTimeout)
 	c.delay("node.drain_spread", c.cfg.Node.DrainSpread)
 	c.delay("state_events.restart_grace", s.RestartGrace)
+	c.delay("state_events.loss_grace", s.LossGrace)
 	if s.ReconnectGrace != nil {
 		c.delay("state_events.reconnect_grace", *s.ReconnectGrace)
 	}
@@ -412,6 +413,9 @@ func (c checker) namespaces(at string, app *App) {
 			c.bad(at+".id", "%q is also the id of namespaces[%d]; put both into one entry", ns.ID, first)
 		default:
 			seen[ns.ID] = i
+		}
+		if ns.LossGrace != nil {
+			c.delay(at+".loss_grace", *ns.LossGrace)
 		}
 		if ns.VacatedDelay != nil {
 			c.delay(at+".vacated_delay", *ns.VacatedDelay)

@@ -14,7 +14,7 @@ import (
 )
 
 // The defaults of vacated_delay and reconnect_grace.
-const defaultVacateDelay, defaultReconnectGrace = 5 * time.Second, 30 * time.Second
+const defaultVacateDelay, defaultReconnectGrace = 5 * time.Second, 75 * time.Second
 
 // endings records when an app's channels were vacated and its members removed.
 type endings struct {

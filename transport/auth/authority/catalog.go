@@ -41,6 +41,7 @@ func (c *catalog) apps() map[string]auth.App {
 // Namespace is what a namespace sets for its channels; nil is the general setting.
 type Namespace struct {
 	VacatedDelay          *time.Duration
+	LossGrace             *time.Duration
 	PresenceMembers       *int
 	OccupiedByConnections bool
 	Mutable               bool

@@ -3,8 +3,8 @@
 package channels
 
 import (
-	"cmp"
 	"context"
+	"time"
 
 	"innkeeper/channel/backpressure"
 	"innkeeper/channel/frame"
@@ -17,6 +17,7 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/cmd/node/internal/storage"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch/messages"
@@ -120,7 +121,8 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Auth: cfg.Keys, Limiters: cfg.Limits.Limiters, Quotas: cfg.Limits.Quotas, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
-		ReconnectGrace: *cmp.Or(c.StateEvents.ReconnectGrace, &c.StateEvents.RestartGrace), StreamLifetime: c.Node.StreamLifetime,
+		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime,
+		LossGrace:   func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
 		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,

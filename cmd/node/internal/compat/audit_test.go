@@ -60,6 +60,7 @@ var gated = map[string]struct {
 	level   raftstore.Level
 	example Usage
 }{
+	"setting:namespaces.loss_grace":       {raftstore.Level7, fileNamespace(config.Namespace{LossGrace: new(time.Minute)})},
 	"setting:namespaces.persist":          {raftstore.Level2, fileNamespace(config.Namespace{Persist: new(time.Hour)})},
 	"setting:namespaces.persist_messages": {raftstore.Level2, fileNamespace(config.Namespace{PersistMessages: new(10)})},
 	"setting:namespaces.persist_last":     {raftstore.Level2, fileNamespace(config.Namespace{PersistLast: new(time.Hour)})},

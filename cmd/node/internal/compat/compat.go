@@ -44,6 +44,7 @@ type gatedFeature struct {
 var features = []gatedFeature{
 	{protocol.PongSetting, usesPongSetting},
 	{protocol.KafkaCompression, usesKafkaCompression},
+	{protocol.NamespaceLossGrace, usesLossGrace},
 	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
 	{protocol.Outboxes, func(u Usage) bool {
@@ -127,15 +128,21 @@ func listsWork(capability map[string][]string) bool {
 	return false
 }
 
-func usesPersist(u Usage) bool {
+func usesPersist(u Usage) bool { return anyNamespace(u, persists) }
+
+func usesLossGrace(u Usage) bool {
+	return anyNamespace(u, func(n config.Namespace) bool { return n.LossGrace != nil })
+}
+
+func anyNamespace(u Usage, matches func(config.Namespace) bool) bool {
 	for _, app := range u.Apps {
-		if slices.ContainsFunc(app.Namespaces, persists) {
+		if slices.ContainsFunc(app.Namespaces, matches) {
 			return true
 		}
 	}
 	for _, app := range u.RuntimeApps {
 		for _, stored := range app.Namespaces {
-			if n, err := terms.Namespace(stored); err == nil && persists(n) {
+			if n, err := terms.Namespace(stored); err == nil && matches(n) {
 				return true
 			}
 		}

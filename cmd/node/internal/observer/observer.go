@@ -3,6 +3,7 @@ package observer
 
 import (
 	"context"
+	"slices"
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
@@ -35,7 +36,8 @@ type Observer struct {
 	onMembers []func(live []tables.Member)
 	onLease   []func()
 
-	refused bool // the configuration contradicts the cluster, so this boot does nothing more
+	live    []cluster.Peer // of the latest call of Members
+	refused bool           // the configuration contradicts the cluster, so this boot does nothing more
 }
 
 // New returns an Observer. It calls fail if the configuration contradicts the cluster.
@@ -80,10 +82,26 @@ func (o *Observer) Members(live []cluster.Peer) {
 		ids[i], members[i] = frame.GatewayID{Node: p.Node, Boot: p.Boot}, tables.Member{Node: p.Node, Boot: p.Boot}
 	}
 	o.to.Host.SetRegions(attributes.Regions(o.to.View.Membership.View(), func(m cluster.Member) frame.GatewayID { return frame.GatewayID{Node: m.Node, Boot: m.Boot} }))
+	if o.anyCrashed(live) {
+		o.to.Host.NoteCrash()
+	}
+	o.live = live
 	o.to.Host.SetMembers(ids)
 	for _, changed := range o.onMembers {
 		changed(members)
 	}
+}
+
+// anyCrashed reports whether a member has just ended without draining. Changes from before this boot has joined may be old.
+func (o *Observer) anyCrashed(live []cluster.Peer) bool {
+	self, view := o.to.View.Self(), o.to.View.Membership.View()
+	return slices.Contains(o.live, cluster.Peer{Node: self.Node, Boot: self.Boot}) && slices.ContainsFunc(o.live, func(p cluster.Peer) bool {
+		if slices.Contains(live, p) {
+			return false
+		}
+		m, known := view.Member(p.Node)
+		return !known || !m.Left()
+	})
 }
 
 func (o *Observer) Lease(held bool) {

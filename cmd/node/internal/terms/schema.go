@@ -47,6 +47,11 @@ func (s Schema) Namespace(app string, given map[string]any) (provision.Part, []c
 			problems = append(problems, config.Problem{Key: "persist", Text: err.Error()})
 		}
 	}
+	if n.LossGrace != nil {
+		if err := s.Features.Check(protocol.NamespaceLossGrace).Err(); err != nil {
+			problems = append(problems, config.Problem{Key: "loss_grace", Text: err.Error()})
+		}
+	}
 	return partOf(n.ID, n), Problems(problems)
 }
 
@@ -170,7 +175,7 @@ func Namespace(n auth.Namespace) (config.Namespace, error) {
 // Overrides is what a namespace sets for its channels.
 func Overrides(n config.Namespace) authority.Namespace {
 	return authority.Namespace{
-		VacatedDelay: n.VacatedDelay, PresenceMembers: n.PresenceMembers,
+		VacatedDelay: n.VacatedDelay, LossGrace: n.LossGrace, PresenceMembers: n.PresenceMembers,
 		OccupiedByConnections: n.OccupiedBy == "connections", Mutable: n.MutableMessages,
 		PersistAge: orZero(n.Persist), PersistMessages: orZero(n.PersistMessages), PersistBytes: orZero(n.PersistBytes),
 		PersistLast: orZero(n.PersistLast),

@@ -3,6 +3,7 @@
 package terms
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -21,12 +22,16 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 	general := channel.Settings{
 		VacateDelay: c.StateEvents.VacatedDelay, IdleClose: c.Channels.IdleClose, OccupancyInterval: c.Channels.OccupancyInterval,
 		Retention: c.Channels.Retention, Known: gateway.ResendsFor, MembersMax: c.Channels.PresenceMembers,
+		ReconnectGrace: ReconnectGrace(c.StateEvents), LossGrace: c.StateEvents.LossGrace,
 	}
 	type place struct{ app, namespace string }
 	of := func(n authority.Namespace) channel.Settings {
 		s := general
 		if n.VacatedDelay != nil {
 			s.VacateDelay, s.VacateDelaySet = *n.VacatedDelay, true
+		}
+		if n.LossGrace != nil {
+			s.LossGrace = *n.LossGrace
 		}
 		if n.PresenceMembers != nil {
 			s.MembersMax, s.MembersMaxSet = *n.PresenceMembers, true
@@ -75,6 +80,11 @@ func Settings(c config.Config, provisioned func(app, namespace string) (authorit
 		}
 		return s
 	}
+}
+
+// ReconnectGrace returns state_events.reconnect_grace, or its default.
+func ReconnectGrace(s config.StateEvents) time.Duration {
+	return *cmp.Or(s.ReconnectGrace, &s.RestartGrace)
 }
 
 // Persist is what channels of a namespace keep on disk.

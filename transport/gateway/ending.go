@@ -1,0 +1,89 @@
+package gateway
+
+import "time"
+
+const (
+	// streamRenewalGrace replaces a longer Config.ReconnectGrace for a stream that has reached its lifetime. Such a client reconnects
+	// immediately, with the credentials that it has, and the lifetime exists to find the clients that do not.
+	streamRenewalGrace = 10 * time.Second
+	// slowAttach is after how long without an answer an SDK may soon give up its connection. centrifuge-js does so after 5 seconds.
+	slowAttach = 4 * time.Second
+	// slowAttachBlame is for how long after that a close by the client is attributed to the slow attach.
+	slowAttachBlame = 8 * time.Second
+)
+
+// ending has the facts about the end of a connection that decide how long its channels wait for the client.
+type ending struct {
+	reason      CloseReason
+	closeFrame  bool          // the client has sent a WebSocket close frame
+	pongOverdue bool          // the client's script has not answered the latest heartbeat
+	socketAlive bool          // the client's WebSocket has answered since that heartbeat
+	keptWaiting bool          // the node has no lease, or was slow to answer an attach
+	silence     time.Duration // since the client's last sign of life
+}
+
+// returnWait says how long channels wait for a client. The zero value stands for a goodbye, after which only the vacate delay applies.
+type returnWait struct {
+	grace   time.Duration // because the cluster has caused the end
+	lost    bool          // each channel's loss grace applies
+	elapsed time.Duration // the part of the loss grace that has already passed
+}
+
+// wait classifies an ending as a goodbye, as the cluster's doing or as a loss. The first reason to close a connection is the one that
+// counts, so a close frame that only echoes this node's own is no goodbye.
+func (e ending) wait(reconnectGrace time.Duration) returnWait {
+	switch e.reason {
+	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated:
+		return returnWait{grace: reconnectGrace}
+	case CloseLifetime:
+		return returnWait{grace: min(reconnectGrace, streamRenewalGrace), lost: true, elapsed: e.silence}
+	case CloseGone, CloseLeft:
+		if e.keptWaiting {
+			return returnWait{grace: reconnectGrace, lost: true}
+		}
+		// An SDK that has timed out also sends a close frame, but has then missed a heartbeat. Ably's send DISCONNECT first.
+		return returnWait{lost: e.reason == CloseLeft || !e.closeFrame || e.pongOverdue}
+	case CloseNoPong:
+		return returnWait{lost: !e.socketAlive, elapsed: e.silence} // a browser answers WebSocket pings for a cached page
+	case CloseSilent:
+		return returnWait{lost: true, elapsed: e.silence}
+	case CloseOverflow:
+		return returnWait{lost: true}
+	}
+	return returnWait{}
+}
+
+// on returns how long a channel waits from now on.
+func (w returnWait) on(cfg *Config, key channelKey) time.Duration {
+	if !w.lost || cfg.LossGrace == nil {
+		return w.grace
+	}
+	return max(w.grace, cfg.LossGrace(key.app, key.name)-w.elapsed)
+}
+
+// endingOf describes a closed connection. c.input is held.
+func endingOf(c *Conn) ending {
+	now := time.Now()
+	e := ending{
+		reason: c.closeReason(), closeFrame: c.closeFrame, pongOverdue: c.expectsPongs && c.liveness.pongDue.Load(),
+		keptWaiting: c.g.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
+		silence:     c.heardAt.age(now),
+	}
+	if l, ok := c.link.(*socketLink); ok {
+		e.socketAlive = l.socket.Received()
+	}
+	if e.reason == CloseSilent { // pongs of the transport are signs of life too
+		e.silence = min(e.silence, c.liveness.silenceAtDeath())
+	}
+	return e
+}
+
+// shortTime is a time in seconds that wraps around after 18 hours. It fits into the padding of a Conn.
+type shortTime uint16
+
+func shortTimeOf(t time.Time) shortTime { return shortTime(t.Unix()) }
+
+// age returns a lower bound for the time since t.
+func (t shortTime) age(now time.Time) time.Duration {
+	return max(time.Duration(int16(shortTimeOf(now)-t))-1, 0) * time.Second
+}
