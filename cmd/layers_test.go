@@ -176,7 +176,7 @@ var layers = []layer{
 		reason: "it stores operators' changes, and validates them through an interface",
 	},
 	{
-		path: "transport/admin/overview", imports: `channel channel/frame channel/host cluster/tables cluster/topology transport transport/auth/authority
+		path: "transport/admin/overview", imports: `channel channel/frame channel/host channel/occupancy cluster/tables cluster/topology transport transport/auth/authority
 			transport/limits/enforcer`,
 		reason: "it queries the other nodes through an interface, for package admin",
 	},

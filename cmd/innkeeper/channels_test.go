@@ -54,7 +54,7 @@ func TestLookingAround(t *testing.T) {
 		t.Errorf("publishing to no channel: %s", b.err.String())
 	}
 	expectLines(t, begin(t, env, nil, "channels", "get", "none").done(),
-		"channel none", "state closed", "connections 0", "publishers 0", "subscribers 0", "present 0")
+		"channel none", "state closed", "connections 0", "publishers 0", "subscribers 0", "present 0", "occupied no")
 
 	if got := lines(begin(t, env, nil, "presence", "list", "chat:small").done()); len(got) != 2 || !strings.HasPrefix(got[1], "ada ") || !strings.HasSuffix(got[1], ` {"status":"typing"}`) {
 		t.Errorf("present: %q", got)

@@ -605,6 +605,12 @@ paths:
     get:
       operationId: getChannel
       summary: Read a channel's occupancy
+      parameters:
+      - name: explain
+        in: query
+        description: Add the field explanation. It is ignored for tokens.
+        schema:
+          type: boolean
       responses:
         '200':
           description: Success.
@@ -1862,6 +1868,38 @@ components:
       properties:
         channelId:
           type: string
+        explanation:
+          type: object
+          description: Why the channel is occupied.
+          properties:
+            occupied:
+              type: boolean
+            occupied_since_ms:
+              type: integer
+            attached:
+              type: integer
+            attachments:
+              type: array
+              description: Up to 20, if the key may subscribe to the channel.
+              items:
+                type: object
+            incomplete:
+              type: boolean
+              description: A node did not respond.
+            vacated:
+              type: object
+              description: Present while the channel is occupied without subscribers.
+              properties:
+                in_ms:
+                  type: integer
+                reason:
+                  type: string
+                  enum: [delay, reconnect, failover, restart]
+                clients:
+                  type: integer
+                  description: The number of clients that are expected back, if it is known.
+                text:
+                  type: string
         status:
           type: object
           properties:

@@ -13,7 +13,10 @@ let cluster, browser, site, origin;
 before(async () => {
   cluster = await start({ nodes: 2 });
   const sdk = await readFile(join(dirname(createRequire(import.meta.url).resolve('ably')), '..', 'build', 'ably.min.js'));
+  const older = await readFile(join(dirname(createRequire(import.meta.url).resolve('ably-1.2')), 'ably.min.js'));
   site = createServer((req, res) => {
+    if (req.url === '/ably-1.2.js') return res.setHeader('content-type', 'text/javascript').end(older);
+    if (req.url === '/1.2') return res.setHeader('content-type', 'text/html').end('<!doctype html><title>test</title><script src="/ably-1.2.js"></script>');
     if (req.url === '/ably.js') return res.setHeader('content-type', 'text/javascript').end(sdk);
     res.setHeader('content-type', 'text/html').end('<!doctype html><title>test</title><script src="/ably.js"></script>');
   });
@@ -59,5 +62,40 @@ for (const useBinaryProtocol of [false, true]) {
     assert.equal(seen.heard[0][0], '[meta]occupancy');
     assert.equal(seen.heard[0][1].metrics.connections, 1);
     assert.equal(seen.details.status.occupancy.metrics.subscribers, 1);
+  });
+}
+
+// It polls first, and then upgrades. By default, it tries both transports at once.
+for (const transport of ['web_socket', 'xhr_streaming']) {
+  test(`ably-js 1.2 upgrades to ${transport} as one connection and one member`, async () => {
+    const page = await browser.context.newPage();
+    for (let visit = 0; visit < 6; visit++) {
+      await page.goto(`${origin}/1.2`);
+      const { sent, heard, ...seen } = await page.evaluate(async ({ key, ports, name, transport }) => {
+        localStorage.clear(); // it remembers the transport
+        const options = { key, clientId: 'ann', restHost: '127.0.0.1', realtimeHost: '127.0.0.1', port: ports[0], tls: false, disableConnectivityCheck: true };
+        const client = new Ably.Realtime.Promise({ ...options, ...(transport !== 'web_socket' && { transports: ['xhr_polling', transport] }) });
+        const manager = client.connection.connectionManager, channel = client.channels.get(name);
+        const ids = new Set(), states = [], heard = [], sent = [], actions = [];
+        manager.on('transport.active', () => ids.add(client.connection.id));
+        client.connection.on(['disconnected', 'failed', 'update'], (change) => states.push(change.current));
+        const done = new Promise((resolve) => channel.subscribe((m) => (m.name === 'last' ? resolve() : heard.push(m.data))));
+        channel.presence.subscribe('leave', (m) => actions.push(m.action));
+        await channel.presence.enter();
+        do {
+          sent.push(String(sent.length));
+          await channel.publish('n', sent.at(-1));
+        } while (manager.activeProtocol.transport.shortName !== transport && sent.length < 2000);
+        await channel.publish('last', '');
+        await done;
+        const members = await new Ably.Rest.Promise({ ...options, port: ports[1] }).channels.get(name).presence.get();
+        const active = manager.activeProtocol.transport.shortName;
+        client.close();
+        return { sent, heard, active, connections: ids.size, members: members.items.length, states, actions };
+      }, { key, ports: [0, 1].map(cluster.port), name: `${transport}:${visit}`, transport });
+      assert.deepEqual(seen, { active: transport, connections: 1, members: 1, states: [], actions: [] });
+      assert.deepEqual(heard, sent);
+    }
+    await page.close();
   });
 }

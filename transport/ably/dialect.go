@@ -63,10 +63,11 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		login = Authenticate(d.Keys, r, query)
 		login.ResumeKey = cmp.Or(query.Get("resume"), query.Get("recover"))
 	}
-	agent := gateway.SDKName(cmp.Or(query.Get("agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
+	agent := gateway.SDKName(cmp.Or(query.Get("agent"), query.Get("Ably-Agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
+	h := &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent)}
 	return gateway.Handshake{
 		Format:        generations.of(version),
-		Handler:       &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent)},
+		Handler:       upgrading(h, login, query.Get("upgrade")),
 		Login:         login,
 		IdleInterval:  parseIdleInterval(query.Get("heartbeatInterval")),
 		Heartbeats:    d.Comet || needsHeartbeats(query, r.Header),

@@ -23,7 +23,27 @@ type Holders struct {
 	More         bool     `json:"more"`    // there are others present
 	NextPresent  string   `json:"next_present,omitempty"`
 	Unknown      string   `json:"unknown"`           // why nobody knows who is present; "" when it is known
-	OccupiedMs   int64    `json:"occupied_since_ms"` // Unix milliseconds, by this node's copy of the log; 0: the channel is vacant
+	OccupiedMs   int64    `json:"occupied_since_ms"` // Unix milliseconds; 0: the channel is vacant
+
+	Vacated *DueVacated `json:"vacated,omitempty"` // nil unless the owner reports that it is due
+}
+
+// DueVacated says when and why a channel without subscribers will be vacated.
+type DueVacated struct {
+	InMs    int64  `json:"in_ms"`
+	Reason  string `json:"reason"`            // an occupancy.WaitReason
+	Clients int32  `json:"clients,omitempty"` // that are expected back, if their number is known
+	Text    string `json:"text"`              // the reason, for people
+}
+
+// Explanation is the part of Holders that an app's backend may see.
+type Explanation struct {
+	Occupied    bool        `json:"occupied"`
+	OccupiedMs  int64       `json:"occupied_since_ms,omitempty"`
+	Attached    int         `json:"attached"`
+	Attachments []Holder    `json:"attachments,omitempty"` // the first ones, without their nodes and addresses
+	Incomplete  bool        `json:"incomplete,omitempty"`  // a node did not respond
+	Vacated     *DueVacated `json:"vacated,omitempty"`
 }
 
 // Holder is an attachment or a member of the presence set.

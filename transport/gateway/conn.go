@@ -111,7 +111,9 @@ func (c *Conn) open(h *Handshake, r *http.Request) {
 	if h.LoginTimeout > 0 {
 		c.g.logins.add(c, h.LoginTimeout)
 	}
-	if h.Login != nil {
+	if h.Login != nil && h.Login.Standby {
+		standBy(c, h.Login)
+	} else if h.Login != nil {
 		if o, ok := c.handler.(Opener); c.login(h.Login, r) && ok {
 			o.Opened(c)
 		}

@@ -61,6 +61,9 @@ type Login struct {
 	// closes the connection with CloseRefused if one fails.
 	Gather bool
 	Data   any // returned in Accepted
+	// Standby, in a Handshake, accepts a second transport for the connection of ResumeKey, and leaves the first one open. When the client
+	// switches, the Handler passes the same Login to Conn.Login, which sends no further Accepted. Err must be nil.
+	Standby bool
 
 	ID      string // with Handshake.NoResume, replaces the random connection ID; it must be unique in the cluster
 	Indexed bool   // calls Conn.SetUser with the client ID before the client is accepted

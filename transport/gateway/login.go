@@ -20,7 +20,7 @@ func (c *Conn) Login(l *Login) bool {
 		c.fail(CloseProtocol, errcode.Errorf(errcode.BadRequest, "the connection is already authenticated"))
 		return false
 	}
-	return c.isOpen() && c.login(l, nil)
+	return c.isOpen() && (!l.Standby || activate(c, l)) && c.login(l, nil)
 }
 
 // login checks the lease and the quotas, and resumes the session if it can. r is the opening request, if that is still available.
@@ -61,10 +61,13 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 	accepted := c.describe(l.Ref)
 	accepted.ResumeErr, accepted.Data = resumeErr, l.Data
 	gather := l.Gather && len(l.Attach) > 0
-	if gather {
+	switch {
+	case gather:
 		c.out.Hold()
 		c.accepted.Store(true)
-	} else {
+	case l.Standby:
+		c.accepted.Store(true)
+	default:
 		c.sendAccepted(accepted)
 	}
 	c.checkCredentials() // a change since the authentication is seen here or by CredentialsChanged
@@ -92,7 +95,9 @@ func (c *Conn) openSession(id *auth.Identity, l *Login) (resumeErr *errcode.Erro
 	if c.openedFenced {
 		resumeKey = "" // other nodes cannot be asked for the session
 	}
-	c.session, resumeErr = c.g.sessions.open(id, resumeKey)
+	if !l.Standby {
+		c.session, resumeErr = c.g.sessions.open(id, resumeKey)
+	}
 	c.identity.Store(id)
 	c.g.sessions.register(c)
 	return resumeErr
@@ -125,8 +130,10 @@ func (c *Conn) requireLogin() (ok bool) {
 }
 
 // describe returns the confirmation of the connection's current identity.
-func (c *Conn) describe(ref int64) Accepted {
-	cfg, id := &c.g.cfg, c.Identity()
+func (c *Conn) describe(ref int64) Accepted { return describeAs(c, c.Identity(), ref) }
+
+func describeAs(c *Conn, id *auth.Identity, ref int64) Accepted {
+	cfg := &c.g.cfg
 	return Accepted{
 		Ref: ref, ConnectionID: c.session.id, ClientID: id.ClientID, NodeID: cfg.NodeID,
 		ResumeKey: c.session.key, Session: c.link.address(),

@@ -69,6 +69,11 @@ func (t *sessionTable) open(id *auth.Identity, resumeKey string) (session, *errc
 	if resumeKey != "" {
 		previous, err = t.claim(id, resumeKey)
 	}
+	return t.succeed(id, previous), err
+}
+
+// succeed returns the session that continues a key's connection, or a new one for the zero key.
+func (t *sessionTable) succeed(id *auth.Identity, previous auth.ConnectionKey) session {
 	s := session{id: previous.ID, resumed: previous.ID != "", previousEra: uint64(previous.MadeMs)}
 	if !s.resumed {
 		s.id = auth.NewConnectionID()
@@ -76,15 +81,21 @@ func (t *sessionTable) open(id *auth.Identity, resumeKey string) (session, *errc
 	now := time.UnixMilli(max(t.cfg.Auth.Clock.Now().UnixMilli(), previous.MadeMs+1)) // the era increases even if the nodes' clocks disagree
 	key := auth.ConnectionKey{ID: s.id, Boot: t.bootTag, ClientID: id.ClientID}
 	s.era, s.key = uint64(now.UnixMilli()), key.Text(t.cfg.Auth, id.KeyName, now)
-	return s, err
+	return s
 }
 
-// claim verifies a resume key and takes its connection over. It returns the zero key on failure.
-func (t *sessionTable) claim(id *auth.Identity, resumeKey string) (auth.ConnectionKey, *errcode.Error) {
+// verify checks that a client may continue the connection of a resume key.
+func (t *sessionTable) verify(id *auth.Identity, resumeKey string) (*auth.ConnectionKey, *errcode.Error) {
 	key, err := t.cfg.Auth.ReadConnectionKey(id.App, id.KeyName, resumeKey)
 	if err == nil && key.ClientID != id.ClientID && key.ClientID != auth.Wildcard {
 		err = errcode.Errorf(errcode.OtherCredentials, "the connection cannot be resumed: it belongs to another client")
 	}
+	return key, err
+}
+
+// claim verifies a resume key and takes its connection over. It returns the zero key on failure.
+func (t *sessionTable) claim(id *auth.Identity, resumeKey string) (auth.ConnectionKey, *errcode.Error) {
+	key, err := t.verify(id, resumeKey)
 	if err == nil {
 		err = t.takeOver(key.ID, key.Boot)
 	}

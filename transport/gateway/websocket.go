@@ -65,6 +65,8 @@ func (l *socketLink) start(d Dialect, r *http.Request) {
 	l.conn.open(&h, r)
 	if c := &l.conn; h.MaxFrameSize == 0 && c.accepted.Load() {
 		l.socket.SetMaxMessageSize(c.g.MaxFrameSize(c.Identity().App))
+	} else if h.MaxFrameSize == 0 && h.Login != nil && h.Login.Standby {
+		l.socket.SetMaxMessageSize(c.g.MaxFrameSize(h.Login.Identity.App))
 	}
 	l.socket.Start()
 }

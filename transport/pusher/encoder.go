@@ -126,7 +126,7 @@ func (encoder) AppendNotice(dst []byte, n gateway.Notice) []byte {
 
 func (encoder) AppendClose(dst []byte, c gateway.Closure) ([]byte, uint16, string) {
 	code := closeCode(c)
-	if c.Err != nil && code != wire.CodeReconnect && code != wire.CodeNoPong { // an immediate reconnect is not an error for the application
+	if c.Err != nil { // some clients, such as Pysher, ignore the close code and reconnect only after this event
 		dst = wire.AppendError(dst, code, c.Err.Message)
 	}
 	return dst, uint16(code), c.Reason.String()

@@ -32,6 +32,11 @@ func (c *call) details(given string, name channelname.Name) *errcode.Error {
 	if err := errcode.Refused(result.Refusal); err != nil {
 		return err
 	}
+	if c.query.Get("explain") == "true" && c.cfg.Explain != nil && id.Token == nil { // it asks every node, and names other clients
+		explanation := c.cfg.Explain(c.r.Context(), id.App, name.Channel(), id.Capability.Ops(name.Resource())&auth.Subscribe != 0)
+		c.reply(http.StatusOK, wire.AppendExplainedChannel(nil, c.format, given, result.Active, &result.Counts, explanation))
+		return nil
+	}
 	c.reply(http.StatusOK, wire.AppendChannelDetails(nil, c.format, given, result.Active, &result.Counts))
 	return nil
 }

@@ -123,6 +123,11 @@ func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, str
 	if key == "" {
 		return id, "", nil
 	}
+	if c.cfg.ForeignConnection != nil && id.Token == nil { // socket IDs are not secret, so only a backend may use them
+		if conn, err := c.cfg.ForeignConnection(key); err == nil {
+			return id, conn, nil
+		}
+	}
 	of, err := c.cfg.Keys.ReadConnectionKeyOf(id.App, key)
 	if err != nil {
 		return id, "", err

@@ -77,6 +77,13 @@ type Config struct {
 	// Refused receives each failed request, also if its credentials are wrong. app is then empty. It must not block. May be nil.
 	Refused func(r *http.Request, app string, err *errcode.Error)
 
+	// ForeignConnection returns the connection that another protocol's socket ID names, or an error if it is none. Laravel's Ably driver
+	// sends that of a Pusher client as connectionKey, to exclude the sender. May be nil.
+	ForeignConnection func(socketID string) (string, error)
+
+	// Explain returns a JSON object that says why a channel is occupied. It omits the clients unless withClients is set. May be nil.
+	Explain func(ctx context.Context, app, channel string, withClients bool) []byte
+
 	// Fixtures serves POST /stats, for tests of clients; nil does not.
 	Fixtures Fixtures
 

@@ -76,6 +76,22 @@ func AppendChannelNames(dst []byte, f Format, list []frame.Listed) []byte {
 
 func (w *writer) channelDetails(name string, active bool, c *frame.Counts) {
 	outer := w.openMap()
+	w.channelFields(name, active, c)
+	w.close(outer)
+}
+
+// AppendExplainedChannel is AppendChannelDetails with a further field, whose value is given as JSON.
+func AppendExplainedChannel(dst []byte, f Format, name string, active bool, c *frame.Counts, explanation []byte) []byte {
+	w := writer{b: dst, f: f}
+	outer := w.openMap()
+	w.channelFields(name, active, c)
+	w.key("explanation")
+	w.json(explanation)
+	w.close(outer)
+	return w.b
+}
+
+func (w *writer) channelFields(name string, active bool, c *frame.Counts) {
 	w.keyStr("channelId", name)
 	w.keyStr("name", name)
 	w.key("status")
@@ -88,5 +104,4 @@ func (w *writer) channelDetails(name string, active bool, c *frame.Counts) {
 	w.metrics(c, frame.AllCategories)
 	w.close(occupancy)
 	w.close(status)
-	w.close(outer)
 }

@@ -10,7 +10,7 @@ import (
 // NamesSDK says whether a client names the SDK that it uses, in a parameter or in the header Ably-Agent. SDKs rely on how Ably treats them;
 // others on what they say and on what they have always been sent here.
 func NamesSDK(query url.Values, agent string) bool {
-	return agent != "" || query.Has("agent") || query.Has("lib")
+	return agent != "" || query.Has("agent") || query.Has("lib") || query.Has("Ably-Agent") // the last is how the .NET SDK does it
 }
 
 // Version is the protocol version of an SDK. 0 is none, as for all other clients: they get the newest forms.

@@ -28,6 +28,9 @@ type attachmentsTold struct {
 	List  []gateway.AttachmentInfo
 	Total int
 	Paged bool `json:",omitempty"` // After was regarded
+
+	OccupiedMs int64             `json:",omitempty"` // for a gateway node, which has no copy of the occupied set
+	Vacated    *admin.DueVacated `json:",omitempty"` // from the channel's owner
 }
 
 // attachmentsMax bounds what one node tells of its attachments.
@@ -47,7 +50,8 @@ func (s *Service) Attachments(question []byte) ([]byte, error) {
 
 func (s *Service) attachments(q attachmentsAsked) (list attachmentsTold) {
 	list.List, list.Total = s.c.Gateway.Attachments(q.App, q.Channel, q.After, min(max(q.Limit, 0), attachmentsMax))
-	list.Paged = q.After != nil
+	list.Paged, list.Vacated = q.After != nil, s.dueVacated(q.App, q.Channel)
+	list.OccupiedMs, _ = s.c.Log.OccupiedSince(q.App, q.Channel)
 	return list
 }
 
@@ -112,6 +116,7 @@ func (s *Service) Holders(ctx context.Context, app, name string, q admin.Holders
 			h.Silent = append(h.Silent, m.Node)
 			continue
 		}
+		h.OccupiedMs, h.Vacated = cmp.Or(h.OccupiedMs, answers[i].OccupiedMs), cmp.Or(h.Vacated, answers[i].Vacated)
 		h.Attached += answers[i].Total
 		for _, a := range answers[i].List {
 			if len(h.Attachments) == q.Limit {

@@ -4,6 +4,7 @@
 //   - overview.go: what a Service needs, and the summary of the cluster.
 //   - rules.go: how the rules fare, those of the sending node and those of all channel owners.
 //   - holders.go: who is attached to a channel and present on it.
+//   - explain.go: why a channel is still occupied.
 //   - recent.go: the last minutes, and the names of nodes.
 //   - limits.go: the limits that are raised, and the first of the others.
 //   - tables.go: events and meter rows, as this node has them.
@@ -21,6 +22,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/occupancy"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/topology"
 	"innkeeper/transport/admin"
@@ -93,8 +95,11 @@ type RuleIndex interface {
 type Config struct {
 	Cluster Cluster
 	Gateway Gateway
-	Host    interface{ Stats() host.Stats }
-	Rules   interface {
+	Host    interface {
+		Stats() host.Stats
+		Wait(app, name string) (occupancy.Wait, bool)
+	}
+	Rules interface {
 		Select(dispatch.Selection) dispatch.Status
 	}
 	// Taps are the rules that each node serves for the channels it owns.

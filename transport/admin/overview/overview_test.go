@@ -15,6 +15,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/occupancy"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
@@ -144,6 +145,8 @@ func (fakeGateway) Query(context.Context, string, string) (frame.QueryResult, er
 }
 
 type fakeHost struct{}
+
+func (fakeHost) Wait(string, string) (occupancy.Wait, bool) { return occupancy.Wait{}, false }
 
 func (fakeHost) Stats() host.Stats { return host.Stats{Open: 3} }
 

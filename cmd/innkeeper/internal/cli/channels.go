@@ -18,6 +18,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/admin"
 )
 
 type ChannelsCmd struct {
@@ -76,6 +77,8 @@ type channelDetails struct {
 		IsActive  bool
 		Occupancy struct{ Metrics occupancyMetrics }
 	}
+	Explanation *admin.Explanation // nil unless it was requested with a key, from version 0.7 on
+
 	app   string        // only from the admin API
 	rates *channelRates // likewise
 }
@@ -102,6 +105,8 @@ type ChannelSummary struct {
 	occupancyMetrics
 	App   string        `json:"app,omitempty"`
 	Rates *channelRates `json:"rates,omitempty"`
+
+	Explanation *admin.Explanation `json:"explanation,omitempty"`
 }
 
 type channelsListCmd struct {
@@ -155,7 +160,7 @@ func (c channelsListCmd) Run(env terminal.Env) error {
 		if c.JSON {
 			shown := make([]ChannelSummary, 0, len(list))
 			for _, ch := range list {
-				shown = append(shown, ChannelSummary{ch.Name, true, ch.Status.Occupancy.Metrics, ch.app, ch.rates})
+				shown = append(shown, ChannelSummary{ch.Name, true, ch.Status.Occupancy.Metrics, ch.app, ch.rates, nil})
 			}
 			return terminal.WriteJSON(out, shown)
 		}
@@ -302,7 +307,7 @@ type channelsGetCmd struct {
 }
 
 func (channelsGetCmd) Help() string {
-	return `The key needs channel-metadata on the channel. An unused channel is shown as closed.
+	return `Also shows whether the channel is occupied, who is attached, and when and why it will be vacated. The key needs channel-metadata on the channel, and subscribe to see the clients. An unused channel is shown as closed.
 
 Examples:
   innkeeper channels get chat:hello
@@ -316,7 +321,7 @@ func (c channelsGetCmd) Run(env terminal.Env) error {
 		return err
 	}
 	return c.run(env, func(ctx context.Context, out io.Writer) error {
-		body, err := base.REST(ctx, http.MethodGet, nil, "channels", c.Channel)
+		_, body, err := base.RESTPage(ctx, http.MethodGet, nil, url.Values{"explain": {"true"}}, "channels", c.Channel)
 		if err != nil {
 			return err
 		}
@@ -326,7 +331,7 @@ func (c channelsGetCmd) Run(env terminal.Env) error {
 		}
 		m := ch.Status.Occupancy.Metrics
 		if c.JSON {
-			return terminal.WriteJSON(out, ChannelSummary{Channel: c.Channel, Open: ch.Status.IsActive, occupancyMetrics: m})
+			return terminal.WriteJSON(out, ChannelSummary{Channel: c.Channel, Open: ch.Status.IsActive, occupancyMetrics: m, Explanation: ch.Explanation})
 		}
 		state := "open"
 		if !ch.Status.IsActive {
@@ -335,6 +340,7 @@ func (c channelsGetCmd) Run(env terminal.Env) error {
 		table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 		fmt.Fprintf(table, "channel\t%s\nstate\t%s\nconnections\t%d\npublishers\t%d\nsubscribers\t%d\npresent\t%d\n",
 			terminal.Printable(c.Channel), state, m.Connections, m.Publishers, m.Subscribers, m.PresenceMembers)
+		writeExplanation(table, ch.Explanation)
 		return table.Flush()
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	pusherwire "innkeeper/transport/pusher/wire"
 	"innkeeper/transport/web/handshake"
 )
 
@@ -32,6 +33,7 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
 		Stats: cfg.Accounting.Meter.Archive, Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
+		ForeignConnection: pusherwire.ConnectionID, Explain: cfg.Overview.Explain,
 	})
 	streams := eventstream.New(eventstream.Config{Gateway: cfg.Gateway, Authorize: handler.Authorize, Refuse: handler.Fail, Watch: view.Lease.Watch})
 	polling := &comet.Handler{Gateway: cfg.Gateway, Authorize: handler.Authorize}

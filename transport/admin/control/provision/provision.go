@@ -183,6 +183,7 @@ func (s *Service) Ops() map[string]control.Op {
 	maps.Copy(ops, blockOpsOf(s))
 	maps.Copy(ops, s.accountOps())
 	s.acceptResponses(ops)
+	acceptAblyFields(ops)
 	return ops
 }
 

@@ -52,6 +52,7 @@ function occupiedSpans(events, now) {
 export function channel({ app, channel }) {
   const state = el('span', { role: 'status' }, 'Loading…'), held = el('span'); // how long is not spoken: it changes all the time
   const lead = el('p', { class: 'lead' }, state, held);
+  const due = note();
   const figures = el('dl', { class: 'tiles' });
   const picture = chart({ title: 'Occupancy', unit: 'shaded while occupied', series: ['subscribers', 'connections'], span, whole: true });
   const samples = []; // of the last minutes, since the page was opened
@@ -69,6 +70,9 @@ export function channel({ app, channel }) {
     const began = c.holders?.occupied_since_ms ?? (last?.type === 'occupied' ? last.time_ms : 0);
     say(state, `App ${visible(c.app)}: ${c.open ? 'open' : 'not open'}, ${began ? 'occupied' : 'vacant'}`, '');
     say(held, began ? ` for ${duration(Math.max(0, Date.now() - began) / 1000)}` : '');
+    const vacated = c.holders?.vacated;
+    due.hidden = !vacated;
+    say(due, vacated ? `It will be vacated in ${duration(Math.ceil(vacated.in_ms / 1000))} unless a subscriber attaches: ${vacated.text}.` : '');
     tiles(figures, Object.entries(counts).filter(([k], i) => i < always || c.occupancy[k]).map(([k, label]) => [label, count(c.occupancy[k])]));
     const now = Date.now();
     samples.push({ t: now, v: [c.occupancy.subscribers, c.occupancy.connections] });
@@ -106,6 +110,7 @@ export function channel({ app, channel }) {
       if (signal.aborted) return;
       say(state, `The channel cannot be read: ${e.message}. Trying again…`, 'bad');
       say(held, '');
+      due.hidden = true;
       return false;
     }
   }, pause);
@@ -114,7 +119,7 @@ export function channel({ app, channel }) {
     title: visible(channel ?? ''), of: 'channels',
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('channels') }, 'Channels'), ' /'), el('h1', {}, name(channel ?? ''))),
     parts: [
-      lead, figures, jobsPart,
+      lead, due, figures, jobsPart,
       el('section', { 'aria-label': 'Occupancy' }, picture.figure),
       said.node,
       el('div', { class: 'columns' }, section('Presence', {}, presentNote, members.node, present.node), section('Events', {}, since, events.node)),

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/admin"
+)
+
+// writeExplanation adds the rows that say why a channel is occupied. e may be nil.
+func writeExplanation(table io.Writer, e *admin.Explanation) {
+	if e == nil {
+		return
+	}
+	occupied := "no"
+	if e.Occupied {
+		occupied = "since " + time.UnixMilli(e.OccupiedMs).UTC().Format(time.RFC3339)
+	}
+	fmt.Fprintf(table, "occupied\t%s\n", occupied)
+	if v := e.Vacated; v != nil {
+		fmt.Fprintf(table, "vacated\tin %v: %s\n", (time.Duration(v.InMs) * time.Millisecond).Round(time.Second), terminal.Printable(v.Text))
+	}
+	for _, a := range e.Attachments {
+		modes := a.Modes
+		if a.Passive {
+			modes = "passive"
+		}
+		fmt.Fprintf(table, "attached\t%s\n", terminal.Printable(fmt.Sprintf("%s on connection %s (%s)", cmp.Or(a.ClientID, "anonymous"), a.Connection, modes)))
+	}
+	if more := e.Attached - len(e.Attachments); more > 0 {
+		fmt.Fprintf(table, "attached\t%d not shown\n", more)
+	}
+	if e.Incomplete {
+		fmt.Fprint(table, "warning\ta node did not respond, so this may be incomplete\n")
+	}
+}
