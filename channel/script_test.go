@@ -160,6 +160,11 @@ func (in *interpreter) run(line string) {
 		in.step(Input{Kind: InTick})
 	case "outage":
 		in.now.Outage = occupancy.Outage{Number: in.now.Outage.Number + 1, Grace: in.now.Since + a.duration("grace")}
+	case "unlink": // the link to a gateway breaks
+		in.now.Suspect = occupancy.Suspect{Gateway: from, Until: in.now.Since + 15*time.Second}
+	case "explain":
+		wait, _ := in.state.Wait(in.now)
+		fmt.Fprintf(&in.out, "  metered=%v wait=%+v\n", in.state.Metered(), wait)
 	case "limit":
 		in.now.Gated = a.has("on")
 	case "permit":
@@ -169,7 +174,7 @@ func (in *interpreter) run(line string) {
 	case "takeover":
 		in.takeOver(a)
 	case "barrier":
-		in.step(Input{Kind: InBarrierPassed, HistoryRestored: a.has("history")})
+		in.step(Input{Kind: InBarrierPassed, HistoryRestored: a.has("history"), Failover: a.has("failover")})
 	case "publish":
 		in.publish(from, a)
 	case "presence":
@@ -200,7 +205,7 @@ func (in *interpreter) run(line string) {
 
 func (in *interpreter) configure(a arguments) {
 	p := *in.profile
-	for key, field := range map[string]*time.Duration{"delay": &p.VacateDelay, "idle": &p.IdleClose, "interval": &p.OccupancyInterval, "retention": &p.Retention, "ids": &p.Known, "ttl": &p.Stream.TTL} {
+	for key, field := range map[string]*time.Duration{"delay": &p.VacateDelay, "grace": &p.ReconnectGrace, "idle": &p.IdleClose, "interval": &p.OccupancyInterval, "retention": &p.Retention, "ids": &p.Known, "ttl": &p.Stream.TTL} {
 		if a[key] != "" {
 			*field = a.duration(key)
 		}
@@ -241,6 +246,9 @@ func (in *interpreter) register(from Gateway, a arguments) {
 	}
 	r.Counts[frame.Subscribers] = int32(a.number("subscribers"))
 	r.Counts[frame.Connections] = int32(a.number("subscribers") + a.number("publishers"))
+	if n := int32(a.number("departed")); n > 0 {
+		r.Departures = &frame.Departures{RemainMs: in.profile.ReconnectGrace.Milliseconds(), Attachments: n, Subscribers: n}
+	}
 	if conn := a["conn"]; conn != "" {
 		h := frame.Hold{ConnID: conn, Era: uint64(a.number("era")), State: map[string]frame.HoldState{"lost": frame.HoldLost, "over": frame.HoldOver}[a["state"]]}
 		if h.Whole = a["user"] != ""; h.Whole {

@@ -266,7 +266,7 @@ state_events:
   # reconnect_grace: 2m
   # How long they wait for a client whose connection breaks or goes silent. The default, 0s, applies only vacated_delay. In production, use
   # 75s, which covers a restarted proxy and a phone that changes its network.
-  loss_grace: 75s
+  loss_grace: 0s
   # Number of events retained for GET /events and for replay.
   retention: 1000000
   # While a target is behind, more events are retained until one of these limits is reached. After that, the target receives a gap marker and

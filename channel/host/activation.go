@@ -180,7 +180,7 @@ func (a *activation) step(now channel.Moment, batch []channel.Input, woken bool,
 	if !a.retired {
 		a.charge(a.state.Footprint())
 	}
-	if !wasOpen {
+	if !wasOpen && a.state.Open() {
 		a.countOpening()
 	}
 	if !a.releasePermit(batch) {

@@ -88,9 +88,9 @@ func (p *partition) meter() (open OpenChannels, ok bool) {
 	return OpenChannels{Part: p.id, Epoch: p.term.epoch, Apps: p.term.tallies.read()}, true
 }
 
-// countOpening follows a batch of a closed channel. One that was open before the term does not count as opened. a.mu is held.
+// countOpening follows a batch that has opened the channel. One that was open before the term does not count as opened. a.mu is held.
 func (a *activation) countOpening() {
-	if a.state.Metered() && !a.settling && !a.retired && a.tally != nil {
+	if !a.settling && !a.retired && a.tally != nil {
 		a.tally.totals.opened.Add(1)
 	}
 }

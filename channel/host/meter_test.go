@@ -16,7 +16,9 @@ func TestTallies(t *testing.T) {
 		t.Error("the partition is counted before its channels have counted themselves")
 	}
 	moved.tallied(gauge{}, gauge{open: true})
+	moved.countOpening()
 	moved.settled()
+	fresh.countOpening()
 	fresh.tallied(gauge{}, gauge{open: true})
 	open, ok := p.meter()
 	if !ok || open.Part != 3 || open.Epoch != 9 || len(open.Apps) != 1 || open.Apps[0].Open != 2 {
@@ -26,6 +28,7 @@ func TestTallies(t *testing.T) {
 		t.Errorf("%d were opened, want 1", n)
 	}
 	moved.tallied(gauge{open: true}, gauge{})
+	moved.countOpening()
 	moved.tallied(gauge{}, gauge{open: true})
 	if n := h.Meter().Opened["app"]; n != 2 {
 		t.Errorf("%d were opened after one closed and opened again, want 2", n)

@@ -1,9 +1,8 @@
 // The proxies of docs/deploy/proxies.md, configured as printed there, before three nodes: TLS, WebSocket, event streams, REST.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, request as plainRequest } from 'node:http';
 import { request } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -11,73 +10,16 @@ import { join } from 'node:path';
 import Ably from 'ably';
 import { localChecks } from './ably-address.mjs';
 import { connected, name, realtime, serve } from './faults.mjs';
+import { kinds, spawnProxy, writeCertificate } from './recipes.mjs';
 import { freeBase, key, queue, within } from './server.mjs';
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // ably-js takes no certificate authority, and the certificate is our own
-process.env.PATH += ':/usr/sbin';
-
-const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
-
-// printed returns the page's first configuration in a language.
-const printed = (language) => page.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];
-
-// adapt replaces texts that have to be there.
-function adapt(config, replacements) {
-  for (const [from, to] of replacements) {
-    assert.ok(config.includes(from), `the configuration has no ${JSON.stringify(from)}:\n${config}`);
-    config = config.replace(from, to);
-  }
-  return config;
-}
-
-// Each proxy: where its configuration differs from the printed one, how it is checked and run, and what breaks WebSockets.
-const kinds = {
-  nginx: {
-    local: (port, dir) => [['listen 443 ', `listen 127.0.0.1:${port} `], ['/etc/nginx/site.crt', join(dir, 'site.crt')], ['/etc/nginx/site.key', join(dir, 'site.key')]],
-    // The page shows what belongs in the http block.
-    async write(dir, id, site) {
-      await writeFile(join(dir, `${id}.site`), site);
-      const temp = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((s) => `${s}_temp_path ${join(dir, `${id}.${s}`)};`);
-      const user = process.getuid() === 0 ? 'user root;' : '';
-      const main = `daemon off; ${user} worker_processes 1; pid ${join(dir, `${id}.pid`)}; error_log stderr; events {}
-        http { access_log off; ${temp.join(' ')} include ${join(dir, `${id}.site`)}; }`;
-      await writeFile(join(dir, `${id}.conf`), main);
-      return ['-c', join(dir, `${id}.conf`)];
-    },
-    check: ['-t'],
-    run: [],
-    withoutUpgrade: [['proxy_set_header Upgrade $http_upgrade;', '']],
-  },
-  haproxy: {
-    local: (port, dir) => [['bind :443 ', `bind 127.0.0.1:${port} `], ['/etc/haproxy/site.pem', join(dir, 'site.pem')]],
-    async write(dir, id, config) {
-      await writeFile(join(dir, `${id}.cfg`), config);
-      return ['-f', join(dir, `${id}.cfg`)];
-    },
-    check: ['-c'],
-    run: ['-db'],
-    withoutUpgrade: [['    default_backend', '    http-request del-header Upgrade\n    default_backend']],
-  },
-  caddy: {
-    // A certificate file replaces automatic HTTPS, so Caddy contacts no certificate authority.
-    local: (port, dir) => [['broker.example.com {', `https://:${port} {\n\tbind 127.0.0.1\n\ttls ${join(dir, 'site.crt')} ${join(dir, 'site.key')}`]],
-    async write(dir, id, site) {
-      await writeFile(join(dir, `${id}.caddy`), `{\n\tadmin off\n\tauto_https off\n\tgrace_period 1s\n}\n\n${site}`);
-      return ['--adapter', 'caddyfile', '--config', join(dir, `${id}.caddy`)];
-    },
-    check: ['validate'],
-    run: ['run'],
-    withoutUpgrade: [['header_up -Forwarded', 'header_up -Upgrade']],
-  },
-};
 
 let dir, cluster;
 const running = new Set(); // proxies
 before(async () => {
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-proxy-'));
-  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1', '-subj', '/CN=localhost',
-    '-keyout', join(dir, 'site.key'), '-out', join(dir, 'site.crt')], { stdio: 'pipe' });
-  await writeFile(join(dir, 'site.pem'), (await readFile(join(dir, 'site.crt'), 'utf8')) + (await readFile(join(dir, 'site.key'), 'utf8')));
+  await writeCertificate(dir);
   cluster = await serve(3, ['--node.trusted_proxies', '127.0.0.1']);
 });
 after(async () => {
@@ -88,15 +30,8 @@ after(async () => {
 
 // launch checks a configuration and runs it, before the first two nodes, until stop().
 async function launch(kind, id, changes = []) {
-  const proxy = kinds[kind];
   const port = await freeBase([0]);
-  const nodes = [0, 1].map((i) => [`10.0.0.${i + 1}:8080`, `127.0.0.1:${cluster.port(i)}`]);
-  const args = await proxy.write(dir, id, adapt(printed(kind), [...proxy.local(port, dir), ...nodes, ...changes]));
-  const env = { ...process.env, XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }; // where Caddy writes its state
-  const checked = spawnSync(kind, [...proxy.check, ...args], { encoding: 'utf8', env });
-  if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
-  assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
-  const child = spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
+  const child = await spawnProxy(kind, { dir, id, port, nodes: [0, 1].map(cluster.port), changes });
   const exited = once(child, 'exit');
   const lines = queue(`a line of ${kind}`);
   let output = '';

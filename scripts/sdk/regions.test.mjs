@@ -22,7 +22,7 @@ before(async () => {
     nodes[region] = await serve({
       node: { name: `${region}-1`, region, zone: 'a', join: gossip, drain_timeout: '1s', drain_spread: '0s', ...node },
       cluster: { survive: 'region', partitions: 8 },
-      state_events: { vacated_delay: '500ms' },
+      state_events: { vacated_delay: '500ms', reconnect_grace: '0s' },
       apps: [{ id: 'demo', lifecycle: true, keys: [{ key, capability: { '[*]*': ['*'] } }] }],
     });
   };

@@ -26,7 +26,7 @@ import { binary, freeBase } from './server.mjs';
 
 const crowd = { pusher: 60, ably: 15, centrifugo: 15 }, connectionLimit = 100, authorizationsPerSecond = 10;
 const patience = 120_000;
-const graceAndDelay = 36_000; // the defaults of reconnect_grace and vacated_delay
+const graceAndDelay = 81_000; // the defaults of reconnect_grace and vacated_delay
 
 /** Returns one generation of all secrets. */
 const secretsOf = (name) => ({

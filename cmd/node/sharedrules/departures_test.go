@@ -53,6 +53,7 @@ func watchEndings(app *nodetest.App) *endings {
 // expect waits for a channel's first event of a type, which must have been decided between two times after since.
 func (e *endings) expect(kind, channel string, since time.Time, least, most time.Duration) {
 	e.app.T.Helper()
+	time.Sleep(time.Until(since.Add(least)))
 	var at time.Time
 	e.app.Eventually(kind+" arrives", func() error {
 		e.mu.Lock()

@@ -139,9 +139,9 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	defer c.ps.kill9(c.ps.procs...)
 	start, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var founding []string
+	founding := []string{noReconnectGrace} // a node that restarts has the grace, so a campaign covers both
 	if pl.nodeFaults { // as in an upgraded cluster, so that some downgrades are accepted
-		founding = []string{"--cluster.feature_level", "1"}
+		founding = append(founding, "--cluster.feature_level", "1")
 	}
 	if err := c.ps.startAll(start, founding...); err != nil {
 		return err

@@ -148,7 +148,7 @@ func main() {
 		}
 		start := time.Now()
 		playing, cancel := context.WithTimeout(ctx, 3*time.Minute)
-		said, err := play(playing, *bin, n, *keep, vacateDelay, sc.run)
+		said, err := play(playing, *bin, n, *keep, vacateDelay, sc.run, noReconnectGrace)
 		cancel()
 		if err != nil {
 			failed++
@@ -298,7 +298,7 @@ func discard(dir string) {
 }
 
 // play runs a story on a cluster of its own. What it leaves is removed unless it failed.
-func play(ctx context.Context, bin string, channels int, keep bool, delay time.Duration, story func(context.Context, *stage) (string, error)) (said string, err error) {
+func play(ctx context.Context, bin string, channels int, keep bool, delay time.Duration, story func(context.Context, *stage) (string, error), flags ...string) (said string, err error) {
 	dir, err := os.MkdirTemp("", "innkeeper-chaos-")
 	if err != nil {
 		return "", err
@@ -310,7 +310,7 @@ func play(ctx context.Context, bin string, channels int, keep bool, delay time.D
 			fmt.Printf("      logs: %s\n", filepath.Join(dir, "n*", "log"))
 		}
 	}()
-	s, err := newStage(ctx, bin, dir, channels, delay)
+	s, err := newStage(ctx, bin, dir, channels, delay, flags...)
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,8 @@ import (
 const (
 	vacateDelay  = 2 * time.Second
 	restartGrace = 8 * time.Second
+	// noReconnectGrace is the flag for scenarios that measure how soon a failure is reported, or in which a grace would hide a false event.
+	noReconnectGrace = "--state_events.reconnect_grace=0s"
 	// settle is how long the log is watched for events that must not come.
 	settle = 3 * time.Second
 )
@@ -45,7 +47,7 @@ type stage struct {
 	clients  []*holder
 }
 
-func newStage(ctx context.Context, bin, dir string, channels int, delay time.Duration) (*stage, error) {
+func newStage(ctx context.Context, bin, dir string, channels int, delay time.Duration, flags ...string) (*stage, error) {
 	recv, err := newReceiver("127.0.0.1:0")
 	if err != nil {
 		return nil, err
@@ -59,7 +61,7 @@ func newStage(ctx context.Context, bin, dir string, channels int, delay time.Dur
 		return nil, err
 	}
 	s := &stage{ps: ps, recv: recv, channels: channels}
-	if err := ps.startAll(ctx); err != nil {
+	if err := ps.startAll(ctx, flags...); err != nil {
 		s.close()
 		return nil, err
 	}

@@ -21,8 +21,10 @@ type Session struct {
 	Messages chan string // nil for an API; closed when the connection ends
 	Hello    string      // the answer to the login
 	Last     string      // the latest message
-	// Close ends a WebSocket connection or a stream without a goodbye, as a closed browser tab does. It is nil for other entries.
+	// Close ends a WebSocket connection or a stream without a goodbye, as a killed process does. It is nil for other entries.
 	Close func()
+	// Goodbye ends a WebSocket connection with a close frame. It is nil for other entries.
+	Goodbye func()
 	// CloseCode is the code in the WebSocket's close frame, or 0. It is set before the last message, which starts with EndPrefix.
 	CloseCode int
 
@@ -145,6 +147,7 @@ func (a *App) Dial(path string, silent bool, header ...string) (*Session, error)
 		}), err
 	})
 	s.Close = func() { socket.CloseNow() }
+	s.Goodbye = func() { socket.Close(websocket.StatusNormalClosure, "") }
 	s.Send = func(message string) error { return socket.Write(a.Context, websocket.MessageText, []byte(message)) }
 	return s, nil
 }

@@ -82,6 +82,9 @@ func (c Case) Options() Options {
 		o.EventsMax = 50
 	}
 	o.RestartGrace = []time.Duration{10 * time.Second, 20 * time.Second}[c.Seed/12%2]
+	if c.Seed%3 == 2 {
+		o.ReconnectGrace = o.RestartGrace // healedBy allows for that much
+	}
 	o.VacateDelay = []time.Duration{3 * time.Second, 5 * time.Second}[c.Seed/24%2]
 	return o.withDefaults()
 }

@@ -134,6 +134,7 @@ func (n *Node) config() config.Config {
 	cfg.Apps = append([]config.App{app}, o.overloadApps()...)
 	cfg.StateEvents.VacatedDelay = o.VacateDelay
 	cfg.StateEvents.RestartGrace = o.RestartGrace
+	cfg.StateEvents.ReconnectGrace = &o.ReconnectGrace
 	cfg.StateEvents.Retention = cmp.Or(o.Retention, cfg.StateEvents.Retention)
 	if o.Replicas > 0 {
 		cfg.Channels.Replicas = &o.Replicas
@@ -267,7 +268,6 @@ func (n *Node) Stop() {
 	}
 	p.stop()
 	<-p.done
-	n.sim.drained.Store(new(time.Now()))
 	n.sim.Net.Exit(n.IP)
 }
 

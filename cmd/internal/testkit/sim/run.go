@@ -123,9 +123,6 @@ func (s *Sim) Finish() (*History, []Violation) {
 	time.Sleep(time.Second)
 	s.count()
 	time.Sleep(s.Options.VacateDelay + 5*time.Second)
-	if at := s.drained.Load(); at != nil { // G2 allows the reconnect grace for the clients of that node, which defaults to the restart grace
-		time.Sleep(time.Until(at.Add(s.Options.RestartGrace + 2*time.Second)))
-	}
 	s.finishDialects()
 	s.finishCrew()
 	s.finishChannelRules()

@@ -26,34 +26,35 @@ import (
 
 // Options say what a simulated cluster looks like. The zero value of a field stands for its default.
 type Options struct {
-	Nodes        int           // 3; they found the cluster together
-	Zones        int           // nodes are assigned to that many zones in turn; 0: none
-	Regions      int           // likewise; the cluster must then survive the loss of a region, and prefers that of node 0
-	Gateways     int           // gateway nodes, which follow the founders in the list of nodes
-	EdgeRegions  int           // regions besides Regions that have only gateway nodes
-	Clients      int           // 12; negative: none
-	Channels     int           // 24; the pool that clients choose from
-	Partitions   int           // 16
-	VacateDelay  time.Duration // 3 s
-	RestartGrace time.Duration // 10 s
-	EventsMax    int           // how many events are kept at most; 0: all
-	Idle         []int         // clients that do nothing in Run
-	Replicas     int           // of each partition beside its owner's; as nodes do by default
-	NoRelay      bool          // nodes do not relay around partial partitions
-	Upgraded     bool          // start at the first feature level, which rises when a feature needs it; every fourth seed does so anyway
-	Lifecycle    bool          // the app has lifecycle events
-	Overload     bool          // the cluster has the apps of package overload
-	NoHooks      bool          // no webhook rules
-	ChannelRules bool          // the app has a message, a presence and an occupancy rule, which Finish checks
-	Retention    int           // events kept for readers; as nodes do by default
-	Hasty        bool          // the log elects as fast as in a real cluster, and talks as often as that needs
-	Persist      bool          // nodes store messages on a simulated disk, and Run checks G10
-	StoreStreams bool          // with Persist and Dialects: Centrifugo's streams are stored too
-	LogFiles     bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
-	PagePause    time.Duration // between the pages of a snapshot, so that the set changes while it is read
-	Dialects     int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
-	Workers      int           // of a worker group on the "fast:" channels in Run, with faults of their own
-	Log          io.Writer     // what nodes say about themselves; nil drops it
+	Nodes          int           // 3; they found the cluster together
+	Zones          int           // nodes are assigned to that many zones in turn; 0: none
+	Regions        int           // likewise; the cluster must then survive the loss of a region, and prefers that of node 0
+	Gateways       int           // gateway nodes, which follow the founders in the list of nodes
+	EdgeRegions    int           // regions besides Regions that have only gateway nodes
+	Clients        int           // 12; negative: none
+	Channels       int           // 24; the pool that clients choose from
+	Partitions     int           // 16
+	VacateDelay    time.Duration // 3 s
+	RestartGrace   time.Duration // 10 s
+	ReconnectGrace time.Duration // 0, because a grace hides a subscriber that is not counted for a few seconds
+	EventsMax      int           // how many events are kept at most; 0: all
+	Idle           []int         // clients that do nothing in Run
+	Replicas       int           // of each partition beside its owner's; as nodes do by default
+	NoRelay        bool          // nodes do not relay around partial partitions
+	Upgraded       bool          // start at the first feature level, which rises when a feature needs it; every fourth seed does so anyway
+	Lifecycle      bool          // the app has lifecycle events
+	Overload       bool          // the cluster has the apps of package overload
+	NoHooks        bool          // no webhook rules
+	ChannelRules   bool          // the app has a message, a presence and an occupancy rule, which Finish checks
+	Retention      int           // events kept for readers; as nodes do by default
+	Hasty          bool          // the log elects as fast as in a real cluster, and talks as often as that needs
+	Persist        bool          // nodes store messages on a simulated disk, and Run checks G10
+	StoreStreams   bool          // with Persist and Dialects: Centrifugo's streams are stored too
+	LogFiles       bool          // with Persist: the partition log is in real files, which can be damaged but not slowed down or filled
+	PagePause      time.Duration // between the pages of a snapshot, so that the set changes while it is read
+	Dialects       int           // clients per dialect that enter presence and recover streams in Run; 0 disables member events and the other dialects
+	Workers        int           // of a worker group on the "fast:" channels in Run, with faults of their own
+	Log            io.Writer     // what nodes say about themselves; nil drops it
 
 	Memory    []int64                    // the memory limit of each node, in bytes; nodes beyond the list have none
 	Configure func(*config.Config)       // changes the configuration of every node; optional
@@ -154,8 +155,6 @@ type Sim struct {
 	ctx   context.Context
 	end   context.CancelFunc
 	wg    sync.WaitGroup
-
-	drained atomic.Pointer[time.Time] // when the latest graceful stop ended; nil if there was none
 
 	mu       sync.Mutex
 	nodes    []*Node

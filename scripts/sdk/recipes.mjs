@@ -1,0 +1,89 @@
+// Runs the proxies of docs/deploy/proxies.md with the configurations that are printed there.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+process.env.PATH += ':/usr/sbin';
+
+const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
+
+// printed returns the page's first configuration in a language.
+export const printed = (language) => page.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];
+
+// adapt replaces texts that have to be there.
+function adapt(config, replacements) {
+  for (const [from, to] of replacements) {
+    assert.ok(config.includes(from), `the configuration has no ${JSON.stringify(from)}:\n${config}`);
+    config = config.replace(from, to);
+  }
+  return config;
+}
+
+// Each proxy: where its configuration differs from the printed one, how it is checked and run, and what breaks WebSockets.
+export const kinds = {
+  nginx: {
+    local: (port, dir) => [['listen 443 ', `listen 127.0.0.1:${port} `], ['/etc/nginx/site.crt', join(dir, 'site.crt')], ['/etc/nginx/site.key', join(dir, 'site.key')]],
+    // The page shows what belongs in the http block.
+    async write(dir, id, site) {
+      await writeFile(join(dir, `${id}.site`), site);
+      const temp = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((s) => `${s}_temp_path ${join(dir, `${id}.${s}`)};`);
+      const user = process.getuid() === 0 ? 'user root;' : '';
+      const main = `daemon off; ${user} worker_processes 1; pid ${join(dir, `${id}.pid`)}; error_log stderr; events {}
+        http { access_log off; ${temp.join(' ')} include ${join(dir, `${id}.site`)}; }`;
+      await writeFile(join(dir, `${id}.conf`), main);
+      return ['-c', join(dir, `${id}.conf`)];
+    },
+    check: ['-t'],
+    run: [],
+    withoutUpgrade: [['proxy_set_header Upgrade $http_upgrade;', '']],
+  },
+  haproxy: {
+    local: (port, dir) => [['bind :443 ', `bind 127.0.0.1:${port} `], ['/etc/haproxy/site.pem', join(dir, 'site.pem')]],
+    async write(dir, id, config) {
+      await writeFile(join(dir, `${id}.cfg`), config);
+      return ['-f', join(dir, `${id}.cfg`)];
+    },
+    check: ['-c'],
+    run: ['-db'],
+    withoutUpgrade: [['    default_backend', '    http-request del-header Upgrade\n    default_backend']],
+  },
+  caddy: {
+    // A certificate file replaces automatic HTTPS, so Caddy contacts no certificate authority.
+    local: (port, dir) => [['broker.example.com {', `https://:${port} {\n\tbind 127.0.0.1\n\ttls ${join(dir, 'site.crt')} ${join(dir, 'site.key')}`]],
+    async write(dir, id, site) {
+      await writeFile(join(dir, `${id}.caddy`), `{\n\tadmin off\n\tauto_https off\n\tgrace_period 1s\n}\n\n${site}`);
+      return ['--adapter', 'caddyfile', '--config', join(dir, `${id}.caddy`)];
+    },
+    check: ['validate'],
+    run: ['run'],
+    withoutUpgrade: [['header_up -Forwarded', 'header_up -Upgrade']],
+  },
+};
+
+/** @param {string} dir receives the certificate that the proxies serve */
+export async function writeCertificate(dir) {
+  execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1', '-subj', '/CN=localhost',
+    '-addext', 'subjectAltName=DNS:localhost,IP:127.0.0.1',
+    '-keyout', join(dir, 'site.key'), '-out', join(dir, 'site.crt')], { stdio: 'pipe' });
+  await writeFile(join(dir, 'site.pem'), (await readFile(join(dir, 'site.crt'), 'utf8')) + (await readFile(join(dir, 'site.key'), 'utf8')));
+}
+
+/**
+ * Checks a recipe and starts its proxy. nodes has the client ports, and changes has further replacements.
+ * @param {string} kind
+ * @param {{dir: string, id: string, port: number, nodes: number[], changes?: [string, string][]}} options
+ */
+export async function spawnProxy(kind, { dir, id, port, nodes, changes = [] }) {
+  const proxy = kinds[kind], addresses = nodes.map((node) => `127.0.0.1:${node}`);
+  const recipe = printed(kind)
+    .replace('10.0.0.1:8080 10.0.0.2:8080', addresses.join(' '))
+    .replace(/^(.*)10\.0\.0\.1:8080(.*\n).*10\.0\.0\.2:8080.*\n/m, (_, before, after) => addresses.map((a, i) => before.replace('n1', `n${i + 1}`) + a + after).join(''));
+  assert.doesNotMatch(recipe, /10\.0\.0\./);
+  const args = await proxy.write(dir, id, adapt(recipe, [...proxy.local(port, dir), ...changes]));
+  const env = { ...process.env, XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }; // where Caddy writes its state
+  const checked = spawnSync(kind, [...proxy.check, ...args], { encoding: 'utf8', env });
+  if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
+  assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
+  return spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
+}

@@ -1,0 +1,157 @@
+// Failures never vacate a person or raise a bill. In each case, people use the three official SDKs behind each proxy recipe, and a worker
+// has a job for each of them. By default, only the short cases run, and end when everybody is back. With RETURNS=long, all cases run side
+// by side for about five minutes; they also wait for the events of those who vanish, and compare the peak of channels.
+import { describe, test } from 'node:test';
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
+import { Site, patience, sdks } from './site.mjs';
+
+const long = process.env.RETURNS === 'long';
+const grace = 75_000, failover = 15_000, vacateDelay = 5000, idleClose = 60_000, publishEvery = 200;
+
+/** A person's network. change() silently drops all data of the open connections, and vanish() also that of later ones. */
+async function network(port) {
+  const sockets = [], pairs = new Set();
+  let vanished = false, attempts = 0;
+  const server = createServer((client) => {
+    sockets.push(client.on('error', () => {}));
+    attempts++;
+    if (vanished) return;
+    const upstream = connect(port, '127.0.0.1').on('error', () => {}), pair = [client, upstream];
+    sockets.push(upstream);
+    pairs.add(pair);
+    for (const [from, to] of [pair, [upstream, client]]) {
+      from.on('data', (data) => pairs.has(pair) && to.write(data));
+      from.on('close', () => pairs.delete(pair) && to.end());
+    }
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return {
+    port: server.address().port,
+    attempts: () => attempts,
+    change: () => pairs.clear(),
+    vanish() {
+      vanished = true;
+      pairs.clear();
+    },
+    close() {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    },
+  };
+}
+
+/** Connects a number of people for each proxy and SDK, and waits until they are members and have a job. */
+async function arrive(t, site, role, count) {
+  const people = [];
+  for (const proxy of site.proxies) {
+    for (const [sdk, open] of Object.entries(sdks)) {
+      for (let i = 0; i < count; i++) {
+        const id = `${role}-${proxy.kind}-${sdk}${i}`, link = await network(proxy.port), client = open(id, link.port);
+        t.after(() => {
+          client.close();
+          link.close();
+        });
+        people.push({ ...client, link, channel: `presence:${id}` });
+      }
+    }
+  }
+  await everybody('has arrived', people, (p) => p.subscribed() && eventOf(site, p, 'member_added') && jobsOf(site, p) > 0);
+  return people;
+}
+
+const eventOf = (site, person, type) => site.events.find((e) => e.channel === person.channel && e.type === type);
+const endingsOf = (site, person) => ['vacated', 'member_removed'].flatMap((type) => eventOf(site, person, type) ?? []);
+const jobsOf = (site, person) => site.workerLog.split(`begins ${person.channel}\n`).length - 1;
+
+async function everybody(what, people, holds) {
+  for (const end = Date.now() + patience; Date.now() < end && !people.every(holds);) await delay(250);
+  assert.deepEqual(people.filter((p) => !holds(p)).map((p) => p.channel), [], `not everybody ${what}`);
+}
+
+async function expectEndings(site, people, deadline) {
+  await everybody('who left is reported', people, (p) => endingsOf(site, p).length === 2);
+  assert.deepEqual(people.flatMap((p) => endingsOf(site, p)).filter((e) => e.time_ms > deadline), [], `events after ${deadline}`);
+}
+
+async function interrupt(services, signal, ms) {
+  await Promise.all(services.map((service) => service.stop(signal)));
+  await delay(ms);
+  await Promise.all(services.map((service) => service.start()));
+}
+
+// In an outage, the worker loses its lease and starts its jobs again.
+const cases = {
+  'the leader crashes, and then the proxies restart': {
+    short: true,
+    async strike(site) {
+      await interrupt([await site.node(true)], 'SIGKILL', 0);
+      await interrupt(site.proxies, 'SIGTERM', 2000);
+    },
+  },
+  'a follower crashes': { strike: async (site) => (await site.node(false)).stop('SIGKILL') },
+  'a gateway node crashes': { cores: 1, gateways: 2, strike: (site) => site.nodes[1].stop('SIGKILL') },
+  'a node hangs': { newcomers: 2, strike: async (site) => (await site.node(false)).child.kill('SIGSTOP') },
+  'the only node reboots for 50 s': { cores: 1, outage: true, strike: (site) => interrupt(site.nodes, 'SIGTERM', 50_000) },
+  'the quorum is lost for 30 s': { outage: true, strike: (site) => interrupt(site.nodes.slice(1), 'SIGKILL', 30_000) },
+  'the proxies are down for 2 s': { cores: 1, strike: (site) => interrupt(site.proxies, 'SIGTERM', 2000) },
+  'phones change their network': { cores: 1, strike: (_, people) => people.forEach((p) => p.link.change()) },
+  'a rolling restart': {
+    async strike(site, people) {
+      for (const node of site.nodes) {
+        const before = people.map((p) => p.link.attempts());
+        await interrupt([node], 'SIGTERM', 0);
+        await everybody('is back', people, (p) => p.subscribed());
+        assert.deepEqual(people.filter((p, i) => p.link.attempts() > before[i] + 1).map((p) => p.channel), [], 'handshakes have failed');
+      }
+    },
+  },
+};
+
+/** Publishes to new channels at a steady rate, until the test ends. */
+async function publish(t, site) {
+  for (let i = 0; !t.signal.aborted; i++) {
+    await site.request(`/channels/news:${i}/messages`, '{"data":"x"}').catch(() => {}); // it fails during an outage
+    await delay(publishEvery);
+  }
+}
+
+let starting = Promise.resolve(); // sites start one at a time, because that needs most of the CPU time
+
+async function play(t, { strike, outage, newcomers = 0, ...size }) {
+  const site = new Site();
+  t.after(() => site.stop());
+  const started = starting.then(async () => {
+    await site.start(size);
+    return [await arrive(t, site, 'stays', long ? 3 : 1), await arrive(t, site, 'vanishes', long ? 1 : 0)];
+  });
+  starting = started.catch(() => {});
+  const [staying, vanishing] = await started;
+  if (long) {
+    publish(t, site);
+    await delay(idleClose);
+  }
+  for (const person of vanishing) person.link.vanish();
+  await strike(site, staying);
+  const deadline = Date.now() + failover + grace;
+  staying.push(...await arrive(t, site, 'new', newcomers));
+  if (long) await delay(deadline - Date.now()); // events that must not come get their chance
+  await everybody('is back', staying, (p) => p.subscribed());
+  assert.deepEqual(staying.flatMap((p) => endingsOf(site, p)), []);
+  if (!long) return;
+
+  if (!outage) assert.deepEqual(staying.filter((p) => jobsOf(site, p) !== 1).map((p) => p.channel), [], 'jobs were restarted');
+  await expectEndings(site, vanishing, deadline);
+  const peak = Math.max(...(await site.request('/stats?v=6&unit=month')).map((month) => month.entries['channels.peak']));
+  const inUse = staying.length + vanishing.length + (idleClose + 1000) / publishEvery; // nodes report up to a second apart
+  t.diagnostic(`the peak is ${peak} channels, of at most ${inUse} in use`);
+  assert.ok(peak <= inUse && peak > inUse / 2, `the peak is ${peak} channels, and up to ${inUse} were in use`);
+  for (const person of staying) person.close();
+  await expectEndings(site, staying, Date.now() + 2 * vacateDelay);
+}
+
+describe('people who stay cause no events', { concurrency: true }, () => {
+  for (const [name, { short, ...scenario }] of Object.entries(cases)) if (long || short) test(name, (t) => play(t, scenario));
+});
