@@ -65,3 +65,14 @@ func TestChannelWaitsForDisconnectedClients(t *testing.T) {
 		}
 	}
 }
+
+// No tick has an effect before the answer, so one that is overdue would be repeated without a pause.
+func TestRestoredChannelSleepsWhileItWaitsForAPermit(t *testing.T) {
+	in := newInterpreter(false)
+	for _, line := range []string{"settings lifecycle", "publish", "commit", "takeover", "barrier", "limit on", "publish"} {
+		in.run(line)
+	}
+	if at := in.state.Wake(); at != 0 || !in.state.extras.awaitsPermit() {
+		t.Errorf("the channel wakes at %v after:\n%s", at, in.out.String())
+	}
+}

@@ -98,7 +98,10 @@ func (s *State) Wake() time.Duration {
 	if t.Restoring() {
 		return 0
 	}
-	at := input.Earliest(t.CloseDeadline(s.profile.IdleClose, s.unreported()), s.history.Deadline(s.profile.Retention, s.profile.IDRetention()))
+	at := s.history.Deadline(s.profile.Retention, s.profile.IDRetention())
+	if !e.awaitsPermit() {
+		at = input.Earliest(at, t.CloseDeadline(s.profile.IdleClose, s.unreported()))
+	}
 	at = input.Earliest(at, e.returns().Deadline()) // to free them
 	if e.awaitsFence() {
 		at = input.Earliest(at, e.recheckAt)
@@ -106,10 +109,10 @@ func (s *State) Wake() time.Duration {
 	if e != nil && e.retryAt > 0 {
 		return input.Earliest(at, e.retryAt) // the other deadlines need a lease
 	}
-	at = input.Earliest(at, input.Earliest(t.NotifyDeadline(), s.presence.Deadline()))
 	if e.awaitsPermit() {
-		return at // nothing is proposed before the answer
+		return at // nothing is proposed or sent before the answer
 	}
+	at = input.Earliest(at, input.Earliest(t.NotifyDeadline(), s.presence.Deadline()))
 	return input.Earliest(input.Earliest(at, t.VacateDeadline()), input.Earliest(e.members().Deadline(), e.regions().Deadline()))
 }
 

@@ -1,6 +1,6 @@
 // Failures never vacate a person or raise a bill. In each case, people use the three official SDKs behind each proxy recipe, and a worker
-// has a job for each of them. By default, only the short cases run, and end when everybody is back. With RETURNS=long, all cases run side
-// by side for about five minutes; they also wait for the events of those who vanish, and compare the peak of channels.
+// has a job for each of them. By default, only the short cases run, and end when everybody is back. With RETURNS=long, all cases run, three
+// at a time, for about ten minutes; they also wait for the events of those who vanish, and compare the peak of channels.
 import { describe, test } from 'node:test';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -49,12 +49,13 @@ async function arrive(t, site, role, count) {
   for (const proxy of site.proxies) {
     for (const [sdk, open] of Object.entries(sdks)) {
       for (let i = 0; i < count; i++) {
-        const id = `${role}-${proxy.kind}-${sdk}${i}`, link = await network(proxy.port), client = open(id, link.port);
+        const id = `${role}-${proxy.kind}-${sdk}${i}`, link = await network(proxy.port), changes = [];
+        const client = open(id, link.port, (change) => changes.push(`${new Date().toISOString().slice(14, 19)} ${JSON.stringify(change)}`));
         t.after(() => {
           client.close();
           link.close();
         });
-        people.push({ ...client, link, channel: `presence:${id}` });
+        people.push({ ...client, link, changes, channel: `presence:${id}` });
       }
     }
   }
@@ -66,9 +67,9 @@ const eventOf = (site, person, type) => site.events.find((e) => e.channel === pe
 const endingsOf = (site, person) => ['vacated', 'member_removed'].flatMap((type) => eventOf(site, person, type) ?? []);
 const jobsOf = (site, person) => site.workerLog.split(`begins ${person.channel}\n`).length - 1;
 
-async function everybody(what, people, holds) {
-  for (const end = Date.now() + patience; Date.now() < end && !people.every(holds);) await delay(250);
-  assert.deepEqual(people.filter((p) => !holds(p)).map((p) => p.channel), [], `not everybody ${what}`);
+async function everybody(what, people, holds, ms = patience) {
+  for (const end = Date.now() + ms; Date.now() < end && !people.every(holds);) await delay(250);
+  assert.deepEqual(people.filter((p) => !holds(p)).map((p) => `${p.channel}: ${p.changes.join(', ')}`), [], `not everybody ${what}`);
 }
 
 async function expectEndings(site, people, deadline) {
@@ -139,7 +140,7 @@ async function play(t, { strike, outage, newcomers = 0, ...size }) {
   staying.push(...await arrive(t, site, 'new', newcomers));
   if (long) await delay(deadline - Date.now()); // events that must not come get their chance
   await everybody('is back', staying, (p) => p.subscribed());
-  assert.deepEqual(staying.flatMap((p) => endingsOf(site, p)), []);
+  await everybody('who stayed has caused no event', staying, (p) => endingsOf(site, p).length === 0, 0);
   if (!long) return;
 
   if (!outage) assert.deepEqual(staying.filter((p) => jobsOf(site, p) !== 1).map((p) => p.channel), [], 'jobs were restarted');
@@ -152,6 +153,6 @@ async function play(t, { strike, outage, newcomers = 0, ...size }) {
   await expectEndings(site, staying, Date.now() + 2 * vacateDelay);
 }
 
-describe('people who stay cause no events', { concurrency: true }, () => {
+describe('people who stay cause no events', { concurrency: 3 }, () => {
   for (const [name, { short, ...scenario }] of Object.entries(cases)) if (long || short) test(name, (t) => play(t, scenario));
 });

@@ -125,28 +125,33 @@ function token(claims) {
 }
 
 /**
- * The official SDKs with their default timers. Each makes a user a member of the channel "presence:" + id.
- * @type {Record<string, (id: string, port: number) => {subscribed: () => boolean, close: () => void}>}
+ * The official SDKs with their default timers. Each makes a user a member of the channel "presence:" + id, and passes its changes to note.
+ * @type {Record<string, (id: string, port: number, note: (change: unknown) => void) => {subscribed: () => boolean, close: () => void}>}
  */
 export const sdks = {
-  ably(id, port) {
+  ably(id, port, note) {
     const client = new Ably.Realtime({ key, clientId: id, endpoint: '127.0.0.1', tlsPort: port, logLevel: 0, ...localChecks(`wss://127.0.0.1:${port}/`) });
     const channel = client.channels.get(`presence:${id}`);
+    client.connection.on((change) => note([change.current, change.reason?.code]));
     channel.presence.enter().catch(() => {}); // the test waits for member_added
     return { subscribed: () => client.connection.state === 'connected' && channel.state === 'attached', close: () => client.close() };
   },
-  centrifuge(id, port) {
+  centrifuge(id, port, note) {
     const client = new Centrifuge(`wss://127.0.0.1:${port}/connection/websocket`, { websocket: WebSocket, token: token({ sub: id }) });
     const subscription = client.newSubscription(`presence:${id}`, { token: token({ sub: id, channel: `presence:${id}` }) });
+    for (const event of ['connecting', 'connected', 'disconnected']) client.on(event, ({ code }) => note([event, code]));
+    subscription.on('unsubscribed', note);
     subscription.subscribe();
     client.connect();
     return { subscribed: () => client.state === 'connected' && subscription.state === 'subscribed', close: () => client.disconnect() };
   },
-  pusher(id, port) {
+  pusher(id, port, note) {
     const backend = new PusherBackend({ appId: '1', key: 'demo', secret, host: '127.0.0.1' });
     const customHandler = ({ socketId, channelName }, done) => done(null, backend.authorizeChannel(socketId, channelName, { user_id: id }));
     const client = new Pusher('demo', { cluster: 'none', wsHost: '127.0.0.1', wsPort: port, wssPort: port, enabledTransports: ['ws'], channelAuthorization: { customHandler } });
     const channel = client.subscribe(`presence-${id}`);
+    client.connection.bind('state_change', ({ current }) => note(current)).bind('error', (e) => note(e.data ?? e.type));
+    channel.bind_global((event) => note(event));
     return { subscribed: () => client.connection.state === 'connected' && channel.subscribed, close: () => client.disconnect() };
   },
 };

@@ -29,7 +29,8 @@ func TestLossGraceAppliesOnlyToLosses(t *testing.T) {
 			app.MustOpen(entry, nodetest.Ann, fmt.Sprint("presence:lost", i), fmt.Sprint("presence:back", i), fmt.Sprint("private:lost", i)).Close()
 		}
 		app.MustOpen("ably/sse", nodetest.Ann, "presence:stream").Close()
-		cached, err := app.Dial("/app/"+app.ID+"?protocol=7&client=js", true) // it answers only WebSocket pings
+		app.MustOpen("centrifugo/websocket", nodetest.User{ID: "ann", Silent: true}, "presence:frozen")
+		cached, err := app.Dial("/app/"+app.ID+"?protocol=7&client=js", true, browserHandshake...) // it answers only WebSocket pings
 		app.Must(err)
 		app.Must(cached.Await("connection_established", nodetest.PusherFailure))
 		cached.Hello = cached.Last
@@ -58,6 +59,7 @@ func TestLossGraceAppliesOnlyToLosses(t *testing.T) {
 			events.expect("vacated", fmt.Sprint("presence:lost", i), began, grace, grace)
 			events.expect("member_removed", fmt.Sprint("presence:lost", i), began, grace, grace)
 		}
+		events.expect("vacated", "presence:frozen", began, 20*time.Second, 38*time.Second)
 		events.expect("vacated", "presence:stream", began, grace, grace)
 		events.expect("vacated", "presence:cached", began, 30*time.Second, 43*time.Second)
 	})
