@@ -184,6 +184,16 @@ for (const kind of Object.keys(kinds)) {
   });
 }
 
+test('nginx sends no handshake to a node that hangs', async (t) => {
+  const paths = new Set(), hung = createServer((r) => paths.add(r.url));
+  await once(hung.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => hung.close());
+  const proxy = await launch('nginx', 'nginx-hung', [[`127.0.0.1:${cluster.port(0)}`, `127.0.0.1:${hung.address().port}`]]);
+  t.after(() => proxy.stop());
+  await Promise.all(Array.from({ length: 12 }, () => connected(proxy.realtime())));
+  assert.deepEqual([...paths], ['/innkeeper/ready']);
+});
+
 test('a node that stops leaves the rotation, and its clients connect to the other one at once', async () => {
   const proxies = await Promise.all(Object.keys(kinds).map((kind) => launch(kind, `${kind}-stop`)));
   const [, haproxy] = proxies;
