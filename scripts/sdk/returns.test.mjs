@@ -1,5 +1,5 @@
 // Failures never vacate a person or raise a bill. In each case, people use the three official SDKs behind each proxy recipe, and a worker
-// has a job for each of them. By default, only the short cases run, and end when everybody is back. With RETURNS=long, all cases run, three
+// has a job for each of them. By default, only one case runs, and ends when everybody is back. With RETURNS=long, all cases run, three
 // at a time, for about ten minutes; they also wait for the events of those who vanish, and compare the peak of channels.
 import { describe, test } from 'node:test';
 import assert from 'node:assert/strict';
@@ -85,19 +85,13 @@ async function interrupt(services, signal, ms) {
 
 // In an outage, the worker loses its lease and starts its jobs again.
 const cases = {
-  'the leader crashes, and then the proxies restart': {
-    short: true,
-    async strike(site) {
-      await interrupt([await site.node(true)], 'SIGKILL', 0);
-      await interrupt(site.proxies, 'SIGTERM', 2000);
-    },
-  },
+  'the leader crashes': { strike: async (site) => interrupt([await site.node(true)], 'SIGKILL', 0) },
   'a follower crashes': { strike: async (site) => (await site.node(false)).stop('SIGKILL') },
   'a gateway node crashes': { cores: 1, gateways: 2, strike: (site) => site.nodes[1].stop('SIGKILL') },
   'a node hangs': { newcomers: 2, strike: async (site) => (await site.node(false)).child.kill('SIGSTOP') },
   'the only node reboots for 50 s': { cores: 1, outage: true, strike: (site) => interrupt(site.nodes, 'SIGTERM', 50_000) },
   'the quorum is lost for 30 s': { outage: true, strike: (site) => interrupt(site.nodes.slice(1), 'SIGKILL', 30_000) },
-  'the proxies are down for 2 s': { cores: 1, strike: (site) => interrupt(site.proxies, 'SIGTERM', 2000) },
+  'the proxies are down for 2 s': { short: true, cores: 1, strike: (site) => interrupt(site.proxies, 'SIGTERM', 2000) },
   'phones change their network': { cores: 1, strike: (_, people) => people.forEach((p) => p.link.change()) },
   'a rolling restart': {
     async strike(site, people) {

@@ -117,6 +117,7 @@ func TestIdleRulesWriteNoEntries(t *testing.T) {
 func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
 	smallLog := func(c *config.Config) {
 		c.StateEvents.Retention, c.StateEvents.RetentionMax = 100, 400
+		c.StateEvents.RestartGrace = 30 * time.Second
 		c.Cluster.FeatureLevel = int(raftstore.Level4) // as after an upgrade
 	}
 	nodetest.Run(t, nodetest.Options{Configure: smallLog}, func(c *nodetest.Cluster) {

@@ -22,6 +22,7 @@ func TestLossGraceAppliesOnlyToLosses(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		app := c.App().CreateWithAllDialects()
 		app.Change("POST", "/namespaces", `{"id":"presence","loss_grace":"70s"}`)
+		app.Change("PATCH", "/dialects/centrifugo", `{"client":{"ping_interval":"25s"}}`)
 		events := watchEndings(app)
 		began := time.Now()
 		for i, entry := range socketEntries {
