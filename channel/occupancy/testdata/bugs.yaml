@@ -52,23 +52,23 @@
   file: returns.go
   old: 'r.uncounted = max(r.uncounted, env.Since+within)'
   new: ''
-  run: TestReturnsUnderFaults/hang.*
-  want: G3
+  run: TestReturnsUnderFaults/crash.*
+  says: violation of G3
 - name: the clients of a dead gateway are not awaited
   file: gateways.go
   old: 'return t.gateways.at(i).counts'
   new: ''
   run: TestReturnsUnderFaults/gateway-crash.*
-  want: G3
+  says: violation of G3
 - name: clients that never return are awaited for too long
   file: returns.go
   old: 'deadline := env.Since + time.Duration(d.RemainMs)*time.Millisecond'
   new: 'deadline := env.Since + 2*time.Duration(d.RemainMs)*time.Millisecond'
   run: TestReturnsUnderFaults/proxy-restart.*
-  want: G2
+  says: violation of G2
 - name: restored channels are metered
   file: tracker.go
   old: 'return t.isOpen && !t.dormant'
   new: 'return t.isOpen'
   run: TestReturnsUnderFaults/full-restart.*
-  want: G8
+  says: violation of G8

@@ -27,7 +27,8 @@ const (
 )
 
 const (
-	returnRooms  = 16
+	sharedRooms  = 16
+	returnRooms  = sharedRooms + 40       // each further one has one person who stays, on the failing node, which then also owns some of them
 	publishEvery = 500 * time.Millisecond // to a new channel, which stays open for a minute
 )
 
@@ -85,11 +86,15 @@ func TestReturnsUnderFaults(t *testing.T) {
 			nodetest.Run(t, options, func(c *nodetest.Cluster) {
 				r := &returnRun{App: c.App().CreateWithAllDialects(), rng: random(seed, 1), ended: map[string]time.Time{}}
 				r.watch()
-				r.populate()
+				victims := r.rng.Perm(3)[:fault.nodes]
+				if fault.nodes == 0 {
+					victims = []int{3}
+				}
+				r.populate(victims[0])
 				stop := r.publish()
 				defer stop()
 				time.Sleep(time.Minute + r.upTo(2*time.Second))
-				deadline := r.interrupt(fault).Add(failoverWithin + returnGrace)
+				deadline := r.interrupt(fault, victims).Add(failoverWithin + returnGrace)
 				time.Sleep(time.Until(deadline) + nodetest.Spread)
 				r.checkEvents(deadline)
 				r.checkPeak()
@@ -127,13 +132,20 @@ func (r *returnRun) watch() {
 	time.Sleep(nodetest.Spread)
 }
 
-func (r *returnRun) populate() {
+func (r *returnRun) populate(victim int) {
 	entries := []string{"ably/websocket", "centrifugo/websocket", "pusher/websocket"}
 	for room := range returnRooms {
-		for range 1 + r.rng.IntN(3) {
+		size := 1
+		if room < sharedRooms {
+			size += r.rng.IntN(3)
+		}
+		for range size {
 			p := &person{
 				entry: entries[r.rng.IntN(len(entries))], user: fmt.Sprint("user", r.rng.IntN(2)), room: fmt.Sprint("presence:room", room),
 				node: r.rng.IntN(len(r.Nodes)), stays: r.rng.IntN(2) == 0,
+			}
+			if room >= sharedRooms {
+				p.node, p.stays = victim, true
 			}
 			p.session = r.On(p.node).MustOpen(p.entry, nodetest.User{ID: p.user}, p.room)
 			r.people = append(r.people, p)
@@ -159,11 +171,7 @@ func (r *returnRun) publish() (stop func()) {
 }
 
 // interrupt plays a fault and what people do about it. It returns the time from which the grace counts.
-func (r *returnRun) interrupt(fault returnFault) (from time.Time) {
-	victims := r.rng.Perm(3)[:fault.nodes]
-	if fault.nodes == 0 {
-		victims = []int{3}
-	}
+func (r *returnRun) interrupt(fault returnFault, victims []int) (from time.Time) {
 	type step struct {
 		after time.Duration
 		run   func()
