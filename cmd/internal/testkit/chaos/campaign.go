@@ -140,7 +140,7 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	start, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	founding := []string{noReconnectGrace} // a node that restarts has the grace, so a campaign covers both
-	if pl.nodeFaults { // as in an upgraded cluster, so that some downgrades are accepted
+	if pl.nodeFaults {                     // as in an upgraded cluster, so that some downgrades are accepted
 		founding = append(founding, "--cluster.feature_level", "1")
 	}
 	if err := c.ps.startAll(start, founding...); err != nil {

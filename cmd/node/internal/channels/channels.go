@@ -122,10 +122,11 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
 		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime,
-		LossGrace:   func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
-		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
-		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
-		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
+		LossGrace:    func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
+		MaxMembers:   func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
+		ForwardEdits: func(app, channel string) bool { return cfg.Settings.Of(app, channel).ForwardEdits },
+		Compression:  ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
+		Logger:       env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
 	})
 }
 

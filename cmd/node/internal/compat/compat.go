@@ -44,6 +44,7 @@ type gatedFeature struct {
 var features = []gatedFeature{
 	{protocol.PongSetting, usesPongSetting},
 	{protocol.KafkaCompression, usesKafkaCompression},
+	{protocol.ForwardedEdits, func(u Usage) bool { return anyNamespace(u, func(n config.Namespace) bool { return n.ForwardEdits }) }},
 	{protocol.NamespaceLossGrace, usesLossGrace},
 	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
