@@ -64,9 +64,10 @@ var (
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
 	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
 
-	PongSetting      = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section
-	KafkaCompression = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
-	PendingCounts    = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
-	JobReceipts      = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
-	ForwardedEdits   = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
+	PongSetting        = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section
+	KafkaCompression   = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
+	PendingCounts      = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
+	JobReceipts        = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
+	ForwardedEdits     = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
+	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace
 )

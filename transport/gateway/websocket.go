@@ -65,6 +65,8 @@ func (l *socketLink) start(d Dialect, r *http.Request) {
 	l.conn.open(&h, r)
 	if c := &l.conn; h.MaxFrameSize == 0 && c.accepted.Load() {
 		l.socket.SetMaxMessageSize(c.g.MaxFrameSize(c.Identity().App))
+	} else if h.MaxFrameSize == 0 && h.Login != nil && h.Login.Standby {
+		l.socket.SetMaxMessageSize(c.g.MaxFrameSize(h.Login.Identity.App))
 	}
 	l.socket.Start()
 }
@@ -85,6 +87,7 @@ func (l *socketLink) HandleEnd(err error) {
 	case ws.ErrExpandsTooMuch:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}
+	_, c.closeFrame = err.(*ws.CloseError)
 	c.release()
 }
 

@@ -44,7 +44,31 @@
   want: G11
 - name: a channel does not wait for the clients that a node has disconnected
   file: tracker.go
-  old: 'max(t.delay.Deadline(), env.Returns.clientDeadline())'
+  old: 'max(t.delay.Deadline(), t.returnDeadline(env))'
   new: 't.delay.Deadline()'
   run: TestChannelWaitsForDisconnectedClients
   in: ./channel
+- name: a new owner does not wait for the subscribers of the failed one
+  file: returns.go
+  old: 'r.uncounted = max(r.uncounted, env.Since+within)'
+  new: ''
+  run: TestReturnsUnderFaults/crash.*
+  says: violation of G3
+- name: the clients of a dead gateway are not awaited
+  file: gateways.go
+  old: 'return t.gateways.at(i).counts'
+  new: ''
+  run: TestReturnsUnderFaults/gateway-crash.*
+  says: violation of G3
+- name: clients that never return are awaited for too long
+  file: returns.go
+  old: 'deadline := env.Since + time.Duration(d.RemainMs)*time.Millisecond'
+  new: 'deadline := env.Since + 2*time.Duration(d.RemainMs)*time.Millisecond'
+  run: TestReturnsUnderFaults/proxy-restart.*
+  says: violation of G2
+- name: restored channels are metered
+  file: tracker.go
+  old: 'return t.isOpen && !t.dormant'
+  new: 'return t.isOpen'
+  run: TestReturnsUnderFaults/full-restart.*
+  says: violation of G8

@@ -14,7 +14,7 @@ import (
 )
 
 // The defaults of vacated_delay and reconnect_grace.
-const defaultVacateDelay, defaultReconnectGrace = 5 * time.Second, 30 * time.Second
+const defaultVacateDelay, defaultReconnectGrace = 5 * time.Second, 75 * time.Second
 
 // endings records when an app's channels were vacated and its members removed.
 type endings struct {
@@ -53,6 +53,7 @@ func watchEndings(app *nodetest.App) *endings {
 // expect waits for a channel's first event of a type, which must have been decided between two times after since.
 func (e *endings) expect(kind, channel string, since time.Time, least, most time.Duration) {
 	e.app.T.Helper()
+	time.Sleep(time.Until(since.Add(least)))
 	var at time.Time
 	e.app.Eventually(kind+" arrives", func() error {
 		e.mu.Lock()

@@ -45,6 +45,7 @@ var features = []gatedFeature{
 	{protocol.PongSetting, usesPongSetting},
 	{protocol.KafkaCompression, usesKafkaCompression},
 	{protocol.ForwardedEdits, func(u Usage) bool { return anyNamespace(u, func(n config.Namespace) bool { return n.ForwardEdits }) }},
+	{protocol.NamespaceLossGrace, usesLossGrace},
 	{protocol.PreviousSecrets, usesPreviousSecrets},
 	{protocol.WorkerKeys, usesWorkerKeys},
 	{protocol.Outboxes, func(u Usage) bool {
@@ -129,6 +130,10 @@ func listsWork(capability map[string][]string) bool {
 }
 
 func usesPersist(u Usage) bool { return anyNamespace(u, persists) }
+
+func usesLossGrace(u Usage) bool {
+	return anyNamespace(u, func(n config.Namespace) bool { return n.LossGrace != nil })
+}
 
 func anyNamespace(u Usage, matches func(config.Namespace) bool) bool {
 	for _, app := range u.Apps {
