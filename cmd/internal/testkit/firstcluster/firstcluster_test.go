@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/internal/version"
 )
 
-// previousRelease is the commit of version 0.5.
+// previousRelease is the commit of version 0.6.
 const previousRelease = "bdec04a7"
 
 func run(t *testing.T, dir string, line ...string) {
@@ -119,7 +119,7 @@ func TestFirstCluster(t *testing.T) {
 		expectOneCluster(t, hosts)
 	})
 
-	scenario("upgrade from 0.5", func(t *testing.T) {
+	scenario("upgrade from 0.6", func(t *testing.T) {
 		source := t.TempDir()
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
@@ -132,7 +132,7 @@ func TestFirstCluster(t *testing.T) {
 			h.program = current
 			restart(h)
 			awaitReady(hosts...)
-			h.await("status", 0, "healthy", []string{"0.5.0 on 2", "0.5.0 on 1", version.Current + " on 3"}[i])
+			h.await("status", 0, "healthy", []string{"0.6.0 on 2", "0.6.0 on 1", version.Current + " on 3"}[i])
 		}
 		if got := hosts[1].messages(""); !strings.Contains(got, "before the upgrade") {
 			t.Errorf("a message was lost: %s", got)
