@@ -33,7 +33,7 @@
   new: 'if false {'
   also:
   - {file: levelrow.go, old: 'proposed <= current', new: 'proposed == current'}
-  - {file: membership.go, old: "\t}\n\tm.store.disk.Set(keyPending, nil)", new: "\t}\n\tm.store.levels.record(m.store.ctx, fsm.LevelRow{Level: 2})"}
+  - {file: membership.go, old: "\t}\n\tm.store.disk.Set(keyPending, nil)", new: "\t}\n\ttime.Sleep(3 * time.Second) // until all founders have announced their levels\n\tm.store.levels.record(m.store.ctx, fsm.LevelRow{Level: 2})"}
   run: TestInterruptedTransfers
   want: level
 - name: a failed leadership transfer makes the node refuse writes
