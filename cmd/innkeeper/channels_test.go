@@ -66,7 +66,12 @@ func TestLookingAround(t *testing.T) {
 	}
 
 	var conns []cli.Connection
-	if err := json.Unmarshal([]byte(begin(t, env, nil, "connections", "list", "--json").done()), &conns); err != nil || len(conns) != 2 || conns[0].App != "demo" || conns[0].Attachments != 2 {
+	var err error
+	until(t, "the release of ada's closed connection", func() bool {
+		err = json.Unmarshal([]byte(begin(t, env, nil, "connections", "list", "--json").done()), &conns)
+		return len(conns) < 3
+	})
+	if err != nil || len(conns) != 2 || conns[0].App != "demo" || conns[0].Attachments != 2 {
 		t.Fatalf("connections: %+v, %v", conns, err)
 	}
 	if got := begin(t, env, nil, "connections", "list", "--client-id", "nobody").done(); len(lines(got)) != 1 {

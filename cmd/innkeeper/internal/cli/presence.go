@@ -106,7 +106,8 @@ func (c presenceEnterCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
-	p := &entry{cmd: c}
+	p := &entry{cmd: c, left: make(chan struct{}, 1)}
+	p.beforeClose = p.leave
 	p.prepare(env, base, p, client.Options{})
 	m := frame.Member{Action: frame.Enter, ClientID: c.ClientID}
 	if c.Data != "" {
@@ -125,13 +126,35 @@ func (c presenceEnterCmd) Run(env terminal.Env) error {
 // entry is a run of the command.
 type entry struct {
 	realtime
-	cmd presenceEnterCmd
-	in  bool
+	cmd  presenceEnterCmd
+	in   bool
+	left chan struct{} // receives a value when the leave is answered
+}
+
+// leaveTimeout is how long the command waits for the cluster to confirm that the member has left.
+const leaveTimeout = 5 * time.Second
+
+// leave removes the member and waits for the confirmation. A close would remove it too, but is confirmed before that has happened.
+func (p *entry) leave() {
+	p.Lock()
+	present := p.in && !p.closing && p.IsConnected()
+	if present {
+		p.Announce(p.cmd.Channel, frame.Member{Action: frame.Leave, ClientID: p.cmd.ClientID})
+	}
+	p.Unlock()
+	if present {
+		select {
+		case <-p.left:
+		case <-time.After(leaveTimeout):
+		}
+	}
 }
 
 // Answered implements client.Events.
-func (p *entry) Answered(_ *client.Publish, _ []string, refused *errcode.Error) {
+func (p *entry) Answered(request *client.Publish, _ []string, refused *errcode.Error) {
 	switch {
+	case request.Members[len(request.Members)-1].Action == frame.Leave:
+		p.left <- struct{}{}
 	case refused != nil:
 		p.end(errors.New(refused.Message))
 	case !p.in:

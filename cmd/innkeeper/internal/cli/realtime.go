@@ -29,6 +29,8 @@ type realtime struct {
 	cause     error              // of the end, once set
 	ending    context.CancelFunc // says that the command is to end
 	cut       context.CancelFunc // ends the connection as it is
+
+	beforeClose func() // optional; it runs without the lock when the command is ending
 }
 
 const (
@@ -73,6 +75,9 @@ func (r *realtime) follow() error {
 	go func() {
 		defer close(over)
 		<-stopped.Done()
+		if r.beforeClose != nil {
+			r.beforeClose()
+		}
 		r.Lock()
 		r.closing = true
 		if r.IsConnected() {
