@@ -59,7 +59,7 @@ func (s *credentialSource) load(ctx context.Context) (sdk.CredentialsProvider, e
 		if err != nil {
 			return nil, err
 		}
-		provider = loaded.Credentials
+		provider = s.signer.withClusterExpiry(loaded.Credentials)
 	}
 	if a.RoleARN != "" {
 		options := sts.Options{Region: a.Region, Credentials: provider, HTTPClient: s.http, HTTPSignerV4: s.signer, Retryer: sdk.NopRetryer{}}

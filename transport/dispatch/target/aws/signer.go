@@ -35,3 +35,17 @@ func (s clusterSigner) withLocalExpiry(provider sdk.CredentialsProvider) sdk.Cre
 		return c, err
 	}
 }
+
+// withClusterExpiry renews the credentials in a cache of the SDK when they have expired by the cluster's time. The cache would keep them for
+// as long as the local clock is behind.
+func (s clusterSigner) withClusterExpiry(provider sdk.CredentialsProvider) sdk.CredentialsProviderFunc {
+	return func(ctx context.Context) (sdk.Credentials, error) {
+		c, err := provider.Retrieve(ctx)
+		cache, cached := provider.(*sdk.CredentialsCache)
+		if err != nil || !cached || !c.CanExpire || c.Expires.After(s.now()) {
+			return c, err
+		}
+		cache.Invalidate()
+		return cache.Retrieve(ctx)
+	}
+}

@@ -1,8 +1,11 @@
 package aws
 
 import (
+	"context"
 	"testing"
 	"time"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
 
 	"innkeeper/transport/dispatch/target"
 )
@@ -24,5 +27,21 @@ func TestSignaturesUseTheClusterTime(t *testing.T) {
 		if got, want := r.Header.Get("X-Amz-Date"), now.Format("20060102T150405Z"); got != want {
 			t.Errorf("%s is signed at %s, want %s", r.RequestURI, got, want)
 		}
+	}
+}
+
+func TestCachedCredentialsExpireByTheClusterTime(t *testing.T) {
+	now, issued := time.Now().Add(20*time.Minute), 0
+	provider := newClusterSigner(func() time.Time { return now }).withClusterExpiry(sdk.NewCredentialsCache(
+		sdk.CredentialsProviderFunc(func(context.Context) (sdk.Credentials, error) {
+			issued++
+			return sdk.Credentials{AccessKeyID: "id", SecretAccessKey: "secret", CanExpire: true, Expires: now.Add(15 * time.Minute)}, nil
+		})))
+	for _, want := range []int{1, 1, 2} {
+		c, err := provider.Retrieve(t.Context())
+		if err != nil || !c.Expires.After(now) || issued != want {
+			t.Errorf("credentials %d expire at %v (%v), want number %d, valid at %v", issued, c.Expires, err, want, now)
+		}
+		now = now.Add(10 * time.Minute)
 	}
 }
