@@ -228,3 +228,28 @@ func TestCountsAreToldThroughDeaths(t *testing.T) {
 	down(false)
 	first.until("that nobody is there, told at last", told(0, left))
 }
+
+func TestStoredRuleKeepsItsBacklogThroughARestart(t *testing.T) {
+	t.Parallel()
+	hook, cfg := newMessageHook(t), settings(t.TempDir())
+	n := run(t, cfg).ready()
+	n.steer("POST", "/apps/demo/namespaces", `{"id":"kept","persisted":true}`, 201, nil)
+	n.steer("POST", "/apps/demo/rules", fmt.Sprintf(`{"source":"channel.message","target":{"url":%q,"format":"ably"}}`, hook.URL), 201, nil)
+	delivered := func(want ...string) func() bool {
+		return func() (ok bool) {
+			hook.with(func() { ok = slices.Equal(hook.told["kept:room"], want) })
+			return ok
+		}
+	}
+	n.occupy("kept:room")
+	n.post("kept:room", "a")
+	n.until("the first message", delivered("a"))
+	hook.with(func() { hook.down = true })
+	n.post("kept:room", "b")
+	n.Kill()
+	n.end()
+	hook.with(func() { hook.down = false })
+	n = run(t, cfg).ready()
+	n.post("kept:room", "c")
+	n.until("the backlog", delivered("a", "b", "c"))
+}
