@@ -28,6 +28,7 @@ type Change struct {
 	App, Name string
 	Delivered string // the rules' cursor; "" if it is unknown
 	What      channel.RuleSources
+	Latest    channel.Stamp // the latest publish, if What has SourceHistory
 	// Prev is the position before the oldest publish in memory. If Delivered is unknown, the undelivered publishes begin there, or earlier on
 	// disk; see Began.
 	Prev string
@@ -109,7 +110,7 @@ func (a *activation) change() (n Change) {
 	if log := s.History().Bounds(); t.what&channel.SourceHistory != 0 && log.HasVisible && t.shown.Less(log.HighWatermark) {
 		if t.shown = log.HighWatermark; t.delivered.Less(log.HighWatermark) {
 			n.What |= channel.SourceHistory
-			n.MayBeInFlight = inherited
+			n.Latest, n.MayBeInFlight = log.HighWatermark, inherited
 		}
 	}
 	if t.what&channel.SourceOccupancy != 0 && (s.Status().OpenLogged || !s.Profile().Lifecycle) { // wait until the next owner would find the channel in the log

@@ -103,3 +103,25 @@ func TestOnlyRefusedRecordsAreSentAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestLiveChannelsPassABurstOfReceiverErrors(t *testing.T) {
+	for _, quiet := range []time.Duration{0, 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newParkingWorld(t, http.StatusInternalServerError)
+			defer w.leader.Close()
+			for i := range 100 {
+				w.log.occupy(fmt.Sprint("bad", i))
+			}
+			rest(quiet)
+			for second := range 10 {
+				for i := range 5 {
+					w.log.occupy(fmt.Sprint("live", second, "-", i))
+				}
+				rest(time.Second)
+				if got, want := int(w.leader.Status().Rules[0].Sent), 5*(second-3); got < want {
+					t.Fatalf("after a pause of %v, %d events have arrived in %d s, want %d", quiet, got, second+1, want)
+				}
+			}
+		})
+	}
+}

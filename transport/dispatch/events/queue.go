@@ -121,6 +121,7 @@ func (q *queue) take(now time.Time, e dispatch.Event) {
 	}
 	l.seqs = append(l.seqs, e.Seq)
 	if l.probing {
+		q.target.Prober.NoteEvent(e.Channel)
 		q.probeEarly(l, e.Channel)
 	}
 }

@@ -20,7 +20,7 @@ func TestBurstOfRejectedChannels(t *testing.T) {
 		{http.StatusNotFound, 30, 5 * time.Minute, time.Second},
 		{http.StatusNotFound, 1000, 0, 3 * time.Second},
 		{http.StatusInternalServerError, 30, 0, 3 * time.Second},
-		{http.StatusInternalServerError, 30, 5 * time.Minute, 41 * time.Second}, // this looks like an outage
+		{http.StatusInternalServerError, 30, 5 * time.Minute, 3 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))

@@ -49,7 +49,7 @@ func (e *Engine) Skip(app, id string, name *string) (events int) {
 		if !s.skip {
 			r.CountSkipped(uint64(s.backlog.events))
 		}
-		s.skip, skipping = true, r
+		s.skip, s.skipTo, skipping = true, r.queue.entries[name].latest, r
 		events += s.backlog.events
 		r.queue.expedite(time.Now(), name)
 	})

@@ -84,3 +84,33 @@ func TestSkipDuringARequestSparesLaterMessages(t *testing.T) {
 		}
 	})
 }
+
+func TestSkipDuringAPauseCoversOnlyEarlierMessages(t *testing.T) {
+	for _, retry := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
+			defer w.taps.Close()
+			respond := func(status int) {
+				w.mu.Lock()
+				defer w.mu.Unlock()
+				w.status, w.header = status, http.Header{"Retry-After": {"30"}}
+			}
+			w.bad, w.badAs = "poison", http.StatusBadRequest
+			w.publish("room", "poison")
+			rest(time.Minute)
+			respond(http.StatusServiceUnavailable)
+			rest(21 * time.Second)
+			w.taps.Skip("demo", "all", nil)
+			rest(time.Second)
+			w.publish("room", "later")
+			respond(0)
+			if retry {
+				w.taps.Retry("demo", "all")
+			}
+			rest(time.Minute)
+			if got := w.texts("/all"); !slices.Equal(got, []string{"gap", "later"}) || !w.taps.Status()[0].Settled() {
+				t.Errorf("retry=%v: the target has %v, and the status is %+v", retry, got, w.taps.Status()[0])
+			}
+		})
+	}
+}

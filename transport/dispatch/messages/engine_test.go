@@ -19,6 +19,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/target"
@@ -172,7 +173,7 @@ func (w *tapWorld) publish(name string, texts ...string) {
 		d.Messages, d.Presence = nil, []frame.Member{{Action: frame.Enter, ID: "c1:0:0", ClientID: "alice", ConnID: "c1", TimeMs: d.TimeMs}}
 	}
 	w.kept[name] = append(w.kept[name], d)
-	w.taps.Changed(host.Change{Epoch: w.epoch, App: "demo", Name: name, Delivered: w.told[name], What: channel.SourceHistory, MayBeInFlight: w.owed})
+	w.taps.Changed(host.Change{Epoch: w.epoch, App: "demo", Name: name, Delivered: w.told[name], What: channel.SourceHistory, Latest: serial.Parse(d.Serial), MayBeInFlight: w.owed})
 }
 
 // together runs f while no rule starts a delivery, so the rules see all of its publishes at once. f must not change the rules.

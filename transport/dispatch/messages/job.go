@@ -73,7 +73,7 @@ func (j *job) run() error {
 
 // finish records that all that was read from a channel is delivered.
 func (t *task) finish() {
-	t.complete, t.cursor, t.lastItem, t.skipTo = true, cmp.Or(t.end, t.cursor), "", ""
+	t.complete, t.cursor, t.lastItem = true, cmp.Or(t.end, t.cursor), ""
 }
 
 func (j *job) maySend() bool {

@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
 )
@@ -37,7 +38,6 @@ type position struct {
 	origin   origin // used without a cursor
 	split    string // the serial of a publish that is too large for one item
 	omitGap  bool   // the next attempt leaves out its leading gap item; see job.abandonsGap
-	skipTo   string // the last publish that an operator has skipped; see job.readSkipped
 }
 
 // phase says where a channel is in the queue.
@@ -53,6 +53,7 @@ const (
 // entry is a channel in a queue.
 type entry struct {
 	position
+	latest    serial.Stamp // the channel's latest publish
 	phase     phase
 	pending   bool      // it has changed since a job last took it
 	ended     bool      // its ownership term ended while it was in flight
@@ -81,11 +82,13 @@ const (
 type task struct {
 	position
 	channel  string
-	replace  string // the ID of an oversized item, which is replaced by a gap
-	failures int    // consecutive, before this task
-	skip     bool   // an operator has skipped its events
-	expired  bool   // a leftover is discarded if the target rejects it again
-	outlier  bool   // it is parked, and the target has accepted another request since its last failure
+	replace  string       // the ID of an oversized item, which is replaced by a gap
+	failures int          // consecutive, before this task
+	skip     bool         // an operator has skipped its events
+	skipTo   serial.Stamp // the last publish among them
+	latest   serial.Stamp // the channel's latest publish
+	expired  bool         // a leftover is discarded if the target rejects it again
+	outlier  bool         // it is parked, and the target has accepted another request since its last failure
 
 	stored string       // the cursor that the queue knows
 	end    string       // the cursor after all that was read
@@ -163,6 +166,7 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 		e.changedAt, e.since = now, health.Sooner(e.since, now)
 	}
 	e.part, e.epoch, e.cursor, e.pending, e.ended = c.Part, c.Epoch, max(e.cursor, c.Delivered), true, false
+	e.latest = serial.Max(e.latest, c.Latest)
 	if c.MayBeInFlight && q.limits.takeover > 0 && e.phase != inFlight {
 		q.delay(forTakeover, c.Name, now.Add(q.limits.takeover))
 	} else if e.phase == idle {
@@ -317,9 +321,9 @@ func (q *queue) take(now time.Time, list *[]string, size int) (tasks []*task) {
 		}
 		e := q.entries[name]
 		e.phase, e.pending = inFlight, false
-		t := &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), stored: e.cursor}
+		t := &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), stored: e.cursor, latest: e.latest}
 		if s := q.suspects[name]; s != nil {
-			t.failures, t.skip, t.expired = s.Failures, s.skip, s.expired(now, name)
+			t.failures, t.skip, t.skipTo, t.expired = s.Failures, s.skip, s.skipTo, s.expired(now, name)
 			t.outlier = s.parked && q.target.AcceptsOthers(&s.Suspect)
 		}
 		tasks = append(tasks, t)
@@ -371,7 +375,6 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 		}
 		e.oversized.rejected(now, t.size)
 		e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
-		e.skipTo = t.skipTo
 		e.updateLag(t)
 		e.pending = e.pending || !t.complete || t.more
 		q.hurry = q.hurry || (!t.complete || t.more) && q.suspects[t.channel] == nil
@@ -385,7 +388,7 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 		default:
 			q.release(t.channel, e)
 		}
-		if s := q.suspects[t.channel]; s != nil && s.skip && !t.skip { // the skip covers all that is published until the next attempt
+		if s := q.suspects[t.channel]; s != nil && s.skip && !t.skip { // it was skipped during the request
 			q.expedite(now, t.channel)
 		}
 	}

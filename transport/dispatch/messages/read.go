@@ -21,7 +21,7 @@ func (j *job) read(t *task) ([]dispatch.Item, error) {
 	defer cancel()
 	switch {
 	case j.source == channel.SourceHistory && t.skip:
-		return j.readSkipped(ctx, t)
+		return j.readSkipped(t), nil
 	case j.source == channel.SourceHistory:
 		return j.readHistory(ctx, t)
 	case t.channel == allChannels:
@@ -102,20 +102,12 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 	return items, nil
 }
 
-// readSkipped returns a gap item for all that the channel had published at the first attempt after an operator's skip.
-func (j *job) readSkipped(ctx context.Context, t *task) ([]dispatch.Item, error) {
-	r, err := j.history(ctx, t, frame.History{Backwards: true, Limit: 1})
-	if err != nil {
-		return nil, err
-	}
-	latest := max(frame.SerialPosition(r.Serial), t.cursor)
-	if t.skipTo == "" {
-		t.skipTo = latest
-	}
-	t.end, t.more = t.skipTo, t.skipTo < latest
+// readSkipped returns a gap item for all that the channel had published when an operator skipped its events.
+func (j *job) readSkipped(t *task) []dispatch.Item {
+	t.end, t.more = max(t.skipTo.Position(), t.cursor), t.skipTo.Less(t.latest)
 	marker := j.session.Sink.Gap(t.channel, t.cursor, "skipped by an operator")
-	marker.Rename(marker.ID + "-" + t.skipTo)
-	return []dispatch.Item{marker}, nil
+	marker.Rename(marker.ID + "-" + t.end)
+	return []dispatch.Item{marker}
 }
 
 // origin says where the undelivered messages of a persisted channel begin if its owner has no position. See host.Change for the fields.

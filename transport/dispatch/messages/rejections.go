@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/target"
 )
@@ -40,6 +41,7 @@ type suspect struct {
 	parked    bool
 	promoted  bool // it has been moved to the front of the retries
 	skip      bool
+	skipTo    serial.Stamp // the channel's latest publish at the time of the skip
 	backlog   backlog
 	lastError string
 }
@@ -140,6 +142,7 @@ func (q *queue) noteActivity(now time.Time, name string) {
 		}
 		return
 	}
+	q.target.Prober.NoteEvent(name)
 	q.recent = append(slices.DeleteFunc(q.recent, func(other string) bool { return other == name }), name)
 	q.recent = q.recent[max(len(q.recent)-probeCandidates, 0):]
 	if s != nil && !s.promoted && q.isReady(name) {
@@ -191,13 +194,23 @@ func (q *queue) expedite(now time.Time, name string) {
 	}
 }
 
-// resetBackoff forgets all failures, and ends the pause that the target asked for.
+// resetBackoff forgets all failures, and ends the pause that the target asked for. Skips that are not complete remain.
 func (q *queue) resetBackoff() {
 	q.backoff, q.target.Pause, q.target.Prober = health.Backoff{}, health.Pause{}, health.Prober{}
-	clear(q.suspects)
-	q.ready, q.retries, q.parked = append(q.retries, q.ready...), nil, 0
+	for name, s := range q.suspects {
+		s.Suspect = health.Suspect{}
+		if !s.skip {
+			q.clearSuspect(name)
+		}
+	}
+	waiting := slices.Concat(q.retries, q.ready)
+	q.retries, q.ready = nil, nil
+	for _, name := range waiting {
+		list := q.listOf(name)
+		*list = append(*list, name)
+	}
 	for _, e := range q.entries {
-		e.oversized, e.split, e.omitGap, e.skipTo = oversized{}, "", false, ""
+		e.oversized, e.split, e.omitGap = oversized{}, "", false
 	}
 	for _, d := range q.delays[forRejection] {
 		if e := q.entries[d.channel]; e != nil && e.phase == delayed && e.notBefore.Equal(d.until) {

@@ -10,6 +10,9 @@ import (
 const (
 	// probeInterval is the time between a rejection and an early probe.
 	probeInterval = 100 * time.Millisecond
+	// An error of the receiver's code can also mean an outage or overload. Early probes after it are limited by a token bucket.
+	crashProbeBurst  = 3
+	crashProbeRefill = time.Minute
 	// probedMax bounds the channels that a Prober remembers, and so the early probes of one outage.
 	probedMax = 256
 )
@@ -17,27 +20,55 @@ const (
 // Prober chooses the probes of a target that has accepted nothing since a failure. A probe is a request with one channel. Only an accepted
 // one tells a burst of rejected channels from an outage, so all other channels wait until one is found.
 type Prober struct {
-	probes     int
-	probed     map[string]int // the number of each channel's last probe
-	exhausted  bool           // probed has overflowed
-	rejectedAt time.Time      // zero unless the last failure was a deliberate rejection
+	probes      int
+	probed      map[string]int // the number of each channel's last probe
+	exhausted   bool           // probed has overflowed
+	earlyAt     time.Time      // of the next early probe; zero unless the last failure was a rejection
+	crashed     bool           // that rejection was not deliberate
+	active      string         // the channel without a probe that has had the latest new event
+	choseActive bool           // the last probe was the first of that channel
+	refilledAt  time.Time      // when that token bucket is full again
 }
 
 func (p *Prober) failed(now time.Time, err error) {
-	if e := target.Classify(err); !Rejects(err) || e.Crashed || e.Class == target.TooLarge && e.Record == nil {
-		p.rejectedAt = time.Time{}
+	e := target.Classify(err)
+	if !Rejects(err) || e.Class == target.TooLarge && e.Record == nil {
+		p.earlyAt = time.Time{}
 		return
 	}
-	if p.rejectedAt.IsZero() { // the probes during an outage have shown nothing about their channels
+	if !e.Crashed && (p.earlyAt.IsZero() || p.crashed) { // the probes during an outage have shown nothing about their channels
 		clear(p.probed)
 	}
-	p.rejectedAt = now
+	p.earlyAt, p.crashed = now.Add(probeInterval), e.Crashed
+	if e.Crashed {
+		p.spendToken(now)
+		p.earlyAt = Later(p.earlyAt, p.tokenAt())
+	}
 }
 
-// Early returns when a channel may be probed regardless of the backoff. A target that rejects requests deliberately is running, so each
-// channel gets one such probe.
+func (p *Prober) tokenAt() time.Time {
+	return p.refilledAt.Add(-(crashProbeBurst - 1) * crashProbeRefill)
+}
+
+// spendToken takes a token, if there is one, for a failed probe of the active channel.
+func (p *Prober) spendToken(now time.Time) {
+	if p.choseActive && !now.Before(p.tokenAt()) {
+		p.refilledAt = Later(p.refilledAt, now).Add(crashProbeRefill)
+	}
+	p.choseActive = false
+}
+
+// Early returns when a channel may be probed regardless of the backoff. A target that rejects requests is running, so each channel gets one
+// such probe. After an error of its code, only a channel with a new event does.
 func (p *Prober) Early(channel string) (at time.Time, ok bool) {
-	return p.rejectedAt.Add(probeInterval), !p.rejectedAt.IsZero() && !p.exhausted && p.probed[channel] == 0
+	return p.earlyAt, !p.earlyAt.IsZero() && !p.exhausted && p.probed[channel] == 0 && (!p.crashed || channel == p.active)
+}
+
+// NoteEvent records that a channel has a new event.
+func (p *Prober) NoteEvent(channel string) {
+	if p.crashed && p.probed[channel] == 0 {
+		p.active = channel
+	}
 }
 
 // Choose returns the channel to probe now. waiting is not empty, ends with the most recently active channel, and may have repetitions.
@@ -46,6 +77,7 @@ func (p *Prober) Early(channel string) (at time.Time, ok bool) {
 // can hide the others: the newest channel that has had no probe, the newest one, and the one that has waited longest for a probe.
 func (p *Prober) Choose(waiting []string) string {
 	name := p.best(waiting)
+	p.choseActive = name == p.active && p.probed[name] == 0
 	if p.probed == nil || len(p.probed) >= probedMax {
 		p.probed, p.exhausted = map[string]int{}, p.probed != nil
 	}
