@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import { chmod, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { proxy } from '../faults.mjs';
 import { freeBase } from '../server.mjs';
 import { example, root, run } from './install.mjs';
 import { Program } from './programs.mjs';
-import { startWorker, withScripts } from './replies.mjs';
+import { Chat, startWorker, withScripts } from './replies.mjs';
 import { secret, signed } from './webhooks.mjs';
 import { joined } from './work.mjs';
 
@@ -14,8 +15,11 @@ import { joined } from './work.mjs';
 
 /** @param {Scene} scene */
 export const sharedProcess = (scene) => withScripts(scene, 'shared', async (name, command) => {
-  const worker = startWorker(scene, name, command, { INNKEEPER_URL: scene.url(0).replace('127.0.0.1', 'localhost') }); // it needs a lookup
-  scene.occupy('a', 1, worker.prefix);
+  const balancer = await proxy(scene.cluster.port(0)); // behind it, the worker learns no address that works without a lookup
+  scene.defer(balancer.close);
+  const worker = startWorker(scene, name, command, { INNKEEPER_URL: `http://localhost:${balancer.port}`, UV_THREADPOOL_SIZE: '1' });
+  await joined(scene, [worker]);
+  await new Chat(scene, scene.occupy('a', 1, worker.prefix).channels[0]).ask('why');
   await scene.each([worker], () => assert.deepEqual(worker.lines, ['ended', 'running']));
   worker.signal('SIGTERM');
   await scene.each([worker], () => assert.deepEqual([worker.lines.at(-1), worker.status], ['shutdown', name === 'node' ? 'SIGTERM' : 0]));

@@ -25,7 +25,7 @@ export const dialects = {
 };
 
 /** A channel with a backend that asks, and an ably-js subscriber. */
-class Chat {
+export class Chat {
   /** @type {Map<string, { status: string, data: unknown }>} */
   #replies = new Map();
 

@@ -1,6 +1,7 @@
 // HTTP requests to the nodes of a cluster.
 import http from 'node:http';
 import https from 'node:https';
+import { Resolver } from './resolver.js';
 
 /** @import { ConnectionOptions } from '../index.js' */
 
@@ -8,6 +9,8 @@ import https from 'node:https';
 const REPORT_INTERVAL = 5000;
 /** Nodes send a heartbeat every second in a response of JSON lines. */
 const MAX_SILENCE = 3000;
+/** How long an unused connection stays open. */
+const MAX_IDLE = 4000;
 export const RETRY_PAUSE = 200;
 
 /** @typedef {{ message: string, code: number, statusCode: number }} Failure */
@@ -37,6 +40,7 @@ export const isPermanent = (error) => error instanceof InnkeeperError && error.s
 
 /** @param {unknown} error */
 export function describe(error) {
+  if (error instanceof AggregateError && !error.message) return error.errors.join(', ') || error.name; // one for each address of a host
   if (error instanceof Error) return error.message || error.name;
   try {
     return String(error);
@@ -54,12 +58,17 @@ function parseUrl(text) {
   return url.origin + url.pathname.replace(/\/+$/, '');
 }
 
+/** @param {http.Agent & { options?: object }} standard has the settings of the process, such as its certificates */
+const poolOptions = (standard) => ({ ...standard.options, keepAlive: true, timeout: MAX_IDLE, maxSockets: Infinity, maxTotalSockets: Infinity });
+
 export class Client {
   #authorization;
   #onError;
   #reportedAt = -Infinity;
-  /** The connections for the messages of jobs, which are separate from those for the lease. */
-  #agents = { http: new http.Agent({ keepAlive: true, timeout: 10_000 }), https: new https.Agent({ keepAlive: true, timeout: 10_000 }) };
+  #resolver = new Resolver();
+  #prefetched = 0;
+  /** These pools are unlimited and private, so the lease never waits for a job's requests. */
+  #agents = { http: new http.Agent(poolOptions(http.globalAgent)), https: new https.Agent(poolOptions(https.globalAgent)) };
 
   /** @param {ConnectionOptions} options */
   constructor({ urls = process.env.INNKEEPER_URL || 'http://127.0.0.1:8080', key = process.env.INNKEEPER_KEY, onError }) {
@@ -82,7 +91,7 @@ export class Client {
   }
 
   /**
-   * Adds the addresses that a node has listed.
+   * Adds the addresses that a node has listed. All names are resolved now, because jobs may delay lookups during a failover.
    * @param {string} base
    * @param {string[]} hosts
    */
@@ -92,6 +101,8 @@ export class Client {
       const url = parseUrl(`${protocol}//${host}`);
       if (!this.urls.includes(url)) this.urls.push(url);
     }
+    for (const url of this.urls.slice(this.#prefetched)) this.#resolver.prefetch(new URL(url).hostname);
+    this.#prefetched = this.urls.length;
   }
 
   /** @param {Error} error */
@@ -122,59 +133,70 @@ export class Client {
    * @returns {Promise<unknown>}
    */
   async request(method, base, path, { body, timeout, signal }) {
-    signal?.throwIfAborted();
-    // AbortSignal.any leaks memory in Node 20 if one of its sources lives long.
-    const limit = new AbortController();
-    const abort = () => limit.abort();
-    const timer = setTimeout(() => limit.abort(new Error(`no response within ${Math.round(timeout)} ms`)), timeout);
-    signal?.addEventListener('abort', abort);
-    let response, text;
-    try {
-      const headers = { authorization: this.#authorization, 'content-type': 'application/json' };
-      response = await fetch(base + path, { method, headers, body: body ? JSON.stringify(body) : null, redirect: 'manual', signal: limit.signal });
-      text = await response.text();
-    } catch (error) {
-      // eslint-disable-next-line preserve-caught-error -- The message has the cause, and a stack trace of fetch would only fill the log.
-      throw new Error(`request to ${base} failed: ${describe(error instanceof Error && error.cause ? error.cause : error)}`);
-    } finally {
-      clearTimeout(timer);
-      signal?.removeEventListener('abort', abort);
-    }
+    let text = '';
+    await this.#exchange(method, base, path, { body: JSON.stringify(body), timeout, signal }, (chunk) => (text += chunk));
     const answer = parseObject(text);
-    if (response.status === 200 && answer) return answer;
-    throw refusal(base, response.status, text);
+    if (!answer) throw refusal(base, 200, text);
+    return answer;
   }
 
   /**
-   * Makes a request whose response is JSON lines, and passes on each line. It uses node:http, which takes much less CPU time than fetch.
+   * Makes a request whose response is JSON lines, and passes on each line.
    * @param {string} base
    * @param {string} path
    * @param {string | undefined} body
    * @param {AbortSignal | undefined} signal
    * @param {(line: any) => void} onLine
-   * @returns {Promise<void>}
    */
   lines(base, path, body, signal, onLine) {
+    let rest = '';
+    return this.#exchange(body ? 'POST' : 'GET', base, path, { body, timeout: MAX_SILENCE, signal }, (chunk) => {
+      const lines = chunk.split('\n');
+      lines[0] = rest + lines[0];
+      rest = lines.pop() ?? '';
+      for (const line of lines) onLine(JSON.parse(line));
+    });
+  }
+
+  /**
+   * Passes on the text of a successful response. It does not use fetch, which shares its pool and its lookups with the jobs.
+   * @param {string} method
+   * @param {string} base
+   * @param {string} path
+   * @param {{ body: string | undefined, timeout: number, signal: AbortSignal | undefined }} options timeout is the longest silence
+   * @param {(chunk: string) => void} onText
+   * @returns {Promise<void>}
+   */
+  #exchange(method, base, path, { body, timeout, signal }, onText) {
     return new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
       const secure = base.startsWith('https:');
       const request = (secure ? https : http).request(base + path, {
-        method: body ? 'POST' : 'GET', headers: { authorization: this.#authorization, 'content-type': 'application/json' },
-        agent: secure ? this.#agents.https : this.#agents.http, timeout: MAX_SILENCE, signal,
+        method, headers: { authorization: this.#authorization, 'content-type': 'application/json', 'user-agent': 'node' },
+        agent: secure ? this.#agents.https : this.#agents.http, lookup: this.#resolver.lookup,
       });
+      const finish = (/** @type {Error | undefined} */ error) => {
+        clearTimeout(silence);
+        signal?.removeEventListener('abort', abort);
+        if (error) reject(error);
+        else resolve();
+      };
       const fail = (/** @type {unknown} */ error) => {
-        reject(error instanceof InnkeeperError ? error : new Error(`request to ${base} failed: ${describe(error)}`));
+        finish(error instanceof InnkeeperError ? error : new Error(`request to ${base} failed: ${describe(error)}`));
         request.destroy();
       };
-      request.on('error', fail).on('timeout', () => fail(`no response within ${MAX_SILENCE} ms`)).on('response', (response) => {
+      const abort = () => fail(signal?.reason);
+      const silence = setTimeout(fail, timeout, `no response within ${Math.round(timeout)} ms`);
+      signal?.addEventListener('abort', abort);
+      request.on('error', fail).on('response', (response) => {
         const { statusCode = 0 } = response;
-        let rest = '';
-        response.setEncoding('utf8').on('error', fail).on('end', () => (statusCode === 200 ? resolve() : reject(refusal(base, statusCode, rest))));
+        let refused = '';
+        response.setEncoding('utf8').on('error', fail).on('end', () => finish(statusCode === 200 ? undefined : refusal(base, statusCode, refused)));
         response.on('data', (/** @type {string} */ chunk) => {
-          const lines = statusCode === 200 ? chunk.split('\n') : [chunk];
-          lines[0] = rest + lines[0];
-          rest = lines.pop() ?? '';
+          silence.refresh();
           try {
-            for (const line of lines) onLine(JSON.parse(line));
+            if (statusCode === 200) onText(chunk);
+            else refused += chunk;
           } catch (error) {
             fail(error);
           }

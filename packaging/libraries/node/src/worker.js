@@ -165,9 +165,9 @@ class Worker {
       for (const poll of this.#open) this.#abandon(poll);
       await probing;
       await this.#stream.close();
+      if (!this.#refusal) await this.#leave();
       this.#client.close();
     }
-    await this.#leave();
   }
 
   shutDown() {
