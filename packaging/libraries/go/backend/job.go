@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"runtime/debug"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -44,8 +44,8 @@ type Job struct {
 	// FinalRun is set if the channel is already vacant. The handler must read the history, save, and return.
 	FinalRun bool
 
-	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. For ably-go,
-	// use Endpoint instead of Host.
+	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. ably-go takes a
+	// name without a dot for one of Ably's hosts. In a program with that SDK, such a Host becomes an IP address, or with TLS gets a final dot.
 	URL  string
 	Host string
 	Port int
@@ -103,15 +103,6 @@ func (j *Job) After(serial string) (string, error) {
 	return cmp.Or(serial, j.after), nil
 }
 
-// Endpoint returns Host for the option WithEndpoint of ably-go. It refuses a name without a dot, which that option takes for a region of
-// Ably's own service, so that the job's token would be sent there.
-func (j *Job) Endpoint() (string, error) {
-	if j.Host != "localhost" && !strings.Contains(j.Host, ".") && !strings.Contains(j.Host, "::") {
-		return "", fmt.Errorf("the SDK would take the host %q for a part of Ably's own service; use a full domain name or an IP address in the URL", j.Host)
-	}
-	return j.Host, nil
-}
-
 // JobError reports a job that has failed. Its channel is assigned again after a backoff.
 type JobError struct {
 	Channel string
@@ -163,6 +154,9 @@ func runHandler(ctx context.Context, handler Handler, job *Job, stopTimeout time
 		close(returned)
 		report(result)
 	}()
+	if hasAblySDK() {
+		job.Host = hostForSDK(ctx, job.Host, job.TLS, net.DefaultResolver.LookupNetIP)
+	}
 	result = handler(ctx, job)
 }
 

@@ -65,11 +65,3 @@ func TestDraftJoinsPiecesAndSplitsNoCharacter(t *testing.T) {
 		}
 	})
 }
-
-func TestEndpointRefusesANameWithoutADot(t *testing.T) {
-	for host, usable := range map[string]bool{"innkeeper": false, "innkeeper.svc": true, "localhost": true, "::1": true} {
-		if got, err := (&Job{Host: host}).Endpoint(); (err == nil && got == host) != usable {
-			t.Errorf("%s: got %q, %v", host, got, err)
-		}
-	}
-}

@@ -3,13 +3,14 @@
 import asyncio
 import functools
 import importlib.metadata
+import importlib.util
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, TypedDict
 from urllib.parse import SplitResult, urlsplit
 
-from ._client import Client, Line
+from ._client import Client, Line, logger
 from ._conversation import Conversation
 from ._message import Message
 from ._stream import Source
@@ -33,22 +34,23 @@ class ClientOptions(TypedDict):
 
 
 @functools.cache
-def sdk_version() -> str:
+def sdk_has_endpoints() -> bool:
+    """Report whether the program can import ably-python 3 or later, which turns a name without a dot into NAME.realtime.ably.net."""
     try:
-        return importlib.metadata.version("ably")
+        return not importlib.metadata.version("ably").startswith(("0.", "1.", "2."))
     except importlib.metadata.PackageNotFoundError:
-        return ""
+        return "ably" in sys.modules or importlib.util.find_spec("ably") is not None
 
 
-def check_sdk_address(url: SplitResult) -> None:
-    """Refuse an address for which the installed ably-python would send the token elsewhere."""
-    version, host = sdk_version(), url.hostname or ""
-    if not version.startswith(("1.", "2.")) and "." not in host and "::" not in host and host != "localhost":
+def check_sdk_address(url: SplitResult, environment: "Environment") -> None:
+    """Refuse a host for which ably-python would send the token to Ably. An ignored port is only reported, because AblyRest uses it."""
+    host = url.netloc.removesuffix(f":{url.port}")
+    if not any(part in host for part in (".", "::", "localhost")) and sdk_has_endpoints():
         raise RuntimeError(f"ably-python would take the host {host!r} for a part of Ably's own service; use a full name or an IP address")
-    if version.startswith(("3.0.", "3.1.")) and url.port not in (None, 443 if url.scheme == "https" else 80):
-        raise RuntimeError(
-            f"ably-python {version} would ignore the port {url.port} in realtime connections; "
-            "use the default port, or job.messages() and job.publish(), or build a REST client from job.url and job.token"
+    if url.port not in (None, 443 if url.scheme == "https" else 80) and "ably" in sys.modules and not environment.warned_of_port:
+        environment.warned_of_port = True
+        logger.warning(
+            "AblyRealtime of ably-python 3.1 and earlier ignores the port %d; use AblyRest, job.messages() or the default port", url.port
         )
 
 
@@ -63,6 +65,7 @@ class Environment:
     on_end: Callable[["Run", Outcome, str], None]
     reads: Literal["messages", "sdk"] | None = None
     """How the handler reads, once that is known."""
+    warned_of_port: bool = False
 
 
 class Run:
@@ -240,9 +243,9 @@ class Job:
 
     @property
     def client_options(self) -> ClientOptions:
-        """Raise RuntimeError if ably-python would not connect to this cluster."""
+        """Raise RuntimeError if ably-python would send the token to Ably."""
         url = urlsplit(self.url)
-        check_sdk_address(url)
+        check_sdk_address(url, self._run.environment)
         others = [urlsplit(other) for other in self._run.environment.client.urls if other != self.url]
         fallbacks = [other for other in others if (other.scheme, other.port) == (url.scheme, url.port)]  # SDKs use one port for all hosts
         if len(fallbacks) < len(others):
