@@ -239,6 +239,22 @@ var jobCases = map[string]func(*chatApp){
 		defer c.work(backend.WorkConfig{}, answerQuestions(1))()
 		c.expectReplies("complete: a b c", "complete: d e f g h")
 	},
+	"a handler apologizes for every error, including its shutdown": func(c *chatApp) {
+		c.visit()
+		stop := c.work(backend.WorkConfig{FinishTimeout: time.Millisecond}, func(ctx context.Context, job *backend.Job) error {
+			for m, err := range job.Messages(ctx, backend.MessageOptions{}) {
+				if err == nil && m.Stream("answer", slowWords(m.Context(), m.Text())) != nil {
+					_ = m.Reply("answer", "sorry")
+				}
+			}
+			return nil
+		})
+		c.ask("poison", "a b c")
+		time.Sleep(time.Second)
+		stop()
+		defer c.agent()()
+		c.expectReplies("complete: sorry", "complete: a b c")
+	},
 	"a final run answers a user who has left": func(c *chatApp) {
 		defer c.work(backend.WorkConfig{FinalRuns: true}, answerQuestions(0))()
 		user := c.visit()

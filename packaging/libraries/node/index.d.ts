@@ -83,7 +83,7 @@ export interface Message<Data = any> {
   readonly signal: AbortSignal;
   /**
    * Publishes the one reply, and acknowledges the message in the same write. `data` is text, bytes, a value for JSON, an async iterable of
-   * text to stream, or a promise of one of those. Code that follows may never run.
+   * text to stream, or a promise of one of those. Code that follows may never run. It rejects once the job has been stopped.
    */
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
 }

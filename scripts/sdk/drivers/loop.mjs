@@ -24,4 +24,11 @@ const fake = fakeJob({ messages: [{ name: 'question' }, { name: 'cancel' }, { na
 await handle(fake);
 assert.deepEqual([fake.sent, await fake.stopped], [[{ name: 'answer', data: [1] }], 'vacated']);
 
+const interrupted = fakeJob({ messages: [{ name: 'question' }, { name: 'question' }] });
+for await (const m of interrupted.messages()) {
+  if (interrupted.sent.length > 0) interrupted.stop();
+  await m.reply('answer', ['a', 'b'].values()).catch(() => assert.rejects(m.reply('answer', 'sorry'), { name: 'AbortError' }));
+}
+assert.deepEqual(interrupted.sent, [{ name: 'answer', data: 'ab' }]);
+
 await work({ group: process.env.GROUP, prefix: process.env.PREFIX, finalRuns: true, lease: 24_000 }, handle);

@@ -1,6 +1,7 @@
 """A worker for the scenario "loops". It repeats each question, unless that names another behavior."""
 
 import asyncio
+import contextlib
 import os
 from collections.abc import AsyncIterator
 
@@ -33,6 +34,12 @@ async def main() -> None:
     fake = FakeJob([("question", None), ("cancel", None), ("other", None), ("question", [1])])
     await handle(fake)
     assert (fake.sent, await fake.stopped) == ([("answer", [1])], "vacated")
+    interrupted = FakeJob([("question", None)])
+    async for m in interrupted.messages():
+        interrupted.stop()
+        with contextlib.suppress(asyncio.CancelledError):
+            await m.reply("answer", "sorry")
+    assert not interrupted.sent
     await work(handle, group=os.environ["GROUP"], prefix=os.environ["PREFIX"], final_runs=True, lease=24)
 
 

@@ -204,6 +204,8 @@ func (c *conversation) reply(item *inboxItem, produce func() (payload, error)) e
 		return c.acknowledge()
 	case err != nil:
 		return err
+	case c.job.Err() != nil: // the data may be incomplete, or an apology for the interruption
+		return c.job.Err()
 	default:
 		return c.conclude("reply", p)
 	}

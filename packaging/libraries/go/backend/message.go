@@ -98,7 +98,7 @@ func (m *Message) Text() string {
 }
 
 // Reply publishes the one reply, and acknowledges the message in the same write. Code that follows may never run. See [Job.Publish] for
-// data. If the message was cancelled, Reply only acknowledges it.
+// data. If the message was cancelled, Reply only acknowledges it. Once the job has been stopped, it fails and leaves the message to the next job.
 func (m *Message) Reply(name string, data any) error {
 	return m.conversation.reply(m.item, func() (payload, error) { return encodePayload(name, data) })
 }

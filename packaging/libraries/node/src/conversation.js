@@ -1,6 +1,6 @@
 // A job's loop over its messages: its position, the attempts of each message, and the replies.
 import { InnkeeperError } from './client.js';
-import { streamDraft } from './draft.js';
+import { isStream, streamDraft } from './draft.js';
 import { Inbox } from './inbox.js';
 import { decode, encode } from './payload.js';
 
@@ -145,7 +145,7 @@ export class Conversation {
   async #answer(turn, name, data) {
     try {
       data = await data;
-      if (data?.[Symbol.asyncIterator]) data = await streamDraft(data, turn.controller.signal, (op, text) => this.#write({ op, name, data: text }));
+      if (isStream(data)) data = await streamDraft(data, turn.controller.signal, (op, text) => this.#write({ op, name, data: text }));
     } catch (error) {
       if (!turn.item.cancelled) throw error;
     }
@@ -153,6 +153,7 @@ export class Conversation {
       await this.#acknowledge(turn);
       return 'cancelled';
     }
+    turn.controller.signal.throwIfAborted(); // the data may be incomplete, or an apology for the interruption
     await this.#conclude(turn, { op: 'reply', name, ...encode(data) });
     return 'complete';
   }

@@ -4,8 +4,14 @@ import { Bell } from './bell.js';
 const APPEND_INTERVAL = 40;
 
 /**
+ * Accepts async iterables and generators. Arrays are values for JSON.
+ * @param {any} data
+ */
+export const isStream = (data) => Boolean(data?.[Symbol.asyncIterator] || (data?.[Symbol.iterator] && typeof data.next === 'function'));
+
+/**
  * Returns the whole text. It rejects as soon as the signal is aborted, even if the source ignores that.
- * @param {AsyncIterable<unknown>} source
+ * @param {AsyncIterable<unknown> | Iterable<unknown>} source
  * @param {AbortSignal} signal
  * @param {(op: 'begin' | 'append', text: string) => Promise<unknown>} write
  */

@@ -118,6 +118,8 @@ class Conversation:
             if message.cancelled.is_set():
                 await self._acknowledge()
                 return "cancelled"
+            if self._stopped:  # the data may be incomplete, or an apology for the interruption
+                raise asyncio.CancelledError
             await self._write("reply", encode(name, data))
             return "complete"
         finally:
