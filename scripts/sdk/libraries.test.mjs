@@ -77,6 +77,7 @@ describe('on a failing cluster', () => {
 });
 
 if (long) {
+  scenario('blocked', 'jobs fail if their worker cannot open its stream', replies.blockedStream);
   scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
   scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
   scenario('latency', 'the time from a question to its reply', replies.latency);

@@ -299,6 +299,19 @@ var jobCases = map[string]func(*chatApp){
 		c.ask("a", "b", "c")
 		c.expectReplies("complete: a", "complete: b", "complete: c")
 	},
+	"users hold all connections of the plan": func(c *chatApp) {
+		c.Change("PATCH", "/limits", `{"connections":{"hard":1}}`)
+		time.Sleep(nodetest.Spread)
+		c.visit()
+		defer c.work(backend.WorkConfig{}, answerQuestions(1))()
+		c.ask("a")
+		time.Sleep(20 * time.Second)
+		group, err := c.Admin("GET", "/workers?group=agents&app="+c.ID, "")
+		c.Must(err)
+		c.Expect(group, "cannot receive messages", "raise the limit connections")
+		c.Change("PATCH", "/limits", `{"connections":{"hard":2}}`)
+		c.expectReplies("complete: a")
+	},
 	"a question expires without a worker": func(c *chatApp) {
 		c.agent()()
 		c.visit()

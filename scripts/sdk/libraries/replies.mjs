@@ -2,13 +2,16 @@
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
 import { readFile, readdir, readlink } from 'node:fs/promises';
+import { request } from 'node:http';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import { Centrifuge } from 'centrifuge';
 import Pusher from 'pusher-js';
 import WebSocket from 'ws';
 import { binary, key } from '../server.mjs';
 import { root } from './install.mjs';
 import { Program } from './programs.mjs';
+import { listen } from './scene.mjs';
 import { joined, runExample } from './work.mjs';
 
 /** @import { Scene } from './scene.mjs' */
@@ -54,8 +57,8 @@ export class Chat {
    * @param {object} [more] further fields of the message
    */
   async ask(data, more) {
-    const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ id: randomUUID(), name: 'question', data, ...more }) };
-    await this.scene.until(async () => assert.ok((await fetch(`${this.scene.url(this.scene.home)}/channels/${this.name}/messages?key=${key}`, request)).ok));
+    const options = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ id: randomUUID(), name: 'question', data, ...more }) };
+    await this.scene.until(async () => assert.ok((await fetch(`${this.scene.url(this.scene.home)}/channels/${this.name}/messages?key=${key}`, options)).ok));
   }
 
   /** Adds a Pusher and a Centrifugo user, and returns the lists of their replies. */
@@ -186,6 +189,30 @@ export const loops = (scene) => withScripts(scene, 'loop', async (name, command)
     assert.deepEqual([last.map(({ extras }) => extras?.headers.status), total, failed], [['complete', 'interrupted'], 0, 0]);
   });
   assert.deepEqual(worker.lines, ['ignore', 'abort']);
+});
+
+/**
+ * A proxy passes on everything except the stream, until the group has reported that.
+ * @param {Scene} scene
+ */
+export const blockedStream = (scene) => withScripts(scene, 'loop', async (name, command) => {
+  let blocked = true;
+  const proxy = await listen(({ url, method, headers }, body, response) => {
+    if (blocked && url === '/jobs/stream') return response.writeHead(403).end();
+    request(scene.url(0) + url, { method, headers }, (answer) => pipeline(answer, response.writeHead(answer.statusCode), () => {}))
+      .on('error', () => response.destroy()).end(body);
+  });
+  scene.defer(proxy.close);
+  const worker = startWorker(scene, name, command, { INNKEEPER_URL: proxy.url }), chat = new Chat(scene, `${worker.prefix}a`);
+  await joined(scene, [worker]);
+  await chat.subscribe();
+  await chat.ask('why');
+  await scene.each([worker], async () => {
+    assert.ok((await scene.get(`/worker-groups/${worker.group}`)).failed > 0);
+    assert.match(worker.stderr, /cannot receive messages.*403/);
+  });
+  blocked = false;
+  await scene.each([worker], () => assert.deepEqual(chat.replies, ['why']));
 });
 
 /**

@@ -135,7 +135,9 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 		names = append(names, options.Cancel)
 	}
 	err := c.write("open", payload{})
-	return &reader{Channel: c.assignment.Channel, Group: c.cluster.group, Names: names, After: c.position.After, since: time.Now(), receive: c.inbox.receive}, err
+	return &reader{
+		Channel: c.assignment.Channel, Group: c.cluster.group, Names: names, After: c.position.After, since: time.Now(), receive: c.inbox.receive, fail: c.inbox.fail,
+	}, err
 }
 
 func (c *conversation) wait() {

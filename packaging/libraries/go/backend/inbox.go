@@ -38,7 +38,7 @@ type inboxStatus struct {
 	live    bool // it has received the backlog, and follows the live messages
 	gap     bool // messages may have been missed
 	resume  bool // the reader must be attached again
-	refusal *Error
+	refusal error
 }
 
 // receive is reader.receive.
@@ -51,12 +51,18 @@ func (b *inbox) receive(line streamLine) (more bool) {
 		b.status.live = true
 	case "gap":
 		b.status.gap = true
-	case "refused":
-		b.status.refusal = line.Error
 	case "message", "skipped":
 		b.add(line)
 	}
 	return !b.paused
+}
+
+// fail is reader.fail.
+func (b *inbox) fail(err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.status.refusal = err
+	b.wake.ring()
 }
 
 func (b *inbox) add(line streamLine) {

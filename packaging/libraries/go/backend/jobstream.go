@@ -3,6 +3,7 @@ package backend
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,8 @@ const (
 	maxChanges = 64
 	// The position of an idle channel expires harmlessly. That is reported only to a reader that has been away for longAbsence.
 	longAbsence = time.Minute
+	// A job fails if it has no stream for maxOutage, so that its channel moves and the group shows the cause.
+	maxOutage = 15 * time.Second
 )
 
 // streamLine is one line of a worker's stream.
@@ -36,6 +39,7 @@ type reader struct {
 
 	since   time.Time                    // when it last began to miss messages
 	receive func(streamLine) (more bool) // must not use the stream; false detaches the reader
+	fail    func(error)                  // ends the job's loop
 }
 
 // jobStream is the one connection on which all jobs of a worker receive their messages.
@@ -100,6 +104,8 @@ func (s *jobStream) run(ctx context.Context) {
 			s.changed[id] = true
 			if opened {
 				r.since = time.Now()
+			} else if err != nil && time.Since(r.since) > maxOutage {
+				r.fail(fmt.Errorf("the worker cannot receive messages: %w", err))
 			}
 		}
 		s.mu.Unlock()
@@ -143,6 +149,8 @@ func (s *jobStream) dispatch(line streamLine) {
 		s.troubled.Store(true)
 		s.remove(r)
 		s.add(r)
+	case line.Type == "refused" && line.Error != nil:
+		r.fail(line.Error)
 	case line.Type == "expired" && time.Since(r.since) > longAbsence:
 		line.Type = "gap"
 	case line.Type == "message" || line.Type == "skipped":

@@ -1,6 +1,5 @@
 // The messages that a job has received and not yet handled.
 import { Bell } from './bell.js';
-import { errorOf } from './client.js';
 
 /** @import { Line, Reader, Stream } from './stream.js' */
 
@@ -52,8 +51,13 @@ export class Inbox {
   receive(line) {
     if (line.type === 'live') this.live = true;
     else if (line.type === 'gap') this.#listener.onGap();
-    else if (line.type === 'refused' && line.error) this.refusal = errorOf(line.error);
     else if (line.type === 'message' || line.type === 'skipped') this.#add(line);
+    this.bell.ring();
+  }
+
+  /** @param {Error} error */
+  fail(error) {
+    this.refusal = error;
     this.bell.ring();
   }
 
@@ -70,7 +74,6 @@ export class Inbox {
     if (this.#size < MAX_UNREAD) return;
     this.#paused = true;
     this.live = false;
-    this.since = performance.now();
     this.#stream.detach(this);
   }
 

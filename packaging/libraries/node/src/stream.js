@@ -1,7 +1,7 @@
 // The one connection on which all jobs of a worker receive their messages.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Bell } from './bell.js';
-import { RETRY_PAUSE, errorOf, isPermanent } from './client.js';
+import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
 
 /** @import { Client, Failure } from './client.js' */
 /** @import { Payload } from './payload.js' */
@@ -17,12 +17,15 @@ import { RETRY_PAUSE, errorOf, isPermanent } from './client.js';
  * @property {string} after the last serial that it has received
  * @property {number} since when it last began to miss messages
  * @property {(line: Line) => void} receive
+ * @property {(error: Error) => void} fail
  * @property {string} [id]
  */
 
 const MAX_CHANGES = 64;
 /** The position of an idle channel expires harmlessly. That is reported only to a reader that has been away for this long. */
 const LONG_ABSENCE = 60_000;
+/** A job fails if it has no stream for this long, so that its channel moves and the group shows the cause. */
+const MAX_OUTAGE = 15_000;
 
 export class Stream {
   #client;
@@ -61,7 +64,9 @@ export class Stream {
   }
 
   /** @param {Reader} reader */
-  detach({ id = '' }) {
+  detach(reader) {
+    const { id = '' } = reader;
+    reader.since = performance.now();
     if (this.#readers.delete(id)) this.#changed.add(id);
     this.#bell.ring();
   }
@@ -87,6 +92,7 @@ export class Stream {
         if (this.#closed) return;
         this.#client.reportRetry(error);
         this.#client.avoid(url);
+        if (!updating) this.#failWaiting(error);
       });
       this.#connection.abort();
       this.#bell.ring();
@@ -94,6 +100,14 @@ export class Stream {
       if (updating) for (const reader of this.#readers.values()) reader.since = performance.now();
       this.#changed = new Set(this.#readers.keys());
       if (!this.#closed) await sleep(RETRY_PAUSE);
+    }
+  }
+
+  /** @param {unknown} cause */
+  #failWaiting(cause) {
+    const error = new Error(`the worker cannot receive messages: ${describe(cause)}`), overdue = performance.now() - MAX_OUTAGE;
+    for (const reader of this.#readers.values()) {
+      if (reader.since < overdue) reader.fail(error);
     }
   }
 
@@ -106,6 +120,8 @@ export class Stream {
       this.#troubled = true;
       this.detach(reader);
       this.attach(reader);
+    } else if (line.type === 'refused' && line.error) {
+      reader.fail(errorOf(line.error));
     } else if (line.type !== 'expired') {
       reader.receive(line);
     } else if (performance.now() - reader.since > LONG_ABSENCE) {

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Protocol
 
-from ._client import Line, error_of
+from ._client import Line
 from ._stream import Reader, Source
 
 MAX_UNREAD = 1 << 20
@@ -22,7 +22,7 @@ def size_of(line: Line) -> int:
 
 class Inbox:
     def __init__(self, source: Source, channel: str, names: Sequence[str], cancel: str | None, listener: Listener) -> None:
-        self.reader = Reader(channel, [*names, cancel] if names and cancel else names, self._receive)
+        self.reader = Reader(channel, [*names, cancel] if names and cancel else names, self._receive, self._fail)
         self.live = False
         """It has received the backlog, and follows the live messages."""
         self.refusal: Exception | None = None
@@ -44,10 +44,12 @@ class Inbox:
                 self.live = True
             case "gap":
                 self._listener.on_gap()
-            case "refused":
-                self.refusal = error_of(line)
             case "message" | "skipped":
                 self._add(line)
+        self.wake()
+
+    def _fail(self, error: Exception) -> None:
+        self.refusal = error
         self.wake()
 
     def _add(self, line: Line) -> None:

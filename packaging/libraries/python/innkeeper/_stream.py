@@ -13,6 +13,8 @@ from ._client import RETRY_PAUSE, Client, InnkeeperError, Line, cancel_all, erro
 MAX_CHANGES = 64
 LONG_ABSENCE = 60.0
 """The position of an idle channel expires harmlessly. That is reported only to a reader that has been away for this long."""
+MAX_OUTAGE = 15.0
+"""A job fails if it has no stream for this long, so that its channel moves and the group shows the cause."""
 
 
 @dataclass(slots=True)
@@ -22,6 +24,7 @@ class Reader:
     channel: str
     names: Sequence[str]
     receive: Callable[[Line], None]
+    fail: Callable[[Exception], None]
     after: str = ""
     """The last serial that it has received."""
     since: float = field(default_factory=time.monotonic)
@@ -83,9 +86,17 @@ class Stream:
         except (InnkeeperError, ConnectionError) as error:
             self._client.report_retry(error)
             self._client.avoid(url)
+            if not updating:
+                self._fail_waiting(error)
         finally:
             await cancel_all(updating)
         return bool(updating)
+
+    def _fail_waiting(self, cause: Exception) -> None:
+        overdue = time.monotonic() - MAX_OUTAGE
+        for reader in self._readers.values():
+            if reader.since < overdue:
+                reader.fail(ConnectionError(f"the worker cannot receive messages: {cause}"))
 
     def _dispatch(self, reader: Reader, line: Line) -> None:
         if line["type"] == "detached":
@@ -93,6 +104,8 @@ class Stream:
             self._troubled = True
             self.detach(reader)
             self.attach(reader)
+        elif line["type"] == "refused":
+            reader.fail(error_of(line))
         elif line["type"] != "expired":
             reader.receive(line)
         elif time.monotonic() - reader.since > LONG_ABSENCE:
