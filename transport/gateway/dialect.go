@@ -30,6 +30,9 @@ type Handshake struct {
 	Heartbeats    bool          // send NoticeHeartbeat, because the client cannot see WebSocket pings
 	PresenceGrace time.Duration // how long members stay present after the connection breaks
 
+	// NoLifetime exempts a stream from Config.StreamLifetime. It is for streams that keep no channel occupied.
+	NoLifetime bool
+
 	// NoResume is for protocols in which every connection is new. There is no resume key, and members leave when the connection ends.
 	NoResume     bool
 	Ping         PingPolicy    // replaces IdleInterval and Heartbeats if its Interval is set

@@ -42,7 +42,7 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
 	defer stop()
 	l.conn.open(&h, r)
-	if lifetime := g.cfg.StreamLifetime; lifetime > 0 && h.Ping.Timeout == 0 {
+	if lifetime := g.cfg.StreamLifetime; lifetime > 0 && h.Ping.Timeout == 0 && !h.NoLifetime {
 		// A proxy acknowledges data for a client that is long gone, so only a reconnect shows that the client is still there. The jitter
 		// spreads out clients that have connected together.
 		renewal := time.AfterFunc(lifetime-rand.N(lifetime/10+1), func() { l.conn.disconnect(CloseLifetime, nil) })

@@ -1,6 +1,7 @@
 package sharedrules
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +17,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/raftstore"
 )
@@ -415,6 +417,21 @@ func TestJobAdvancesOverSkippedMessages(t *testing.T) {
 		})()
 		if unread != 6 {
 			c.Fatalf("the next job has received %d messages, want 6", unread)
+		}
+	})
+}
+
+// A renewal would attach all channels of the worker again, and a user could take its connection at the app's limit.
+func TestJobStreamHasNoLifetime(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = time.Minute }}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		stream, err := c.Request("GET", c.URL("/jobs/stream"), "", "Authorization", "Bearer "+c.workerKey)
+		c.Must(err)
+		defer stream.Close()
+		for lines, end := bufio.NewScanner(stream), time.Now().Add(70*time.Second); time.Now().Before(end); {
+			if !lines.Scan() {
+				c.Fatalf("the stream has ended %v early: %v", time.Until(end), lines.Err())
+			}
 		}
 	})
 }

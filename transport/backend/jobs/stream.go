@@ -42,7 +42,7 @@ func (dialect) Subprotocols() []string { return nil }
 func (d dialect) Open(*http.Request) gateway.Handshake {
 	return gateway.Handshake{
 		Format: format, Handler: handler{}, Login: &gateway.Login{Identity: d.id}, Scope: scopeOf(d.id.App), NoResume: true,
-		Ping: gateway.PingPolicy{Interval: time.Second},
+		Ping: gateway.PingPolicy{Interval: time.Second}, NoLifetime: true,
 	}
 }
 
