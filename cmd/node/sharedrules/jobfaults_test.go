@@ -3,6 +3,7 @@ package sharedrules
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/ring"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
@@ -31,12 +33,23 @@ type jobSimulation struct {
 	persisted bool
 	calm      atomic.Bool
 	tasks     sync.WaitGroup
-	// victims passes the gateway of a write to the test's goroutine, if that is not busy with the previous fault.
-	victims chan string
+	// victims passes a write to the test's goroutine, if that is not busy with the previous fault and waits for this kind of write.
+	victims map[string]chan jobWrite
+	// channels maps the tokens of jobs to their channels.
+	channels sync.Map
 
 	mu     sync.Mutex
 	random *rand.Rand
 	faults map[string]int
+}
+
+// jobOps are the kinds of writes that the simulated workers make.
+var jobOps = []string{"open", "save", "begin", "append", "reply", "interrupt", "fail"}
+
+// jobWrite is a write that is about to be sent.
+type jobWrite struct {
+	Op, Token string
+	gateway   string
 }
 
 func (s *jobSimulation) roll(n int) int {
@@ -68,6 +81,10 @@ func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 		return w.HTTP.Transport.RoundTrip(r)
 	}
 	body, _ := io.ReadAll(r.Body)
+	var batch struct{ Writes []jobWrite }
+	_ = json.Unmarshal(body, &batch)
+	write := batch.Writes[w.roll(len(batch.Writes))]
+	write.gateway = r.URL.Hostname()
 	deliver := func() {
 		_, _ = w.Call(r.Method, r.URL.String(), string(body), "Authorization", r.Header.Get("Authorization"))
 	}
@@ -77,7 +94,7 @@ func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	switch dice := w.roll(80); {
 	case dice < 3:
-		w.count("worker killed")
+		w.count("worker killed at " + write.Op)
 		w.kill()
 		w.tasks.Go([]func(){func() {}, deliver, deliverLate}[dice])
 	case dice < 11:
@@ -87,11 +104,9 @@ func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.count("request delayed")
 		w.tasks.Go(deliverLate)
 	default:
-		if dice < 36 {
-			select {
-			case w.victims <- r.URL.Hostname():
-			default:
-			}
+		select {
+		case w.victims[write.Op] <- write:
+		default:
 		}
 		r = r.Clone(r.Context())
 		r.Body = io.NopCloser(bytes.NewReader(body))
@@ -111,6 +126,7 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 		w := &faultyWorker{jobSimulation: s}
 		w.alive, w.kill = context.WithCancel(ctx)
 		stop := s.work(backend.WorkConfig{HTTPClient: &http.Client{Transport: w}, FinishTimeout: time.Second}, func(ctx context.Context, job *backend.Job) error {
+			s.channels.Store(job.Token, job.Channel)
 			if job.Channel == poisonedChannel {
 				return answerQuestions(2)(ctx, job)
 			}
@@ -125,18 +141,30 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 	}
 }
 
-// failNode fails the gateway of a write that is under way, or any core node, which can be its owner or a replica.
-func (s *jobSimulation) failNode(gateway string) {
-	time.Sleep(time.Duration(s.roll(12_000)) * time.Microsecond)
-	n, dice := s.Nodes[s.roll(3)], s.roll(6)
-	for _, other := range s.Nodes {
-		if dice%2 == 0 && nodetest.NodeIP(other.Index) == gateway {
-			n = other
+// chooseVictim returns the gateway of a write, the owner of its channel, or any core node, which can be a replica or the leader.
+func (s *jobSimulation) chooseVictim(write jobWrite) (role string, _ *nodetest.Node) {
+	channel, _ := s.channels.Load(write.Token)
+	table := s.Nodes[0].Status().Table
+	dice := s.roll(5)
+	for _, n := range s.Nodes {
+		switch {
+		case dice < 2 && nodetest.NodeIP(n.Index) == write.gateway:
+			return "gateway", n
+		case dice > 2 && len(table) > 0 && n.Status().Node == table[ring.Partition(ring.Hash(s.ID, channel.(string)), len(table))].Owner:
+			return "owner", n
 		}
 	}
+	return "core node", s.Nodes[s.roll(3)]
+}
+
+// failNode fails a node before, during or just after a write, which crosses up to six links of 1 to 2 ms.
+func (s *jobSimulation) failNode(write jobWrite) {
+	role, n := s.chooseVictim(write)
+	time.Sleep(time.Duration(s.roll(12_000)) * time.Microsecond)
+	dice := s.roll(6)
 	switch {
 	case dice >= 4 && s.persisted:
-		s.count("cluster restarted")
+		s.count("cluster restarted at " + write.Op)
 		for _, n := range s.Nodes {
 			n.CutPower()
 		}
@@ -144,10 +172,10 @@ func (s *jobSimulation) failNode(gateway string) {
 			_ = n.Wait()
 		}
 	case dice < 2:
-		s.count("node hung")
+		s.count(role + " hung at " + write.Op)
 		s.Network.Pause(nodetest.NodeIP(n.Index))
 	default:
-		s.count("node killed")
+		s.count(role + " killed at " + write.Op)
 		n.Kill()
 	}
 	time.Sleep(time.Duration(1+s.roll(10)) * time.Second)
@@ -156,8 +184,9 @@ func (s *jobSimulation) failNode(gateway string) {
 	time.Sleep(10 * time.Second) // G7 needs the replicas to catch up
 }
 
-func (s *jobSimulation) askQuestions(channel string) {
-	for i := 0; !s.calm.Load(); i++ {
+// askQuestions returns how many questions the cluster has accepted.
+func (s *jobSimulation) askQuestions(channel string) (i int) {
+	for ; !s.calm.Load(); i++ {
 		text := fmt.Sprint(i, []string{"", " streamed", " in three"}[s.roll(3)])
 		if channel == poisonedChannel && i%4 == 1 {
 			text += " poison"
@@ -165,10 +194,11 @@ func (s *jobSimulation) askQuestions(channel string) {
 		s.send(channel, "question", text)
 		time.Sleep(time.Duration(s.roll(8000)) * time.Millisecond)
 	}
+	return i
 }
 
 // check judges G15 on one channel. Centrifugo's stream also shows a draft that was closed twice.
-func (s *jobSimulation) check(channel string) error {
+func (s *jobSimulation) check(channel string, asked int) error {
 	var questions, replies []chatMessage
 	for _, m := range s.history(channel) {
 		if m.Name == "question" {
@@ -177,8 +207,8 @@ func (s *jobSimulation) check(channel string) error {
 			replies = append(replies, m)
 		}
 	}
-	if len(replies) != len(questions) || len(questions) == 0 {
-		return fmt.Errorf("%d questions have %d replies: %v", len(questions), len(replies), replies)
+	if len(replies) != len(questions) || len(questions) != asked {
+		return fmt.Errorf("of %d questions, the history has %d, with %d replies: %v", asked, len(questions), len(replies), replies)
 	}
 	stream, err := s.CentrifugoAPI("history", `{"channel":"`+channel+`","limit":-1}`)
 	for i, q := range questions {
@@ -206,13 +236,15 @@ func (s *jobSimulation) run() {
 		s.tasks.Go(func() { s.keepWorking(ctx) })
 	}
 	var users sync.WaitGroup
-	for _, channel := range simulatedChats {
-		users.Go(func() { s.askQuestions(channel) })
+	asked := make([]int, len(simulatedChats))
+	for i, channel := range simulatedChats {
+		users.Go(func() { asked[i] = s.askQuestions(channel) })
 	}
 	for end := time.After(time.Minute); !s.calm.Load(); {
 		select {
-		case gateway := <-s.victims:
-			s.failNode(gateway)
+		case write := <-s.victims[jobOps[s.roll(len(jobOps))]]:
+			s.failNode(write)
+		case <-time.After(4 * time.Second): // that kind is rare
 		case <-end:
 			s.calm.Store(true)
 		}
@@ -220,8 +252,8 @@ func (s *jobSimulation) run() {
 	users.Wait()
 	time.Sleep(15 * time.Second) // for the delayed requests
 	deadline := time.Now().Add(2 * time.Minute)
-	for _, channel := range simulatedChats {
-		for err := s.check(channel); err != nil; err = s.check(channel) {
+	for i, channel := range simulatedChats {
+		for err := s.check(channel, asked[i]); err != nil; err = s.check(channel, asked[i]) {
 			if time.Now().After(deadline) {
 				s.Fatalf("G15: %s: %v", channel, err)
 			}
@@ -241,7 +273,11 @@ func TestJobsUnderFaults(t *testing.T) {
 					cfg.Channels.Retention = 10 * time.Minute // the checker reads the history
 				}
 			}}, func(c *nodetest.Cluster) {
-				s.chatApp, s.victims = newChatApp(c.App(), map[bool]string{true: `,"persist":"1h"`}[s.persisted]), make(chan string)
+				s.victims = map[string]chan jobWrite{}
+				for _, op := range jobOps {
+					s.victims[op] = make(chan jobWrite)
+				}
+				s.chatApp = newChatApp(c.App(), map[bool]string{true: `,"persist":"1h"`}[s.persisted])
 				s.run()
 				c.T.Logf("%d questions; %v", s.asked.Load(), s.faults)
 			})
