@@ -59,6 +59,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
   if (work.previousRelease) return;
+  scenario('starting', 'a worker shuts down before all its jobs have started', work.shutdownWhileStarting);
   scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
   scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);

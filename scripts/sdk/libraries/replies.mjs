@@ -216,7 +216,7 @@ export const blockedStream = (scene) => withScripts(scene, 'loop', async (name, 
 });
 
 /**
- * Reports what 10,000 idle conversations cost the manual's workers.
+ * Checks what 10,000 idle conversations cost the manual's workers.
  * @param {Scene} scene
  * @param {import('node:test').TestContext} t
  */
@@ -237,6 +237,7 @@ export async function idleConversations(scene, t) {
     const links = await Promise.all((await readdir(files)).map((fd) => readlink(join(files, fd)).catch(() => '')));
     const connections = (await readFile('/proc/net/tcp', 'utf8')).split('\n').filter((row) => links.includes(`socket:[${row.trim().split(/ +/)[9]}]`)).length;
     t.diagnostic(`${name}: ${megabytes.toFixed(0)} MiB, ${connections} TCP connections, ${seconds.toFixed(1)} CPU seconds`);
+    assert.ok(megabytes <= 150 && connections <= 12, `${name} exceeds 150 MiB or 12 connections`);
     worker.signal('SIGTERM');
     await worker.closed;
   }

@@ -42,6 +42,18 @@ export async function outcomes(scene) {
   for (const worker of workers) worker.channels.delete(`${scene.prefix}hang:0`); // the library has given up on this handler
 }
 
+/**
+ * The Node library starts jobs in groups, so a shutdown can find some that have not started.
+ * @param {import('./scene.mjs').Scene} scene
+ */
+export async function shutdownWhileStarting(scene) {
+  scene.occupy('a', 1000);
+  await scene.settled();
+  const workers = await runExample(scene, 'node', 'README.md', 'work(', (source) => `const quit = new AbortController()\n${source}`
+    .replace('prefix:', 'signal: quit.signal, stopTimeout: 600_000, $&').replace('for await', 'quit.abort()\n$&'));
+  await scene.each(workers, async ({ status, group }) => assert.deepEqual([status, (await scene.get(`/worker-groups/${group}`)).assigned], [0, 0]));
+}
+
 export async function manyJobs(scene) {
   scene.watchers();
   scene.workers();

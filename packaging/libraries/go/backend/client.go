@@ -64,7 +64,7 @@ func newClient(key string, custom *http.Client) (*client, error) {
 		c.http = &http.Client{
 			Transport: &http.Transport{
 				Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 10 * time.Second}).DialContext, TLSHandshakeTimeout: 10 * time.Second,
-				IdleConnTimeout: time.Minute, MaxIdleConnsPerHost: 4 + maxWriteRequests, ForceAttemptHTTP2: true,
+				IdleConnTimeout: 15 * time.Second, MaxIdleConnsPerHost: 4 + maxWriteRequests, ForceAttemptHTTP2: true,
 				HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingAfter}, // hedged requests would share a dead connection
 			},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

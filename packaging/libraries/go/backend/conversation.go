@@ -24,7 +24,7 @@ var errGap = errors.New("messages may have expired or been lost before a job rea
 type messaging struct {
 	group          string
 	attach, detach func(*reader)
-	write          func(context.Context, write) (written, error)
+	write          func(context.Context, *write) (written, error)
 	report         func(error)
 
 	usesLoop, usesSDK atomic.Bool // how the handler reads
@@ -282,7 +282,7 @@ func (c *conversation) report(err error) {
 
 // write records the position.
 func (c *conversation) write(op string, p payload) error {
-	result, err := c.send(write{Op: op, Position: c.position, payload: p})
+	result, err := c.send(&write{Op: op, Position: c.position, payload: p})
 	if err != nil {
 		return err
 	}
@@ -294,7 +294,7 @@ func (c *conversation) write(op string, p payload) error {
 }
 
 // send orders the job's writes.
-func (c *conversation) send(w write) (written, error) {
+func (c *conversation) send(w *write) (written, error) {
 	if !c.assignment.Receipts {
 		return written{}, fmt.Errorf("%w: reading and publishing in a job need Innkeeper 0.7 or later on every node; upgrade them", errors.ErrUnsupported)
 	}

@@ -52,7 +52,7 @@ func (f *FakeJob) attach(r *reader) {
 	r.receive(streamLine{Type: "live"})
 }
 
-func (f *FakeJob) write(_ context.Context, w write) (written, error) {
+func (f *FakeJob) write(_ context.Context, w *write) (written, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w.Op == "reply" || w.Op == "publish" {

@@ -80,7 +80,7 @@ func (j *Job) Publish(name string, data any) error {
 	}
 	p, err := encodePayload(name, data)
 	if err == nil {
-		_, err = j.conversation.send(write{Op: "publish", payload: p})
+		_, err = j.conversation.send(&write{Op: "publish", payload: p})
 	}
 	return err
 }

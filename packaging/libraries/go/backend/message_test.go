@@ -29,7 +29,7 @@ func TestFakeJob(t *testing.T) {
 func TestNothingFollowsAWriteWithAnUnknownOutcome(t *testing.T) {
 	job := NewFakeJob("chat:a", FakeMessage{Name: "question"})
 	var ops []string
-	job.conversation.cluster.write = func(_ context.Context, w write) (_ written, err error) {
+	job.conversation.cluster.write = func(_ context.Context, w *write) (_ written, err error) {
 		ops = append(ops, w.Op)
 		if w.Op == "reply" {
 			err = errors.New("timeout")

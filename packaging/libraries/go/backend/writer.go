@@ -45,10 +45,18 @@ type written struct {
 
 // queuedWrite is one attempt of a write.
 type queuedWrite struct {
-	id     string
-	json   []byte
+	write  *write
+	json   []byte // see encode
 	result written
 	done   chan error
+}
+
+// encode returns the size of the write. It runs on the writer's goroutine, because encoding would double the stack of every job.
+func (q *queuedWrite) encode() int {
+	if q.json == nil {
+		q.json, _ = json.Marshal(q.write)
+	}
+	return len(q.json)
 }
 
 // writer sends the writes of all jobs of a worker, in batches. Its queue is unbuffered, and each job has one write at a time.
@@ -58,12 +66,11 @@ type writer struct {
 }
 
 // write retries until it has a result. Nothing was written if isRefusal accepts the error. After any other, the outcome is unknown.
-func (w *writer) write(ctx context.Context, one write) (written, error) {
+func (w *writer) write(ctx context.Context, one *write) (written, error) {
 	one.ID = rand.Text()
-	body, _ := json.Marshal(one)
 	deadline := time.Now().Add(retryTime)
 	for first := true; ctx.Err() == nil; first = false {
-		result, err := w.attempt(ctx, &queuedWrite{id: one.ID, json: body, done: make(chan error, 1)})
+		result, err := w.attempt(ctx, &queuedWrite{write: one, done: make(chan error, 1)})
 		switch {
 		case err == nil || first && isRefusal(err):
 			return result, err
@@ -110,10 +117,10 @@ func (w *writer) run(ctx context.Context) {
 // collect returns a batch with the waiting writes, and one that did not fit.
 func (w *writer) collect(first *queuedWrite) (batch []*queuedWrite, rest *queuedWrite) {
 	batch = append(batch, first)
-	for size := len(first.json); len(batch) < maxWrites; {
+	for size := first.encode(); len(batch) < maxWrites; {
 		select {
 		case q := <-w.queue:
-			size += len(q.json)
+			size += q.encode()
 			if size > maxBatchBytes {
 				return batch, q
 			}
@@ -128,7 +135,7 @@ func (w *writer) collect(first *queuedWrite) (batch []*queuedWrite, rest *queued
 func (w *writer) send(ctx context.Context, batch []*queuedWrite) {
 	url, open, parts := w.url(), map[string]*queuedWrite{}, [][]byte{}
 	for _, q := range batch {
-		open[q.id], parts = q, append(parts, q.json)
+		open[q.write.ID], parts = q, append(parts, q.json)
 	}
 	body := fmt.Appendf(nil, `{"writes":[%s]}`, bytes.Join(parts, []byte(",")))
 	err := readLines(ctx, w.client, url+"/jobs/write", body, func(result written) {

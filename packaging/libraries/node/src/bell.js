@@ -1,13 +1,14 @@
 /** A condition variable. Its waiters must check their condition again. */
 export class Bell {
-  /** @type {(() => void)[]} */
+  /** @type {((value?: unknown) => void)[]} */
   #waiters = [];
 
   /** @param {number} [timeout] */
   wait(timeout) {
     return new Promise((resolve) => {
       const timer = timeout === undefined ? undefined : setTimeout(() => this.ring(), Math.max(1, timeout));
-      this.#waiters.push(() => resolve(clearTimeout(timer)));
+      // Unlike push, concat reserves no spare capacity in each idle job.
+      this.#waiters = this.#waiters.concat(timer ? () => resolve(clearTimeout(timer)) : resolve);
     });
   }
 

@@ -37,7 +37,7 @@ export class Inbox {
    */
   constructor(stream, channel, names, cancel, listener) {
     this.channel = channel;
-    this.names = cancel && names.length > 0 ? [...names, cancel] : names;
+    this.names = cancel && names.length > 0 ? names.concat(cancel) : names;
     this.#stream = stream;
     this.#cancel = cancel;
     this.#listener = listener;

@@ -49,6 +49,7 @@ export class Run {
   stopped = new Promise((resolve) => (this.#resolveStopped = resolve));
   /** @type {NodeJS.Timeout | undefined} */
   #deadline;
+  #started = false;
   #ended = false;
 
   /**
@@ -62,6 +63,8 @@ export class Run {
 
   /** @param {(job: Job) => unknown} handler */
   start(handler) {
+    if (this.reason) return;
+    this.#started = true;
     if (this.assignment.final_run) this.#deadline = setTimeout(() => this.stop('timeout'), this.environment.finalRunTimeout);
     Promise.resolve(new JobView(this)).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#settle(this.#threw(error)));
   }
@@ -90,6 +93,7 @@ export class Run {
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#end(failure(`the handler did not return within stopTimeout (${stopTimeout} ms)`)), stopTimeout);
     this.signalStop(reason);
+    if (!this.#started) queueMicrotask(() => this.#end({ outcome: 'released' }));
   }
 
   /** @param {StopReason} reason */

@@ -37,6 +37,8 @@ const HEDGE = 1 / 16;
 const MAX_OPEN_REQUESTS = 32;
 const MAX_OPEN_TIME = 60_000;
 const MAX_RELEASES = 250;
+const START_GROUP = 50;
+const MAX_START_PAUSE = 100;
 const MAX_ERROR_LENGTH = 256;
 const MAX_TIMER = 2 ** 31 - 1;
 
@@ -74,6 +76,7 @@ class Worker {
   #handler;
   #client;
   #stream;
+  #writer;
   #path;
   #capacity;
   #lease;
@@ -88,6 +91,12 @@ class Worker {
   #jobs = new Map();
   /** @type {Map<number, Release>} */
   #releases = new Map();
+  /** @type {Run[]} */
+  #starting = [];
+  /** When the next group starts even if the writer is congested. */
+  #startAt = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #startTimer;
   #draining = false;
   #drainAnnounced = false;
   /** The last request succeeded in time. */
@@ -131,10 +140,11 @@ class Worker {
     this.#lease = inRange('lease', options.lease ?? 8000, 2000, 240_000);
     this.#drainTimeout = inRange('drainTimeout', options.drainTimeout ?? 0, 0, MAX_TIMER);
     this.#stream = new Stream(this.#client, options.group);
+    this.#writer = new Writer(this.#client);
     this.#environment = {
       client: this.#client,
       stream: this.#stream,
-      writer: new Writer(this.#client),
+      writer: this.#writer,
       finishTimeout: inRange('finishTimeout', options.finishTimeout ?? 20_000, 0, MAX_TIMER),
       stopTimeout: inRange('stopTimeout', options.stopTimeout ?? 5000, 1, MAX_TIMER),
       finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
@@ -155,6 +165,7 @@ class Worker {
         if (this.#refusal) throw this.#refusal;
         this.#checkLease();
         this.#send();
+        if (this.#starting.length > 0) this.#startJobs();
         await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
         await new Promise(setImmediate); // jobs that end together share a request
       }
@@ -162,6 +173,7 @@ class Worker {
       running.abort();
       clearTimeout(this.#stopTimer);
       clearTimeout(this.#drainTimer);
+      clearTimeout(this.#startTimer);
       for (const poll of this.#open) this.#abandon(poll);
       await probing;
       await this.#stream.close();
@@ -320,7 +332,7 @@ class Worker {
       } else {
         const run = new Run(assignment, this.#environment);
         this.#jobs.set(token, run);
-        run.start(this.#handler);
+        this.#starting.push(run);
       }
     }
     for (const { fencing_token: token } of update.stop) {
@@ -348,6 +360,20 @@ class Worker {
     } else if (run.conversation) { // its successor needs a new fencing token, because writes may still be in flight
       this.#releases.set(token, { fencing_token: token, outcome: 'released' });
     } // Otherwise the lease is lost. If the session has survived, the job starts again.
+  }
+
+  /**
+   * Starts a group of jobs. If thousands started together, their first writes would queue up before the replies of running jobs, and live
+   * long enough to grow the heap by half.
+   */
+  #startJobs() {
+    const now = performance.now();
+    if (!this.#writer.congested || now >= this.#startAt) {
+      this.#startAt = now + MAX_START_PAUSE;
+      for (const run of this.#starting.splice(0, START_GROUP)) run.start(this.#handler);
+    }
+    clearTimeout(this.#startTimer);
+    if (this.#starting.length > 0) this.#startTimer = setTimeout(() => this.#wake(), 1);
   }
 
   /** @param {StopReason} reason */

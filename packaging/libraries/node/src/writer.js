@@ -1,5 +1,5 @@
 // The writes of all jobs of a worker, in batches and with retries.
-import { randomBytes } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
 
@@ -38,7 +38,7 @@ export class Writer {
    * @returns {Promise<Written>}
    */
   async write(write, job) {
-    const id = randomBytes(12).toString('base64url'), json = JSON.stringify({ ...write, id }), deadline = performance.now() + RETRY_TIME;
+    const id = randomUUID(), json = JSON.stringify({ ...write, id }), deadline = performance.now() + RETRY_TIME;
     for (let first = true; !job.revoked; first = false) {
       try {
         return await new Promise((resolve, reject) => {
@@ -53,6 +53,11 @@ export class Writer {
       }
     }
     throw new DOMException('the job has ended or has lost its lease', 'AbortError');
+  }
+
+  /** Another write would have to wait. */
+  get congested() {
+    return this.#requests === MAX_REQUESTS;
   }
 
   #flush() {
