@@ -27,7 +27,6 @@ type Conn struct {
 	graceMs      int32 // Handshake.PresenceGrace
 	openedFenced bool  // the node had no lease when the request was authenticated
 	noResume     bool
-	expectsPongs bool // its PingPolicy has a timeout
 
 	// input is held while the Handler or a function passed to Do runs.
 	input      sync.Mutex
@@ -90,7 +89,7 @@ func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 	h := d.Open(r)
 	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
 	c.handler, c.noResume = h.Handler, h.NoResume
-	c.expectsPongs, c.heardAt = h.Ping.Timeout > 0, shortTimeOf(time.Now())
+	c.heardAt = shortTimeOf(time.Now())
 	if h.NoResume {
 		c.graceMs = 1 // owners take 0 for their default
 	}

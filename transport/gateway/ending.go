@@ -16,7 +16,7 @@ const (
 type ending struct {
 	reason      CloseReason
 	closeFrame  bool          // the client has sent a WebSocket close frame
-	pongOverdue bool          // the client's script has not answered the latest heartbeat
+	pongOverdue bool          // the client's script has had time to answer the latest heartbeat, and has not
 	socketAlive bool          // the client's WebSocket has answered since that heartbeat
 	keptWaiting bool          // the node has no lease, or was slow to answer an attach
 	silence     time.Duration // since the client's last sign of life
@@ -65,7 +65,7 @@ func (w returnWait) on(cfg *Config, key channelKey) time.Duration {
 func endingOf(c *Conn) ending {
 	now := time.Now()
 	e := ending{
-		reason: c.closeReason(), closeFrame: c.closeFrame, pongOverdue: c.expectsPongs && c.liveness.pongDue.Load(),
+		reason: c.closeReason(), closeFrame: c.closeFrame, pongOverdue: c.liveness.pong.overdue(),
 		keptWaiting: c.g.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
 		silence:     c.heardAt.age(now),
 	}

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/ws"
@@ -32,8 +31,8 @@ type liveness struct {
 	unanswered  uint8 // pings since the last sign of life
 	quietVisits uint16
 
-	ownLoginTimeout bool        // constant; see loginDeadlines
-	pongDue         atomic.Bool // see PingPolicy; cleared by the read loop
+	ownLoginTimeout bool      // constant; see loginDeadlines
+	pong            pongState // see PingPolicy; cleared by the read loop
 }
 
 func newLiveness(idle time.Duration, heartbeats bool) liveness {

@@ -17,7 +17,7 @@ var (
 )
 
 // Pong records the client's answer to a heartbeat of its PingPolicy. It reports whether one was unanswered.
-func (c *Conn) Pong() (expected bool) { return c.liveness.pongDue.Swap(false) }
+func (c *Conn) Pong() (expected bool) { return c.liveness.pong.receive() }
 
 // ticks returns the policy in sweeper ticks.
 func (p PingPolicy) ticks() (interval, timeout int) {
@@ -85,7 +85,8 @@ func (w *pingWheel) patient() bool { return w.timeout > len(w.slots) }
 const probeAfter = 2
 
 func probeTransport(c *Conn, b *ws.Batch) {
-	if c.liveness.pongDue.Load() {
+	if c.liveness.pong.due() {
+		c.liveness.pong.markOverdue()
 		c.link.ping(b)
 	}
 }
@@ -93,7 +94,7 @@ func probeTransport(c *Conn, b *ws.Batch) {
 // checkPong spares a connection whose handler is blocked, for example by a hook, or whose publishes are being slowed down, because its pong
 // may not have been read yet.
 func checkPong(c *Conn, rounds int) {
-	if c.liveness.pongDue.Load() && int(c.liveness.unanswered) >= rounds && !inputDelayed(c) {
+	if c.liveness.pong.due() && int(c.liveness.unanswered) >= rounds && !inputDelayed(c) {
 		c.disconnect(CloseNoPong, errNoPong)
 	}
 }
@@ -115,7 +116,7 @@ func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
 	}
 	if w.patient() {
 		switch alive := c.link.alive(); {
-		case !l.pongDue.Load() || alive && c.link.backlogged(): // a slow reader has not reached the ping yet
+		case !l.pong.due() || alive && c.link.backlogged(): // a slow reader has not reached the ping yet
 			l.unanswered = 0
 		case !alive && !inputDelayed(c):
 			c.Close(Closure{Reason: CloseSilent})
@@ -124,7 +125,7 @@ func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
 			l.unanswered++
 		}
 	}
-	if l.pongDue.Swap(true) && w.timeout > 0 {
+	if !l.pong.expect() && w.timeout > 0 {
 		return // the previous ping was spared; a second one would be answered by an unexpected pong
 	}
 	c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticeHeartbeat))
