@@ -16,8 +16,8 @@ type Suspect struct {
 	Until   time.Duration // by when its death would be committed
 }
 
-// earlyReturns has the arrivals since the link to a gateway broke. Clients notice a crash at once, and many are back before the owner
-// learns that they were gone.
+// earlyReturns has the arrivals since the link to a gateway broke. A crash resets the clients' sockets, so many of them reconnect
+// before the gateway's death is committed.
 type earlyReturns struct {
 	Suspect
 	clients int32
@@ -51,6 +51,6 @@ func (r *Returns) Resolve(env *Env, gateway input.Gateway) {
 	}
 	r.Arrived(early.clients)
 	for _, clientID := range early.users {
-		r.UserArrived(clientID) // a placeholder expires by itself
+		r.UserArrived(clientID) // its placeholder, if any, is removed when the presence grace ends
 	}
 }

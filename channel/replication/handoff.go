@@ -28,16 +28,15 @@ func (h *handoff) keepTimers(epoch uint64, timers []*frame.Remains) {
 
 // sendTimers sends the timers of the term that a request asks about. They must precede the CopyHave that the new owner waits for.
 func (h *handoff) sendTimers(to frame.GatewayID, epoch uint64, m *frame.CopyFetch) {
-	if h.timersEpoch != askedEpoch(epoch, m) {
-		return
+	h.timersOf(askedEpoch(epoch, m)).send(h.env, to, epoch, m.Stream)
+}
+
+// timersOf returns the timers of a term. They are lost if this node did not serve that term, or has discarded them.
+func (h *handoff) timersOf(epoch uint64) timerSet {
+	if h.timersEpoch != epoch {
+		return timerSet{lost: true}
 	}
-	first, bytes := 0, 0
-	for i, t := range h.timers {
-		if bytes += t.Size(); bytes >= BatchBytes || i == len(h.timers)-1 {
-			h.env.send(to, epoch, &frame.Left{Stream: m.Stream, Channels: h.timers[first : i+1 : i+1]})
-			first, bytes = i+1, 0
-		}
-	}
+	return timerSet{channels: h.timers}
 }
 
 // askedEpoch is the term that a request sent under an epoch is about.
@@ -97,8 +96,8 @@ func (h *handoff) tick(now time.Duration) (next time.Duration) {
 	if h.transfer != nil {
 		next = h.transferUntil
 	}
-	if now >= h.timersUntil {
-		h.timers = nil
+	if h.timers != nil && now >= h.timersUntil {
+		h.timers, h.timersEpoch = nil, 0
 	}
 	if h.timers != nil {
 		next = Earliest(next, h.timersUntil)

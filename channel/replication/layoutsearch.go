@@ -18,7 +18,8 @@ type layoutSearch struct {
 	epoch uint64
 
 	sources []layoutSource
-	served  bool // an earlier term has served this partition
+	timers  timerSet // from the owners of the sources
+	served  bool     // an earlier term has served this partition
 
 	result   *localReplica // set when the download begins
 	page     uint64        // the number of the last page that was requested
@@ -81,7 +82,9 @@ func (s *layoutSearch) locate(servedHere, registered bool) bool {
 		for part := first; part <= last; part++ {
 			s.sources = append(s.sources, layoutSource{part: part})
 		}
-		s.consider(e.Self, previousLayout{e}.replicas())
+		replicas, timers := previousLayout{e}.offer()
+		s.timers = timers
+		s.consider(e.Self, replicas)
 		s.served = !s.isFirstTerm() && (servedHere || e.host.LayoutSettled())
 		if !s.isConclusive() {
 			s.broadcast(e, s.epoch, func() frame.ToHost { return &frame.PastAsk{Stream: s.stream, Layout: e.layout.Began} })
@@ -96,8 +99,25 @@ func (s *layoutSearch) locate(servedHere, registered bool) bool {
 }
 
 // isConclusive reports whether no answer can improve the result, because the previous owners' own histories have all been found.
-func (s *layoutSearch) isConclusive() bool {
-	return s.isFirstTerm() && !slices.ContainsFunc(s.sources, func(src layoutSource) bool { return src.rank != ownerRank })
+func (s *layoutSearch) isConclusive() bool { return s.isFirstTerm() && s.foundAllOwners() }
+
+func (s *layoutSearch) foundAllOwners() bool {
+	return !slices.ContainsFunc(s.sources, func(src layoutSource) bool { return src.rank != ownerRank })
+}
+
+// receivedTimers handles the timers that precede a member's list of replicas. s may be nil.
+func (s *layoutSearch) receivedTimers(m *frame.Left) {
+	if s != nil && s.stream == m.Stream {
+		s.timers.receive(m)
+	}
+}
+
+// inheritedTimers returns the timers that a finished search has found. They are outdated if an earlier term has served the partition.
+func (s *layoutSearch) inheritedTimers() timerSet {
+	if s.served {
+		return timerSet{lost: true}
+	}
+	return timerSet{channels: s.timers.channels, lost: s.timers.lost || !s.foundAllOwners()}
 }
 
 // consider compares a node's replicas with the best ones so far.

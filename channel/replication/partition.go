@@ -53,15 +53,13 @@ func (p *Partition) TakeOver(registered bool) bool { return p.takeover.step(p, r
 func (p *Partition) Inherited() (History, []*frame.Remains) {
 	t := p.takeover
 	if t.history == nil {
-		return nil, t.timers.timers
+		return nil, t.timers.channels
 	}
-	return t.history.history, t.timers.timers
+	return t.history.history, t.timers.channels
 }
 
 // TimersLost reports whether a completed takeover has found a previous owner that did not pass on its timers.
-func (p *Partition) TimersLost() bool {
-	return p.takeover.record.Epoch != 0 && !p.takeover.timers.complete
-}
+func (p *Partition) TimersLost() bool { return p.takeover.timers.lost }
 
 // Serve ends the takeover and starts the replicas that are missing.
 func (p *Partition) Serve() {
@@ -192,7 +190,9 @@ func (p *Partition) Handle(from frame.GatewayID, epoch uint64, m frame.ToHost) (
 	case *frame.PastAsk:
 		if f.Layout == p.env.layout.Began {
 			served := p.receiver.current != nil || p.sender != nil && p.sender.serving || p.env.host.LayoutSettled()
-			return &frame.PastHave{Stream: f.Stream, Served: served, Copies: previousLayout{&p.env}.replicas()}
+			replicas, timers := previousLayout{&p.env}.offer()
+			timers.send(&p.env, from, epoch, f.Stream)
+			return &frame.PastHave{Stream: f.Stream, Served: served, Copies: replicas}
 		}
 	case *frame.PastTake:
 		if f.Layout != p.env.layout.Began {

@@ -12,11 +12,11 @@ import (
 // stateless: the cursor is in the request, so a lost page is simply requested again.
 type previousLayout struct{ env *env }
 
-// replicas lists the replicas of the previous partitions that overlap the current one.
-func (l previousLayout) replicas() (list []frame.PastCopy) {
+// offer lists the replicas of the previous partitions that overlap the current one, and the timers from those that this node owned.
+func (l previousLayout) offer() (list []frame.PastCopy, timers timerSet) {
 	e := l.env
 	if len(e.layout.Before) == 0 {
-		return nil
+		return nil, timers
 	}
 	first, last := ring.Overlap(e.id, e.layout.Partitions, len(e.layout.Before))
 	for part := first; part <= last; part++ {
@@ -26,12 +26,26 @@ func (l previousLayout) replicas() (list []frame.PastCopy) {
 			if _, ok := old.receiver.current.labelIn(epoch); !ok {
 				epoch = record.Epoch // the last term never served
 			}
-			if rank, complete := old.receiver.rank(epoch, &record); rank > 0 {
+			rank, complete := old.receiver.rank(epoch, &record)
+			if rank == ownerRank {
+				l.addTimers(&timers, old.handoff.timersOf(epoch))
+			}
+			if rank > 0 {
 				list = append(list, frame.PastCopy{Part: part, Of: rank, Complete: complete})
 			}
 		})
 	}
-	return list
+	return list, timers
+}
+
+// addTimers copies the timers of the channels that belong to the current partition.
+func (l previousLayout) addTimers(to *timerSet, from timerSet) {
+	to.lost = to.lost || from.lost
+	for _, t := range from.channels {
+		if ring.Partition(ring.Hash(t.App, t.Name), l.env.layout.Partitions) == l.env.id {
+			to.channels = append(to.channels, t)
+		}
+	}
 }
 
 // page returns about limit bytes of a previous partition after a cursor, or nil if this node has no replica of it.

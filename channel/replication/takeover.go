@@ -9,7 +9,8 @@ import (
 // takeover is what a new owner does before it serves a partition, while the gateways register with it:
 //
 //  1. Find the last term that served. The partition log names it, unless a node of the first release owned it (legacySearch).
-//  2. Fetch the pending timers from the previous owner, if it is still alive (timerFetch).
+//  2. Fetch the pending timers from the previous owner, if it is still alive (timerFetch). After a change of the layout, layoutSearch
+//     collects them.
 //  3. Get the history from an in-sync replica (historyFetch), or from the previous layout if there is none (layoutSearch).
 //  4. Reconcile the other in-sync replicas with that history (reconciler).
 //  5. Prepare the message store, and commit the first in-sync replica set of the term.
@@ -76,6 +77,9 @@ func (t *takeover) findHistory(registered bool) bool {
 			return false
 		}
 		outdated = t.layout.served
+		if t.record.Epoch == 0 { // the previous owners are those of the previous layout
+			t.timers.timerSet = t.layout.inheritedTimers()
+		}
 		if t.layout = nil; !t.history.complete {
 			t.history.history.Raise(t.sender.term.Since(), "")
 		}
@@ -106,10 +110,10 @@ func (t *takeover) handle(from frame.GatewayID, m frame.ToHost) {
 	switch m := m.(type) {
 	case *frame.Left:
 		t.timers.received(m, t.env.Now())
+		t.layout.receivedTimers(m)
 	case *frame.CopyHave:
 		switch {
 		case t.timers.stream == m.Stream && t.timers.to == from:
-			t.timers.complete = true
 			t.timers.finish()
 		case t.fetch.probe == m.Stream && t.fetch.to == from:
 			t.fetch.stalled, t.fetch.retryAt = true, t.env.Now()
@@ -156,8 +160,7 @@ func (t *takeover) abort() *localReplica {
 // timerFetch fetches the pending vacate and idle timers from the previous owner, if it is still alive.
 type timerFetch struct {
 	request
-	timers   []*frame.Remains
-	complete bool // the previous owner has answered
+	timerSet
 }
 
 // step reports whether there is nothing more to wait for.
@@ -166,11 +169,13 @@ func (f *timerFetch) step(e *env, epoch uint64, record *Record, registered bool)
 	if f.stream == 0 {
 		f.stream, f.giveUpAt = e.nextStream(), now+requestTimeout
 		f.to, _ = record.Owner()
+		f.lost = record.Epoch != 0 && !f.outstanding()
 	}
 	if !registered {
 		f.giveUpAt = now + requestTimeout
 	}
-	if !e.isLivePeer(f.to) || now >= f.giveUpAt {
+	if f.outstanding() && (!e.isLivePeer(f.to) || now >= f.giveUpAt) {
+		f.lost = true
 		f.finish()
 	}
 	if f.outstanding() && now >= f.retryAt {
@@ -182,7 +187,7 @@ func (f *timerFetch) step(e *env, epoch uint64, record *Record, registered bool)
 
 func (f *timerFetch) received(m *frame.Left, now time.Duration) {
 	if f.stream == m.Stream {
-		f.timers = append(f.timers, m.Channels...)
+		f.receive(m)
 		f.extend(now, requestTimeout)
 	}
 }

@@ -92,3 +92,60 @@ func TestReturnsFromACrashEndTheWaitAndPassTheLimit(t *testing.T) {
 		events.expect("vacated", "presence:late", time.Now(), defaultVacateDelay, defaultVacateDelay)
 	})
 }
+
+func TestWaitsContinueAfterARepartition(t *testing.T) {
+	const grace, rooms = 70 * time.Second, 12
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		app.Change("POST", "/namespaces", `{"id":"presence","loss_grace":"70s"}`)
+		events := watchEndings(app)
+		open := func(fate string) *nodetest.Session {
+			var channels []string
+			for i := range rooms {
+				channels = append(channels, fmt.Sprint("presence:", fate, i))
+			}
+			return app.MustOpen("centrifugo/websocket", nodetest.Ann, channels...)
+		}
+		staying := open("stays")
+		open("back").Close()
+		open("lost").Close()
+		lost := time.Now()
+		for _, partitions := range []int{64, 8} {
+			time.Sleep(10 * time.Second)
+			_, err := app.Admin("POST", fmt.Sprint("/cluster/repartition?partitions=", partitions), "")
+			app.Must(err)
+		}
+		time.Sleep(10 * time.Second)
+		open("back").Goodbye()
+		staying.Goodbye()
+		left := time.Now()
+		for i := range rooms {
+			for _, kind := range []string{"vacated", "member_removed"} {
+				events.expect(kind, fmt.Sprint("presence:stays", i), left, defaultVacateDelay, defaultVacateDelay)
+				events.expect(kind, fmt.Sprint("presence:back", i), left, defaultVacateDelay, defaultVacateDelay)
+				events.expect(kind, fmt.Sprint("presence:lost", i), lost, grace, grace+2*time.Second) // each move rounds up to a second
+			}
+		}
+	})
+}
+
+func TestGoodbyeThatCrossesAPingIsNoLoss(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		app.Change("POST", "/namespaces", `{"id":"private","loss_grace":"20s"}`)
+		app.Change("PATCH", "/dialects/centrifugo", `{"client":{"ping_interval":"25s"}}`)
+		events := watchEndings(app)
+		for channel, want := range map[string]struct{ afterPing, wait time.Duration }{
+			"private:crossed":  {300 * time.Millisecond, defaultVacateDelay},
+			"private:timedout": {5 * time.Second, 20 * time.Second},
+		} {
+			s := app.MustOpen("centrifugo/websocket", nodetest.User{ID: "ann", Silent: true}, channel)
+			for s.Last != "{}" {
+				app.Must(s.Await("{}", nodetest.EndPrefix))
+			}
+			time.Sleep(want.afterPing)
+			s.Goodbye()
+			events.expect("vacated", channel, time.Now(), want.wait, want.wait)
+		}
+	})
+}

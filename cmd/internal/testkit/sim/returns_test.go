@@ -68,6 +68,8 @@ type returnRun struct {
 	people []*person
 	down   *nodetest.Node
 
+	repartitions bool // the number of partitions changes while channels wait
+
 	mu    sync.Mutex
 	ended map[string]time.Time // the first vacated by room, and the first member_removed by room and user
 }
@@ -85,6 +87,7 @@ func TestReturnsUnderFaults(t *testing.T) {
 			}
 			nodetest.Run(t, options, func(c *nodetest.Cluster) {
 				r := &returnRun{App: c.App().CreateWithAllDialects(), rng: random(seed, 1), ended: map[string]time.Time{}}
+				r.repartitions = seed%2 == 1
 				r.watch()
 				victims := r.rng.Perm(3)[:fault.nodes]
 				if fault.nodes == 0 {
@@ -192,6 +195,9 @@ func (r *returnRun) interrupt(fault returnFault, victims []int) (from time.Time)
 		r.down = r.Nodes[victims[0]]
 		steps = append(steps, step{r.upTo(40 * time.Second), r.revive}) // partitions move back while their channels wait
 	}
+	if r.repartitions {
+		steps = append(steps, step{50 * time.Second, r.repartition})
+	}
 	for _, p := range r.people {
 		after := r.upTo(returnGrace - 10*time.Second)
 		if outage || slices.Contains(victims, p.node) {
@@ -217,6 +223,13 @@ func (r *returnRun) revive() {
 		r.down.Start()
 	}
 	r.down = nil
+}
+
+func (r *returnRun) repartition() {
+	r.Eventually("the number of partitions changes", func() error {
+		_, err := r.Admin("POST", "/cluster/repartition?partitions=32", "")
+		return err
+	})
 }
 
 func (r *returnRun) reconnect(p *person) {
