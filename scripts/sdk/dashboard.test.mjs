@@ -52,7 +52,7 @@ async function startNode(i, all, gossip, url) {
       join: gossip, bootstrap_expect: gossip.length,
     },
     apps: [{
-      id: 'demo', keys: [{ key, capability: { '[*]*': ['*'] } }], namespaces: [{ id: 'kept', persist: '72h' }],
+      id: 'demo', keys: [{ key, capability: { '[*]*': ['*'] } }], namespaces: [{ id: 'kept', persist: '72h' }, { id: 'phone', loss_grace: '10m' }],
       rules: [{ id: 'state', source: 'channel.state', target: { url, format: 'innkeeper' } }],
     }],
     state_events: { vacated_delay: '1s' }, channels: { idle_close: '2s' }, log: { level: 'warn' },
@@ -191,6 +191,21 @@ test('a channel appears, fills and empties, and its own page follows', async () 
   await row('room:1').waitFor({ state: 'detached' });
   await open('events');
   await page.locator('#event-table tbody tr', { hasText: 'room:1' }).filter({ hasText: 'vacated' }).waitFor();
+});
+
+test('the page of a channel that waits for a client says when and why it will be vacated', async () => {
+  const stream = await fetch(`http://${at(nodes[1].client)}/sse?v=1.2&channels=phone:1&key=${key}`);
+  await open('channels');
+  await row('phone:1').getByRole('link').click();
+  await page.getByText('App demo: open, occupied for').waitFor();
+  await stream.body.cancel(); // the end of a stream is a loss
+  const due = page.getByText(/^It will be vacated in (9|10)\s*m.* unless a subscriber attaches: 1 client was disconnected and may return/);
+  await due.waitFor();
+  const returned = realtime(2);
+  await returned.channels.get('phone:1').attach();
+  await due.waitFor({ state: 'hidden' });
+  returned.close();
+  await page.getByText('App demo: not open, vacant').waitFor();
 });
 
 test('search finds any part of the name, and pages show every channel once, the busiest first', async () => {

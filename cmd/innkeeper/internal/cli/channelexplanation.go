@@ -1,13 +1,13 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/auth"
 )
 
 // writeExplanation adds the rows that say why a channel is occupied. e may be nil.
@@ -24,11 +24,14 @@ func writeExplanation(table io.Writer, e *admin.Explanation) {
 		fmt.Fprintf(table, "vacated\tin %v: %s\n", (time.Duration(v.InMs) * time.Millisecond).Round(time.Second), terminal.Printable(v.Text))
 	}
 	for _, a := range e.Attachments {
-		modes := a.Modes
+		client, modes := a.ClientID, a.Modes
+		if client == "" || client == auth.Wildcard {
+			client = "anonymous"
+		}
 		if a.Passive {
 			modes = "passive"
 		}
-		fmt.Fprintf(table, "attached\t%s\n", terminal.Printable(fmt.Sprintf("%s on connection %s (%s)", cmp.Or(a.ClientID, "anonymous"), a.Connection, modes)))
+		fmt.Fprintf(table, "attached\t%s\n", terminal.Printable(fmt.Sprintf("%s on connection %s (%s)", client, a.Connection, modes)))
 	}
 	if more := e.Attached - len(e.Attachments); more > 0 {
 		fmt.Fprintf(table, "attached\t%d not shown\n", more)
