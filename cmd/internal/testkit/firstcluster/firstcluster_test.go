@@ -124,7 +124,8 @@ func TestFirstCluster(t *testing.T) {
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
 		hosts := install(t, build(t, source, "-gcflags=work=-dwarf=false -l")) // as scripts/chaos builds it, so both share the build cache
-		configure(hosts)
+		// 0.6 does not know this setting.
+		configure(hosts, "loss_grace")
 		restart(hosts...)
 		expectOneCluster(t, hosts)
 		hosts[0].messages(`{"data":"before the upgrade"}`)
