@@ -18,6 +18,7 @@ type Case struct {
 	Gateways   int         `json:"gateways,omitempty"`    // gateway nodes besides those
 	Minutes    float64     `json:"minutes"`               // simulated, from the start of the cluster until it is judged
 	NodeFaults []NodeFault `json:"node_faults,omitempty"` // mixed into the schedule; with any, nodes store messages
+	Grace      bool        `json:"grace,omitempty"`       // channels wait for clients after drains and crashes; see Options.ReconnectGrace
 	Without    []int       `json:"without,omitempty"`     // faults of the seed's schedule that do not take place
 	Idle       []int       `json:"idle,omitempty"`        // clients that do nothing
 	Log        bool        `json:"log,omitempty"`         // the nodes say what they do, on stderr
@@ -37,6 +38,9 @@ func (c Case) Command() string {
 	add("--node-faults ", c.NodeFaults)
 	add("--without=", c.Without)
 	add("--idle=", c.Idle)
+	if c.Grace {
+		line += " --grace"
+	}
 	return line + " --repeat 100"
 }
 
@@ -82,7 +86,7 @@ func (c Case) Options() Options {
 		o.EventsMax = 50
 	}
 	o.RestartGrace = []time.Duration{10 * time.Second, 20 * time.Second}[c.Seed/12%2]
-	if c.Seed%3 == 2 {
+	if c.Grace {
 		o.ReconnectGrace = o.RestartGrace // healedBy allows for that much
 	}
 	o.VacateDelay = []time.Duration{3 * time.Second, 5 * time.Second}[c.Seed/24%2]
