@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import Ably from 'ably';
 import { localChecks } from './ably-address.mjs';
 import { connected, name, realtime, serve } from './faults.mjs';
-import { kinds, spawnProxy, writeCertificate } from './recipes.mjs';
+import { kinds, prepareProxy, writeCertificate } from './recipes.mjs';
 import { freeBase, key, queue, within } from './server.mjs';
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // ably-js takes no certificate authority, and the certificate is our own
@@ -31,7 +31,8 @@ after(async () => {
 // launch checks a configuration and runs it, before the first two nodes, until stop().
 async function launch(kind, id, changes = []) {
   const port = await freeBase([0]);
-  const child = await spawnProxy(kind, { dir, id, port, nodes: [0, 1].map(cluster.port), changes });
+  const launch = await prepareProxy(kind, { dir, id, port, nodes: [0, 1].map(cluster.port), changes });
+  const child = launch();
   const exited = once(child, 'exit');
   const lines = queue(`a line of ${kind}`);
   let output = '';

@@ -11,6 +11,17 @@ const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deplo
 // printed returns the page's first configuration in a language.
 export const printed = (language) => page.match(new RegExp('^```' + language + '\\n(.*?)^```', 'ms'))[1];
 
+/**
+ * Returns the changes that the page recommends if workers connect through a proxy.
+ * @param {string} kind
+ * @param {number} [leaseMs] if it is not the default
+ */
+export function forWorkers(kind, leaseMs) {
+  if (kind !== 'nginx') return [];
+  const locations = page.match(/^location \/worker-groups\/.*?(?=^```)/ms)[0];
+  return [['location / {', `${locations}location / {`], ...(leaseMs ? [['1500ms', `${leaseMs / 8 + 500}ms`]] : [])];
+}
+
 // adapt replaces texts that have to be there.
 function adapt(config, replacements) {
   for (const [from, to] of replacements) {
@@ -70,11 +81,11 @@ export async function writeCertificate(dir) {
 }
 
 /**
- * Checks a recipe and starts its proxy. nodes has the client ports, and changes has further replacements.
+ * Checks a recipe, and returns a function that starts its proxy. nodes has the client ports, and changes has further replacements.
  * @param {string} kind
  * @param {{dir: string, id: string, port: number, nodes: number[], changes?: [string, string][]}} options
  */
-export async function spawnProxy(kind, { dir, id, port, nodes, changes = [] }) {
+export async function prepareProxy(kind, { dir, id, port, nodes, changes = [] }) {
   const proxy = kinds[kind], addresses = nodes.map((node) => `127.0.0.1:${node}`);
   const recipe = printed(kind)
     .replace('10.0.0.1:8080 10.0.0.2:8080', addresses.join(' '))
@@ -85,5 +96,5 @@ export async function spawnProxy(kind, { dir, id, port, nodes, changes = [] }) {
   const checked = spawnSync(kind, [...proxy.check, ...args], { encoding: 'utf8', env });
   if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
   assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
-  return spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
+  return () => spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
 }

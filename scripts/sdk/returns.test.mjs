@@ -1,6 +1,6 @@
 // Failures never vacate a person or raise a bill. In each case, people use the three official SDKs behind each proxy recipe, and a worker
-// has a job for each of them. By default, only one case runs, and ends when everybody is back. With RETURNS=long, all cases run, three
-// at a time, for about ten minutes; they also wait for the events of those who vanish, and compare the peak of channels.
+// has a job for each of them. By default, only one case runs, and ends when everybody is back. With RETURNS=long, all cases run, five
+// at a time, for about eight minutes; they also wait for the events of those who vanish, and compare the peak of channels.
 import { describe, test } from 'node:test';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -78,14 +78,23 @@ async function expectEndings(site, people, deadline) {
 }
 
 async function interrupt(services, signal, ms) {
-  await Promise.all(services.map((service) => service.stop(signal)));
-  await delay(ms);
-  await Promise.all(services.map((service) => service.start()));
+  await Promise.all(services.map(async (service) => {
+    await service.stop(signal);
+    await delay(ms);
+    await service.start();
+  }));
 }
 
 // In an outage, the worker loses its lease and starts its jobs again.
 const cases = {
   'the leader crashes': { strike: async (site) => interrupt([await site.node(true)], 'SIGKILL', 0) },
+  'the leader crashes, and then the proxies restart': {
+    leaseMs: 16_000, // for the worker, the two failures can add up to one outage, of which the default lease covers 5 s
+    async strike(site) {
+      await interrupt([await site.node(true)], 'SIGKILL', 0);
+      await interrupt(site.proxies, 'SIGTERM', 2000);
+    },
+  },
   'a follower crashes': { strike: async (site) => (await site.node(false)).stop('SIGKILL') },
   'a gateway node crashes': { cores: 1, gateways: 2, strike: (site) => site.nodes[1].stop('SIGKILL') },
   'a node hangs': { newcomers: 2, strike: async (site) => (await site.node(false)).child.kill('SIGSTOP') },
@@ -115,11 +124,11 @@ async function publish(t, site) {
 
 let starting = Promise.resolve(); // sites start one at a time, because that needs most of the CPU time
 
-async function play(t, { strike, outage, newcomers = 0, ...size }) {
+async function play(t, { strike, outage, newcomers = 0, ...options }) {
   const site = new Site();
   t.after(() => site.stop());
   const started = starting.then(async () => {
-    await site.start(size);
+    await site.start(options);
     return [await arrive(t, site, 'stays', long ? 3 : 1), await arrive(t, site, 'vanishes', long ? 1 : 0)];
   });
   starting = started.catch(() => {});
@@ -137,7 +146,7 @@ async function play(t, { strike, outage, newcomers = 0, ...size }) {
   await everybody('who stayed has caused no event', staying, (p) => endingsOf(site, p).length === 0, 0);
   if (!long) return;
 
-  if (!outage) assert.deepEqual(staying.filter((p) => jobsOf(site, p) !== 1).map((p) => p.channel), [], 'jobs were restarted');
+  if (!outage) assert.deepEqual(staying.filter((p) => jobsOf(site, p) !== 1).map((p) => p.channel), [], `jobs were restarted:\n${site.workerLog}`);
   await expectEndings(site, vanishing, deadline);
   const peak = Math.max(...(await site.request('/stats?v=6&unit=month')).map((month) => month.entries['channels.peak']));
   const inUse = staying.length + vanishing.length + (idleClose + 1000) / publishEvery; // nodes report up to a second apart
@@ -147,6 +156,6 @@ async function play(t, { strike, outage, newcomers = 0, ...size }) {
   await expectEndings(site, staying, Date.now() + 2 * vacateDelay);
 }
 
-describe('people who stay cause no events', { concurrency: 3 }, () => {
+describe('people who stay cause no events', { concurrency: 5 }, () => {
   for (const [name, { short, ...scenario }] of Object.entries(cases)) if (long || short) test(name, (t) => play(t, scenario));
 });

@@ -14,7 +14,7 @@ import Pusher from 'pusher-js';
 import WebSocket from 'ws';
 import { localChecks } from './ably-address.mjs';
 import { eventually } from './faults.mjs';
-import { kinds, printed, spawnProxy, writeCertificate } from './recipes.mjs';
+import { forWorkers, kinds, prepareProxy, printed, writeCertificate } from './recipes.mjs';
 import { binary, freeBase, key } from './server.mjs';
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // the proxies' certificate is our own
@@ -26,14 +26,14 @@ const answers = (url) => fetch(url, { signal: AbortSignal.timeout(5000) }).then(
 
 /** A process that can be started again. */
 class Service {
-  /** @param {() => Promise<import('node:child_process').ChildProcess> | import('node:child_process').ChildProcess} launch @param {string} [readyURL] */
+  /** @param {() => import('node:child_process').ChildProcess} launch @param {string} [readyURL] */
   constructor(launch, readyURL) {
     this.launch = launch;
     this.readyURL = readyURL;
   }
 
   async start() {
-    this.child = await this.launch();
+    this.child = this.launch();
     this.child.stderr?.resume();
     this.exited = once(this.child, 'exit');
     if (this.readyURL) await eventually(`${this.readyURL} answers`, true, () => answers(this.readyURL), patience);
@@ -54,7 +54,7 @@ export class Site {
   proxies = [];
 
   /** Starts everything. If there are gateway nodes, which follow the core nodes, the proxies use only those. */
-  async start({ cores = 3, gateways = 0 }) {
+  async start({ cores = 3, gateways = 0, leaseMs }) {
     const dir = (this.dir = await mkdtemp(join(tmpdir(), 'innkeeper-site-')));
     this.receiver = createServer(async (request, response) => {
       const body = await json(request).catch(() => ({})); // a killed node's events are sent again
@@ -87,12 +87,13 @@ export class Site {
     const nodes = this.nodes.slice(gateways ? cores : 0).map((node) => node.port);
     for (const kind of Object.keys(kinds)) {
       const port = await freeBase([0]);
-      const proxy = new Service(() => spawnProxy(kind, { dir, id: kind, port, nodes }), `https://127.0.0.1:${port}/innkeeper/ready`);
+      const launch = await prepareProxy(kind, { dir, id: kind, port, nodes, changes: forWorkers(kind, leaseMs) });
+      const proxy = new Service(launch, `https://127.0.0.1:${port}/innkeeper/ready`);
       this.proxies.push(Object.assign(proxy, { kind, port }));
       await proxy.start();
     }
     const urls = this.proxies.map((proxy) => `https://127.0.0.1:${proxy.port}`).join();
-    const flags = ['--url', urls, '--key', key, '--group', 'jobs', '--prefix', 'presence:'];
+    const flags = ['--url', urls, '--key', key, '--group', 'jobs', '--prefix', 'presence:', ...(leaseMs ? ['--lease', `${leaseMs}ms`] : [])];
     this.worker = new Service(() => spawn(binary, ['work', ...flags, '--', 'sh', '-c', 'echo begins $INNKEEPER_CHANNEL; exec sleep 900'], { env: { ...process.env, SSL_CERT_FILE: join(dir, 'site.crt') } }));
     await this.worker.start();
     for (const output of [this.worker.child.stdout, this.worker.child.stderr]) output.on('data', (text) => (this.workerLog += text));
