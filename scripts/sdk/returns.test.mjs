@@ -50,7 +50,7 @@ async function arrive(t, site, role, count) {
     for (const [sdk, open] of Object.entries(sdks)) {
       for (let i = 0; i < count; i++) {
         const id = `${role}-${proxy.kind}-${sdk}${i}`, link = await network(proxy.port), changes = [];
-        const client = open(id, link.port, (change) => changes.push(`${new Date().toISOString().slice(14, 19)} ${JSON.stringify(change)}`));
+        const client = open(id, link.port, (change) => changes.push(`${new Date().toISOString().slice(14, 19)} ${JSON.stringify(change)}`), proxy.port);
         t.after(() => {
           client.close();
           link.close();
@@ -69,7 +69,7 @@ const jobsOf = (site, person) => site.workerLog.split(`begins ${person.channel}\
 
 async function everybody(what, people, holds, ms = patience) {
   for (const end = Date.now() + ms; Date.now() < end && !people.every(holds);) await delay(250);
-  assert.deepEqual(people.filter((p) => !holds(p)).map((p) => `${p.channel}: ${p.changes.join(', ')}`), [], `not everybody ${what}`);
+  assert.deepEqual(people.filter((p, i) => !holds(p, i)).map((p) => `${p.channel}: ${p.changes.join(', ')}`), [], `not everybody ${what}`);
 }
 
 async function expectEndings(site, people, deadline) {
@@ -108,7 +108,7 @@ const cases = {
         const before = people.map((p) => p.link.attempts());
         await interrupt([node], 'SIGTERM', 0);
         await everybody('is back', people, (p) => p.subscribed());
-        assert.deepEqual(people.filter((p, i) => p.link.attempts() > before[i] + 1).map((p) => p.channel), [], 'handshakes have failed');
+        await everybody('has needed only one handshake', people, (p, i) => p.link.attempts() <= before[i] + 1, 0);
       }
     },
   },

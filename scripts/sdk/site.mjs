@@ -93,7 +93,7 @@ export class Site {
       await proxy.start();
     }
     const urls = this.proxies.map((proxy) => `https://127.0.0.1:${proxy.port}`).join();
-    const flags = ['--url', urls, '--key', key, '--group', 'jobs', '--prefix', 'presence:', ...(leaseMs ? ['--lease', `${leaseMs}ms`] : [])];
+    const flags = ['--url', urls, '--key', key, '--group', 'jobs', '--prefix', 'presence:', '--drain-timeout', '1s', ...(leaseMs ? ['--lease', `${leaseMs}ms`] : [])];
     this.worker = new Service(() => spawn(binary, ['work', ...flags, '--', 'sh', '-c', 'echo begins $INNKEEPER_CHANNEL; exec sleep 900'], { env: { ...process.env, SSL_CERT_FILE: join(dir, 'site.crt') } }));
     await this.worker.start();
     for (const output of [this.worker.child.stdout, this.worker.child.stderr]) output.on('data', (text) => (this.workerLog += text));
@@ -127,11 +127,12 @@ function token(claims) {
 
 /**
  * The official SDKs with their default timers. Each makes a user a member of the channel "presence:" + id, and passes its changes to note.
- * @type {Record<string, (id: string, port: number, note: (change: unknown) => void) => {subscribed: () => boolean, close: () => void}>}
+ * During a slow handshake, ably-js checks its connectivity at checkPort, so that port sees only attempts to connect.
+ * @type {Record<string, (id: string, port: number, note: (change: unknown) => void, checkPort: number) => {subscribed: () => boolean, close: () => void}>}
  */
 export const sdks = {
-  ably(id, port, note) {
-    const client = new Ably.Realtime({ key, clientId: id, endpoint: '127.0.0.1', tlsPort: port, logLevel: 0, ...localChecks(`wss://127.0.0.1:${port}/`) });
+  ably(id, port, note, checkPort) {
+    const client = new Ably.Realtime({ key, clientId: id, endpoint: '127.0.0.1', tlsPort: port, logLevel: 0, ...localChecks(`wss://127.0.0.1:${checkPort}/`) });
     const channel = client.channels.get(`presence:${id}`);
     client.connection.on((change) => note([change.current, change.reason?.code]));
     channel.presence.enter().catch(() => {}); // the test waits for member_added
