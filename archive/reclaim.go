@@ -39,7 +39,8 @@ type garbage struct {
 	bytes    int64
 }
 
-func allEntries() keySpan { return keySpan{first: []byte{rowEntry}, last: []byte{rowEntry + 1}} }
+// allEntries covers the publishes, and the runs just before them.
+func allEntries() keySpan { return keySpan{first: []byte{rowRun}, last: []byte{rowEntry + 1}} }
 
 func (g *garbage) add(channels map[uint64]keySpan) {
 	g.mu.Lock()

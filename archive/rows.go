@@ -9,7 +9,7 @@ import (
 // none. A channel may have an eighth more of each, so that it is not trimmed with every publish.
 type Keep struct {
 	Age   time.Duration
-	Count int64
+	Count int64 // without appends
 	Bytes int64
 	Last  time.Duration // the newest message stays up to this age, with its changes, whatever the others say
 	Group string        // by which usage is summed, beside the app
@@ -60,6 +60,7 @@ type state struct {
 	dueMs   int64  // of its row in the order of time; 0: it has none
 	changes bool   // there may be rows of changes
 	newest  Serial // the newest publish that changes none, where keep.Last is set
+	appends appendCount
 }
 
 // Flags of a state's row.
@@ -69,6 +70,7 @@ const (
 	hasLast    // keep.Last follows
 	hasTrimmed // Trimmed follows
 	hasSent    // Sent follows
+	hasAppends // the complete number of appends follows
 )
 
 func (s *state) encode() []byte {
@@ -89,6 +91,9 @@ func (s *state) encode() []byte {
 	if s.Sent != (Serial{}) {
 		flags |= hasSent
 	}
+	if s.changes && s.appends.complete() {
+		flags |= hasAppends
+	}
 	b = binary.BigEndian.AppendUint64(append(b, flags), s.Digest)
 	if s.keep.Last > 0 {
 		b = appendSerial(binary.AppendVarint(b, s.keep.Last.Milliseconds()), s.newest)
@@ -98,6 +103,9 @@ func (s *state) encode() []byte {
 	}
 	if s.Sent != (Serial{}) {
 		b = appendSerial(b, s.Sent)
+	}
+	if flags&hasAppends != 0 {
+		b = binary.AppendVarint(b, s.appends.n)
 	}
 	return append(b, s.keep.Group...)
 }
@@ -139,6 +147,15 @@ func decodeState(b []byte) (s state, err error) {
 			return s, errKey
 		}
 		s.Sent, b = serialAt(b), b[serialBytes:]
+	}
+	if flags&hasAppends != 0 {
+		n, size := binary.Varint(b)
+		if size <= 0 {
+			return s, errKey
+		}
+		s.appends, b = appendCount{n, last}, b[size:]
+	} else if flags&hasChanges == 0 {
+		s.appends = noAppends
 	}
 	s.Channels, s.keep.Age = 1, time.Duration(age)*time.Millisecond
 	s.changes, s.keep.Group = flags&hasChanges != 0, string(b)

@@ -34,6 +34,8 @@ type Options struct {
 	Log   *slog.Logger  // nil: none
 	// Kind says what a publish is that was written; nil: a message. Keep.Last needs it.
 	Kind func(data []byte) Kind
+	// Appends is optional.
+	Appends Appends
 	// Fatal is told of a failed disk. What was written last may be lost, and the archive must not be used any more: the
 	// process has to end. nil: panic.
 	Fatal func(error)
@@ -214,6 +216,11 @@ func (s *Store) Read(c Channel, r Range, yield func(at Serial, data []byte) bool
 // Changes gives the publishes that change what was published from one serial to another, both included: by what they
 // change, then in order. The data is valid during the call only.
 func (s *Store) Changes(c Channel, from, to Serial, yield func(of, at Serial, data []byte) bool) error {
+	return s.MergedChanges(c, from, to, Serial{}, yield)
+}
+
+// MergedChanges is like Changes, but gives the appends of each run that ends at or before mergeTo as one.
+func (s *Store) MergedChanges(c Channel, from, to, mergeTo Serial, yield func(of, at Serial, data []byte) bool) error {
 	return s.use(func(e *engine) (err error) {
 		number, found, err := e.number(c)
 		if err != nil || !found {
@@ -233,15 +240,22 @@ func (s *Store) Changes(c Channel, from, to Serial, yield func(of, at Serial, da
 		if err != nil {
 			return err
 		}
-		for more := true; more && iter.Valid() && entries.Error() == nil; iter.Next() {
+		runs := runFinder{number: number, beside: iter}
+		for more := true; more && iter.Valid() && entries.Error() == nil; {
 			of, at := serialAt(iter.Key()[9:]), serialAt(iter.Key()[9+serialBytes:])
+			if merged, end, data := runs.merged(of, at, mergeTo); data != nil {
+				more = yield(of, merged, data)
+				iter.SeekGE(append(changeKey(number, of, end), 0))
+				continue
+			}
+			iter.Next()
 			if key := entryKey(number, at); entries.SeekGE(key) && bytes.Equal(entries.Key(), key) { // otherwise it was removed by itself
 				if data, err := entries.ValueAndErr(); err == nil {
 					more = yield(of, at, data)
 				}
 			}
 		}
-		return entries.Close()
+		return errors.Join(runs.close(), entries.Close())
 	})
 }
 

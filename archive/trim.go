@@ -89,6 +89,9 @@ func (w *writer) trim(r *row) error {
 	}
 	w.touched[r] = struct{}{}
 	w.rows[string(r.key)] = r
+	if err := w.countAppends(r); err != nil {
+		return err
+	}
 	oldest := int64(0)
 	if r.keep.Age > 0 {
 		oldest = w.opt.Now() - r.keep.Age.Milliseconds()
@@ -122,6 +125,9 @@ func (w *writer) trim(r *row) error {
 			}
 			break
 		}
+		if r.appends.n > 0 && w.opt.Appends.is(iter.Value()) {
+			r.appends.add(at, -1)
+		}
 		value := iter.LazyValue()
 		gone.Count++
 		size := int64(len(iter.Key()) + value.Len())
@@ -143,13 +149,13 @@ func (w *writer) trim(r *row) error {
 	r.Trimmed = later(r.Trimmed, r.gone)
 	w.sum(r, gone, -1)
 	w.discard(r, Serial{}, r.gone, gone.Bytes)
-	return w.removeUpTo(r, end)
+	return errors.Join(w.removeUpTo(r, end), w.removeRuns(r, Serial{}, r.gone))
 }
 
 // keeps says whether a publish is within the bounds of its channel when others are gone.
 func (r *row) keeps(at Serial, oldest int64, gone Usage) bool {
-	count, bytes := r.Count-gone.Count, r.Bytes-gone.Bytes
-	return at.Ms >= oldest && (r.keep.Count == 0 || count <= r.keep.Count) && (r.keep.Bytes == 0 || bytes <= r.keep.Bytes)
+	count, bytes := r.Count-gone.Count-r.appends.n, r.Bytes-gone.Bytes
+	return at.Ms >= oldest && (r.keep.Count == 0 || count <= r.keep.Count || !r.appends.complete()) && (r.keep.Bytes == 0 || bytes <= r.keep.Bytes)
 }
 
 // thinFrom is how many publishes are no reason to thin a channel out.
@@ -254,7 +260,9 @@ func (w *writer) erase(r *row) error {
 	w.sum(r, Usage{Count: r.Count, Bytes: r.Bytes}, -1)
 	w.discard(r, Serial{}, last, r.Bytes)
 	r.Count, r.Bytes, r.Digest, r.gone, r.fresh = 0, 0, 0, last, nil
+	r.appends = noAppends
 	return errors.Join(
+		w.removeRuns(r, Serial{}, last),
 		w.batch.DeleteRange(numberKey(rowEntry, r.number), upTo(numberKey(rowEntry, r.number)), nil),
 		w.batch.DeleteRange(numberKey(rowChange, r.number), upTo(numberKey(rowChange, r.number)), nil),
 	)

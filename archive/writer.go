@@ -114,11 +114,13 @@ type writer struct {
 	watermark watermark
 	markSums  map[string]uint64  // the markDigest of each mark
 	discarded map[uint64]keySpan // what this batch deletes, by channel number
+	runs      runTracker
 }
 
 func newWriter(s *Store, e *engine) *writer {
 	return &writer{
 		Store: s, engine: e, rows: map[string]*row{}, touched: map[*row]struct{}{}, markSums: map[string]uint64{}, discarded: map[uint64]keySpan{},
+		runs: runTracker{open: map[uint64]*pendingRun{}},
 	}
 }
 
@@ -142,6 +144,7 @@ type sized struct {
 	at      Serial
 	size    int64
 	message bool
+	appends bool
 }
 
 // rowsMax is of how many channels the writer knows without reading.
@@ -184,6 +187,7 @@ func (w *writer) run() (unwritten []op, damaged bool) {
 		if w.life.Err() != nil {
 			return ops, true
 		}
+		w.indexRuns(closed && len(ops) == 0)
 		if closed && len(ops) == 0 {
 			return nil, false
 		}
@@ -411,7 +415,7 @@ func (w *writer) apply(o *op) error {
 			return err
 		}
 	}
-	if k := r.keep; k.Count > 0 && r.Count > k.Count+k.Count/slack || k.Bytes > 0 && r.Bytes > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
+	if k := r.keep; k.Count > 0 && r.Count-r.appends.n > k.Count+k.Count/slack || k.Bytes > 0 && r.Bytes > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
 		w.isOver(r)
 	}
 	return nil
@@ -441,7 +445,7 @@ func (w *writer) row(c Channel, keep Keep) (*row, error) {
 			return nil, err
 		}
 	} else {
-		r.number, r.keep = w.next, keep
+		r.number, r.keep, r.appends = w.next, keep, noAppends
 		w.next++
 		w.numbers = true
 	}
@@ -517,11 +521,14 @@ func (w *writer) entry(r *row, e *Entry) error {
 	key := entryKey(r.number, e.At)
 	var u Usage
 	if !r.last.Less(e.At) {
-		was, err := w.sizeAt(r, e.At, key)
-		if err != nil {
+		old, err := w.existing(r, e.At, key)
+		if err := errors.Join(err, w.removeRuns(r, e.At, e.At)); err != nil {
 			return err
 		}
-		if was > 0 {
+		if old.appends {
+			r.appends.add(e.At, -1)
+		}
+		if was := old.size; was > 0 {
 			u = Usage{Count: -1, Bytes: -was}
 			r.Digest -= digest(e.At, was)
 			w.discard(r, e.At, e.At, was)
@@ -546,7 +553,13 @@ func (w *writer) entry(r *row, e *Entry) error {
 		u.add(Usage{Count: 1, Bytes: size}, 1)
 		r.Digest += digest(e.At, size)
 		message := len(e.Of) == 0 && !e.Aside
-		r.fresh = append(r.fresh, sized{e.At, size, message})
+		appends := w.opt.Appends.is(e.Data)
+		if appends {
+			r.changes = true
+			r.appends.add(e.At, 1)
+		}
+		w.runs.note(r.number, e, appends && w.opt.Appends.indexed())
+		r.fresh = append(r.fresh, sized{e.At, size, message, appends})
 		if r.last.Less(e.At) {
 			r.last = e.At
 		}
@@ -578,21 +591,21 @@ func (w *writer) entry(r *row, e *Entry) error {
 	return nil
 }
 
-// sizeAt is the size of the publish at a serial; 0 when there is none.
-func (w *writer) sizeAt(r *row, at Serial, key []byte) (int64, error) {
+// existing describes the publish at a serial. Its size is 0 if there is none.
+func (w *writer) existing(r *row, at Serial, key []byte) (sized, error) {
 	for i := len(r.fresh) - 1; i >= 0; i-- {
 		if r.fresh[i].at == at {
-			return r.fresh[i].size, nil
+			return r.fresh[i], nil
 		}
 	}
 	if !r.gone.Less(at) {
-		return 0, nil
+		return sized{}, nil
 	}
 	b, found, err := w.get(key)
 	if err != nil || !found {
-		return 0, err
+		return sized{}, err
 	}
-	return int64(len(key) + len(b)), nil
+	return sized{size: int64(len(key) + len(b)), appends: w.opt.Appends.is(b)}, nil
 }
 
 // name writes the rows of a new channel that do not change.
@@ -610,7 +623,11 @@ func (w *writer) store(r *row) error {
 	if r.summed = 0; r.Count > 0 {
 		r.summed = r.Digest
 		w.committed.checksum += r.summed
-		return w.batch.Set(key, r.state.encode(), nil)
+		st := r.state
+		if st.changes && !w.opt.Appends.indexed() {
+			st.appends = appendCount{}
+		}
+		return w.batch.Set(key, st.encode(), nil)
 	}
 	if !r.stored {
 		return nil

@@ -465,7 +465,7 @@ func TestGrowingMessageOutlivesItsPublish(t *testing.T) {
 	for _, c := range []struct {
 		appends int
 		every   time.Duration
-	}{{6000, 10 * time.Millisecond}, {12, mutable.Retention / 2}} {
+	}{{16_000, 5 * time.Millisecond}, {12, mutable.Retention / 2}} {
 		st := watched(t, mutable)
 		created, _ := st.publish(frame.Publish{ID: "created", Messages: []frame.Message{text("x", nil)}})
 		more := text("x", &frame.Edit{Action: frame.MessageAppend, Serial: created.Serial + ":000"})

@@ -9,8 +9,13 @@ import (
 
 // publish checks a publish, and adds it to the channel. A retry is answered with the position of the original.
 func (x *stepper) publish(in *Input) {
-	log, env, p := &x.s.history, &x.history, in.Publish
+	log, env := &x.s.history, &x.history
 	log.Expire(env)
+	p := log.WithoutRetries(in.Publish)
+	if p == nil {
+		x.refuse(in, frame.Overlapping)
+		return
+	}
 	if reply, duplicate := log.Duplicate(env, in.From, p); duplicate {
 		if reply != nil {
 			x.send(in.From, reply)

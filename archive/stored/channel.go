@@ -9,7 +9,10 @@ import (
 	"innkeeper/channel/history"
 )
 
-var _ channel.Archive = (*Messages)(nil)
+var (
+	_ channel.Archive       = (*Messages)(nil)
+	_ history.MergingSource = (*Messages)(nil)
+)
 
 // The terms of channels and those of the archive.
 
@@ -38,10 +41,18 @@ func kindOf(data []byte) archive.Kind {
 		return archive.Change // it must stay for as long as persist_last keeps the message that it acknowledges
 	case frame.IsPresence(data), frame.IsMarker(data):
 		return archive.Aside
-	case frame.IsChange(data):
+	case edits, frame.IsChange(data):
 		return archive.Change
 	}
 	return archive.Message
+}
+
+// mergeAppends implements archive.Appends.Merge.
+func mergeAppends(list [][]byte) (merged []archive.Entry) {
+	for _, one := range history.MergeAppends(list) {
+		merged = append(merged, entryOf(one))
+	}
+	return merged
 }
 
 // entryAt is a publish that was read from an archive, for another one.

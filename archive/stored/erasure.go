@@ -94,6 +94,17 @@ func (e *erasure) redactor(c archive.Channel, remote bool) func(data []byte) []b
 	}
 }
 
+// isPending reports whether this disk may still have deleted publishes of a channel.
+func (e *erasure) isPending(c archive.Channel) bool {
+	list := e.unerased.Load()
+	for i := 0; list != nil && i < len(*list); i++ {
+		if (*list)[i].In(c.App, c.Name) {
+			return true
+		}
+	}
+	return false
+}
+
 // filter implements archive.Options.Filter. It applies deletions to the publishes that a replica stream or a fetch delivers late. For a new
 // publish, it costs one comparison, unless the app's ID was used before.
 func (e *erasure) filter(c archive.Channel, entries []archive.Entry) {

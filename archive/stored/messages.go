@@ -30,6 +30,7 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
+	"innkeeper/channel/history"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
@@ -82,6 +83,8 @@ type Config struct {
 	InSync func(layout uint64, part uint32) []string
 	// Replicas is the configured number of copies of a partition in addition to the owner's.
 	Replicas int
+	// IndexAppends reports whether the feature AppendIndex is active. nil means that it is not.
+	IndexAppends func() bool
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -192,6 +195,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
+		Appends:      archive.Appends{Is: history.IsAppend, Merge: mergeAppends, Indexed: m.IndexAppends},
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { notify(m.repair.wake) },
 	})
 	if err != nil {

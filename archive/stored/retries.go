@@ -65,14 +65,16 @@ func (dd *deduplicator) removeRetried(s *archive.Store, c archive.Channel, keep 
 	var removals []archive.Entry
 	seen, pruneAt := map[history.PublishID]archive.Serial{}, watchedPerChannel
 	err = s.Read(c, around(disputed[0], disputed[len(disputed)-1], dd.retryWindow()), func(at archive.Serial, data []byte) bool {
-		id, ok := history.PublishIDOf(data)
-		if !ok {
+		ids := history.RetriedIDs(data)
+		if len(ids) == 0 {
 			return true
 		}
-		if first, ok := seen[id]; ok && dd.isRetry(id, first, at) && (isDisputed[first] || isDisputed[at]) {
-			removals = append(removals, archive.Entry{At: first})
+		for _, id := range ids {
+			if first, ok := seen[id]; ok && dd.isRetry(id, first, at) && (isDisputed[first] || isDisputed[at]) {
+				removals = append(removals, archive.Entry{At: first})
+			}
 		}
-		if seen[id] = at; len(seen) > pruneAt {
+		if seen[ids[0]] = at; len(seen) > pruneAt {
 			maps.DeleteFunc(seen, func(_ history.PublishID, old archive.Serial) bool {
 				return at.Ms-old.Ms > dd.retryWindow().Milliseconds()
 			})
@@ -149,9 +151,10 @@ func (dd *deduplicator) replaceRetried(c archive.Channel, entries []archive.Entr
 		return entries
 	}
 	for _, e := range entries {
-		id, _ := history.PublishIDOf(e.Data)
-		if first, ok := watched[id]; ok && dd.isRetry(id, first, e.At) {
-			entries = append(entries, archive.Entry{At: first})
+		for _, id := range history.RetriedIDs(e.Data) {
+			if first, ok := watched[id]; ok && dd.isRetry(id, first, e.At) {
+				entries = append(entries, archive.Entry{At: first})
+			}
 		}
 	}
 	return entries
@@ -201,7 +204,7 @@ func (i *importer) loadIDs(at archive.Serial) error {
 	window := i.dd.retryWindow()
 	i.ids, i.covers = map[history.PublishID]archive.Serial{}, around(at, at, window)
 	return i.store.Read(i.channel, around(i.covers.After, i.covers.Until, window), func(at archive.Serial, data []byte) bool {
-		if id, ok := history.PublishIDOf(data); ok {
+		for _, id := range history.RetriedIDs(data) {
 			i.ids[id] = at
 		}
 		return true

@@ -37,7 +37,8 @@ func (rd *reader) Read(c frame.Position, r channel.StoredRange, yield func(chann
 	}
 	all := archive.Range{After: serialOf(r.After), Until: serialOf(r.Until), Backwards: r.Backwards}
 	return rd.readUnion(channelOf(c), r.Backwards,
-		func(yield func(row) bool) error {
+		func(alone bool, yield func(row) bool) error {
+			r.SkipAppends = r.SkipAppends && alone
 			return rd.readSpans(c, r, func(at channel.Stamp, data []byte) bool { return yield(row{at: serialOf(at), data: data}) })
 		},
 		func(peer remote.Source, yield func(row) bool) error {
@@ -48,9 +49,18 @@ func (rd *reader) Read(c frame.Position, r channel.StoredRange, yield func(chann
 
 // Changes implements channel.Archive.
 func (rd *reader) Changes(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
+	return rd.MergedChanges(c, from, to, channel.Stamp{}, yield)
+}
+
+// MergedChanges implements history.MergingSource. Merged appends can be neither compared with those of another disk nor redacted.
+func (rd *reader) MergedChanges(c frame.Position, from, to, upTo channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
 	return rd.readUnion(channelOf(c), false,
-		func(yield func(row) bool) error {
-			return rd.readChanges(c, from, to, func(of, at channel.Stamp, data []byte) bool { return yield(row{serialOf(of), serialOf(at), data}) })
+		func(alone bool, yield func(row) bool) error {
+			var mergeTo archive.Serial
+			if alone && !rd.eraser.erasure.isPending(channelOf(c)) {
+				mergeTo = serialOf(upTo)
+			}
+			return rd.readChanges(c, from, to, mergeTo, func(of, at channel.Stamp, data []byte) bool { return yield(row{serialOf(of), serialOf(at), data}) })
 		},
 		func(peer remote.Source, yield func(row) bool) error {
 			return peer.Changes(channelOf(c), serialOf(from), serialOf(to), func(of, at archive.Serial, data []byte) bool { return yield(row{of, at, data}) })
@@ -69,8 +79,11 @@ func (r row) less(o row) bool { return r.of.Less(o.of) || r.of == o.of && r.at.L
 // scan yields rows in order.
 type scan func(yield func(row) bool) error
 
+// localScan is the scan of this node. alone means that its rows are not combined with those of other members.
+type localScan func(alone bool, yield func(row) bool) error
+
 // readUnion runs a read on this node and on the unmerged members, and yields each row once.
-func (rd *reader) readUnion(c archive.Channel, backwards bool, local scan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) (err error) {
+func (rd *reader) readUnion(c archive.Channel, backwards bool, local localScan, onPeer func(remote.Source, func(row) bool) error, yield func(row) bool) (err error) {
 	s, peers := rd.store.Load(), rd.readPeers(c.Hash)
 	if s == nil {
 		return nil
@@ -81,7 +94,7 @@ func (rd *reader) readUnion(c archive.Channel, backwards bool, local scan, onPee
 	}
 	defer func() { err = guard.check(err) }()
 	if peers = guard.withSources(peers); len(peers) == 0 {
-		if err := local(yield); err != nil || len(rd.readPeers(c.Hash)) == 0 {
+		if err := local(true, yield); err != nil || len(rd.readPeers(c.Hash)) == 0 {
 			return err
 		}
 		// The source of the older messages was located during the read and is unverified, so the caller must read again.
@@ -89,7 +102,7 @@ func (rd *reader) readUnion(c archive.Channel, backwards bool, local scan, onPee
 		close(now)
 		return &channel.UnlocatedError{Nodes: rd.readPeers(c.Hash), Known: now}
 	}
-	scans := []scan{local}
+	scans := []scan{func(yield func(row) bool) error { return local(false, yield) }}
 	for _, node := range peers {
 		scans = append(scans, func(yield func(row) bool) error {
 			began := time.Now()
@@ -239,7 +252,11 @@ func (rd *reader) readSpans(c frame.Position, r channel.StoredRange, yield func(
 			return err
 		}
 		more, redact := true, rd.eraser.erasure.redactor(channelOf(c), node != "")
-		err = rd.at(s, node).Read(channelOf(c), part, func(at archive.Serial, data []byte) bool {
+		read := rd.at(s, node).Read
+		if node == "" && r.SkipAppends {
+			read = s.ReadWithoutRuns
+		}
+		err = read(channelOf(c), part, func(at archive.Serial, data []byte) bool {
 			if data = redact(data); data != nil {
 				more = yield(stampOf(at), data)
 			}
@@ -256,20 +273,20 @@ func (rd *reader) readSpans(c frame.Position, r channel.StoredRange, yield func(
 }
 
 // readChanges is readSpans for the changes of messages.
-func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, yield func(of, at channel.Stamp, data []byte) bool) error {
+func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, mergeTo archive.Serial, yield func(of, at channel.Stamp, data []byte) bool) error {
 	s := rd.store.Load()
 	if s == nil {
 		return nil
 	}
 	more := true
-	read := func(source remote.Source, local bool) error {
+	redacted := func(local bool) func(of, at archive.Serial, data []byte) bool {
 		redact := rd.eraser.erasure.redactor(channelOf(c), !local)
-		return source.Changes(channelOf(c), serialOf(from), serialOf(to), func(of, at archive.Serial, data []byte) bool {
+		return func(of, at archive.Serial, data []byte) bool {
 			if data = redact(data); data != nil {
 				more = yield(stampOf(of), stampOf(at), data)
 			}
 			return more
-		})
+		}
 	}
 	for _, span := range rd.catalog.spans(c.Hash, serialOf(from)) {
 		node, err := rd.catalog.locate(span.source)
@@ -279,11 +296,12 @@ func (rd *reader) readChanges(c frame.Position, from, to channel.Stamp, yield fu
 		if node == "" {
 			continue
 		}
-		if err := read(rd.at(s, node), false); err != nil || !more {
+		mergeTo = archive.Serial{}
+		if err := rd.at(s, node).Changes(channelOf(c), serialOf(from), serialOf(to), redacted(false)); err != nil || !more {
 			return err
 		}
 	}
-	err := read(s, true)
+	err := s.MergedChanges(channelOf(c), serialOf(from), serialOf(to), mergeTo, redacted(true))
 	rd.check(err)
 	return err
 }

@@ -5,10 +5,14 @@ package frame
 const (
 	tagReceipt   byte = 1 // in Publish and Delivery
 	tagReceiptOf byte = 2 // in History
+	tagRollup    byte = 3 // in Publish and Delivery
+	tagSplit     byte = 4 // likewise, for their first message
 )
 
 // hasOptional reports whether optional fields follow Fence, which must then be written even if it is 0.
-func (m *Publish) hasOptional() bool { return m.Receipt != nil }
+func (m *Publish) hasOptional() bool {
+	return m.Receipt != nil || m.Rollup != nil || HasSplit(m.Messages)
+}
 
 // optional consumes the next tag if it is the given one. Fields are written and read in the order of their tags, so an unknown tag
 // remains unread, and fails the frame.
@@ -38,4 +42,47 @@ func (r *reader) receipt() *Receipt {
 		return nil
 	}
 	return &Receipt{Group: r.string(), Role: ReceiptRole(r.byte()), After: r.string(), Question: r.string(), Attempts: r.count(), Draft: r.string()}
+}
+
+func (w *writer) rollup(u *Rollup) {
+	if u == nil {
+		return
+	}
+	w.byte(tagRollup)
+	w.bool(u.Replaced)
+	w.uint(uint64(len(u.Parts)))
+	var previous int64
+	for _, p := range u.Parts {
+		w.int(p.MsgSerial - previous)
+		w.count(p.Bytes)
+		previous = p.MsgSerial
+	}
+}
+
+func (r *reader) rollup() *Rollup {
+	if !r.optional(tagRollup) {
+		return nil
+	}
+	u := &Rollup{Replaced: r.bool()}
+	u.Parts = make([]Part, r.many(2))
+	var msgSerial int64
+	for i := range u.Parts {
+		msgSerial += r.int()
+		u.Parts[i] = Part{msgSerial, r.count()}
+	}
+	return u
+}
+
+func (w *writer) split(messages []Message) {
+	if HasSplit(messages) {
+		w.byte(tagSplit)
+		w.text(messages[0].Edit.Split.Head)
+		w.text(messages[0].Edit.Split.Tail)
+	}
+}
+
+func (r *reader) split(messages []Message) {
+	if Edits(messages) && r.optional(tagSplit) {
+		messages[0].Edit.Split = Split{Head: r.string(), Tail: r.string()}
+	}
 }

@@ -42,6 +42,8 @@ func (w *writer) publishOptions(m *Publish) {
 		fields.uint(m.Fence)
 	}
 	fields.receipt(m.Receipt)
+	fields.rollup(m.Rollup)
+	fields.split(m.Messages)
 	w.extension(fields)
 }
 
@@ -98,6 +100,8 @@ func (w *writer) deliveryExtension(d *Delivery) {
 		fields.byte(byte(m.Retained))
 	}
 	fields.receipt(d.Receipt)
+	fields.rollup(d.Rollup)
+	fields.split(d.Messages)
 	w.extension(fields)
 }
 
@@ -147,7 +151,8 @@ func (r *reader) extendToOwner(m ToOwner) {
 		if r.left() > 0 {
 			m.Fence = r.uint()
 		}
-		m.Receipt = r.receipt()
+		m.Receipt, m.Rollup = r.receipt(), r.rollup()
+		r.split(m.Messages)
 	case *Query:
 		m.Region = r.string()
 	case *History:
@@ -187,5 +192,6 @@ func (r *reader) extendDelivery(d *Delivery) {
 			Durable: r.bool(), Key: r.string(), Retained: Retained(r.byte()),
 		}
 	}
-	d.Receipt = r.receipt()
+	d.Receipt, d.Rollup = r.receipt(), r.rollup()
+	r.split(d.Messages)
 }

@@ -80,6 +80,8 @@ type Publish struct {
 	Fence uint64
 	// Receipt is set in the writes of jobs, which may have no messages. It needs level 7.
 	Receipt *Receipt
+	// Rollup is set in an append that joins several. It needs level 7.
+	Rollup *Rollup
 }
 
 // NoSerial is the MsgSerial of a publish on behalf of a connection that did not come over it, and so has no turn there.
@@ -171,6 +173,7 @@ type Delivery struct {
 	Mark    *Mark  // for owners and replicas; gateways ignore it
 
 	Receipt *Receipt // nil unless a job has written it
+	Rollup  *Rollup  // nil unless it joins appends
 }
 
 // Occupancy is a channel's counts over the whole cluster, sent to gateways with watchers. Last value wins.
@@ -242,7 +245,7 @@ const (
 	NotMutable               // messages of the channel are not changed or annotated
 	NotFound                 // the message is not kept, or never was
 	NotOwn                   // the message is another client's
-	NotAppendable            // text can be appended to text of the same encoding only
+	NotAppendable            // the data of an append does not have the kind or the encoding of its message
 	TooLarge                 // the message would be larger than the publisher allows
 	Overtaken                // a change of members was refused before, and what its client said later was not
 	OutOfTurn                // what its connection published later was taken; whether this was, is not known any more
@@ -318,6 +321,6 @@ func (*Refused) toGateway() {}
 func (d *Delivery) Light() *Delivery {
 	return &Delivery{
 		Serial: strings.Clone(d.Serial), Prev: strings.Clone(d.Prev), ID: strings.Clone(d.ID), ConnID: strings.Clone(d.ConnID),
-		TimeMs: d.TimeMs, Offset: d.Offset, Epoch: d.Epoch, Mark: d.Mark, Receipt: d.Receipt,
+		TimeMs: d.TimeMs, Offset: d.Offset, Epoch: d.Epoch, Mark: d.Mark, Receipt: d.Receipt, Rollup: d.Rollup,
 	}
 }

@@ -126,7 +126,7 @@ func plainDelivery(d *Delivery) *Delivery {
 		return &Delivery{}
 	}
 	c := *d
-	c.Offset, c.Epoch, c.Exclude, c.Mark, c.Receipt = 0, "", "", nil, nil
+	c.Offset, c.Epoch, c.Exclude, c.Mark, c.Receipt, c.Rollup = 0, "", "", nil, nil, nil
 	return &c
 }
 

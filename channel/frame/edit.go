@@ -17,7 +17,7 @@ const (
 
 // Edit is what a message has that does more than to come into being: it changes or annotates one that was published
 // before, or it is one that was changed. In a Publish only what the publisher chooses is set: Action, Serial, By,
-// Description, Metadata, Type and Count.
+// Description, Metadata, Split, Type and Count.
 type Edit struct {
 	Action Action
 	Serial string // of the message changed or annotated
@@ -28,6 +28,7 @@ type Edit struct {
 	By          string // client that made this version
 	Description string
 	Metadata    []byte // JSON object, nil when absent
+	Split       Split  // of an append, or of the version that it has made
 
 	Type  string // of an annotation: namespace:method
 	Count int64  // that an annotation counts for; 0 is 1

@@ -28,6 +28,8 @@ func level3Frames() []any {
 		&History{Req: 1, ByOffset: &OffsetQuery{Since: true, Offset: 3, Epoch: "e", Limit: -1, Reverse: true}},
 		&CopyPart{Deliveries: []*Delivery{retained, d}},
 		&PastPage{Channels: []PastChannel{{Deliveries: []*Delivery{retained, d}}}},
+		&Publish{Rollup: sampleRollup},
+		&Delivery{Serial: "s", Rollup: sampleRollup},
 	}, receiptFrames()...)
 }
 

@@ -40,6 +40,7 @@ type buffer struct {
 	largest    int               // size of the largest large entry since entries was last empty
 	index      map[uint64]uint64 // hash of id → number; nil while there are few
 	oldIDs     *knownIDs         // IDs of publishes that have left entries; nil if there are none
+	joinedIDs  *knownIDs         // IDs of appends that were joined to another; nil if there are none
 	waiters    []waiter          // acknowledgments that are due when their publish is released
 	replicated serial.Stamp      // publishes up to here may be released
 	last       serial.Stamp      // of the latest publish that was added
@@ -49,6 +50,8 @@ type buffer struct {
 	stream     *stream           // nil unless the channel has an epoch or idempotency keys
 
 	survivors map[string]*entry // by serial; see survivors.go
+	folding   *folding          // nil until the first append
+	persisted bool              // the channel is persisted, so nothing is folded
 }
 
 type entry struct {
@@ -89,7 +92,7 @@ type waiter struct {
 
 // DeliverySize estimates the memory of a delivery.
 func DeliverySize(d *frame.Delivery) int {
-	n := entryCost + messagesSize(d.Messages) + receiptSize(d.Receipt)
+	n := entryCost + messagesSize(d.Messages) + receiptSize(d.Receipt) + rollupSize(d.Rollup)
 	for i := range d.Presence {
 		n += d.Presence[i].Size()
 	}
@@ -163,8 +166,13 @@ func (b *buffer) add(stamp serial.Stamp, at time.Duration, d *frame.Delivery) (l
 			b.index[b.entries[i].key] = b.first + uint64(i)
 		}
 	}
+	if d.Rollup != nil {
+		b.joinedIDs = b.joinedIDs.addParts(&e)
+	}
+	limit := max(historyBytes, historyLarge*b.largest)
+	b.foldIfFull(limit)
 	n, bytes := 0, b.bytes
-	for ; bytes > max(historyBytes, historyLarge*b.largest) && n < b.released; n++ {
+	for ; bytes > limit && n < b.released; n++ {
 		bytes -= b.entries[n].size
 		lost = b.entries[n].stamp
 		b.retainID(&b.entries[n])
@@ -173,7 +181,7 @@ func (b *buffer) add(stamp serial.Stamp, at time.Duration, d *frame.Delivery) (l
 	b.pack()
 	if over := len(b.entries) + b.oldIDs.len() - historyIDs; over > 0 {
 		ids := min(over, b.oldIDs.len())
-		b.forgetIDs(ids)
+		b.oldIDs = b.oldIDs.forget(ids)
 		if over -= ids; over > 0 && over <= b.released {
 			lost = serial.Max(lost, b.entries[over-1].stamp)
 			b.drop(over)
@@ -191,6 +199,7 @@ func (b *buffer) truncate(after serial.Stamp) {
 	clear(b.entries[n:])
 	b.entries, b.last, b.released = b.entries[:n], after, min(b.released, n)
 	b.truncateStream(after)
+	b.joinedIDs = b.joinedIDs.truncate(after)
 	if b.index != nil {
 		clear(b.index)
 		for i := range b.entries {

@@ -23,8 +23,9 @@
 //
 //   - log.go, publish.go, query.go, lookup.go and replicas.go have the owner's operations, and replica.go has a replica's.
 //   - buffer.go has the retained publishes, and packed.go their compact form.
-//   - knownids.go and turns.go deduplicate and order retries.
+//   - knownids.go, rollup.go and turns.go deduplicate and order retries.
 //   - versions.go, edit.go and survivors.go derive the current version of mutable messages.
+//   - fold.go shrinks old appends in memory, and storedappends.go merges them for reads from disk.
 //   - stream*.go number messages by offset, and keep the latest ones beyond the retention.
 //   - disk.go and recover.go combine memory with the disk of a persisted channel, and reader.go reads it.
 //   - receipts.go finds the position of a worker group.

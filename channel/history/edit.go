@@ -16,7 +16,8 @@ func applyEdit(was, change *frame.Message, action frame.Action) (is frame.Messag
 	switch {
 	case change.Kind == frame.NoData:
 	case extends(was, change, action):
-		return is, was.Kind == frame.StringData && change.Kind == frame.StringData && was.Encoding == change.Encoding
+		// Binary data with an encoding is usually encrypted, and could not be decrypted in one piece.
+		return is, was.Kind == change.Kind && was.Encoding == change.Encoding && (was.Kind == frame.StringData || was.Encoding == "")
 	default:
 		is.Kind, is.Data, is.Encoding = change.Kind, change.Data, change.Encoding
 	}

@@ -74,11 +74,15 @@ func (b *buffer) retainID(e *entry) {
 	if publishID == "" || len(e.kept.Serial) <= frame.PositionBytes {
 		return
 	}
-	if b.oldIDs == nil {
-		b.oldIDs = &knownIDs{}
+	b.oldIDs = b.oldIDs.add(e, e.key, proofOf(conn, publishID))
+}
+
+// add records an ID that is answered with the serial of an entry, and returns the list.
+func (k *knownIDs) add(e *entry, key, proof uint64) *knownIDs {
+	if k == nil {
+		k = &knownIDs{}
 	}
-	k := b.oldIDs
-	id := knownID{key: e.key, proof: proofOf(conn, publishID), stamp: e.stamp, series: e.kept.Serial[frame.PositionBytes+1:], at: e.at}
+	id := knownID{key: key, proof: proof, stamp: e.stamp, series: e.kept.Serial[frame.PositionBytes+1:], at: e.at}
 	if n := len(k.list); n > 0 && k.list[n-1].series == id.series {
 		id.series = k.list[n-1].series // otherwise each ID would keep its own serial alive
 	}
@@ -91,17 +95,16 @@ func (b *buffer) retainID(e *entry) {
 			k.index[k.list[i].key] = k.first + uint64(i)
 		}
 	}
+	return k
 }
 
-// forgetIDs removes the first n IDs.
-func (b *buffer) forgetIDs(n int) {
-	k := b.oldIDs
+// forget removes the first n IDs, and returns what remains.
+func (k *knownIDs) forget(n int) *knownIDs {
 	switch {
 	case n == 0:
-		return
+		return k
 	case n == len(k.list):
-		b.oldIDs = nil
-		return
+		return nil
 	}
 	for i := range n {
 		if id := &k.list[i]; k.index != nil && k.index[id.key] == k.first+uint64(i) {
@@ -111,16 +114,18 @@ func (b *buffer) forgetIDs(n int) {
 	}
 	k.list = k.list[n:] // the next reallocation frees the prefix
 	k.first += uint64(n)
+	return k
 }
 
 // expireIDs removes the IDs that were published at or before a time.
 func (b *buffer) expireIDs(before time.Duration) {
-	if b.oldIDs == nil {
-		return
+	b.oldIDs, b.joinedIDs = b.oldIDs.expire(before), b.joinedIDs.expire(before)
+}
+
+func (k *knownIDs) expire(before time.Duration) *knownIDs {
+	n := 0
+	for n < k.len() && k.list[n].at <= before {
+		n++
 	}
-	n := slices.IndexFunc(b.oldIDs.list, func(id knownID) bool { return id.at > before })
-	if n < 0 {
-		n = len(b.oldIDs.list)
-	}
-	b.forgetIDs(n)
+	return k.forget(n)
 }

@@ -24,7 +24,9 @@ func (l *Log) Duplicate(env *Env, from input.Gateway, p *frame.Publish) (reply *
 		if text, known := b.oldIDs.find(p); known {
 			return dropped(b.stream.ackOf(p.Req, text)), true
 		}
-		if reply = b.stream.superseded(env, p); reply == nil {
+		if text, joined := b.joinedIDs.find(p); joined {
+			reply = dropped(&frame.Published{Req: p.Req, Serial: text})
+		} else if reply = b.stream.superseded(env, p); reply == nil {
 			return nil, false
 		}
 		if original = b.at(serial.Parse(reply.Serial)); original == nil {
@@ -48,19 +50,15 @@ func dropped(reply *frame.Published) *frame.Published {
 	return reply
 }
 
-// IsRetry reports whether a publish with the same ID was accepted before.
+// IsRetry reports whether a publish with the same ID was accepted before, or all parts of a rollup were.
 func (l *Log) IsRetry(p *frame.Publish) bool {
-	if l.buf == nil {
-		return false
-	}
-	e, _ := l.buf.find(p.ID)
-	_, known := l.buf.oldIDs.find(p)
-	return known || e != nil && e.matches(p)
+	p = l.WithoutRetries(p)
+	return p != nil && l.accepted(p.ConnID, p.ID)
 }
 
 // NewDelivery returns the delivery for an accepted publish, with its offsets.
 func (l *Log) NewDelivery(env *Env, p *frame.Publish) *frame.Delivery {
-	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace, Receipt: p.Receipt}
+	d := &frame.Delivery{ID: p.ID, ConnID: p.ConnID, Messages: p.Messages, Trace: p.Trace, Receipt: p.Receipt, Rollup: p.Rollup}
 	if frame.Edits(p.Messages) && !env.joinsStream(p) {
 		return d
 	}
@@ -125,6 +123,7 @@ func (l *Log) Append(env *Env, d *frame.Delivery, ephemeral bool, from Publisher
 		l.buf = &buffer{first: 1}
 	}
 	b := l.buf
+	b.persisted = env.Disk != nil
 	l.completeAfter = serial.Max(l.completeAfter, b.add(l.last, env.Since, d))
 	last := len(b.entries) - 1
 	switch {

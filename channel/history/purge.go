@@ -9,7 +9,7 @@ func (b *buffer) purge(f *Forgotten) {
 		return
 	}
 	b.drop(len(b.entries))
-	b.oldIDs, b.loaded, b.stream, b.survivors = nil, nil, nil, nil
+	b.oldIDs, b.joinedIDs, b.loaded, b.stream, b.survivors = nil, nil, nil, nil, nil
 }
 
 // latest returns the time and the label of the newest publish of which the history has a trace.

@@ -32,6 +32,7 @@ type reader struct {
 	lookup  *frame.Lookup // nil unless the page is for a Lookup
 	skipped int           // as in Page
 	bytes   int           // of the versions or annotations for the Lookup, without the last one
+	current bool          // only the latest version of each message is needed
 	gap     bool
 	err     error
 }
@@ -96,13 +97,21 @@ func (r *reader) messages(of []serial.Stamp) {
 
 // changes applies the edits of the page's publishes in an inclusive range.
 func (r *reader) changes(from, to serial.Stamp) {
-	err := r.archive.Changes(r.channel, from, to, func(of, at serial.Stamp, data []byte) bool {
-		if r.buf.at(of) == nil || !r.upTo.IsZero() && r.upTo.Less(at) {
+	applied := map[serial.Stamp]serial.Stamp{} // while a partition is being fetched, both disks can yield a change
+	apply := func(of, at serial.Stamp, data []byte) bool {
+		if r.buf.at(of) == nil || !r.upTo.IsZero() && r.upTo.Less(at) || !applied[of].Less(at) {
 			return true
 		}
+		applied[of] = at
 		d := r.decode(data)
 		return d != nil && r.apply(of, d)
-	})
+	}
+	var err error
+	if source, merges := r.archive.(MergingSource); merges && r.current {
+		err = source.MergedChanges(r.channel, from, to, r.upTo, apply)
+	} else {
+		err = r.archive.Changes(r.channel, from, to, apply)
+	}
 	r.err = cmp.Or(r.err, err)
 }
 
@@ -181,7 +190,8 @@ const clockSlack = time.Minute
 func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 	q, upTo := asked.history, asked.upTo
 	r := newReader(archive, c, upTo)
-	span := StoredRange{After: serial.Parse(q.After), Until: upTo, Backwards: q.Backwards}
+	r.current = !q.Raw
+	span := StoredRange{After: serial.Parse(q.After), Until: upTo, Backwards: q.Backwards, SkipAppends: !q.Raw}
 	if q.StartMs > 0 { // a serial is no older than its publish
 		span.After = serial.Max(span.After, serial.Point(q.StartMs-1))
 	}
@@ -204,7 +214,10 @@ func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 	items, bytes, cut := 0, 0, false
 	var found Persist
 	err := archive.Read(c, span, func(at serial.Stamp, data []byte) bool {
-		found.Count, found.Bytes = found.Count+1, found.Bytes+int64(len(data))
+		found.Bytes += int64(len(data))
+		if asked.keep.Count > 0 && q.After != "" && !IsAppend(data) { // only trimmedAfter needs the count
+			found.Count++
+		}
 		if skipped(q, data) {
 			return true
 		}
@@ -212,7 +225,7 @@ func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 		switch {
 		case d == nil:
 			return false
-		case len(d.Messages)+len(d.Presence) == 0, !q.Raw && frame.Edits(d.Messages),
+		case len(d.Messages)+len(d.Presence) == 0,
 			q.StartMs > 0 && d.TimeMs < q.StartMs, q.EndMs > 0 && d.TimeMs > q.EndMs:
 			return true
 		case items >= limit || bytes >= resultBytes:
@@ -282,7 +295,7 @@ func (r *reader) trimmedAfter(after serial.Stamp, asked *Read, found Persist, al
 // skipped reports, without decoding, whether a query excludes the kind of a publish.
 func skipped(q *frame.History, data []byte) bool {
 	presence := frame.IsPresence(data)
-	return q.Of == frame.OnlyMessages && presence || q.Of == frame.OnlyPresence && !presence
+	return q.Of == frame.OnlyMessages && presence || q.Of == frame.OnlyPresence && !presence || !q.Raw && frame.StoredEdits(data)
 }
 
 // targets returns the publishes whose messages are appended to or annotated.
@@ -320,7 +333,7 @@ func readMessages(archive Source, c frame.Position, serials []string, from, upTo
 // readLookup reads what a Lookup selects.
 func readLookup(archive Source, c frame.Position, q *frame.Lookup, upTo serial.Stamp) (*Page, error) {
 	r := newReader(archive, c, upTo)
-	r.lookup = q
+	r.lookup, r.current = q, q.What != frame.LookupVersions
 	r.messages([]serial.Stamp{serial.PublishOf(q.Serial)})
 	return r.page(nil, false)
 }

@@ -25,7 +25,7 @@ func (l *Log) Recover(env *Env, recent []*frame.Delivery, stored *StoredStream, 
 func (l *Log) rebuild(env *Env, list []*frame.Delivery, write func(Write)) {
 	last := serial.Parse(list[len(list)-1].Serial)
 	l.last, l.highWatermark = serial.Max(l.last, last), serial.Max(l.highWatermark, last)
-	r := &Replica{}
+	r := &Replica{buf: buffer{persisted: true}}
 	for _, d := range list {
 		stamp, age := serial.Parse(d.Serial), max(time.Duration(env.UnixMs-d.TimeMs)*time.Millisecond, 0)
 		if e := l.buf.at(stamp); e != nil {
@@ -59,6 +59,9 @@ func (env *Env) mergeInherited(inherited []entry, onDisk []*frame.Delivery, writ
 	for i := range inherited {
 		d := inherited[i].delivery()
 		merged, byKey[retryKeyOf(d)] = append(merged, d), d
+		for id := range d.JoinedIDs {
+			byKey[retryKey{d.ConnID, id}] = d
+		}
 	}
 	delete(byKey, retryKey{})
 	for len(inherited) > 0 || len(rest) > 0 {
@@ -97,6 +100,9 @@ func (env *Env) removeRetries(list []*frame.Delivery, write func(Write)) []*fram
 		}
 		if key != (retryKey{}) {
 			later[key] = d
+		}
+		for id := range d.JoinedIDs {
+			later[retryKey{d.ConnID, id}] = d
 		}
 		first--
 		list[first] = d

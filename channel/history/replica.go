@@ -79,7 +79,10 @@ func (r *Replica) Backlog(after serial.Stamp, yield func(*frame.Delivery)) {
 func (r *Replica) Entries(after serial.Stamp) iter.Seq[Entry] { return r.buf.after(after) }
 
 // Truncate removes the publishes after a stamp, which the owner does not have.
-func (r *Replica) Truncate(after serial.Stamp) { r.buf.truncate(after) }
+func (r *Replica) Truncate(after serial.Stamp) {
+	r.buf.truncate(after)
+	r.dropIfFoldedPast(after)
+}
 
 // Forget erases messages, and reports whether nothing is retained any more.
 func (r *Replica) Forget(f *Forgotten) (empty bool) {

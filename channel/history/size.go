@@ -23,7 +23,7 @@ func (b *buffer) size() int {
 			n += entryCost // the tip
 		}
 	}
-	return n + historyCost + knownIDCost*b.oldIDs.len() + b.loaded.size()
+	return n + historyCost + knownIDCost*(b.oldIDs.len()+b.joinedIDs.len()) + b.loaded.size()
 }
 
 // idle classifies a history. A durable stream is never idle, because its disk continues the epoch. b may be nil.

@@ -33,6 +33,8 @@ type StoredRange struct {
 	Backwards bool         // the newest first
 	// Complete makes the read fail, for a limited time, while a node that may have acknowledged publishes is expected to return.
 	Complete bool
+	// SkipAppends allows the source to omit appends.
+	SkipAppends bool
 }
 
 // Encode returns the stored form of a publish. It omits the channel, which is part of the key.
@@ -82,6 +84,22 @@ func PublishIDOf(data []byte) (PublishID, bool) {
 	}
 	r := retryKeyOf(d) // its strings may point into data
 	return PublishID{retryKey{strings.Clone(r.conn), strings.Clone(r.id)}, d.ConnID != ""}, true
+}
+
+// RetriedIDs returns the keys of all publishes that a stored one may repeat: its own first, and then those of the appends that it joins.
+func RetriedIDs(data []byte) (ids []PublishID) {
+	id, ok := PublishIDOf(data)
+	if !ok {
+		return nil
+	}
+	ids = append(ids, id)
+	if d := decodeEdit(data); d != nil {
+		for joined := range d.JoinedIDs {
+			id.id = joined
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // IncarnationOf returns the label of a stored publish, or 0 if it has none or cannot be decoded.

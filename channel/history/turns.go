@@ -26,6 +26,9 @@ func (l *Log) OutOfTurn(env *Env, p *frame.Publish) bool {
 		return false
 	}
 	last := l.buf.turns[p.ConnID]
+	if r := p.Rollup; last != nil && r != nil && len(r.Parts) > 0 {
+		return r.Parts[0].MsgSerial < *last // p.MsgSerial may belong to a part that was a retry
+	}
 	return last != nil && p.MsgSerial < *last
 }
 
@@ -43,5 +46,5 @@ func (l *Log) RecordTurn(env *Env, p *frame.Publish) {
 		last = new(int64)
 		b.turns[strings.Clone(p.ConnID)] = last
 	}
-	*last = p.MsgSerial
+	*last = max(*last, p.MsgSerial)
 }

@@ -25,6 +25,8 @@ type record struct {
 	annotations []messageRef        // the visible ones
 	summary     annotations.Summary // of them
 	whole       uint64              // number of the latest publish that contains the whole message
+	appends     int                 // since that publish
+	shared      bool                // several clients have edited the message
 }
 
 // version is a message after a change.
@@ -143,9 +145,11 @@ func (r *record) change(number uint64, d *frame.Delivery) {
 	}
 	if edit.Action == frame.MessageAppend {
 		edit.Action = frame.MessageUpdate
+		r.appends++
 	} else {
-		r.whole = number
+		r.whole, r.appends = number, 0
 	}
+	r.shared = r.shared || was.Edit.Action != frame.MessageCreate && was.Edit.By != edit.By
 	is.Edit = &edit
 	r.versions = append(r.versions, version{number, is})
 }
@@ -206,8 +210,14 @@ func (b *buffer) completeEdits(d *frame.Delivery) {
 		if e.Annotates() {
 			continue
 		}
-		is, _ := applyEdit(from.newest(index), m, e.Action)
+		was := from.newest(index)
+		is, _ := applyEdit(was, m, e.Action)
 		if e.Action == frame.MessageAppend {
+			var tail string
+			if was.Edit != nil {
+				tail = was.Edit.Split.Tail
+			}
+			m.Continue(tail)
 			is.Kind, is.Data, is.Encoding = m.Kind, m.Data, m.Encoding
 		}
 		is.Edit = &e
@@ -225,9 +235,10 @@ func (b *buffer) keepEdit(env *Env) *frame.Delivery {
 	}
 	is := &r.versions[len(r.versions)-1].message
 	live := withWhole(e.delivery(), is)
-	if (env.Disk == nil || !b.isLoaded(e.delivery().Messages[0].Edit.Serial)) && b.expiresSoon(r.whole, env.Since-env.Retention/keyframes) {
+	onlyInMemory := env.Disk == nil || !b.isLoaded(e.delivery().Messages[0].Edit.Serial)
+	if onlyInMemory && (r.needsKeyframe() || b.expiresSoon(r.whole, env.Since-env.Retention/keyframes)) {
 		b.keepWhole(e, is)
-		r.whole = b.first + uint64(i)
+		r.whole, r.appends = b.first+uint64(i), 0
 	}
 	e.extra = &extra{live: live}
 	return e.delivery()

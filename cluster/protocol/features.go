@@ -69,5 +69,7 @@ var (
 	PendingCounts      = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
 	JobReceipts        = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
 	ForwardedEdits     = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
+	AppendRollup       = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
+	AppendIndex        = Feature{"the index of stored appends", Level7}             // an older node would not erase its copies of the text
 	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace
 )

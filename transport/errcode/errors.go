@@ -95,7 +95,7 @@ func Refused(r frame.Refusal) *Error {
 	case frame.NotOwn:
 		return Errorf(NoCapability, "operation not permitted with the provided capability: the message belongs to another client")
 	case frame.NotAppendable:
-		return Errorf(BadData, "text can be appended only to text of the same encoding")
+		return Errorf(BadData, "text can be appended only to text of the same encoding, and binary data only to binary data without an encoding")
 	case frame.TooLarge:
 		return Errorf(TooLarge, "the message would exceed the size limit")
 	}
