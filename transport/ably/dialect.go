@@ -47,8 +47,11 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		version = 0
 	}
 	grace, err := parsePresenceGrace(query.Get("remainPresentFor"))
+	rollup, rollupErr := parseRollup(query.Get("appendRollupWindow"))
 	switch {
 	case err != nil:
+	case rollupErr != nil:
+		err = rollupErr
 	case queryErr != nil:
 		err = errcode.Errorf(errcode.BadRequest, "the URL has an invalid query string")
 	case !knownFormat:
@@ -64,7 +67,7 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		login.ResumeKey = cmp.Or(query.Get("resume"), query.Get("recover"))
 	}
 	agent := gateway.SDKName(cmp.Or(query.Get("agent"), query.Get("Ably-Agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
-	h := &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent)}
+	h := &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent), rollup: rollup}
 	return gateway.Handshake{
 		Format:        generations.of(version),
 		Handler:       upgrading(h, login, query.Get("upgrade")),

@@ -15,6 +15,7 @@ type handler struct {
 	keys    *auth.Keys
 	serials *serials // nil until the first publish, to keep idle connections small
 	agent   unique.Handle[string]
+	rollup  rollupParam
 	format  wire.Format
 	sdk     bool // the client names its SDK and protocol version
 	noEcho  bool // the default for the connection's attachments
@@ -45,8 +46,10 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 		id, err := h.authenticate(c.Identity(), pm.AccessToken)
 		c.Reauthenticate(0, id, err)
 	case wire.ActionClose:
+		c.FlushAppends()
 		c.Close(gateway.Closure{Reason: gateway.CloseRequested})
 	case wire.ActionDisconnect:
+		c.FlushAppends()
 		c.Close(gateway.Closure{Reason: gateway.CloseLeft})
 	}
 }
@@ -78,6 +81,7 @@ func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 	default:
 		draft := MessagesDraft(channel, pm.Messages, pm.TooMany)
 		draft.Publish.MsgSerial, draft.Publish.Ephemeral = msgSerial, pm.Params["ephemeral"] == "true"
+		draft.Rollup = h.rollup.window()
 		if pm.Params["_forceNack"] == "true" {
 			draft.Invalid = errcode.New(errcode.ForcedNack)
 		}

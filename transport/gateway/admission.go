@@ -32,6 +32,8 @@ type Draft struct {
 	Hook PublishHook
 	// Context is passed to hooks. HTTP APIs set it; for Conn.Publish, the context ends when the connection is closed.
 	Context context.Context
+	// Rollup lets Conn.Publish join appends. It must be the same for all publishes of a connection.
+	Rollup RollupWindow
 
 	conn *Conn
 }
@@ -57,7 +59,11 @@ type Admission struct {
 	MaxMessageSize int // bytes of one publish as frame.Size counts them, unless the app has its own limit
 	// Hooks returns the hook of a channel, or nil. It is called for every publish, and may itself be nil.
 	Hooks func(app, channel string) PublishHook
+	// AppendRollup is Config.AppendRollup.
+	AppendRollup func() bool
 }
+
+func (a *Admission) rollupActive() bool { return a.AppendRollup != nil && a.AppendRollup() }
 
 // Admit authorizes and validates a publish. It completes d.Publish with what follows from the identity: the app, client IDs, user
 // claims and the restrictions on an edit. Hooks run last. Rate limits apply later, in Conn.Publish and Channels.Publish.
@@ -65,12 +71,19 @@ func (a *Admission) Admit(id *auth.Identity, d Draft) *errcode.Error {
 	if err := a.check(id, d); err != nil {
 		return err
 	}
+	return a.applyHooks(id, d)
+}
+
+func (a *Admission) applyHooks(id *auth.Identity, d Draft) *errcode.Error {
 	var hook PublishHook
 	if a.Hooks != nil {
 		hook = a.Hooks(id.App, d.Publish.Name)
 	}
 	if hook == nil && d.Hook == nil {
 		return nil
+	}
+	if frame.HasSplit(d.Publish.Messages) {
+		d.Publish.Messages[0].Continue("") // the owner must not complete a character that no hook has seen
 	}
 	return a.runHooks(id, d, d.Hook, hook)
 }
@@ -110,6 +123,9 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	}
 	if d.Invalid != nil {
 		return d.Invalid
+	}
+	if frame.HasSplit(p.Messages) && !a.rollupActive() {
+		p.Messages[0].ReplaceFragments()
 	}
 	maxSize := a.maxSize(id.App)
 	if size := frame.Size(p.Messages); size > maxSize {

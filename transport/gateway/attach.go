@@ -93,6 +93,7 @@ func (c *Conn) Attach(req AttachRequest) {
 	if !c.requireLogin() {
 		return
 	}
+	c.rollup().flush(req.Channel)
 	wanted := req.wanted()
 	a := c.attachments.find(req.Name)
 	before := len(c.attachments.list)
@@ -205,6 +206,9 @@ func (c *Conn) Detach(ref int64, name string) { c.EndAttachment(Detached{Ref: re
 // EndAttachment is Detach with an answer that the dialect has prepared.
 func (c *Conn) EndAttachment(d Detached) {
 	if c.requireLogin() {
+		if a := c.attachments.find(d.Name); a != nil {
+			c.rollup().flush(a.key.name)
+		}
 		c.endAttachment(d)
 	}
 }

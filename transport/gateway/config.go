@@ -69,6 +69,8 @@ type Config struct {
 	MaxMembers func(app, channel string) int
 	// ForwardEdits reports whether formats with NoEdits receive a channel's updates and appends as messages. It must not block. Optional.
 	ForwardEdits func(app, channel string) bool
+	// AppendRollup reports whether the feature of that name is active. It must not block. nil means that it is not.
+	AppendRollup func() bool
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 

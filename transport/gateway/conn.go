@@ -126,6 +126,10 @@ func (c *Conn) open(h *Handshake, r *http.Request) {
 
 // receive passes a client's message to the Handler. It returns false if the connection is closed.
 func (c *Conn) receive(message []byte, pipelined bool) bool {
+	if r := c.rollup(); r != nil {
+		r.beginTurn()
+		defer r.endTurn()
+	}
 	c.input.Lock()
 	defer c.input.Unlock()
 	if !c.isOpen() {

@@ -42,12 +42,14 @@ func (f *fanout) forwardEdit(a *attachment, d *frame.Delivery, usage *outboundUs
 func editAsMessage(d *frame.Delivery) *frame.Delivery {
 	m, suffix := standalone(d, 0), ".update"
 	var data any = string(m.Data)
-	switch {
-	case m.Edit.Action == frame.MessageAppend:
+	appends := m.Edit.Action == frame.MessageAppend
+	if appends {
 		suffix = ".append"
+	}
+	switch {
 	case m.Kind == frame.BinaryData:
 		data = m.Data
-	case m.Encoding == "json" && json.Valid(m.Data):
+	case !appends && m.Encoding == "json" && json.Valid(m.Data):
 		data = json.RawMessage(m.Data)
 	}
 	m.Data, _ = json.Marshal(map[string]any{"serial": m.Edit.Serial, "data": data}) // all three kinds of data encode

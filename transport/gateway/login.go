@@ -156,6 +156,7 @@ func (c *Conn) Reauthenticate(ref int64, id auth.Identity, err *errcode.Error) {
 	if !c.requireLogin() {
 		return
 	}
+	c.FlushAppends() // under the identity that has made them
 	if err == nil {
 		err = checkSameClient(c.Identity(), &id)
 	}

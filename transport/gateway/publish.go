@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"strconv"
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
@@ -37,7 +36,15 @@ func (c *Conn) Publish(req Request, d Draft) {
 	p.ConnID, d.conn, req.Name = c.session.id, c, cmp.Or(req.Name, p.Name)
 	err := c.g.checkChannel(id.App, p.Name)
 	if err == nil {
-		err = c.g.admission.Admit(id, d)
+		err = c.g.admission.check(id, d)
+	}
+	if err == nil && c.rollsUp(&d) {
+		c.rollUp(req, &d)
+		return
+	}
+	if err == nil {
+		c.rollup().flush(p.Name)
+		err = c.g.admission.applyHooks(id, d)
 	}
 	if err != nil {
 		c.Reject(req, err)
@@ -45,17 +52,21 @@ func (c *Conn) Publish(req Request, d Draft) {
 	}
 	size := frame.Size(p.Messages)
 	slot, ok := c.reserve(req, inboundCost{attempted: len(p.Messages), limited: len(p.Messages)}, size)
-	if !ok {
-		return
+	if ok {
+		c.g.hub.publish(c.publishRequest(p, slot, size), !c.pipelined)
 	}
+}
+
+// publishRequest completes an admitted publish, and returns its request.
+func (c *Conn) publishRequest(p *frame.Publish, slot windowSlot, size int) *request {
 	p.Req = c.g.hub.nextRequestID()
 	if p.ID == "" {
 		p.ID = c.messageIDBase(p.MsgSerial)
 	}
-	c.g.hub.publish(&request{
+	return &request{
 		id: p.Req, hash: ring.Hash(p.App, p.Name), message: p, span: c.g.cfg.Tracer.Publish(p),
 		conn: c, use: c.attachments.useOf(channelKey{p.App, p.Name}), slot: slot, messages: len(p.Messages), bytes: size,
-	}, !c.pipelined)
+	}
 }
 
 // PresenceDraft is a presence change that a dialect has decoded.
@@ -71,6 +82,7 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 	if !c.requireLogin() {
 		return
 	}
+	c.rollup().flush(d.Channel)
 	a := c.attachments.find(req.Name)
 	req.presence = true
 	if err := c.admitPresence(a, req.Name, d); err != nil {
@@ -131,7 +143,23 @@ func (c *Conn) Reject(req Request, err *errcode.Error) {
 	}
 	c.meter.realtime.countFailure(err, req.Items)
 	reportRejection(c, req, err)
-	if slot, ok := c.window.get().add(req, 0, &c.g.cfg); ok && c.window.get().resolve(slot, Result{Err: err}) {
+	if slot, ok := c.takeSlot(req, 0); ok {
+		c.rejectSlot(slot, err)
+	}
+}
+
+// takeSlot enters a request in the publish window. Held appends are published before it waits, because only their results free slots.
+func (c *Conn) takeSlot(req Request, size int) (windowSlot, bool) {
+	w := c.window.get()
+	if r := w.rollup.Load(); r != nil && w.wouldBlock(&c.g.cfg) {
+		r.flush(allChannels)
+	}
+	return w.add(req, size, &c.g.cfg)
+}
+
+// rejectSlot answers the request in a slot with an error.
+func (c *Conn) rejectSlot(slot windowSlot, err *errcode.Error) {
+	if c.window.get().resolve(slot, Result{Err: err}) {
 		b := ws.GetBatch()
 		c.sendResults(b, nil)
 		b.Release()
@@ -147,7 +175,7 @@ func (c *Conn) reserve(req Request, cost inboundCost, size int) (slot windowSlot
 	case err != nil:
 		c.Reject(req, err)
 	default:
-		return c.window.get().add(req, size, &c.g.cfg)
+		return c.takeSlot(req, size)
 	}
 	return slot, false
 }
@@ -168,5 +196,5 @@ func (c *Conn) sendResults(b *ws.Batch, scratch []Result) []Result {
 }
 
 func (c *Conn) messageIDBase(msgSerial int64) string {
-	return c.session.id + ":" + strconv.FormatInt(msgSerial, 10)
+	return frame.PublishID(c.session.id, msgSerial)
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -148,6 +149,24 @@ func (q *commandQueue) push(c command) bool {
 		q.append(c)
 	}
 	return !q.closed
+}
+
+// pushBatched is push for goroutines that were woken together. It lets the others run before it wakes the shard, which the scheduler
+// would otherwise run after each of them.
+func (q *commandQueue) pushBatched(c command) {
+	q.mu.Lock()
+	first := len(q.items) == 0
+	fits := !q.closed && len(q.items) < queueClientLimit
+	if fits {
+		q.items = append(q.items, c)
+	}
+	q.mu.Unlock()
+	if !fits {
+		q.push(c)
+	} else if first {
+		runtime.Gosched()
+		q.signal()
+	}
 }
 
 // append adds a command. If a turn is under way, a few commands of a publish are left to it.

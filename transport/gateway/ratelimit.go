@@ -75,6 +75,17 @@ func (l *rateLimiter) takeInbound(now time.Duration, limit int64, cost inboundCo
 	return nil, false
 }
 
+// nearInboundLimit reports whether the connection has used up half of its burst of messages.
+func (l *rateLimiter) nearInboundLimit(started time.Time) bool {
+	limit := l.gate.Single(limits.ConnectionInRate)
+	if limit <= 0 || l.inbound == nil {
+		return false
+	}
+	trial := l.inbound.accepted
+	_, ok := trial.Take(time.Since(started), int(limit/2)+1, float64(limit), float64(limit))
+	return !ok
+}
+
 // allowOutbound reports whether n more messages may be delivered to the connection.
 func (l *rateLimiter) allowOutbound(started time.Time, n int, limit int64) bool {
 	o := l.outbound.Load()

@@ -32,6 +32,7 @@ type request struct {
 	conn            *Conn
 	use             *channelUse // nil if the connection is not attached to the channel
 	slot            windowSlot
+	group           *sentGroup // nil unless it joins appends
 	messages, bytes int
 	span            *tracing.Span
 	credit          credit

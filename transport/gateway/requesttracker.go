@@ -285,6 +285,9 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 		}
 		return
 	}
+	if r.group.willRepeat(failure) {
+		return
+	}
 	if o := r.presence; o != nil && o.settle(r, failure == nil) {
 		t.channels.touch(o.channel)
 	}
@@ -303,6 +306,11 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 	}
 	reportOutcome(r, failure)
 	t.sender.result(r.conn, r.slot, result)
+	if r.group != nil {
+		for _, a := range r.group.others {
+			t.sender.result(r.conn, a.slot, result)
+		}
+	}
 }
 
 // refusalError explains an owner's refusal, naming the limit if one is the cause.
@@ -312,6 +320,8 @@ func refusalError(limiters *limits.Limiters, app string, why frame.Refusal) *err
 		return limitError(limiters, limits.AppScope(app), limits.Channels)
 	case frame.AccountChannels:
 		return limitError(limiters, limiters.Account(app), limits.Channels)
+	case frame.Overlapping:
+		return errOverlapping
 	case frame.TooFast:
 		limiters.Of(app).Refuse(limits.ChannelMessageRate)
 	}

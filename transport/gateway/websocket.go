@@ -88,6 +88,9 @@ func (l *socketLink) HandleEnd(err error) {
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}
 	_, c.closeFrame = err.(*ws.CloseError)
+	if r := c.rollup(); r != nil {
+		r.do(c.FlushAppends) // the client may never return to repeat them
+	}
 	c.release()
 }
 

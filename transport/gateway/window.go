@@ -32,6 +32,8 @@ type publishWindow struct {
 	gone        chan struct{} // closed with the window; nil until beginWait is called
 	sending     bool          // the head is resolved, and a caller of resolve will call takeReady
 	unsequenced uint64        // counts the requests without a sequence number
+
+	rollup atomic.Pointer[rollup] // kept here, because only publishers need it
 }
 
 // windowSlot orders requests. An unsequenced one follows the last request that was in the window when it arrived.
@@ -55,7 +57,7 @@ type windowEntry struct {
 func (w *publishWindow) add(req Request, size int, cfg *Config) (slot windowSlot, ok bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for !w.closed && (len(w.entries) >= cfg.MaxInflight || w.bytes >= cfg.MaxInflightBytes) {
+	for !w.closed && w.full(cfg) {
 		room := make(chan struct{})
 		w.room = room
 		w.mu.Unlock()
@@ -81,6 +83,25 @@ func (w *publishWindow) add(req Request, size int, cfg *Config) (slot windowSlot
 	w.entries = slices.Insert(w.entries, i, windowEntry{windowSlot: slot, result: Result{Ref: req.Ref}, size: int32(size)})
 	w.bytes += size
 	return slot, true
+}
+
+func (w *publishWindow) full(cfg *Config) bool {
+	return len(w.entries) >= cfg.MaxInflight || w.bytes >= cfg.MaxInflightBytes
+}
+
+// wouldBlock reports whether add has to wait.
+func (w *publishWindow) wouldBlock(cfg *Config) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.full(cfg)
+}
+
+// has reports whether the result of a request has yet to be sent.
+func (w *publishWindow) has(slot windowSlot) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	_, found := w.search(slot)
+	return found
 }
 
 func (w *publishWindow) search(slot windowSlot) (i int, found bool) {

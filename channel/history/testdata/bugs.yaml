@@ -18,3 +18,17 @@
   new: 'return last == nil && p == nil'
   run: TestOutOfTurn
   want: G7
+- name: only the first append of a rollup is recognized when it is repeated
+  file: rollup.go
+  old: 'return old || joined || '
+  new: 'return old || joined && false || '
+  run: TestAppendsUnderFaults/[12]
+  in: ./cmd/node/sharedrules
+  says: 'G17: '
+- name: data that a hook has replaced is divided by the original sizes
+  file: rollup.go
+  old: 'p.Rollup.Replaced || '
+  new: 'false || '
+  run: TestAppendsUnderFaults/[36]
+  in: ./cmd/node/sharedrules
+  says: 'G17: '

@@ -45,6 +45,9 @@ func change(out *frame.Message, in *Message, alone bool) *errcode.Error {
 	out.Edit = &frame.Edit{
 		Action: frame.Action(in.Action), Serial: in.Serial, By: in.By, Description: in.Description, Metadata: in.Metadata,
 	}
+	if in.split != nil {
+		moveFragments(out, in.split.Split)
+	}
 	return nil
 }
 

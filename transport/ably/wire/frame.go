@@ -92,4 +92,6 @@ type Message struct {
 	// Err is the first thing wrong with this message that does not make the frame unreadable. The publish is refused
 	// with it; the connection lives on.
 	Err *errcode.Error
+
+	split *splitData // nil unless an append begins or ends within a character
 }

@@ -3,6 +3,7 @@ package wire
 import (
 	"unicode/utf8"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
 
@@ -39,7 +40,24 @@ func (d *decoder) message() (m Message) {
 	for d.src.more() {
 		d.messageField(&m)
 	}
+	if m.split != nil && m.Action != MessageAppend {
+		if !m.split.valid {
+			m.invalidText()
+		}
+		m.split = nil
+	}
 	return m
+}
+
+// splitData describes the data of a message that has fragments of characters; see source.splitStr.
+type splitData struct {
+	frame.Split
+	valid bool
+}
+
+func (m *Message) invalidText() {
+	m.Shape, m.Data = ShapeNone, nil
+	m.wrong(errcode.BadData, "data is a string that is not valid UTF-8; binary data must be sent as binary")
 }
 
 func (m *Message) wrong(code int, format string, args ...any) {
@@ -121,12 +139,14 @@ func (d *decoder) messageInt(m *Message, field string) int64 {
 }
 
 func (d *decoder) data(m *Message) {
-	m.Shape, m.Data = ShapeNone, nil
+	m.Shape, m.Data, m.split = ShapeNone, nil, nil
 	switch k := d.src.kind(); k {
 	case kindString:
-		text := d.src.str()
-		if !utf8.Valid(text) {
-			m.wrong(errcode.BadData, "data is a string that is not valid UTF-8; binary data must be sent as binary")
+		text, split, valid := d.src.splitStr()
+		if split != (frame.Split{}) {
+			m.split = &splitData{split, valid}
+		} else if !valid {
+			m.invalidText()
 			return
 		}
 		m.Shape, m.Data = ShapeString, append([]byte{}, text...)

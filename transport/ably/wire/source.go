@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"innkeeper/channel/frame"
 	"innkeeper/transport/errcode"
 )
 
@@ -40,6 +41,9 @@ type source interface {
 	key() []byte // of the next entry of a map; nil when it has no text
 
 	str() []byte
+	// splitStr is str for a text that may begin or end within a character. The text has a replacement character for each fragment. valid
+	// reports whether the format allows the string as it was sent.
+	splitStr() (text []byte, split frame.Split, valid bool)
 	bin() []byte
 	ext() (typ int8, data []byte)
 	boolean() bool

@@ -278,7 +278,7 @@ func membership() []check {
 			s := e.shop(e.account())
 			e.steer(0, "POST", "/apps/"+s.id+"/namespaces", m{"id": "mutable", "mutable_messages": true})
 			name := "mutable:" + e.name("edits")
-			c := e.connect(0, s.connectByKey, "clientId=alice")
+			c := e.connect(0, s.connectByKey, "clientId=alice", "appendRollupWindow=0")
 			serial := serials(c.publish(name, text("a", "b")))[0]
 			edits := map[string]func(){
 				"updates": func() { c.say(name, m{"action": updateAction, "serial": serial, "data": "x"}) },

@@ -125,6 +125,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		LossGrace:    func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
 		MaxMembers:   func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		ForwardEdits: func(app, channel string) bool { return cfg.Settings.Of(app, channel).ForwardEdits },
+		AppendRollup: func() bool { return view.Log.Active(protocol.AppendRollup) },
 		Compression:  ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:       env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
 	})

@@ -1,0 +1,123 @@
+package gateway
+
+import (
+	"bytes"
+
+	"innkeeper/channel/frame"
+	"innkeeper/transport/errcode"
+)
+
+// errOverlapping stands for frame.Overlapping.
+var errOverlapping = errcode.Refused(frame.OutOfTurn)
+
+// heldAppend is an append that has passed Admission.check and has a slot in the publish window.
+type heldAppend struct {
+	publish *frame.Publish
+	slot    windowSlot
+}
+
+// appendGroup is one or more consecutive appends of a connection to one message. They become one publish, and share its result.
+type appendGroup []heldAppend
+
+// sentGroup is what a request needs to answer a group of several appends.
+type sentGroup struct {
+	others appendGroup // all but the first, which has the request's own slot
+	// overlaps, unless it is nil, receives whether the answer was frame.Overlapping. The appends then get no result.
+	overlaps chan bool
+}
+
+// accepts reports whether an append can join the group. Subscribers select messages by name, and erasure selects them by client.
+func (g appendGroup) accepts(m *frame.Message) bool {
+	first := &g[0].publish.Messages[0]
+	return m.Kind == first.Kind && m.Name == first.Name && m.Edit.By == first.Edit.By && m.Edit.Split.Head == ""
+}
+
+// join returns an append with the data of all, the latest extras, and the operation metadata of the last.
+func (g appendGroup) join() *frame.Publish {
+	p, m := *g[0].publish, g[len(g)-1].publish.Messages[0]
+	m.Data, m.Edit = nil, new(*m.Edit)
+	m.Edit.Split.Head = p.Messages[0].Edit.Split.Head
+	p.Rollup = &frame.Rollup{Parts: make([]frame.Part, len(g))}
+	for i, a := range g {
+		part := &a.publish.Messages[0]
+		m.Data = append(m.Data, part.Data...)
+		if part.Extras != nil {
+			m.Extras = part.Extras
+		}
+		p.OwnOnly = p.OwnOnly || a.publish.OwnOnly
+		p.Rollup.Parts[i] = frame.Part{MsgSerial: a.publish.MsgSerial, Bytes: int32(len(part.Data))}
+	}
+	p.Messages = []frame.Message{m}
+	return &p
+}
+
+// publish passes the group through hooks and rate limits, and sends it to the owner.
+//
+// The owner removes the appends that it has accepted before, unless a hook has replaced the data. Such a group
+// therefore waits for its answer, and is halved until no part has both old and new appends.
+//
+// turn is the first MsgSerial of the whole group. Its halves keep that, because the groups of other messages follow with lower numbers.
+// batched selects commandQueue.pushBatched.
+func (g appendGroup) publish(c *Conn, turn int64, batched bool) {
+	p := g[0].publish
+	if len(g) > 1 || p.MsgSerial != turn {
+		p = g.join()
+	}
+	data := p.Messages[0].Data
+	if !c.isOpen() || !g.admit(c, p) {
+		return
+	}
+	r := c.publishRequest(p, g[0].slot, frame.Size(p.Messages))
+	p.MsgSerial = turn
+	var overlaps chan bool
+	if len(g) > 1 {
+		p.Rollup.Replaced = !bytes.Equal(data, p.Messages[0].Data)
+		if p.Rollup.Replaced {
+			overlaps = make(chan bool, 1)
+		}
+		r.group = &sentGroup{g[1:], overlaps}
+	}
+	if h := c.g.hub; !batched {
+		h.publish(r, !c.pipelined && len(g) == 1)
+	} else if h.awaitWindow(r, r.bytes) {
+		h.shardOf(r.hash).queue.pushBatched(command{payload: r})
+	}
+	if overlaps == nil {
+		return
+	}
+	select {
+	case <-c.window.beginWait():
+	case again := <-overlaps:
+		if again {
+			g[:len(g)/2].publish(c, turn, false)
+			g[len(g)/2:].publish(c, turn, false)
+		}
+	}
+}
+
+// admit applies hooks and rate limits to the joined append. If it returns false, the group has been dealt with.
+func (g appendGroup) admit(c *Conn, p *frame.Publish) bool {
+	err, flooding := c.g.admission.applyHooks(c.Identity(), Draft{Kind: KindEdit, Publish: p, conn: c}), false
+	if err == nil {
+		err, flooding = c.limiter.allowInbound(c.g.started, inboundCost{attempted: 1, limited: 1})
+	}
+	if flooding {
+		c.fail(CloseFlood, err)
+	} else if err != nil {
+		c.meter.realtime.countFailure(err, 1)
+		reportRejection(c, Request{Name: p.Name}, err)
+		for i := len(g) - 1; i >= 0; i-- { // the first one comes last, so that one message carries all results
+			c.rejectSlot(g[i].slot, err)
+		}
+	}
+	return err == nil
+}
+
+// willRepeat passes an outcome to the read loop if that waits for it, and reports whether it will publish the appends again. g may be nil.
+func (g *sentGroup) willRepeat(failure *errcode.Error) bool {
+	if g == nil || g.overlaps == nil {
+		return false
+	}
+	g.overlaps <- failure == errOverlapping
+	return failure == errOverlapping
+}
