@@ -234,6 +234,11 @@ func (c *Client) Publish(channel, data string) error {
 	return c.say(actionMessage, channel, `,"messages":[{"name":"m","data":`, data)
 }
 
+// Append adds text to a message, and does not wait for the acknowledgement.
+func (c *Client) Append(channel, serial, data string) error {
+	return c.say(actionMessage, channel, `,"messages":[{"action":5,"serial":"`+serial+`","data":`, data)
+}
+
 // Enter does the same with a member of the channel's presence set.
 func (c *Client) Enter(channel, clientID, data string) error {
 	return c.say(actionPresence, channel, fmt.Sprintf(`,"presence":[{"action":2,"clientId":%q,"data":`, clientID), data)

@@ -19,6 +19,7 @@ type tuning struct {
 	secrets                 []string      // of the cluster
 	tls                     bool          // for clients
 	persist                 bool          // messages are kept on disk
+	mutable                 bool          // the namespaces ai and stored allow appends, and the latter is persisted
 	memberEvents            bool
 	rules                   string // of the app, as a YAML list without brackets
 	pusher                  bool   // the app serves Pusher clients; see pusherApp
@@ -51,6 +52,9 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	namespaces := ""
 	if t.persist {
 		namespaces = "{id: bench, persist: 24h}"
+	}
+	if t.mutable {
+		namespaces = "{id: ai, mutable_messages: true}, {id: stored, mutable_messages: true, persist: 24h}"
 	}
 	features := ""
 	if t.memberEvents {

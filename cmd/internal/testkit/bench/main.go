@@ -19,6 +19,7 @@ type commands struct {
 	Versus  versus   `cmd:"" help:"Compare Innkeeper with Centrifugo and Bun; scripts/bench --peer installs what it needs."`
 	Storm   storm    `cmd:"" help:"Kill one of three nodes with TLS clients, beside Centrifugo; scripts/bench --storm installs what it needs."`
 	Compare compare  `cmd:"" help:"Compare the CPU cost and memory of two builds of Innkeeper, in turns."`
+	Appends appends  `cmd:"" help:"Compare the cost of streamed answers in two builds of Innkeeper, in turns."`
 	Events  events   `cmd:"" help:"Compare durable events with the commits of etcd; scripts/bench events installs it."`
 	Floor   floorCmd `cmd:"" help:"Run the bare server that figures are compared with."`
 	Bare    bareCmd  `cmd:"" help:"Run a node of the bare cluster that figures are compared with."`
