@@ -31,6 +31,8 @@ type Restored struct {
 type Additions struct {
 	// Inspect is called first, with the feature level that all of the backup's members supported, and with its rows. It may be nil.
 	Inspect func(level int, rows func(table string) []Row)
+	// Level is called next, with the feature level that is in effect in the new cluster. It may be nil.
+	Level func(level int)
 	// Rows are written to tables of the new cluster, whose node is given. rows are those that the backup has of a table. Nil for none.
 	Rows func(node string, rows func(table string) []Row) []Put
 	// Term is the last Raft term that a row of the backup names; the terms of the new cluster follow it. Nil for none.
@@ -140,6 +142,9 @@ func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string,
 	rows := func(table string) []Row { return s.Tables().View(table).Rows() }
 	if add.Inspect != nil {
 		add.Inspect(level, rows)
+	}
+	if add.Level != nil {
+		add.Level(s.Tables().Level().Level)
 	}
 	if add.Files != nil {
 		err = add.Files(tmp) // while the lock is held

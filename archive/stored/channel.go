@@ -47,6 +47,11 @@ func kindOf(data []byte) archive.Kind {
 	return archive.Message
 }
 
+// archiveAppends is needed by every archive that is written to. Without it, appends count as messages, and trimming removes too many.
+func archiveAppends(indexed func() bool) archive.Appends {
+	return archive.Appends{Is: history.IsAppend, Merge: mergeAppends, Indexed: indexed}
+}
+
 // mergeAppends implements archive.Appends.Merge.
 func mergeAppends(list [][]byte) (merged []archive.Entry) {
 	for _, one := range history.MergeAppends(list) {

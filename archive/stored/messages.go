@@ -30,7 +30,6 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
-	"innkeeper/channel/history"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
@@ -195,7 +194,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
-		Appends:      archive.Appends{Is: history.IsAppend, Merge: mergeAppends, Indexed: m.IndexAppends},
+		Appends:      archiveAppends(m.IndexAppends),
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { notify(m.repair.wake) },
 	})
 	if err != nil {

@@ -24,6 +24,8 @@ const floorLimit = 24 * time.Hour
 
 // Selection decides which publishes of a backup belong with a restored partition log, and notes their apps.
 type Selection struct {
+	IndexAppends bool // the feature AppendIndex is active in that log
+
 	labels    Labels
 	deletions map[string][]channel.Forgotten // by app
 	readable  map[string]bool
@@ -63,7 +65,8 @@ func (s *Selection) Apps() []string {
 
 // Restore fills the directory of a node that was never started with the messages of a backup. A nil selection restores all of them.
 func Restore(from io.Reader, dir string, selection *Selection) (n dump.Counts, err error) {
-	s, err := archive.Open(archive.Options{Dir: dir, Now: func() int64 { return timeUnknownMs }})
+	appends := archiveAppends(func() bool { return selection != nil && selection.IndexAppends })
+	s, err := archive.Open(archive.Options{Dir: dir, Appends: appends, Now: func() int64 { return timeUnknownMs }})
 	if err != nil {
 		return n, err
 	}

@@ -51,6 +51,7 @@ func restore(ctx context.Context, messages string, restoreState func(raftstore.A
 		selection = stored.NewSelection(tableRows(rows(stored.TableDeletions)), tenancy.BeingRemoved(tableRows(rows(tenancy.Table))))
 		recordsAllApps = protocol.AppRemoval.SupportedBy(level)
 	}
+	setLevel := func(level int) { selection.IndexAppends = protocol.AppendIndex.SupportedBy(level) }
 	addRows := func(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
 		var withMessages []string
 		if recordsAllApps {
@@ -60,7 +61,7 @@ func restore(ctx context.Context, messages string, restoreState func(raftstore.A
 		n.Unowned = int64(unowned)
 		return restoredRows(node, rows, records)
 	}
-	r, err = restoreState(raftstore.Additions{Inspect: inspect, Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
+	r, err = restoreState(raftstore.Additions{Inspect: inspect, Level: setLevel, Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
 		if from != nil {
 			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir), selection)
 		}
