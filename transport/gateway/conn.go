@@ -145,6 +145,9 @@ func (c *Conn) dispatch(message []byte) {
 	c.g.counters.framesIn.Add(1)
 	c.g.counters.bytesIn.Add(uint64(len(message)))
 	c.handler.Receive(c, message)
+	if r := c.rollup(); r != nil {
+		r.pause.noteMessage()
+	}
 }
 
 // Do runs f between two calls of Handler.Receive, so f may call any method of the connection. It blocks until f has returned. If the

@@ -25,6 +25,7 @@ const (
 type rollup struct {
 	conn    *Conn
 	pacer   rollupPacer
+	pause   readPause
 	growing map[growingKey]*growingMessage
 	held    []*growingMessage // those with a group, oldest first
 	timer   *time.Timer       // runs while held is not empty
@@ -72,6 +73,9 @@ func (c *Conn) rollUp(req Request, d *Draft) {
 	r := c.rollup()
 	if r == nil {
 		r = &rollup{conn: c, pacer: rollupPacer{window: d.Rollup}, growing: map[growingKey]*growingMessage{}, turn: make(chan struct{}, 1)}
+		if l, ok := c.link.(*socketLink); ok {
+			r.pause.socket = &l.socket
+		}
 		c.window.get().rollup.Store(r)
 	}
 	r.add(heldAppend{d.Publish, slot})
@@ -94,6 +98,7 @@ func (r *rollup) add(a heldAppend) {
 	} else if len(g.group) > 0 || c.window.get().has(g.lastSlot) {
 		r.pacer.pipelined()
 	}
+	r.pause.noteAppend(g, !known)
 	if g.tail != "" { // otherwise the owner may know it
 		m.Continue(g.tail)
 	}
@@ -107,12 +112,17 @@ func (r *rollup) add(a heldAppend) {
 	g.group, g.bytes, g.lastSlot, g.tail = append(g.group, a), g.bytes+len(m.Data), a.slot, m.Edit.Split.Tail
 	if !known || !waiting && !r.startHold(g) {
 		r.flush(p.Name)
+	} else if r.pacer.trust > 0 {
+		r.pause.start(time.Now(), r.pacer.window.Duration)
 	}
 }
 
 // startHold starts the timer, unless the pacer wants the append to be published now.
 func (r *rollup) startHold(g *growingMessage) bool {
 	hold := r.pacer.hold(time.Now(), r.now(), g.sentAt, r.conn.limiter.nearInboundLimit(r.conn.g.started))
+	if rest := r.pause.hold(time.Now()); rest > 0 && r.pacer.trust > 0 {
+		hold = rest
+	}
 	if hold <= 0 {
 		return false
 	}

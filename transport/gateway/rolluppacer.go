@@ -45,13 +45,18 @@ func (p *rollupPacer) hold(wall time.Time, now, sentAt time.Duration, nearLimit 
 	case gap >= window:
 		return 0
 	case p.window.Chosen || p.trust > 0 || nearLimit:
-		return wall.Add(minHold).Truncate(window).Add(window).Sub(wall)
+		return untilWindowEnd(wall, window)
 	case now < p.probeAfter:
 		return 0
 	default:
 		p.probing = true
 		return min(max(probeGaps*gap, minHold), window)
 	}
+}
+
+// untilWindowEnd returns more than minHold.
+func untilWindowEnd(wall time.Time, window time.Duration) time.Duration {
+	return wall.Add(minHold).Truncate(window).Add(window).Sub(wall)
 }
 
 // elapsed notes that a hold has lasted for its full time.
