@@ -122,7 +122,8 @@ func (s *Store) ReadWithoutRuns(c Channel, r Range, yield func(at Serial, data [
 				return errors.Join(err, runs.close())
 			}
 			at, skipped, found := serialAt(iter.Key()[9:]), run{}, false
-			if s.opt.Kind(data) == Change {
+			// Opening the index reads a block from each level, so that waits for the first append.
+			if s.opt.Kind(data) == Change && (runs.iter != nil || s.opt.Appends.is(data)) {
 				skipped, found = runs.overlapping(at, at)
 			}
 			switch {
