@@ -15,6 +15,8 @@ const (
 	probeGaps = 3
 	// probePause is the time after a failed probe in which nothing is held, in lengths of that probe.
 	probePause = 24
+	// minProbePause applies after short probes, whose timers and wakeups cost a noticeable part of their length.
+	minProbePause = 100 * time.Millisecond
 	// trustedWindows is how many windows are held after the last sign that the publisher does not wait.
 	trustedWindows = 4
 )
@@ -62,7 +64,7 @@ func untilWindowEnd(wall time.Time, window time.Duration) time.Duration {
 // elapsed notes that a hold has lasted for its full time.
 func (p *rollupPacer) elapsed(now time.Duration) {
 	if p.probing && p.trust == 0 {
-		p.probeAfter = now + probePause*min(now-p.heldAt, p.window.Duration)
+		p.probeAfter = now + max(probePause*min(now-p.heldAt, p.window.Duration), minProbePause)
 	}
 	p.trust = max(p.trust-1, 0)
 }
