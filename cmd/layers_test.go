@@ -151,8 +151,8 @@ var layers = []layer{
 	{path: "transport/gateway/peers", imports: "cluster/tables transport", reason: "it answers other gateways, which reach it through an interface"},
 	{path: "transport/dispatch/rules", imports: "channel/frame transport", reason: "it selects the rules that the dispatcher serves"},
 	{
-		path: "transport/auth/authority", imports: "channel/frame cluster/clock cluster/tables transport",
-		reason: "it keeps apps, revocations and nonces in tables, so that package auth needs no I/O",
+		path: "transport/auth/authority", imports: "cluster/tables transport",
+		reason: "it keeps revocations, blocks and nonces in tables, so that package auth needs no I/O",
 	},
 	{
 		path: "transport/limits/enforcer", imports: "channel channel/frame channel/host cluster/clock cluster/tables transport",
@@ -172,10 +172,6 @@ var layers = []layer{
 		reason: "it stores the apps of configuration files without interpreting them",
 	},
 	{
-		path: "transport/admin/control/provision", imports: "cluster/clock cluster/tables transport transport/auth/authority transport/limits/enforcer transport/telemetry/meter/usage",
-		reason: "it stores operators' changes, and validates them through an interface",
-	},
-	{
 		path: "transport/admin/overview", imports: `channel channel/frame channel/host channel/occupancy cluster/tables cluster/topology transport transport/auth/authority
 			transport/limits/enforcer`,
 		reason: "it queries the other nodes through an interface, for package admin",
@@ -192,7 +188,7 @@ var layers = []layer{
 			cluster/link cluster/multicast cluster/rawsocket cluster/ring cluster/secure cluster/tables cluster/topology docs
 			raftstore raftstore/workers transport transport/admin/audit transport/admin/overview transport/auth/authority
 			transport/centrifugo/listeners transport/certs transport/certs/issuance transport/admin/control/applied
-			transport/admin/control/provision transport/dispatch/rules transport/egress transport/web/httpclient transport/limits/enforcer
+			transport/dispatch/rules transport/egress transport/web/httpclient transport/limits/enforcer
 			transport/telemetry/meter/recorder transport/telemetry/meter/usage transport/gateway/peers transport/telemetry/tracing transport/telemetry/tracing/hops`,
 		reason: "it assembles the programs from the other layers",
 	},

@@ -16,6 +16,9 @@ import (
 // maxMethods limits the methods of each type in sizeLimited.
 const maxMethods = 50
 
+// maxAppMethods replaces it in the packages that define apps.
+const maxAppMethods = 30
+
 // sizeLimited lists the packages, with those below them, whose types tend to absorb every new feature.
 var sizeLimited = []string{"cluster", "cmd/node"}
 
@@ -53,6 +56,9 @@ func TestTypesStaySmall(t *testing.T) {
 			limit, ok := stricterLimits[name]
 			if !ok {
 				limit = maxMethods
+			}
+			if withinAny(path, []string{"cmd/node/internal/apps"}) {
+				limit = maxAppMethods
 			}
 			if count > limit {
 				t.Errorf("%s has %d methods, and the limit is %d; move one of its responsibilities to a separate type", name, count, limit)

@@ -303,6 +303,8 @@ channels:
   # If all nodes that store a channel's messages are down, the channel is unavailable. After this long, the messages are discarded, and
   # returning clients are notified of the gap. 0s waits until a node returns or all of them are removed with "innkeeper cluster remove".
   persist_wait: 0s
+  # After you lower the limits of a namespace, its stored messages stay on disk for this long. Restoring the limits cancels the erasure.
+  erase_delay: 1h
 
 # Access to the admin listener (docs/deploy/access.md).
 admin:

@@ -127,7 +127,7 @@ func (bw *backupWriter) visitChannels(ctx context.Context, from remote.Source, f
 func (bw *backupWriter) backUpChannel(ctx context.Context, w *dump.Writer, c ownedChannel) error {
 	keep := c.Keep // of a namespace that lost persist, whose messages are there when it is back
 	if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
-		keep = keepOf(c.Name, now)
+		keep = bw.keepOnDisk(c.Channel, now)
 	}
 	if keep == (archive.Keep{}) {
 		return nil // the owner is of a version that does not tell

@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"cmp"
 	"maps"
 	"sync"
 	"time"
@@ -27,11 +28,15 @@ type boundsFollower struct {
 type group struct{ app, namespace string }
 
 // SetBounds has channels keep what Config.Persist says now, if the bounds of one of the apps have changed. Messages beyond lower bounds make
-// room at once. Those of channels that keep nothing on disk any more stay as long as the settings before said.
+// room after Config.EraseDelay. Those of channels that keep nothing on disk any more stay as long as the settings before said.
 func (bf *boundsFollower) SetBounds(byApp map[string]Bounds) {
 	bf.boundsMu.Lock()
 	defer bf.boundsMu.Unlock()
 	for app, bounds := range byApp {
+		if changed := bf.advanceRetention(app, bounds); len(changed) > 0 {
+			bf.pending = append(bf.pending, changed...)
+			notify(bf.changed)
+		}
 		for namespace, keep := range bounds {
 			if bf.bounds[app][namespace] != keep {
 				bf.pending = append(bf.pending, group{app, namespace})
@@ -77,8 +82,8 @@ func (bf *boundsFollower) followBounds(s *archive.Store) {
 		bf.check(s.Regroup(bf.life, func(c archive.Channel) (archive.Keep, bool) {
 			for s.Waiting() > queueBytes/4 && bf.pause(10*time.Millisecond) {
 			}
-			keep := bf.Persist(c.App, c.Name)
-			return keepOf(c.Name, keep), keep != (channel.Persist{})
+			keep := cmp.Or(bf.Persist(c.App, c.Name), bf.retentions.of(c).Wanted)
+			return bf.keepOnDisk(c, keep), keep != (channel.Persist{})
 		}))
 	}
 }

@@ -84,7 +84,7 @@ func (m *Messages) Write(c frame.Position, keep channel.Persist, list []channel.
 	for i, one := range list {
 		entries[i] = entryOf(one)
 	}
-	m.check(s.Write(channelOf(c), keepOf(c.Name, keep), m.replaceRetried(channelOf(c), entries), m.answer(done)))
+	m.check(s.Write(channelOf(c), m.keepOnDisk(channelOf(c), keep), m.replaceRetried(channelOf(c), entries), m.answer(done)))
 }
 
 // Trimmed implements channel.Archive.

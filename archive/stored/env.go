@@ -16,6 +16,8 @@ type env struct {
 	store   atomic.Pointer[archive.Store] // nil until a namespace stores messages
 	life    context.Context
 	running sync.WaitGroup
+
+	retentions retentions
 }
 
 // answer calls done when a write is on disk.

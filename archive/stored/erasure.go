@@ -262,7 +262,7 @@ const deletePage = 1000
 // deleteIn queues the deletion of messages of a channel, which has the bounds keep.
 func (er *eraser) deleteIn(s *archive.Store, c archive.Channel, keep archive.Keep, deletions []channel.Forgotten) error {
 	if now := er.Persist(c.App, c.Name); now != (channel.Persist{}) {
-		keep = keepOf(c.Name, now) // otherwise what is left stays as long as the previous settings said
+		keep = er.keepOnDisk(c, now) // otherwise what is left stays as long as the previous settings said
 	}
 	var rest archive.Range
 	var unreadable error

@@ -331,7 +331,7 @@ func (fe *fetcher) plan(s *archive.Store, from *source) remote.Plan {
 		},
 		Keep: func(c archive.Channel) (archive.Keep, bool) {
 			keep := fe.Persist(c.App, c.Name)
-			return keepOf(c.Name, keep), keep != (channel.Persist{})
+			return fe.keepOnDisk(c, keep), keep != (channel.Persist{})
 		},
 	}
 }

@@ -67,6 +67,8 @@ type Config struct {
 	Known func() bool
 	// Persist is what a channel keeps on disk.
 	Persist func(app, name string) channel.Persist
+	// EraseDelay is how long the disk keeps the previous limits after Persist has lowered them. It may be nil.
+	EraseDelay func() time.Duration
 	// AppBytes is how much an app may have on disk; 0: no limit.
 	AppBytes func() int64
 	// Patience is for how long messages are looked for that only nodes have which are down; 0: until they are back or removed.
@@ -199,6 +201,9 @@ func (m *Messages) openArchive() error {
 	})
 	if err != nil {
 		return err
+	}
+	if err := m.retentions.load(s); err != nil {
+		return errors.Join(err, s.Close())
 	}
 	if err := m.readMarks(s); err != nil {
 		return errors.Join(err, s.Close())

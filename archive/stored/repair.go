@@ -208,7 +208,7 @@ func (r *repairRun) salvage() bool {
 	withoutDeleted := rp.eraser.withoutDeleted() // an unreadable tombstone must not bring deleted messages back
 	err := r.store.Salvage(rp.life, archive.SalvagePlan{
 		Entry: withoutDeleted,
-		Keep:  func(c archive.Channel) archive.Keep { return keepOf(c.Name, rp.Persist(c.App, c.Name)) },
+		Keep:  func(c archive.Channel) archive.Keep { return rp.keepOnDisk(c, rp.Persist(c.App, c.Name)) },
 	})
 	if err != nil && err.Error() != r.lastFailed {
 		r.lastFailed = err.Error()

@@ -73,7 +73,7 @@ func (fe *fetcher) adoptWatched(s *archive.Store, node string, hashes channel.Ho
 		keep := fe.Persist(c.App, c.Name)
 		usage, err := s.Usage(c)
 		if err == nil && usage.Count > 0 && keep != (channel.Persist{}) {
-			err = fe.dedup.removeRetried(s, c, keepOf(c.Name, keep), remote.Dispute{Kept: serials})
+			err = fe.dedup.removeRetried(s, c, fe.keepOnDisk(c, keep), remote.Dispute{Kept: serials})
 		}
 		if err != nil {
 			return err

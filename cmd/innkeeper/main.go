@@ -57,6 +57,8 @@ type commands struct {
 	Stats  cli.StatsCmd  `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
 	Health cli.HealthCmd `cmd:"" group:"operate" help:"Check whether the node on this machine is ready."`
 
+	Reload cli.ReloadCmd `cmd:"" group:"operate" help:"Make a node read its configuration again, and show the result."`
+
 	Drain cli.DrainCmd `cmd:"" group:"operate" help:"Hand over a node's partitions and clients, and stop it."`
 	Audit cli.AuditCmd `cmd:"" group:"operate" help:"Show the audit log."`
 

@@ -86,7 +86,7 @@ func TestRuleUpdatesKeepHiddenCredentials(t *testing.T) {
 			var shown, stored struct {
 				Target struct{ URL, Password string }
 			}
-			record := n.boot.Load().catalog.Authority.Apps()["shop"].Rules[i].Config
+			record := n.boot.Load().catalog.Apps.App("shop").Row.Rules[i].Config
 			if err := errors.Join(json.Unmarshal(response, &shown), json.Unmarshal(record, &stored)); err != nil {
 				t.Fatal(err)
 			}

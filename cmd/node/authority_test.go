@@ -57,7 +57,7 @@ func TestAppsAreOfTheCluster(t *testing.T) {
 	}
 	for _, n := range []*running{first, second} {
 		b := n.boot.Load()
-		settingsFor := terms.Settings(n.cfg, b.catalog.Authority.Namespace, b.delivery.Messages.Wants, b.accounting.Limits.OfChannel, b.delivery.Lifecycle.Of)
+		settingsFor := terms.Settings(n.cfg, b.catalog.Apps.App, b.delivery.Messages.Wants, b.accounting.Limits.OfChannel, b.delivery.Lifecycle.Of)
 		if s := settingsFor(app.AppID, "slow:x"); s.VacateDelay != time.Hour {
 			t.Errorf("vacate delay of a namespace: %v", s.VacateDelay)
 		}

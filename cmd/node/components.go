@@ -119,11 +119,11 @@ func (b *boot) openStorage() (err error) {
 }
 
 func (b *boot) addApps() (err error) {
-	b.catalog, err = apps.NewCatalog(b.env, apps.CatalogConfig{View: b.view, Messages: b.storage.Messages, AppliesFile: b.node.role.appliesFile})
+	b.catalog, err = apps.NewCatalog(b.env, apps.CatalogConfig{View: b.view, AppliesFile: b.node.role.appliesFile})
 	if err != nil {
 		return err
 	}
-	b.accounting = accounting.New(b.env, b.view, &accounting.Customers{Authority: b.catalog.Authority, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
+	b.accounting = accounting.New(b.env, b.view, &accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }
@@ -182,7 +182,6 @@ func (b *boot) addReconciler() error {
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Rules: b.delivery.ForReconciler(), Dialects: b.dialects,
 	})
 	b.group.Go(b.reconciler.Run)
-	b.catalog.Bind(b.reconciler)
 	b.accounting.Bind(accounting.Sources{
 		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
 		Deliveries: b.delivery.Memory, WorkerApps: func() []string { return b.workers.ActiveApps() },
@@ -216,10 +215,11 @@ func (b *boot) addServer() error {
 	b.server = server.New(b.env, server.Config{
 		View: b.view, Health: b.health, Storage: b.storage, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, Brake: &b.brake.Brake,
 		Dialects: b.dialects, Monitor: b.monitor, Operator: b.operator, Certs: n.certs, Security: n.security, TrustAdmin: n.opts.TrustAdmin,
-		HasApp: b.catalog.Authority.HasApp,
+		HasApp: b.catalog.Apps.HasApp,
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
+		Reconciler: b.reconciler, Reload: n.opts.Reload,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())
@@ -240,7 +240,7 @@ func (b *boot) addWorkerGroups() error {
 
 func (b *boot) addConsole() error {
 	debugconsole.Register(b.env, debugconsole.Config{
-		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, HasApp: b.catalog.Authority.HasApp,
+		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, HasApp: b.catalog.Apps.HasApp,
 		ServesPusher: b.dialects.Pusher.Serves, Events: b.monitor.Overview.Events, Stopping: b.health.Stopping,
 	})
 	return nil

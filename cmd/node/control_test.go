@@ -372,7 +372,7 @@ func TestRuleThatCannotBeRead(t *testing.T) {
 		t.Errorf("shows secrets: %v", rules)
 	}
 	reported := func() bool {
-		return strings.Contains(fmt.Sprint(n.boot.Load().monitor.Health(t.Context())), "rule said of app demo is failing: the rule is ignored")
+		return strings.Contains(fmt.Sprint(n.boot.Load().monitor.Health(t.Context())), "rule said of app demo is failing: the rule cannot run")
 	}
 	n.until("the rule in the status", reported)
 	n.says("PATCH", "/apps/demo/rules/said", `{"channels":"^chat:"}`, 400, `"lost"`)

@@ -51,6 +51,8 @@ type Options struct {
 	Release string
 	// AppFiles lists the files that the node may read for apps that are applied from another machine; see config.AppFiles. nil is none.
 	AppFiles func() []string
+	// Reload reads the configuration again and passes it to Node.Reload, when the control API asks for that. nil refuses such requests.
+	Reload func() (changed, restart []string, err error)
 	// LostLogLines counts lines that Logger could not deliver, for the metrics; nil is none.
 	LostLogLines func() uint64
 	// Resources admits clients, channels and messages by what this process has descriptors and memory for. The caller runs it.

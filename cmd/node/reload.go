@@ -17,7 +17,22 @@ import (
 // of what has changed, and of what still differs and needs a restart. On an error nothing has changed. It does not wait until
 // everything is in effect.
 func (n *Node) Reload(next config.Config) (changed, restart []string, err error) {
-	if _, err := terms.Keys(next.Apps); err != nil {
+	changed, restart, err = n.reload(next)
+	if err != nil {
+		n.ReloadFailed()
+	} else {
+		n.live.SetLastReload(liveconfig.Reload{Restart: restart})
+	}
+	return changed, restart, err
+}
+
+// ReloadFailed makes the cluster status report a failed reload until the next one succeeds. Call it if the configuration could not be read.
+func (n *Node) ReloadFailed() {
+	n.live.SetLastReload(liveconfig.Reload{Failed: true, Restart: n.live.LastReload().Restart})
+}
+
+func (n *Node) reload(next config.Config) (changed, restart []string, err error) {
+	if err := terms.CheckKeys(next.Apps); err != nil {
 		return nil, nil, fmt.Errorf("apps: %w", err)
 	}
 	if err := liveconfig.CheckIssuers(next.Apps); err != nil {
@@ -27,7 +42,7 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 		return nil, nil, err
 	}
 	next = next.Completed()
-	if err := n.checkPlans(next); err != nil {
+	if err := n.review(next); err != nil {
 		return nil, nil, err
 	}
 	var was, now *config.Config
@@ -50,16 +65,18 @@ func (n *Node) Reload(next config.Config) (changed, restart []string, err error)
 	return config.Changes(*was, *now), config.Changes(*now, next), nil
 }
 
-// checkPlans refuses a configuration that would take the limits of a plan from an app or an account.
-func (n *Node) checkPlans(next config.Config) error {
+// review refuses a configuration that conflicts with what the cluster has stored.
+func (n *Node) review(next config.Config) error {
 	b := n.boot.Load()
-	if b == nil || !b.view.Lease.CaughtUp() { // the stored plans are not known yet
+	if b == nil || !b.view.Lease.CaughtUp() { // as at startup, the status reports conflicts later
 		return nil
 	}
-	if len(next.Apps) == 0 || reflect.DeepEqual(next.Apps, n.live.FileApps()) {
+	if len(next.Apps) == 0 || reflect.DeepEqual(next.Apps, n.live.FileApps()) || !n.role.appliesFile && b.catalog.Adopts() {
 		next.Apps = n.live.Apps() // the apps in effect stay
+		return b.accounting.Limits.CheckPlans(terms.Limits(&next))
 	}
-	return b.accounting.Limits.CheckPlans(terms.Limits(&next))
+	_, err := b.reconciler.Review(&next)
+	return err
 }
 
 // takeOver returns was with the reloadable settings of next, and puts the certificates and cluster secrets of next into use.

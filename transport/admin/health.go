@@ -79,6 +79,17 @@ type Conditions struct {
 	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
 
 	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
+
+	ReloadFailed bool      `json:"reload_failed,omitempty"`
+	RestartFor   []string  `json:"restart_for,omitempty"` // changed settings that wait for a restart
+	Erasures     []Erasure `json:"erasures,omitempty"`    // the earliest ones
+}
+
+// Erasure announces that data will be erased: the messages beyond the lowered limits of a namespace or, without one, all data of a former app.
+type Erasure struct {
+	App       string `json:"app"`
+	Namespace string `json:"namespace,omitempty"`
+	AtMs      int64  `json:"at_ms"`
 }
 
 // OutboxFailure is an outbox whose database keeps returning errors to a node.

@@ -111,6 +111,9 @@ type Rule struct {
 	Settings target.Settings
 	Hook     HookPolicy
 
+	// Unusable is why the rule cannot run, or "". Every request then fails with it, without contacting the target.
+	Unusable string
+
 	// After is where a rule begins that has no cursor yet: behind this seq, or with the oldest event there is if that is later.
 	After uint64
 	// GapFrom, when not 0, is where the rule was switched off before it was switched on again behind After: the sink is told of a

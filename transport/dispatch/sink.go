@@ -58,6 +58,8 @@ func OpenSink(c *SinkConfig, r *Rule, attempts *AttemptLog) (s *Sink, err error)
 	s = &Sink{config: c, rule: r, codec: formats[r.Format].codec, attempts: attempts}
 	switch base := r.targetConfig(c); {
 	case r.Deliver != nil:
+	case r.Unusable != "":
+		s.target = unusableTarget(r.Unusable)
 	case r.Kind != nil:
 		base.Occupied, base.Report = s.occupied, func(err error) { s.report(err) }
 		s.target, err = r.Kind.Open(base)

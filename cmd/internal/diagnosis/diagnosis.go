@@ -24,6 +24,7 @@ type Facts struct {
 	Summary admin.Summary
 	Rules   []dispatch.RuleStatus // that are being delivered; healthy ones may be left out
 
+	Apps         AppFacts
 	WorkerGroups []workers.Health
 	// AccountOf returns the account of an app. If it is nil, all apps are the operator's.
 	AccountOf func(app string) string
@@ -76,6 +77,8 @@ var (
 	eventLogFull        = kind{"event_log_full", admin.Warning, "nodes found the event log full"}
 	removalLate         = kind{"removal_late", admin.Warning, "deleted apps still have data"}
 	planMissing         = kind{"plan_missing", admin.Warning, "apps or accounts have a plan that does not exist"}
+	appConflict         = kind{"app_conflict", admin.Warning, "parts of apps are not served as defined"}
+	reloadFailed        = kind{"reload_failed", admin.Warning, "nodes could not reload their configuration"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 	workersFailing      = kind{"workers_failing", admin.Warning, "worker groups have failing jobs"}
@@ -84,6 +87,10 @@ var (
 	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
 	dataRepaired     = kind{"data_repaired", admin.Info, "nodes found damaged data"}
 	configStale      = kind{"config_stale", admin.Info, "configuration files are stale"}
+	restartPending   = kind{"restart_pending", admin.Info, "nodes need a restart"}
+	erasurePending   = kind{"erasure_pending", admin.Info, "erasures are pending"}
+	mixedVersions    = kind{"upgrade_unfinished", admin.Info, ""}
+	twoNodes         = kind{"two_nodes", admin.Info, ""}
 	limitExceeded    = kind{"limit_exceeded", admin.Info, "limits are exceeded"}
 	limitApproaching = kind{"limit_approaching", admin.Info, "limits are nearly reached"}
 )
@@ -104,7 +111,11 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.split()
 	a.nodes()
 	a.partitions()
+	a.apps()
 	a.configuration()
+	a.reloads()
+	a.erasures()
+	a.membership()
 	a.rules()
 	a.outboxes()
 	a.stalledOutboxes()
@@ -253,12 +264,6 @@ func partitionsHave(n int) string {
 
 // configuration reports files that differ. After config apply they are ignored, but before it they make nodes accept different keys.
 func (a *assessment) configuration() {
-	for _, app := range a.Cluster.AppsWithheld {
-		a.add(appWithheld, admin.Problem{
-			App: app, Summary: "app " + app + " is not served, because its ID has data that may belong to another app",
-			Remedy: "remove the data with: innkeeper apps purge " + app + ", or give it to the app with: innkeeper apps assign " + app + " ACCOUNT",
-		})
-	}
 	for _, scope := range slices.Sorted(maps.Keys(a.Cluster.PlansMissing)) {
 		a.add(planMissing, admin.Problem{
 			Scope: scope, Summary: fmt.Sprintf("%s has the plan %q, which does not exist, so its limits do not apply", scope, a.Cluster.PlansMissing[scope]),

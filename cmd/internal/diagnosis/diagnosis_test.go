@@ -44,6 +44,14 @@ func TestAssess(t *testing.T) {
 		text   string
 	}{
 		{"all well", func(*Facts) {}, "healthy", ""},
+		{"two nodes", func(f *Facts) { f.Cluster.Servers = f.Cluster.Servers[:2] }, "healthy two_nodes", "add a third"},
+		{"an older node", func(f *Facts) { f.Cluster.Older = []string{"b"} }, "healthy upgrade_unfinished", "node fra-b runs an older version"},
+		{"a failed reload", func(f *Facts) { f.Summary.Members[1].Figures.ReloadFailed = true }, "degraded reload_failed", "node fra-b"},
+		{"an erasure on two nodes", func(f *Facts) {
+			for i := range 2 {
+				f.Summary.Members[i].Figures.Erasures = []admin.Erasure{{App: "shop", Namespace: "chat", AtMs: int64(2-i) * hour}}
+			}
+		}, "healthy erasure_pending", "T01:00:00Z"},
 		{"a removed node", func(f *Facts) {
 			f.Cluster.Members = append(f.Cluster.Members, cluster.MemberStatus{Node: "d", State: "dead"})
 		}, "healthy", ""},

@@ -206,6 +206,7 @@ type Channels struct {
 	MinReplicas       int           `koanf:"min_replicas" help:"Number of in-sync replicas below which publishes and presence changes wait or are rejected, 0 to channels.replicas. With 0, they are acknowledged with fewer copies after a failure."`
 	PersistAppBytes   int           `koanf:"persist_app_bytes" help:"Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected. 0 means no limit." reload:"yes"`
 	PersistWait       time.Duration `koanf:"persist_wait" help:"How long to wait for unavailable nodes that hold the only copy of stored messages, before discarding those messages. 0s waits until the nodes return or are removed." reload:"yes"`
+	EraseDelay        time.Duration `koanf:"erase_delay" help:"How long stored messages stay on disk after their namespace's limits were lowered, so that a mistake can be reverted. 0s erases them immediately." reload:"yes"`
 }
 
 // Auth sets who may do what beyond the apps of the configuration.

@@ -75,7 +75,7 @@ apps:
       {url: "https://127.0.0.1:9000/events", format: centrifugo, headers: {X-Key: abc}, secrets: [whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw],
        timeout: 1500ms, lanes: 4, batch_size: 50, linger: 0s, tls: {server_name: sink.example}}
 state_events: {vacated_delay: 6s, restart_grace: 31s, reconnect_grace: 32s, loss_grace: 33s, retention: 5000, retention_max: 6000, retention_max_bytes: 7000000, retention_age: 8h}
-channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2, min_replicas: 1}
+channels: {idle_close: 61s, occupancy_interval: 2s, presence_members: 300, per_connection: 5000, retention: 3m, replicas: 2, min_replicas: 1, erase_delay: 2h}
 admin: {tokens: [a-token-that-is-long], access: [{name: grafana, role: viewer, token: a-token-to-look-with}], anonymous: metrics, own_accounts: [acme],
   oidc: {issuer: "https://login.example", client_id: innkeeper, client_secret: a-secret-of-the-client, url: "https://ops.example/x", claim: groups, values: [sre], scopes: [groups]}}
 limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, new_apps_plan: free, plans: {free: {connections: 2, messageRate: {hard: 7}}}, address_connections: 50, address_requests: 500}
@@ -119,7 +119,7 @@ log: {level: debug, format: json}
 			}},
 		}},
 		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, ReconnectGrace: new(32 * time.Second), LossGrace: 33 * time.Second, Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
-		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1},
+		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1, EraseDelay: 2 * time.Hour},
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OwnAccounts: []string{"acme"}, OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},
@@ -390,6 +390,7 @@ func TestRefused(t *testing.T) {
 		{"no retention", "state_events: {retention: 0}" + app, []string{"state_events.retention: 0 is out of range"}},
 		{"bound below the retention", "state_events: {retention: 5000, retention_max: 4999}" + app, []string{"state_events.retention_max: 4999 is out of range", "5000"}},
 		{"few bytes", "state_events: {retention_max_bytes: 1}" + app, []string{"state_events.retention_max_bytes: 1 is too small"}},
+		{"negative erase delay", "channels: {erase_delay: -1h}" + app, []string{"channels.erase_delay: -1h0m0s is negative"}},
 		{"negative age", "state_events: {retention_age: -1h}" + app, []string{"state_events.retention_age: -1h0m0s is negative"}},
 		{"level", "log: {level: loud}" + app, []string{`log.level: "loud" is not known`, "debug, info, warn or error"}},
 		{"log format", "log: {format: xml}" + app, []string{`log.format: "xml"`, "text or json"}},

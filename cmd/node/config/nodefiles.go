@@ -53,8 +53,9 @@ func AppFiles(path string, environ []string) []string {
 
 // PartialApps are the apps of a configuration that refers to files which cannot be read on this machine.
 type PartialApps struct {
-	Apps      []App    // only their types are checked
-	NodeFiles []string // the files for which Apps has placeholders
+	Apps      []App             // only their types are checked
+	NodeFiles []string          // the files for which Apps has placeholders
+	Settings  map[string]string // the SettingDigests of the other settings
 }
 
 // LoadPartialApps returns nil if the configuration can be loaded in full on this machine, or fails for another reason than its files.
@@ -73,7 +74,8 @@ func LoadPartialApps(base map[string]any, path string, environ []string) (*Parti
 	}
 	_ = underlay(base, doc) // never fails
 	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
-	cfg := Default()
+	cfg, others := Default(), Default()
+	decoder{&problems{from: map[string]string{}, meant: map[string]bool{}}}.section("", doc, reflect.ValueOf(&others).Elem()) // only for comparison
 	for key := range doc {
 		if key != "apps" && slices.ContainsFunc(Settings(), func(s Setting) bool { return strings.HasPrefix(s.Path, key+".") }) {
 			delete(doc, key) // the settings of a node are not applied
@@ -83,7 +85,7 @@ func LoadPartialApps(base map[string]any, path string, environ []string) (*Parti
 	if fillLists(&cfg); len(ps.list) > 0 {
 		return nil, &Error{File: path, Problems: ps.list}
 	}
-	return &PartialApps{Apps: cfg.Apps, NodeFiles: nodeFilesIn(doc["apps"])}, nil
+	return &PartialApps{Apps: cfg.Apps, NodeFiles: nodeFilesIn(doc["apps"]), Settings: SettingDigests(others)}, nil
 }
 
 // notGenerated returns a function that reports whether a missing file is one that loading the configuration would not create.

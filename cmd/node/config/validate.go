@@ -226,6 +226,7 @@ func (c checker) durations() {
 	}
 	c.delay("channels.idle_close", ch.IdleClose)
 	c.delay("channels.persist_wait", ch.PersistWait)
+	c.delay("channels.erase_delay", ch.EraseDelay)
 	c.delay("channels.occupancy_interval", ch.OccupancyInterval)
 	if ch.OccupancyInterval > maxOccupancyInterval {
 		c.bad("channels.occupancy_interval", "%v is too long; it must be from 0s to %v", ch.OccupancyInterval, maxOccupancyInterval)

@@ -16,6 +16,7 @@ import (
 // changesTheCluster has the routes that the growth test cannot call. None concerns a customer.
 var changesTheCluster = map[string]string{
 	"admin POST /cluster/drain": "it stops the node", "control PUT /configuration": "it replaces the apps of the file",
+	"control POST /configuration/reload": "it replaces the apps of the file",
 }
 
 const scansTheStore = "the message store is ordered by hash, so finding an app's channels reads the list of all"
@@ -143,6 +144,7 @@ func (v *visit) controlAPI() {
 	v.requests(`
 		control GET /me
 		control GET /configuration
+		control GET /configuration/effective?limit=10
 		control POST /configuration/changes {"apps":[]}
 		control GET /accounts?limit=10&after=account-of-other
 		control GET /accounts/{account}

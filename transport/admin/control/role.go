@@ -104,7 +104,7 @@ func neededFor(method, path string) Role {
 	if strings.HasSuffix(path, "/blocks/{user}") { // like ending a connection
 		return Operator
 	}
-	if method != http.MethodGet || path == "/apps/{app}/export" || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
+	if method != http.MethodGet || path == "/apps/{app}/export" || path == "/configuration/effective" || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
 		return Admin
 	}
 	return Viewer

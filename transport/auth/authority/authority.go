@@ -1,10 +1,4 @@
-// Package authority keeps what the cluster has agreed on about credentials: apps made at run time, revoked tokens and used
-// nonces, all of them rows of the partition log. It implements rest.Authority, and applies the rows to the node's auth.Keys.
-//
-//   - authority.go: writing: nonces, revocations, apps.
-//   - catalog.go: applying: the apps as the log has them.
-//   - directory.go: the apps in order, and by account.
-//   - present.go: members that an app was made with.
+// Package authority keeps used nonces, revoked tokens and blocked users in the partition log, and applies them to the node's auth.Keys.
 package authority
 
 import (
@@ -16,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -40,66 +33,21 @@ const revocationLeeway = 5 * time.Minute
 type Config struct {
 	Log  tables.Log
 	Keys *auth.Keys // follow the log
-	// Static are the keys of the configuration, Accounts the account of each of its apps.
-	Static   []auth.Key
-	Accounts map[string]string
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
-	// Namespace reads a namespace of an app in the log.
-	Namespace func(auth.Namespace) (Namespace, error)
-	// LimitNewApp sets the limits of an app that was just created.
-	LimitNewApp func(ctx context.Context, app string) error
-	// UnlimitApp removes the limits of an app that was just deleted.
-	UnlimitApp func(ctx context.Context, app string) error
-	// BeginRemoval commits the removal of an app's data before the app is deleted. It may be nil.
-	BeginRemoval func(ctx context.Context, app string) error
-	// FormerAccount returns the account of an app that no longer exists, or "". It may be nil.
-	FormerAccount func(app string) string
-	// Suspended reports whether all apps of an account are disabled. Call RefreshKeys when its result changes. It may be nil.
-	Suspended func(account string) bool
-	// Gateway is called when an app is created or deleted.
-	Gateway func() Gateway
-	// Changed is called when all apps have been replaced, and their keys and namespaces are in effect.
-	Changed func()
-	// Updated is called instead of Changed when only some rows were applied. The maps have only the apps of those rows.
-	Updated func(before, now map[string]auth.App)
-	Logger  *slog.Logger
+	Logger *slog.Logger
 }
 
-// Authority is safe for concurrent use, except its Apply and Update methods, which are called one at a time.
+// Authority is safe for concurrent use, except its Update methods, which are called one at a time.
 type Authority struct {
-	c          Config
-	configured atomic.Pointer[configured]
-	catalog    atomic.Pointer[catalog]
-	revision   atomic.Uint64
-	directory  directoryWriter
+	c Config
 
 	revocations tables.Copy[auth.Revocation]
 	blocks      tables.Copy[auth.Block]
 }
 
-// configured is what the configuration says of apps.
-type configured struct {
-	keys     map[string][]auth.Key // by app
-	accounts map[string]string     // by app
-	adopts   bool                  // apps that operators have made become part of those of the same id
-}
-
 // New makes an Authority that has applied nothing of the log.
-func New(c Config) *Authority {
-	a := &Authority{c: c}
-	a.catalog.Store(&catalog{})
-	a.Reload(c.Static, c.Accounts, false)
-	return a
-}
-
-// Reload replaces Config.Static and Config.Accounts. With adopts, what operators have made under the id of an app of the configuration
-// stays in force beside it; else it is left out. It takes full effect when ApplyApps is called next.
-func (a *Authority) Reload(keys []auth.Key, accounts map[string]string, adopts bool) {
-	a.configured.Store(&configured{auth.KeysByApp(keys), accounts, adopts})
-	a.listAll()
-	a.revision.Add(1)
-}
+func New(c Config) *Authority { return &Authority{c: c} }
 
 // ClaimNonce implements rest.Authority.
 func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce, timestamp string, until time.Time) (bool, error) {
@@ -147,43 +95,25 @@ func (a *Authority) Revoke(ctx context.Context, list []auth.Revocation) error {
 	return a.c.Spread(ctx, TableRevocations, newest)
 }
 
-// CreateApp implements rest.Authority.
-func (a *Authority) CreateApp(ctx context.Context, app *auth.App, fixtures []auth.ChannelFixture) error {
-	value, err := json.Marshal(app)
-	if err != nil {
-		return err
-	}
-	version, err := a.c.Log.Put(ctx, tables.Put{Table: TableApps, Key: app.ID, Value: value, IfAbsent: true})
-	if err != nil {
-		return err
-	}
-	if err := a.c.LimitNewApp(ctx, app.ID); err != nil {
-		return err
-	}
-	if err := a.c.Spread(ctx, TableApps, version); err != nil {
-		return err
-	}
-	a.present(ctx, app.ID, fixtures)
-	return nil
-}
-
-// DeleteApp implements rest.Authority.
-func (a *Authority) DeleteApp(ctx context.Context, id string) error {
-	if _, ok := a.c.Log.Row(TableApps, id); !ok {
-		return auth.ErrNotProvisioned
-	}
-	if a.c.BeginRemoval != nil {
-		if err := a.c.BeginRemoval(ctx, id); err != nil {
-			return err
+// UpdateRevocations applies changes of TableRevocations.
+func (a *Authority) UpdateRevocations(changes tables.Changes) {
+	for _, d := range a.revocations.Update(changes, decoder[auth.Revocation](a.c.Logger, "revocation ignored: its entry in the log cannot be read")) {
+		if d.New != nil { // first, so that a rewritten revocation is never missing
+			a.c.Keys.AddRevocations(*d.New)
+		}
+		if d.Old != nil {
+			a.c.Keys.RemoveRevocation(*d.Old)
 		}
 	}
-	version, err := a.c.Log.Delete(ctx, TableApps, id)
-	if err != nil {
-		return err
+}
+
+// decoder returns a function that decodes rows of JSON, and logs a message for each that it cannot decode.
+func decoder[V any](log *slog.Logger, message string) func(tables.Row) (V, bool) {
+	return func(row tables.Row) (value V, ok bool) {
+		err := json.Unmarshal(row.Value, &value)
+		if err != nil {
+			log.Error(message, "key", row.Key, "err", err)
+		}
+		return value, err == nil
 	}
-	a.c.Gateway().Absent(id)
-	if err := a.c.UnlimitApp(ctx, id); err != nil {
-		return err
-	}
-	return a.c.Spread(ctx, TableApps, version)
 }

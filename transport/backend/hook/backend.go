@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -22,6 +23,9 @@ type backend interface {
 }
 
 func openBackend(c *Config, r *dispatch.Rule) (backend, error) {
+	if r.Unusable != "" {
+		return brokenBackend{errors.New(r.Unusable)}, nil
+	}
 	if r.Kind == nil {
 		w, err := dispatch.OpenWebhook(&dispatch.SinkConfig{Dial: c.Dial, Clock: c.Clock}, r)
 		return httpBackend{w, r.Ably}, err

@@ -5,11 +5,9 @@ import (
 	"context"
 	"errors"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
 )
@@ -24,47 +22,11 @@ type Gateway interface {
 // Lifecycle brings openings and closings of channels to the apps' metachannels. The log has them for the apps that ask for
 // it in the configuration, for those with a rule that does, and, where anybody may make apps, for those that were made.
 type Lifecycle struct {
-	Configured map[string]bool // by app of the configuration: whether it asks for it
-	AppsAPI    bool            // anybody may make apps
-	Apps       func() map[string]auth.App
-	App        func(id string) (auth.App, bool) // one of Apps
-	Gateway    func() Gateway
-	Site       func() string // the name of this cluster towards clients and backends
-
-	reloaded atomic.Pointer[map[string]bool] // instead of Configured, once the configuration was reloaded
-}
-
-// Reload replaces Configured.
-func (l *Lifecycle) Reload(configured map[string]bool) { l.reloaded.Store(&configured) }
-
-func (l *Lifecycle) inForce() map[string]bool {
-	if reloaded := l.reloaded.Load(); reloaded != nil {
-		return *reloaded
-	}
-	return l.Configured
-}
-
-// configured reports whether the log has openings from the beginning.
-func (l *Lifecycle) configured() bool {
-	for _, on := range l.inForce() {
-		if on {
-			return true
-		}
-	}
-	return l.AppsAPI
-}
-
-// InUse reports whether any app has lifecycle events.
-func (l *Lifecycle) InUse() bool { return l.configured() || anyLifecycle(l.Apps()) }
-
-// Of reports whether the log has openings and closings of an app's channels.
-func (l *Lifecycle) Of(app string) bool {
-	on, configured := l.inForce()[app]
-	if on || l.AppsAPI && !configured {
-		return true
-	}
-	made, ok := l.App(app)
-	return ok && HasLifecycle(&made)
+	// Of reports whether the log has openings and closings of an app's channels.
+	Of      func(app string) bool
+	AppsAPI bool // anybody may make apps
+	Gateway func() Gateway
+	Site    func() string // the name of this cluster towards clients and backends
 }
 
 // Feed is the rule that does it: like a webhook it has a cursor in the log, so that no event is lost, and the ids of events

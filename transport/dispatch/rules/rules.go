@@ -6,12 +6,10 @@
 package rules
 
 import (
-	"bytes"
 	"errors"
 	"slices"
 	"sync"
 
-	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 )
 
@@ -85,23 +83,4 @@ func (s *Set) feed(needed bool) error {
 // needsChannels is false for the sources whose events the log records in any case.
 func needsChannels(r dispatch.Rule) bool {
 	return r.Source != dispatch.SourceChannelState && r.Source != dispatch.SourceLimits
-}
-
-func anyLifecycle(apps map[string]auth.App) bool {
-	for id := range apps {
-		if app := apps[id]; HasLifecycle(&app) {
-			return true
-		}
-	}
-	return false
-}
-
-// HasLifecycle reports whether an app has a rule about openings and closings that is on.
-func HasLifecycle(app *auth.App) bool {
-	for i := range app.Rules {
-		if r := &app.Rules[i]; !r.Disabled && bytes.Contains(r.Config, []byte(`"`+dispatch.SourceChannelLifecycle+`"`)) {
-			return true
-		}
-	}
-	return false
 }

@@ -1,6 +1,7 @@
 package rules_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -62,10 +63,8 @@ func (n *node) Announce(app, meta, event string, _ any) {
 func start(configured ...dispatch.Rule) (*node, *rules.Set, *rules.Lifecycle) {
 	n := &node{served: map[string]string{}, configured: configured}
 	l := &rules.Lifecycle{
-		Configured: map[string]bool{"demo": false}, Apps: func() map[string]auth.App { return n.apps },
-		App: func(id string) (auth.App, bool) {
-			app, ok := n.apps[id]
-			return app, ok
+		Of: func(id string) bool {
+			return slices.ContainsFunc(n.apps[id].Rules, func(r auth.Rule) bool { return !r.Disabled && bytes.Contains(r.Config, []byte("channel.lifecycle")) })
 		},
 		Gateway: func() rules.Gateway { return n }, Site: func() string { return "site" },
 	}

@@ -24,7 +24,7 @@ type configApplyCmd struct {
 }
 
 func (configApplyCmd) Help() string {
-	return `Applies the file's apps, with their keys, issuers, namespaces, rules and outboxes, to all nodes, and shows the changes without secrets. Other settings are per node; send SIGHUP to reload them.
+	return `Applies the file's apps, with their keys, issuers, namespaces, rules and outboxes, to all nodes, and shows the changes without secrets. Other settings, including limits.plans, are per node. The command names those that the file sets to other values than the node uses, except in the section node.
 
 A node also applies its own file on SIGHUP or at startup if the file has changed. Objects defined in a file can be changed only in the file. Manage all others with innkeeper apps, keys, namespaces and rules.
 
@@ -37,8 +37,9 @@ Examples:
 
 // appliedApps is the answer of a node.
 type appliedApps struct {
-	Changes  []config.AppChange
-	Warnings []string
+	Changes    []config.AppChange
+	Warnings   []string
+	NotApplied []config.UnappliedSetting
 }
 
 // Run applies the apps of the file.
@@ -64,11 +65,11 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	case err != nil:
 		return nil, err
 	case partial != nil && len(partial.NodeFiles) == 0:
-		return map[string]any{"apps": config.AppRecords(partial.Apps)}, nil
+		return map[string]any{"apps": config.AppRecords(partial.Apps), "settings": partial.Settings}, nil
 	case partial != nil:
 		fmt.Fprintf(env.Stderr, "note: the node reads the files that cannot be read here, which needs version 0.5 or later: %s\n", terminal.Printable(strings.Join(partial.NodeFiles, ", ")))
 		// An older node does not know this field. In the field apps, it would take the placeholders for secrets.
-		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps)}, nil
+		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps), "settings": partial.Settings}, nil
 	}
 	if c.DryRun {
 		cfg, warnings, err = config.LoadOver(imported.Config, c.File, env.Environ)
@@ -86,7 +87,7 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	for _, one := range append(warnings, ignored...) {
 		fmt.Fprintf(env.Stderr, "warning: %s\n", one)
 	}
-	return map[string]any{"apps": config.AppRecords(cfg.Apps)}, nil
+	return map[string]any{"apps": config.AppRecords(cfg.Apps), "settings": config.SettingDigests(cfg)}, nil
 }
 
 // send applies or compares the apps, and prints the changes.
@@ -117,6 +118,13 @@ func (c configApplyCmd) send(env terminal.Env, apply map[string]any) error {
 		fmt.Fprintln(env.Stdout, "\nNothing was changed (--dry-run).")
 	default:
 		fmt.Fprintln(env.Stdout, "\nApplied on all nodes.")
+	}
+	for _, s := range got.NotApplied {
+		step := "run innkeeper reload there"
+		if s.Restart {
+			step = "restart the nodes"
+		}
+		fmt.Fprintf(env.Stdout, "Not applied: %s is set per node; change it in the file of every node, and %s.\n", terminal.Printable(s.Setting), step)
 	}
 	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/alecthomas/kong"
 
 	"innkeeper/cmd/innkeeper/internal/configsource"
+	"innkeeper/cmd/innkeeper/internal/reloadsocket"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -72,7 +74,14 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 	defer stopGuard()
 	cpu, stopWatch := watchCPU(log)
 	defer stopWatch()
-	n, err := newNode(node.Options{Config: cfg, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
+	var n Node
+	var reloading sync.Mutex
+	reload := func() (changed, restart []string, err error) {
+		reloading.Lock()
+		defer reloading.Unlock()
+		return c.reload(env, n, log, level)
+	}
+	n, err = newNode(node.Options{Config: cfg, Reload: reload, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
 		AppFiles: func() []string { return config.AppFiles(cmp.Or(c.Config, env.Variable(config.FileEnv)), env.Environ) },
 	})
 	if err != nil {
@@ -80,6 +89,13 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 	}
 	log.Info("starting", "data_dir", cfg.Node.DataDir, "clients", n.ClientAddr(), "admin", n.AdminAddr(),
 		"cluster", cfg.Node.ClusterListen, "gossip", cfg.Node.GossipListen)
+	if directory := env.Variable(reloadsocket.DirectoryVariable); directory != "" {
+		if stop, err := reloadsocket.Serve(directory, reload); err != nil {
+			log.Warn("cannot create the socket for innkeeper reload --pid, which therefore cannot report errors", "err", err)
+		} else {
+			defer stop()
+		}
+	}
 	systemd := newNotifier(env, log)
 	err = supervise(env, []Node{n}, stopLimit(cfg.Node), events{
 		changed: func(_ int, state error) {
@@ -92,7 +108,7 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 		},
 		unready: func(_ int, state error) { log.Warn("not ready", "reason", state) },
 		stop:    systemd.stopping,
-		hangup:  func() { systemd.reload(func() { c.reload(env, n, log, level) }) },
+		hangup:  func() { systemd.reload(func() { reload() }) },
 		alive:   systemd.alive,
 	})
 	return explain(err, cfg)
@@ -151,15 +167,15 @@ func warnOf(log *slog.Logger, warnings []config.Problem) {
 }
 
 // reload reads the configuration again and has the node take over what it can.
-func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.LevelVar) {
+func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.LevelVar) (changed, restart []string, err error) {
 	cfg, warnings, _, err := c.load(env)
-	var changed, restart []string
 	if err == nil {
 		changed, restart, err = n.Reload(cfg)
 	}
 	if err != nil {
 		log.Error("the configuration was not reloaded; keeping the previous one", "err", err)
-		return
+		n.ReloadFailed()
+		return nil, nil, fmt.Errorf("the node keeps its previous configuration: %w", err)
 	}
 	// What was asked for is reported whatever the levels before and after are.
 	next := terminal.LogLevel(cfg.Log)
@@ -170,6 +186,7 @@ func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.Leve
 		log.Warn("some configuration changes need a restart and were not applied", "settings", listed(restart))
 	}
 	level.Set(next)
+	return changed, restart, nil
 }
 
 // listed names settings in a log line.

@@ -22,6 +22,7 @@ type Node interface {
 	Ready() error                  // nil when it serves
 	// Reload takes over what can change of a configuration, and says what has changed and what needs a restart.
 	Reload(config.Config) (changed, restart []string, err error)
+	ReloadFailed() // makes the status report it
 	ClientAddr() string
 	AdminAddr() string
 }

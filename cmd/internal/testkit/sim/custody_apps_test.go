@@ -179,6 +179,7 @@ func (r *custodyRun) addToFile(h *holding) bool {
 	case h.standing == kept:
 		h.standing = inFile
 	case h.standing == unowned:
+		r.request(h, "PATCH", "/v1/accounts/"+h.account+"/limits", `{"channels":{"hard":10000}}`, "") // this creates the account at any level
 		r.request(h, "POST", h.path()+"/assign", `{"accountId":"`+h.account+`"}`, "")
 		h.standing = inFile
 	case h.standing == postponed && !r.removes(): // older nodes serve the ID with whatever data it has, so the account gets it back
@@ -235,7 +236,9 @@ func (r *custodyRun) reuse(h *holding) bool {
 		return false
 	}
 	r.nextCustomer(h, inFile, false, former.standing == kept && r.chance())
-	r.reload()
+	for _, n := range r.running() { // a reload would refuse the file
+		r.restartAt(n, r.levels[n.Index])
+	}
 	r.resolve(h, former)
 	return true
 }

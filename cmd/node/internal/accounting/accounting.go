@@ -11,6 +11,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
@@ -57,18 +58,18 @@ type Accounting struct {
 
 // New returns an Accounting that does nothing until Limits and Meter are run.
 func New(env *component.Env, view *clusterview.View, customers *Customers) *Accounting {
-	apps := customers.Authority
+	index := customers.Index
 	kept, most := env.Config.Meter, meter.DefaultRetention
 	a := &Accounting{view: view, Retention: meter.Retention{
 		cmp.Or(kept.Minutes, most[meter.Minute]), cmp.Or(kept.Hours, most[meter.Hour]),
 		cmp.Or(kept.Days, most[meter.Day]), cmp.Or(kept.Months, most[meter.Month]),
 	}}
-	a.newEnforcer(env, apps)
+	a.newEnforcer(env, index)
 	customers.view, customers.limits, customers.logger = view, a.Limits, env.Logger
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
 	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
 	a.newMeter(env)
-	a.newBudget(env, apps.Revision)
+	a.newBudget(env, index.Revision)
 	return a
 }
 
@@ -82,11 +83,11 @@ func (a *Accounting) Bind(sources Sources) {
 	)
 }
 
-func (a *Accounting) newEnforcer(env *component.Env, apps *authority.Authority) {
+func (a *Accounting) newEnforcer(env *component.Env, index *apps.Index) {
 	view := a.view
 	a.Limits = enforcer.New(enforcer.Config{
 		Log: view.Log, Cluster: view, Spread: view.Tables.Spread, AskLeader: view.Requester(protocol.KindLimits), Clock: view.Clock, Logger: env.Logger,
-		AccountOf: apps.AccountOf, AppsOf: func(account string) iter.Seq[string] { return apps.Directory().AppsOf(account, "") },
+		AccountOf: index.AccountOf, AppsOf: func(account string) iter.Seq[string] { return index.Directory().AppsOf(account, "") },
 		OpenChannels:  func(app string) (int64, bool) { return a.Meter.OpenChannels(app) },
 		ChannelsOf:    func(app string) int64 { return a.sources.Host.OpenOfApp(app) },
 		ConnectionsOf: func(app string) int64 { return a.sources.Gateway.ConnectionsOfApp(app) },
@@ -133,7 +134,7 @@ func (a *Accounting) newMeter(env *component.Env) {
 	past := history.New(c)
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
-		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Authority.AccountOf,
+		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 		Totals: func() bool { return view.Log.Active(protocol.ClusterUsage) },
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/tenancy"
@@ -19,9 +20,9 @@ import (
 	"innkeeper/transport/telemetry/meter/attribution"
 )
 
-// Customers is the current state of all apps and accounts. It implements attribution.Source and provision.Accounts.
+// Customers is the current state of all apps and accounts. It implements attribution.Source and api.Accounts.
 type Customers struct {
-	Authority    *authority.Authority
+	Index        *apps.Index
 	Incarnations *tenancy.Records
 	Records      *accounts.Records
 
@@ -45,16 +46,16 @@ func (c *Customers) Observe(s attribution.Subject) (attribution.Entry, bool) {
 		return c.observeAccount(s.ID), true
 	}
 	plan := c.limits.PlanOf(limits.AppScope(s.ID))
-	app, _ := c.Authority.App(s.ID)
-	account := c.Authority.AccountOf(s.ID)
-	exists, record := c.Authority.HasApp(s.ID), c.Incarnations.Of(s.ID)
+	app := c.Index.App(s.ID)
+	account := c.Index.AccountOf(s.ID)
+	exists, record := c.Index.HasApp(s.ID), c.Incarnations.Of(s.ID)
 	e := attribution.Entry{Incarnation: record.Incarnation(), Name: cmp.Or(app.Name, s.ID), Plan: plan, AtMs: app.CreatedMs}
 	if !exists || record.State == tenancy.Removing {
 		e.Ended, account = true, cmp.Or(record.Account, authority.DefaultAccount)
 		if record.State == tenancy.Idle {
 			e.Incarnation--
 		}
-	} else if account != c.Authority.AccountOf(s.ID) { // it was created during this call
+	} else if account != c.Index.AccountOf(s.ID) { // it was created during this call
 		return c.Observe(s)
 	}
 	e.Account = meter.Account{ID: account, Incarnation: c.Records.Of(account).Incarnation()}
@@ -70,7 +71,7 @@ func (c *Customers) observeAccount(id string) attribution.Entry {
 	}
 	first := true
 	for id := range c.AppsOf(id) { // it is as old as its oldest app, whose age may be unknown
-		app, _ := c.Authority.App(id)
+		app := c.Index.App(id)
 		if first || app.CreatedMs < e.AtMs {
 			e.AtMs = app.CreatedMs
 		}
@@ -84,7 +85,7 @@ func (c *Customers) observeAccount(id string) attribution.Entry {
 // Apps implements attribution.Source.
 func (c *Customers) Apps() iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for app := range c.Authority.Directory().Apps("") {
+		for app := range c.Index.Directory().Apps("") {
 			if !yield(app) {
 				return
 			}
@@ -96,15 +97,15 @@ func (c *Customers) Apps() iter.Seq[string] {
 
 // AppsOf yields the apps of an account in order.
 func (c *Customers) AppsOf(account string) iter.Seq[string] {
-	return c.Authority.Directory().AppsOf(account, "")
+	return c.Index.Directory().AppsOf(account, "")
 }
 
 // Accounts implements attribution.Source.
 func (c *Customers) Accounts(after string) iter.Seq[string] {
-	return paging.Merge(c.Authority.Directory().Accounts, func(after string) iter.Seq[string] { return accounts.Explicit(c.view.Log, after) })(after)
+	return paging.Merge(c.Index.Directory().Accounts, func(after string) iter.Seq[string] { return accounts.Explicit(c.view.Log, after) })(after)
 }
 
-// Reserved implements provision.Accounts.
+// Reserved implements api.Accounts.
 func (c *Customers) Reserved(account string) iter.Seq2[string, tenancy.State] {
 	return func(yield func(string, tenancy.State) bool) {
 		for _, app := range c.Incarnations.Reserved() {
@@ -115,7 +116,7 @@ func (c *Customers) Reserved(account string) iter.Seq2[string, tenancy.State] {
 	}
 }
 
-// CatchUp implements provision.Accounts.
+// CatchUp implements api.Accounts.
 func (c *Customers) CatchUp() { c.view.Tables.Update() }
 
 const (
@@ -124,7 +125,7 @@ const (
 	recordingPoll    = 50 * time.Millisecond
 )
 
-// AwaitRecorded implements provision.Accounts.
+// AwaitRecorded implements api.Accounts.
 func (c *Customers) AwaitRecorded(ctx context.Context, scope limits.Scope) {
 	ctx, cancel := context.WithTimeout(ctx, recordingTimeout)
 	defer cancel()

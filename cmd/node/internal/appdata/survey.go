@@ -41,7 +41,7 @@ func (s *surveyor) report(ctx context.Context, app string) report {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	r := report{InFile: slices.ContainsFunc(s.env.Live.Apps(), func(a config.App) bool { return a.ID == app })}
-	_, defined := s.cfg.Catalog.Authority.App(app)
+	defined := s.cfg.Catalog.Apps.HasApp(app)
 	if r.InFile || defined || s.cfg.Catalog.Keys.HasApp(app) || s.cfg.Catalog.Incarnations.Of(app).State != tenancy.Removing {
 		r.Busy = "has not applied the deletion"
 		return r

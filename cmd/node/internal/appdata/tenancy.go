@@ -7,6 +7,7 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/admin/control/applied"
@@ -42,7 +43,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 		AtRunTime: func(id string) bool {
 			row, ok := store.Tables().Row(authority.TableApps, id)
 			var app auth.App
-			return ok && (json.Unmarshal(row.Value, &app) != nil || app.Managed || !app.Extends)
+			return ok && (json.Unmarshal(row.Value, &app) != nil || definition.Standalone(&app))
 		},
 		Features: view.Log,
 		Leads:    view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,

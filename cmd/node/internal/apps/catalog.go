@@ -1,18 +1,17 @@
-// Package apps decides which apps are in effect on a node, and applies changes of them to the other components. An app comes from the
-// node's file, from a file that was applied to the whole cluster, or from the control API.
 package apps
 
 import (
-	"context"
 	"encoding/json"
+	"fmt"
 	"iter"
 	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
 
-	"innkeeper/archive/stored"
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
@@ -25,15 +24,14 @@ import (
 
 // CatalogConfig holds the dependencies of a Catalog.
 type CatalogConfig struct {
-	View     *clusterview.View
-	Messages *stored.Messages
+	View *clusterview.View
 	// AppliesFile is false on a node that never applies its file to the cluster. It uses the file only while no other has been applied.
 	AppliesFile bool
 }
 
-// Catalog knows the apps and their keys. Most components read it, and the Reconciler passes its changes on to them, so Bind must be called
-// before the cluster starts.
+// Catalog knows the apps and their keys. Most components read it, and the Reconciler passes its changes on to them.
 type Catalog struct {
+	Apps      *Index
 	Keys      *auth.Keys
 	Authority *authority.Authority
 	Applied   *applied.Keeper
@@ -41,72 +39,133 @@ type Catalog struct {
 	Incarnations *tenancy.Records
 	// Accounts has the record of each account ID.
 	Accounts *accounts.Records
-	// Dialects has the sections that the Reconciler has passed to the dialects.
-	Dialects terms.DialectIndex
 
-	env        *component.Env
-	cfg        CatalogConfig
-	initial    *config.Config // when the Catalog was created; the Reconciler applies every later one
-	adopts     atomic.Bool
-	withheld   atomic.Pointer[map[string]tenancy.Claim] // by app ID
-	reconciler *Reconciler
-	tenancy    *tenancy.Service
+	env      *component.Env
+	cfg      CatalogConfig
+	initial  *config.Config // when the Catalog was created; the Reconciler applies every later one
+	adopts   atomic.Bool
+	replaced atomic.Pointer[applied.Apps]             // the committed apps, while this node uses a changed file instead
+	withheld atomic.Pointer[map[string]tenancy.Claim] // by app ID
+	tenancy  *tenancy.Service
+	served   fileInEffect // from which Apps was resolved; only its writer uses it
 }
 
 // NewCatalog returns a Catalog with the apps of the configuration in effect.
 func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	view, initial := cfg.View, env.Live.Load()
 	configured := initial.Apps
-	static, err := terms.Keys(configured)
-	if err != nil {
+	if err := terms.CheckKeys(configured); err != nil {
 		return nil, err
 	}
-	c := &Catalog{Keys: auth.NewKeys(static), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
+	c := &Catalog{Keys: auth.NewKeys(nil), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
 	c.withheld.Store(new(map[string]tenancy.Claim))
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
-	c.Authority = authority.New(authority.Config{
-		Log: view.Log, Keys: c.Keys, Static: static, Accounts: terms.Accounts(configured), Spread: view.Tables.Spread, Logger: env.Logger,
-		Namespace: c.readNamespace, LimitNewApp: c.limitNewApp, UnlimitApp: c.unlimitApp, Gateway: c.gateway, Changed: c.storedAppsChanged,
-		Updated:      func(before, now map[string]auth.App) { c.reconciler.updateStoredApps(before, now) },
-		Suspended:    c.suspended,
-		BeginRemoval: c.beginRemoval, FormerAccount: func(app string) string { return c.Incarnations.Of(app).Account },
-	})
+	c.Authority = authority.New(authority.Config{Log: view.Log, Keys: c.Keys, Spread: view.Tables.Spread, Logger: env.Logger})
+	c.Apps = newIndex(c.Keys, c.Incarnations, env.Logger)
+	c.Apps.publish(c.resolveRows(tables.Changes{Complete: true}))
 	c.Applied = applied.New(applied.Config{
 		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Features: view.Log,
 		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
-		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) },
+		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) }, Supersede: c.supersede,
 	})
 	return c, nil
 }
 
-// Bind completes the Catalog.
-func (c *Catalog) Bind(r *Reconciler) { c.reconciler = r }
-
-func (c *Catalog) limitNewApp(ctx context.Context, app string) error {
-	return c.reconciler.cfg.Limits.LimitNewApp(ctx, app)
+// fileInEffect is the part of the sources that all apps share.
+type fileInEffect struct {
+	config *config.Config
+	apps   terms.AppIndex
+	adopts bool
+	// The committed apps that a changed file replaces on this node. What they have taken over may not have been deleted yet.
+	replaced     *applied.Apps
+	replacedApps terms.AppIndex
 }
 
-func (c *Catalog) unlimitApp(ctx context.Context, app string) error {
-	return c.reconciler.cfg.Limits.UnlimitApp(ctx, app)
+func (c *Catalog) currentFile() (f fileInEffect) {
+	c.env.Live.Update(func(current *config.Config) *config.Config { // these change together
+		f = fileInEffect{config: current, apps: c.env.Live.AppIndex(), adopts: c.Adopts(), replaced: c.replaced.Load()}
+		return nil
+	})
+	if f.replaced != nil {
+		apps, _ := terms.Applied(f.replaced.Apps) // see supersede
+		f.replacedApps = terms.Index(slices.DeleteFunc(apps, c.Withholds))
+	}
+	return f
 }
 
-func (c *Catalog) gateway() authority.Gateway { return c.reconciler.cfg.Gateway.Channels() }
-
-func (c *Catalog) storedAppsChanged() { c.reconciler.applyStoredApps() }
-
-// DialectApp returns an app with the dialect sections that are in effect. The error reports those that cannot be decoded.
-func (c *Catalog) DialectApp(id string) (terms.DialectApp, error) {
-	stored, _ := c.Authority.App(id)
-	stored.Disabled = stored.Disabled || c.suspended(c.Authority.AccountOf(id))
-	return terms.DialectAppOf(c.env.Live.AppIndex(), id, stored)
+// outdated reports whether Apps was resolved from another file than the current one. Only its writer may call it.
+func (c *Catalog) outdated() bool {
+	return c.served.config != c.env.Live.Load() || c.served.replaced != c.replaced.Load()
 }
 
-func (c *Catalog) readNamespace(n auth.Namespace) (authority.Namespace, error) {
-	namespace, err := terms.Namespace(n)
-	overrides := terms.Overrides(namespace)
-	c.cfg.Messages.Prepare(terms.Persist(overrides))
-	return overrides, err
+func (c *Catalog) suspended(account string) bool {
+	return c.Accounts.Of(account).State == accounts.Suspended
+}
+
+// sources decodes an app's row, which is nil if there is none. After an error, the result has no row.
+func (c *Catalog) sources(f fileInEffect, id string, row []byte) (definition.Sources, error) {
+	s := definition.Sources{ID: id, File: f.apps[id], Adopts: f.adopts, Suspended: c.suspended}
+	if row == nil {
+		return s, nil
+	}
+	var decoded auth.App
+	if err := json.Unmarshal(row, &decoded); err != nil {
+		return s, fmt.Errorf("the row of app %q cannot be read: %w", id, err)
+	}
+	s.Row, _ = definition.Supersede(&decoded, f.replacedApps[id])
+	return s, nil
+}
+
+// Sources returns the latest sources of an app, which may be ahead of Apps, and the version of its row, or 0.
+func (c *Catalog) Sources(id string) (s definition.Sources, version uint64, err error) {
+	row, _ := c.cfg.View.Log.Row(authority.TableApps, id)
+	s, err = c.sources(c.currentFile(), id, row.Value)
+	return s, row.Version, err
+}
+
+// resolveRows resolves the apps whose rows have changed. If the changes are complete, it resolves all apps with the current file. The file's
+// apps then come first and in its order, which the status shows.
+func (c *Catalog) resolveRows(changes tables.Changes) (list []*definition.App) {
+	var ids []string
+	if changes.Complete {
+		c.served = c.currentFile()
+		c.Apps.hasFileApps.Store(len(c.served.apps) > 0)
+		ids = slices.AppendSeq(idsOf(c.served.config.Apps), c.AppsAfter(""))
+	}
+	rows := make(map[string][]byte, len(changes.Written))
+	for _, row := range changes.Written {
+		rows[row.Key] = row.Value
+	}
+	for _, id := range distinct(slices.AppendSeq(ids, changes.Keys)) {
+		s, err := c.sources(c.served, id, rows[id])
+		if err != nil {
+			c.env.Logger.Error("app ignored: its entry in the log cannot be read", "app", id, "err", err)
+		}
+		app := definition.Resolve(s)
+		if s.Row != nil && !app.Stored {
+			c.env.Logger.Warn("ignoring an app's entries in the partition log: the app was not created at run time, or is also defined in the configuration", "app", id)
+		}
+		list = append(list, app)
+	}
+	return list
+}
+
+func idsOf(apps []config.App) (ids []string) {
+	for i := range apps {
+		ids = append(ids, apps[i].ID)
+	}
+	return ids
+}
+
+// distinct removes repeated IDs, and keeps the order.
+func distinct(ids []string) []string {
+	seen := make(map[string]bool, len(ids))
+	return slices.DeleteFunc(ids, func(id string) bool {
+		repeated := seen[id]
+		seen[id] = true
+		return repeated
+	})
 }
 
 func (c *Catalog) loadIssuers(apps []config.App) {
@@ -127,7 +186,7 @@ func fileOf(apps []config.App) applied.File {
 
 // AppsAfter yields the IDs of the apps in order, from the first that is greater than after.
 func (c *Catalog) AppsAfter(after string) iter.Seq[string] {
-	return c.Authority.Directory().Apps(after)
+	return c.Apps.Directory().Apps(after)
 }
 
 // Adopts reports whether the apps of files include what the control API has created under the same IDs.
@@ -141,8 +200,10 @@ func (c *Catalog) Resolve(file []config.App) []config.App {
 		c.adopts.Store(s.Apps != nil || s.Changed(self, own.Digest))
 	}
 	if err == nil && s.Own(self, own.Digest) && !c.Applied.Rejects(s, own) && (c.cfg.AppliesFile || s.Apps == nil) {
+		c.replaced.Store(s.Apps)
 		return c.withoutWithheld(c.env.Live.LastFileApps()) // a file that has lost its apps removes none
 	}
+	c.replaced.Store(nil)
 	var apps []config.App
 	if err == nil {
 		apps, err = terms.Applied(s.Apps.Apps)
@@ -151,23 +212,7 @@ func (c *Catalog) Resolve(file []config.App) []config.App {
 		c.env.Logger.Error("cannot read the cluster's apps; keeping the current ones. Upgrade this node if others run a later version", "err", err)
 		return c.env.Live.Apps()
 	}
-	c.disableUnreadableKeys(apps)
 	return c.withoutWithheld(apps)
-}
-
-// disableUnreadableKeys empties each capability that cannot be parsed, such as one from a later version. Otherwise a single key would
-// make the node reject all applied apps.
-func (c *Catalog) disableUnreadableKeys(apps []config.App) {
-	for i := range apps {
-		for k := range apps[i].Keys {
-			key := &apps[i].Keys[k]
-			if _, err := auth.ParseCapability(key.Capability); err != nil {
-				name, _, _ := strings.Cut(key.Key, ":")
-				c.env.Logger.Error("key allows nothing: its capability in the applied configuration cannot be read", "key", name, "err", err)
-				key.Capability = map[string][]string{}
-			}
-		}
-	}
 }
 
 // refresh resolves the apps again, and reports whether the result differs.

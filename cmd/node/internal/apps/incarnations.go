@@ -2,9 +2,7 @@ package apps
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -21,15 +19,6 @@ const removalLate = 5 * time.Minute
 
 // BindTenancy completes the Catalog.
 func (c *Catalog) BindTenancy(s *tenancy.Service) { c.tenancy = s }
-
-// beginRemoval begins the removal of a sandbox app's data. With an older member, the removal is postponed.
-func (c *Catalog) beginRemoval(ctx context.Context, app string) error {
-	err := c.tenancy.Begin(ctx, app, func() (string, error) { return c.Authority.AccountOf(app), nil })
-	if errors.Is(err, tenancy.ErrUnsupported) {
-		return nil
-	}
-	return err
-}
 
 // claimOf returns what identifies an app of a file.
 func claimOf(app *config.App) tenancy.Claim {
@@ -51,7 +40,7 @@ func (c *Catalog) withoutWithheld(apps []config.App) []config.App {
 	for _, app := range apps {
 		if c.Withholds(app) {
 			withheld[app.ID] = claimOf(&app)
-			c.env.Logger.Warn("an app of the configuration is not served", "app", app.ID, "reason", c.Incarnations.Of(app.ID).Refusal(app.ID))
+			c.env.Logger.Warn("an app of the configuration is not served", "app", app.ID, "reason", c.Incarnations.Of(app.ID).Refusal(app.ID, withheld[app.ID].Account))
 		}
 	}
 	if c.withheld.Store(&withheld); len(withheld) == 0 {
@@ -77,6 +66,9 @@ func (c *Catalog) Problems() (withheld, late []string) {
 	}
 	return withheld, late
 }
+
+// WithheldFor returns the account that the configuration names for an app which is withheld, or "".
+func (c *Catalog) WithheldFor(app string) string { return (*c.withheld.Load())[app].Account }
 
 // Files implements tenancy.Config.Files. Applied apps are read from the partition log, because this node may use a changed file before it
 // is committed.
@@ -129,7 +121,7 @@ func (r *Reconciler) updateIncarnations(changes tables.Changes) {
 		r.applyClusterApps()
 	}
 	if len(changed) > 0 {
-		r.reconcile(changed)                // a purge discards the paused rules
+		r.updateRules(changed)              // a purge discards the paused rules
 		r.cfg.Host.ReconfigureApps(changed) // the channels of a removed app close without a delay
 	}
 }

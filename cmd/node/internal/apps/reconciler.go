@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,13 +11,13 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/compat"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/memberevents"
 	"innkeeper/cmd/node/internal/rotation"
-	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/applied"
@@ -40,7 +41,7 @@ type Rules struct {
 // Dialects is what a Reconciler needs of the client protocols.
 type Dialects interface {
 	// Update passes on apps whose sections or outboxes have changed. It returns the apps that are served differently now.
-	Update([]terms.DialectApp) (affected []string)
+	Update([]definition.DialectApp) (affected []string)
 	// ChannelSettings adds the settings of the dialects to those of the namespaces.
 	ChannelSettings(native func(app, name string) channel.Settings) func(app, name string) channel.Settings
 }
@@ -70,24 +71,30 @@ type Reconciler struct {
 
 	configuring sync.Mutex // held while the configuration is applied
 
-	reconciling sync.Mutex
-	known       map[string]struct{} // the IDs of the apps that existed when they were last reconciled
+	updatingRules sync.Mutex
+	trimming      sync.Mutex // keeps older retention limits from replacing newer ones
 }
 
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
-	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal(), known: map[string]struct{}{}}
+	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal()}
 	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Activated: r.reconfigureChannels, Wants: func(app string) bool {
-		inFile := env.Live.AppIndex()[app]
-		return inFile != nil && inFile.MemberEvents || cfg.Rules.HasMemberRule(app)
+		return cfg.Catalog.Apps.App(app).MemberEvents || cfg.Rules.HasMemberRule(app)
 	}}
 	r.setChannelSettings(env.Live.Load())
-	r.reconcileAll()
+	initial := cfg.Catalog.Apps.All()
+	r.prepareStorage(initial)
+	var changes []definition.Change
+	for _, app := range initial {
+		changes = append(changes, definition.Change{Before: absent, After: app})
+	}
+	r.updateDialects(changes)
+	r.updateRules(idsOf(cfg.Catalog.served.config.Apps))
 	cfg.View.Follow(
 		tables.Handler{Table: accounts.Table, Update: r.updateAccounts},
 		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
 		tables.Handler{Table: applied.Table, Update: func(tables.Changes) { r.applyClusterApps() }},
-		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: cfg.Catalog.Authority.UpdateApps},
+		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: r.updateApps},
 		tables.Handler{Table: authority.TableRevocations, Update: cfg.Catalog.Authority.UpdateRevocations},
 		tables.Handler{Table: authority.TableBlocks, Update: cfg.Catalog.Authority.UpdateBlocks},
 	)
@@ -129,9 +136,10 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 		select {
 		case <-r.reloaded:
 		case <-check.C:
+			r.trimMessages(r.cfg.Messages.DueApps())
 			if files.Changed(append(rotation.Files(cfg.Apps), r.env.Live.TargetCAFiles()...)) {
 				r.reloadIssuers()
-				r.applyStoredApps()
+				r.cfg.Host.ReconfigureApps(r.updateRules(slices.Collect(r.cfg.Catalog.AppsAfter(""))))
 			}
 		case <-ctx.Done():
 			return
@@ -142,7 +150,7 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 // applyClusterApps applies the apps of a file that was applied to the whole cluster. Their keys and rules take effect with the handler of
 // the table of apps, which runs next.
 func (r *Reconciler) applyClusterApps() {
-	if r.cfg.Catalog.refresh() {
+	if c := r.cfg.Catalog; c.refresh() || c.outdated() { // a reload may not have been applied yet
 		r.applyConfig()
 		r.cfg.View.Tables.Invalidate(authority.TableApps)
 		r.Reloaded() // followConfig does the rest
@@ -151,26 +159,12 @@ func (r *Reconciler) applyClusterApps() {
 	r.gate.Changed()
 }
 
-// applyStoredApps applies all apps again. See updateStoredApps for a change of some.
-func (r *Reconciler) applyStoredApps() {
-	if r.reconcileAll() {
-		r.SettingsChanged()
-	}
-}
-
-// applyConfig applies what depends on the configuration alone. Keys take effect when the table of apps is applied next.
+// applyConfig applies what depends on the configuration alone. Apps take effect when the table of apps is applied next.
 func (r *Reconciler) applyConfig() {
 	r.configuring.Lock()
 	defer r.configuring.Unlock()
 	cfg, catalog := r.env.Live.Load(), r.cfg.Catalog
-	keys, err := terms.Keys(cfg.Apps)
-	if err != nil {
-		r.env.Logger.Error("keys of the configuration cannot be used", "err", err) // Node.Reload has checked them
-		return
-	}
 	catalog.loadIssuers(cfg.Apps)
-	catalog.Authority.Reload(keys, terms.Accounts(cfg.Apps), catalog.Adopts())
-	r.cfg.Rules.Lifecycle.Reload(terms.Lifecycles(cfg.Apps))
 	r.setChannelSettings(cfg)
 	for _, changed := range r.onConfig {
 		changed()
@@ -186,9 +180,7 @@ func (r *Reconciler) reloadIssuers() {
 // Usage returns the features in use, which decide the feature level that the cluster needs.
 func (r *Reconciler) Usage() compat.Usage {
 	state, _ := r.cfg.Catalog.Applied.State() // unreadable apps are not in effect
-	return compat.Usage{
-		Apps: r.env.Live.Apps(), RuntimeApps: r.cfg.Catalog.Authority.Apps(), Applied: state.Apps, MemberEvents: r.MemberEvents.InUse(),
-		RegionEvents: r.env.Config.Node.Region != "" && r.cfg.Rules.Lifecycle.InUse(),
-		Requested:    raftstore.Level(r.env.Config.Cluster.FeatureLevel),
-	}
+	usage := r.usageOf(r.cfg.Catalog.Apps.All())
+	usage.Applied, usage.Requested = state.Apps, raftstore.Level(r.env.Config.Cluster.FeatureLevel)
+	return usage
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
@@ -18,7 +19,7 @@ func Restored(rows func(table string) []tables.Row, withMessages []string, now t
 	accounts := map[string]string{}
 	for _, row := range rows(authority.TableApps) {
 		var app auth.App
-		if json.Unmarshal(row.Value, &app) == nil && (app.Managed || !app.Extends) {
+		if json.Unmarshal(row.Value, &app) == nil && definition.Standalone(&app) {
 			accounts[row.Key] = cmp.Or(app.Account(), authority.DefaultAccount)
 		}
 	}

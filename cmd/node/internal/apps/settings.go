@@ -1,30 +1,27 @@
 package apps
 
 import (
+	"slices"
+
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/auth/authority"
 )
 
 // setChannelSettings combines the settings of namespaces, rules, limits and dialects.
 func (r *Reconciler) setChannelSettings(cfg *config.Config) {
-	for _, app := range cfg.Apps {
-		for _, n := range app.Namespaces {
-			r.cfg.Messages.Prepare(terms.Persist(terms.Overrides(n)))
-		}
-	}
-	native := terms.Settings(*cfg, r.cfg.Catalog.Authority.Namespace, r.cfg.Rules.Tapped, r.cfg.Limits.OfChannel, r.cfg.Rules.Lifecycle.Of)
+	native := terms.Settings(*cfg, r.cfg.Catalog.Apps.App, r.cfg.Rules.Tapped, r.cfg.Limits.OfChannel, r.cfg.Rules.Lifecycle.Of)
 	withDialects, store := r.cfg.Dialects.ChannelSettings(native), r.cfg.View.Store
 	r.cfg.Settings.Set(func(app, name string) channel.Settings {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().Active(protocol.RegionEvents) // with ClosedWaits, the app has not asked for Lifecycle
 		s.ClosedWaits = s.RuleSources&channel.SourceOccupancy != 0
-		if row, _ := r.cfg.Catalog.Authority.App(app); row.Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
+		if r.cfg.Catalog.Apps.App(app).Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
 		}
 		return s
@@ -44,32 +41,26 @@ func (r *Reconciler) reconfigureChannels() {
 
 // TrimMessages applies lowered retention limits to stored messages. It does nothing without a lease, because the limits that this node
 // knows may have been raised since.
-func (r *Reconciler) TrimMessages() { r.trimMessages(r.cfg.Catalog.Authority.IDs()) }
+func (r *Reconciler) TrimMessages() { r.trimMessages(slices.Collect(r.cfg.Catalog.AppsAfter(""))) }
 
 func (r *Reconciler) trimMessages(ids []string) {
 	if len(ids) == 0 || !r.cfg.View.Lease.Held() {
 		return
 	}
-	runtime, bounds := r.cfg.Catalog.Authority, make(map[string]stored.Bounds, len(ids))
+	r.trimming.Lock()
+	defer r.trimming.Unlock()
+	bounds := make(map[string]stored.Bounds, len(ids))
 	for _, id := range ids {
-		ofApp := stored.Bounds{}
-		add := func(namespace string, overrides authority.Namespace) {
-			if keep := terms.Persist(overrides); keep != (channel.Persist{}) {
-				ofApp[namespace] = keep
-			}
-		}
-		app, _ := runtime.App(id)
-		for _, n := range app.Namespaces {
-			if overrides, ok := runtime.Namespace(id, n.ID); ok {
-				add(n.ID, overrides)
-			}
-		}
-		for _, inFile := range r.env.Live.AppIndex().Only(id) {
-			for _, n := range inFile.Namespaces {
-				add(n.ID, terms.Overrides(n))
-			}
-		}
-		bounds[id] = ofApp
+		bounds[id] = r.cfg.Catalog.Apps.App(id).Retention()
 	}
 	r.cfg.Messages.SetBounds(bounds)
+}
+
+// prepareStorage opens the message store if an app needs it. It must be open before a channel gets that app's settings.
+func (r *Reconciler) prepareStorage(list []*definition.App) {
+	for _, app := range list {
+		for _, keep := range app.Retention() {
+			r.cfg.Messages.Prepare(keep)
+		}
+	}
 }

@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
@@ -47,18 +49,37 @@ var firstRelease = strings.Fields(`
 	table:apps table:revocations table:nonces table:limits table:limit-levels table:meter table:meter-taken table:stats
 `)
 
-func fileNamespace(n config.Namespace) Usage {
-	return Usage{Apps: []config.App{{Namespaces: []config.Namespace{{ID: "plain"}, n}}}}
+// sample is a Usage whose apps have not been resolved.
+type sample struct {
+	Apps                       []config.App
+	RuntimeApps                map[string]auth.App
+	Applied                    *applied.Apps
+	MemberEvents, RegionEvents bool
 }
 
-func runtimeNamespace(n auth.Namespace) Usage {
-	return Usage{RuntimeApps: map[string]auth.App{"shop": {Namespaces: []auth.Namespace{n}}}}
+func requiredBy(s sample) (protocol.Feature, bool) {
+	u := Usage{Applied: s.Applied, MemberEvents: s.MemberEvents, RegionEvents: s.RegionEvents}
+	for _, app := range s.Apps {
+		u.Apps = append(u.Apps, definition.Resolve(definition.Sources{File: &app}))
+	}
+	for id, row := range s.RuntimeApps {
+		u.Apps = append(u.Apps, definition.Resolve(definition.Sources{ID: id, Row: &row}))
+	}
+	return Required(u)
+}
+
+func fileNamespace(n config.Namespace) sample {
+	return sample{Apps: []config.App{{Namespaces: []config.Namespace{{ID: "plain"}, n}}}}
+}
+
+func runtimeNamespace(n auth.Namespace) sample {
+	return sample{RuntimeApps: map[string]auth.App{"shop": {Namespaces: []auth.Namespace{n}}}}
 }
 
 // gated has an example of each feature that must raise the level.
 var gated = map[string]struct {
 	level   raftstore.Level
-	example Usage
+	example sample
 }{
 	"setting:namespaces.forward_edits":    {raftstore.Level7, fileNamespace(config.Namespace{ForwardEdits: true})},
 	"setting:namespaces.loss_grace":       {raftstore.Level7, fileNamespace(config.Namespace{LossGrace: new(time.Minute)})},
@@ -68,18 +89,18 @@ var gated = map[string]struct {
 	"setting:namespaces.persist_bytes":    {raftstore.Level2, runtimeNamespace(auth.Namespace{Config: json.RawMessage(`{"id":"a","persist_bytes":1048576}`)})},
 	"field:namespaces.persisted":          {raftstore.Level2, runtimeNamespace(auth.Namespace{Persisted: true})},
 	"field:namespaces.persistLast":        {raftstore.Level2, runtimeNamespace(auth.Namespace{PersistLast: true})},
-	"setting:keys.passive":                {raftstore.Level4, Usage{Apps: []config.App{{Keys: []config.Key{{Passive: true}}}}}},
-	"field:keys.passive":                  {raftstore.Level4, Usage{RuntimeApps: map[string]auth.App{"shop": {Keys: []auth.AppKey{{Passive: true}}}}}},
-	"setting:member_events":               {raftstore.Level3, Usage{MemberEvents: true}},
-	"setting:plan":                        {raftstore.Level4, Usage{Apps: []config.App{{Plan: "free"}}}},
-	"setting:limits":                      {raftstore.Level4, Usage{Apps: []config.App{{Limits: config.LimitSet{"channels": {Hard: 1}}}}}},
-	"setting:outboxes":                    {raftstore.Level4, Usage{Apps: []config.App{{Outboxes: []config.Outbox{{}}}}}},
-	"setting:pusher":                      {raftstore.Level3, Usage{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
-	"setting:centrifugo":                  {raftstore.Level3, Usage{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
-	"field:dialects":                      {raftstore.Level3, Usage{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
-	"table:configuration":                 {raftstore.Level2, Usage{Applied: &applied.Apps{By: "deploy"}}},
+	"setting:keys.passive":                {raftstore.Level4, sample{Apps: []config.App{{Keys: []config.Key{{Key: "a.b:c", Passive: true}}}}}},
+	"field:keys.passive":                  {raftstore.Level4, sample{RuntimeApps: map[string]auth.App{"shop": {Keys: []auth.AppKey{{Passive: true}}}}}},
+	"setting:member_events":               {raftstore.Level3, sample{MemberEvents: true}},
+	"setting:plan":                        {raftstore.Level4, sample{Apps: []config.App{{Plan: "free"}}}},
+	"setting:limits":                      {raftstore.Level4, sample{Apps: []config.App{{Limits: config.LimitSet{"channels": {Hard: 1}}}}}},
+	"setting:outboxes":                    {raftstore.Level4, sample{Apps: []config.App{{Outboxes: []config.Outbox{{}}}}}},
+	"setting:pusher":                      {raftstore.Level3, sample{Apps: []config.App{{Pusher: &config.Pusher{}}}}},
+	"setting:centrifugo":                  {raftstore.Level3, sample{Apps: []config.App{{Centrifugo: map[string]any{}}}}},
+	"field:dialects":                      {raftstore.Level3, sample{RuntimeApps: map[string]auth.App{"shop": {Dialects: map[string]json.RawMessage{"centrifugo": []byte("{}")}}}}},
+	"table:configuration":                 {raftstore.Level2, sample{Applied: &applied.Apps{By: "deploy"}}},
 
-	"setting:rules.target.kafka.compression": {raftstore.Level7, Usage{RuntimeApps: map[string]auth.App{
+	"setting:rules.target.kafka.compression": {raftstore.Level7, sample{RuntimeApps: map[string]auth.App{
 		"shop": {Rules: []auth.Rule{{Config: json.RawMessage(`{"target":{"kafka":{"compression":"none"}}}`)}}},
 	}}},
 }
@@ -178,7 +199,7 @@ func TestEveryFeatureHasAVersionDecision(t *testing.T) {
 	decided := slices.Concat(firstRelease, targetSettings(), slices.Collect(maps.Keys(gated)), slices.Collect(maps.Keys(ungated)))
 	for _, name := range found {
 		if !slices.Contains(decided, name) {
-			t.Errorf("%s has no version decision. If an older node would do harm by ignoring it, add it to features and gated; otherwise give the reason in ungated", name)
+			t.Errorf("%s has no version decision. If an older node would do harm by ignoring it, add it to definition.App.Features and gated; otherwise give the reason in ungated", name)
 		}
 	}
 	for _, name := range decided {
@@ -190,23 +211,20 @@ func TestEveryFeatureHasAVersionDecision(t *testing.T) {
 
 func TestGatedFeaturesRequireTheirLevel(t *testing.T) {
 	for name, want := range gated {
-		if got, _ := Required(want.example); raftstore.Level(got.Level()) != want.level {
+		if got, _ := requiredBy(want.example); raftstore.Level(got.Level()) != want.level {
 			t.Errorf("%s requires level %d, want %d", name, got.Level(), want.level)
 		}
 	}
-	if got, _ := Required(Usage{RegionEvents: true}); raftstore.Level(got.Level()) != raftstore.Level3 {
+	if got, _ := requiredBy(sample{RegionEvents: true}); raftstore.Level(got.Level()) != raftstore.Level3 {
 		t.Errorf("region events require level %d, want 3", got.Level())
 	}
 	worker := auth.App{Keys: []auth.AppKey{{Capability: `{"feed:*":["work"]}`}}}
-	if got, _ := Required(Usage{RuntimeApps: map[string]auth.App{"shop": worker}}); raftstore.Level(got.Level()) != raftstore.Level4 {
+	if got, _ := requiredBy(sample{RuntimeApps: map[string]auth.App{"shop": worker}}); raftstore.Level(got.Level()) != raftstore.Level4 {
 		t.Errorf("the work operation requires level %d, want 4", got.Level())
 	}
 	plain := fileNamespace(config.Namespace{MutableMessages: true})
 	plain.RuntimeApps = runtimeNamespace(auth.Namespace{MutableMessages: true}).RuntimeApps
-	if f, ok := Required(plain); ok {
+	if f, ok := requiredBy(plain); ok {
 		t.Errorf("features of the first release require %q", f)
-	}
-	if !slices.IsSortedFunc(features, func(a, b gatedFeature) int { return b.Level() - a.Level() }) {
-		t.Error("features is not ordered by descending level")
 	}
 }

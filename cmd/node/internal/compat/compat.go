@@ -7,7 +7,6 @@ package compat
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"slices"
@@ -15,18 +14,15 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/auth"
 )
 
 // Usage is the configuration that is in effect in a cluster.
 type Usage struct {
-	Apps        []config.App        // from configuration files
-	RuntimeApps map[string]auth.App // created or extended through an API
-	Applied     *applied.Apps       // nil if each node uses its own file
+	Apps    []*definition.App
+	Applied *applied.Apps // nil if each node uses its own file
 
 	MemberEvents bool // some app has member events
 	RegionEvents bool // this node has a region, and some app has lifecycle events
@@ -34,49 +30,39 @@ type Usage struct {
 	Requested raftstore.Level // by the setting cluster.feature_level; 0 if it is not set
 }
 
-// gatedFeature is a feature that a configuration can use.
-type gatedFeature struct {
-	protocol.Feature
-	inUse func(Usage) bool
-}
-
-// features is ordered by descending level.
-var features = []gatedFeature{
-	{protocol.PongSetting, usesPongSetting},
-	{protocol.KafkaCompression, usesKafkaCompression},
-	{protocol.ForwardedEdits, func(u Usage) bool { return anyNamespace(u, func(n config.Namespace) bool { return n.ForwardEdits }) }},
-	{protocol.NamespaceLossGrace, usesLossGrace},
-	{protocol.PreviousSecrets, usesPreviousSecrets},
-	{protocol.WorkerKeys, usesWorkerKeys},
-	{protocol.Outboxes, func(u Usage) bool {
-		return slices.ContainsFunc(u.Apps, func(app config.App) bool { return len(app.Outboxes) > 0 })
-	}},
-	{protocol.DeclaredLimits, usesDeclaredLimits},
-	{protocol.NewPusher, usesLevel4Pusher},
-	{protocol.MemberEvents, func(u Usage) bool { return u.MemberEvents }},
-	{protocol.RegionEvents, func(u Usage) bool { return u.RegionEvents }},
-	{protocol.DialectSettings, usesDialects},
-	{protocol.NewRules, usesLevel3Rules},
-	{protocol.StoredMessages, usesPersist},
-	{protocol.AppliedApps, usesConfigApply},
+// features lists the features in use that raise the level.
+func (u Usage) features() (list []protocol.Feature) {
+	add := func(used bool, f protocol.Feature) {
+		if used && !slices.Contains(list, f) {
+			list = append(list, f)
+		}
+	}
+	add(u.MemberEvents, protocol.MemberEvents)
+	add(u.RegionEvents, protocol.RegionEvents)
+	for _, app := range u.Apps {
+		for _, use := range app.Features() {
+			add(use.Policy != definition.Refuse, use.Feature)
+		}
+	}
+	add(usesConfigApply(u), protocol.AppliedApps)
+	return list
 }
 
 // Required returns the feature in use that has the highest level. It returns false if every release can serve the cluster.
 func Required(u Usage) (protocol.Feature, bool) {
-	for _, f := range features {
-		if f.Level() >= int(u.Requested) && f.inUse(u) {
-			return f.Feature, true
-		}
-	}
+	list := u.features()
 	if u.Requested > raftstore.LevelReleased {
-		return protocol.AtLevel("the setting cluster.feature_level", int(u.Requested)), true
+		list = append(list, protocol.AtLevel("the setting cluster.feature_level", int(u.Requested)))
 	}
-	return protocol.Feature{}, false
+	if len(list) == 0 {
+		return protocol.Feature{}, false
+	}
+	return slices.MaxFunc(list, func(a, b protocol.Feature) int { return a.Level() - b.Level() }), true
 }
 
-// UsesInactive reports whether a feature is in use that the cluster has yet to activate. It does not examine the use of the others.
+// UsesInactive reports whether a feature is in use that the cluster has yet to activate.
 func UsesInactive(u Usage, cluster protocol.Gate) bool {
-	return slices.ContainsFunc(features, func(f gatedFeature) bool { return !cluster.Active(f.Feature) && f.inUse(u) })
+	return slices.ContainsFunc(u.features(), func(f protocol.Feature) bool { return !cluster.Active(f) })
 }
 
 // next returns the feature for which the level must be raised. The setting comes last, because an older node can prevent its level while
@@ -89,71 +75,6 @@ func next(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
 	}
 	f, ok := Required(u)
 	return f, ok && !cluster.Active(f)
-}
-
-func usesDialects(u Usage) bool {
-	for _, app := range u.RuntimeApps {
-		if len(app.Dialects) > 0 {
-			return true
-		}
-	}
-	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.HasDialects() })
-}
-
-func usesWorkerKeys(u Usage) bool {
-	for _, app := range u.RuntimeApps {
-		if slices.ContainsFunc(app.Keys, func(k auth.AppKey) bool { return k.Passive || namesWork(k.Capability) }) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(u.Apps, func(app config.App) bool {
-		return slices.ContainsFunc(app.Keys, func(k config.Key) bool { return k.Passive || listsWork(k.Capability) })
-	})
-}
-
-func usesDeclaredLimits(u Usage) bool {
-	return slices.ContainsFunc(u.Apps, func(app config.App) bool { return app.Plan != "" || len(app.Limits) > 0 })
-}
-
-func namesWork(capability string) bool {
-	var parsed map[string][]string
-	return json.Unmarshal([]byte(capability), &parsed) == nil && listsWork(parsed)
-}
-
-func listsWork(capability map[string][]string) bool {
-	for _, operations := range capability {
-		if slices.Contains(operations, auth.Work.String()) {
-			return true
-		}
-	}
-	return false
-}
-
-func usesPersist(u Usage) bool { return anyNamespace(u, persists) }
-
-func usesLossGrace(u Usage) bool {
-	return anyNamespace(u, func(n config.Namespace) bool { return n.LossGrace != nil })
-}
-
-func anyNamespace(u Usage, matches func(config.Namespace) bool) bool {
-	for _, app := range u.Apps {
-		if slices.ContainsFunc(app.Namespaces, matches) {
-			return true
-		}
-	}
-	for _, app := range u.RuntimeApps {
-		for _, stored := range app.Namespaces {
-			if n, err := terms.Namespace(stored); err == nil && matches(n) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-func persists(n config.Namespace) bool {
-	o := terms.Overrides(n)
-	return o.PersistAge > 0 || o.PersistMessages > 0 || o.PersistBytes > 0 || o.PersistLast > 0
 }
 
 // usesConfigApply ignores apps that came from a changed file: editing the files is how an operator prepares a rollback.

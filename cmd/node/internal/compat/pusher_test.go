@@ -12,14 +12,14 @@ func TestNewPusherSettingsRequireLevel4(t *testing.T) {
 		{AllowedOrigins: []string{"shop.example"}}, {Payloads: "soketi"},
 		{Webhooks: []config.PusherWebhook{{ChannelPrefix: "a"}}}, {Webhooks: []config.PusherWebhook{{ChannelSuffix: "a"}}},
 	} {
-		if got, _ := Required(Usage{Apps: []config.App{{Pusher: &p}}}); got.Level() != protocol.Level4 {
+		if got, _ := requiredBy(sample{Apps: []config.App{{Pusher: &p}}}); got.Level() != protocol.Level4 {
 			t.Errorf("%+v requires level %d, want 4", p, got.Level())
 		}
 	}
 }
 
 func TestRequirePongRequiresLevel7(t *testing.T) {
-	if got, _ := Required(Usage{Apps: []config.App{{Pusher: &config.Pusher{RequirePong: new(false)}}}}); got != protocol.PongSetting {
+	if got, _ := requiredBy(sample{Apps: []config.App{{Pusher: &config.Pusher{RequirePong: new(false)}}}}); got != protocol.PongSetting {
 		t.Errorf("got the feature %q", got)
 	}
 }

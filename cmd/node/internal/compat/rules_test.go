@@ -47,11 +47,11 @@ func TestNewTargetsAndFormatsRequireLevel3(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for origin, usage := range map[string]Usage{
+		for origin, usage := range map[string]sample{
 			"file":        {Apps: []config.App{{Rules: []config.Rule{rule}}}},
 			"control API": {RuntimeApps: map[string]auth.App{"shop": {Rules: []auth.Rule{{Config: stored}}}}},
 		} {
-			if f, _ := Required(usage); (f.Level() == protocol.Level3) != c.gated {
+			if f, _ := requiredBy(usage); (f.Level() == protocol.Level3) != c.gated {
 				t.Errorf("%+v from the %s requires level %d", c, origin, f.Level())
 			}
 		}

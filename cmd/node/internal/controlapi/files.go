@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,12 +11,11 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/api"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/auth"
-	"innkeeper/transport/auth/authority"
 )
 
 // shownFile shows whether the configuration file of a node agrees with the apps in effect.
@@ -68,44 +68,26 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	}
 	apps, warnings, problems := config.ReadApps(given)
 	if len(problems) > 0 {
-		return nil, control.Invalid(terms.Problems(problems)...)
+		return nil, api.Invalid(problems)
 	}
 	features := a.cfg.View.Log
 	if err := features.Check(protocol.AppliedApps).Err(); err != nil {
 		return nil, control.Conflict("%v; until then, change the file of each node and restart it", err)
 	}
-	for _, app := range apps {
-		if err := terms.CheckDialectFeatures(&app, features); err != nil {
-			return nil, control.Conflict("app %s: %v", app.ID, err)
-		}
-		if app.Plan != "" || len(app.Limits) > 0 {
-			if err := features.Check(protocol.DeclaredLimits).Err(); err != nil {
-				return nil, control.Conflict("app %s: %v", app.ID, err)
-			}
-		}
-		for i := range app.Rules {
-			if app.Rules[i].Target.Kafka.Compression != "" {
-				if err := features.Check(protocol.KafkaCompression).Err(); err != nil {
-					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)
-				}
-			}
-			if feature := app.Rules[i].Level3Feature(); feature != "" {
-				if err := features.Check(protocol.NewRules.Named(feature)).Err(); err != nil {
-					return nil, control.Conflict("rule %s of app %s: %v", app.Rules[i].ID, app.ID, err)
-				}
-			}
-		}
-	}
-	if err := a.checkApps(apps); err != nil {
+	digests, _ := in["settings"].(map[string]any)
+	skipped := config.UnappliedSettings(*a.env.Live.Load(), digests)
+	changes, err := a.review(r.Context(), apps, skipped)
+	if err != nil {
 		return nil, err
 	}
 	now, digest := a.env.Live.Apps(), config.AppsDigest(apps)
 	state, _ := a.cfg.Catalog.Applied.State() // if it cannot be read, nothing is applied either
 	others := state.Replaced(a.env.NodeID, digest, a.cfg.View.LiveCoreNodes())
 	out := struct {
-		Changes  []config.AppChange `json:"changes"`
-		Warnings []string           `json:"warnings"`
-	}{[]config.AppChange{}, []string{}}
+		Changes    []config.AppChange        `json:"changes"`
+		Warnings   []string                  `json:"warnings"`
+		NotApplied []config.UnappliedSetting `json:"notApplied,omitempty"`
+	}{[]config.AppChange{}, []string{}, skipped}
 	for _, node := range others {
 		text := "the apps in the file of node " + node + " are replaced"
 		if !apply { // only that node knows its apps
@@ -113,8 +95,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		}
 		out.Changes = append(out.Changes, config.AppChange{Op: "change", Text: text})
 	}
-	out.Changes = append(out.Changes, config.AppChanges(now, apps)...)
-	out.Changes = append(out.Changes, a.changesToStoredApps(now, apps)...)
+	for _, c := range changes {
+		out.Changes = append(out.Changes, c.Diff(a.env.Live.Load().Channels.EraseDelay)...)
+	}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w.String())
 	}
@@ -139,51 +122,22 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	return out, err
 }
 
-// checkApps refuses apps that would find another account's data, or that name a plan which does not exist.
-func (a *API) checkApps(apps []config.App) error {
-	for _, app := range apps {
-		if r := a.cfg.Catalog.Incarnations.Of(app.ID); r.State != tenancy.Removing && a.cfg.Catalog.Withholds(app) {
-			return control.Conflict("%s", r.Refusal(app.ID))
-		}
+// review checks the apps of a file against everything that was committed before the request. skipped are the file's other settings.
+func (a *API) review(ctx context.Context, file []config.App, skipped []config.UnappliedSetting) ([]definition.Change, error) {
+	if err := a.cfg.View.Log.ReadIndex(ctx); err != nil {
+		return nil, err
 	}
+	a.cfg.View.Tables.Update()
 	next := *a.env.Live.Load()
-	next.Apps = apps
-	if err := a.cfg.Accounting.Limits.CheckPlans(terms.Limits(&next)); err != nil {
-		return control.Invalid(control.Problem{Field: "apps", Message: err.Error()})
+	next.Apps = file
+	changes, err := a.cfg.Reconciler.Review(&next)
+	switch {
+	case err == nil:
+		return changes, nil
+	case !errors.Is(err, apps.ErrPlan):
+		return nil, control.Conflict("%v", err)
+	case slices.Contains(skipped, config.UnappliedSetting{Setting: "limits.plans"}):
+		err = fmt.Errorf("this command does not apply the file's limits.plans; copy them to the file of every node, and run innkeeper reload there first. Without them: %w", err)
 	}
-	return nil
-}
-
-// changesToStoredApps describes how applying a file affects what the control API has created.
-func (a *API) changesToStoredApps(before, now []config.App) (list []config.AppChange) {
-	has := func(apps []config.App, id string) bool {
-		return slices.ContainsFunc(apps, func(app config.App) bool { return app.ID == id })
-	}
-	inForce := a.cfg.Catalog.Authority.Apps()
-	rows, _ := a.cfg.View.Log.Rows(authority.TableApps)
-	for _, row := range rows {
-		var app auth.App
-		if json.Unmarshal(row.Value, &app) != nil {
-			continue // it is left out, whatever is applied
-		}
-		_, was := inForce[app.ID]
-		hadFile, hasFile := has(before, app.ID), has(now, app.ID)
-		is := app.Managed || app.Extends == hasFile // as authority.ApplyApps decides
-		parts := fmt.Sprintf("%d keys, %d namespaces, %d rules", len(app.Keys), len(app.Namespaces), len(app.Rules))
-		var op, text string
-		switch {
-		case was && !is:
-			op, text = "remove", "what the control API has added to app "+app.ID+"  ("+parts+")"
-		case !was && is:
-			op, text = "add", "what the control API has added to app "+app.ID+"  ("+parts+")"
-		case was && hasFile && !hadFile:
-			op, text = "change", "app "+app.ID+"  (created with the control API; its keys, namespaces and rules are kept in addition to those in the file)"
-		case was && hadFile && !hasFile:
-			op, text = "change", "app "+app.ID+"  (created with the control API, so it is kept, with "+parts+")"
-		default:
-			continue
-		}
-		list = append(list, config.AppChange{Op: op, App: app.ID, Text: text})
-	}
-	return list
+	return nil, control.Invalid(control.Problem{Field: "apps", Message: err.Error()})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"innkeeper/cmd/node/internal/apps/api"
 	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/dashboard"
 	"innkeeper/transport/errcode"
@@ -24,10 +25,10 @@ func (a *API) newUsage() *usage.Service {
 
 // Portal returns the handler of the routes that customers call with an account token.
 func (a *API) Portal() http.Handler {
-	view, provisioning := a.cfg.View, a.newProvisioning() // these operations do not depend on the configuration
+	view, customer := a.cfg.View, api.NewCustomer(a.resources())
 	return portal.New(portal.Config{
 		Tokens: &accounts.Tokens{Log: view.Log, Records: a.cfg.Catalog.Accounts, Clock: view.Clock},
-		Ops:    map[string]portal.Op{"usage": a.newUsage().GetOwn, "stats": provisioning.OwnStats, "limits": provisioning.OwnLimits},
+		Ops:    map[string]portal.Op{"usage": a.newUsage().GetOwn, "stats": customer.OwnStats, "limits": customer.OwnLimits},
 		Page:   dashboard.Customer(portal.Prefix), Logger: a.env.Logger,
 		Current: func() *errcode.Error { return view.Standing().Current() },
 	})

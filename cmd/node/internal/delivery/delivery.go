@@ -17,7 +17,6 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
-	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
@@ -62,7 +61,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
 	d := &Delivery{env: env, cfg: cfg, Index: newIndex(), source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
 	d.Lifecycle = &rules.Lifecycle{
-		Configured: terms.Lifecycles(env.Live.Apps()), AppsAPI: env.Config.Auth.AppsAPI, Apps: cfg.Catalog.Authority.Apps, App: cfg.Catalog.Authority.App,
+		Of: d.source.hasLifecycle, AppsAPI: env.Config.Auth.AppsAPI,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
 	}
 	d.Messages = messages.New(messages.Config{

@@ -1,21 +1,19 @@
 package delivery
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
 	"sync"
 
-	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
@@ -28,76 +26,44 @@ type ruleSource struct {
 	view    *clusterview.View
 	catalog *apps.Catalog
 
-	ignored sync.Map // by cursor, the dispatch.RuleStatus of each rule that stored has omitted because of an error
+	ignored sync.Map // by cursor, the dispatch.RuleStatus of each rule that cannot run
 }
 
-// rulesOf implements rules.Config.RulesOf. It combines the rules of the configuration, those that serve Pusher webhooks, and the stored
-// ones. A stored rule replaces another that has its ID.
+// rulesOf implements rules.Config.RulesOf.
 func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
-	live := s.env.Live
-	file := live.AppIndex()
-	app, _ := s.catalog.Authority.App(id)
-	list, unread := terms.AppRules(cmp.Or(file[id], &config.App{}), "apps["+id+"]", live.TargetTLS)
-	s.logUnread(id, unread)
-	webhooks, unread := terms.PusherRules([]terms.DialectApp{terms.PusherAppOf(file, id, app)}, live.TargetTLS)
-	s.logUnread(id, unread)
-	stored := s.stored(file, &app)
-	list = slices.DeleteFunc(append(list, webhooks...), func(r dispatch.Rule) bool {
-		return slices.ContainsFunc(stored, func(other dispatch.Rule) bool { return other.ID == r.ID })
-	})
-	return append(list, stored...), s.retained(file, id)
-}
-
-func (s *ruleSource) logUnread(app string, unread error) {
+	app := s.catalog.Apps.App(id)
+	list, unread := terms.ServedRules(app, s.env.Live.TargetTLS)
 	if unread != nil {
-		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "app", app, "err", unread)
+		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "app", id, "err", unread)
 	}
-}
-
-// stored returns the enabled rules of an app in the partition log. It logs and omits those that cannot be served. A disabled app keeps its
-// rules, because its targets must learn that its channels are vacated.
-func (s *ruleSource) stored(file terms.AppIndex, app *auth.App) (list []dispatch.Rule) {
-	whole := terms.Schema{Apps: file}.WithKeys(app)
-	for i := range app.Rules {
-		one := &app.Rules[i]
-		named := func(r config.Rule) bool { return r.ID == one.ID }
-		if one.Disabled || s.catalog.Adopts() && slices.ContainsFunc(whole.Rules, named) { // the configuration wins
-			s.ignored.Delete(app.ID + "/" + one.ID)
-			continue
-		}
-		made, unread, err := terms.Made(whole, one, s.env.Live.TargetTLS)
-		if err != nil {
-			s.env.Logger.Error("rule ignored: this node cannot serve it", "app", app.ID, "rule", one.ID, "err", err)
-			s.ignored.Store(app.ID+"/"+one.ID, dispatch.RuleStatus{
-				App: app.ID, Rule: one.ID, Failing: true, Ignored: true, LastError: "the rule is ignored: " + err.Error(), ErrorTime: s.view.Clock.Now(),
+	for _, r := range app.Rules {
+		if r.Enabled() && r.Err != nil {
+			s.ignored.Store(id+"/"+r.ID, dispatch.RuleStatus{
+				App: id, Rule: r.ID, Failing: true, Ignored: true, LastError: "the rule cannot run: " + r.Err.Error(), ErrorTime: s.view.Clock.Now(),
 			})
-			continue
 		}
-		s.logUnread(app.ID, unread)
-		list = append(list, made)
 	}
-	return list
+	return list, s.retained(id, app)
 }
 
-// unserved reports whether a cursor belongs to a rule that stored omits because of an error.
+// hasLifecycle implements rules.Lifecycle.Of.
+func (s *ruleSource) hasLifecycle(id string) bool {
+	app := s.catalog.Apps.App(id)
+	return app.Lifecycle || s.env.Config.Auth.AppsAPI && app.File == nil
+}
+
+// unserved reports whether a cursor belongs to an enabled rule that cannot run.
 func (s *ruleSource) unserved(cursor string) bool {
-	id, rule, _ := strings.Cut(cursor, "/")
-	app, _ := s.catalog.Authority.App(id)
-	i := slices.IndexFunc(app.Rules, func(r auth.Rule) bool { return r.ID == rule && !r.Disabled })
-	if i < 0 {
-		return false
-	}
-	_, _, err := terms.Made(terms.Schema{Apps: s.env.Live.AppIndex()}.WithKeys(&app), &app.Rules[i], s.env.Live.TargetTLS)
-	return err != nil
+	app, id, _ := strings.Cut(cursor, "/")
+	r := s.catalog.Apps.App(app).Rule(id)
+	return r != nil && r.Enabled() && r.Err != nil
 }
 
 // retained reports whether an app has disappeared from the configuration, and its data is kept. The record of such an app is Configured
 // until the leader has noticed that it is missing.
-func (s *ruleSource) retained(file terms.AppIndex, id string) bool {
+func (s *ruleSource) retained(id string, app *definition.App) bool {
 	state := s.catalog.Incarnations.Of(id).State
-	stored, ok := s.catalog.Authority.App(id)
-	defined := file.Has(id) || ok && (stored.Managed || !stored.Extends)
-	return !defined && (state == tenancy.Configured || state == tenancy.Retained)
+	return !app.Exists() && (state == tenancy.Configured || state == tenancy.Retained)
 }
 
 // keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
@@ -109,7 +75,7 @@ func (s *ruleSource) keepsCursor(cursor string) bool {
 
 // keepsCounts reports whether an app has rules that may be served again, although this node does not serve them now.
 func (s *ruleSource) keepsCounts(app string) bool {
-	return s.retained(s.env.Live.AppIndex(), app) || len(s.ignoredRules(dispatch.OfApps(app))) > 0
+	return s.retained(app, s.catalog.Apps.App(app)) || len(s.ignoredRules(dispatch.OfApps(app))) > 0
 }
 
 // ignoredRules returns the rules that are enabled but still cannot be served, as failing.
@@ -156,7 +122,8 @@ func (e engines) Replace(app string, rules []dispatch.Rule) error {
 			events = append(events, r)
 		}
 	}
-	e.d.Index.set(app, len(rules)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
+	usable := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return r.Unusable != "" })
+	e.d.Index.set(app, len(usable)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
 	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
 }
 
@@ -180,7 +147,9 @@ func (d *Delivery) NodeRules() NodeRules { return NodeRules{d.Messages, d.Hooks,
 
 // Select returns the status of some of the rules.
 func (n NodeRules) Select(sel dispatch.Selection) []dispatch.RuleStatus {
-	return slices.Concat(n.messages.Select(sel), n.hooks.Select(sel), n.source.ignoredRules(sel))
+	ignored := n.source.ignoredRules(sel)
+	isStandIn := func(r dispatch.RuleStatus) bool { return len(ignored) > 0 && n.source.unserved(r.App+"/"+r.Rule) }
+	return append(slices.DeleteFunc(slices.Concat(n.messages.Select(sel), n.hooks.Select(sel)), isStandIn), ignored...)
 }
 
 func (n NodeRules) Retry(app, id string) bool {

@@ -3,6 +3,7 @@ package dialects
 import (
 	"net/http"
 
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/ably"
 	"innkeeper/transport/ably/comet"
@@ -30,8 +31,9 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 	}
 	handler := rest.New(rest.Config{
 		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
-		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Authority: cfg.Catalog.Authority, Apps: appsAPI, Fixtures: fixtures,
-		Stats: cfg.Accounting.Meter.Archive, Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
+		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Apps: appsAPI, Fixtures: fixtures,
+		Authority: apps.Sandbox{Authority: cfg.Catalog.Authority, Catalog: cfg.Catalog, Limits: cfg.Accounting.Limits, Gateway: cfg.Gateway},
+		Stats:     cfg.Accounting.Meter.Archive, Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
 		ForeignConnection: pusherwire.ConnectionID, Explain: cfg.Overview.Explain,
 	})

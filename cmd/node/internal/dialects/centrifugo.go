@@ -9,8 +9,8 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/listeners"
 	"innkeeper/transport/centrifugo/revocation"
@@ -40,7 +40,7 @@ func newCentrifugo(env *component.Env, cfg Config, count requestCounter) *Centri
 	return c
 }
 
-func (c *Centrifugo) update(list []terms.DialectApp) {
+func (c *Centrifugo) update(list []definition.DialectApp) {
 	definitions := make([]server.Definition, len(list))
 	for i, app := range list {
 		definitions[i] = server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting}
@@ -76,7 +76,7 @@ func (c *Centrifugo) ServeGRPC(ctx context.Context, l listeners.Listener) {
 
 // nodes describes the members. Their counts cover all apps, so they are omitted if the cluster has several.
 func (c *Centrifugo) nodes(ctx context.Context) (nodes []api.Node) {
-	onlyApp := c.cfg.Catalog.Authority.Directory().Len() == 1
+	onlyApp := c.cfg.Catalog.Apps.Directory().Len() == 1
 	for _, m := range c.cfg.Overview.Assess(ctx).Members {
 		if m.Figures == nil {
 			continue

@@ -9,6 +9,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/health"
@@ -45,14 +46,14 @@ type Set struct {
 	Pusher     *Pusher
 	Outboxes   *outbox.Set // only core nodes run it
 
-	withOutboxes map[string]terms.DialectApp // by ID; used only by Update
+	withOutboxes map[string]definition.DialectApp // by ID; used only by Update
 }
 
 // New returns a Set without Centrifugo or Pusher apps. Ably's REST handler counts the HTTP requests of all dialects.
 func New(env *component.Env, cfg Config) *Set {
 	native := newAbly(env, cfg)
 	s := &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
-	s.Outboxes, s.withOutboxes = newOutboxes(s.Centrifugo), map[string]terms.DialectApp{}
+	s.Outboxes, s.withOutboxes = newOutboxes(s.Centrifugo), map[string]definition.DialectApp{}
 	return s
 }
 
@@ -60,7 +61,7 @@ func New(env *component.Env, cfg Config) *Set {
 type requestCounter = func(app string, failed, limited bool)
 
 // Update implements apps.Dialects.
-func (s *Set) Update(list []terms.DialectApp) (affected []string) {
+func (s *Set) Update(list []definition.DialectApp) (affected []string) {
 	affected = s.Pusher.update(list)
 	s.Centrifugo.update(list)
 	s.Pusher.cfg.Gateway.AppCredentialsChanged(affected...)

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/backend/outbox"
 )
 
@@ -22,7 +22,7 @@ func newOutboxes(c *Centrifugo) *outbox.Set {
 }
 
 // updateOutboxes restarts the consumers of changed apps. Only apps of the configuration have outboxes.
-func (s *Set) updateOutboxes(list []terms.DialectApp) {
+func (s *Set) updateOutboxes(list []definition.DialectApp) {
 	changed := false
 	for _, app := range list {
 		_, had := s.withOutboxes[app.ID]
@@ -37,7 +37,7 @@ func (s *Set) updateOutboxes(list []terms.DialectApp) {
 }
 
 // outboxesOf leaves out disabled apps, whose rows stay in their tables.
-func outboxesOf(list []terms.DialectApp) (configs []outbox.Config) {
+func outboxesOf(list []definition.DialectApp) (configs []outbox.Config) {
 	for _, app := range list {
 		if app.Disabled || app.Deleting {
 			continue

@@ -3,6 +3,7 @@ package dialects
 import (
 	"net/http"
 
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/publicguard"
@@ -38,7 +39,7 @@ func (p *Pusher) Serves(app string) bool { return p.apps.ByID(app) != nil }
 func (p *Pusher) Forget(app string) { p.guard.Forget(app) }
 
 // update passes changed apps to the dialect. It returns their IDs, and those of the apps that have gained or lost a key to them.
-func (p *Pusher) update(list []terms.DialectApp) (affected []string) {
+func (p *Pusher) update(list []definition.DialectApp) (affected []string) {
 	var removed []string
 	for _, app := range list {
 		if app.Pusher == nil {

@@ -2,6 +2,7 @@
 package liveconfig
 
 import (
+	"cmp"
 	"crypto/tls"
 	"log/slog"
 	"sync"
@@ -23,6 +24,7 @@ type Store struct {
 	index    atomic.Pointer[terms.AppIndex] // of current
 	fileApps atomic.Pointer[[]config.App]
 	lastApps atomic.Pointer[[]config.App]
+	reload   atomic.Pointer[Reload]
 
 	issuerFiles fileCache[issuerKey, issuers.Issuer]
 	targetFiles fileCache[config.TLS, *tls.Config]
@@ -73,6 +75,18 @@ func (s *Store) Update(change func(current *config.Config) *config.Config) {
 		s.set(next)
 	}
 }
+
+// Reload is the outcome of a reload.
+type Reload struct {
+	Failed  bool
+	Restart []string // the changed settings that wait for a restart
+}
+
+// SetLastReload records the outcome of a reload.
+func (s *Store) SetLastReload(r Reload) { s.reload.Store(&r) }
+
+// LastReload returns the latest outcome, or the zero value.
+func (s *Store) LastReload() Reload { return *cmp.Or(s.reload.Load(), &Reload{}) }
 
 // TargetTLS reads the TLS files of a rule's target. If they can no longer be read, it returns their previous contents.
 func (s *Store) TargetTLS(files config.TLS) (*tls.Config, error) {

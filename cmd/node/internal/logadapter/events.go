@@ -47,7 +47,7 @@ func (l EventLog) Progress(app string, cursor uint64) (position, pending uint64)
 	return l.Store.Events().Progress(app, cursor)
 }
 
-// RuleProgress implements provision.Log.
+// RuleProgress implements api.Log.
 func (t Tables) RuleProgress(app, rule string) (cursor, done uint64, ok bool) {
 	log := t.Store.Events()
 	if cursor, ok = log.Cursor(app + "/" + rule); ok {

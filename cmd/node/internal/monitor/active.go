@@ -50,13 +50,13 @@ func (m *Monitor) ActiveApps() admin.AppSelection {
 	selection := admin.AppSelection{Apps: map[string]bool{}, Accounts: map[string]bool{}}
 	for _, account := range m.ownAccounts() {
 		selection.Accounts[account] = true
-		for app := range cfg.Catalog.Authority.Directory().AppsOf(account, "") {
+		for app := range cfg.Catalog.Apps.Directory().AppsOf(account, "") {
 			selection.Apps[app] = true
 		}
 	}
 	for _, scope := range m.active.update(time.Now(), scopes) {
 		if app, ok := scope.App(); ok {
-			selection.Apps[app], selection.Accounts[cfg.Catalog.Authority.AccountOf(app)] = true, true
+			selection.Apps[app], selection.Accounts[cfg.Catalog.Apps.AccountOf(app)] = true, true
 		} else {
 			selection.Accounts[scope.ID()] = true
 		}

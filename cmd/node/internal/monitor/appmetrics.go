@@ -34,7 +34,7 @@ func (m *Monitor) accountCollector(apps admin.AppSelection) prometheus.Collector
 			ids = m.cfg.Catalog.AppsAfter("")
 		}
 		for app := range ids {
-			if !yield(app, m.cfg.Catalog.Authority.AccountOf(app)) {
+			if !yield(app, m.cfg.Catalog.Apps.AccountOf(app)) {
 				return
 			}
 		}

@@ -39,14 +39,15 @@ func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.
 
 func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.Facts {
 	return diagnosis.Facts{
-		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Authority.AccountOf, OwnAccounts: m.ownAccounts(),
+		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Apps.AccountOf, OwnAccounts: m.ownAccounts(),
 		WorkerGroups: m.cfg.View.Store.Workers().Health(diagnosis.GroupMayHaveProblems),
+		Apps:         m.appFacts(),
 	}
 }
 
 // ownAccounts lists the accounts whose problems are the operator's.
 func (m *Monitor) ownAccounts() []string {
-	return m.cfg.Catalog.Authority.OwnAccounts(m.env.Live.Load().Admin.OwnAccounts)
+	return m.cfg.Catalog.Apps.OwnAccounts(m.env.Live.Load().Admin.OwnAccounts)
 }
 
 // localHealth asks no other node, so that a scrape never waits for one. Together, the scrapes of all nodes cover the cluster.
@@ -82,6 +83,8 @@ func (m *Monitor) conditions() admin.Conditions {
 	links := m.cfg.View.Cluster
 	c := admin.Conditions{NoLease: !links.LeaseHeld(), Repaired: m.repairs.within(repairShown)}
 	c.Overloaded = m.shed.within(overloadShown) || m.deferred.lasted(deferralSamples)
+	reload := m.env.Live.LastReload()
+	c.ReloadFailed, c.RestartFor, c.Erasures = reload.Failed, reload.Restart, m.erasures()
 	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
@@ -92,7 +95,7 @@ func (m *Monitor) conditions() admin.Conditions {
 	}
 	slices.Sort(c.SlowLinks)
 	if set := m.Outboxes.Load(); set != nil {
-		c.Outboxes, c.Stalls = outboxProblems(set.Stats(), m.cfg.Catalog.Authority.AccountOf, m.ownAccounts())
+		c.Outboxes, c.Stalls = outboxProblems(set.Stats(), m.cfg.Catalog.Apps.AccountOf, m.ownAccounts())
 	}
 	return c
 }

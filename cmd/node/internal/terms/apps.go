@@ -1,42 +1,31 @@
 package terms
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/auth/authority"
 )
 
-// Keys collects the keys of all apps.
-func Keys(apps []config.App) ([]auth.Key, error) {
-	var keys []auth.Key
+// CheckKeys returns the first error in the keys of apps, which a program may have built without validation.
+func CheckKeys(apps []config.App) error {
 	for _, a := range apps {
 		for _, k := range a.Keys {
-			app, id, secret, err := auth.ParseKey(k.Key)
+			app, id, _, err := auth.ParseKey(k.Key)
 			if err != nil {
-				return nil, err
+				return err
 			}
-			capability, err := auth.ParseCapability(k.Capability)
-			if err != nil {
-				return nil, fmt.Errorf("key %s.%s: %w", app, id, err)
+			if app != a.ID {
+				return fmt.Errorf("key %s.%s is listed under the app %q; move it to its own app", app, id, a.ID)
 			}
-			keys = append(keys, auth.Key{App: app, ID: id, Secret: secret, Capability: capability, Revocable: k.RevocableTokens, Passive: k.Passive})
+			if _, err := auth.ParseCapability(k.Capability); err != nil {
+				return fmt.Errorf("key %s.%s: %w", app, id, err)
+			}
 		}
 	}
-	return keys, nil
-}
-
-// Accounts are the accounts of apps by their ids.
-func Accounts(apps []config.App) map[string]string {
-	accounts := map[string]string{}
-	for _, a := range apps {
-		accounts[a.ID] = cmp.Or(a.Account, authority.DefaultAccount)
-	}
-	return accounts
+	return nil
 }
 
 // Applied reads the apps that were applied to the whole cluster.

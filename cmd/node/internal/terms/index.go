@@ -14,9 +14,6 @@ func Index(apps []config.App) AppIndex {
 	return index
 }
 
-// Has reports whether there is an app with an ID.
-func (x AppIndex) Has(id string) bool { return x[id] != nil }
-
 // Only returns a list with just the app that has an ID. It is empty if there is none.
 func (x AppIndex) Only(id string) []config.App {
 	if app := x[id]; app != nil {

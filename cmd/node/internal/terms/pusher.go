@@ -2,15 +2,13 @@ package terms
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"regexp"
 	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control/provision"
-	"innkeeper/transport/auth"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
@@ -19,7 +17,7 @@ import (
 )
 
 // PusherApps returns the apps that serve Pusher's protocol.
-func PusherApps(apps []DialectApp) (list []pusher.App) {
+func PusherApps(apps []definition.DialectApp) (list []pusher.App) {
 	for _, a := range apps {
 		p := a.Pusher
 		if p == nil {
@@ -79,61 +77,42 @@ var pusherSources = []struct {
 	{"counts", dispatch.SourceChannelOccupancy, "", webhook.KindsOf("subscription_count")},
 }
 
-// PusherRules returns the rules that serve the apps' Pusher webhooks. read and unread are as in Rules. A disabled app keeps its rules,
-// because its channels are vacated.
-func PusherRules(apps []DialectApp, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	for _, app := range apps {
-		if app.Pusher == nil {
-			continue
-		}
-		for i := range app.Pusher.Webhooks {
-			list, err := webhookRules(app.ID, app.Pusher, i, read)
-			rules, unread = append(rules, list...), errors.Join(unread, err)
-		}
-	}
-	return rules, unread
-}
-
-func webhookRules(app string, p *config.Pusher, index int, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	w := &p.Webhooks[index]
-	for _, s := range pusherSources {
-		events := pusherEvents(p, w) & s.events
-		if events == 0 {
-			continue
-		}
-		rule := config.Rule{ID: p.WebhookRulePrefix(index) + s.suffix, Source: s.source, Channels: s.channels, Target: w.Target()}
-		list, err := Rules([]config.App{{ID: app, Rules: []config.Rule{rule}}}, read)
+// pusherRules returns the rules that serve an app's Pusher webhooks. read and unread are as in Rules.
+func pusherRules(app string, p *config.Pusher, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+	for _, r := range WebhookRules(p) {
+		list, err := Rules([]config.App{{ID: app, Rules: []config.Rule{r.Rule}}}, read)
 		if err != nil {
-			unread = fmt.Errorf("pusher webhook %s of app %s: %w", redact.URL(w.URL), app, err)
+			unread = fmt.Errorf("pusher webhook %s of app %s: %w", redact.URL(r.Target.URL), app, err)
 		}
-		list[0].Format = dispatch.Pusher
-		list[0].Pusher = webhook.Endpoint{
-			Key: p.Key, Secret: p.Secret, Events: events, Encrypted: w.EncryptedChannels,
-			Prefix: w.ChannelPrefix, Suffix: w.ChannelSuffix, Soketi: p.Payloads == "soketi",
-		}
+		list[0].Format, list[0].Pusher = dispatch.Pusher, r.endpoint
 		rules = append(rules, list[0])
 	}
 	return rules, unread
 }
 
-// DialectRules describes the rules of an app's Pusher webhooks for the control API.
-func (s Schema) DialectRules(app *auth.App) (parts []provision.Part) {
-	merged := PusherAppOf(s.Apps, app.ID, *app)
-	p := merged.Pusher
-	if p == nil {
-		return nil
-	}
-	for i := range p.Webhooks {
-		target := withoutCredentials(p.Webhooks[i].Target())
-		target.Format = "pusher"
-		for _, source := range pusherSources {
-			if pusherEvents(p, &p.Webhooks[i])&source.events != 0 {
-				id := p.WebhookRulePrefix(i) + source.suffix
-				parts = append(parts, partOf(id, config.Rule{ID: id, Source: source.source, Channels: source.channels, Target: target}))
+// WebhookRule is one of the rules that serve a Pusher webhook.
+type WebhookRule struct {
+	config.Rule
+	endpoint webhook.Endpoint
+}
+
+// WebhookRules returns the rules that a Pusher section generates. p may be nil.
+func WebhookRules(p *config.Pusher) (rules []WebhookRule) {
+	for i, w := range orZero(p).Webhooks {
+		for _, s := range pusherSources {
+			events := pusherEvents(p, &w) & s.events
+			if events == 0 {
+				continue
 			}
+			rule := config.Rule{ID: p.WebhookRulePrefix(i) + s.suffix, Source: s.source, Channels: s.channels, Target: w.Target()}
+			rule.Target.Format = "pusher"
+			rules = append(rules, WebhookRule{rule, webhook.Endpoint{
+				Key: p.Key, Secret: p.Secret, Events: events, Encrypted: w.EncryptedChannels,
+				Prefix: w.ChannelPrefix, Suffix: w.ChannelSuffix, Soketi: p.Payloads == "soketi",
+			}})
 		}
 	}
-	return parts
+	return rules
 }
 
 // WithPusher adds what Pusher's special channels need to the settings of the apps that serve its protocol.

@@ -5,10 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target/kinds"
 )
@@ -18,14 +19,14 @@ import (
 // requests of those that lack a file fail with its reason. read is config.TLS.Config, or knows what that read before.
 func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
 	for a := range apps {
-		list, err := AppRules(&apps[a], fmt.Sprintf("apps[%d]", a), read)
+		list, err := appRules(&apps[a], fmt.Sprintf("apps[%d]", a), read)
 		rules, unread = append(rules, list...), errors.Join(unread, err)
 	}
 	return rules, unread
 }
 
-// AppRules is Rules for one app, which errors call name.
-func AppRules(app *config.App, name string, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+// appRules is Rules for one app, which errors call name.
+func appRules(app *config.App, name string, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
 	for i, r := range app.Rules {
 		t := r.Target
 		secure, err := read(t.TLS)
@@ -70,50 +71,50 @@ func orZero[T any](p *T) (v T) {
 	return v
 }
 
-// Made is a rule of the log as rules are served. unread and read are as in Rules; err says that the rule cannot be served.
-func Made(app config.App, one *auth.Rule, read func(config.TLS) (*tls.Config, error)) (made dispatch.Rule, unread, err error) {
-	rule, err := ruleOf(app, one)
-	if err != nil {
-		return made, nil, err
-	}
-	app.Rules = []config.Rule{rule}
-	list, unread := Rules([]config.App{app}, read)
-	made = list[0]
-	made.After, made.GapFrom, made.Since, made.Resumed = one.After, one.GapFrom, one.CreatedMs, one.ResumedMs
-	return made, unread, nil
-}
-
-// ruleOf is a rule of the log as the configuration has it.
-func ruleOf(app config.App, r *auth.Rule) (config.Rule, error) {
-	given, err := readRecord(r.Config)
-	if err != nil {
-		return config.Rule{}, err
-	}
-	rule, problems := config.KeptRule(app, given)
-	if len(problems) > 0 {
-		return rule, errors.New(problems[0].String())
-	}
-	return rule, nil
-}
-
-// Level3Feature is config.Rule.Level3Feature for a rule of the log, whether or not the rule is valid.
-func Level3Feature(r *auth.Rule) string {
-	given, err := readRecord(r.Config)
-	if err != nil {
-		return ""
-	}
-	rule, _ := config.KeptRule(config.App{}, given)
-	return rule.Level3Feature()
-}
-
-// Lifecycles says which apps of the configuration ask for openings and closings of channels.
-func Lifecycles(apps []config.App) map[string]bool {
-	asks := map[string]bool{}
-	for _, a := range apps {
-		asks[a.ID] = a.Lifecycle
-		for _, r := range a.Rules {
-			asks[a.ID] = asks[a.ID] || r.Source == dispatch.SourceChannelLifecycle
+// ServedRules returns the enabled rules of an app, and those of its Pusher webhooks. read and unread are as in Rules. A disabled app keeps
+// its rules, because its targets must learn that its channels are vacated.
+//
+// A rule that cannot run is omitted if it has a cursor, which keeps its position. Any other gets a stand-in whose requests all fail.
+func ServedRules(app *definition.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+	served := app.Signers()
+	for _, r := range app.Rules {
+		switch {
+		case !r.Enabled():
+		case r.Err == nil:
+			served.Rules = append(served.Rules, r.Rule)
+		case dispatch.OnEveryNode(r.Source):
+			served.Rules = append(served.Rules, standIn(r.Rule))
 		}
 	}
-	return asks
+	rules, unread = appRules(&served, "apps["+app.ID+"]", read)
+	for i := range rules {
+		out, r := &rules[i], app.Rule(rules[i].ID)
+		if row := r.Row; row != nil {
+			out.After, out.GapFrom, out.Since, out.Resumed = row.After, row.GapFrom, row.CreatedMs, row.ResumedMs
+		}
+		if r.Err != nil {
+			out.Unusable = r.Err.Error()
+		}
+	}
+	webhooks, err := pusherRules(app.ID, app.Dialects.Pusher, read)
+	webhooks = slices.DeleteFunc(webhooks, func(w dispatch.Rule) bool {
+		return slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.ID })
+	})
+	return append(rules, webhooks...), errors.Join(unread, err)
+}
+
+// standIn returns a valid rule that selects at least the messages of an invalid one. Its URL is never contacted.
+func standIn(r config.Rule) config.Rule {
+	orAll := func(pattern string) string {
+		if _, err := regexp.Compile(pattern); err != nil {
+			return ""
+		}
+		return pattern
+	}
+	out := config.Rule{ID: r.ID, Source: r.Source, Channels: orAll(r.Channels), Target: config.Target{URL: "http://unusable.invalid", Format: string(dispatch.Innkeeper)}}
+	if r.Target.Format == string(dispatch.Ably) { // such a hook checks fewer kinds of messages
+		out.Target.Format = r.Target.Format
+	}
+	out.BeforePublish = config.BeforePublish{OnFailure: r.BeforePublish.OnFailure, Retries: new(0), ChatRooms: orAll(r.BeforePublish.ChatRooms)}
+	return out
 }

@@ -9,31 +9,31 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 )
 
 // TestMadeRuleWithoutItsFiles serves a rule of the log that names a file which this node has not.
 func TestMadeRuleWithoutItsFiles(t *testing.T) {
-	app := auth.App{ID: "demo"}
 	given := map[string]any{"id": "state", "source": "channel.state", "target": map[string]any{"url": "https://127.0.0.1:1", "tls": map[string]any{"ca_file": "absent.pem"}}}
-	if _, problems := (Schema{}).Rule(&app, given); len(problems) != 1 {
+	if _, problems := config.ReadRule(config.App{ID: "demo"}, given); len(problems) != 1 {
 		t.Errorf("a new rule without its file: %v", problems)
 	}
 	kept, err := json.Marshal(given)
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, unread, err := Made(config.App{ID: "demo"}, &auth.Rule{ID: "state", Config: kept}, config.TLS.Config)
-	if err != nil || unread == nil || made.TLS == nil {
-		t.Errorf("an accepted rule without its file: %+v, %v, %v", made, unread, err)
+	made, unread := servedRule(auth.Rule{ID: "state", Config: kept})
+	if unread == nil || made.TLS == nil {
+		t.Errorf("an accepted rule without its file: %+v, %v", made, unread)
 	}
 }
 
 // TestMadeRuleBeginsWhenItWasMade keeps messages that are older than a rule of the log from its target.
 func TestMadeRuleBeginsWhenItWasMade(t *testing.T) {
 	kept := json.RawMessage(`{"id":"said","source":"channel.message","target":{"url":"http://127.0.0.1:1","format":"ably"}}`)
-	made, _, err := Made(config.App{ID: "demo"}, &auth.Rule{ID: "said", CreatedMs: 1763760000000, Config: kept}, config.TLS.Config)
+	made, err := servedRule(auth.Rule{ID: "said", CreatedMs: 1763760000000, Config: kept})
 	if err != nil || made.Since != 1763760000000 {
 		t.Errorf("it begins at %d (%v)", made.Since, err)
 	}
@@ -58,4 +58,9 @@ func TestRuleWithoutItsFiles(t *testing.T) {
 	if _, err := client.Get(rules[0].URL); err == nil || !strings.Contains(err.Error(), missing) {
 		t.Errorf("a request without the file: %v", err)
 	}
+}
+
+func servedRule(r auth.Rule) (dispatch.Rule, error) {
+	rules, unread := ServedRules(definition.Resolve(definition.Sources{ID: "demo", Row: &auth.App{Rules: []auth.Rule{r}}}), config.TLS.Config)
+	return rules[0], unread
 }

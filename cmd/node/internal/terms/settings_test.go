@@ -5,7 +5,7 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/auth/authority"
+	"innkeeper/cmd/node/internal/apps/definition"
 )
 
 // A namespace's value counts as set even if it equals the node's default.
@@ -25,7 +25,7 @@ func TestNamespaceRepeatsTheDefaults(t *testing.T) {
 		{"unset:a", members, members, true, false},
 		{"unset:a", members + 1, members + 1, true, false},
 	} {
-		s := Settings(cfg, func(string, string) (authority.Namespace, bool) { return authority.Namespace{}, false },
+		s := Settings(cfg, func(string) *definition.App { return definition.Resolve(definition.Sources{File: &cfg.Apps[0]}) },
 			func(string, string) channel.RuleSources { return 0 }, func(string) (int, int) { return c.limit, 0 }, func(string) bool { return false })("demo", c.channel)
 		if s.MembersMax != c.members || s.MembersMaxSet != c.membersSet || s.VacateDelaySet != c.delaySet {
 			t.Errorf("%+v: got %+v", c, s)

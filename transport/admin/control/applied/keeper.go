@@ -53,6 +53,10 @@ type Config struct {
 	Spread   func(ctx context.Context, table string, version uint64) error
 	Logger   *slog.Logger
 	Clock    *clock.Clock // nil: the local clock
+
+	// Supersede deletes what committed apps replace in other tables. It runs after each commit, and must also succeed before the next one.
+	// It calls fence between reading a row and swapping it, and is repeated after tables.ErrExists. It may be nil.
+	Supersede func(ctx context.Context, committed *Apps, fence func() error) error
 }
 
 // Keeper takes up the file of this node. It is safe for concurrent use.
@@ -98,6 +102,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
 	written, differ, handled := "", []string(nil), uint64(0)
+	var superseded uint64 // the version of the apps for which Supersede has succeeded
 	for {
 		select {
 		case <-ctx.Done():
@@ -125,6 +130,14 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.previous.Store(new(file.entries()))
 		}
 		differ = k.warn(differ)
+		if local.version != superseded { // on every node, because the writer may have crashed or may run an older version
+			if err := k.supersede(ctx); err != nil {
+				k.Logger.Debug("the objects that the applied apps replace have not been deleted yet", "err", err)
+				retry.Reset(again)
+				continue
+			}
+			superseded = local.version
+		}
 	}
 }
 
@@ -248,6 +261,9 @@ func (k *Keeper) State() (State, error) {
 
 // write replaces the row that s was read from. It is ErrExists if that has changed.
 func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
+	if err := k.supersede(ctx); err != nil {
+		return err
+	}
 	apps.TimeMs = k.Clock.Now().UnixMilli()
 	value, err := apps.encode()
 	if err != nil {

@@ -49,8 +49,8 @@ func (r Record) Withholds(c Claim) bool {
 	return false
 }
 
-// Refusal explains why the record withholds an app, and what to do about it.
-func (r Record) Refusal(app string) string {
+// Refusal explains why the record withholds an app of an account, and what to do about it. Remedies that keep the data come first.
+func (r Record) Refusal(app, account string) string {
 	switch r.State {
 	case Removing:
 		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
@@ -58,13 +58,13 @@ func (r Record) Refusal(app string) string {
 		return "the ID " + app + " still has the data of a deleted app, because a node did not support removing it; use another ID, " +
 			"or upgrade or remove the older nodes and run: innkeeper apps purge " + app
 	case Configured:
-		return "the ID " + app + " has the data of an app of account " + r.Account + "; to move that app to another account, keep one of its keys. " +
+		return "the ID " + app + " has the data of an app of account " + r.Account + "; to move that app to another account, keep one of its keys, and replace that key in a second step. " +
 			"To start a new app, first remove the old one from the configuration and run: innkeeper apps purge " + app
 	}
 	if r.Account == unknownAccount {
 		return "the ID " + app + " has restored messages of an app that was created after the restored backup; give them to that app's account with: " +
-			"innkeeper apps assign " + app + " ACCOUNT, or remove them with: innkeeper apps purge " + app
+			"innkeeper apps assign " + app + " " + account + ", or remove them with: innkeeper apps purge " + app
 	}
 	return "the ID " + app + " still has the data of an app of account " + r.Account + "; use that account, give the data to another one with: " +
-		"innkeeper apps assign " + app + " ACCOUNT, or remove it with: innkeeper apps purge " + app
+		"innkeeper apps assign " + app + " " + account + ", or remove it with: innkeeper apps purge " + app
 }

@@ -83,7 +83,7 @@ func (s *Service) incarnation(ctx context.Context, app string) (int, error) {
 		return 0, fmt.Errorf("the record of app %q: %w", app, err)
 	}
 	if r.State == Removing {
-		return 0, control.Conflict("%s", r.Refusal(app))
+		return 0, control.Conflict("%s", r.Refusal(app, r.Account))
 	}
 	return r.Incarnation(), nil
 }

@@ -145,7 +145,7 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 		case r.State == Deleted && s.cfg.AtRunTime(app):
 			return control.Conflict("app %q exists", app)
 		case r.State == Configured || r.State == Retained || r.State == Deleted && !s.cfg.Features.Check(protocol.AppRemoval).Usable() || time.Now().After(deadline):
-			return control.Conflict("%s", r.Refusal(app))
+			return control.Conflict("%s", r.Refusal(app, account))
 		case r.State == Deleted:
 			if err := s.resume(ctx, app, r); err != nil {
 				return err
@@ -166,7 +166,7 @@ func (s *Service) resume(ctx context.Context, app string, r Record) error {
 	}
 	err := s.cfg.requireRemoval(ctx)
 	if errors.Is(err, ErrUnsupported) {
-		return control.Conflict("%s", r.Refusal(app))
+		return control.Conflict("%s", r.Refusal(app, r.Account))
 	}
 	if err == nil {
 		_, err = s.write(ctx, app, r.next(Removing, r.Account, s.cfg.Clock.Now().UnixMilli()))
@@ -187,7 +187,7 @@ func (s *Service) Assign(ctx context.Context, app, account string) error {
 	case err != nil:
 		return err
 	case r.State == Removing:
-		return control.Conflict("%s", r.Refusal(app))
+		return control.Conflict("%s", r.Refusal(app, account))
 	case r.State == Configured && r.Account == account: // an earlier attempt has succeeded
 		return nil
 	case !r.Reserved():

@@ -12,7 +12,7 @@
   new: 'return true'
   run: TestCustody/rollback
   want: run
-  says: status 401
+  says: still has the data of a deleted app
 - name: a restore takes another account's app for one that has moved
   file: restore.go
   old: 'return puts, unowned'

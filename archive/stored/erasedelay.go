@@ -1,0 +1,190 @@
+package stored
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"innkeeper/archive"
+	"innkeeper/channel"
+)
+
+// When the limits of a namespace are lowered, the disk keeps the previous ones for Config.EraseDelay, so that a mistake can be reverted.
+// Every node records the limits on its own disk. They therefore also cover a change that the node finds when it starts.
+
+// retentionMark is followed by APP/NAMESPACE. Its value is a retention as JSON.
+const retentionMark = "retention/"
+
+// retention is the state of one namespace's limits.
+type retention struct {
+	Wanted  channel.Persist // the latest limits that the namespace had
+	Kept    channel.Persist // what the disk keeps; at least Wanted
+	Removed bool            // the namespace no longer stores messages
+	SinceMs int64           // of the last change
+}
+
+func (r retention) waits() bool { return r.Removed || r.Kept != r.Wanted }
+
+// next returns the state for the namespace's current limits. A removed namespace is remembered for the delay too, in case it returns with
+// lower limits. After that, the result is the zero value.
+func (r retention) next(limits channel.Persist, nowMs int64, delay time.Duration) retention {
+	if removed := limits == (channel.Persist{}); removed != r.Removed || !removed && limits != r.Wanted {
+		wanted := cmp.Or(limits, r.Wanted)
+		r = retention{wanted, Widest(r.Kept, wanted), removed, nowMs}
+	}
+	switch {
+	case !r.waits() || delay > 0 && nowMs < r.SinceMs+delay.Milliseconds():
+	case r.Kept != r.Wanted:
+		r.Kept, r.SinceMs = r.Wanted, nowMs
+	default:
+		return retention{}
+	}
+	return r
+}
+
+// Widest returns limits that keep every message that the previous or the next ones keep. If either stores nothing, it returns next.
+func Widest(previous, next channel.Persist) channel.Persist {
+	if previous == (channel.Persist{}) || next == (channel.Persist{}) {
+		return next
+	}
+	widest := channel.Persist{
+		Age: higher(previous.Age, next.Age), Count: higher(previous.Count, next.Count), Bytes: higher(previous.Bytes, next.Bytes), Last: max(previous.Last, next.Last),
+	}
+	if widest.Age == 0 && widest.Count == 0 && widest.Bytes == 0 {
+		widest.Age = unlimitedAge
+	}
+	return widest
+}
+
+// unlimitedAge stands for no limit at all, because the zero limits mean that nothing is stored. It is the maximum of the setting persist.
+const unlimitedAge = 10 * 365 * 24 * time.Hour
+
+// higher returns the higher of two limits, where 0 is unlimited.
+func higher[T ~int64](a, b T) T {
+	if a == 0 || b == 0 {
+		return 0
+	}
+	return max(a, b)
+}
+
+// retentions has the state of all namespaces. The zero value is empty.
+type retentions struct {
+	mu      sync.RWMutex
+	byApp   map[string]map[string]retention
+	waiting map[group]retention
+}
+
+func (rs *retentions) of(c archive.Channel) retention {
+	namespace, _, _ := strings.Cut(c.Name, ":")
+	rs.mu.RLock()
+	defer rs.mu.RUnlock()
+	return rs.byApp[c.App][namespace]
+}
+
+// set needs rs.mu.
+func (rs *retentions) set(g group, r retention) {
+	if rs.byApp == nil {
+		rs.byApp, rs.waiting = map[string]map[string]retention{}, map[group]retention{}
+	}
+	if rs.byApp[g.app] == nil {
+		rs.byApp[g.app] = map[string]retention{}
+	}
+	rs.byApp[g.app][g.namespace], rs.waiting[g] = r, r
+	if !r.waits() {
+		delete(rs.waiting, g)
+	}
+	if r == (retention{}) {
+		delete(rs.byApp[g.app], g.namespace)
+	}
+	if len(rs.byApp[g.app]) == 0 {
+		delete(rs.byApp, g.app)
+	}
+}
+
+func (rs *retentions) load(s *archive.Store) error {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return s.Marks(retentionMark, func(name string, value []byte) {
+		var r retention
+		if app, namespace, ok := strings.Cut(strings.TrimPrefix(name, retentionMark), "/"); ok && json.Unmarshal(value, &r) == nil {
+			rs.set(group{app, namespace}, r)
+		}
+	})
+}
+
+// keepOnDisk is keepOf with the previous limits, for as long as those are kept.
+func (en *env) keepOnDisk(c archive.Channel, limits channel.Persist) archive.Keep {
+	return keepOf(c.Name, Widest(en.retentions.of(c).Kept, limits))
+}
+
+func (en *env) eraseDelay() time.Duration {
+	if en.EraseDelay == nil {
+		return 0
+	}
+	return en.EraseDelay()
+}
+
+// advanceRetention records the current limits of an app, and returns the namespaces for which the disk keeps something else now.
+func (en *env) advanceRetention(app string, bounds Bounds) (changed []group) {
+	s, rs := en.store.Load(), &en.retentions
+	if s == nil {
+		return nil
+	}
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	namespaces := slices.AppendSeq(slices.Collect(maps.Keys(bounds)), maps.Keys(rs.byApp[app]))
+	slices.Sort(namespaces)
+	for _, namespace := range slices.Compact(namespaces) {
+		before := rs.byApp[app][namespace]
+		after := before.next(bounds[namespace], en.Clock.Now().UnixMilli(), en.eraseDelay())
+		if after == before {
+			continue
+		}
+		rs.set(group{app, namespace}, after)
+		var value []byte
+		if after != (retention{}) {
+			value, _ = json.Marshal(after) // plain data
+			if after.Kept != before.Kept {
+				changed = append(changed, group{app, namespace})
+			}
+		}
+		en.check(s.SetMark(retentionMark+app+"/"+namespace, value, nil))
+	}
+	return changed
+}
+
+// delayEnds returns when the delay of each waiting namespace ends, if it matches.
+func (en *env) delayEnds(matches func(retention) bool) map[group]time.Time {
+	en.retentions.mu.RLock()
+	defer en.retentions.mu.RUnlock()
+	ends := map[group]time.Time{}
+	for g, r := range en.retentions.waiting {
+		if matches(r) {
+			ends[g] = time.UnixMilli(r.SinceMs).Add(en.eraseDelay())
+		}
+	}
+	return ends
+}
+
+// DueApps returns the apps with a delay that has ended. Their messages are erased when SetBounds confirms their limits.
+func (bf *boundsFollower) DueApps() (apps []string) {
+	for g, end := range bf.delayEnds(retention.waits) {
+		if !bf.Clock.Earliest().Before(end) {
+			apps = append(apps, g.app)
+		}
+	}
+	return apps
+}
+
+// PendingErasures calls yield for each namespace that has messages on this disk, and lower limits that take effect at a later time.
+func (bf *boundsFollower) PendingErasures(yield func(app, namespace string, at time.Time)) {
+	for g, end := range bf.delayEnds(func(r retention) bool { return r.Kept != r.Wanted }) {
+		if s := bf.store.Load(); s != nil && s.HasGroup(g.app, g.namespace) {
+			yield(g.app, g.namespace, end)
+		}
+	}
+}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+)
+
+func TestReloadCommandAndUnappliedSettings(t *testing.T) {
+	t.Parallel()
+	directory, err := os.MkdirTemp("", "run") // the path of a socket must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(directory)
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	s.environ = []string{"RUNTIME_DIRECTORY=" + directory}
+	original, err := os.ReadFile(s.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := s.serve(t, "--outbound.proxy", "http://user:geheim@127.0.0.1:1").ready(s)
+	edit := func(pairs ...string) {
+		if err := os.WriteFile(s.file, []byte(strings.NewReplacer(pairs...).Replace(string(original))), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect := func(wantCode int, want string, args ...string) {
+		t.Helper()
+		if code, said := asOperator(s.environ[0], append(args, "--admin", s.admin)...); code != wantCode || !strings.Contains(said, want) || strings.Contains(said, "geheim") {
+			t.Errorf("%q: code %d: %s\nwant code %d and %q", args, code, said, wantCode, want)
+		}
+	}
+	pid := strconv.Itoa(p.cmd.Process.Pid)
+
+	edit("level: warn", "levle: warn")
+	expect(terminal.ExitRefused, "log.levle", "reload")
+	expect(terminal.ExitRefused, "log.levle", "reload", "--pid", pid)
+	p.until("failed reload in the status", func() bool {
+		_, said := asOperator("", "status", "--admin", s.admin)
+		return strings.Contains(said, "could not reload its configuration")
+	})
+
+	withPlan := func(connections string) {
+		edit("id: demo", "id: demo, plan: free", "partitions: 8", "partitions: 16",
+			"log: {", "limits: {plans: {free: {connections: "+connections+"}}}\nlog: {")
+	}
+	withPlan("5")
+	expect(terminal.ExitRefused, "does not apply the file's limits.plans", "config", "apply", s.file)
+	expect(terminal.ExitOK, "Restart the node to apply: cluster.partitions", "reload", "--pid", pid)
+	withPlan("6")
+	expect(terminal.ExitOK, "Not applied: limits.plans is set per node; change it in the file of every node, and run innkeeper reload", "config", "apply", "--dry-run", s.file)
+	expect(terminal.ExitOK, "limits.plans\nRestart", "reload")
+	p.until("reloaded plan in effect", func() bool {
+		_, said := asOperator("", "config", "show", "demo", "--admin", s.admin)
+		return strings.Contains(said, "connections.hard=6")
+	})
+
+	expect(terminal.ExitOK, "web", "keys", "create", "demo", "--id", "web")
+	expect(terminal.ExitOK, "[file]\n  key demo.root:***  [*]*: *  [file]\n  key demo.web:***  *: *  [API]\n", "config", "show")
+	expect(terminal.ExitRefused, "serves no app", "config", "show", "dem")
+	p.stops()
+}

@@ -1,0 +1,336 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/enforcer"
+)
+
+const (
+	// removalTimeout bounds how long the deletion of an account waits for the data of its deleted apps. It is below the timeout of the CLI.
+	removalTimeout = 10 * time.Second
+	removalPoll    = 100 * time.Millisecond
+)
+
+// Accounts connects the operations on accounts to their node.
+type Accounts interface {
+	// AppsOf yields the apps of an account in order.
+	AppsOf(account string) iter.Seq[string]
+	// Reserved yields the former apps of an account that still have data.
+	Reserved(account string) iter.Seq2[string, tenancy.State]
+	// CatchUp applies what this node has received of the partition log.
+	CatchUp()
+	// AwaitRecorded waits briefly until the usage records have the plan of an app or account, which its deletion is about to remove.
+	AwaitRecorded(context.Context, limits.Scope)
+}
+
+func accountOpsOf(s *store) map[string]control.Op {
+	return map[string]control.Op{
+		"createAccount": accountOps{s}.createAccount, "getAccount": accountOps{s}.getAccount, "updateAccount": accountOps{s}.updateAccount, "deleteAccount": accountOps{s}.deleteAccount,
+		"listAccountTokens": tokenOps{s}.listAccountTokens, "createAccountToken": tokenOps{s}.createAccountToken, "deleteAccountToken": tokenOps{s}.deleteAccountToken,
+	}
+}
+
+// accountLabels are the fields of an account besides its ID and its apps.
+type accountLabels struct {
+	Name        string         `json:"name,omitempty"`
+	Status      accounts.State `json:"status"`
+	Plan        string         `json:"plan,omitempty"`
+	Implicit    bool           `json:"implicit,omitempty"`
+	Incarnation int            `json:"incarnation"`
+	Created     int64          `json:"created,omitempty"`
+	Modified    int64          `json:"modified,omitempty"`
+}
+
+// labelsOf ignores a row that cannot be decoded. Every request that would change it fails.
+func (s accountOps) labelsOf(id string) accountLabels {
+	r, _, _ := accounts.Read(s.c.Log, id)
+	entry, _, _ := s.c.Limits.Entry(limits.AccountScope(id))
+	return accountLabels{r.Name, cmp.Or(r.State, accounts.Active), entry.Plan, r.State == accounts.Implicit, r.Incarnation(), r.CreatedMs, r.ModifiedMs}
+}
+
+// explicitAccounts is the paging.Source of the accounts that were created through the API. They need not have apps.
+func (s accountOps) explicitAccounts(after string) iter.Seq[string] {
+	return accounts.Explicit(s.c.Log, after)
+}
+
+type shownAccount struct {
+	ID string `json:"id"`
+	accountLabels
+	Apps []string `json:"apps"`
+}
+
+func (s accountOps) showAccount(id string) shownAccount {
+	return shownAccount{id, s.labelsOf(id), slices.AppendSeq([]string{}, s.c.Accounts.AppsOf(id))}
+}
+
+// firstApp returns an app of an account, or "".
+func (s accountOps) firstApp(account string) string {
+	for app := range s.c.Accounts.AppsOf(account) {
+		return app
+	}
+	return ""
+}
+
+// accountExists reports whether an account was created, or is named by an app or by limits.
+func (s accountOps) accountExists(id string, r accounts.Record) bool {
+	_, limited := s.c.Log.Row(enforcer.Table, string(limits.AccountScope(id)))
+	return r.State != accounts.Implicit || id == authority.DefaultAccount || limited || s.firstApp(id) != ""
+}
+
+// findAccount reads the record of an account that exists.
+func (s accountOps) findAccount(id string) (r accounts.Record, version uint64, err error) {
+	if r, version, err = accounts.Read(s.c.Log, id); err == nil && !s.accountExists(id, r) {
+		err = control.NotFound("account", id)
+	}
+	return r, version, err
+}
+
+func beingDeleted(id string) error {
+	return control.Conflict("account %q is being deleted; finish that with: innkeeper accounts delete %[1]s", id)
+}
+
+// admitToAccount must succeed before an app joins an account. It returns a warning if the app creates that account.
+func (s accountOps) admitToAccount(id string) (warning string, err error) {
+	r, _, err := accounts.Read(s.c.Log, id)
+	switch {
+	case err != nil:
+		return "", err
+	case r.State == accounts.Deleting:
+		return "", beingDeleted(id)
+	case r.State == accounts.Suspended:
+		return fmt.Sprintf("account %q is suspended, so the app refuses all clients", id), nil
+	case !s.accountExists(id, r):
+		return fmt.Sprintf("account %q is new, and has no plan or limits; if that is a typo, move the app with: innkeeper apps update APP --account ID", id), nil
+	}
+	return "", nil
+}
+
+// accountInput is the body that creates or changes an account.
+type accountInput struct {
+	ID, Name, Status *string
+	Plan             any // a name, or null for none
+	hasPlan          bool
+}
+
+func (s accountOps) readAccountInput(r *control.Request) (in accountInput, err error) {
+	if err := r.Decode(&in); err != nil {
+		return in, err
+	}
+	fields, _ := r.Map() // Decode has read it
+	_, in.hasPlan = fields["plan"]
+	plan, isText := in.Plan.(string)
+	switch {
+	case in.Name != nil && len(*in.Name) > 200:
+		return in, invalidField("name", "%.40q has %d bytes; it must have at most 200", *in.Name, len(*in.Name))
+	case in.Status != nil && *in.Status != string(accounts.Active) && *in.Status != string(accounts.Suspended):
+		return in, invalidField("status", "%.40q is not known; it must be active or suspended", *in.Status)
+	case in.Plan != nil && !isText:
+		return in, invalidField("plan", "must be the name of a plan as a string, or null for none")
+	}
+	in.hasPlan = in.hasPlan || in.Plan != nil
+	if err := s.catchUp(r.Context()); err != nil {
+		return in, err
+	}
+	if plan != "" && !slices.Contains(s.c.Limits.Plans(), limits.PlanScope(plan)) {
+		return in, invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", plan)
+	}
+	return in, nil
+}
+
+func (s accountOps) createAccount(r *control.Request) (any, error) {
+	in, err := s.readAccountInput(r)
+	if err != nil {
+		return nil, err
+	}
+	id := *cmp.Or(in.ID, new(randomText(6)))
+	if text := config.CheckID(id); text != "" {
+		return nil, invalidField("id", "%.80q is not a valid account id; %s", id, text)
+	}
+	shown, err := s.saveAccount(r.Context(), id, in, func(record accounts.Record) error {
+		if record.State != accounts.Implicit {
+			return control.Conflict("account %q already exists; update it, or choose another id", id)
+		}
+		if s.accountExists(id, record) { // a new customer must not get the apps or the used quota of another
+			return control.Conflict("account %q already exists, because apps or limits name it; update it, delete it, or choose another id", id)
+		}
+		return nil
+	})
+	return control.Created(shown), err
+}
+
+func (s accountOps) getAccount(r *control.Request) (any, error) {
+	if _, _, err := s.findAccount(r.Path("account")); err != nil {
+		return nil, err
+	}
+	return s.showAccount(r.Path("account")), nil
+}
+
+func (s accountOps) updateAccount(r *control.Request) (any, error) {
+	id := r.Path("account")
+	in, err := s.readAccountInput(r)
+	if err != nil {
+		return nil, err
+	}
+	if in.ID != nil && *in.ID != id {
+		return nil, invalidField("id", "cannot be changed; create another account, and move the apps to it")
+	}
+	return s.saveAccount(r.Context(), id, in, func(record accounts.Record) error {
+		if !s.accountExists(id, record) {
+			return control.NotFound("account", id)
+		}
+		return nil
+	})
+}
+
+// saveAccount applies an input to an account if check accepts its record, and returns when all nodes have applied the result.
+func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput, check func(accounts.Record) error) (any, error) {
+	_, err := s.changeAccount(ctx, id, func(r *accounts.Record) error {
+		if r.State == accounts.Deleting {
+			return beingDeleted(id)
+		}
+		if err := check(*r); err != nil {
+			return err
+		}
+		if r.ModifiedMs = s.c.Clock.Now().UnixMilli(); !s.accountExists(id, *r) {
+			r.CreatedMs = r.ModifiedMs
+		}
+		r.Name = *cmp.Or(in.Name, &r.Name)
+		r.State = cmp.Or(accounts.State(*cmp.Or(in.Status, new(""))), r.State, accounts.Active)
+		return nil
+	})
+	if err == nil && in.hasPlan {
+		err = s.assignPlan(ctx, limits.AccountScope(id), in.Plan)
+	}
+	return s.showAccount(id), err
+}
+
+func (s accountOps) assignPlan(ctx context.Context, scope limits.Scope, plan any) error {
+	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": plan}, func(limits.Entry, bool) error { return nil }); err != nil {
+		return err
+	}
+	set, _, err := s.c.Limits.Read(scope)
+	if err != nil {
+		return err
+	}
+	return enforcer.ForgetLevels(ctx, s.c.Log, scope, set)
+}
+
+// changeAccount applies do to an account's record by compare and swap, and returns when all nodes have applied it. It returns the previous record.
+func (s accountOps) changeAccount(ctx context.Context, id string, do func(*accounts.Record) error) (before accounts.Record, err error) {
+	for range changeTries {
+		before, was, err := accounts.Read(s.c.Log, id)
+		next := before
+		if err == nil {
+			err = do(&next)
+		}
+		if err == nil {
+			err = s.c.Features.Require(ctx, protocol.Accounts)
+		}
+		if err != nil {
+			return before, err
+		}
+		version, err := s.swap(ctx, accounts.Table, id, next, was)
+		if errors.Is(err, tables.ErrExists) {
+			if err = s.catchUp(ctx); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return before, err
+		}
+		return before, s.c.Spread(ctx, accounts.Table, version)
+	}
+	return before, control.Conflict("too many concurrent changes to account %q; try again", id)
+}
+
+// deleteAccount marks the account, so that no app joins it, and then removes what it has. Repeating the request finishes an interrupted one.
+func (s accountOps) deleteAccount(r *control.Request) (any, error) {
+	ctx, id := r.Context(), r.Path("account")
+	if id == authority.DefaultAccount {
+		return nil, control.Conflict("account %q cannot be deleted, because apps without an account belong to it", id)
+	}
+	if err := s.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	record, _, err := s.findAccount(id)
+	if err == nil && record.State != accounts.Deleting {
+		err = s.awaitNoApps(ctx, id)
+	}
+	if err != nil {
+		return nil, err
+	}
+	setState := func(state accounts.State, deletions int) (accounts.Record, error) {
+		return s.changeAccount(ctx, id, func(r *accounts.Record) error {
+			if r.Deletions != record.Deletions {
+				return control.Conflict("account %q was deleted concurrently", id)
+			}
+			if r.State = state; deletions > 0 {
+				*r = accounts.Record{Deletions: r.Deletions + deletions}
+			}
+			return nil
+		})
+	}
+	s.c.Accounts.AwaitRecorded(ctx, limits.AccountScope(id))
+	before, err := setState(accounts.Deleting, 0)
+	if err == nil {
+		err = s.catchUp(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if joined := s.awaitNoApps(ctx, id); joined != nil {
+		if before.State == accounts.Deleting {
+			before.State = accounts.Active
+		}
+		_, err := setState(before.State, 0)
+		return nil, cmp.Or(err, joined)
+	}
+	if _, err := limitOps(s).deleteLimits(r, limitOps(s).accountScope); err != nil {
+		return nil, err
+	}
+	if err := tokenOps(s).deleteAllTokens(ctx, id); err != nil {
+		return nil, err
+	}
+	_, err = setState(accounts.Implicit, 1)
+	return control.NoContent, err
+}
+
+// awaitNoApps refuses an account that has apps or their data. It waits briefly for the removal of apps that were just deleted.
+func (s accountOps) awaitNoApps(ctx context.Context, id string) error {
+	for deadline := time.Now().Add(removalTimeout); ; {
+		removing := ""
+		for app, state := range s.c.Accounts.Reserved(id) {
+			if removing = app; state != tenancy.Removing {
+				return control.Conflict("account %q still has the data of the former app %q; remove it with: innkeeper apps purge %[2]s", id, app)
+			}
+		}
+		switch app := s.firstApp(id); {
+		case removing == "" && app != "":
+			return control.Conflict("account %q still has apps, such as %q; delete them, or move them to another account", id, app)
+		case removing == "":
+			return nil
+		case time.Now().After(deadline):
+			return control.Conflict("the data of app %q is still being removed; retry when innkeeper apps removals no longer lists it", removing)
+		}
+		select {
+		case <-time.After(removalPoll):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/telemetry/meter"
+)
+
+// maxAccountTokens is how many valid tokens one account can have.
+const maxAccountTokens = 1000
+
+type shownToken struct {
+	ID      string `json:"id"`
+	Account string `json:"accountId"`
+	Name    string `json:"name,omitempty"`
+	Created int64  `json:"created"`
+	Expires int64  `json:"expires,omitempty"`
+	// Token and Page are only in the response to the creation.
+	Token string `json:"token,omitempty"`
+	Page  string `json:"page,omitempty"` // a path on the client listener
+}
+
+func showToken(account string, t accounts.Token) shownToken {
+	return shownToken{ID: t.ID, Account: account, Name: t.Name, Created: t.CreatedMs, Expires: t.ExpiresMs}
+}
+
+func (s tokenOps) tokenRows(account string) []tables.Row {
+	return s.c.Log.Scan(accounts.TokenTable, tables.Range{Prefix: accounts.TokenKey(account, "")})
+}
+
+func (s tokenOps) listAccountTokens(r *control.Request) (any, error) {
+	id := r.Path("account")
+	record, _, err := accountOps(s).findAccount(id)
+	if err != nil {
+		return nil, err
+	}
+	list := []shownToken{}
+	for _, row := range s.tokenRows(id) {
+		var t accounts.Token
+		if json.Unmarshal(row.Value, &t) == nil && t.Incarnation == record.Incarnation() {
+			list = append(list, showToken(id, t))
+		}
+	}
+	return control.Page(r, list, func(t shownToken) string { return t.ID })
+}
+
+func (s tokenOps) createAccountToken(r *control.Request) (any, error) {
+	ctx, id := r.Context(), r.Path("account")
+	name, duration, err := readTokenInput(r)
+	if err == nil {
+		err = s.catchUp(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	record, _, err := accountOps(s).findAccount(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case record.State == accounts.Deleting:
+		return nil, beingDeleted(id)
+	case len(s.tokenRows(id)) >= maxAccountTokens:
+		return nil, control.Conflict("the account has %d tokens, which is the maximum; revoke some, or give them a duration", maxAccountTokens)
+	case record.State == accounts.Implicit: // otherwise the token would outlive the account's last app, and pass to the next user of the ID
+		_, err = accountOps(s).saveAccount(ctx, id, accountInput{}, func(accounts.Record) error { return nil })
+	default:
+		err = s.c.Features.Require(ctx, protocol.Accounts)
+	}
+	if err != nil {
+		return nil, err
+	}
+	token, text := accounts.NewToken(id, record.Incarnation())
+	if token.Name, token.CreatedMs = name, s.c.Clock.Now().UnixMilli(); duration > 0 {
+		token.ExpiresMs = token.CreatedMs + duration.Milliseconds()
+	}
+	value, _ := json.Marshal(token) // plain data
+	version, err := s.c.Log.Put(ctx, tables.Put{Table: accounts.TokenTable, Key: accounts.TokenKey(id, token.ID), Value: value, ExpireMs: token.ExpiresMs})
+	if err != nil {
+		return nil, err
+	}
+	shown := showToken(id, token)
+	shown.Token, shown.Page = text, "/account/#token="+text
+	return control.Created(shown), s.c.Spread(ctx, accounts.TokenTable, version)
+}
+
+func readTokenInput(r *control.Request) (name string, duration time.Duration, err error) {
+	var in struct{ Name, Duration string }
+	if r.ContentLength != 0 {
+		if err := r.Decode(&in); err != nil {
+			return "", 0, err
+		}
+	}
+	if len(in.Name) > 200 {
+		return "", 0, invalidField("name", "%.40q has %d bytes; it must have at most 200", in.Name, len(in.Name))
+	}
+	if in.Duration == "" {
+		return in.Name, 0, nil
+	}
+	if duration, err = time.ParseDuration(in.Duration); err != nil || duration < time.Second {
+		return "", 0, invalidField("duration", "%.60q is not valid; it must be 1s or more, such as 30m or 720h, or left out for a token that does not expire", in.Duration)
+	}
+	return in.Name, duration, nil
+}
+
+func (s tokenOps) deleteAccountToken(r *control.Request) (any, error) {
+	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
+		return nil, err
+	}
+	key := accounts.TokenKey(r.Path("account"), r.Path("token"))
+	if _, found := s.c.Log.Row(accounts.TokenTable, key); !found {
+		return nil, control.NotFound("token with the ID", r.Path("token")[:min(len(r.Path("token")), 10)]) // it may be a whole token
+	}
+	version, err := s.c.Log.Delete(r.Context(), accounts.TokenTable, key)
+	if err != nil {
+		return nil, err
+	}
+	return control.NoContent, s.c.Spread(r.Context(), accounts.TokenTable, version)
+}
+
+func (s tokenOps) deleteAllTokens(ctx context.Context, account string) error {
+	for _, row := range s.tokenRows(account) {
+		if _, err := s.c.Log.Delete(ctx, accounts.TokenTable, row.Key); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownLimits is what a customer sees of its account.
+type ownLimits struct {
+	shownLimits
+	Name   string         `json:"name,omitempty"`
+	Status accounts.State `json:"status"`
+	// Remaining is what is left of each hard limit on a total.
+	Remaining map[string]int64 `json:"remaining"`
+}
+
+// OwnLimits answers a customer's request for its limits.
+func (s Customer) OwnLimits(_ *control.Request, account meter.Account) (any, error) {
+	shown, err := limitOps(s).showLimits(limits.AccountScope(account.ID))
+	labels := accountOps(s).labelsOf(account.ID)
+	out := ownLimits{shown, labels.Name, labels.Status, map[string]int64{}}
+	for n := range limits.NumNames {
+		if hard := shown.Limits[n].Hard; hard > 0 && !n.Single() {
+			out.Remaining[n.String()] = max(hard-shown.Now[n.String()].Value, 0)
+		}
+	}
+	return out, err
+}
+
+// OwnStats answers a customer's request for its statistics.
+func (s Customer) OwnStats(r *control.Request, account meter.Account) (any, error) {
+	return s.stats(r, account.Series(), "")
+}

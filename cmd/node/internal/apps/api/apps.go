@@ -1,0 +1,260 @@
+package api
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/telemetry/meter"
+)
+
+// me describes the caller, and the node that answers.
+func (s appOps) me(r *control.Request) (any, error) {
+	capabilities := []string{"write:app", "read:app", "write:key", "read:key", "write:namespace", "read:namespace", "write:rule", "read:rule", "write:limit", "read:limit"}
+	if r.Role < control.Admin {
+		capabilities = []string{"read:app", "read:namespace", "read:limit"}
+	}
+	return map[string]any{
+		"token":   map[string]any{"name": r.Token, "capabilities": capabilities},
+		"account": map[string]any{"id": authority.DefaultAccount, "name": authority.DefaultAccount},
+		"node":    s.c.Node, "cluster": s.c.Cluster(),
+	}, nil
+}
+
+// shownApp is an app as operators see it.
+type shownApp struct {
+	ID       string            `json:"id"`
+	Name     string            `json:"name"`
+	Account  string            `json:"accountId"`
+	Status   string            `json:"status"`
+	Source   definition.Origin `json:"keptIn"`
+	Created  int64             `json:"created,omitempty"`
+	Modified int64             `json:"modified,omitempty"`
+	Warning  string            `json:"warning,omitempty"` // only in the response to a change
+}
+
+func showApp(app *definition.App) shownApp {
+	row := cmp.Or(app.Row, &auth.App{})
+	out := shownApp{
+		ID: app.ID, Name: cmp.Or(row.Name, app.ID), Account: app.Account, Status: "enabled", Source: definition.FromAPI,
+		Created: row.CreatedMs, Modified: row.ModifiedMs,
+	}
+	if app.File != nil {
+		out.Source = definition.FromFile
+	}
+	if row.Disabled {
+		out.Status = "disabled"
+	}
+	return out
+}
+
+func (s appOps) createApp(r *control.Request) (any, error) {
+	in := struct {
+		ID, Name *string
+		Status   *string
+	}{}
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	account := r.Path("account")
+	if text := config.CheckID(account); text != "" {
+		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", account, text)})
+	}
+	now := s.c.Clock.Now().UnixMilli()
+	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
+	app.ID = randomText(6)
+	if in.ID != nil {
+		if text := config.CheckID(*in.ID); text != "" {
+			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
+		}
+		app.ID = *in.ID
+	}
+	if err := setApp(&app, in.Name, in.Status); err != nil {
+		return nil, err
+	}
+	if existing, _, _ := s.c.Sources(app.ID); existing.File != nil {
+		return nil, control.Conflict("there is an app %q in the configuration; choose another id", app.ID)
+	}
+	if err := s.c.Tenancy.Admit(r.Context(), app.ID, account); err != nil {
+		return nil, err
+	}
+	warning, err := accountOps(s).admitToAccount(account)
+	if err != nil {
+		return nil, err
+	}
+	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
+	if errors.Is(err, tables.ErrExists) {
+		if _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
+			return nil, control.Conflict("%v", err)
+		}
+		return nil, control.Conflict("app %q already exists; update it, or choose another id", app.ID)
+	}
+	if err == nil {
+		err = s.confirmCreated(r.Context(), &app)
+	}
+	if err == nil {
+		err = s.c.Limits.LimitNewApp(r.Context(), app.ID)
+	}
+	if err == nil {
+		err = s.c.Spread(r.Context(), authority.TableApps, version)
+	}
+	shown := showApp(definition.Resolve(definition.Sources{ID: app.ID, Row: &app}))
+	shown.Warning = warning
+	return control.Created(shown), err
+}
+
+func setApp(app *auth.App, name, status *string) error {
+	if name != nil {
+		if *name == "" || len(*name) > 200 {
+			return control.Invalid(control.Problem{Field: "name", Message: fmt.Sprintf("%.40q has %d bytes; it must have 1 to 200", *name, len(*name))})
+		}
+		app.Name = *name
+	}
+	if status != nil {
+		if *status != "enabled" && *status != "disabled" {
+			return control.Invalid(control.Problem{Field: "status", Message: fmt.Sprintf("%.40q is not known; it must be enabled or disabled", *status)})
+		}
+		app.Disabled, app.Deleting = *status == "disabled", false
+	}
+	return nil
+}
+
+func (s appOps) getApp(r *control.Request) (any, error) {
+	app, _, err := s.look(r.Path("app"))
+	if err != nil {
+		return nil, err
+	}
+	return showApp(app), nil
+}
+
+func (s appOps) updateApp(r *control.Request) (any, error) {
+	var in struct {
+		Name, Status *string
+		Account      *string `json:"accountId"`
+	}
+	if err := r.Decode(&in); err != nil {
+		return nil, err
+	}
+	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
+		if app.File != nil && (in.Name != nil || in.Account != nil || in.Status == nil) {
+			return readOnly("app", app.ID)
+		}
+		if app.File != nil && *in.Status == "disabled" {
+			if err := s.c.Features.Require(r.Context(), protocol.DisabledFileApps); err != nil {
+				return err
+			}
+		}
+		return cmp.Or(s.moveApp(app.Row, in.Account), setApp(app.Row, in.Name, in.Status))
+	})
+	if err != nil {
+		return nil, err
+	}
+	return showApp(c.After), nil
+}
+
+// moveApp changes the account of an app. The meter leaves past usage with the previous account.
+func (s appOps) moveApp(app *auth.App, account *string) error {
+	if account == nil {
+		return nil
+	}
+	if text := config.CheckID(*account); text != "" {
+		return control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", *account, text)})
+	}
+	if !app.Managed {
+		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
+	}
+	app.AccountID = *account
+	_, err := accountOps(s).admitToAccount(*account)
+	return err
+}
+
+func readOnly(kind, id string) error {
+	return control.Conflict("%s %q comes from a configuration file and is read-only here; change the file, then run: innkeeper config apply FILE", kind, id)
+}
+
+func (s removalOps) deleteApp(r *control.Request) (any, error) {
+	id := r.Path("app")
+	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
+		return nil, err
+	}
+	app, was, err := s.look(id)
+	var left []undelivered
+	if err == nil && app.File == nil && s.needsRetiring(app) {
+		left, err = s.retire(r.Context(), id)
+		if err != nil {
+			return nil, err
+		}
+		if app, was, err = s.look(id); err == nil && !app.Deleting {
+			return nil, control.Conflict("the status of app %q was changed concurrently; review it and try again", id)
+		}
+	}
+	switch {
+	case was > 0 && control.IsNotFound(err): // what is left of an app of the configuration
+	case control.IsNotFound(err):
+		return nil, s.notDeleted(r.Context(), id, err)
+	case err != nil:
+		return nil, err
+	case app.File != nil:
+		return nil, readOnly("app", id)
+	}
+	s.c.Accounts.AwaitRecorded(r.Context(), limits.AppScope(id))
+	if err := s.beginRemoval(r.Context(), id, was); err != nil {
+		return nil, err
+	}
+	version, err := s.c.Log.Swap(r.Context(), tables.Put{Table: authority.TableApps, Key: id}, was, true)
+	if errors.Is(err, tables.ErrExists) {
+		return nil, control.Conflict("app %q was changed concurrently; review it and try again", id)
+	}
+	if err == nil {
+		err = s.c.Limits.UnlimitApp(r.Context(), id)
+	}
+	if err == nil {
+		err = s.c.Spread(r.Context(), authority.TableApps, version)
+	}
+	if err == nil {
+		err = blockOps{&s.c}.removeAll(r.Context(), id)
+	}
+	if len(left) > 0 && r.Query().Get("report") == "true" {
+		return map[string]any{"undelivered": left}, err
+	}
+	return control.NoContent, err
+}
+
+func (s appOps) appStats(r *control.Request) (any, error) {
+	if _, _, err := s.look(r.Path("app")); err != nil {
+		return nil, err
+	}
+	return s.stats(r, meter.AppSeries(r.Path("app")), r.Path("app"))
+}
+
+func (s appOps) accountStats(r *control.Request) (any, error) {
+	return s.stats(r, meter.AccountSeries(r.Path("account")), "")
+}
+
+func (s *store) stats(r *control.Request, series, app string) (any, error) {
+	if region := strings.ToLower(strings.TrimSpace(r.Query().Get("region"))); region != "" {
+		series = meter.RegionSeries(region, series)
+	}
+	q := meter.Query{Series: series, Limit: 100, ToMs: s.c.Clock.Now().UnixMilli()}
+	if err := q.Read(r.Query()); err != nil {
+		return nil, control.Invalid(control.Problem{Field: err.Field, Message: err.Text})
+	}
+	entries, _, err := s.c.Stats.Find(q)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]meter.Flat, len(entries))
+	for i := range entries {
+		list[i] = entries[i].Flat(app)
+	}
+	return list, nil
+}

@@ -1,0 +1,116 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+)
+
+// maxBlocks is how many users of one app can be blocked. Every node keeps them in memory.
+const maxBlocks = 10_000
+
+// Blocks connects the operations on blocked users to their node.
+type Blocks struct {
+	// List returns the blocks of an app that this node has applied.
+	List func(app string) []auth.Block
+}
+
+type blockOps struct{ *Config }
+
+// blockOpsOf returns the operations on blocked users, which fail for an unknown app.
+func blockOpsOf(s *store) map[string]control.Op {
+	b := blockOps{&s.c}
+	ops := map[string]control.Op{"listBlocks": b.list, "setBlock": b.set, "deleteBlock": b.remove}
+	for id, op := range ops {
+		ops[id] = func(r *control.Request) (any, error) {
+			if _, _, err := s.look(r.Path("app")); err != nil {
+				return nil, err
+			}
+			return op(r)
+		}
+	}
+	return ops
+}
+
+func (b blockOps) list(r *control.Request) (any, error) {
+	return control.Page(r, b.Blocks.List(r.Path("app")), func(block auth.Block) string { return block.User })
+}
+
+// set returns when all nodes have closed the user's connections.
+func (b blockOps) set(r *control.Request) (any, error) {
+	var in struct {
+		Duration string `json:"duration"`
+	}
+	if r.ContentLength != 0 {
+		if err := r.Decode(&in); err != nil {
+			return nil, err
+		}
+	}
+	block, err := newBlock(r.Path("app"), r.Path("user"), in.Duration, b.Clock.Now())
+	if err != nil {
+		return nil, err
+	}
+	key := authority.BlockKey(block.App, block.User)
+	if _, replaces := b.Log.Row(authority.TableBlocks, key); !replaces && len(b.Blocks.List(block.App)) >= maxBlocks {
+		return nil, control.Conflict("the app has %d blocked users, which is the maximum; delete some blocks, or give them a duration", maxBlocks)
+	}
+	if err := b.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
+		return nil, err
+	}
+	value, _ := json.Marshal(block) // plain data
+	version, err := b.Log.Put(r.Context(), tables.Put{Table: authority.TableBlocks, Key: key, Value: value, ExpireMs: block.ExpiresMs})
+	if err != nil {
+		return nil, err
+	}
+	return block, b.Spread(r.Context(), authority.TableBlocks, version)
+}
+
+func newBlock(app, user, duration string, now time.Time) (auth.Block, error) {
+	block := auth.Block{App: app, User: user, CreatedMs: now.UnixMilli()}
+	if user == auth.Wildcard || auth.CheckClientID(user) != nil {
+		return block, control.Invalid(control.Problem{Field: "user", Message: fmt.Sprintf(
+			"%.60q is not a user ID; it must be UTF-8 text of at most 1024 bytes, and not *", user)})
+	}
+	if duration == "" {
+		return block, nil
+	}
+	d, err := time.ParseDuration(duration)
+	if err != nil || d < time.Second {
+		return block, control.Invalid(control.Problem{Field: "duration", Message: fmt.Sprintf(
+			"%.60q is not valid; it must be 1s or more, such as 30m or 24h, or left out for a permanent block", duration)})
+	}
+	block.ExpiresMs = block.CreatedMs + d.Milliseconds()
+	return block, nil
+}
+
+func (b blockOps) remove(r *control.Request) (any, error) {
+	if err := b.Log.ReadIndex(r.Context()); err != nil {
+		return nil, err
+	}
+	key := authority.BlockKey(r.Path("app"), r.Path("user"))
+	if _, found := b.Log.Row(authority.TableBlocks, key); !found {
+		return nil, control.NotFound("block", r.Path("user"))
+	}
+	version, err := b.Log.Delete(r.Context(), authority.TableBlocks, key)
+	if err != nil {
+		return nil, err
+	}
+	return control.NoContent, b.Spread(r.Context(), authority.TableBlocks, version)
+}
+
+// removeAll removes the blocks of a deleted app, so that they do not apply to a new app with its ID.
+func (b blockOps) removeAll(ctx context.Context, app string) error {
+	for _, block := range b.Blocks.List(app) {
+		if _, err := b.Log.Delete(ctx, authority.TableBlocks, authority.BlockKey(app, block.User)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

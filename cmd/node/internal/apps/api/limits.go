@@ -1,0 +1,166 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/enforcer"
+)
+
+func (s limitOps) appScope(r *control.Request) (limits.Scope, error) {
+	_, _, err := s.look(r.Path("app"))
+	return limits.AppScope(r.Path("app")), err
+}
+
+func (s limitOps) accountScope(r *control.Request) (limits.Scope, error) {
+	id := r.Path("account")
+	if text := config.CheckID(id); text != "" {
+		return "", control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", id, text)})
+	}
+	return limits.AccountScope(id), nil
+}
+
+// shownLimits are the limits of one scope and how much of them is used.
+type shownLimits struct {
+	Scope  string                 `json:"scope"` // app or account
+	ID     string                 `json:"id"`
+	Plan   string                 `json:"plan,omitempty"`
+	Limits limits.Set             `json:"limits"`        // those that apply, including the plan's
+	Own    *limits.Set            `json:"own,omitempty"` // with a plan: those that replace the plan's
+	Now    map[string]limitsUsage `json:"now"`
+}
+
+// limitsUsage is the usage of one limit in the cluster, as of the last second.
+type limitsUsage struct {
+	Value   int64  `json:"value"`
+	Level   string `json:"level"` // calm, approaching or exceeded
+	SinceMs int64  `json:"since_ms,omitempty"`
+}
+
+func (s limitOps) showLimits(scope limits.Scope) (shownLimits, error) {
+	out := shownLimits{Scope: scope.Kind(), ID: scope.ID(), Now: map[string]limitsUsage{}}
+	entry, _, err := s.c.Limits.Entry(scope)
+	if err == nil {
+		out.Limits, _, err = s.c.Limits.Read(scope)
+	}
+	if entry.Plan != "" {
+		out.Plan, out.Own = entry.Plan, &entry.Own
+	}
+	for n := range limits.NumNames {
+		if out.Limits[n] != (limits.Limit{}) {
+			u := s.c.Limits.Usage(limits.Key{Scope: scope, Name: n})
+			out.Now[n.String()] = limitsUsage{u.Value, u.Level.String(), u.SinceMs}
+		}
+	}
+	return out, err
+}
+
+func (s limitOps) getLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
+	scope, err := of(r)
+	if err != nil {
+		return nil, err
+	}
+	return s.showLimits(scope)
+}
+
+func (s limitOps) updateLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
+	scope, err := of(r)
+	if err != nil {
+		return nil, err
+	}
+	change, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.patchEntry(r.Context(), scope, change, func(entry limits.Entry, _ bool) error {
+		if _, named := change["plan"]; !named || entry.Plan == "" || slices.Contains(s.c.Limits.Plans(), limits.PlanScope(entry.Plan)) {
+			return nil
+		}
+		return control.Invalid(control.Problem{Field: "plan", Message: fmt.Sprintf("%.60q does not exist; create it with: innkeeper plans create", entry.Plan)})
+	}); err != nil {
+		return nil, err
+	}
+	shown, err := s.showLimits(scope)
+	if err != nil {
+		return nil, err
+	}
+	return shown, enforcer.ForgetLevels(r.Context(), s.c.Log, scope, shown.Limits)
+}
+
+// patchEntry changes the row of a scope or a plan by compare and swap, and returns when all nodes have applied it. check may refuse the
+// result.
+func (s limitOps) patchEntry(ctx context.Context, scope limits.Scope, change map[string]any, check func(next limits.Entry, existed bool) error) error {
+	if err := s.checkWritable(scope, change); err != nil {
+		return err
+	}
+	for range changeTries {
+		if err := s.c.Log.ReadIndex(ctx); err != nil {
+			return err
+		}
+		entry, was, err := s.c.Limits.Stored(scope)
+		if err != nil {
+			return err
+		}
+		entry, err = entry.Patch(change)
+		if p, ok := limits.AsProblem(err); ok {
+			return control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
+		}
+		if err = cmp.Or(err, check(entry, was != 0)); err != nil {
+			return err
+		}
+		if err := s.c.Limits.Prepare(ctx, scope, entry); err != nil {
+			return err
+		}
+		version, err := s.swap(ctx, enforcer.Table, string(scope), entry, was)
+		if errors.Is(err, tables.ErrExists) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		return s.c.Spread(ctx, enforcer.Table, version)
+	}
+	return control.Conflict("too many concurrent changes to the limits; try again")
+}
+
+// checkWritable refuses a change that would have no effect, because the configuration file takes precedence.
+func (s limitOps) checkWritable(scope limits.Scope, change map[string]any) error {
+	declared, ok := s.c.Limits.InFile(scope)
+	if ok && scope.IsPlan() {
+		return control.Conflict("plan %q comes from a configuration file and is read-only here; change limits.plans on all nodes, then reload them", scope.ID())
+	}
+	for _, key := range slices.Sorted(maps.Keys(change)) {
+		n, err := limits.ParseName(key)
+		if key == "plan" && declared.Plan != "" || err == nil && declared.Own[n] != (limits.Limit{}) {
+			return control.Conflict("%s of app %q comes from a configuration file and is read-only here; change the file, then run: innkeeper config apply FILE", key, scope.ID())
+		}
+	}
+	return nil
+}
+
+func (s limitOps) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
+	scope, err := of(r)
+	if err != nil {
+		return nil, err
+	}
+	version, err := s.c.Log.Delete(r.Context(), enforcer.Table, string(scope))
+	if err == nil {
+		err = s.c.Spread(r.Context(), enforcer.Table, version)
+	}
+	var declared limits.Set
+	if err == nil {
+		declared, _, err = s.c.Limits.Read(scope)
+	}
+	if err == nil {
+		err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, declared)
+	}
+	return control.NoContent, err
+}

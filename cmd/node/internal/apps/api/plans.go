@@ -1,0 +1,115 @@
+package api
+
+import (
+	"fmt"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/enforcer"
+)
+
+// shownPlan is a plan and the scopes that refer to it.
+type shownPlan struct {
+	ID     string         `json:"id"`
+	Limits limits.Set     `json:"limits"`
+	UsedBy []limits.Scope `json:"usedBy"`
+	// UsedByCount includes the scopes on other pages.
+	UsedByCount int `json:"usedByCount"`
+}
+
+func (s planOps) showPlan(id string) (shownPlan, error) {
+	plan, _, err := s.showPlanPage(id, paging.Query{})
+	return plan, err
+}
+
+// showPlanPage shows a plan with one page of its users.
+func (s planOps) showPlanPage(id string, users paging.Query) (plan shownPlan, next string, err error) {
+	entry, version, err := s.c.Limits.Entry(limits.PlanScope(id))
+	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
+		err = control.NotFound("plan", id)
+	}
+	plan = shownPlan{ID: id, Limits: entry.Own, UsedByCount: s.c.Lists.Limits.CountPlanUsers(id)}
+	plan.UsedBy, next = paging.Unordered(users, s.c.Lists.Limits.EachPlanUser(id), scopeText)
+	return plan, next, err
+}
+
+func (s planOps) createPlan(r *control.Request) (any, error) {
+	change, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	id, _ := change["id"].(string)
+	delete(change, "id")
+	if text := config.CheckID(id); text != "" {
+		return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid plan id; %s", id, text)})
+	}
+	shown, err := s.patchPlan(r, id, change, true)
+	return control.Created(shown), err
+}
+
+func (s planOps) updatePlan(r *control.Request) (any, error) {
+	change, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	return s.patchPlan(r, r.Path("plan"), change, false)
+}
+
+func (s planOps) patchPlan(r *control.Request, id string, change map[string]any, create bool) (shownPlan, error) {
+	if err := limitOps(s).patchEntry(r.Context(), limits.PlanScope(id), change, func(next limits.Entry, existed bool) error {
+		switch {
+		case create && existed:
+			return control.Conflict("plan %q already exists; update it, or choose another id", id)
+		case !create && !existed:
+			return control.NotFound("plan", id)
+		case next.Plan != "":
+			return control.Invalid(control.Problem{Field: "plan", Message: "cannot be set: a plan cannot refer to another plan"})
+		}
+		return nil
+	}); err != nil {
+		return shownPlan{}, err
+	}
+	shown, err := s.showPlan(id)
+	for _, scope := range shown.UsedBy {
+		var set limits.Set
+		if err == nil {
+			set, _, err = s.c.Limits.Read(scope)
+		}
+		if err == nil {
+			err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, set)
+		}
+	}
+	return shown, err
+}
+
+func (s planOps) deletePlan(r *control.Request) (any, error) {
+	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
+		return nil, err
+	}
+	plan, err := s.showPlan(r.Path("plan"))
+	if err != nil {
+		return nil, err
+	}
+	if err := limitOps(s).checkWritable(limits.PlanScope(plan.ID), nil); err != nil {
+		return nil, err
+	}
+	if len(plan.UsedBy) > 0 {
+		return nil, control.Conflict("plan %q is in use by %s; assign another plan first, with: innkeeper limits update %s plan=NAME",
+			plan.ID, firstOf(plan.UsedBy), plan.UsedBy[0])
+	}
+	version, err := s.c.Log.Delete(r.Context(), enforcer.Table, string(limits.PlanScope(plan.ID)))
+	if err == nil {
+		err = s.c.Spread(r.Context(), enforcer.Table, version)
+	}
+	return control.NoContent, err
+}
+
+// firstOf names the first scope, and counts the others.
+func firstOf(scopes []limits.Scope) string {
+	if len(scopes) == 1 {
+		return string(scopes[0])
+	}
+	return fmt.Sprintf("%s and %d more", scopes[0], len(scopes)-1)
+}

@@ -1,0 +1,125 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/dispatch"
+)
+
+const (
+	// retireTimeout bounds how long deleting an app waits for its last events. It is below the timeout of the CLI.
+	retireTimeout = 10 * time.Second
+	retirePoll    = 100 * time.Millisecond
+)
+
+// deliveringRules lists the IDs of an app's enabled rules, including those that its dialect settings generate, by where their events wait:
+// in the partition log, or on the owners of channels.
+func deliveringRules(app *definition.App) (inLog, onOwners []string) {
+	add := func(id, source string) {
+		if dispatch.IsTap(source) {
+			onOwners = append(onOwners, id)
+		} else if !dispatch.OnEveryNode(source) {
+			inLog = append(inLog, id)
+		}
+	}
+	for _, rule := range app.Rules {
+		if rule.Enabled() {
+			add(rule.ID, rule.Source)
+		}
+	}
+	for _, rule := range terms.WebhookRules(app.Dialects.Pusher) {
+		add(rule.ID, rule.Source)
+	}
+	return inLog, onOwners
+}
+
+// needsRetiring reports whether the deletion of an app must wait for its rules.
+func (s removalOps) needsRetiring(app *definition.App) bool {
+	inLog, onOwners := deliveringRules(app)
+	return s.c.Occupied != nil && len(inLog)+len(onOwners) > 0
+}
+
+// retire prepares the deletion of an app: it disconnects the clients, has the channels vacated and closed immediately, and waits until the rules
+// have delivered those events or retireTimeout has passed. If the request is interrupted, the app remains disabled. It returns what
+// the rules have not delivered.
+func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error) {
+	// Two changes, so that every owner has dropped the vacate delay before the first client leaves.
+	if _, err := s.change(ctx, id, func(app *definition.App) error { app.Row.Deleting = true; return nil }); err != nil {
+		return nil, err
+	}
+	c, err := s.change(ctx, id, func(app *definition.App) error { app.Row.Disabled = true; return nil })
+	if err != nil {
+		return nil, err
+	}
+	waiting, cancel := context.WithTimeout(ctx, retireTimeout)
+	defer cancel()
+	poll := time.NewTicker(retirePoll)
+	defer poll.Stop()
+	inLog, onOwners := deliveringRules(c.After)
+	var last uint64 // no event of the app follows it
+	for vacant := false; ; {
+		// The last presence leave is not in the log, and may follow the last vacated. The owners are therefore asked one poll later.
+		if vacant && len(onOwners) > 0 {
+			counts, complete := s.waitingEvents(waiting, id)
+			if complete && !slices.ContainsFunc(onOwners, func(rule string) bool { return counts[rule] > 0 }) {
+				onOwners = nil
+			}
+		}
+		if !vacant && !s.c.Occupied(id) {
+			vacant, last = true, s.c.Log.LastSeq()
+		}
+		inLog = slices.DeleteFunc(inLog, func(rule string) bool {
+			_, done, _ := s.c.Log.RuleProgress(id, rule)
+			return vacant && done >= last
+		})
+		if len(inLog)+len(onOwners) == 0 {
+			return s.leftUndelivered(ctx, c.After, nil), nil
+		}
+		select {
+		case <-poll.C:
+		case <-waiting.Done():
+			if ctx.Err() != nil {
+				return nil, ctx.Err()
+			}
+			return s.leftUndelivered(ctx, c.After, append(inLog, onOwners...)), nil
+		}
+	}
+}
+
+// undelivered is what one rule loses when its app is deleted. The numbers are lower bounds, and both are 0 if they are unknown.
+type undelivered struct {
+	Rule     string `json:"rule"`
+	Events   int    `json:"events,omitempty"`   // of the partition log
+	Channels int    `json:"channels,omitempty"` // with messages, presence changes or counts
+}
+
+func (s removalOps) waitingEvents(ctx context.Context, app string) (byRule map[string]int, complete bool) {
+	if s.c.Undelivered == nil {
+		return nil, true
+	}
+	return s.c.Undelivered(ctx, app)
+}
+
+// leftUndelivered lists and logs the rules that still have events. A rule that is not among the unfinished ones can have parked events.
+func (s removalOps) leftUndelivered(ctx context.Context, app *definition.App, unfinished []string) (list []undelivered) {
+	counts, complete := s.waitingEvents(ctx, app.ID)
+	inLog, onOwners := deliveringRules(app)
+	for _, rule := range inLog {
+		if counts[rule] > 0 || slices.Contains(unfinished, rule) {
+			list = append(list, undelivered{Rule: rule, Events: counts[rule]})
+		}
+	}
+	for _, rule := range onOwners {
+		if counts[rule] > 0 || !complete && slices.Contains(unfinished, rule) {
+			list = append(list, undelivered{Rule: rule, Channels: counts[rule]})
+		}
+	}
+	for _, u := range list {
+		s.c.Logger.Warn("app is deleted before its rules have delivered their last events", "app", app.ID, "rule", u.Rule, "events", u.Events, "channels", u.Channels)
+	}
+	return list
+}

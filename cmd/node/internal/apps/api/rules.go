@@ -1,0 +1,272 @@
+package api
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
+	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/web/redact"
+)
+
+// showRule shows a rule without its secrets. One that cannot run on this node is shown as it was stored, with the reason.
+func showRule(app *definition.App, r *definition.Rule) map[string]any {
+	if r.Row == nil {
+		return showReadOnlyRule(r.Rule, definition.FromFile)
+	}
+	about := config.Document(r.Rule)
+	stored, _ := definition.Record(r.Row.Config) // an unreadable record is an empty one, which has problems
+	url := shownURL(stored)
+	if _, problems := config.ReadRule(app.Signers(), stored); len(problems) > 0 { // unlike r.Err, this covers missing TLS files
+		about = patch(nil, stored)
+		deleteSecrets(about["target"])
+		about["problem"] = problems[0].String()
+	} else if text := r.Doubt(); text != "" {
+		about["warning"] = text
+	}
+	if target, given := targetURL(about); given != "" {
+		target["url"] = url
+	}
+	about["enabled"] = r.Enabled()
+	return shownPart(r.ID, about, definition.FromAPI, r.Row.CreatedMs, r.Row.ModifiedMs)
+}
+
+// deleteSecrets removes the credentials from a stored target.
+func deleteSecrets(section any) {
+	settings, _ := section.(map[string]any)
+	for key, value := range settings {
+		if slices.Contains(target.SecretSettings, key) {
+			delete(settings, key)
+		} else if key != "headers" {
+			deleteSecrets(value)
+		}
+	}
+}
+
+// signedWith returns the rules, disabled ones too, whose requests a key signs.
+func signedWith(app *definition.App, key string) (rules []string) {
+	for _, r := range app.Rules {
+		if r.Row != nil && r.Target.SigningKey == key {
+			rules = append(rules, r.ID)
+		}
+	}
+	return rules
+}
+
+// showReadOnlyRule also hides the headers, because no request needs to repeat them.
+func showReadOnlyRule(r config.Rule, origin definition.Origin) map[string]any {
+	r.Target.URL, r.Target.Headers = redact.URL(r.Target.URL), maps.Clone(r.Target.Headers)
+	for name := range r.Target.Headers {
+		r.Target.Headers[name] = redact.Hidden
+	}
+	about := config.Document(r)
+	about["enabled"] = true
+	return shownPart(r.ID, about, origin, 0, 0)
+}
+
+// changeRule edits a stored rule.
+func (s ruleOps) changeRule(r *control.Request, edit func(*definition.App, *auth.Rule) error) (definition.Change, error) {
+	return s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
+		rule := app.Rule(r.Path("rule"))
+		if rule == nil {
+			return s.missingRule(app, r.Path("rule"))
+		}
+		if rule.Row == nil {
+			return readOnly("rule", rule.ID)
+		}
+		return edit(app, rule.Row)
+	})
+}
+
+func (s ruleOps) listRules(r *control.Request) (any, error) {
+	app, _, err := s.look(r.Path("app"))
+	if err != nil {
+		return nil, err
+	}
+	list := []map[string]any{}
+	for i := range app.Rules {
+		list = append(list, showRule(app, &app.Rules[i]))
+	}
+	if r.Query().Get("dialects") == "true" {
+		list = append(list, s.dialectRules(app)...)
+	}
+	return control.Page(r, list, partID)
+}
+
+func (s ruleOps) getRule(r *control.Request) (any, error) {
+	app, _, err := s.look(r.Path("app"))
+	if err != nil {
+		return nil, err
+	}
+	id := r.Path("rule")
+	if one := app.Rule(id); one != nil {
+		return showRule(app, one), nil
+	}
+	if one := s.dialectRule(app, id); one != nil {
+		return one, nil
+	}
+	return nil, control.NotFound("rule", id)
+}
+
+// readRule validates a rule and returns its record for the log.
+func (s ruleOps) readRule(app *definition.App, in map[string]any) (auth.Rule, error) {
+	enabled := true
+	if given, ok := in["enabled"]; ok {
+		enabled, ok = given.(bool)
+		if !ok {
+			return auth.Rule{}, control.Invalid(control.Problem{Field: "enabled", Message: fmt.Sprintf("is %v; it must be true or false", given)})
+		}
+		delete(in, "enabled")
+	}
+	rule, problems := config.ReadRule(app.Signers(), settled(in))
+	if len(problems) > 0 {
+		return auth.Rule{}, Invalid(problems)
+	}
+	record, err := json.Marshal(config.Record(rule))
+	return auth.Rule{ID: rule.ID, Disabled: !enabled, Config: record}, err
+}
+
+func (s ruleOps) createRule(r *control.Request) (any, error) {
+	in, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	in, err = nativeRule(in)
+	if err != nil {
+		return nil, err
+	}
+	if err := restoreURL(in, nil); err != nil {
+		return nil, err
+	}
+	if _, ok := in["id"]; !ok {
+		in["id"] = randomText(6)
+	}
+	var id string
+	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
+		next, err := s.readRule(app, patch(nil, in))
+		if err != nil {
+			return err
+		}
+		if app.Rule(next.ID) != nil {
+			return control.Conflict("rule %q already exists; update it, or choose another id", next.ID)
+		}
+		if len(app.Row.Rules) >= rulesMax {
+			return control.Conflict("the app has %d rules, which is the maximum; delete one", len(app.Row.Rules))
+		}
+		next.CreatedMs, next.After = s.c.Clock.Now().UnixMilli(), s.c.Log.LastSeq()
+		app.Row.Rules = append(app.Row.Rules, next)
+		id = next.ID
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return control.Created(showRule(c.After, c.After.Rule(id))), nil
+}
+
+func (s ruleOps) updateRule(r *control.Request) (any, error) {
+	change, err := r.Map()
+	if err != nil {
+		return nil, err
+	}
+	replacesTarget := isAblyRule(change) && change["target"] != nil
+	change, err = nativeRule(change)
+	if err != nil {
+		return nil, err
+	}
+	id := r.Path("rule")
+	if given, ok := change["id"]; ok && given != id {
+		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, because it identifies the rule's cursor; create another rule"})
+	}
+	c, err := s.changeRule(r, func(app *definition.App, one *auth.Rule) error {
+		doc, err := definition.Record(one.Config) // need not be a rule that can be served: the change may be what mends it
+		if err != nil {
+			return err
+		}
+		if err := restoreURL(change, doc); err != nil {
+			return err
+		}
+		doc["enabled"] = !one.Disabled
+		if replacesTarget {
+			delete(doc, "target")
+		}
+		next, err := s.readRule(app, patch(doc, change))
+		if err != nil {
+			return err
+		}
+		next.CreatedMs, next.ModifiedMs = one.CreatedMs, s.c.Clock.Now().UnixMilli()
+		s.followOn(app.ID, one, &next)
+		next.ResumedMs = resumedAt(one, &next)
+		*one = next
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return showRule(c.After, c.After.Rule(id)), nil
+}
+
+// followOn sets where a changed rule continues in the events. A disabled rule loses its cursor; enabled again, it starts with
+// new events, and its target is notified of the gap.
+func (s ruleOps) followOn(app string, was, is *auth.Rule) {
+	is.After, is.GapFrom = was.After, was.GapFrom
+	switch off, on := !followsEvents(was), followsEvents(is); {
+	case !off && !on:
+		cursor, done, ok := s.c.Log.RuleProgress(app, is.ID)
+		if !ok {
+			done = was.After
+		}
+		if was.GapFrom == 0 || ok && cursor >= was.After { // if not, it was not even told of the gap before
+			is.GapFrom = done + 1
+		}
+		row, _ := s.c.Log.Row(events.ParkedTable, app+"/"+is.ID)
+		if parked := events.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor
+			is.GapFrom = min(is.GapFrom, parked)
+		}
+	case off && on:
+		is.After = s.c.Log.LastSeq()
+		if is.GapFrom > is.After {
+			is.GapFrom = 0
+		}
+	}
+}
+
+// resumedAt returns ResumedMs for a changed rule. It increases if the target of an occupancy rule may have counts that nothing would correct.
+func resumedAt(was, is *auth.Rule) int64 {
+	var before, after struct {
+		Source   string
+		Channels any
+	}
+	unreadable := json.Unmarshal(was.Config, &before) != nil
+	if is.Disabled || json.Unmarshal(is.Config, &after) != nil || after.Source != dispatch.SourceChannelOccupancy {
+		return was.ResumedMs
+	}
+	if was.Disabled || unreadable || !reflect.DeepEqual(before, after) {
+		return max(is.ModifiedMs, was.ResumedMs+1)
+	}
+	return was.ResumedMs
+}
+
+// followsEvents reports whether a rule reads the event log, where it has a cursor.
+func followsEvents(r *auth.Rule) bool {
+	var kept struct {
+		Source string `json:"source"`
+	}
+	return !r.Disabled && json.Unmarshal(r.Config, &kept) == nil && !dispatch.OnEveryNode(kept.Source)
+}
+
+func (s ruleOps) deleteRule(r *control.Request) (any, error) {
+	_, err := s.changeRule(r, func(app *definition.App, _ *auth.Rule) error {
+		app.Row.Rules = slices.DeleteFunc(app.Row.Rules, func(one auth.Rule) bool { return one.ID == r.Path("rule") })
+		return nil
+	})
+	return control.NoContent, err
+}

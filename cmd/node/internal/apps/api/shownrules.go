@@ -1,0 +1,82 @@
+package api
+
+import (
+	"strings"
+
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/web/redact"
+)
+
+// inDialect is the value of kept_in for a rule that the settings of a dialect generate, such as for a Pusher webhook.
+const inDialect = "dialect"
+
+// targetURL returns the target section of a rule document, and its URL. Both are empty if the document has none.
+func targetURL(rule map[string]any) (target map[string]any, url string) {
+	target, _ = rule["target"].(map[string]any)
+	url, _ = target["url"].(string)
+	return target, url
+}
+
+// shownURL returns the URL of a stored rule without its password and query values. A user without a password may be a token, and is
+// hidden too, unless the password is a separate setting, as it is for brokers and databases.
+func shownURL(stored map[string]any) string {
+	target, url := targetURL(stored)
+	shown := redact.URL(url)
+	if target["password"] != nil && strings.Contains(shown, "//"+redact.Hidden+"@") {
+		withPassword := redact.URL(strings.Replace(url, "@", ":password@", 1))
+		return strings.Replace(withPassword, ":"+redact.Hidden+"@", "@", 1)
+	}
+	return shown
+}
+
+// restoreURL puts the stored credentials into a request that repeats the URL of a response. It refuses any other URL with a placeholder.
+// stored is nil for a new rule.
+func restoreURL(request, stored map[string]any) error {
+	storedTarget, storedURL := targetURL(stored)
+	switch target, url := targetURL(request); {
+	case url == "":
+	case url == storedURL || url == shownURL(stored) || url == redact.URL(storedURL):
+		target["url"] = storedURL
+		if _, given := target["password"]; !given && storedTarget["password"] != nil && strings.Contains(storedURL, "@") {
+			target["password"] = storedTarget["password"] // a request in Ably's shape replaces the whole target
+		}
+	case hasPlaceholder(url):
+		return control.Invalid(control.Problem{
+			Field: "target.url", Message: "contains " + redact.Hidden + ", which stands for a hidden password or query value; write the complete URL",
+		})
+	}
+	return nil
+}
+
+// hasPlaceholder reports whether a URL has the placeholder in a position in which redact.URL writes it.
+func hasPlaceholder(url string) bool {
+	return strings.Contains(url, redact.Hidden+"@") || strings.Contains(url, "="+redact.Hidden) || strings.HasSuffix(url, "?"+redact.Hidden)
+}
+
+// dialectRules shows the rules that an app's dialect settings generate.
+func (s ruleOps) dialectRules(app *definition.App) (list []map[string]any) {
+	for _, r := range terms.WebhookRules(app.Dialects.Pusher) {
+		list = append(list, showReadOnlyRule(r.Rule, inDialect))
+	}
+	return list
+}
+
+// dialectRule returns one of dialectRules, or nil.
+func (s ruleOps) dialectRule(app *definition.App, id string) map[string]any {
+	for _, rule := range s.dialectRules(app) {
+		if rule["id"] == id {
+			return rule
+		}
+	}
+	return nil
+}
+
+// missingRule is the error for a change to a rule that is not stored.
+func (s ruleOps) missingRule(app *definition.App, id string) error {
+	if s.dialectRule(app, id) != nil {
+		return control.Conflict("rule %q serves a Pusher webhook; change pusher.webhooks in the app's settings instead", id)
+	}
+	return control.NotFound("rule", id)
+}

@@ -1,0 +1,110 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth/authority"
+)
+
+// store is what all handlers share.
+type store struct{ c Config }
+
+// look resolves an app. If it does not exist, version is still that of its row, which then has additions to a former app of the file.
+// No change may put those into effect.
+func (s *store) look(id string) (app *definition.App, version uint64, err error) {
+	sources, version, err := s.c.Sources(id)
+	app = definition.Resolve(sources)
+	switch {
+	case err != nil || app.Exists():
+	case version == 0:
+		err = control.NotFound("app", id)
+	default:
+		err = &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
+			"app %q is not in the configuration, so the objects added to it through the API are inactive; if it was removed permanently, delete them and its data with: innkeeper apps delete %s", id, id)}
+	}
+	return app, version, err
+}
+
+// changeTries is how often a change is retried when others change the same row.
+const changeTries = 10
+
+// change edits an app's row, validates the result and stores it by compare and swap. It returns when all nodes have applied it.
+// edit receives a private draft, and may modify its Row, also through the Row of one of its objects.
+func (s *store) change(ctx context.Context, id string, edit func(draft *definition.App) error) (c definition.Change, err error) {
+	for range changeTries {
+		if err := s.catchUp(ctx); err != nil {
+			return c, err
+		}
+		current, was, err := s.look(id)
+		if err != nil {
+			return c, err
+		}
+		if !current.Stored { // any change puts the row into effect, and its existing problems must not prevent their repair
+			current = definition.Resolve(current.Draft())
+		}
+		draft := definition.Resolve(current.Draft())
+		if err := edit(draft); err != nil {
+			return c, err
+		}
+		draft.Row.ModifiedMs = s.c.Clock.Now().UnixMilli()
+		c = definition.Change{Before: current, After: definition.Resolve(draft.Sources)}
+		var problems []control.Problem
+		for _, p := range definition.Validate(c, s.c.Apps.Claims, s.c.Features) {
+			problems = append(problems, control.Problem{Field: p.Field, Message: p.Text})
+		}
+		if len(problems) > 0 {
+			return c, control.Invalid(problems...)
+		}
+		if len(draft.Row.Dialects) > len(current.Row.Dialects) { // only now, so that a refused request does not raise the level
+			if err := s.c.Features.Require(ctx, protocol.DialectSettings); err != nil {
+				return c, err
+			}
+		}
+		version, err := s.swap(ctx, authority.TableApps, id, draft.Row, was)
+		if errors.Is(err, tables.ErrExists) {
+			continue
+		}
+		if err != nil {
+			return c, err
+		}
+		return c, s.c.Spread(ctx, authority.TableApps, version)
+	}
+	return c, control.Conflict("too many concurrent changes to app %q; try again", id)
+}
+
+func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) (uint64, error) {
+	value, err := json.Marshal(v)
+	if err != nil {
+		return 0, err
+	}
+	version, err := s.c.Log.Swap(ctx, tables.Put{Table: table, Key: key, Value: value}, was, false)
+	if errors.Is(err, tables.ErrInvalid) {
+		return 0, control.Invalid(control.Problem{Message: fmt.Sprintf("the app's settings total %d bytes, which exceeds the limit; remove some, or create another app", len(value))})
+	}
+	return version, err
+}
+
+// catchUp applies everything that was committed before the call, because consecutive requests may reach different nodes.
+func (s *store) catchUp(ctx context.Context) error {
+	err := s.c.Log.ReadIndex(ctx)
+	s.c.Accounts.CatchUp()
+	return err
+}
+
+// Invalid refuses a request because of problems that package config has found.
+func Invalid(problems []config.Problem) error {
+	list := make([]control.Problem, len(problems))
+	for i, p := range problems {
+		list[i] = control.Problem{Field: p.Key, Message: p.Text, Code: p.Code}
+	}
+	return control.Invalid(list...)
+}

@@ -1,0 +1,8 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: deleting what is left of an app of the file keeps its data
+  file: apps.go
+  old: 's.beginRemoval(r.Context(), id, was)'
+  new: 'func() error { if err != nil { return nil }; return s.beginRemoval(r.Context(), id, was) }()'
+  run: TestCustody/leftover
+  want: run
+  says: still has the data of an app of account

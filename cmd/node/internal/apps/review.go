@@ -1,0 +1,121 @@
+package apps
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/terms"
+	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth/authority"
+)
+
+// ErrPlan is wrapped by the error of Review if an app or an account would have a plan that does not exist.
+var ErrPlan = errors.New("unknown plan")
+
+// Review returns the changes that a configuration would make to the apps, or the reason to refuse it. It changes nothing.
+func (r *Reconciler) Review(next *config.Config) ([]definition.Change, error) {
+	c := r.cfg.Catalog
+	for _, app := range next.Apps {
+		record, claim := c.Incarnations.Of(app.ID), claimOf(&app)
+		if record.State != tenancy.Removing && record.Withholds(claim) && c.WithheldFor(app.ID) != claim.Account {
+			return nil, errors.New(record.Refusal(app.ID, claim.Account))
+		}
+	}
+	if err := r.cfg.Limits.CheckPlans(terms.Limits(next)); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPlan, err)
+	}
+	changes := c.propose(next.Apps)
+	others := claimsAfter(changes, c.Apps.Claims)
+	var refusals []string
+	for _, change := range changes {
+		for _, p := range definition.Validate(change, others, r.cfg.View.Log) {
+			refusals = append(refusals, p.String())
+		}
+	}
+	if len(refusals) > 0 {
+		const shown = 10
+		return nil, errors.New(strings.Join(refusals[:min(len(refusals), shown)], "; "))
+	}
+	return changes, nil
+}
+
+// propose resolves the apps that a file can affect, as they are and as they would be once it is committed.
+func (c *Catalog) propose(file []config.App) (changes []definition.Change) {
+	log, current := c.cfg.View.Log, c.currentFile()
+	next := terms.Index(slices.DeleteFunc(slices.Clone(file), c.Withholds))
+	ids := append(idsOf(file), idsOf(current.config.Apps)...)
+	if !current.adopts { // the first committed file can put any row into effect
+		rows, _ := log.Rows(authority.TableApps)
+		ids = slices.AppendSeq(ids, tables.Changes{Written: rows}.Keys)
+	}
+	for _, id := range distinct(ids) {
+		row, _ := log.Row(authority.TableApps, id)
+		before, _ := c.sources(current, id, row.Value) // an unreadable row is ignored with either file
+		after := before
+		after.File, after.Adopts = next[id], true
+		if current.adopts {
+			after.Row, _ = definition.Supersede(before.Row, before.File)
+		}
+		changes = append(changes, definition.Change{Before: definition.Resolve(before), After: definition.Resolve(after)})
+	}
+	return changes
+}
+
+// claimsAfter returns the claims as they would be after some changes.
+func claimsAfter(changes []definition.Change, current definition.Claims) definition.Claims {
+	changed, claims := map[string]bool{}, map[string][]*definition.App{}
+	for _, c := range changes {
+		changed[c.After.ID] = true
+		for _, claim := range c.After.Claims() {
+			claims[claim] = append(claims[claim], c.After)
+		}
+	}
+	return func(claim string) []*definition.App {
+		unchanged := slices.DeleteFunc(slices.Clone(current(claim)), func(a *definition.App) bool { return changed[a.ID] })
+		return append(unchanged, claims[claim]...)
+	}
+}
+
+// supersede implements applied.Config.Supersede. It deletes the stored objects that the committed file defines.
+func (c *Catalog) supersede(ctx context.Context, committed *applied.Apps, fence func() error) error {
+	file, err := terms.Applied(committed.Apps)
+	if err != nil {
+		return nil // a later version has applied them, and its nodes do this
+	}
+	view := c.cfg.View
+	view.Tables.Update() // Withholds needs the current records
+	// Every node should serve the file's objects before it loses the stored ones.
+	spread := sync.OnceValue(func() error { return view.Tables.Spread(ctx, applied.Table, view.Log.TableVersion(applied.Table)) })
+	var version uint64
+	for _, app := range file {
+		row, _ := view.Log.Row(authority.TableApps, app.ID)
+		s, _ := c.sources(fileInEffect{}, app.ID, row.Value) // an unreadable row is not served
+		rest, removed := definition.Supersede(s.Row, &app)
+		if len(removed) == 0 || c.Withholds(app) { // the row of a withheld app is another customer's
+			continue
+		}
+		value, err := json.Marshal(rest)
+		if err := cmp.Or(err, spread(), fence()); err != nil {
+			return err
+		}
+		version, err = view.Log.Swap(ctx, tables.Put{Table: authority.TableApps, Key: app.ID, Value: value}, row.Version, false)
+		if err != nil {
+			return err
+		}
+		c.env.Logger.Info("objects of the control API were deleted, because the configuration file defines them", "app", app.ID, "objects", removed)
+	}
+	if version == 0 {
+		return nil
+	}
+	return view.Tables.Spread(ctx, authority.TableApps, version)
+}

@@ -1,0 +1,42 @@
+package monitor
+
+import (
+	"slices"
+	"time"
+
+	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/admin/control/tenancy"
+)
+
+// erasuresReported limits the pending erasures in the figures of a node.
+const erasuresReported = 100
+
+func (m *Monitor) appFacts() diagnosis.AppFacts {
+	catalog := m.cfg.Catalog
+	facts := diagnosis.AppFacts{WithheldFor: catalog.WithheldFor}
+	if !m.cfg.View.Lease.CaughtUp() {
+		return facts
+	}
+	for _, p := range catalog.Apps.Problems() {
+		if r := catalog.Apps.App(p.App).Rule(p.Object.ID); p.Object.Kind == definition.KindRule && r != nil && r.Err != nil {
+			continue // it is reported as a failing rule
+		}
+		facts.Conflicts = append(facts.Conflicts, diagnosis.Conflict{App: p.App, Text: p.String()})
+	}
+	for _, app := range catalog.Incarnations.Reserved() {
+		if r := catalog.Incarnations.Of(app); r.Reserved() && r.State != tenancy.Removing && catalog.WithheldFor(app) == "" && !catalog.Apps.HasApp(app) {
+			facts.Unclaimed = append(facts.Unclaimed, admin.Erasure{App: app, AtMs: r.KeptUntil().UnixMilli()})
+		}
+	}
+	return facts
+}
+
+func (m *Monitor) erasures() (list []admin.Erasure) {
+	m.cfg.Storage.Messages.PendingErasures(func(app, namespace string, at time.Time) {
+		list = append(list, admin.Erasure{App: app, Namespace: namespace, AtMs: at.UnixMilli()})
+	})
+	slices.SortFunc(list, diagnosis.EarlierErasure)
+	return list[:min(len(list), erasuresReported)]
+}

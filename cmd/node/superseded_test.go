@@ -1,0 +1,36 @@
+package node
+
+import (
+	"bytes"
+	"net/http"
+	"testing"
+
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/auth/authority"
+)
+
+// Earlier versions kept the stored copy of a key that an applied file had taken over.
+func TestHiddenKeyOfAnEarlierVersionIsNeverServed(t *testing.T) {
+	t.Parallel()
+	r := run(t, settings(t.TempDir())).ready()
+	b := r.boot.Load()
+	r.steer("PUT", "/configuration", string(jsonOf(t, map[string]any{"apps": config.AppRecords(withKey(r.cfg, "demo.web:file").Apps)})), http.StatusOK, nil)
+	row := auth.App{ID: "demo", Extends: true, Keys: []auth.AppKey{{ID: "web", Secret: "hidden", Capability: `{"*":["*"]}`}}}
+	if _, err := b.view.Log.Put(t.Context(), tables.Put{Table: authority.TableApps, Key: "demo", Value: jsonOf(t, row)}); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := r.Reload(withKey(r.cfg, "demo.other:secret")); err != nil {
+		t.Fatal(err)
+	}
+	r.until("the deletion of both keys", func() bool {
+		b.view.Tables.Reapply(authority.TableApps)
+		key, found := b.catalog.Keys.Lookup("demo", "web")
+		if key.Secret == "hidden" {
+			t.Fatal("the hidden key is served")
+		}
+		stored, _ := b.view.Log.Row(authority.TableApps, "demo")
+		return !found && !bytes.Contains(stored.Value, []byte("hidden"))
+	})
+}

@@ -1,0 +1,32 @@
+package applied
+
+import (
+	"context"
+	"errors"
+
+	"innkeeper/cluster/tables"
+)
+
+// supersede calls Config.Supersede for the committed apps. A conflict means that another writer has made progress, so it retries until
+// ctx ends.
+func (k *Keeper) supersede(ctx context.Context) error {
+	if k.Supersede == nil {
+		return nil
+	}
+	for ctx.Err() == nil {
+		s, err := k.state(ctx)
+		if err != nil || s.Apps == nil {
+			return err
+		}
+		err = k.Supersede(ctx, s.Apps, func() error {
+			if row, _ := k.Log.Row(Table, keyApps); row.Version != s.version {
+				return tables.ErrExists
+			}
+			return nil
+		})
+		if !errors.Is(err, tables.ErrExists) {
+			return err
+		}
+	}
+	return ctx.Err()
+}

@@ -1,8 +1,0 @@
-# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
-- name: deleting what is left of an app of the file keeps its data
-  file: apps.go
-  old: 's.beginRemoval(r.Context(), id, was)'
-  new: 'func() error { if err != nil { return nil }; return s.beginRemoval(r.Context(), id, was) }()'
-  run: TestCustody/leftover
-  want: run
-  says: status 401
