@@ -46,8 +46,9 @@ func (f *fakeNode) Run(ctx context.Context) error {
 func (f *fakeNode) Reload(config.Config) (changed, restart []string, err error) {
 	return nil, nil, nil
 }
-func (f *fakeNode) ReloadFailed() {}
-func (f *fakeNode) Kill()         { close(f.killed) }
+func (f *fakeNode) ReloadFailed()         {}
+func (f *fakeNode) IgnoresFileApps() bool { return false }
+func (f *fakeNode) Kill()                 { close(f.killed) }
 func (f *fakeNode) Ready() error {
 	if f.state != nil {
 		return f.state()

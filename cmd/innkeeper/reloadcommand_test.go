@@ -63,5 +63,36 @@ func TestReloadCommandAndUnappliedSettings(t *testing.T) {
 	expect(terminal.ExitOK, "web", "keys", "create", "demo", "--id", "web")
 	expect(terminal.ExitOK, "[file]\n  key demo.root:***  [*]*: *  [file]\n  key demo.web:***  *: *  [API]\n", "config", "show")
 	expect(terminal.ExitRefused, "serves no app", "config", "show", "dem")
+
+	expect(terminal.ExitOK, `"changed": [],`, "reload", "--json", "--pid", pid)
+	expect(terminal.ExitOK, `"appsIgnored": false`, "reload", "--json")
+	p.stops()
+}
+
+func TestReloadReportsIgnoredAppsAndFallsBackToASignal(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	p := s.serve(t).ready(s)
+	newer := filepath.Join(t.TempDir(), "newer.yaml")
+	if err := os.WriteFile(newer, []byte(`apps: [{id: demo, keys: [{key: "demo.newer:secret"}]}]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect := func(want string, args ...string) {
+		t.Helper()
+		if code, said := asOperator("RUNTIME_DIRECTORY=/missing", append(args, "--admin", s.admin)...); code != terminal.ExitOK || !strings.Contains(said, want) {
+			t.Fatalf("%q: code %d: %s\nwant %q", args, code, said, want)
+		}
+	}
+	expect("Applied on all nodes", "config", "apply", newer)
+	expect("Not applied: the apps in the node's file", "reload")
+
+	if err := os.WriteFile(s.file, []byte("typo: 1"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	expect("was sent SIGHUP", "reload", "--pid", strconv.Itoa(p.cmd.Process.Pid))
+	p.until("failed reload in the status", func() bool {
+		_, said := asOperator("", "status", "--admin", s.admin)
+		return strings.Contains(said, "could not reload its configuration")
+	})
 	p.stops()
 }

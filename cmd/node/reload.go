@@ -31,6 +31,12 @@ func (n *Node) ReloadFailed() {
 	n.live.SetLastReload(liveconfig.Reload{Failed: true, Restart: n.live.LastReload().Restart})
 }
 
+// IgnoresFileApps reports whether the node serves the cluster's apps instead of the different ones in its own configuration.
+func (n *Node) IgnoresFileApps() bool {
+	b := n.boot.Load()
+	return b != nil && b.catalog.IgnoresFile()
+}
+
 func (n *Node) reload(next config.Config) (changed, restart []string, err error) {
 	if err := terms.CheckKeys(next.Apps); err != nil {
 		return nil, nil, fmt.Errorf("apps: %w", err)

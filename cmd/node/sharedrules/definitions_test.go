@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
 )
 
 // demoFile returns the apps of a file as JSON. keys and settings of the app demo are empty, or start with a comma.
@@ -152,5 +154,19 @@ func TestShorterRetentionCanBeReverted(t *testing.T) {
 		a.must(a.apply(persist("72h")))
 		time.Sleep(nodetest.Spread)
 		a.awaitREST(shopHistory, former, false)
+	})
+}
+
+func TestNoEraseDelayIsPromisedBesideAnOlderNode(t *testing.T) {
+	older := func(index int, o *node.Options) {
+		if index == 2 {
+			o.Level = raftstore.Level6
+		}
+	}
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: older}, func(c *nodetest.Cluster) {
+		a := tenant{c.Demo()}
+		a.Change("POST", "/namespaces", `{"id":"private","persist":"72h"}`)
+		a.Expect(a.Change("PATCH", "/namespaces/private", `{"persist":"1h"}`), "erased immediately")
+		a.Expect(a.must(a.apply(demoFile("", `,"namespaces":[{"id":"private","persist":"1m"}]`))), "erased immediately")
 	})
 }

@@ -40,6 +40,9 @@ func (c ReloadCmd) Run(env terminal.Env) error {
 		return terminal.WriteJSON(env.Stdout, result)
 	}
 	fmt.Fprintf(env.Stdout, "Reloaded. Changed: %s\n", terminal.Printable(cmp.Or(strings.Join(result.Changed, ", "), "nothing")))
+	if result.AppsIgnored {
+		fmt.Fprintln(env.Stdout, "Not applied: the apps in the node's file, because the cluster's apps were changed elsewhere. Update the file, or run: innkeeper config apply FILE")
+	}
 	if len(result.Restart) > 0 {
 		fmt.Fprintf(env.Stdout, "Restart the node to apply: %s\n", terminal.Printable(strings.Join(result.Restart, ", ")))
 	}

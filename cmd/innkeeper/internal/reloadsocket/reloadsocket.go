@@ -22,9 +22,10 @@ const timeout = time.Minute
 
 // Result is the outcome of a reload.
 type Result struct {
-	Changed []string `json:"changed"`
-	Restart []string `json:"restart"`
-	Error   string   `json:"error,omitempty"`
+	Changed     []string `json:"changed"`
+	Restart     []string `json:"restart"`
+	AppsIgnored bool     `json:"appsIgnored"` // the file's apps differ from the cluster's, and were not applied
+	Error       string   `json:"error,omitempty"`
 }
 
 // path uses the first directory if the variable lists several.
@@ -34,7 +35,7 @@ func path(directories string, pid int) string {
 }
 
 // Serve answers the requests for this process, one at a time, until stop is called.
-func Serve(directories string, reload func() (changed, restart []string, err error)) (stop func(), err error) {
+func Serve(directories string, reload func() (changed, restart []string, err error), appsIgnored func() bool) (stop func(), err error) {
 	name := path(directories, os.Getpid())
 	_ = os.Remove(name) // a crashed process with the same ID may have left it
 	listener, err := net.Listen("unix", name)
@@ -56,7 +57,7 @@ func Serve(directories string, reload func() (changed, restart []string, err err
 				continue
 			}
 			changed, restart, err := reload()
-			result := Result{Changed: changed, Restart: restart}
+			result := Result{Changed: append([]string{}, changed...), Restart: append([]string{}, restart...), AppsIgnored: appsIgnored()}
 			if err != nil {
 				result.Error = err.Error()
 			}

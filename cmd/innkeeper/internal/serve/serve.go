@@ -90,7 +90,7 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 	log.Info("starting", "data_dir", cfg.Node.DataDir, "clients", n.ClientAddr(), "admin", n.AdminAddr(),
 		"cluster", cfg.Node.ClusterListen, "gossip", cfg.Node.GossipListen)
 	if directory := env.Variable(reloadsocket.DirectoryVariable); directory != "" {
-		if stop, err := reloadsocket.Serve(directory, reload); err != nil {
+		if stop, err := reloadsocket.Serve(directory, reload, n.IgnoresFileApps); err != nil {
 			log.Warn("cannot create the socket for innkeeper reload --pid, which therefore cannot report errors", "err", err)
 		} else {
 			defer stop()

@@ -23,6 +23,7 @@ type Node interface {
 	// Reload takes over what can change of a configuration, and says what has changed and what needs a restart.
 	Reload(config.Config) (changed, restart []string, err error)
 	ReloadFailed() // makes the status report it
+	IgnoresFileApps() bool
 	ClientAddr() string
 	AdminAddr() string
 }

@@ -249,3 +249,14 @@ func (c *Catalog) StaleFiles() []string {
 
 // FileStale reports whether this node is among StaleFiles.
 func (c *Catalog) FileStale() bool { return slices.Contains(c.StaleFiles(), c.env.NodeID) }
+
+// IgnoresFile reports whether this node serves the cluster's apps instead of the different ones in its file. Unlike FileStale, it is
+// current as soon as a reload returns.
+func (c *Catalog) IgnoresFile() bool {
+	if c.replaced.Load() != nil { // first, because it is cleared after the file is committed
+		return false
+	}
+	s, err := c.Applied.State()
+	digest := config.AppsDigest(c.env.Live.FileApps())
+	return err == nil && s.Apps != nil && digest != "" && digest != s.Apps.Digest
+}

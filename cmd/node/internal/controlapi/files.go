@@ -95,8 +95,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		}
 		out.Changes = append(out.Changes, config.AppChange{Op: "change", Text: text})
 	}
+	erasure := definition.DescribeErasure(a.env.Live.Load().Channels.EraseDelay.String(), features)
 	for _, c := range changes {
-		out.Changes = append(out.Changes, c.Diff(a.env.Live.Load().Channels.EraseDelay)...)
+		out.Changes = append(out.Changes, c.Diff(erasure)...)
 	}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w.String())

@@ -40,5 +40,5 @@ func (a *API) reload(*control.Request) (any, error) {
 	if err != nil {
 		return nil, control.Conflict("%v", err)
 	}
-	return map[string][]string{"changed": append([]string{}, changed...), "restart": append([]string{}, restart...)}, nil
+	return map[string]any{"changed": append([]string{}, changed...), "restart": append([]string{}, restart...), "appsIgnored": a.cfg.Catalog.IgnoresFile()}, nil
 }

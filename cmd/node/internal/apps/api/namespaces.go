@@ -156,7 +156,7 @@ func (s namespaceOps) updateNamespace(r *control.Request) (any, error) {
 	}
 	out := showNamespace(c.After.Namespace(id))
 	if c.ShortensRetention(id) {
-		out["warning"] = "stored messages that exceed the lower limits are erased after channels.erase_delay, unless you restore the limits; innkeeper status shows when"
+		out["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
 	}
 	return out, nil
 }

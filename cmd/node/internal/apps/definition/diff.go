@@ -5,10 +5,10 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 )
 
@@ -21,8 +21,8 @@ func (c Change) AffectsChannels() bool {
 	return c.Before.Deleting != c.After.Deleting || c.Before.Lifecycle != c.After.Lifecycle || len(before)+len(after) > 0 && !reflect.DeepEqual(before, after)
 }
 
-// Diff describes a change of the file, without secrets. eraseDelay is the setting channels.erase_delay.
-func (c Change) Diff(eraseDelay time.Duration) []config.AppChange {
+// Diff describes a change of the file, without secrets. erasure is the result of DescribeErasure.
+func (c Change) Diff(erasure string) []config.AppChange {
 	before, after := c.Before, c.After
 	list := config.AppChanges(before.asList(), after.asList())
 	add := func(op, format string, args ...any) {
@@ -41,10 +41,18 @@ func (c Change) Diff(eraseDelay time.Duration) []config.AppChange {
 	}
 	for _, n := range after.Namespaces {
 		if c.ShortensRetention(n.ID) {
-			add("remove", "stored messages of namespace %s that exceed its lower limits  (erased after %v, unless you restore the limits)", n.ID, eraseDelay)
+			add("remove", "stored messages of namespace %s that exceed its lower limits  (%s)", n.ID, erasure)
 		}
 	}
 	return list
+}
+
+// DescribeErasure says when the messages beyond lowered limits are erased. delay is the name or the value of channels.erase_delay.
+func DescribeErasure(delay string, cluster protocol.Gate) string {
+	if !cluster.Check(protocol.EraseDelay).Usable() {
+		return "erased immediately by the nodes that run a version before 0.7"
+	}
+	return "erased after " + delay + ", unless you restore the limits"
 }
 
 // ShortensRetention reports whether the change erases stored messages of a namespace. Removing all limits does not.
