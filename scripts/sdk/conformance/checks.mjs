@@ -65,8 +65,10 @@ const connections = [
     const ch = c.channels.get(got.channel.name);
     const results = [];
     for (let i = 0; i < 40; i++) {
+      const cut = i % 15 === 7;
+      if (cut) await e.connected(c);
       results.push(ch.publish('m', i + ''));
-      if (i % 15 === 7) e.drop(c);
+      if (cut) e.drop(c);
       await sleep(2); // a publisher at its own pace
     }
     await within(Promise.all(results), 'all acknowledged');

@@ -168,7 +168,7 @@ export class Env {
     return Object.assign(got, { channel: ch });
   }
 
-  // drop cuts the socket of a client without a word.
+  // drop cuts the socket of a client without a word. The client must be connected: this private method would stall an attempt to connect.
   drop(c) {
     c.connection.connectionManager.disconnectAllTransports();
   }

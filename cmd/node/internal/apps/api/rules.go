@@ -187,7 +187,7 @@ func (s ruleOps) updateRule(r *control.Request) (any, error) {
 		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, because it identifies the rule's cursor; create another rule"})
 	}
 	c, err := s.changeRule(r, func(app *definition.App, one *auth.Rule) error {
-		doc, err := definition.Record(one.Config) // need not be a rule that can be served: the change may be what mends it
+		doc, err := definition.Record(one.Config) // need not be a rule that can be served: the change may be what repairs it
 		if err != nil {
 			return err
 		}
