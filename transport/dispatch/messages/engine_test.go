@@ -591,6 +591,7 @@ func TestQueueOrder(t *testing.T) {
 			for _, task := range b.tasks {
 				delete(flying, task.channel)
 				task.accepted, task.rejected = !fails, fails
+				task.backlog.events = head[task.channel] - told[task.channel]
 				if !fails {
 					to := min(number(task.cursor)+2, head[task.channel])
 					task.cursor, task.complete, task.more = serial(to), true, to < head[task.channel]
@@ -619,8 +620,10 @@ func TestQueueOrder(t *testing.T) {
 			case 4:
 				now = now.Add(time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond)
 			}
+			checkProgress(t, q, now)
 		}
 		for range 200 {
+			checkProgress(t, q, now)
 			take()
 			for len(requests) > 0 {
 				finish(0, false)

@@ -10,7 +10,6 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch/internal/health"
-	"innkeeper/transport/dispatch/internal/runner"
 )
 
 const (
@@ -60,6 +59,7 @@ type entry struct {
 	notBefore time.Time // while it is delayed
 	oversized oversized
 	since     time.Time // when its oldest undelivered change became due; zero if there is none
+	dueIndex  int       // in queue.due, if it is there
 	failures  int       // consecutive requests
 	changedAt time.Time // when pending was set
 }
@@ -131,6 +131,11 @@ type queue struct {
 	dropped  int                  // channels that exceeded the limit and have not been counted yet
 	lost     bool                 // counts were dropped, and the count store has not recorded that yet
 
+	// See progress.go.
+	due          dueHeap // channels that count toward the lag
+	waiting      int     // channels with undelivered changes
+	parkedEvents int
+
 	// See rejections.go.
 	backoff  health.Backoff // while it has failures, one channel is sent at a time
 	suspects map[string]*suspect
@@ -163,7 +168,8 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 		e.cursor = max(e.cursor, c.Prev)
 	}
 	if !e.pending {
-		e.changedAt, e.since = now, health.Sooner(e.since, now)
+		e.changedAt = now
+		q.setSince(c.Name, e, health.Sooner(e.since, now))
 	}
 	e.part, e.epoch, e.cursor, e.pending, e.ended = c.Part, c.Epoch, max(e.cursor, c.Delivered), true, false
 	e.latest = serial.Max(e.latest, c.Latest)
@@ -190,6 +196,7 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 // release queues a channel that has changed. Another one becomes idle, or is removed if it has no position to remember.
 func (q *queue) release(name string, e *entry) {
 	e.phase = idle
+	q.updateDue(name, e)
 	if e.pending {
 		list := q.listOf(name)
 		e.phase, *list = ready, append(*list, name)
@@ -201,10 +208,14 @@ func (q *queue) release(name string, e *entry) {
 func (q *queue) delay(cause int, name string, until time.Time) {
 	e, list := q.entries[name], q.delays[cause]
 	e.phase, e.notBefore = delayed, until
+	q.updateDue(name, e)
 	q.delays[cause] = slices.Insert(list, sort.Search(len(list), func(i int) bool { return list[i].until.After(until) }), delay{name, until})
 }
 
 func (q *queue) remove(name string) {
+	if e := q.entries[name]; e != nil {
+		q.setSince(name, e, time.Time{})
+	}
 	delete(q.entries, name)
 	q.clearSuspect(name)
 }
@@ -280,7 +291,7 @@ func (q *queue) next(now time.Time) *batch {
 		for ; len(list) > 0 && !now.Before(list[0].until); list = list[1:] {
 			if e := q.entries[list[0].channel]; e != nil && e.phase == delayed && !now.Before(e.notBefore) {
 				if cause == forDebounce && e.pending {
-					e.since = now
+					q.setSince(list[0].channel, e, now)
 				}
 				q.release(list[0].channel, e)
 			}
@@ -334,18 +345,6 @@ func (q *queue) take(now time.Time, list *[]string, size int) (tasks []*task) {
 	return tasks
 }
 
-// updateLag advances since by what a task has delivered.
-func (e *entry) updateLag(t *task) {
-	switch {
-	case !t.complete || t.more:
-		e.since = health.Later(e.since, t.reached)
-	case e.pending:
-		e.since = e.changedAt
-	default:
-		e.since = time.Time{}
-	}
-}
-
 // done records the result of a batch. If one channel is known to have caused err, it returns its name, and whether that is news.
 func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed string, first bool) {
 	q.inFlight--
@@ -375,7 +374,7 @@ func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed
 		}
 		e.oversized.rejected(now, t.size)
 		e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
-		e.updateLag(t)
+		q.setSince(t.channel, e, e.sinceAfter(t))
 		e.pending = e.pending || !t.complete || t.more
 		q.hurry = q.hurry || (!t.complete || t.more) && q.suspects[t.channel] == nil
 		q.lost = q.lost || t.discarded && q.limits.debounce > 0 && t.channel != allChannels
@@ -404,26 +403,4 @@ func (q *queue) deadline() time.Time {
 		}
 	}
 	return at
-}
-
-// progress describes the queue for the rule's status.
-func (q *queue) progress(now time.Time) runner.Progress {
-	p := runner.Progress{Held: len(q.entries), InFlight: q.inFlight, Pause: q.target.Pause, ParkedChannels: q.parked}
-	p.Failing = q.backoff.Failures > 0 && q.inFlight+len(q.ready)+len(q.retries) > 0 || len(q.suspects) > q.parked
-	p.InBackoff = p.Failing || q.parked > 0
-	for _, s := range q.suspects {
-		if s.parked {
-			p.ParkedEvents += s.backlog.events
-		}
-	}
-	for name, e := range q.entries {
-		if e.since.IsZero() {
-			continue
-		}
-		p.Waiting++
-		if debounced := q.limits.debounce > 0 && e.phase == delayed && q.suspects[name] == nil; !debounced {
-			p.Lag = max(p.Lag, now.Sub(e.since))
-		}
-	}
-	return p
 }

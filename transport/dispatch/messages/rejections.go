@@ -56,6 +56,7 @@ func (s *suspect) expired(now time.Time, name string) bool {
 func (q *queue) clearSuspect(name string) {
 	if s := q.suspects[name]; s != nil && s.parked {
 		q.parked--
+		q.parkedEvents -= s.backlog.events
 	}
 	delete(q.suspects, name)
 }
@@ -80,6 +81,9 @@ func (q *queue) failed(now time.Time, b *batch, err error, jitter float64) (blam
 			if s == nil {
 				s = &suspect{}
 				q.suspects[name] = s
+			}
+			if s.parked {
+				q.parkedEvents += t.backlog.events - s.backlog.events
 			}
 			blame, s.backlog, s.lastError = q.target.Blame(&s.Suspect, err), t.backlog, err.Error()
 		}
@@ -108,6 +112,7 @@ func (q *queue) failed(now time.Time, b *batch, err error, jitter float64) (blam
 	}
 	s.parked, s.since = true, now
 	q.parked++
+	q.parkedEvents += s.backlog.events
 	return name, true
 }
 
@@ -209,7 +214,8 @@ func (q *queue) resetBackoff() {
 		list := q.listOf(name)
 		*list = append(*list, name)
 	}
-	for _, e := range q.entries {
+	for name, e := range q.entries {
+		q.updateDue(name, e)
 		e.oversized, e.split, e.omitGap = oversized{}, "", false
 	}
 	for _, d := range q.delays[forRejection] {
