@@ -687,6 +687,10 @@ func (w *sea) step() {
 // blackout has power fail on all ships at once, and all come back as other boots, with their disks. Clients come back, too: they know how
 // far they have heard, and retry what was not answered.
 func (w *sea) blackout() {
+	w.blackoutFor(func() time.Duration { return time.Duration(w.rnd.IntN(5000)) * time.Millisecond })
+}
+
+func (w *sea) blackoutFor(outage func() time.Duration) {
 	for range w.rnd.IntN(8) {
 		w.ships[w.rnd.IntN(len(w.ships))].say()
 		time.Sleep(time.Duration(w.rnd.IntN(3000)) * time.Microsecond)
@@ -706,7 +710,7 @@ func (w *sea) blackout() {
 	for _, s := range ships {
 		s.host.Close()
 	}
-	time.Sleep(time.Duration(w.rnd.IntN(5000)) * time.Millisecond)
+	time.Sleep(outage())
 	w.owner = nil
 	for _, s := range ships {
 		w.boot(&ship{sea: w, id: s.id, disk: s.disk, founder: s.founder, serial: s.serial, log: s.log, asked: s.asked, req: s.req, back: true})

@@ -77,11 +77,13 @@ func (h *replicaHistory) Truncate(m *frame.CopyCut) {
 	c.Truncate(after, m.Members)
 }
 
-// truncateOnDisk removes only recent publishes. An older one that the owner lacks may have been acknowledged and have expired from its memory.
+// truncateOnDisk removes the publishes that the owner's memory would have if they had been acknowledged. That excludes old ones, which may have
+// expired there. It also excludes those from before the history began: the previous owner read them from disk after a restart, and may not have
+// finished replicating them.
 func (h *replicaHistory) truncateOnDisk(app, name string, c *replicaChannel, after channel.Stamp) {
 	now, recent := h.host.moment(), c.History().Retention()/2
 	var list []channel.Stored
-	for _, e := range slices.Backward(slices.Collect(c.History().Entries(after))) {
+	for _, e := range slices.Backward(slices.Collect(c.History().Entries(serial.Max(after, h.since)))) {
 		if now.Since-e.At > recent || now.UnixMs-e.Stamp.UnixMs() > recent.Milliseconds() {
 			break
 		}

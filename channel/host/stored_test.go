@@ -637,7 +637,7 @@ func TestOldMessagesStayWhenACopyIsCut(t *testing.T) {
 			list = append(list, history.Encode(d))
 		}
 		disk.Write(positionOf("app", "room"), lasting.Persist, list, nil)
-		(&replicaHistory{host: h.Host}).truncateOnDisk("app", "room", c, channel.Stamp{})
+		(&replicaHistory{replica: &replica{}, host: h.Host}).truncateOnDisk("app", "room", c, channel.Stamp{})
 		synctest.Wait()
 		var left []channel.Stamp
 		disk.Read(positionOf("app", "room"), channel.StoredRange{}, func(at channel.Stamp, _ []byte) bool { left = append(left, at); return true })

@@ -54,3 +54,10 @@
   new: "var core []channel.Gateway\n\tfor id, g := range p.roster.byID {\n\t\tif id.Node[:3] != \"gw-\" && slices.Contains(p.roster.live, g) {\n\t\t\tcore = append(core, g)\n\t\t}\n\t}\n\tp.barrier.SetLive(core)"
   run: TestGatewayBehindCut
   want: G3
+- name: a move after a restart removes acknowledged publishes from disk
+  file: replicahistory.go
+  old: 'serial.Max(after, h.since)'
+  new: after
+  run: TestMoveAfterRestartKeepsStoredMessages
+  in: ./channel/host
+  says: acknowledged publishes on disk
