@@ -119,6 +119,7 @@ func (r *recut) run(ctx context.Context, dir string) ([]string, error) {
 	if sent := r.witness.sent; len(sent) > 0 {
 		broken = append(broken, fmt.Sprintf("%d clients lost their node, the first at %v", len(sent), sent[0].at))
 	}
+	awaitDepartures(ctx, r.ps.procs[0], r.witness, "flap:")
 	pass(ctx, vacateDelay+settle)                                                       // what must not come gets its chance
 	found, _, err := verdict(ctx, r.ps.procs, r.recv, r.witness, r.pulse, "flap:", nil) // others are published to, which the witness has not seen
 	if err != nil {

@@ -139,6 +139,7 @@ func (r *regionRun) underLoad(ctx context.Context, steps ...func(context.Context
 	r.stored.Stop()
 	r.talkers.hush(ctx)
 	deafen()
+	awaitDepartures(ctx, r.core[0], &r.witness, "flap:")
 	pass(ctx, vacateDelay+settle) // for events that must not come
 	if err := r.stored.readThrough(ctx, nil, "after the return of the region"); err != nil {
 		return nil, err
