@@ -94,16 +94,16 @@ summary() {
 	for name in "${planned[@]}"; do # a step whose lane was killed has no line
 		has_ended "$name" || { echo "$name 1 0 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
 	done
-	while read -r name code seconds; do
-		[ "$code" = 0 ] || { failed+=("$name") && printf '\n== %s failed with exit code %d:\n' "$name" "$code" && excerpt "$name"; }
-	done <"$results/steps"
 	printf '\n== summary\n'
 	while read -r name code seconds cpu; do
 		printf '%-6s %-18s %5d s %5d s of CPU\n' "$([ "$code" = 0 ] && echo ok || echo FAILED)" "$name" "$seconds" "$cpu"
 		all_cpu=$((all_cpu + cpu))
+		[ "$code" = 0 ] || failed+=("$name")
 	done <"$results/steps"
 	printf '%-25s %5d s %5d s of CPU\n' "total" "$SECONDS" "$all_cpu"
 	for name in ${failed[@]+"${failed[@]}"}; do
+		printf '\n== %s failed with exit code %d:\n' "$name" "$(awk -v name="$name" '$1 == name { print $2; exit }' "$results/steps")"
+		excerpt "$name"
 		printf '\nTo repeat the failure of %s:\n' "$name"
 		{ commands "$name" && echo "scripts/test $name"; } | sed 's/^/  /'
 	done
