@@ -37,6 +37,8 @@ type bench struct {
 	Window    int           `default:"64" help:"Messages that the publisher of the fan-out may be ahead of the slowest subscriber."`
 	Customers int           `default:"10000" help:"How many customers tenants signs up."`
 	KillOnly  bool          `help:"In tenants, measure only what happens when the leader is killed."`
+	Baseline  string        `type:"existingfile" help:"In targets, alternate with this innkeeper program, and report the ratios."`
+	Turns     int           `default:"12" help:"Turns of each program with --baseline."`
 	Profiles  string        `help:"Write CPU profiles of the nodes to this directory, in cycles, cycles3, tenants and failover." type:"existingdir"`
 	Timeout   time.Duration `default:"45m" help:"Give up after this long."`
 

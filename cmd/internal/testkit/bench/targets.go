@@ -25,25 +25,54 @@ func (b *bench) targets(ctx context.Context) error {
 	if b.Quick {
 		cycles = 2_000
 	}
-	c, err := b.start(ctx, 1, tuning{vacatedDelay: 50 * time.Millisecond, idleClose: time.Second})
-	if err != nil {
-		return err
+	bins, turns := []string{b.Bin}, 1
+	if b.Baseline != "" {
+		bins, turns = append(bins, b.Baseline), max(b.Turns, 2)
 	}
-	defer c.stop()
-	events, err := createBacklog(ctx, c, cycles)
-	if err != nil {
-		return err
+	var clusters []*cluster
+	var events uint64
+	for _, bin := range bins {
+		c, err := startCluster(ctx, bin, b.Dir, 1, tuning{vacatedDelay: 50 * time.Millisecond, idleClose: time.Second})
+		if err != nil {
+			return err
+		}
+		defer c.stop()
+		events, err = createBacklog(ctx, c, cycles)
+		if err != nil {
+			return err
+		}
+		clusters = append(clusters, c)
 	}
 	for _, t := range []struct{ backend, label string }{
 		{"kafka", "Kafka (kfake)"}, {"jetstream", "NATS JetStream"}, {"postgres", "PostgreSQL with the occupied table"},
 	} {
-		took, err := deliverBacklog(ctx, c, t.backend, events)
+		rates, err := deliveryRates(ctx, clusters, t.backend, events, turns)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.backend, err)
 		}
-		b.atLeast(fmt.Sprintf("state events delivered to %s over TLS, backlog of %d", t.label, events), float64(events)/took.Seconds(), "/s", targetRate)
+		b.atLeast(fmt.Sprintf("state events delivered to %s over TLS, backlog of %d", t.label, events), mean(rates[0]), "/s", targetRate)
+		if b.Baseline != "" {
+			ratio, margin := pairedRatio(rates[1], rates[0])
+			b.rows = append(b.rows, row{"its ratio to the baseline, with the 95% interval", fmt.Sprintf("%.3f ± %.3f", ratio, margin), "", ""})
+		}
 	}
 	return nil
+}
+
+// deliveryRates alternates between the clusters, and returns the events per second of each cluster's turns.
+func deliveryRates(ctx context.Context, clusters []*cluster, backend string, events uint64, turns int) ([][]float64, error) {
+	rates := make([][]float64, len(clusters))
+	for turn := range turns {
+		for n := range clusters {
+			i := (turn + n) % len(clusters)
+			took, err := deliverBacklog(ctx, clusters[i], backend, fmt.Sprint(backend, "-", turn), events)
+			if err != nil {
+				return nil, err
+			}
+			rates[i] = append(rates[i], float64(events)/took.Seconds())
+		}
+	}
+	return rates, nil
 }
 
 // createBacklog occupies and vacates channels, and returns the number of events.
@@ -76,10 +105,10 @@ func createBacklog(ctx context.Context, c *cluster, cycles int) (uint64, error) 
 const applyEveryEvent = `CREATE TABLE bench.occupied_position (app text, rule text, seq bigint, PRIMARY KEY (app, rule));
 	CREATE FUNCTION bench.rewind() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.seq = 0; RETURN NEW; END';
 	CREATE TRIGGER rewind BEFORE INSERT OR UPDATE ON bench.occupied_position FOR EACH ROW EXECUTE FUNCTION bench.rewind();
-	INSERT INTO bench.occupied_position VALUES ('demo', 'postgres', 0)`
+	INSERT INTO bench.occupied_position VALUES ('demo', '%s', 0)`
 
 // deliverBacklog adds a rule and returns the time until its cursor has passed all events. It then counts what has arrived.
-func deliverBacklog(ctx context.Context, c *cluster, backend string, events uint64) (time.Duration, error) {
+func deliverBacklog(ctx context.Context, c *cluster, backend, id string, events uint64) (time.Duration, error) {
 	server, err := backends.Start(ctx, backend)
 	if err != nil {
 		return 0, err
@@ -91,11 +120,11 @@ func deliverBacklog(ctx context.Context, c *cluster, backend string, events uint
 	}
 	if db, ok := server.(*backends.Postgres); ok {
 		d.Target.Postgres.OccupiedTable = "bench.occupied"
-		if _, err := db.Query(ctx, applyEveryEvent); err != nil {
+		if _, err := db.Query(ctx, fmt.Sprintf(applyEveryEvent, id)); err != nil {
 			return 0, err
 		}
 	}
-	rule, err := json.Marshal(config.Record(config.Rule{ID: backend, Source: "channel.state", Target: d.Target}))
+	rule, err := json.Marshal(config.Record(config.Rule{ID: id, Source: "channel.state", Target: d.Target}))
 	if err != nil {
 		return 0, err
 	}
@@ -109,7 +138,7 @@ func deliverBacklog(ctx context.Context, c *cluster, backend string, events uint
 	if err := node.Signal(syscall.SIGHUP); err != nil {
 		return 0, err
 	}
-	if err := awaitCursor(ctx, node.Admin, backend, events); err != nil {
+	if err := awaitCursor(ctx, node.Admin, id, events); err != nil {
 		return 0, err
 	}
 	took := time.Since(start)
