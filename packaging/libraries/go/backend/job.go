@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"runtime/debug"
 	"slices"
@@ -44,8 +43,8 @@ type Job struct {
 	// FinalRun is set if the channel is already vacant. The handler must read the history, save, and return.
 	FinalRun bool
 
-	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. ably-go takes a
-	// name without a dot for one of Ably's hosts. In a program with that SDK, such a Host becomes an IP address, or with TLS gets a final dot.
+	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. For
+	// ably.WithEndpoint, use [Job.Endpoint].
 	URL  string
 	Host string
 	Port int
@@ -154,9 +153,6 @@ func runHandler(ctx context.Context, handler Handler, job *Job, stopTimeout time
 		close(returned)
 		report(result)
 	}()
-	if hasAblySDK() {
-		job.Host = hostForSDK(ctx, job.Host, job.TLS, net.DefaultResolver.LookupNetIP)
-	}
 	result = handler(ctx, job)
 }
 

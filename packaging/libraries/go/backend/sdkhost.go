@@ -1,52 +1,40 @@
 package backend
 
 import (
-	"context"
 	"fmt"
-	"net/netip"
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 )
 
-const lookupTimeout = 5 * time.Second
-
-// hasAblySDK reports whether the program contains ably-go.
-var hasAblySDK = sync.OnceValue(func() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.ContainsFunc(info.Deps, func(m *debug.Module) bool { return strings.HasPrefix(m.Path, "github.com/ably/ably-go") })
-})
-
-// lookupFunc has the signature of net.Resolver.LookupNetIP.
-type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, error)
-
-// hostForSDK returns a form of the host that is safe for ably.WithEndpoint. That option turns a name without a dot into
-// NAME.realtime.ably.net, which would receive the job's token.
-func hostForSDK(ctx context.Context, host string, tls bool, lookup lookupFunc) string {
-	if host == "localhost" || strings.Contains(host, ".") || strings.Contains(host, "::") {
-		return host
+// Endpoint returns Host for ably.WithEndpoint. It fails for a name without a dot, which that option would turn into
+// NAME.realtime.ably.net, so that Ably would receive the job's token.
+func (j *Job) Endpoint() (string, error) {
+	if err := checkEndpoint(j.Host); err != nil {
+		return "", err
 	}
-	if ip, err := netip.ParseAddr(host); err == nil {
-		return dotted(ip)
-	}
-	if !tls { // a certificate needs the name
-		ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
-		defer cancel()
-		if found, _ := lookup(ctx, "ip", host); len(found) > 0 {
-			return dotted(found[max(0, slices.IndexFunc(found, func(ip netip.Addr) bool { return ip.Unmap().Is4() }))])
-		}
-	}
-	return host + "."
+	return j.Host, nil
 }
 
-// dotted formats an address with dots, which IPv6 allows in the last 32 bits.
-func dotted(ip netip.Addr) string {
-	b := ip.As16()
-	last := netip.AddrFrom4([4]byte(b[12:]))
-	if ip.Unmap().Is4() {
-		return last.String()
+// checkEndpoint follows isEndpointHostname in ably-go 1.4.
+func checkEndpoint(host string) error {
+	if host == "localhost" || strings.Contains(host, ".") || strings.Contains(host, "::") {
+		return nil
 	}
-	return fmt.Sprintf("%x:%x:%x:%x:%x:%x:%v", b[0:2], b[2:4], b[4:6], b[6:8], b[8:10], b[10:12], last)
+	return fmt.Errorf("ably.WithEndpoint would take the host %q for a part of Ably's own service, and send the job's token there; "+
+		"use a full name in the URL, or pass Job.Host to ably.WithRealtimeHost and ably.WithRESTHost instead", host)
+}
+
+// warnOfEndpoints reports the addresses that Endpoint would refuse, if the program contains ably-go. It cannot refuse or replace them,
+// because they work with the SDK's other options, and certificates and proxies need the name as it is.
+func warnOfEndpoints(program *debug.BuildInfo, urls []string, warn func(string)) {
+	if !slices.ContainsFunc(program.Deps, func(m *debug.Module) bool { return strings.HasPrefix(m.Path, "github.com/ably/ably-go") }) {
+		return
+	}
+	for _, url := range urls {
+		host, _, _ := splitURL(url)
+		if err := checkEndpoint(host); err != nil {
+			warn(err.Error())
+		}
+	}
 }

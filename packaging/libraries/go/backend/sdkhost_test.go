@@ -1,27 +1,23 @@
 package backend
 
 import (
-	"context"
-	"errors"
-	"net/netip"
+	"runtime/debug"
+	"strings"
 	"testing"
 )
 
-func TestHostForSDK(t *testing.T) {
-	lookup := func(_ context.Context, _, host string) ([]netip.Addr, error) {
-		if host == "unknown" {
-			return nil, errors.New("no such host")
-		}
-		return []netip.Addr{netip.MustParseAddr("fd00::1"), netip.MustParseAddr("::ffff:10.0.0.1")}, nil
-	}
-	for url, want := range map[string]string{
-		"http://innkeeper:8080": "10.0.0.1", "https://innkeeper": "innkeeper.", "http://unknown": "unknown.",
-		"http://innkeeper.svc": "innkeeper.svc", "http://localhost": "localhost", "http://[::1]": "::1",
-		"https://[fd00:1:2:3:4:5:6:7]": "fd00:0001:0002:0003:0004:0005:0.6.0.7",
+func TestHostsThatAblyGoWouldReplace(t *testing.T) {
+	withSDK := &debug.BuildInfo{Deps: []*debug.Module{{Path: "github.com/ably/ably-go"}}}
+	for host, safe := range map[string]bool{
+		"innkeeper": false, "[fd00:1:2:3:4:5:6:7]": false, "innkeeper.svc": true, "localhost": true, "[::1]": true, "10.0.0.1": true,
 	} {
-		host, _, tls := splitURL(url)
-		if got := hostForSDK(t.Context(), host, tls, lookup); got != want {
-			t.Errorf("%s: got %q, want %q", url, got, want)
+		urls, warned := []string{"https://" + host + ":8443"}, false
+		warnOfEndpoints(withSDK, urls, func(string) { warned = true })
+		warnOfEndpoints(&debug.BuildInfo{}, urls, func(text string) { t.Errorf("a program without the SDK is warned: %s", text) })
+		job := newJob(assignment{}, urls, 0)
+		endpoint, err := job.Endpoint()
+		if job.Host != strings.Trim(host, "[]") || (endpoint == job.Host) != safe || (err == nil) != safe || warned == safe {
+			t.Errorf("%s: Host is %q, Endpoint returns %q, %v, and warned is %v", host, job.Host, endpoint, err, warned)
 		}
 	}
 }

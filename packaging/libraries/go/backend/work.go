@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"runtime/debug"
 	"strings"
 	"time"
 )
@@ -87,7 +88,7 @@ type WorkConfig struct {
 
 	// OnError receives each *JobError and *MessageError, ErrLeaseLost, and the errors of requests that are retried.
 	OnError func(error)
-	// OnNotice receives the cluster's warnings about the configuration.
+	// OnNotice receives warnings about the configuration.
 	OnNotice func(text string)
 	// OnLease is called after each renewal.
 	OnLease func(Lease)
@@ -117,6 +118,9 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 		return err
 	}
 	defer c.close()
+	if program, ok := debug.ReadBuildInfo(); ok {
+		warnOfEndpoints(program, cfg.URLs, cfg.OnNotice)
+	}
 	err = newWorker(cfg, c, handler).run(ctx)
 	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "final_run"`) {
 		refusal.Message = "this cluster does not support final runs; upgrade all its nodes first, or disable final runs"
