@@ -23,6 +23,7 @@ type Moment struct {
 	Suspect  occupancy.Suspect
 	Regions  *occupancy.GatewayRegions
 	Fences   Fences
+	Erasures Erasures
 }
 
 func (m *Moment) time() input.Time { return input.Time{Since: m.Since, UnixMs: m.UnixMs} }

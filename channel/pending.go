@@ -114,7 +114,7 @@ func (e *extras) cancelPresence(from Gateway, all bool, holds []frame.Hold) {
 }
 
 // withinRate takes n messages from the channel's token bucket, which holds one second's worth.
-func (x *stepper) withinRate(n int) bool {
+func (x *stepper) withinRate(n int, priority bool) bool {
 	limit := float64(x.s.profile.MessageRate)
 	if limit == 0 {
 		if x.s.extras != nil {
@@ -126,6 +126,6 @@ func (x *stepper) withinRate(n int) bool {
 	if e.rate == nil {
 		e.rate = &tokenbucket.Bucket{}
 	}
-	_, ok := e.rate.Take(x.now.Since, n, limit, limit)
+	_, ok := e.rate.Take(x.now.Since, n, limit, tokenbucket.Size(limit, priority))
 	return ok
 }

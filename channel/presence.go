@@ -15,7 +15,7 @@ import (
 func (x *stepper) changePresence(in *Input) {
 	s, c := x.s, in.Presence
 	s.history.Expire(&x.history)
-	if n := s.presence.RateCost(c); n > 0 && !x.withinRate(n) {
+	if n := s.presence.RateCost(c); n > 0 && !x.withinRate(n, false) {
 		x.refuse(in, frame.TooFast)
 		return
 	}
@@ -53,7 +53,7 @@ func (x *stepper) dropExcessLeaves(events []frame.Member) []frame.Member {
 			n++
 		}
 	}
-	if n == 0 || x.withinRate(n) {
+	if n == 0 || x.withinRate(n, false) {
 		return events
 	}
 	return slices.DeleteFunc(events, optional)

@@ -22,6 +22,7 @@ func (x *stepper) publish(in *Input) {
 		}
 		return
 	}
+	p = x.withoutErasedReply(p)
 	if refusal := x.checkPublish(p); refusal != frame.Accepted {
 		x.refuse(in, refusal)
 		return
@@ -47,7 +48,7 @@ func (x *stepper) checkPublish(p *frame.Publish) frame.Refusal {
 		return fenced
 	case x.s.history.OutOfTurn(&x.history, p):
 		return frame.OutOfTurn
-	case !x.withinRate(len(p.Messages)):
+	case len(p.Messages) > 0 && !x.withinRate(len(p.Messages), p.Receipt.Concludes()):
 		return frame.TooFast
 	case x.now.Disk != nil && x.now.Disk.Refusal != frame.Accepted:
 		return x.now.Disk.Refusal

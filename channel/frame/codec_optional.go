@@ -35,13 +35,18 @@ func (w *writer) receipt(c *Receipt) {
 	w.text(c.Question)
 	w.count(c.Attempts)
 	w.text(c.Draft)
+	w.uint(c.Fence)
+	w.text(string(c.Origin))
 }
 
 func (r *reader) receipt() *Receipt {
 	if !r.optional(tagReceipt) {
 		return nil
 	}
-	return &Receipt{Group: r.string(), Role: ReceiptRole(r.byte()), After: r.string(), Question: r.string(), Attempts: r.count(), Draft: r.string()}
+	return &Receipt{
+		Group: r.string(), Role: ReceiptRole(r.byte()), After: r.string(), Question: r.string(), Attempts: r.count(), Draft: r.string(),
+		Fence: r.uint(), Origin: Origin(r.string()),
+	}
 }
 
 func (w *writer) rollup(u *Rollup) {

@@ -2,14 +2,16 @@ package frame
 
 // Receipt accompanies every write of a job. It holds the position of the job's worker group in the channel, so a reply and the
 // acknowledgment of its question are one publish (guarantee G15). The latest receipt with a position is the group's complete state. A
-// receipt is immutable, has no user data, and exists only at feature level 7.
+// receipt is immutable, has no message data, and exists only at feature level 7.
 type Receipt struct {
-	Group string
-	Role  ReceiptRole
+	Group  string
+	Role   ReceiptRole
+	Origin Origin // of the question that the write belongs to
 
 	After    string // the serial of the last acknowledged message or publish; empty if there is none
 	Question string // the serial of the message that Attempts and Draft belong to
 	Attempts int32
+	Fence    uint64 // the fencing token of the job that has recorded Attempts
 	Draft    string // the serial of an unfinished reply; empty in the publish that creates it
 }
 
@@ -37,6 +39,10 @@ func (d *Delivery) HasPositionOf(group string) bool {
 func (r *Receipt) Unfinished() bool {
 	return r != nil && (r.Role == RoleDraft || r.Role == RoleAbandon)
 }
+
+// Concludes reports whether a write records a position without continuing a draft. A question needs only few such writes, so they take
+// precedence at a rate limit. r may be nil.
+func (r *Receipt) Concludes() bool { return r != nil && r.Role != RoleLabel && r.Role != RoleDraft }
 
 // Standalone reports whether protocols without edits deliver a message that has this receipt. To them, a streamed reply is only its
 // closing update. r may be nil.

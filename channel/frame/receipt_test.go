@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-var sampleReceipt = &Receipt{Group: "g", Role: RoleClose, After: "a", Question: "q", Attempts: 2, Draft: "d"}
+var sampleReceipt = &Receipt{Group: "g", Role: RoleClose, After: "a", Question: "q", Attempts: 2, Draft: "d", Fence: 9, Origin: "o"}
 
 // receiptFrames join level3Frames in the tests of encoding, downgrading and fuzzing.
 func receiptFrames() []any {
@@ -23,7 +23,7 @@ func receiptFrames() []any {
 
 // Deliveries are stored on disk in this layout.
 func TestStoredLayoutOfAReceipt(t *testing.T) {
-	const want = "e110" + "0100000000" + "01" + "0167" + "03" + "0161" + "0171" + "02" + "0164"
+	const want = "e113" + "0100000000" + "01" + "0167" + "03" + "0161" + "0171" + "02" + "0164" + "09" + "016f"
 	encoded, decode := encodeAny(receiptFrames()[0])
 	if got := hex.EncodeToString(encoded); !strings.HasPrefix(got, want) {
 		t.Errorf("the frame is %s, want the prefix %s", got, want)
@@ -34,5 +34,12 @@ func TestStoredLayoutOfAReceipt(t *testing.T) {
 	encoded[7] = 99
 	if _, err := decode(encoded); err == nil {
 		t.Error("a frame with an unknown tag decodes")
+	}
+}
+
+// Erasures must find the origins that earlier versions have stored. The digest is the start of SHA-256.
+func TestStoredFormOfAnOrigin(t *testing.T) {
+	if got := (&Delivery{TimeMs: 17}).OriginOf(&Message{ClientID: "abc"}); got != "17:ungWv48Bz-pBQUDeXa4i" {
+		t.Errorf("the origin is %q", got)
 	}
 }

@@ -39,6 +39,10 @@ func (f *Forgotten) In(app, name string) bool {
 func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
 	late := f.precedes(d.TimeMs)
 	switch {
+	case f.selectsOrigin(d.Origin()) && !f.spares(d.Serial):
+		left := d.Light()
+		left.Receipt = d.Receipt.WithoutOrigin()
+		return left
 	case f.spares(d.Serial), late && !f.restored(d) || len(d.Messages)+len(d.Presence) == 0:
 		return d
 	case late || f.ClientID == "":
@@ -71,6 +75,12 @@ func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
 		return d.Light()
 	}
 	return &left
+}
+
+// selectsOrigin reports whether a question is erased. Its replies may quote it, so they are erased too, however late they are.
+func (f *Forgotten) selectsOrigin(origin frame.Origin) bool {
+	askedMs, client, ok := origin.Parse()
+	return ok && !f.precedes(askedMs) && (f.ClientID == "" || client == frame.ClientDigest(f.ClientID))
 }
 
 // restored reports whether a publish edits an erased message, which it may contain. It can be later than the erasure, because owners accept

@@ -66,6 +66,6 @@ func receiptSize(r *frame.Receipt) int {
 	if r == nil {
 		return 0
 	}
-	const fixed = 80
-	return fixed + len(r.Group) + len(r.After) + len(r.Question) + len(r.Draft)
+	const fixed = 104
+	return fixed + len(r.Group) + len(r.After) + len(r.Question) + len(r.Draft) + len(r.Origin)
 }

@@ -210,6 +210,9 @@ func (b *buffer) completeEdits(d *frame.Delivery) {
 		if e.Annotates() {
 			continue
 		}
+		if origin := from.delivery().Origin(); origin != "" && d.Receipt == nil { // a client's edit of a reply can contain all of it
+			d.Receipt = &frame.Receipt{Origin: origin}
+		}
 		was := from.newest(index)
 		is, _ := applyEdit(was, m, e.Action)
 		if e.Action == frame.MessageAppend {

@@ -75,7 +75,7 @@ func holderBit(g channel.Gateway) uint32 { return 1 << (g % 32) }
 func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	host := a.term.partition.host
 	now := host.moment()
-	now.Fences = a.term
+	now.Fences, now.Erasures = a.term, &a.term.partition.host.erasures
 	if a.disk != nil {
 		var ok bool
 		if batch, ok = a.admit(now, batch); !ok {

@@ -36,6 +36,7 @@ type recentErasure struct {
 // Forget erases messages from this node's memory, in owned channels and in replicas. It also applies to histories that are in transit to this
 // node.
 func (h *Host) Forget(f channel.Forgotten) {
+	h.erasures.add(&f) // first, so that a reply is either dropped or erased
 	h.mu.Lock()
 	h.deleted = append(slices.DeleteFunc(h.deleted, func(old recentErasure) bool {
 		return old.Forgotten == f || time.Since(old.at) > deletedKept

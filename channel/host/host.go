@@ -51,6 +51,7 @@ type Host struct {
 	floor    channel.Stamp   // greatest serial of any channel that was closed here
 	deleted  []recentErasure // recent erasures; see replicationTerm.Adopt
 
+	erasures    erasureIndex
 	replication replication.Node
 	readers     readers
 	accounting  Accounting

@@ -29,3 +29,12 @@ func (b *Bucket) Take(now time.Duration, n int, rate, size float64) (wait time.D
 
 // Refund returns n tokens that were taken but not used.
 func (b *Bucket) Refund(n int) { b.spent = max(b.spent-float64(n), 0) }
+
+// Size returns the size to pass to Take. A request with priority can overdraw the bucket by its size. Others are refused until that is repaid,
+// so they cannot starve it, and the rate still holds for all together.
+func Size(size float64, priority bool) float64 {
+	if priority {
+		return 2 * size
+	}
+	return size
+}

@@ -1614,6 +1614,7 @@ paths:
                           With cursor 0, finished is treated as released.
                       error: {type: string, description: The first 256 bytes are kept.}
                       progress: {type: boolean, description: 'The job has acknowledged a message, which resets the backoff. Only for assignments with receipts.'}
+                      blocked: {type: boolean, description: 'The last write was not confirmed, so the attempt that the job has recorded does not count.'}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
         '200':
@@ -1655,7 +1656,7 @@ paths:
       description: >-
         Requires an API key with work, and counts as one connection. Each line is a JSON object with a type, or an empty heartbeat. The first is
         opened, with the session, and the last is closed, possibly with an error. The others name a reader. A message has serial, name, data,
-        encoding, extras (as JSON text), client_id and time_ms. skipped has a serial up to which nothing more was selected. live follows the backlog.
+        encoding, extras (as JSON text), client_id, time_ms and origin. skipped has a serial up to which nothing more was selected. live follows the backlog.
         expired means that the history does not reach back to after, which is usual on idle channels, and gap that later messages may have been
         missed. After detached, attach a new reader. refused is permanent.
       responses:
@@ -1710,7 +1711,7 @@ paths:
       description: >-
         Requires the API key that has received the assignments. The writes run concurrently. Each gets one line with its id, and either an error or the
         next position. For open, gap says that messages may have expired while the channel had no job. Messages count toward the message rates,
-        and the request does not count toward apiRequestRate.
+        and the request does not count toward apiRequestRate. Retry an error with the status 429 or 5xx, which here includes unavailable hooks and monthly quotas.
       requestBody:
         content:
           application/json:
@@ -1728,7 +1729,7 @@ paths:
                         type: string
                         enum: [open, save, publish, begin, append, reply, cancel, interrupt, fail]
                         description: >-
-                          save only records the position, and publish ignores it. begin creates or restarts a draft. reply has the whole text, and
+                          save only records the position, and publish uses only its origin. begin creates or restarts a draft. reply has the whole text, and
                           closes the draft if there is one. cancel and interrupt close it as it is. fail publishes a notice.
                           reply, cancel and fail acknowledge the question.
                       id: {type: string, maxLength: 64, description: 'Random, and the same in a retry.'}
@@ -1740,6 +1741,7 @@ paths:
                           question: {type: string}
                           attempts: {type: integer}
                           draft: {type: string}
+                          origin: {type: string, description: 'That of the question, so that erasing it also erases this write.'}
                       name: {type: string}
                       data: {type: string}
                       encoding: {type: string, enum: [json, base64]}

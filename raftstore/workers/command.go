@@ -53,6 +53,8 @@ type Release struct {
 	Error   string  `json:"error,omitempty"`
 	// Progress says that the job has acknowledged a message, so its earlier failures no longer count. It needs Level7.
 	Progress bool `json:"progress,omitempty"`
+	// Blocked says that the cluster did not confirm the job's last write, so the attempt that it had recorded does not count. It needs Level7.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // Command changes one group. It is stored in the partition log as JSON; never rename its fields. Every command can be repeated safely.
@@ -287,6 +289,9 @@ func (s *State) update(g *group, c *Command) error {
 		if t := s.held[r.Token]; t != nil && t.worker == w {
 			if r.Progress && c.Level7 {
 				t.forgetFailures()
+			}
+			if r.Blocked && c.Level7 {
+				t.Blocked = r.Token
 			}
 			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), r.Error, c.TimeMs)
 		}

@@ -10,8 +10,9 @@ const lookBack = time.Minute
 
 // Start is where a job begins to read. It is stored in snapshots; never rename its JSON fields.
 type Start struct {
-	FloorMs    int64 `json:"l,omitempty"`
-	UnservedMs int64 `json:"i,omitempty"` // since when the channel has had no job
+	FloorMs    int64  `json:"l,omitempty"`
+	UnservedMs int64  `json:"i,omitempty"`       // since when the channel has had no job
+	Blocked    uint64 `json:"blocked,omitempty"` // the fencing token of the latest job that has ended with Release.Blocked
 }
 
 func (g *group) hasFloors() bool { return g.FloorMs != 0 }
@@ -20,7 +21,7 @@ func (g *group) hasFloors() bool { return g.FloorMs != 0 }
 func (g *group) resetFloors(nowMs int64) {
 	g.FloorMs = max(nowMs, 1)
 	for _, t := range g.tasks {
-		t.Start = Start{g.FloorMs, g.FloorMs}
+		t.Start = Start{FloorMs: g.FloorMs, UnservedMs: g.FloorMs}
 	}
 }
 
@@ -29,7 +30,7 @@ func (g *group) startOf(occupiedMs int64) Start {
 	if !g.hasFloors() {
 		return Start{}
 	}
-	return Start{max(g.FloorMs, occupiedMs-lookBack.Milliseconds()), max(g.FloorMs, occupiedMs)}
+	return Start{FloorMs: max(g.FloorMs, occupiedMs-lookBack.Milliseconds()), UnservedMs: max(g.FloorMs, occupiedMs)}
 }
 
 // leaveUnserved records the end of a task's assignment. The group's floor covers the channel after its task has been deleted.

@@ -62,6 +62,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('starting', 'a worker shuts down before all its jobs have started', work.shutdownWhileStarting);
   scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
   scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);
+  scenario('refused', 'refused writes use no attempts, and replies are erased with their questions', replies.refusedWrites);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 

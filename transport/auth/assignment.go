@@ -17,6 +17,7 @@ const (
 	claimGroup    = "x-innkeeper-group"
 	claimFloor    = "x-innkeeper-floor"
 	claimUnserved = "x-innkeeper-unserved"
+	claimBlocked  = "x-innkeeper-blocked"
 )
 
 // assignmentLifetime is only formal: the token ends with its assignment.
@@ -27,9 +28,10 @@ type Assignment struct {
 	Channel string
 	Fence   uint64
 
-	// These are set only if the job may write receipts. See workers.Start for the times.
+	// These are set only if the job may write receipts. See workers.Start.
 	Group               string
 	FloorMs, UnservedMs int64
+	Blocked             uint64
 }
 
 // maxGroupBytes is the longest ID of a worker group.
@@ -42,6 +44,9 @@ func AssignmentToken(key *Key, a Assignment, now time.Time) string {
 	}
 	if a.Group != "" {
 		claims[claimGroup], claims[claimFloor], claims[claimUnserved] = a.Group, a.FloorMs, a.UnservedMs
+	}
+	if a.Blocked != 0 {
+		claims[claimBlocked] = a.Blocked
 	}
 	return signJWT(key, claims)
 }
@@ -56,7 +61,7 @@ func (t *Token) readAssignment(claims jwt.MapClaims) (why string) {
 		n, _ := strconv.ParseUint(string(text), 10, 64)
 		return n
 	}
-	a := &Assignment{Fence: number(claimFence), FloorMs: int64(number(claimFloor)), UnservedMs: int64(number(claimUnserved))}
+	a := &Assignment{Fence: number(claimFence), FloorMs: int64(number(claimFloor)), UnservedMs: int64(number(claimUnserved)), Blocked: number(claimBlocked)}
 	a.Channel, _ = claims[claimChannel].(string)
 	a.Group, _ = claims[claimGroup].(string)
 	if a.Fence == 0 || a.Channel == "" {

@@ -71,7 +71,7 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 	var held credit
 	refusal := c.refusal(name)
 	if refusal == nil {
-		if r := c.hub.cfg.Limiters.Of(app).Spend(limits.MessageRate, len(p.Messages)); r != nil {
+		if r := spendMessageRate(c.hub.cfg.Limiters.Of(app), p); r != nil {
 			refusal = r.Info()
 		} else {
 			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, func() <-chan struct{} { return giveUp(ctx) })
@@ -97,6 +97,14 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 	sent.request = request{hash: hash, id: own.Req, message: own, credit: held}
 	sent.start(c.hub, inline)
 	return sent, nil
+}
+
+// spendMessageRate applies the message rate and the monthly quotas. A job can record its position even if those are used up.
+func spendMessageRate(l *limits.Limiter, p *frame.Publish) *limits.Refusal {
+	if p.Receipt != nil && len(p.Messages) == 0 {
+		return nil
+	}
+	return l.SpendAhead(limits.MessageRate, len(p.Messages), p.Receipt.Concludes())
 }
 
 // giveUp returns a channel that is closed when a publish must no longer wait for flow control.

@@ -67,6 +67,9 @@ type Login struct {
 	// Standby, in a Handshake, accepts a second transport for the connection of ResumeKey, and leaves the first one open. When the client
 	// switches, the Handler passes the same Login to Conn.Login, which sends no further Accepted. Err must be nil.
 	Standby bool
+	// Reserved admits the connection even at the limit connections, toward which it still counts, and gives it priority at connectionRate.
+	// The dialect must bound the number of such connections.
+	Reserved bool
 
 	ID      string // with Handshake.NoResume, replaces the random connection ID; it must be unique in the cluster
 	Indexed bool   // calls Conn.SetUser with the client ID before the client is accepted

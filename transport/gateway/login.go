@@ -47,7 +47,7 @@ func (c *Conn) login(l *Login, r *http.Request) bool {
 		if refusal = g.users.blocked(c); refusal != nil {
 			c.fail(CloseOperator, refusal)
 		} else {
-			refusal = admitConnection(c)
+			refusal = admitConnection(c, l.Reserved)
 		}
 	}
 	if refusal != nil {

@@ -15,7 +15,7 @@ const (
 
 // admitConnection applies the app's connection rate and connection quota, which may require asking the leader. It counts an admitted
 // connection, and closes a refused one.
-func admitConnection(c *Conn) *errcode.Error {
+func admitConnection(c *Conn, reserved bool) *errcode.Error {
 	cfg, app := &c.g.cfg, c.Identity().App
 	meter := c.g.meters.of(app)
 	count := func() {
@@ -29,9 +29,9 @@ func admitConnection(c *Conn) *errcode.Error {
 	var refusal Closure
 	if !cfg.hasMemory(app, meter, 0) {
 		refusal = Closure{Reason: CloseLimited, Err: errClientMemory, Reconnect: true}
-	} else if r := c.limiter.gate.Spend(limits.ConnectionRate, 1); r != nil {
+	} else if r := c.limiter.gate.SpendAhead(limits.ConnectionRate, 1, reserved); r != nil {
 		refusal = Closure{Reason: CloseLimited, Err: r.Info(), Reconnect: true}
-	} else if cfg.Quotas == nil || !cfg.Quotas.Limited(limits.Connections, app) {
+	} else if reserved || cfg.Quotas == nil || !cfg.Quotas.Limited(limits.Connections, app) {
 		count()
 	} else if refusal = reserveConnection(cfg, app, c.session.resumed); refusal.Err == nil {
 		cfg.Quotas.Commit(limits.Connections, app, count)

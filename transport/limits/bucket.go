@@ -49,7 +49,7 @@ func (l *demandList) prune(drop func(*meteredBucket) bool) {
 	l.add(slices.DeleteFunc(buckets, drop)...)
 }
 
-func (m *meteredBucket) take(now time.Duration, n int) (wait time.Duration, ok bool) {
+func (m *meteredBucket) take(now time.Duration, n int, priority bool) (wait time.Duration, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.listed {
@@ -59,7 +59,7 @@ func (m *meteredBucket) take(now time.Duration, n int) (wait time.Duration, ok b
 	if m.requested += uint64(n); m.limit == 0 {
 		return 0, true
 	}
-	return m.bucket.Take(now, n, m.rate, m.limit)
+	return m.bucket.Take(now, n, m.rate, tokenbucket.Size(m.limit, priority))
 }
 
 // refund returns what was taken and not used.

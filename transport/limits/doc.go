@@ -35,4 +35,6 @@
 //
 // After a pause, a node may use one second's worth of a rate in a burst, and then its share. In any time t, the cluster therefore admits at
 // most rate × (t + nodes), and rate × t in the long run.
+//
+// Workers can use one further second of a rate in advance, and package jobs admits a bounded number of their streams without quota.
 package limits

@@ -81,7 +81,10 @@ type Refusal struct {
 }
 
 // Spend takes n of a rate from all scopes that limit it, and returns nil. If one has too little, it takes nothing and counts a refusal.
-func (l *Limiter) Spend(name Name, n int) *Refusal {
+func (l *Limiter) Spend(name Name, n int) *Refusal { return l.SpendAhead(name, n, false) }
+
+// SpendAhead is Spend, except that a request with priority can also use the next second's part of the rate.
+func (l *Limiter) SpendAhead(name Name, n int, priority bool) *Refusal {
 	v := l.view.Load()
 	if v != nil && v.exhausted != nil && name == MessageRate {
 		l.all.Refused(Key{v.exhausted.Scope, v.exhausted.Name})
@@ -96,7 +99,7 @@ func (l *Limiter) Spend(name Name, n int) *Refusal {
 		if b == nil {
 			continue
 		}
-		if wait, ok := b.take(now, n); !ok {
+		if wait, ok := b.take(now, n, priority); !ok {
 			for _, before := range v.scopes[:i] {
 				if b := before.buckets[name]; b != nil {
 					b.refund(n)

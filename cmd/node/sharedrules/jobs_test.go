@@ -2,6 +2,7 @@ package sharedrules
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -46,7 +47,7 @@ func newChatApp(a *nodetest.App, namespace string) *chatApp {
 // work starts a worker, and returns a function that shuts it down.
 func (c *chatApp) work(cfg backend.WorkConfig, handler backend.Handler) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
-	cfg.Group, cfg.Prefix, cfg.Key = "agents", "private:", c.workerKey
+	cfg.Group, cfg.Prefix, cfg.Key = cmp.Or(cfg.Group, "agents"), "private:", c.workerKey
 	cfg.OnError, cfg.OnNotice = func(err error) { c.reports.Store(err.Error(), nil) }, func(string) {}
 	if cfg.HTTPClient == nil {
 		cfg.HTTPClient = &http.Client{Transport: c.HTTP.Transport}
@@ -301,19 +302,6 @@ var jobCases = map[string]func(*chatApp){
 		c.ask("a", "b", "c")
 		c.expectReplies("complete: a", "complete: b", "complete: c")
 	},
-	"users hold all connections of the plan": func(c *chatApp) {
-		c.Change("PATCH", "/limits", `{"connections":{"hard":1}}`)
-		time.Sleep(nodetest.Spread)
-		c.visit()
-		defer c.work(backend.WorkConfig{}, answerQuestions(1))()
-		c.ask("a")
-		time.Sleep(20 * time.Second)
-		group, err := c.Admin("GET", "/workers?group=agents&app="+c.ID, "")
-		c.Must(err)
-		c.Expect(group, "cannot receive messages", "raise the limit connections")
-		c.Change("PATCH", "/limits", `{"connections":{"hard":2}}`)
-		c.expectReplies("complete: a")
-	},
 	"a question expires without a worker": func(c *chatApp) {
 		c.agent()()
 		c.visit()
@@ -421,7 +409,7 @@ func TestJobAdvancesOverSkippedMessages(t *testing.T) {
 	})
 }
 
-// A renewal would attach all channels of the worker again, and a user could take its connection at the app's limit.
+// A renewal would attach all channels of the worker again.
 func TestJobStreamHasNoLifetime(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.StreamLifetime = time.Minute }}, func(cluster *nodetest.Cluster) {
 		c := newChatApp(cluster.App(), "")

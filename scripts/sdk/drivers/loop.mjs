@@ -14,6 +14,7 @@ async function* stall(fails) {
 async function handle(job) {
   for await (const m of job.messages('question', { cancel: 'cancel' })) {
     if (['ignore', 'abort'].includes(m.data)) console.log(m.data);
+    if (m.data === 'secret') await job.publish('note', m.data);
     if (m.data === 'abort') await sleep(3_600_000, undefined, { signal: m.signal });
     else if (m.data === 'apologize') await m.reply('answer', stall(true)).catch(() => m.reply('answer', 'sorry'));
     else if (m.data !== 'ignore') await m.reply('answer', m.data === 'endless' && !job.finalRun ? stall(false) : m.data);

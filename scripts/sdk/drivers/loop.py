@@ -18,6 +18,8 @@ async def handle(job: Job) -> None:
     async for m in job.messages("question", cancel="cancel"):
         if m.data in ("ignore", "abort"):
             print(m.data)
+        if m.data == "secret":
+            await job.publish("note", m.data)
         if m.data == "abort":
             await m.cancelled.wait()
             raise ValueError("aborted")

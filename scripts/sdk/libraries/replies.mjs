@@ -136,7 +136,7 @@ export async function oneAnswerEach(scene) {
     await scene.cluster.kill(0);
     await scene.cluster.restart(0);
   }
-  for (const { early } of sides) assert.deepEqual(early.replies, ['You asked: early ']);
+  await all(({ early, worker }) => scene.each([worker], () => assert.deepEqual(early.replies, ['You asked: early '])));
 }
 
 /** @param {Scene} scene */
@@ -163,7 +163,7 @@ export async function eachMessage(scene) {
  */
 export function withScripts(scene, program, steps) {
   return Promise.all(scene.libraries.filter(({ name }) => name !== 'go').map(async ({ name, build }) => {
-    await steps(name, await build(program, await readFile(join(root, 'scripts/sdk/drivers', `${program}.${name === 'node' ? 'mjs' : 'py'}`), 'utf8')));
+    await steps(name, await build(`${scene.name}_${program}`, await readFile(join(root, 'scripts/sdk/drivers', `${program}.${name === 'node' ? 'mjs' : 'py'}`), 'utf8')));
   }));
 }
 
@@ -192,17 +192,61 @@ export const loops = (scene) => withScripts(scene, 'loop', async (name, command)
 });
 
 /**
+ * Starts a proxy that passes on the requests for which answer returns nothing.
+ * @param {Scene} scene
+ * @param {(url: string, body: Buffer, response: import('node:http').ServerResponse) => unknown} answer
+ */
+async function intercept(scene, answer) {
+  const proxy = await listen(({ url, method, headers }, body, response) => {
+    if (answer(url, body, response)) return;
+    request(scene.url(0) + url, { method, headers }, (passed) => pipeline(passed, response.writeHead(passed.statusCode), () => {}))
+      .on('error', () => response.destroy()).end(body);
+  });
+  scene.defer(proxy.close);
+  return proxy;
+}
+
+/**
+ * The scenarios share one app, so a proxy stands in for its limits. It refuses drafts until one is sent again as a new write. It also leaves
+ * two replies unconfirmed, by refusing their retries.
+ * @param {Scene} scene
+ */
+export const refusedWrites = (scene) => withScripts(scene, 'loop', async (name, command) => {
+  const drafts = new Set(), attempts = new Map();
+  const refusalOf = ({ op, id, position }) => {
+    if (op === 'begin') return drafts.add(id).size === 1 && { code: 42917, statusCode: 429 };
+    if (op !== 'reply') return undefined;
+    const statusCode = attempts.has(id) ? 422 : 503;
+    attempts.set(id, position.attempts);
+    return attempts.size <= 2 && { code: 42211, statusCode };
+  };
+  const proxy = await intercept(scene, (url, body, response) => {
+    const write = url === '/jobs/write' && JSON.parse(body).writes[0], refusal = write && refusalOf(write);
+    return refusal && response.end(`${JSON.stringify({ id: write.id, error: { message: 'planted refusal', ...refusal } })}\n`);
+  });
+  const worker = startWorker(scene, name, command, { INNKEEPER_URL: proxy.url }), chat = new Chat(scene, `${worker.prefix}a`);
+  const expect = (...replies) => scene.each([worker], () => assert.deepEqual(chat.replies, replies));
+  const texts = async () => (await scene.get(`/channels/${chat.name}/messages`)).map(({ data }) => data);
+  await joined(scene, [worker]);
+  await chat.subscribe();
+  await chat.ask('endless');
+  await expect('streaming');
+  await chat.ask('stop', { name: 'cancel' });
+  await chat.ask('secret', { clientId: worker.group });
+  await expect('cancelled', 'secret');
+  assert.deepEqual([...attempts.values()], [1, 1, 1]);
+  const deletion = `http://127.0.0.1:${scene.cluster.port(scene.home) + 1}/messages/delete?app=demo&client_id=${worker.group}`;
+  await scene.until(async () => assert.ok((await fetch(deletion, { method: 'POST' })).ok));
+  await scene.each([worker], async () => assert.deepEqual(await texts(), ['stop', 'first', 'endless']));
+});
+
+/**
  * A proxy passes on everything except the stream, until the group has reported that.
  * @param {Scene} scene
  */
 export const blockedStream = (scene) => withScripts(scene, 'loop', async (name, command) => {
   let blocked = true;
-  const proxy = await listen(({ url, method, headers }, body, response) => {
-    if (blocked && url === '/jobs/stream') return response.writeHead(403).end();
-    request(scene.url(0) + url, { method, headers }, (answer) => pipeline(answer, response.writeHead(answer.statusCode), () => {}))
-      .on('error', () => response.destroy()).end(body);
-  });
-  scene.defer(proxy.close);
+  const proxy = await intercept(scene, (url, _, response) => blocked && url === '/jobs/stream' && response.writeHead(403).end());
   const worker = startWorker(scene, name, command, { INNKEEPER_URL: proxy.url }), chat = new Chat(scene, `${worker.prefix}a`);
   await joined(scene, [worker]);
   await chat.subscribe();

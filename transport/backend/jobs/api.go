@@ -47,6 +47,8 @@ type API struct {
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
 	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)
+
+	reserve reserve
 }
 
 // ServeHTTP implements http.Handler.

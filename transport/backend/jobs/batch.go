@@ -59,7 +59,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, worker auth.Identity
 	for _, one := range batch.Writes {
 		go func() {
 			done, err := a.perform(ctx, &worker, one)
-			done.ID, done.Error = one.ID, failureOf(err)
+			done.ID, done.Error = one.ID, failureOf(retryable(err))
 			results <- done
 		}()
 	}
@@ -118,6 +118,9 @@ func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (positio
 	job := id.Assignment()
 	p, invalid := w.publish(job.Group)
 	p.Name, p.Fence = job.Channel, job.Fence
+	if p.Receipt.Attempts > 0 {
+		p.Receipt.Fence = job.Fence
+	}
 	if len(p.Messages) > 0 {
 		draft := gateway.Draft{Publish: &p, Invalid: invalid, Context: ctx}
 		if frame.Edits(p.Messages) {
@@ -146,6 +149,9 @@ func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *er
 	}
 	for _, d := range found.Deliveries {
 		r.Position = positionAfter(d.Receipt, d.Serial)
+		if d.Receipt.Attempts > 0 && d.Receipt.Fence == job.Blocked {
+			r.Position.Attempts--
+		}
 	}
 	r.Position = r.Position.notBefore(job.FloorMs)
 	if a.Keys.Clock.Now().Sub(time.UnixMilli(job.UnservedMs)) < briefWait {
@@ -157,6 +163,19 @@ func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *er
 	}
 	r.Gap = !since.Complete
 	return r, nil
+}
+
+// retryable gives a status that workers retry to the refusals that do not depend on the message. For clients, these have the status that
+// Ably's SDKs expect. err may be nil.
+func retryable(err *errcode.Error) *errcode.Error {
+	switch {
+	case err == nil:
+	case err.Code == errcode.RejectedByRule && err.Detail["cause"] == errcode.CauseHookUnavailable:
+		return err.WithStatus(http.StatusServiceUnavailable)
+	case err.Code == errcode.MonthlyQuota, err.Code == errcode.ChannelLimit:
+		return err.WithStatus(http.StatusTooManyRequests)
+	}
+	return err
 }
 
 func explain(err error) *errcode.Error {

@@ -26,6 +26,8 @@ type event struct {
 	Extras   string  `json:"extras,omitempty"`
 	ClientID string  `json:"client_id,omitempty"`
 	TimeMs   int64   `json:"time_ms,omitempty"`
+
+	Origin frame.Origin `json:"origin,omitempty"`
 }
 
 // encoder implements gateway.Encoder.
@@ -36,7 +38,7 @@ func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []b
 		m := &d.Messages[i]
 		e := event{
 			Type: "message", Reader: v.Name, Serial: frame.MessageSerial(d.Serial, i), Name: m.Name, Encoding: m.Encoding, Extras: string(m.Extras),
-			ClientID: m.ClientID, TimeMs: d.TimeMs,
+			ClientID: m.ClientID, TimeMs: d.TimeMs, Origin: d.OriginOf(m),
 		}
 		if m.Edit != nil { // the delivery may be a part of its publish
 			e.Serial = m.Edit.Version

@@ -30,18 +30,25 @@ func scopeOf(app string) gateway.Scope { return gateway.Scope{App: app, Dialect:
 func (a *API) stream(w http.ResponseWriter, r *http.Request, id auth.Identity) *errcode.Error {
 	exchange.Exempt(r.Context()) // the gateway supervises the credentials of connections
 	setLineHeaders(w.Header())
-	a.Gateway.Relay().ServeStream(w, r, dialect{id}, "jobs")
+	reserved := a.reserve.take(id.App, reserveSize(a.Gateway.Admission().Limiters, id.App))
+	if reserved {
+		defer a.reserve.release(id.App)
+	}
+	a.Gateway.Relay().ServeStream(w, r, dialect{id, reserved}, "jobs")
 	return nil
 }
 
 // dialect implements gateway.Dialect for one authenticated request.
-type dialect struct{ id auth.Identity }
+type dialect struct {
+	id       auth.Identity
+	reserved bool
+}
 
 func (dialect) Subprotocols() []string { return nil }
 
 func (d dialect) Open(*http.Request) gateway.Handshake {
 	return gateway.Handshake{
-		Format: format, Handler: handler{}, Login: &gateway.Login{Identity: d.id}, Scope: scopeOf(d.id.App), NoResume: true,
+		Format: format, Handler: handler{}, Login: &gateway.Login{Identity: d.id, Reserved: d.reserved}, Scope: scopeOf(d.id.App), NoResume: true,
 		Ping: gateway.PingPolicy{Interval: time.Second}, NoLifetime: true,
 	}
 }

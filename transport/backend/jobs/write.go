@@ -52,6 +52,8 @@ type position struct {
 	Question string `json:"question,omitempty"`
 	Attempts int32  `json:"attempts,omitempty"`
 	Draft    string `json:"draft,omitempty"`
+
+	Origin frame.Origin `json:"origin,omitempty"` // of Question; the only field that opPublish uses
 }
 
 // write is one entry of a batch.
@@ -78,7 +80,7 @@ func (w *write) validate() *errcode.Error {
 		return errcode.Errorf(errcode.BadParamValue, "op is %.40q; it must be open, save, publish, begin, append, reply, cancel, interrupt or fail", w.Op)
 	case w.ID == "" || len(w.ID) > maxIDBytes:
 		return errcode.Errorf(errcode.BadParamValue, "id has %d bytes; it must have 1 to %d", len(w.ID), maxIDBytes)
-	case max(len(p.After), len(p.Question), len(p.Draft)) > maxSerialBytes || p.Attempts < 0:
+	case max(len(p.After), len(p.Question), len(p.Draft), len(p.Origin)) > maxSerialBytes || p.Attempts < 0:
 		return errcode.Errorf(errcode.BadParamValue, "the position is invalid; send the one that the previous write has returned")
 	case e.status != "" && serial.PublishOf(p.Question).IsZero():
 		return errcode.Errorf(errcode.BadParamValue, "position.question is %q; %s needs the serial of a message", p.Question, w.Op)
@@ -90,7 +92,7 @@ func (w *write) validate() *errcode.Error {
 func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 	e, at := effects[w.Op], w.Position
 	edits := at.Draft != "" && e.editRole != frame.RoleLabel
-	r := &frame.Receipt{Group: group, Role: e.role}
+	r := &frame.Receipt{Group: group, Role: e.role, Origin: at.Origin}
 	if edits {
 		r.Role = e.editRole
 	}
@@ -142,6 +144,9 @@ func (w *write) message(status string) (m frame.Message, _ *errcode.Error) {
 // positionAfter returns the position that the publish with a serial has recorded.
 func positionAfter(r *frame.Receipt, publish string) position {
 	p := position{After: r.After, Question: r.Question, Attempts: r.Attempts, Draft: r.Draft}
+	if r.Question != "" {
+		p.Origin = r.Origin
+	}
 	if r.Role == frame.RoleDraft && r.Draft == "" {
 		p.Draft = serial.OfMessage(publish, 0)
 	}

@@ -106,7 +106,8 @@ func (c *call) answer(w http.ResponseWriter) (any, error) {
 	case len(parts) > 3 && !idForm.MatchString(c.worker):
 		return nil, errBadID("worker", c.worker)
 	}
-	if c.overLimit = c.cfg.Limiters.Of(c.id.App).Spend(limits.APIRequestRate, 1); c.overLimit != nil && c.worker == "" {
+	c.overLimit = c.cfg.Limiters.Of(c.id.App).SpendAhead(limits.APIRequestRate, 1, c.joins())
+	if c.overLimit != nil && c.worker == "" {
 		return nil, c.overLimit.Info()
 	}
 	var err error

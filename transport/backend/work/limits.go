@@ -48,6 +48,15 @@ func (s *Service) quotas(app string, n limits.Name) (quotas []workers.Quota) {
 	return quotas
 }
 
+// joins reports whether the request is from a worker without a session. It has priority, so that the app's other traffic cannot keep it out.
+func (c *call) joins() bool {
+	var err error
+	if c.worker != "" {
+		c.cfg.Log.Read(func(s *workers.State) { _, _, err = s.Worker(c.id.App, c.group, c.worker) })
+	}
+	return err != nil
+}
+
 // admit refuses a worker's request if the app is over its request rate, except for the few that a session needs to survive.
 func (c *call) admit() error {
 	if c.overLimit == nil {

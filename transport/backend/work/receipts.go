@@ -24,7 +24,7 @@ func (c *call) declaresReceipts(joining bool) bool {
 func (c *call) claims(ch workers.Channel) auth.Assignment {
 	a := auth.Assignment{Channel: ch.Name, Fence: ch.Token}
 	if ch.Start.FloorMs != 0 {
-		a.Group, a.FloorMs, a.UnservedMs = c.group, ch.Start.FloorMs, ch.Start.UnservedMs
+		a.Group, a.FloorMs, a.UnservedMs, a.Blocked = c.group, ch.Start.FloorMs, ch.Start.UnservedMs, ch.Start.Blocked
 	}
 	return a
 }

@@ -26,8 +26,10 @@ const (
 	// logEvery limits the log lines about requests that are retried.
 	logEvery = 10 * time.Second
 
-	codeExpired    = 40011
-	codeWorkerGone = 41000
+	codeExpired            = 40011
+	codeWorkerGone         = 41000
+	codeChannelMessageRate = 42913
+	codeMessageRate        = 42917
 )
 
 // Error is an error response of a node. The manual's error reference describes the codes.

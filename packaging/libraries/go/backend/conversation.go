@@ -45,8 +45,12 @@ type conversation struct {
 	used, progress  atomic.Bool // it has written, and has acknowledged a message
 	busy, finishing atomic.Bool // the handler has a message, and the worker shuts down
 
-	writing sync.Mutex
-	unknown error // of a write with an unknown outcome; another write could move the position back
+	writing  sync.Mutex
+	unknown  error // of a write with an unknown outcome; another write could move the position back
+	recorded bool  // it has written a position
+	// blocked is set during each later write, and stays set if that is not confirmed. The release then takes back the recorded attempt.
+	blocked atomic.Bool
+	origin  atomic.Value // the string of the message that the handler has, for Job.Publish
 
 	mu          sync.Mutex // held by the loop except in its body, by a reply, and by close
 	inbox       *inbox
@@ -159,7 +163,7 @@ func (c *conversation) offer(item *inboxItem, yield func(*Message) bool) (more b
 			return false, err
 		}
 	}
-	c.open, c.position.Question = item, item.Serial
+	c.open, c.position.Question, c.position.Origin = item, item.Serial, item.Origin
 	c.position.Attempts++
 	switch {
 	case item.cancelled():
@@ -185,6 +189,8 @@ func (c *conversation) handle(item *inboxItem, yield func(*Message) bool) bool {
 		Attempt: c.position.Attempts, conversation: c, item: item,
 	}
 	m.Data, m.Encoding = item.decode()
+	c.origin.Store(item.Origin)
+	defer c.origin.Store("")
 	c.busy.Store(true)
 	defer c.busy.Store(false)
 	c.mu.Unlock()
@@ -286,6 +292,9 @@ func (c *conversation) write(op string, p payload) error {
 	if err != nil {
 		return err
 	}
+	if result.deferred {
+		return errDeferred
+	}
 	if result.Gap {
 		c.report(errGap)
 	}
@@ -305,10 +314,13 @@ func (c *conversation) send(w *write) (written, error) {
 	}
 	c.used.Store(true)
 	w.Token = c.assignment.Token
+	c.blocked.Store(c.recorded)
 	result, err := c.cluster.write(c.writable, w)
 	if !isRefusal(err) {
 		c.unknown = err
 	}
+	c.recorded = c.recorded || err == nil && !result.deferred && w.Op != "open" && w.Op != "publish"
+	c.blocked.Store(c.recorded && c.unknown != nil)
 	return result, err
 }
 

@@ -3,6 +3,7 @@ package backend
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"strings"
 	"sync"
@@ -12,13 +13,15 @@ import (
 
 const appendInterval = 40 * time.Millisecond
 
+// errDeferred means that a piece was not written, and should be sent again with the text that follows.
+var errDeferred = errors.New("the piece was deferred")
+
 // draft is the text of a streamed reply.
 type draft struct {
 	grown bell
 
 	mu   sync.Mutex
 	text strings.Builder
-	sent int
 }
 
 // streamDraft sends text while it is produced, and returns all of it. The source runs on the caller's goroutine, so its panic fails only
@@ -51,22 +54,21 @@ func (d *draft) add(piece string) {
 	d.grown.ring()
 }
 
-// take returns the text that has not been sent, without an incomplete last character.
-func (d *draft) take() string {
+// after returns the text that follows the bytes that were sent, without an incomplete last character.
+func (d *draft) after(sent int) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	piece := d.text.String()[d.sent:]
+	piece := d.text.String()[sent:]
 	for i := max(0, len(piece)-utf8.UTFMax); i < len(piece); i++ {
 		if !utf8.FullRuneInString(piece[i:]) {
 			piece = piece[:i]
 		}
 	}
-	d.sent += len(piece)
 	return piece
 }
 
 func (d *draft) send(ctx context.Context, write func(op, piece string) error) error {
-	for op := "begin"; ; {
+	for op, sent := "begin", 0; ; {
 		select {
 		case <-d.grown:
 		case <-ctx.Done():
@@ -74,11 +76,15 @@ func (d *draft) send(ctx context.Context, write func(op, piece string) error) er
 		if ctx.Err() != nil {
 			return nil
 		}
-		if piece, began := d.take(), time.Now(); piece != "" {
-			if err := write(op, piece); err != nil {
+		if piece, began := d.after(sent), time.Now(); piece != "" {
+			switch err := write(op, piece); err {
+			case nil:
+				op, sent = "append", sent+len(piece)
+			case errDeferred:
+				d.grown.ring()
+			default:
 				return err
 			}
-			op = "append"
 			sleep(ctx, appendInterval-time.Since(began))
 		}
 	}

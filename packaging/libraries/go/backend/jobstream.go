@@ -25,6 +25,7 @@ type streamLine struct {
 
 	payload
 	Extras   string
+	Origin   string
 	ClientID string `json:"client_id"`
 	TimeMs   int64  `json:"time_ms"`
 }

@@ -80,7 +80,8 @@ func (j *Job) Publish(name string, data any) error {
 	}
 	p, err := encodePayload(name, data)
 	if err == nil {
-		_, err = j.conversation.send(&write{Op: "publish", payload: p})
+		origin, _ := j.conversation.origin.Load().(string)
+		_, err = j.conversation.send(&write{Op: "publish", Position: jobPosition{Origin: origin}, payload: p})
 	}
 	return err
 }

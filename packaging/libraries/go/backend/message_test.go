@@ -65,3 +65,24 @@ func TestDraftJoinsPiecesAndSplitsNoCharacter(t *testing.T) {
 		}
 	})
 }
+
+func TestDraftRepeatsADeferredPiece(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var writes []string
+		_, err := streamDraft(t.Context(), func(yield func(string, error) bool) {
+			for i, piece := range []string{"a", "b", "c"} {
+				yield(piece, nil)
+				time.Sleep(time.Millisecond + time.Duration(i)*time.Second)
+			}
+		}, func(op, piece string) error {
+			writes = append(writes, op+" "+piece)
+			if len(writes)%2 == 1 {
+				return errDeferred
+			}
+			return nil
+		})
+		if err != nil || !slices.Equal(writes, []string{"begin a", "begin ab", "append c", "append c"}) {
+			t.Errorf("got %v with the writes %q", err, writes)
+		}
+	})
+}

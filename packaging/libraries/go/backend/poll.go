@@ -47,6 +47,7 @@ type release struct {
 	Outcome  outcome `json:"outcome,omitempty"`
 	Error    string  `json:"error,omitempty"`
 	Progress bool    `json:"progress,omitempty"`
+	Blocked  bool    `json:"blocked,omitempty"`
 }
 
 type outcome string

@@ -351,7 +351,7 @@ func (w *worker) ended(e end) {
 	e.conversation.revoke()
 	delete(w.jobs, e.token)
 	result, err := judge(e.job, cause, e.result)
-	r := release{Token: e.token, Outcome: result, Progress: e.conversation.progress.Load()}
+	r := release{Token: e.token, Outcome: result, Progress: e.conversation.progress.Load(), Blocked: e.conversation.blocked.Load()}
 	if err != nil {
 		text := err.Error()
 		r.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
@@ -380,7 +380,7 @@ func (w *worker) reset() {
 func (w *worker) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, w.Lease/2)
 	defer cancel()
-	w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return r.Outcome == released })
+	w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return r.Outcome == released && !r.Blocked })
 	for releases := range slices.Chunk(w.releases, maxReleases) {
 		body, _ := json.Marshal(poll{Cursor: w.cursor, Draining: true, Release: releases})
 		if w.cursor == 0 || !w.callAny(ctx, http.MethodPost, body) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,6 +19,8 @@ const (
 	maxBatchBytes    = 256 << 10
 	// retryTime bounds the retries of a write. Nodes recognize them for two minutes by default.
 	retryTime = time.Minute
+	// The pause between them grows with the time that has passed, divided by retrySlowdown.
+	retrySlowdown = 20
 )
 
 // jobPosition is the state of a group in a channel. Each write records it, and returns the next one.
@@ -26,6 +29,7 @@ type jobPosition struct {
 	Question string `json:"question,omitempty"`
 	Attempts int    `json:"attempts,omitempty"`
 	Draft    string `json:"draft,omitempty"`
+	Origin   string `json:"origin,omitempty"`
 }
 
 type write struct {
@@ -41,6 +45,14 @@ type written struct {
 	Position jobPosition
 	Gap      bool
 	Error    *Error
+
+	deferred bool // nothing was written; see write.canWait
+}
+
+// canWait reports whether a rate limit has refused a part of a draft. Retrying it would delay the complete reply, which has priority.
+func (w *write) canWait(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	return ok && (w.Op == "begin" || w.Op == "append") && (refusal.Code == codeMessageRate || refusal.Code == codeChannelMessageRate)
 }
 
 // queuedWrite is one attempt of a write.
@@ -68,18 +80,22 @@ type writer struct {
 // write retries until it has a result. Nothing was written if isRefusal accepts the error. After any other, the outcome is unknown.
 func (w *writer) write(ctx context.Context, one *write) (written, error) {
 	one.ID = rand.Text()
-	deadline := time.Now().Add(retryTime)
+	began := time.Now()
 	for first := true; ctx.Err() == nil; first = false {
 		result, err := w.attempt(ctx, &queuedWrite{write: one, done: make(chan error, 1)})
 		switch {
 		case err == nil || first && isRefusal(err):
 			return result, err
+		case first && one.canWait(err):
+			w.report(err)
+			sleep(ctx, retryPause)
+			return written{deferred: true}, nil
 		case ctx.Err() != nil:
-		case isRefusal(err) || time.Now().After(deadline):
+		case isRefusal(err) || time.Since(began) > retryTime:
 			return result, fmt.Errorf("a write was not confirmed: %v", err)
 		default:
 			w.report(err)
-			sleep(ctx, retryPause)
+			sleep(ctx, max(retryPause, time.Since(began)/retrySlowdown))
 		}
 	}
 	return written{}, ctx.Err()

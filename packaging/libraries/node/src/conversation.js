@@ -19,6 +19,9 @@ export class Conversation {
   busy = false;
   /** A message was acknowledged. */
   progress = false;
+  /** It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt. */
+  blocked = false;
+  #recorded = false;
   #run;
   /** @type {Inbox | undefined} */
   #inbox;
@@ -101,7 +104,7 @@ export class Conversation {
     this.#turn = turn;
     if (this.#position.question !== item.serial) await this.#forgetQuestion();
     const attempt = (this.#position.attempts ?? 0) + 1;
-    this.#position = { ...this.#position, question: item.serial, attempts: attempt };
+    this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: attempt };
     if (item.cancelled) return this.#acknowledge(turn);
     if (attempt > this.#maxAttempts) return this.#giveUp(turn);
     if (this.#suspect) await this.#write({ op: 'save' });
@@ -163,7 +166,7 @@ export class Conversation {
    * @param {unknown} data
    */
   async publish(name, data) {
-    await this.#write({ op: 'publish', name, ...encode(data) });
+    await this.#write({ op: 'publish', position: { origin: this.busy ? this.#turn?.item.origin : undefined }, name, ...encode(data) });
   }
 
   /**
@@ -221,16 +224,30 @@ export class Conversation {
   /** @param {Write} write */
   async #write(write) {
     if ('name' in write && typeof write.name !== 'string') throw new TypeError("a message needs a name, as in reply('answer', data)");
-    const { environment, assignment: { token } } = this.#run;
-    const written = this.#writes.then(() => environment.writer.write({ ...write, token, position: this.#position }, this.#run));
+    const written = this.#writes.then(() => this.#send(write));
     this.#writes = written.then(() => {}, (error) => error instanceof InnkeeperError || Promise.reject(error));
     this.#writes.catch(() => {}); // the next write reports it
     const result = await written;
-    if (write.op === 'publish') return result;
+    if (write.op === 'publish' || result.deferred) return result;
+    this.#recorded ||= write.op !== 'open';
     this.#position = result.position;
     this.#unsaved = false;
     this.#saveAt = performance.now() + SAVE_INTERVAL;
     return result;
+  }
+
+  /** @param {Write} write */
+  async #send(write) {
+    const { environment, assignment: { token } } = this.#run;
+    this.blocked = this.#recorded;
+    try {
+      const result = await environment.writer.write({ position: this.#position, ...write, token }, this.#run);
+      this.blocked = false;
+      return result;
+    } catch (error) {
+      if (error instanceof InnkeeperError) this.blocked = false;
+      throw error;
+    }
   }
 
   /** @param {string} text */

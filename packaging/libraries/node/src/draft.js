@@ -13,7 +13,7 @@ export const isStream = (data) => Boolean(data?.[Symbol.asyncIterator] || (data?
  * Returns the whole text. It rejects as soon as the signal is aborted, even if the source ignores that.
  * @param {AsyncIterable<unknown> | Iterable<unknown>} source
  * @param {AbortSignal} signal
- * @param {(op: 'begin' | 'append', text: string) => Promise<unknown>} write
+ * @param {(op: 'begin' | 'append', text: string) => Promise<{ deferred?: boolean }>} write
  */
 export async function streamDraft(source, signal, write) {
   const bell = new Bell(), ring = () => bell.ring();
@@ -35,16 +35,17 @@ export async function streamDraft(source, signal, write) {
   });
   signal.addEventListener('abort', ring);
   try {
-    for (let due = 0; !ended && !signal.aborted;) {
+    for (let due = 0, begun = false; !ended && !signal.aborted;) {
       const piece = unsent.replace(/[\uD800-\uDBFF]$/, ''); // half of a surrogate pair waits for the other
       if (!piece || performance.now() < due) {
         await bell.wait(piece ? due - performance.now() : undefined);
         continue;
       }
-      const op = due === 0 ? 'begin' : 'append';
       due = performance.now() + APPEND_INTERVAL;
+      const { deferred } = await write(begun ? 'append' : 'begin', piece);
+      if (deferred) continue;
       unsent = unsent.slice(piece.length);
-      await write(op, piece);
+      begun = true;
     }
     signal.throwIfAborted(); // a source may end early and quietly when it is aborted
     await reading;

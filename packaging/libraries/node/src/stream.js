@@ -8,7 +8,7 @@ import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
 
 /**
  * @typedef {Payload & { type?: string, session?: string, reader?: string, serial: string, error?: Failure, name?: string, extras?: string,
- *   client_id?: string, time_ms?: number }} Line
+ *   client_id?: string, time_ms?: number, origin?: string }} Line
  */
 /**
  * @typedef {object} Reader

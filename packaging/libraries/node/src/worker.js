@@ -11,7 +11,7 @@ import { Writer } from './writer.js';
 /** @import { Job, StopReason, WorkOptions } from '../index.js' */
 /** @import { Assignment, Environment, Result } from './job.js' */
 
-/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined }} Release */
+/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined, blocked?: true | undefined }} Release */
 /** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string }} Update */
 /** @typedef {'polling' | 'releasing'} Lane */
 /**
@@ -352,13 +352,13 @@ class Worker {
     const token = run.assignment.fencing_token;
     this.#jobs.delete(token);
     this.#wake();
-    const progress = run.conversation?.progress || undefined;
+    const progress = run.conversation?.progress || undefined, blocked = run.conversation?.blocked || undefined;
     if (result.outcome === 'failed') {
-      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH), progress });
+      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH), progress, blocked });
     } else if (this.#cursor !== 0 || run.reason === 'vacated') {
-      this.#releases.set(token, { fencing_token: token, outcome: result.outcome, progress });
+      this.#releases.set(token, { fencing_token: token, outcome: result.outcome, progress, blocked });
     } else if (run.conversation) { // its successor needs a new fencing token, because writes may still be in flight
-      this.#releases.set(token, { fencing_token: token, outcome: 'released' });
+      this.#releases.set(token, { fencing_token: token, outcome: 'released', blocked });
     } // Otherwise the lease is lost. If the session has survived, the job starts again.
   }
 

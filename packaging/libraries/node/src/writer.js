@@ -1,14 +1,14 @@
 // The writes of all jobs of a worker, in batches and with retries.
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
+import { InnkeeperError, RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
 
 /** @import { Client, Failure } from './client.js' */
 /** @import { Payload } from './payload.js' */
 
-/** @typedef {{ after?: string | undefined, question?: string, attempts?: number, draft?: string | undefined }} Position */
+/** @typedef {{ after?: string | undefined, question?: string, attempts?: number, draft?: string | undefined, origin?: string | undefined }} Position */
 /** @typedef {Payload & { op: string, token?: string | undefined, position?: Position, name?: string }} Write */
-/** @typedef {{ position: Position, gap?: boolean }} Written */
+/** @typedef {{ position: Position, gap?: boolean, deferred?: boolean }} Written */
 /** @typedef {{ id: string, json: string, resolve: (result: Written) => void, reject: (error: unknown) => void }} Entry */
 
 const MAX_REQUESTS = 6;
@@ -16,6 +16,16 @@ const MAX_WRITES = 200;
 const MAX_BATCH_LENGTH = 256 * 1024;
 /** Nodes recognize a retry for two minutes by default. */
 const RETRY_TIME = 60_000;
+/** The pause between retries grows with the time that has passed, divided by this. */
+const RETRY_SLOWDOWN = 20;
+const MESSAGE_RATE_CODES = [42913, 42917];
+
+/**
+ * Reports whether a rate limit has refused a part of a draft. Retrying it would delay the complete reply, which has priority.
+ * @param {Write} write
+ * @param {unknown} error
+ */
+const canWait = ({ op }, error) => ['begin', 'append'].includes(op) && error instanceof InnkeeperError && MESSAGE_RATE_CODES.includes(error.code);
 
 export class Writer {
   #client;
@@ -38,7 +48,7 @@ export class Writer {
    * @returns {Promise<Written>}
    */
   async write(write, job) {
-    const id = randomUUID(), json = JSON.stringify({ ...write, id }), deadline = performance.now() + RETRY_TIME;
+    const id = randomUUID(), json = JSON.stringify({ ...write, id }), began = performance.now();
     for (let first = true; !job.revoked; first = false) {
       try {
         return await new Promise((resolve, reject) => {
@@ -47,9 +57,11 @@ export class Writer {
       } catch (error) {
         if (first && isPermanent(error)) throw error;
         if (job.revoked) break;
-        if (isPermanent(error) || performance.now() > deadline) throw new Error(`a write was not confirmed: ${describe(error)}`, { cause: error });
+        const elapsed = performance.now() - began;
+        if (isPermanent(error) || elapsed > RETRY_TIME) throw new Error(`a write was not confirmed: ${describe(error)}`, { cause: error });
         this.#client.reportRetry(error);
-        await sleep(RETRY_PAUSE);
+        await sleep(Math.max(RETRY_PAUSE, elapsed / RETRY_SLOWDOWN));
+        if (first && canWait(write, error)) return { position: {}, deferred: true };
       }
     }
     throw new DOMException('the job has ended or has lost its lease', 'AbortError');

@@ -23,6 +23,10 @@ class Conversation:
         """The handler is working on a message."""
         self.progress = False
         """A message was acknowledged."""
+        self.blocked = False
+        """It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt."""
+        self._recorded = False
+        self._origin: str | None = None  # of the latest message
         self._run = run
         self._inbox: Inbox | None = None
         self._open: Message | None = None  # awaits its acknowledgment
@@ -35,7 +39,7 @@ class Conversation:
         self._suspect = bool(run.assignment.get("failures"))
         self._stopped = run.reason is not None
         self._order = asyncio.Lock()
-        self._writes: list[asyncio.Task[Exception | None]] = []
+        self._writes: list[asyncio.Task[Exception | bool]] = []
         self._unknown: Exception | None = None  # of a write with an unknown outcome; another write could move the position back
 
     def messages(self, names: Sequence[str], cancel: str | None, max_attempts: int) -> AsyncIterator[Message]:
@@ -101,7 +105,8 @@ class Conversation:
         if self._position.get("question") != message.serial:
             await self._forget_question()
         message.attempt = self._position.get("attempts", 0) + 1
-        self._position.update(question=message.serial, attempts=message.attempt)
+        self._origin = item.get("origin")
+        self._position.update(question=message.serial, origin=self._origin, attempts=message.attempt)
         if message.cancelled.is_set():
             await self._acknowledge()
         elif message.attempt > self._max_attempts:
@@ -126,7 +131,7 @@ class Conversation:
             self._replying = False
 
     async def publish(self, name: str, data: object) -> None:
-        await self._write("publish", encode(name, data))
+        await self._write("publish", {"position": {"origin": self._origin if self.busy else None}, **encode(name, data)})
 
     async def _acknowledge(self) -> None:
         """Acknowledge the open message, if there is one, without a reply."""
@@ -159,37 +164,45 @@ class Conversation:
         except InnkeeperError as error:
             self._report(f"the user was not notified: {error}")
 
-    async def _write(self, op: str, payload: Line | None = None) -> None:
-        """A write completes even if its caller is cancelled, so that the position stays known."""
+    async def _write(self, op: str, payload: Line | None = None) -> bool:
+        """Return False if it was deferred. A write completes even if its caller is cancelled, so that the position stays known."""
         task = asyncio.create_task(self._perform(op, payload or {}, self._open))
         self._writes.append(task)
         task.add_done_callback(self._writes.remove)
-        if error := await asyncio.shield(task):
-            raise error
+        result = await asyncio.shield(task)
+        if isinstance(result, Exception):
+            raise result
+        return result
 
     async def _await_writes(self) -> None:
         if self._writes:
             await asyncio.wait(self._writes)
 
-    async def _perform(self, op: str, payload: Line, message: Message | None) -> Exception | None:
+    async def _perform(self, op: str, payload: Line, message: Message | None) -> Exception | bool:
         async with self._order:
             if self._run.revoked:
                 raise asyncio.CancelledError
             if self._unknown or (op != "publish" and message is not self._open):  # a reply whose caller timed out has succeeded
-                return self._unknown
+                return self._unknown or True
             write = {"op": op, "token": self._run.assignment["token"], "position": self._position, **payload}
+            self.blocked = self._recorded
             try:
                 result = await self._run.environment.write(write)
             except Exception as error:
                 self._unknown = None if isinstance(error, InnkeeperError) else error
+                self.blocked &= self._unknown is not None
                 return error
+            self.blocked = False
+            if result.get("deferred"):
+                return False
             if op != "publish":
+                self._recorded |= op != "open"
                 self._position, self._unsaved, self._save_at = result["position"], False, time.monotonic() + SAVE_INTERVAL
             if op in ("reply", "cancel", "fail"):
                 self._open, self.progress = None, True
             if result.get("gap"):
                 self.on_gap()
-            return None
+            return True
 
     def _report(self, text: str) -> None:
         self._run.environment.client.report(RuntimeError(f"on {self._run.assignment['channel']!r}, {text}"))

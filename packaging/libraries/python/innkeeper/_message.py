@@ -40,8 +40,8 @@ class Message:
         return await self._reply(self, name, data)
 
 
-async def produce(data: object, cancelled: asyncio.Event, write: Callable[[str, str], Awaitable[object]]) -> object:
-    """Return the whole reply, or None if it is cancelled. The text of a stream is written meanwhile."""
+async def produce(data: object, cancelled: asyncio.Event, write: Callable[[str, str], Awaitable[bool]]) -> object:
+    """Return the whole reply, or None if it is cancelled. The text of a stream is written meanwhile, and again if write returns False."""
     if not inspect.isawaitable(data) and not isinstance(data, AsyncIterable):
         return data
     pieces: list[str] = []
@@ -63,8 +63,11 @@ async def produce(data: object, cancelled: asyncio.Event, write: Callable[[str, 
         sent = 0
         while await grown.wait() and not reading.done():
             grown.clear()
-            start, sent, due = sent, len(pieces), time.monotonic() + APPEND_INTERVAL
-            await write("append" if start else "begin", "".join(pieces[start:]))
+            end, due = len(pieces), time.monotonic() + APPEND_INTERVAL
+            if await write("append" if sent else "begin", "".join(pieces[sent:])):
+                sent = end
+            else:
+                grown.set()
             await asyncio.sleep(due - time.monotonic())
 
     reading, sending = asyncio.create_task(read()), asyncio.create_task(send())

@@ -319,6 +319,8 @@ class Worker:
             self._release(token, "released")
         if run.conversation and run.conversation.progress:
             self._releases[token]["progress"] = True
+        if run.conversation and run.conversation.blocked:
+            self._releases[token]["blocked"] = True
 
     def _release(self, token: int, outcome: Outcome, error: str = "") -> None:
         self._releases[token] = {"fencing_token": token, "outcome": outcome}

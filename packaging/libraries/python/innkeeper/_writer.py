@@ -14,6 +14,14 @@ MAX_WRITES = 200
 MAX_BATCH_BYTES = 256 * 1024
 RETRY_TIME = 60.0
 """Nodes recognize a retry for two minutes by default."""
+RETRY_SLOWDOWN = 20
+"""The pause between retries grows with the time that has passed, divided by this."""
+MESSAGE_RATE_CODES = (42913, 42917)
+
+
+def can_wait(write: Line, error: Exception) -> bool:
+    """Report whether a rate limit has refused a part of a draft. Retrying it would delay the complete reply, which has priority."""
+    return write["op"] in ("begin", "append") and isinstance(error, InnkeeperError) and error.code in MESSAGE_RATE_CODES
 
 
 class Entry(NamedTuple):
@@ -34,7 +42,7 @@ class Writer:
 
     async def write(self, write: Line) -> Line:
         """Raise InnkeeperError only if nothing was written. After any other error, the outcome is unknown."""
-        write_id, deadline, first = secrets.token_urlsafe(12), time.monotonic() + RETRY_TIME, True
+        write_id, began, first = secrets.token_urlsafe(12), time.monotonic(), True
         body = json.dumps({**write, "id": write_id}, ensure_ascii=False).encode(errors="replace")
         while True:
             entry = Entry(write_id, body, asyncio.get_running_loop().create_future())
@@ -45,11 +53,14 @@ class Writer:
                 return result
             if first and is_permanent(result):
                 raise result
-            if is_permanent(result) or time.monotonic() > deadline:
+            elapsed = time.monotonic() - began
+            if is_permanent(result) or elapsed > RETRY_TIME:
                 raise ConnectionError(f"a write was not confirmed: {result}")
-            first = False
             self._client.report_retry(result)
-            await asyncio.sleep(RETRY_PAUSE)
+            await asyncio.sleep(max(RETRY_PAUSE, elapsed / RETRY_SLOWDOWN))
+            if first and can_wait(write, result):
+                return {"deferred": True}
+            first = False
 
     async def run(self) -> None:
         """Make one request at a time, until the task is cancelled."""

@@ -1,0 +1,107 @@
+package sharedrules
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/packaging/libraries/go/backend"
+)
+
+func (c *chatApp) askAs(client string, questions ...string) {
+	for _, text := range questions {
+		c.rest("POST", "/channels/"+chatChannel+"/messages", fmt.Sprintf(`{"name":"question","data":%q,"clientId":%q}`, text, client))
+	}
+}
+
+// expectErased checks that the word "secret" is in no history, and in no replay of the individual publishes.
+func (c *chatApp) expectErased() {
+	stream, err := c.CentrifugoAPI("history", `{"channel":"`+chatChannel+`","limit":-1}`)
+	c.Must(err)
+	user := c.MustOpen("ably/websocket", nodetest.Ann)
+	defer user.Close()
+	c.Must(user.Ask(`"action":11`, `"action":9`, `{"action":10,"channel":%q,"params":{"after":"%d"}}`, chatChannel, time.Now().Add(-time.Hour).UnixMilli()))
+	replay, _ := user.Collect(time.Second)
+	for _, text := range []string{fmt.Sprint(c.history(chatChannel)), stream, replay} {
+		if strings.Contains(text, "secret") || !strings.Contains(text, "kept") {
+			c.Fatalf("after the erasure, the channel has %s", text)
+		}
+	}
+}
+
+// quoteAnswers is a second group, which publishes before and after each of its replies to the first.
+func quoteAnswers(ctx context.Context, job *backend.Job) error {
+	for m, err := range job.Messages(ctx, backend.MessageOptions{Names: []string{"answer"}}) {
+		if err == nil {
+			err = cmp.Or(job.Publish("before", m.Text()), m.Reply("quote", "> "+m.Text()), job.Publish("after", m.Text()))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestJobRepliesAreErasedWithTheirQuestions(t *testing.T) {
+	erase := func(c *chatApp, selection string) {
+		_, err := c.Admin("POST", "/messages/delete?app="+c.ID+"&"+selection, "")
+		c.Must(err)
+		time.Sleep(time.Second)
+	}
+	inProgress := func(c *chatApp, selection string) {
+		c.askAs("eve", "secret a b secret c", "secret-queued", "secret queued too")
+		time.Sleep(1500 * time.Millisecond)
+		erase(c, selection)
+		c.askAs("eve", "kept")
+		c.expectReplies("complete: kept")
+	}
+	cases := map[string]func(*chatApp){
+		"complete, failed and edited replies": func(c *chatApp) {
+			c.askAs("bob", "kept")
+			c.askAs("eve", "secret poison", "secret streamed secret", "secret")
+			c.expectReplies("complete: kept", "interrupted: secret ", "question.failed", "complete: secret streamed secret", "complete: secret")
+			messages := c.history(chatChannel)
+			c.rest("PATCH", "/channels/"+chatChannel+"/messages/"+messages[len(messages)-1].Serial, `{"action":1,"name":"pinned"}`)
+			erase(c, "client_id=eve")
+			c.expectReplies("complete: kept")
+		},
+		"replies to replies": func(c *chatApp) {
+			defer c.work(backend.WorkConfig{Group: "quotes"}, quoteAnswers)()
+			c.askAs("eve", "secret")
+			c.expectReplies("complete: secret", "complete: > secret")
+			c.askAs("bob", "kept")
+			erase(c, "client_id=eve")
+			c.expectReplies("complete: kept", "complete: > kept")
+		},
+		"a client's answers in progress":  func(c *chatApp) { inProgress(c, "client_id=eve") },
+		"a channel's answers in progress": func(c *chatApp) { inProgress(c, "channel="+chatChannel) },
+	}
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		for name, test := range cases {
+			for _, persist := range []string{"", `,"persist":"1h"`} {
+				cluster.Go(name+persist, func(a *nodetest.App) {
+					c := newChatApp(a, `,"mutable_messages":true`+persist)
+					stop := c.agent()
+					defer stop()
+					c.visit()
+					test(c)
+					c.expectErased()
+					stop()
+					count := len(c.history(chatChannel))
+					if persist != "" {
+						time.Sleep(3 * time.Minute) // only the disk is left
+					}
+					defer c.agent()()
+					c.expectErased()
+					if messages := c.history(chatChannel); len(messages) != count {
+						c.Fatalf("G15: the next job has turned %d messages into %v", count, messages)
+					}
+				})
+			}
+		}
+	})
+}

@@ -1,0 +1,221 @@
+package sharedrules
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/packaging/libraries/go/backend"
+)
+
+func (c *chatApp) limit(limits string) {
+	c.Change("PATCH", "/limits", limits)
+	time.Sleep(nodetest.Spread)
+}
+
+// saturate uses up a rate of one per second, by taking each token at the instant at which it becomes available. stop returns how many
+// requests were accepted.
+func saturate(request func() error) (stop func() int) {
+	var done atomic.Bool
+	var wg sync.WaitGroup
+	accepted := 0
+	wg.Go(func() {
+		for ; !done.Load(); time.Sleep(time.Second) {
+			for request() == nil {
+				accepted++
+			}
+		}
+	})
+	time.Sleep(7 * time.Millisecond)
+	return func() int {
+		done.Store(true)
+		wg.Wait()
+		return accepted
+	}
+}
+
+func (c *chatApp) chatter() error {
+	return publishWith(c.App, c.Key, chatChannel, `{"name":"typing"}`)
+}
+
+// answerAtRate checks that a new worker answers while users take all of a rate, and that its requests count toward that rate.
+func (c *chatApp) answerAtRate(rate string, request func() error) {
+	c.agent()()
+	user := c.MustOpen("ably/websocket", nodetest.Ann, chatChannel)
+	c.ask("a", "b c d", "e")
+	c.limit(`{"` + rate + `":{"hard":1}}`)
+	stop := saturate(request)
+	defer c.agent()()
+	text, _ := user.Collect(9 * time.Second)
+	if accepted, replies := stop(), strings.Count(text, `"complete"`); replies != 3 || accepted < 5 || accepted > 10 {
+		c.Fatalf("%d of 3 questions were answered, and users got %d of 11 tokens\n%s", replies, accepted, c.reported())
+	}
+	c.expectReplies("complete: a", "complete: b c d", "complete: e")
+}
+
+// openJobStream returns the first line of a new stream.
+func (c *chatApp) openJobStream() (string, io.Closer) {
+	stream, err := c.Request("GET", c.URL("/jobs/stream"), "", "Authorization", "Bearer "+c.workerKey)
+	c.Must(err)
+	line, err := bufio.NewReader(stream).ReadString('\n')
+	c.Must(err)
+	return line, stream
+}
+
+var fullPlanCases = map[string]func(*chatApp){
+	"users hold all connections": func(c *chatApp) {
+		c.limit(`{"connections":{"hard":2}}`)
+		c.visit()
+		second := c.visit()
+		defer c.agent()()
+		c.ask("a")
+		c.expectReplies("complete: a")
+		second.Close()
+		time.Sleep(nodetest.Spread)
+		_, err := c.Open("ably/websocket", nodetest.Ann)
+		c.Refused(err, "40150") // the worker counts
+	},
+	"the streams above the limit are bounded": func(c *chatApp) {
+		c.limit(`{"connections":{"hard":1},"workers":{"hard":1}}`)
+		c.visit()
+		var streams []io.Closer
+		for _, want := range []string{"opened", "opened", "40150"} {
+			line, stream := c.openJobStream()
+			defer stream.Close()
+			c.Expect(line, want)
+			streams = append(streams, stream)
+		}
+		defer c.work(backend.WorkConfig{}, answerQuestions(1))()
+		c.ask("a")
+		time.Sleep(20 * time.Second)
+		group, err := c.Admin("GET", "/workers?group=agents&app="+c.ID, "")
+		c.Must(err)
+		c.Expect(group, "cannot receive messages", "raise the limit connections")
+		streams[0].Close()
+		c.expectReplies("complete: a")
+	},
+	"messageRate":        func(c *chatApp) { c.answerAtRate("messageRate", c.chatter) },
+	"channelMessageRate": func(c *chatApp) { c.answerAtRate("channelMessageRate", c.chatter) },
+	"apiRequestRate":     func(c *chatApp) { c.answerAtRate("apiRequestRate", c.chatter) },
+	"connectionRate": func(c *chatApp) {
+		c.answerAtRate("connectionRate", func() error {
+			_, err := c.Open("ably/websocket", nodetest.Ann)
+			return err
+		})
+	},
+	"a job acknowledges after the monthly quota is used up": func(c *chatApp) {
+		c.agent()()
+		c.visit()
+		c.ask("a", "b")
+		c.limit(`{"monthlyMessages":{"hard":1}}`)
+		time.Sleep(5 * time.Second)
+		c.Refused(c.chatter(), "40112")
+		var read atomic.Int32
+		for range 2 {
+			c.work(backend.WorkConfig{}, func(ctx context.Context, job *backend.Job) error {
+				for _, err := range job.Messages(ctx, backend.MessageOptions{}) {
+					if err != nil {
+						return err
+					}
+					read.Add(1)
+				}
+				return nil
+			})()
+		}
+		if read.Load() != 2 {
+			c.Fatalf("the jobs have read %d messages, want 2\n%s", read.Load(), c.reported())
+		}
+	},
+}
+
+func TestJobsOnAFullPlan(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		for name, test := range fullPlanCases {
+			c.Go(name, func(a *nodetest.App) { test(newChatApp(a, "")) })
+		}
+	})
+}
+
+// failHook adds a hook that is unavailable until repair is called. It then rejects the answer "rude".
+func (c *chatApp) failHook() (repair func()) {
+	var repaired atomic.Bool
+	c.Backend.HandleFunc("/"+c.ID, func(w http.ResponseWriter, r *http.Request) {
+		switch body, _ := io.ReadAll(r.Body); {
+		case !repaired.Load():
+			w.WriteHeader(http.StatusBadGateway)
+		case strings.Contains(string(body), `"rude"`):
+			io.WriteString(w, `{"action":"reject"}`)
+		default:
+			io.WriteString(w, `{"action":"accept"}`)
+		}
+	})
+	c.Change("POST", "/rules", `{"id":"check","source":"channel.before_publish","target":{"url":"http://`+nodetest.BackendAddr+`/`+c.ID+`"}}`)
+	return func() { repaired.Store(true) }
+}
+
+// exhaust sets a limit that the app has already exceeded.
+func (c *chatApp) exhaust(name string) (repair func()) {
+	c.limit(`{"` + name + `":{"hard":1}}`)
+	return func() { c.limit(`{"` + name + `":{"hard":100000000}}`) }
+}
+
+// Each outage begins in the middle of an answer that has only one attempt.
+func TestJobsKeepAttemptsThroughOutages(t *testing.T) {
+	const question, long = "a b c d e f g h i j", 150 * time.Second // two jobs give up
+	outages := map[string]func(c *chatApp, deploy func()) (repair func()){
+		"a hook fails briefly": func(c *chatApp, _ func()) func() {
+			defer time.Sleep(20 * time.Second)
+			return c.failHook()
+		},
+		"a hook fails for long": func(c *chatApp, _ func()) func() {
+			defer time.Sleep(long)
+			return c.failHook()
+		},
+		"a hook fails during a deployment": func(c *chatApp, deploy func()) func() {
+			defer deploy()
+			return c.failHook()
+		},
+		"monthlyMessages": func(c *chatApp, _ func()) func() {
+			defer time.Sleep(long)
+			return c.exhaust("monthlyMessages")
+		},
+		"retainedBytes": func(c *chatApp, _ func()) func() {
+			defer time.Sleep(long)
+			return c.exhaust("retainedBytes")
+		},
+	}
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		for name, outage := range outages {
+			cluster.Go(name, func(a *nodetest.App) {
+				c := newChatApp(a, `,"persist":"1h"`)
+				stop := c.work(backend.WorkConfig{}, answerQuestions(1))
+				defer func() { stop() }()
+				c.visit()
+				c.ask(question, "x poison")
+				time.Sleep(time.Second)
+				repair := outage(c, func() {
+					stop()
+					stop = c.work(backend.WorkConfig{}, answerQuestions(1))
+				})
+				c.Expect(c.reported(), "(code ")
+				repair()
+				c.expectReplies("complete: "+question, "interrupted: x ", "question.failed")
+			})
+		}
+		cluster.Go("a hook's rejection uses attempts", func(a *nodetest.App) {
+			c := newChatApp(a, "")
+			c.failHook()()
+			defer c.agent()()
+			c.visit()
+			c.ask("rude.", "polite")
+			c.expectReplies("question.failed", "complete: polite")
+		})
+	})
+}
