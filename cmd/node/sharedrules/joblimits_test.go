@@ -143,6 +143,13 @@ func TestJobsOnAFullPlan(t *testing.T) {
 	})
 }
 
+// The worker uses a gateway node, which has neither quota nor the worker groups.
+func TestJobStreamCountsOnAnotherNode(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 1, Gateways: 1}, func(c *nodetest.Cluster) {
+		fullPlanCases["users hold all connections"](newChatApp(c.App(), ""))
+	})
+}
+
 // failHook adds a hook that is unavailable until repair is called. It then rejects the answer "rude".
 func (c *chatApp) failHook() (repair func()) {
 	var repaired atomic.Bool
