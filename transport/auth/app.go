@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"regexp"
 	"strings"
 
@@ -97,7 +96,7 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 		return nil, errcode.Errorf(errcode.BadRequest, "an app has %d keys and %d namespaces at most", appKeysMax, appNamespacesMax)
 	}
 	app := &App{
-		ID: draw(9), AccountID: draw(9), CreatedMs: nowMs, Keys: []AppKey{}, Namespaces: in.Namespaces,
+		ID: RandomText(9), AccountID: RandomText(9), CreatedMs: nowMs, Keys: []AppKey{}, Namespaces: in.Namespaces,
 		Channels: in.Channels, Limits: in.Limits,
 	}
 	for i, k := range in.Keys {
@@ -105,7 +104,7 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 		if err != nil {
 			return nil, errcode.Errorf(errcode.BadParamValue, "keys[%d]: %v", i, err)
 		}
-		app.Keys = append(app.Keys, AppKey{ID: draw(6), Secret: draw(24), Capability: text, Revocable: k.Revocable})
+		app.Keys = append(app.Keys, AppKey{ID: RandomText(6), Secret: RandomText(24), Capability: text, Revocable: k.Revocable})
 	}
 	if most, err := app.PresenceMembers(); err != nil {
 		return nil, err
@@ -143,8 +142,8 @@ func capabilityText(given json.RawMessage) (string, error) {
 	return text, err
 }
 
-// draw makes text of n random bytes, of letters and digits, - and _, beginning with a letter or digit.
-func draw(n int) string {
+// RandomText encodes n random bytes as letters, digits, - and _. The result begins with a letter or a digit.
+func RandomText(n int) string {
 	b := make([]byte, n)
 	for {
 		rand.Read(b)
@@ -152,36 +151,6 @@ func draw(n int) string {
 			return s
 		}
 	}
-}
-
-// AuthKeys are the app's keys as Keys takes them. Those that open nothing are allowed nothing.
-func (a *App) AuthKeys() ([]Key, error) {
-	keys := make([]Key, 0, len(a.Keys))
-	for _, k := range a.Keys {
-		if shut := a.shut(&k); shut != Open {
-			keys = append(keys, Key{App: a.ID, ID: k.ID, Secret: k.Secret, Shut: shut})
-			continue
-		}
-		c, err := ParseCapabilityJSON(k.Capability)
-		if err != nil {
-			return nil, fmt.Errorf("key %s.%s: %w", a.ID, k.ID, err)
-		}
-		keys = append(keys, Key{
-			App: a.ID, ID: k.ID, Secret: k.Secret, Capability: c, CapabilityText: k.Capability, Revocable: k.Revocable, Passive: k.Passive,
-		})
-	}
-	return keys, nil
-}
-
-// shut is why a key of the app opens nothing. A key that was revoked stays so when the app is enabled again.
-func (a *App) shut(k *AppKey) Shut {
-	switch {
-	case k.Revoked:
-		return KeyRevoked
-	case a.Disabled:
-		return AppDisabled
-	}
-	return Open
 }
 
 // Rule is an integration rule of an app, made at run time. Config is the rule as whoever knows about rules keeps it.

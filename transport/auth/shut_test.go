@@ -12,17 +12,12 @@ import (
 // Who proves to have a key that opens nothing any more is told why, with codes that ask for no fresh token. Who does not
 // prove it hears what a guesser does.
 func TestShutKeys(t *testing.T) {
-	app := App{ID: "shop", Keys: []AppKey{{ID: "k", Secret: "secret", Capability: `{"*":["*"]}`}}}
-	keys := NewKeys(nil)
-	load := func() {
-		t.Helper()
-		own, err := app.AuthKeys()
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys.Replace(own)
+	all, unreadable := ParseCapabilityJSON(defaultText)
+	if unreadable != nil {
+		t.Fatal(unreadable)
 	}
-	load()
+	key := Key{App: "shop", ID: "k", Secret: "secret", Capability: all}
+	keys := NewKeys([]Key{key})
 	now := time.Now()
 	signed := func() *TokenRequest {
 		r := &TokenRequest{KeyName: "shop.k", Timestamp: request("shop.k").Timestamp, Nonce: "0123456789abcdef"}
@@ -38,18 +33,17 @@ func TestShutKeys(t *testing.T) {
 	good, _ := claims.SignedString([]byte("secret"))
 	bad, _ := claims.SignedString([]byte("wrong"))
 	for _, c := range []struct {
-		what              string
-		revoked, disabled bool
-		code              int
+		what string
+		shut Shut
+		code int
 	}{
-		{"open", false, false, 0},
-		{"revoked", true, false, errcode.KeyRevoked},
-		{"of a disabled app", false, true, errcode.AppDisabled},
-		{"revoked, of a disabled app", true, true, errcode.KeyRevoked},
-		{"open again", false, false, 0},
+		{"open", Open, 0},
+		{"revoked", KeyRevoked, errcode.KeyRevoked},
+		{"of a disabled app", AppDisabled, errcode.AppDisabled},
+		{"open again", Open, 0},
 	} {
-		app.Keys[0].Revoked, app.Disabled = c.revoked, c.disabled
-		load()
+		key.Shut = c.shut
+		keys.Replace([]Key{key})
 		is := func(what string, err *errcode.Error, code int) {
 			t.Helper()
 			if code == 0 && err != nil || code != 0 && (err == nil || err.Code != code) {

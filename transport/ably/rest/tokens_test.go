@@ -46,12 +46,19 @@ func (a *fakeAuthority) Revoke(_ context.Context, list []auth.Revocation) error 
 }
 
 func (a *fakeAuthority) CreateApp(_ context.Context, app *auth.App, _ []auth.ChannelFixture) error {
-	keys, err := app.AuthKeys()
-	if err == nil && a.err == nil {
+	var keys []auth.Key
+	for _, k := range app.Keys {
+		capability, err := auth.ParseCapabilityJSON(k.Capability)
+		if err != nil {
+			return err
+		}
+		keys = append(keys, auth.Key{App: app.ID, ID: k.ID, Secret: k.Secret, Capability: capability, CapabilityText: k.Capability, Revocable: k.Revocable})
+	}
+	if a.err == nil {
 		a.apps[app.ID] = app
 		a.keys.Replace(append(keys, ourKeys...))
 	}
-	return errors.Join(err, a.err)
+	return a.err
 }
 
 func (a *fakeAuthority) DeleteApp(_ context.Context, id string) error {

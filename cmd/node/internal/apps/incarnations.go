@@ -135,7 +135,8 @@ func (c *Catalog) changesWithheld(records []tables.Row) (found bool) {
 			if claim, ok := withheld[row.Key]; ok {
 				return !c.Incarnations.Of(row.Key).Withholds(claim)
 			}
-			return slices.ContainsFunc(c.env.Live.AppIndex().Only(row.Key), c.Withholds)
+			app := c.env.Live.AppIndex()[row.Key]
+			return app != nil && c.Withholds(*app)
 		})
 		return nil
 	})

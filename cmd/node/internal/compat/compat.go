@@ -10,11 +10,11 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"strings"
 	"time"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
 )
@@ -44,7 +44,8 @@ func (u Usage) features() (list []protocol.Feature) {
 			add(use.Policy != definition.Refuse, use.Feature)
 		}
 	}
-	add(usesConfigApply(u), protocol.AppliedApps)
+	// Apps that came from a changed file do not count, because editing the files is how an operator prepares a rollback.
+	add(u.Applied != nil && !u.Applied.FromFile(), protocol.AppliedApps)
 	return list
 }
 
@@ -77,11 +78,6 @@ func next(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
 	return f, ok && !cluster.Active(f)
 }
 
-// usesConfigApply ignores apps that came from a changed file: editing the files is how an operator prepares a rollback.
-func usesConfigApply(u Usage) bool {
-	return u.Applied != nil && !strings.HasPrefix(u.Applied.By, "the file of node ")
-}
-
 const (
 	retryInterval = 100 * time.Millisecond // while the level is too low for a feature in use
 	warnAfter     = 10 * time.Second       // nodes that have just started need a moment to announce their level
@@ -91,19 +87,14 @@ const (
 // Gate keeps the feature level at or above what the configuration in effect requires. It looks at the current state and not at changes,
 // so it also covers features that an earlier release began to use without raising the level.
 type Gate struct {
-	changed chan struct{}
+	changed component.Signal
 }
 
 // NewGate returns a Gate that does nothing until Run is called.
-func NewGate() *Gate { return &Gate{changed: make(chan struct{}, 1)} }
+func NewGate() *Gate { return &Gate{changed: component.NewSignal()} }
 
 // Changed tells the gate that the usage may have changed. It never blocks.
-func (g *Gate) Changed() {
-	select {
-	case g.changed <- struct{}{}:
-	default:
-	}
-}
+func (g *Gate) Changed() { g.changed.Raise() }
 
 // Run raises the level whenever usage requires it, until ctx ends.
 func (g *Gate) Run(ctx context.Context, log protocol.Gate, usage func() Usage, logger *slog.Logger) {

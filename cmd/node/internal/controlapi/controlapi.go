@@ -56,7 +56,7 @@ func (a *API) resources() api.Config {
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, Accounts: a.cfg.Accounting.Customers,
 		Features: view.Log,
-		Blocks:   api.Blocks{List: a.cfg.Catalog.Keys.Blocks},
+		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
 		Lists: api.Lists{

@@ -13,11 +13,3 @@ func Index(apps []config.App) AppIndex {
 	}
 	return index
 }
-
-// Only returns a list with just the app that has an ID. It is empty if there is none.
-func (x AppIndex) Only(id string) []config.App {
-	if app := x[id]; app != nil {
-		return []config.App{*app}
-	}
-	return nil
-}

@@ -14,10 +14,10 @@ import (
 	"innkeeper/transport/gateway"
 )
 
-// Settings answers for each channel with its namespace's settings, or the general ones. appOf returns the app
-// in effect, taps what rules want to be told of a channel, limited the limits of an app that
-// channels apply themselves (0 is none), lifecycle whether the log knows when channels of an app open and close.
-func Settings(c config.Config, appOf func(id string) *definition.App, taps func(app, name string) channel.RuleSources,
+// Settings returns a function that computes a channel's settings from those of its namespace and of the node. appOf returns the app in
+// effect, and ruleSources returns the kinds of a channel's events that rules select. limited returns an app's limits per channel, where 0
+// is unlimited. lifecycle reports whether the partition log records when an app's channels open and close.
+func Settings(c config.Config, appOf func(id string) *definition.App, ruleSources func(app, name string) channel.RuleSources,
 	limited func(app string) (members, rate int), lifecycle func(app string) bool) func(app, name string) channel.Settings {
 	general := channel.Settings{
 		VacateDelay: c.StateEvents.VacatedDelay, IdleClose: c.Channels.IdleClose, OccupancyInterval: c.Channels.OccupancyInterval,
@@ -57,7 +57,7 @@ func Settings(c config.Config, appOf func(id string) *definition.App, taps func(
 		if s.MessageRate = rate; members > 0 && (s.MembersMax > members || !s.MembersMaxSet) {
 			s.MembersMax, s.MembersMaxSet = members, true
 		}
-		s.Lifecycle, s.RuleSources = lifecycle(app), taps(app, name)
+		s.Lifecycle, s.RuleSources = lifecycle(app), ruleSources(app, name)
 		if s.RuleSources&channel.SourceOccupancy != 0 && !s.Lifecycle {
 			// The next owner finds in the log of which channels it may have to tell that nobody is there.
 			s.Lifecycle, s.ClosedWaits = true, true

@@ -6,5 +6,5 @@ func FromFiles(key string, value []byte) bool {
 		return true
 	}
 	apps, err := decode(value)
-	return err == nil && apps.fromFile()
+	return err == nil && apps.FromFile()
 }

@@ -43,7 +43,7 @@ func (s State) deployed(node, digest string, nodes []string) bool {
 // earlier revision, or until a node of an older version brought back removed entries.
 func (s State) repairs(digest string, file entries) bool {
 	last := len(s.history) - 1
-	if last < 1 || s.history[last-1].Digest != digest || !s.Apps.fromFile() {
+	if last < 1 || s.history[last-1].Digest != digest || !s.Apps.FromFile() {
 		return false
 	}
 	if s.history.index(s.Apps.Digest) < s.history.index(digest) {

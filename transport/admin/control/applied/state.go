@@ -50,7 +50,8 @@ type Apps struct {
 // byFile begins Apps.By for apps that a node applied from its file.
 const byFile = "the file of node "
 
-func (a *Apps) fromFile() bool { return strings.HasPrefix(a.By, byFile) }
+// FromFile reports whether a node applied the apps from its own file.
+func (a *Apps) FromFile() bool { return strings.HasPrefix(a.By, byFile) }
 
 // encode compresses a row, whose size the log bounds.
 func (a *Apps) encode() ([]byte, error) {
@@ -196,7 +197,7 @@ func (s State) Replaced(node, digest string, members []string) (list []string) {
 
 // Agreed reports whether the applied apps rest on more than one node's file: an operator applied them, or no member's file differs.
 func (s State) Agreed(members []string) bool {
-	return s.Apps != nil && (!s.Apps.fromFile() || len(s.Differ(members)) == 0)
+	return s.Apps != nil && (!s.Apps.FromFile() || len(s.Differ(members)) == 0)
 }
 
 // loses reports whether a node's file has just lost its apps while each node uses its own file.

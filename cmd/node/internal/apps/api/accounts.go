@@ -15,6 +15,7 @@ import (
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
@@ -157,7 +158,7 @@ func (s accountOps) createAccount(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := *cmp.Or(in.ID, new(randomText(6)))
+	id := *cmp.Or(in.ID, new(auth.RandomText(6)))
 	if text := config.CheckID(id); text != "" {
 		return nil, invalidField("id", "%.80q is not a valid account id; %s", id, text)
 	}
@@ -223,11 +224,7 @@ func (s accountOps) assignPlan(ctx context.Context, scope limits.Scope, plan any
 	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": plan}, func(limits.Entry, bool) error { return nil }); err != nil {
 		return err
 	}
-	set, _, err := s.c.Limits.Read(scope)
-	if err != nil {
-		return err
-	}
-	return enforcer.ForgetLevels(ctx, s.c.Log, scope, set)
+	return limitOps(s).forgetLevels(ctx, scope)
 }
 
 // changeAccount applies do to an account's record by compare and swap, and returns when all nodes have applied it. It returns the previous record.
@@ -300,7 +297,7 @@ func (s accountOps) deleteAccount(r *control.Request) (any, error) {
 		_, err := setState(before.State, 0)
 		return nil, cmp.Or(err, joined)
 	}
-	if _, err := limitOps(s).deleteLimits(r, limitOps(s).accountScope); err != nil {
+	if _, err := limitOps(s).deleteLimits(r, limits.AccountScope(id)); err != nil {
 		return nil, err
 	}
 	if err := tokenOps(s).deleteAllTokens(ctx, id); err != nil {

@@ -117,11 +117,7 @@ func (s tokenOps) deleteAccountToken(r *control.Request) (any, error) {
 	if _, found := s.c.Log.Row(accounts.TokenTable, key); !found {
 		return nil, control.NotFound("token with the ID", r.Path("token")[:min(len(r.Path("token")), 10)]) // it may be a whole token
 	}
-	version, err := s.c.Log.Delete(r.Context(), accounts.TokenTable, key)
-	if err != nil {
-		return nil, err
-	}
-	return control.NoContent, s.c.Spread(r.Context(), accounts.TokenTable, version)
+	return control.NoContent, s.deleteRow(r.Context(), accounts.TokenTable, key)
 }
 
 func (s tokenOps) deleteAllTokens(ctx context.Context, account string) error {

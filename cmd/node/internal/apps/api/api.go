@@ -10,8 +10,6 @@ package api
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"log/slog"
 	"maps"
 
@@ -20,6 +18,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/telemetry/meter"
@@ -62,7 +61,7 @@ type Config struct {
 	Stats  interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 	}
-	Blocks  Blocks
+	Blocks  func(app string) []auth.Block // those that this node has applied
 	Tenancy Tenancy
 	Lists   Lists
 
@@ -77,10 +76,10 @@ type Config struct {
 	Node   string
 	// Cluster is the id of the cluster, "" while the node belongs to none.
 	Cluster func() string
-	// Occupied reports whether an app has occupied or open channels in the log. If it is nil, deleting an app does not wait for its last events.
+	// Occupied reports whether an app has occupied or open channels in the log.
 	Occupied func(app string) bool
-	Logger   *slog.Logger // required with Occupied
-	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond. It may be nil.
+	Logger   *slog.Logger
+	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
 }
 
@@ -94,6 +93,7 @@ type (
 	namespaceOps struct{ *store }
 	ruleOps      struct{ *store }
 	dialectOps   struct{ *store }
+	blockOps     struct{ *store }
 	limitOps     struct{ *store }
 	planOps      struct{ *store }
 	listOps      struct{ *store }
@@ -106,7 +106,7 @@ func NewCustomer(c Config) Customer { return Customer{&store{c}} }
 
 // Ops are the operations by their id in openapi.json.
 func Ops(c Config) map[string]control.Op {
-	s := &store{c}
+	s, body := &store{c}, (*control.Request).Map
 	ops := map[string]control.Op{
 		"me":                  appOps{s}.me,
 		"listAccounts":        listOps{s}.listAccounts,
@@ -114,7 +114,7 @@ func Ops(c Config) map[string]control.Op {
 		"accountStats":        appOps{s}.accountStats,
 		"listApps":            listOps{s}.listApps,
 		"createApp":           appOps{s}.createApp,
-		"getApp":              appOps{s}.getApp,
+		"getApp":              with(s.appInPath, appOps{s}.getApp),
 		"updateApp":           appOps{s}.updateApp,
 		"deleteApp":           removalOps{s}.deleteApp,
 		"purgeApp":            removalOps{s}.purgeApp,
@@ -122,51 +122,57 @@ func Ops(c Config) map[string]control.Op {
 		"measureApp":          removalOps{s}.measureApp,
 		"exportApp":           removalOps{s}.exportApp,
 		"listRemovals":        listOps{s}.listRemovals,
-		"appStats":            appOps{s}.appStats,
-		"listKeys":            keyOps{s}.listKeys,
+		"appStats":            with(s.appInPath, appOps{s}.appStats),
+		"listKeys":            with(s.appInPath, keyOps{s}.listKeys),
 		"createKey":           keyOps{s}.createKey,
-		"getKey":              keyOps{s}.getKey,
+		"getKey":              with(s.appInPath, keyOps{s}.getKey),
 		"updateKey":           keyOps{s}.updateKey,
 		"revokeKey":           keyOps{s}.revokeKey,
 		"deleteKey":           keyOps{s}.deleteKey,
-		"listNamespaces":      namespaceOps{s}.listNamespaces,
-		"createNamespace":     namespaceOps{s}.createNamespace,
-		"getNamespace":        namespaceOps{s}.getNamespace,
-		"updateNamespace":     namespaceOps{s}.updateNamespace,
+		"listNamespaces":      with(s.appInPath, namespaceOps{s}.listNamespaces),
+		"createNamespace":     with(body, namespaceOps{s}.createNamespace),
+		"getNamespace":        with(s.appInPath, namespaceOps{s}.getNamespace),
+		"updateNamespace":     with(body, namespaceOps{s}.updateNamespace),
 		"deleteNamespace":     namespaceOps{s}.deleteNamespace,
-		"listRules":           ruleOps{s}.listRules,
-		"createRule":          ruleOps{s}.createRule,
-		"getRule":             ruleOps{s}.getRule,
-		"updateRule":          ruleOps{s}.updateRule,
+		"listRules":           with(s.appInPath, ruleOps{s}.listRules),
+		"createRule":          with(body, ruleOps{s}.createRule),
+		"getRule":             with(s.appInPath, ruleOps{s}.getRule),
+		"updateRule":          with(body, ruleOps{s}.updateRule),
 		"deleteRule":          ruleOps{s}.deleteRule,
+		"listDialects":        with(s.appInPath, dialectOps{s}.list),
+		"getDialect":          with(s.appInPath, dialectOps{s}.get),
+		"setDialect":          dialectOps{s}.set,
+		"updateDialect":       dialectOps{s}.update,
+		"deleteDialect":       dialectOps{s}.remove,
+		"listBlocks":          with(s.appInPath, blockOps{s}.list),
+		"setBlock":            with(s.appInPath, blockOps{s}.set),
+		"deleteBlock":         with(s.appInPath, blockOps{s}.remove),
 		"listPlans":           planOps{s}.listPlans,
-		"createPlan":          planOps{s}.createPlan,
+		"createPlan":          with(body, planOps{s}.createPlan),
 		"getPlan":             planOps{s}.getPlan,
-		"updatePlan":          planOps{s}.updatePlan,
+		"updatePlan":          with(body, planOps{s}.updatePlan),
 		"deletePlan":          planOps{s}.deletePlan,
 		"listLimits":          listOps{s}.listLimits,
-		"getAppLimits":        func(r *control.Request) (any, error) { return limitOps{s}.getLimits(r, limitOps{s}.appScope) },
-		"updateAppLimits":     func(r *control.Request) (any, error) { return limitOps{s}.updateLimits(r, limitOps{s}.appScope) },
-		"deleteAppLimits":     func(r *control.Request) (any, error) { return limitOps{s}.deleteLimits(r, limitOps{s}.appScope) },
-		"getAccountLimits":    func(r *control.Request) (any, error) { return limitOps{s}.getLimits(r, limitOps{s}.accountScope) },
-		"updateAccountLimits": func(r *control.Request) (any, error) { return limitOps{s}.updateLimits(r, limitOps{s}.accountScope) },
-		"deleteAccountLimits": func(r *control.Request) (any, error) { return limitOps{s}.deleteLimits(r, limitOps{s}.accountScope) },
+		"getAppLimits":        with(limitOps{s}.appScope, limitOps{s}.getLimits),
+		"updateAppLimits":     with(limitOps{s}.appScope, limitOps{s}.updateLimits),
+		"deleteAppLimits":     with(limitOps{s}.appScope, limitOps{s}.deleteLimits),
+		"getAccountLimits":    with(limitOps{s}.accountScope, limitOps{s}.getLimits),
+		"updateAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.updateLimits),
+		"deleteAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.deleteLimits),
 	}
-	maps.Copy(ops, blockOpsOf(s))
 	maps.Copy(ops, accountOpsOf(s))
-	maps.Copy(ops, dialectOps{s}.ops())
 	acceptResponses(s, ops)
 	acceptAblyFields(ops)
 	return ops
 }
 
-// randomText is n random bytes as letters and digits, - and _, beginning with a letter or digit.
-func randomText(n int) string {
-	b := make([]byte, n)
-	for {
-		rand.Read(b)
-		if text := base64.RawURLEncoding.EncodeToString(b); text[0] != '-' && text[0] != '_' {
-			return text
+// with returns an operation that reads an argument from the request, and passes it to a handler.
+func with[T any](read func(*control.Request) (T, error), handle func(*control.Request, T) (any, error)) control.Op {
+	return func(r *control.Request) (any, error) {
+		argument, err := read(r)
+		if err != nil {
+			return nil, err
 		}
+		return handle(r, argument)
 	}
 }

@@ -121,9 +121,11 @@ func newWorld(t *testing.T) *world {
 	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	ops := api.Ops(api.Config{
 		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
-		Features: new(protocoltest.Gate),
-		Blocks:   api.Blocks{List: auth.NewKeys(nil).Blocks},
-		Lists:    api.Lists{Directory: func() api.Directory { return apps{log} }},
+		Features:    new(protocoltest.Gate),
+		Blocks:      auth.NewKeys(nil).Blocks,
+		Occupied:    func(string) bool { return false },
+		Undelivered: func(context.Context, string) (map[string]int, bool) { return nil, true },
+		Lists:       api.Lists{Directory: func() api.Directory { return apps{log} }},
 		Sources: func(id string) (s definition.Sources, version uint64, err error) {
 			s.ID = id
 			if id == "demo" {

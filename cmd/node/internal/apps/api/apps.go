@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"strings"
 
 	"innkeeper/cluster/protocol"
@@ -67,14 +66,14 @@ func (s appOps) createApp(r *control.Request) (any, error) {
 	}
 	account := r.Path("account")
 	if text := config.CheckID(account); text != "" {
-		return nil, control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", account, text)})
+		return nil, invalidField("account", "%q is not a valid account id; %s", account, text)
 	}
 	now := s.c.Clock.Now().UnixMilli()
 	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
-	app.ID = randomText(6)
+	app.ID = auth.RandomText(6)
 	if in.ID != nil {
 		if text := config.CheckID(*in.ID); text != "" {
-			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", *in.ID, text)})
+			return nil, invalidField("id", "%q is not a valid id; %s", *in.ID, text)
 		}
 		app.ID = *in.ID
 	}
@@ -112,27 +111,31 @@ func (s appOps) createApp(r *control.Request) (any, error) {
 	return control.Created(shown), err
 }
 
-func setApp(app *auth.App, name, status *string) error {
+// setName sets the display name of an app or a key, unless name is nil.
+func setName(field, name *string) error {
 	if name != nil {
 		if *name == "" || len(*name) > 200 {
-			return control.Invalid(control.Problem{Field: "name", Message: fmt.Sprintf("%.40q has %d bytes; it must have 1 to 200", *name, len(*name))})
+			return invalidField("name", "%.40q has %d bytes; it must have 1 to 200", *name, len(*name))
 		}
-		app.Name = *name
+		*field = *name
+	}
+	return nil
+}
+
+func setApp(app *auth.App, name, status *string) error {
+	if err := setName(&app.Name, name); err != nil {
+		return err
 	}
 	if status != nil {
 		if *status != "enabled" && *status != "disabled" {
-			return control.Invalid(control.Problem{Field: "status", Message: fmt.Sprintf("%.40q is not known; it must be enabled or disabled", *status)})
+			return invalidField("status", "%.40q is not known; it must be enabled or disabled", *status)
 		}
 		app.Disabled, app.Deleting = *status == "disabled", false
 	}
 	return nil
 }
 
-func (s appOps) getApp(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s appOps) getApp(_ *control.Request, app *definition.App) (any, error) {
 	return showApp(app), nil
 }
 
@@ -167,7 +170,7 @@ func (s appOps) moveApp(app *auth.App, account *string) error {
 		return nil
 	}
 	if text := config.CheckID(*account); text != "" {
-		return control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", *account, text)})
+		return invalidField("accountId", "%.80q is not a valid account id; %s", *account, text)
 	}
 	if !app.Managed {
 		return control.Conflict("app %q was created through the sandbox API and cannot belong to an account; create an app with: innkeeper apps create", app.ID)
@@ -221,7 +224,7 @@ func (s removalOps) deleteApp(r *control.Request) (any, error) {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
 	if err == nil {
-		err = blockOps{&s.c}.removeAll(r.Context(), id)
+		err = blockOps(s).removeAll(r.Context(), id)
 	}
 	if len(left) > 0 && r.Query().Get("report") == "true" {
 		return map[string]any{"undelivered": left}, err
@@ -229,11 +232,8 @@ func (s removalOps) deleteApp(r *control.Request) (any, error) {
 	return control.NoContent, err
 }
 
-func (s appOps) appStats(r *control.Request) (any, error) {
-	if _, _, err := s.look(r.Path("app")); err != nil {
-		return nil, err
-	}
-	return s.stats(r, meter.AppSeries(r.Path("app")), r.Path("app"))
+func (s appOps) appStats(r *control.Request, app *definition.App) (any, error) {
+	return s.stats(r, meter.AppSeries(app.ID), app.ID)
 }
 
 func (s appOps) accountStats(r *control.Request) (any, error) {

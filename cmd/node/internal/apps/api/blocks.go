@@ -8,6 +8,7 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
@@ -16,35 +17,12 @@ import (
 // maxBlocks is how many users of one app can be blocked. Every node keeps them in memory.
 const maxBlocks = 10_000
 
-// Blocks connects the operations on blocked users to their node.
-type Blocks struct {
-	// List returns the blocks of an app that this node has applied.
-	List func(app string) []auth.Block
-}
-
-type blockOps struct{ *Config }
-
-// blockOpsOf returns the operations on blocked users, which fail for an unknown app.
-func blockOpsOf(s *store) map[string]control.Op {
-	b := blockOps{&s.c}
-	ops := map[string]control.Op{"listBlocks": b.list, "setBlock": b.set, "deleteBlock": b.remove}
-	for id, op := range ops {
-		ops[id] = func(r *control.Request) (any, error) {
-			if _, _, err := s.look(r.Path("app")); err != nil {
-				return nil, err
-			}
-			return op(r)
-		}
-	}
-	return ops
-}
-
-func (b blockOps) list(r *control.Request) (any, error) {
-	return control.Page(r, b.Blocks.List(r.Path("app")), func(block auth.Block) string { return block.User })
+func (b blockOps) list(r *control.Request, app *definition.App) (any, error) {
+	return control.Page(r, b.c.Blocks(app.ID), func(block auth.Block) string { return block.User })
 }
 
 // set returns when all nodes have closed the user's connections.
-func (b blockOps) set(r *control.Request) (any, error) {
+func (b blockOps) set(r *control.Request, app *definition.App) (any, error) {
 	var in struct {
 		Duration string `json:"duration"`
 	}
@@ -53,23 +31,23 @@ func (b blockOps) set(r *control.Request) (any, error) {
 			return nil, err
 		}
 	}
-	block, err := newBlock(r.Path("app"), r.Path("user"), in.Duration, b.Clock.Now())
+	block, err := newBlock(app.ID, r.Path("user"), in.Duration, b.c.Clock.Now())
 	if err != nil {
 		return nil, err
 	}
 	key := authority.BlockKey(block.App, block.User)
-	if _, replaces := b.Log.Row(authority.TableBlocks, key); !replaces && len(b.Blocks.List(block.App)) >= maxBlocks {
+	if _, replaces := b.c.Log.Row(authority.TableBlocks, key); !replaces && len(b.c.Blocks(block.App)) >= maxBlocks {
 		return nil, control.Conflict("the app has %d blocked users, which is the maximum; delete some blocks, or give them a duration", maxBlocks)
 	}
-	if err := b.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
+	if err := b.c.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
 		return nil, err
 	}
 	value, _ := json.Marshal(block) // plain data
-	version, err := b.Log.Put(r.Context(), tables.Put{Table: authority.TableBlocks, Key: key, Value: value, ExpireMs: block.ExpiresMs})
+	version, err := b.c.Log.Put(r.Context(), tables.Put{Table: authority.TableBlocks, Key: key, Value: value, ExpireMs: block.ExpiresMs})
 	if err != nil {
 		return nil, err
 	}
-	return block, b.Spread(r.Context(), authority.TableBlocks, version)
+	return block, b.c.Spread(r.Context(), authority.TableBlocks, version)
 }
 
 func newBlock(app, user, duration string, now time.Time) (auth.Block, error) {
@@ -90,25 +68,21 @@ func newBlock(app, user, duration string, now time.Time) (auth.Block, error) {
 	return block, nil
 }
 
-func (b blockOps) remove(r *control.Request) (any, error) {
-	if err := b.Log.ReadIndex(r.Context()); err != nil {
+func (b blockOps) remove(r *control.Request, app *definition.App) (any, error) {
+	if err := b.c.Log.ReadIndex(r.Context()); err != nil {
 		return nil, err
 	}
-	key := authority.BlockKey(r.Path("app"), r.Path("user"))
-	if _, found := b.Log.Row(authority.TableBlocks, key); !found {
+	key := authority.BlockKey(app.ID, r.Path("user"))
+	if _, found := b.c.Log.Row(authority.TableBlocks, key); !found {
 		return nil, control.NotFound("block", r.Path("user"))
 	}
-	version, err := b.Log.Delete(r.Context(), authority.TableBlocks, key)
-	if err != nil {
-		return nil, err
-	}
-	return control.NoContent, b.Spread(r.Context(), authority.TableBlocks, version)
+	return control.NoContent, b.deleteRow(r.Context(), authority.TableBlocks, key)
 }
 
 // removeAll removes the blocks of a deleted app, so that they do not apply to a new app with its ID.
 func (b blockOps) removeAll(ctx context.Context, app string) error {
-	for _, block := range b.Blocks.List(app) {
-		if _, err := b.Log.Delete(ctx, authority.TableBlocks, authority.BlockKey(app, block.User)); err != nil {
+	for _, block := range b.c.Blocks(app) {
+		if _, err := b.c.Log.Delete(ctx, authority.TableBlocks, authority.BlockKey(app, block.User)); err != nil {
 			return err
 		}
 	}

@@ -13,11 +13,6 @@ import (
 	"innkeeper/transport/web/redact"
 )
 
-func (d dialectOps) ops() map[string]control.Op {
-	return map[string]control.Op{"listDialects": d.list, "getDialect": d.get, "deleteDialect": d.remove,
-		"setDialect": acceptingResponses(d.set, d.fromResponse), "updateDialect": acceptingResponses(d.update, d.fromResponse)}
-}
-
 type shownDialect struct {
 	ID       string            `json:"id"`
 	KeptIn   definition.Origin `json:"kept_in"`
@@ -37,11 +32,7 @@ func (d dialectOps) show(app *definition.App, name string) (*shownDialect, error
 	return shown, nil
 }
 
-func (d dialectOps) list(r *control.Request) (any, error) {
-	app, _, err := d.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (d dialectOps) list(r *control.Request, app *definition.App) (any, error) {
 	list := []*shownDialect{}
 	for _, name := range config.Dialects() {
 		one, err := d.show(app, name)
@@ -55,11 +46,7 @@ func (d dialectOps) list(r *control.Request) (any, error) {
 	return control.Page(r, list, func(one *shownDialect) string { return one.ID })
 }
 
-func (d dialectOps) get(r *control.Request) (any, error) {
-	app, _, err := d.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (d dialectOps) get(r *control.Request, app *definition.App) (any, error) {
 	one, err := d.show(app, r.Path("dialect"))
 	if one == nil {
 		return nil, control.NotFound("dialect", r.Path("dialect"))

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -49,11 +48,7 @@ func showKey(app *definition.App, id string, secret bool) shownKey {
 	return out
 }
 
-func (s keyOps) listKeys(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s keyOps) listKeys(r *control.Request, app *definition.App) (any, error) {
 	list := []shownKey{}
 	for _, k := range app.Keys {
 		list = append(list, showKey(app, k.ID, false))
@@ -70,11 +65,8 @@ type keyInput struct {
 }
 
 func (s keyOps) applyKey(in *keyInput, k *auth.AppKey) error {
-	if in.Name != nil {
-		if *in.Name == "" || len(*in.Name) > 200 {
-			return control.Invalid(control.Problem{Field: "name", Message: fmt.Sprintf("%.40q has %d bytes; it must have 1 to 200", *in.Name, len(*in.Name))})
-		}
-		k.Name = *in.Name
+	if err := setName(&k.Name, in.Name); err != nil {
+		return err
 	}
 	if in.Revocable != nil {
 		k.Revocable = *in.Revocable
@@ -101,10 +93,10 @@ func (s keyOps) createKey(r *control.Request) (any, error) {
 	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	k := auth.AppKey{ID: randomText(6), Secret: randomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
+	k := auth.AppKey{ID: auth.RandomText(6), Secret: auth.RandomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
 	if in.ID != nil {
 		if text := config.CheckID(*in.ID); text != "" {
-			return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid id; %s", redact.KeyName(*in.ID), text)})
+			return nil, invalidField("id", "%q is not a valid id; %s", redact.KeyName(*in.ID), text)
 		}
 		k.ID = *in.ID
 	}
@@ -127,11 +119,7 @@ func (s keyOps) createKey(r *control.Request) (any, error) {
 	return control.Created(showKey(c.After, k.ID, true)), nil
 }
 
-func (s keyOps) getKey(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s keyOps) getKey(r *control.Request, app *definition.App) (any, error) {
 	if app.Key(r.Path("key")) == nil {
 		return nil, control.NotFound("key", redact.KeyName(r.Path("key")))
 	}
@@ -164,7 +152,7 @@ func (s keyOps) updateKey(r *control.Request) (any, error) {
 		return nil, err
 	}
 	if in.ID != nil {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; create another key"})
+		return nil, invalidField("id", "cannot be changed; create another key")
 	}
 	return s.changeKey(r, func(_ *definition.App, k *auth.AppKey) error { return s.applyKey(&in, k) })
 }

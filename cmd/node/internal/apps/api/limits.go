@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
@@ -23,7 +22,7 @@ func (s limitOps) appScope(r *control.Request) (limits.Scope, error) {
 func (s limitOps) accountScope(r *control.Request) (limits.Scope, error) {
 	id := r.Path("account")
 	if text := config.CheckID(id); text != "" {
-		return "", control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", id, text)})
+		return "", invalidField("account", "%q is not a valid account id; %s", id, text)
 	}
 	return limits.AccountScope(id), nil
 }
@@ -63,19 +62,11 @@ func (s limitOps) showLimits(scope limits.Scope) (shownLimits, error) {
 	return out, err
 }
 
-func (s limitOps) getLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
-		return nil, err
-	}
+func (s limitOps) getLimits(_ *control.Request, scope limits.Scope) (any, error) {
 	return s.showLimits(scope)
 }
 
-func (s limitOps) updateLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
-		return nil, err
-	}
+func (s limitOps) updateLimits(r *control.Request, scope limits.Scope) (any, error) {
 	change, err := r.Map()
 	if err != nil {
 		return nil, err
@@ -84,7 +75,7 @@ func (s limitOps) updateLimits(r *control.Request, of func(*control.Request) (li
 		if _, named := change["plan"]; !named || entry.Plan == "" || slices.Contains(s.c.Limits.Plans(), limits.PlanScope(entry.Plan)) {
 			return nil
 		}
-		return control.Invalid(control.Problem{Field: "plan", Message: fmt.Sprintf("%.60q does not exist; create it with: innkeeper plans create", entry.Plan)})
+		return invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", entry.Plan)
 	}); err != nil {
 		return nil, err
 	}
@@ -146,21 +137,23 @@ func (s limitOps) checkWritable(scope limits.Scope, change map[string]any) error
 	return nil
 }
 
-func (s limitOps) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
+func (s limitOps) deleteLimits(r *control.Request, scope limits.Scope) (any, error) {
+	if err := s.deleteRow(r.Context(), enforcer.Table, string(scope)); err != nil {
 		return nil, err
 	}
-	version, err := s.c.Log.Delete(r.Context(), enforcer.Table, string(scope))
-	if err == nil {
-		err = s.c.Spread(r.Context(), enforcer.Table, version)
+	return control.NoContent, s.forgetLevels(r.Context(), scope)
+}
+
+// forgetLevels calls enforcer.ForgetLevels with the current limits of each scope.
+func (s limitOps) forgetLevels(ctx context.Context, scopes ...limits.Scope) error {
+	for _, scope := range scopes {
+		set, _, err := s.c.Limits.Read(scope)
+		if err != nil {
+			return err
+		}
+		if err := enforcer.ForgetLevels(ctx, s.c.Log, scope, set); err != nil {
+			return err
+		}
 	}
-	var declared limits.Set
-	if err == nil {
-		declared, _, err = s.c.Limits.Read(scope)
-	}
-	if err == nil {
-		err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, declared)
-	}
-	return control.NoContent, err
+	return nil
 }

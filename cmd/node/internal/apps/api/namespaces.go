@@ -27,10 +27,7 @@ func shownPart(id string, about map[string]any, source definition.Origin, create
 
 // settled removes the fields that only the API adds, so that an answer can be sent back as a request.
 func settled(in map[string]any) map[string]any {
-	for _, key := range []string{"kept_in", "created", "modified", "problem", "warning", "health"} {
-		delete(in, key)
-	}
-	return in
+	return without(in, "kept_in", "created", "modified", "problem", "warning", "health")
 }
 
 // patch applies a JSON merge patch (RFC 7396).
@@ -52,11 +49,7 @@ func patch(doc, change map[string]any) map[string]any {
 	return doc
 }
 
-func (s namespaceOps) listNamespaces(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) listNamespaces(r *control.Request, app *definition.App) (any, error) {
 	list := []map[string]any{}
 	for _, n := range app.Namespaces {
 		list = append(list, showNamespace(&n))
@@ -99,11 +92,7 @@ func (s namespaceOps) readNamespace(app string, in map[string]any) (auth.Namespa
 	return auth.Namespace{ID: p.ID, Config: record}, err
 }
 
-func (s namespaceOps) createNamespace(r *control.Request) (any, error) {
-	in, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) createNamespace(r *control.Request, in map[string]any) (any, error) {
 	n, err := s.readNamespace(r.Path("app"), in)
 	if err != nil {
 		return nil, err
@@ -125,25 +114,17 @@ func (s namespaceOps) createNamespace(r *control.Request) (any, error) {
 	return control.Created(showNamespace(c.After.Namespace(n.ID))), nil
 }
 
-func (s namespaceOps) getNamespace(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) getNamespace(r *control.Request, app *definition.App) (any, error) {
 	if n := app.Namespace(r.Path("namespace")); n != nil {
 		return showNamespace(n), nil
 	}
 	return nil, control.NotFound("namespace", r.Path("namespace"))
 }
 
-func (s namespaceOps) updateNamespace(r *control.Request) (any, error) {
-	change, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any) (any, error) {
 	id := r.Path("namespace")
 	if given, ok := change["id"]; ok && given != id {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; create another namespace"})
+		return nil, invalidField("id", "cannot be changed; create another namespace")
 	}
 	c, err := s.changeNamespace(r, func(row *auth.App, n *definition.Namespace) error {
 		next, err := s.readNamespace(row.ID, patch(config.Record(n.Namespace), change))

@@ -35,25 +35,17 @@ func (s planOps) showPlanPage(id string, users paging.Query) (plan shownPlan, ne
 	return plan, next, err
 }
 
-func (s planOps) createPlan(r *control.Request) (any, error) {
-	change, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s planOps) createPlan(r *control.Request, change map[string]any) (any, error) {
 	id, _ := change["id"].(string)
 	delete(change, "id")
 	if text := config.CheckID(id); text != "" {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: fmt.Sprintf("%q is not a valid plan id; %s", id, text)})
+		return nil, invalidField("id", "%q is not a valid plan id; %s", id, text)
 	}
 	shown, err := s.patchPlan(r, id, change, true)
 	return control.Created(shown), err
 }
 
-func (s planOps) updatePlan(r *control.Request) (any, error) {
-	change, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s planOps) updatePlan(r *control.Request, change map[string]any) (any, error) {
 	return s.patchPlan(r, r.Path("plan"), change, false)
 }
 
@@ -65,23 +57,17 @@ func (s planOps) patchPlan(r *control.Request, id string, change map[string]any,
 		case !create && !existed:
 			return control.NotFound("plan", id)
 		case next.Plan != "":
-			return control.Invalid(control.Problem{Field: "plan", Message: "cannot be set: a plan cannot refer to another plan"})
+			return invalidField("plan", "cannot be set: a plan cannot refer to another plan")
 		}
 		return nil
 	}); err != nil {
 		return shownPlan{}, err
 	}
 	shown, err := s.showPlan(id)
-	for _, scope := range shown.UsedBy {
-		var set limits.Set
-		if err == nil {
-			set, _, err = s.c.Limits.Read(scope)
-		}
-		if err == nil {
-			err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, set)
-		}
+	if err != nil {
+		return shown, err
 	}
-	return shown, err
+	return shown, limitOps(s).forgetLevels(r.Context(), shown.UsedBy...)
 }
 
 func (s planOps) deletePlan(r *control.Request) (any, error) {
@@ -99,11 +85,7 @@ func (s planOps) deletePlan(r *control.Request) (any, error) {
 		return nil, control.Conflict("plan %q is in use by %s; assign another plan first, with: innkeeper limits update %s plan=NAME",
 			plan.ID, firstOf(plan.UsedBy), plan.UsedBy[0])
 	}
-	version, err := s.c.Log.Delete(r.Context(), enforcer.Table, string(limits.PlanScope(plan.ID)))
-	if err == nil {
-		err = s.c.Spread(r.Context(), enforcer.Table, version)
-	}
-	return control.NoContent, err
+	return control.NoContent, s.deleteRow(r.Context(), enforcer.Table, string(limits.PlanScope(plan.ID)))
 }
 
 // firstOf names the first scope, and counts the others.

@@ -58,7 +58,7 @@ func (s appOps) confirmCreated(ctx context.Context, app *auth.App) error {
 func (s removalOps) purgeApp(r *control.Request) (any, error) {
 	id := r.Path("app")
 	if text := config.CheckID(id); text != "" {
-		return nil, control.Invalid(control.Problem{Field: "app", Message: fmt.Sprintf("%.80q is not a valid id; %s", id, text)})
+		return nil, invalidField("app", "%.80q is not a valid id; %s", id, text)
 	}
 	err := s.c.Tenancy.Purge(r.Context(), id, func() (string, error) {
 		app, version, err := s.c.Sources(id)
@@ -82,7 +82,7 @@ func (s removalOps) assignApp(r *control.Request) (any, error) {
 		return nil, err
 	}
 	if text := config.CheckID(in.Account); text != "" {
-		return nil, control.Invalid(control.Problem{Field: "accountId", Message: fmt.Sprintf("%.80q is not a valid account id; %s", in.Account, text)})
+		return nil, invalidField("accountId", "%.80q is not a valid account id; %s", in.Account, text)
 	}
 	if err := s.checkAssignee(r.Context(), r.Path("app"), in.Account); err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func deliveringRules(app *definition.App) (inLog, onOwners []string) {
 // needsRetiring reports whether the deletion of an app must wait for its rules.
 func (s removalOps) needsRetiring(app *definition.App) bool {
 	inLog, onOwners := deliveringRules(app)
-	return s.c.Occupied != nil && len(inLog)+len(onOwners) > 0
+	return len(inLog)+len(onOwners) > 0
 }
 
 // retire prepares the deletion of an app: it disconnects the clients, has the channels vacated and closed immediately, and waits until the rules
@@ -64,7 +64,7 @@ func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error
 	for vacant := false; ; {
 		// The last presence leave is not in the log, and may follow the last vacated. The owners are therefore asked one poll later.
 		if vacant && len(onOwners) > 0 {
-			counts, complete := s.waitingEvents(waiting, id)
+			counts, complete := s.c.Undelivered(waiting, id)
 			if complete && !slices.ContainsFunc(onOwners, func(rule string) bool { return counts[rule] > 0 }) {
 				onOwners = nil
 			}
@@ -97,16 +97,9 @@ type undelivered struct {
 	Channels int    `json:"channels,omitempty"` // with messages, presence changes or counts
 }
 
-func (s removalOps) waitingEvents(ctx context.Context, app string) (byRule map[string]int, complete bool) {
-	if s.c.Undelivered == nil {
-		return nil, true
-	}
-	return s.c.Undelivered(ctx, app)
-}
-
 // leftUndelivered lists and logs the rules that still have events. A rule that is not among the unfinished ones can have parked events.
 func (s removalOps) leftUndelivered(ctx context.Context, app *definition.App, unfinished []string) (list []undelivered) {
-	counts, complete := s.waitingEvents(ctx, app.ID)
+	counts, complete := s.c.Undelivered(ctx, app.ID)
 	inLog, onOwners := deliveringRules(app)
 	for _, rule := range inLog {
 		if counts[rule] > 0 || slices.Contains(unfinished, rule) {

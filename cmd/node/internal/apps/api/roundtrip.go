@@ -35,6 +35,7 @@ func acceptResponses(s *store, ops map[string]control.Op) {
 	for id, convert := range map[string]fromResponse{
 		"createApp": appToCreate, "updateApp": appOps{s}.appToUpdate,
 		"createKey": keyFromResponse, "updateKey": keyFromResponse,
+		"setDialect": dialectOps{s}.fromResponse, "updateDialect": dialectOps{s}.fromResponse,
 		"createPlan": planOps{s}.planFromResponse, "updatePlan": planOps{s}.planFromResponse,
 		"updateAppLimits": limitOps{s}.limitsFromResponse, "updateAccountLimits": limitOps{s}.limitsFromResponse,
 		"createAccount": accountFromResponse, "updateAccount": accountFromResponse,

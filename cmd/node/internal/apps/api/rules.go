@@ -2,7 +2,6 @@ package api
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -86,11 +85,7 @@ func (s ruleOps) changeRule(r *control.Request, edit func(*definition.App, *auth
 	})
 }
 
-func (s ruleOps) listRules(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s ruleOps) listRules(r *control.Request, app *definition.App) (any, error) {
 	list := []map[string]any{}
 	for i := range app.Rules {
 		list = append(list, showRule(app, &app.Rules[i]))
@@ -101,11 +96,7 @@ func (s ruleOps) listRules(r *control.Request) (any, error) {
 	return control.Page(r, list, partID)
 }
 
-func (s ruleOps) getRule(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s ruleOps) getRule(r *control.Request, app *definition.App) (any, error) {
 	id := r.Path("rule")
 	if one := app.Rule(id); one != nil {
 		return showRule(app, one), nil
@@ -122,7 +113,7 @@ func (s ruleOps) readRule(app *definition.App, in map[string]any) (auth.Rule, er
 	if given, ok := in["enabled"]; ok {
 		enabled, ok = given.(bool)
 		if !ok {
-			return auth.Rule{}, control.Invalid(control.Problem{Field: "enabled", Message: fmt.Sprintf("is %v; it must be true or false", given)})
+			return auth.Rule{}, invalidField("enabled", "is %v; it must be true or false", given)
 		}
 		delete(in, "enabled")
 	}
@@ -134,12 +125,8 @@ func (s ruleOps) readRule(app *definition.App, in map[string]any) (auth.Rule, er
 	return auth.Rule{ID: rule.ID, Disabled: !enabled, Config: record}, err
 }
 
-func (s ruleOps) createRule(r *control.Request) (any, error) {
-	in, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
-	in, err = nativeRule(in)
+func (s ruleOps) createRule(r *control.Request, in map[string]any) (any, error) {
+	in, err := nativeRule(in)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +134,7 @@ func (s ruleOps) createRule(r *control.Request) (any, error) {
 		return nil, err
 	}
 	if _, ok := in["id"]; !ok {
-		in["id"] = randomText(6)
+		in["id"] = auth.RandomText(6)
 	}
 	var id string
 	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
@@ -172,19 +159,15 @@ func (s ruleOps) createRule(r *control.Request) (any, error) {
 	return control.Created(showRule(c.After, c.After.Rule(id))), nil
 }
 
-func (s ruleOps) updateRule(r *control.Request) (any, error) {
-	change, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s ruleOps) updateRule(r *control.Request, change map[string]any) (any, error) {
 	replacesTarget := isAblyRule(change) && change["target"] != nil
-	change, err = nativeRule(change)
+	change, err := nativeRule(change)
 	if err != nil {
 		return nil, err
 	}
 	id := r.Path("rule")
 	if given, ok := change["id"]; ok && given != id {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed, because it identifies the rule's cursor; create another rule"})
+		return nil, invalidField("id", "cannot be changed, because it identifies the rule's cursor; create another rule")
 	}
 	c, err := s.changeRule(r, func(app *definition.App, one *auth.Rule) error {
 		doc, err := definition.Record(one.Config) // need not be a rule that can be served: the change may be what repairs it

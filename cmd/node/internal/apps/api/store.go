@@ -34,6 +34,11 @@ func (s *store) look(id string) (app *definition.App, version uint64, err error)
 	return app, version, err
 }
 
+func (s *store) appInPath(r *control.Request) (*definition.App, error) {
+	app, _, err := s.look(r.Path("app"))
+	return app, err
+}
+
 // changeTries is how often a change is retried when others change the same row.
 const changeTries = 10
 
@@ -91,6 +96,15 @@ func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) 
 		return 0, control.Invalid(control.Problem{Message: fmt.Sprintf("the app's settings total %d bytes, which exceeds the limit; remove some, or create another app", len(value))})
 	}
 	return version, err
+}
+
+// deleteRow returns when all nodes have applied the deletion.
+func (s *store) deleteRow(ctx context.Context, table, key string) error {
+	version, err := s.c.Log.Delete(ctx, table, key)
+	if err != nil {
+		return err
+	}
+	return s.c.Spread(ctx, table, version)
 }
 
 // catchUp applies everything that was committed before the call, because consecutive requests may reach different nodes.

@@ -94,3 +94,11 @@ func TestOnlyNewProblemsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestCredentialsOfADisabledApp(t *testing.T) {
+	row := &auth.App{Disabled: true, Keys: []auth.AppKey{storedKey("web", `{"*":["*"]}`), {ID: "old", Revoked: true}}}
+	keys, err := Resolve(Sources{ID: "shop", Row: row}).Credentials()
+	if err != nil || keys[0].Shut != auth.AppDisabled || !keys[0].Capability.Empty() || keys[1].Shut != auth.KeyRevoked {
+		t.Errorf("the keys are %+v (%v)", keys, err)
+	}
+}
