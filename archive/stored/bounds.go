@@ -10,7 +10,7 @@ import (
 	"innkeeper/channel"
 )
 
-// Bounds has what each namespace of an app keeps on disk, by namespace ID. It omits those that keep nothing.
+// Bounds has what each namespace of an app keeps on disk, by namespace ID. It omits those that keep nothing, and is nil if the app does not exist.
 type Bounds map[string]channel.Persist
 
 // boundsFollower applies changed namespace settings to the stored channels.

@@ -29,9 +29,14 @@ type retention struct {
 
 func (r retention) waits() bool { return r.Removed || r.Kept != r.Wanted }
 
-// next returns the state for the namespace's current limits. A removed namespace is remembered for the delay too, in case it returns with
-// lower limits. After that, the result is the zero value.
-func (r retention) next(limits channel.Persist, nowMs int64, delay time.Duration) retention {
+// outlived reports whether all messages that were stored before the last change have expired.
+func (r retention) outlived(nowMs int64) bool {
+	return nowMs >= r.SinceMs+max(cmp.Or(r.Kept.Age, unlimitedAge), r.Kept.Last).Milliseconds()
+}
+
+// next returns the state for the namespace's current limits. A removed namespace can return with lower limits, so it is remembered for the
+// delay, and for as long as it may have messages. After that, the result is the zero value.
+func (r retention) next(limits channel.Persist, nowMs int64, delay time.Duration, mayHaveMessages bool) retention {
 	if removed := limits == (channel.Persist{}); removed != r.Removed || !removed && limits != r.Wanted {
 		wanted := cmp.Or(limits, r.Wanted)
 		r = retention{wanted, Widest(r.Kept, wanted), removed, nowMs}
@@ -40,7 +45,7 @@ func (r retention) next(limits channel.Persist, nowMs int64, delay time.Duration
 	case !r.waits() || delay > 0 && nowMs < r.SinceMs+delay.Milliseconds():
 	case r.Kept != r.Wanted:
 		r.Kept, r.SinceMs = r.Wanted, nowMs
-	default:
+	case !mayHaveMessages:
 		return retention{}
 	}
 	return r
@@ -138,9 +143,11 @@ func (en *env) advanceRetention(app string, bounds Bounds) (changed []group) {
 	defer rs.mu.Unlock()
 	namespaces := slices.AppendSeq(slices.Collect(maps.Keys(bounds)), maps.Keys(rs.byApp[app]))
 	slices.Sort(namespaces)
+	nowMs := en.Clock.Now().UnixMilli()
 	for _, namespace := range slices.Compact(namespaces) {
 		before := rs.byApp[app][namespace]
-		after := before.next(bounds[namespace], en.Clock.Now().UnixMilli(), en.eraseDelay())
+		onOtherNodes := bounds != nil && (!before.Removed || !before.outlived(nowMs))
+		after := before.next(bounds[namespace], nowMs, en.eraseDelay(), onOtherNodes || s.HasGroup(app, namespace))
 		if after == before {
 			continue
 		}
@@ -178,6 +185,11 @@ func (bf *boundsFollower) DueApps() (apps []string) {
 		}
 	}
 	return apps
+}
+
+// KeptLimits returns the limits that the stored messages of a namespace have, even if the namespace no longer stores new ones.
+func (bf *boundsFollower) KeptLimits(app, namespace string) channel.Persist {
+	return bf.retentions.of(archive.Channel{App: app, Name: namespace}).Kept
 }
 
 // PendingErasures calls yield for each namespace that has messages on this disk, and lower limits that take effect at a later time.

@@ -21,8 +21,9 @@ func TestLowerLimitsWaitForTheDelay(t *testing.T) {
 		{40, few, limits{Age: unlimitedAge}}, {41, short, limits{Age: unlimitedAge}}, {51, short, short}, // another kind of limit
 		{60, long, long}, {61, limits{}, long}, {62, short, long}, // removed, and added again
 		{63, limits{}, long}, {73, limits{}, short}, {83, limits{}, limits{}},
+		{100, long, long}, {101, limits{}, long}, {200, limits{}, long}, {201, short, long}, {211, short, short}, // from 100 on, it has messages
 	} {
-		r = r.next(step.set, step.nowMs, 10*time.Millisecond)
+		r = r.next(step.set, step.nowMs, 10*time.Millisecond, step.nowMs >= 100)
 		if r.Kept != step.kept {
 			t.Fatalf("%+v: got %+v", step, r)
 		}

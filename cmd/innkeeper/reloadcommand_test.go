@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -95,4 +98,43 @@ func TestReloadReportsIgnoredAppsAndFallsBackToASignal(t *testing.T) {
 		return strings.Contains(said, "could not reload its configuration")
 	})
 	p.stops()
+}
+
+func TestApplyNamesOnlySettingsThatTheFileChanges(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	s.environ = []string{"INNKEEPER_CLUSTER_PARTITIONS=16"}
+	p := s.serve(t, "--log.level", "error").ready(s)
+	original, err := os.ReadFile(s.file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "copy.yaml")
+	added := fmt.Sprintf("admin: {own_accounts: [], tokens: [%q]}\nlimits: {plans: {}}\nchannels: {per_connection: 7}\n", "${generated:"+file+".token}")
+	if err := os.WriteFile(file, append(original, added...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, mode := range []string{"--dry-run", "--yes"} {
+		code, said := asOperator("INNKEEPER_LOG_FORMAT=json", "config", "apply", mode, file, "--admin", s.admin)
+		if code != terminal.ExitOK || strings.Count(said, "Not applied") != 1 || !strings.Contains(said, "Not applied: channels.per_connection") ||
+			!strings.Contains(said, "overrides the file's log.level") || !strings.Contains(said, "overrides the file's cluster.partitions") {
+			t.Errorf("%s: code %d: %s", mode, code, said)
+		}
+	}
+	p.stops()
+}
+
+func TestCommandsThatAnOlderNodeLacks(t *testing.T) {
+	t.Parallel()
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprintf(w, `{"error":{"message":"%s was not found; /openapi.json describes the routes","code":40400}}`, r.URL.Path) // as 0.6 does
+	}))
+	defer older.Close()
+	for command, remedy := range map[string]string{"reload": "SIGHUP", "config show": "innkeeper config check", "config show demo": "0.7", "accounts list": "upgrade"} {
+		code, said := asOperator("", append(strings.Fields(command), "--admin", older.URL)...)
+		if code != terminal.ExitRefused || !strings.Contains(said, "older version") || !strings.Contains(said, remedy) {
+			t.Errorf("%s: code %d: %s", command, code, said)
+		}
+	}
 }

@@ -219,7 +219,7 @@ func (b *boot) addServer() error {
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
-		Reconciler: b.reconciler, Reload: n.opts.Reload,
+		Reconciler: b.reconciler, Messages: b.storage.Messages, Reload: n.opts.Reload, Overridden: n.opts.Overridden,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())

@@ -53,6 +53,8 @@ type Options struct {
 	AppFiles func() []string
 	// Reload reads the configuration again and passes it to Node.Reload, when the control API asks for that. nil refuses such requests.
 	Reload func() (changed, restart []string, err error)
+	// Overridden lists the settings that flags or variables set, so that a file cannot change them; see config.Overridden.
+	Overridden []string
 	// LostLogLines counts lines that Logger could not deliver, for the metrics; nil is none.
 	LostLogLines func() uint64
 	// Resources admits clients, channels and messages by what this process has descriptors and memory for. The caller runs it.

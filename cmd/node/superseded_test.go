@@ -2,11 +2,16 @@ package node
 
 import (
 	"bytes"
+	"context"
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )
@@ -33,4 +38,77 @@ func TestHiddenKeyOfAnEarlierVersionIsNeverServed(t *testing.T) {
 		stored, _ := b.view.Log.Row(authority.TableApps, "demo")
 		return !found && !bytes.Contains(stored.Value, []byte("hidden"))
 	})
+}
+
+// pausedLog blocks the goroutine that logs a message, until resume is closed.
+type pausedLog struct {
+	slog.Handler
+	message string
+	resume  <-chan struct{}
+}
+
+func (p pausedLog) WithAttrs([]slog.Attr) slog.Handler { return p }
+
+func (p pausedLog) Handle(ctx context.Context, r slog.Record) error {
+	if strings.Contains(r.Message, p.message) {
+		<-p.resume
+	}
+	return p.Handler.Handle(ctx, r)
+}
+
+// A node of version 0.6 commits the next file without waiting for the deletion of what the previous one took over.
+func TestKeyThatAnOlderNodeMovesAndRemovesDoesNotReturn(t *testing.T) {
+	t.Parallel()
+	paused, resume := context.WithCancel(t.Context())
+	defer resume()
+	log := newLogs()
+	slow := pausedLog{log.logger().Handler(), "this node's configuration file is stale", paused.Done()} // this warning precedes the deletion
+	n, err := New(Options{Config: settings(t.TempDir()), Logger: slog.New(slow), MessageFS: faultfs.Spacious()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := launch(t, n, log).ready()
+	b := r.boot.Load()
+	r.until("the first lease", b.view.Lease.CaughtUp)
+	for _, id := range []string{"web", "mobile", "kept"} {
+		r.steer("POST", "/apps/demo/keys", `{"id":"`+id+`"}`, http.StatusCreated, nil)
+	}
+	older := b.catalog.Applied.Config
+	older.Supersede = nil
+	for _, key := range []string{"demo.web:file", "demo.mobile:file", "demo.other:file"} {
+		apps := withKey(r.cfg, key).Apps
+		if err := applied.New(older).Apply(t.Context(), applied.Apps{Digest: config.AppsDigest(apps), Apps: jsonOf(t, config.AppRecords(apps))}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	resume()
+	r.until("the deletion of the keys that the files took over", func() bool {
+		app := b.catalog.Apps.App("demo")
+		return app.Key("web") == nil && app.Key("mobile") == nil && app.Key("kept") != nil
+	})
+}
+
+// The second reload arrives after the node has committed the first file, and usually before it has recorded that file as its own.
+func TestQuickRevertIsNotReportedAsIgnored(t *testing.T) {
+	t.Parallel()
+	r := run(t, settings(t.TempDir())).ready()
+	keeper := r.boot.Load().catalog.Applied
+	committed := func(cfg config.Config) bool {
+		s, _ := keeper.State()
+		return s.Apps != nil && s.Apps.Digest == config.AppsDigest(cfg.Apps)
+	}
+	edited := withKey(r.cfg, "demo.web:secret")
+	for range 5 {
+		if _, _, err := r.Reload(edited); err != nil {
+			t.Fatal(err)
+		}
+		r.until("the commit", func() bool { return committed(edited) })
+		if _, _, err := r.Reload(r.cfg); err != nil {
+			t.Fatal(err)
+		}
+		if r.IgnoresFileApps() {
+			t.Fatal("the reverted file is reported as ignored")
+		}
+		r.until("the revert", func() bool { return committed(r.cfg) })
+	}
 }

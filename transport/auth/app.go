@@ -117,6 +117,8 @@ func NewApp(request []byte, nowMs int64) (*App, *errcode.Error) {
 			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: %.100q is not a valid id", i, n.ID)
 		case n.OccupiedBy != "" && n.OccupiedBy != "subscribers" && n.OccupiedBy != "connections":
 			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: occupiedBy must be subscribers or connections", i)
+		case n.PresenceMembers != nil && (*n.PresenceMembers < 1 || *n.PresenceMembers > 100_000):
+			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: presenceMembers is %d; it must be from 1 to 100000", i, *n.PresenceMembers)
 		case n.VacatedDelayMs != nil && (*n.VacatedDelayMs < 0 || *n.VacatedDelayMs > 1<<40):
 			return nil, errcode.Errorf(errcode.BadParamValue, "namespaces[%d]: vacatedDelay must be a number of milliseconds, 0 or more", i)
 		}

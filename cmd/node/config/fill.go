@@ -45,6 +45,8 @@ type filling struct {
 	read    func(path string) (string, error) // replaces the reading and generating of files; may be nil
 	text    []byte
 	root    *yaml.Node // the file with its lines, parsed when the first of them is needed
+
+	skipGenerated bool // generated secrets become placeholders
 }
 
 // Unmarshal implements koanf.Parser.
@@ -137,6 +139,8 @@ func (f *filling) fill(text string) (string, error) {
 		value := ""
 		switch {
 		case err != nil:
+		case m[1] == "generated" && f.skipGenerated:
+			value = nodeFilePlaceholder(path)
 		case f.read != nil:
 			value, err = f.read(path)
 		case m[1] == "generated" && !exists(path):

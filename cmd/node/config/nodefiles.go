@@ -31,8 +31,8 @@ func nodeFilesIn(doc any) (paths []string) {
 	return slices.Compact(paths)
 }
 
-// fillWith parses a configuration file, and calls read for each file that it refers to.
-func fillWith(path string, environ []string, read func(string) (string, error)) (map[string]any, error) {
+// fillWith parses a configuration file, and replaces its references as fill specifies.
+func fillWith(path string, fill filling) (map[string]any, error) {
 	if full, err := ExpandHome(path); err != nil {
 		return nil, err
 	} else if info, err := os.Stat(full); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
@@ -42,40 +42,39 @@ func fillWith(path string, environ []string, read func(string) (string, error)) 
 	if err != nil {
 		return nil, err
 	}
-	return (&filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, read: read}).Unmarshal(text)
+	fill.oneDocument = oneDocument{yaml.Parser()}
+	return fill.Unmarshal(text)
 }
 
 // AppFiles lists the files that the apps of a configuration file refer to. It is empty if that file cannot be read.
 func AppFiles(path string, environ []string) []string {
-	doc, _ := fillWith(path, environ, func(file string) (string, error) { return nodeFilePlaceholder(file), nil })
+	doc, _ := fillWith(path, filling{environ: environ, read: func(file string) (string, error) { return nodeFilePlaceholder(file), nil }})
 	return nodeFilesIn(doc["apps"])
 }
 
 // PartialApps are the apps of a configuration that refers to files which cannot be read on this machine.
 type PartialApps struct {
-	Apps      []App             // only their types are checked
-	NodeFiles []string          // the files for which Apps has placeholders
-	Settings  map[string]string // the SettingDigests of the other settings
+	Apps      []App    // only their types are checked
+	NodeFiles []string // the files for which Apps has placeholders
 }
 
 // LoadPartialApps returns nil if the configuration can be loaded in full on this machine, or fails for another reason than its files.
 // A secret that is yet to be generated counts as missing only together with another file.
 func LoadPartialApps(base map[string]any, path string, environ []string) (*PartialApps, error) {
 	var missing []string
-	doc, err := fillWith(path, environ, func(file string) (string, error) {
+	doc, err := fillWith(path, filling{environ: environ, read: func(file string) (string, error) {
 		if text, err := ReadSecret(file); err == nil {
 			return text, nil
 		}
 		missing = append(missing, file)
 		return nodeFilePlaceholder(file), nil
-	})
+	}})
 	if err != nil || !slices.ContainsFunc(missing, notGenerated(path, environ)) {
 		return nil, nil
 	}
 	_ = underlay(base, doc) // never fails
 	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
-	cfg, others := Default(), Default()
-	decoder{&problems{from: map[string]string{}, meant: map[string]bool{}}}.section("", doc, reflect.ValueOf(&others).Elem()) // only for comparison
+	cfg := Default()
 	for key := range doc {
 		if key != "apps" && slices.ContainsFunc(Settings(), func(s Setting) bool { return strings.HasPrefix(s.Path, key+".") }) {
 			delete(doc, key) // the settings of a node are not applied
@@ -85,7 +84,7 @@ func LoadPartialApps(base map[string]any, path string, environ []string) (*Parti
 	if fillLists(&cfg); len(ps.list) > 0 {
 		return nil, &Error{File: path, Problems: ps.list}
 	}
-	return &PartialApps{Apps: cfg.Apps, NodeFiles: nodeFilesIn(doc["apps"]), Settings: SettingDigests(others)}, nil
+	return &PartialApps{Apps: cfg.Apps, NodeFiles: nodeFilesIn(doc["apps"])}, nil
 }
 
 // notGenerated returns a function that reports whether a missing file is one that loading the configuration would not create.

@@ -170,3 +170,50 @@ func TestNoEraseDelayIsPromisedBesideAnOlderNode(t *testing.T) {
 		a.Expect(a.must(a.apply(demoFile("", `,"namespaces":[{"id":"private","persist":"1m"}]`))), "erased immediately")
 	})
 }
+
+func TestRetentionThatReturnsLowerCanBeReverted(t *testing.T) {
+	const delay = time.Minute
+	configure := func(cfg *config.Config) { cfg.Channels.EraseDelay, cfg.Channels.Retention = delay, time.Minute }
+	nodetest.Run(t, nodetest.Options{Configure: configure}, func(c *nodetest.Cluster) {
+		a := tenant{c.Demo()}
+		a.Change("POST", "/namespaces", `{"id":"private","persist":"72h"}`)
+		a.must(a.rest("POST", shopHistory, `{"data":"`+former+`"}`))
+		a.Change("DELETE", "/namespaces/private", "")
+		time.Sleep(2 * delay)
+		restart(c)
+
+		const lower = `{"id":"private","persist":"1m"}`
+		printed := a.must(a.Admin("POST", "/v1/configuration/changes", `{"apps":`+demoFile("", `,"namespaces":[`+lower+`]`)+`}`))
+		created := a.Change("POST", "/namespaces", lower)
+		a.Must(a.publishWith(a.Key, "private:room"))
+		time.Sleep(delay / 2)
+		status := a.must(a.get("/cluster?health=true"))
+		a.Change("PATCH", "/namespaces/private", `{"persist":"72h"}`)
+		a.awaitREST(shopHistory, former, true)
+		a.Expect(printed, "stored messages of namespace private")
+		a.Expect(created, "erased after")
+		a.Expect(status, "erasure_pending")
+	})
+}
+
+func TestSandboxAppsAreValidated(t *testing.T) {
+	options := nodetest.Options{
+		Configure: func(cfg *config.Config) { cfg.Auth.AppsAPI = true },
+		Tune:      func(_ int, o *node.Options) { o.Level = raftstore.Level6 },
+	}
+	nodetest.Run(t, options, func(c *nodetest.Cluster) {
+		a := tenant{c.Demo()}
+		create := func(settings string) (string, error) {
+			return a.Call("POST", a.URL("/apps"), `{"keys":[{}],"namespaces":[{"id":"chat",`+settings+`}]}`)
+		}
+		for settings, reason := range map[string]string{
+			`"config":{"id":"chat","persist":"1s"}`:       "out of range",
+			`"config":{"id":"chat","forward_edits":true}`: "cannot be used yet",
+			`"presenceMembers":-1`:                        "presenceMembers is -1",
+		} {
+			_, err := create(settings)
+			a.Refused(err, "status 400", reason)
+		}
+		a.must(create(`"persisted":true`))
+	})
+}

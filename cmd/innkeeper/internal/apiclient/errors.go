@@ -22,6 +22,8 @@ import (
 type Refusal struct {
 	Status int
 	Text   string
+
+	unknownRoute bool
 }
 
 func (e *Refusal) Error() string { return e.Text }
@@ -35,7 +37,23 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 	} else if line, _, _ := bytes.Cut(body, []byte("\n")); len(line) > 0 {
 		text += fmt.Sprintf(": %.200q", line)
 	}
-	return &Refusal{resp.StatusCode, text}
+	route, unknown := strings.CutSuffix(text, unknownRouteSuffix)
+	if unknown {
+		text = fmt.Sprintf("the node at %s has no route %s, probably because it runs an older version than this command; "+
+			"upgrade it, or choose another node with --admin", resp.Request.URL.Host, route)
+	}
+	return &Refusal{resp.StatusCode, text, unknown}
+}
+
+// unknownRouteSuffix distinguishes a route that the control API lacks from a missing object, which has the same code.
+const unknownRouteSuffix = " was not found; /openapi.json describes the routes"
+
+// ExplainVersion replaces the error of a node that lacks a route. It names the version that added the route, and what to do until the upgrade.
+func ExplainVersion(err error, version, alternative string) error {
+	if said, ok := errors.AsType[*Refusal](err); ok && said.unknownRoute {
+		return &Refusal{Status: said.Status, Text: "the node runs an older version, and this command needs " + version + " or later; upgrade the node, or " + alternative}
+	}
+	return err
 }
 
 // UnexpectedResponse reports a response that cannot be decoded. which is "client" or "admin", the kind of address that was expected.

@@ -61,15 +61,16 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
+	settings := config.FileSettingDigests(imported.Config, c.File, env.Environ)
 	switch partial, err := config.LoadPartialApps(imported.Config, c.File, env.Environ); {
 	case err != nil:
 		return nil, err
 	case partial != nil && len(partial.NodeFiles) == 0:
-		return map[string]any{"apps": config.AppRecords(partial.Apps), "settings": partial.Settings}, nil
+		return map[string]any{"apps": config.AppRecords(partial.Apps), "settings": settings}, nil
 	case partial != nil:
 		fmt.Fprintf(env.Stderr, "note: the node reads the files that cannot be read here, which needs version 0.5 or later: %s\n", terminal.Printable(strings.Join(partial.NodeFiles, ", ")))
 		// An older node does not know this field. In the field apps, it would take the placeholders for secrets.
-		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps), "settings": partial.Settings}, nil
+		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps), "settings": settings}, nil
 	}
 	if c.DryRun {
 		cfg, warnings, err = config.LoadOver(imported.Config, c.File, env.Environ)
@@ -87,7 +88,13 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	for _, one := range append(warnings, ignored...) {
 		fmt.Fprintf(env.Stderr, "warning: %s\n", one)
 	}
-	return map[string]any{"apps": config.AppRecords(cfg.Apps), "settings": config.SettingDigests(cfg)}, nil
+	if settings == nil { // a pipe can be read only once
+		settings = config.SettingDigests(cfg)
+		for _, path := range config.Overridden(env.Environ, nil) {
+			delete(settings, path)
+		}
+	}
+	return map[string]any{"apps": config.AppRecords(cfg.Apps), "settings": settings}, nil
 }
 
 // send applies or compares the apps, and prints the changes.
@@ -120,6 +127,10 @@ func (c configApplyCmd) send(env terminal.Env, apply map[string]any) error {
 		fmt.Fprintln(env.Stdout, "\nApplied on all nodes.")
 	}
 	for _, s := range got.NotApplied {
+		if s.Overridden {
+			fmt.Fprintf(env.Stderr, "note: a flag or a variable of the node overrides the file's %s\n", terminal.Printable(s.Setting))
+			continue
+		}
 		step := "run innkeeper reload there"
 		if s.Restart {
 			step = "restart the nodes"

@@ -58,7 +58,7 @@ func (c ReloadCmd) reload(env terminal.Env) (result reloadsocket.Result, err err
 	}
 	body, err := c.steer(env, http.MethodPost, nil, "configuration", "reload")
 	if err != nil {
-		return result, err
+		return result, apiclient.ExplainVersion(err, "0.7", "send SIGHUP to its process and see its log for the result")
 	}
 	if err := json.Unmarshal(body, &result); err != nil {
 		return result, apiclient.UnexpectedResponse(c.Admin, "admin", err)

@@ -82,7 +82,8 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 		return c.reload(env, n, log, level)
 	}
 	n, err = newNode(node.Options{Config: cfg, Reload: reload, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
-		AppFiles: func() []string { return config.AppFiles(cmp.Or(c.Config, env.Variable(config.FileEnv)), env.Environ) },
+		Overridden: config.Overridden(env.Environ, given(c.Settings)),
+		AppFiles:   func() []string { return config.AppFiles(cmp.Or(c.Config, env.Variable(config.FileEnv)), env.Environ) },
 	})
 	if err != nil {
 		return explain(err, cfg)

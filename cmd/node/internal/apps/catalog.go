@@ -7,7 +7,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
@@ -48,6 +50,9 @@ type Catalog struct {
 	withheld atomic.Pointer[map[string]tenancy.Claim] // by app ID
 	tenancy  *tenancy.Service
 	served   fileInEffect // from which Apps was resolved; only its writer uses it
+
+	planning  sync.Mutex
+	takeovers map[string]*takeover // by app ID; guarded by planning
 }
 
 // NewCatalog returns a Catalog with the apps of the configuration in effect.
@@ -59,6 +64,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	}
 	c := &Catalog{Keys: auth.NewKeys(nil), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
 	c.withheld.Store(new(map[string]tenancy.Claim))
+	c.takeovers = map[string]*takeover{}
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
 	c.Authority = authority.New(authority.Config{Log: view.Log, Keys: c.Keys, Spread: view.Tables.Spread, Logger: env.Logger})
@@ -88,7 +94,7 @@ func (c *Catalog) currentFile() (f fileInEffect) {
 		return nil
 	})
 	if f.replaced != nil {
-		apps, _ := terms.Applied(f.replaced.Apps) // see supersede
+		apps, _ := terms.Applied(f.replaced.Apps) // see planTakeovers
 		f.replacedApps = terms.Index(slices.DeleteFunc(apps, c.Withholds))
 	}
 	return f
@@ -250,9 +256,22 @@ func (c *Catalog) StaleFiles() []string {
 // FileStale reports whether this node is among StaleFiles.
 func (c *Catalog) FileStale() bool { return slices.Contains(c.StaleFiles(), c.env.NodeID) }
 
+// decisionTimeout bounds how long IgnoresFile waits for the partition log. It is below the timeout of the CLI.
+const decisionTimeout = 10 * time.Second
+
 // IgnoresFile reports whether this node serves the cluster's apps instead of the different ones in its file. Unlike FileStale, it is
 // current as soon as a reload returns.
 func (c *Catalog) IgnoresFile() bool {
+	if !c.servesOtherApps() {
+		return false
+	}
+	if c.cfg.AppliesFile { // the file may still be applied, as when the previous reload has not been recorded yet
+		c.Applied.AwaitReloads(decisionTimeout)
+	}
+	return c.servesOtherApps()
+}
+
+func (c *Catalog) servesOtherApps() bool {
 	if c.replaced.Load() != nil { // first, because it is cleared after the file is committed
 		return false
 	}

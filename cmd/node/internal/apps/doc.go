@@ -17,7 +17,8 @@
 //  6. The gateway checks the credentials of its connections again, and closes those that used the key. The node counts the change
 //     as applied only after it has started that check. The command and the node's next lease wait for that.
 //
-// The control API, in package api, edits one app's row and calls the same Validate. Its change joins at step 4, for that app only.
+// The control API, in package api, edits one app's row and calls the same Validate, and so does [Sandbox].
+// Their changes join at step 4, for that app only.
 // A starting node cannot review its file, because it has not read the log. It serves what Resolve returns, and [Index.Problems] reports
 // the conflicts.
 package apps

@@ -1,20 +1,15 @@
 package apps
 
 import (
-	"cmp"
-	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 )
@@ -84,38 +79,4 @@ func claimsAfter(changes []definition.Change, current definition.Claims) definit
 		unchanged := slices.DeleteFunc(slices.Clone(current(claim)), func(a *definition.App) bool { return changed[a.ID] })
 		return append(unchanged, claims[claim]...)
 	}
-}
-
-// supersede implements applied.Config.Supersede. It deletes the stored objects that the committed file defines.
-func (c *Catalog) supersede(ctx context.Context, committed *applied.Apps, fence func() error) error {
-	file, err := terms.Applied(committed.Apps)
-	if err != nil {
-		return nil // a later version has applied them, and its nodes do this
-	}
-	view := c.cfg.View
-	view.Tables.Update() // Withholds needs the current records
-	// Every node should serve the file's objects before it loses the stored ones.
-	spread := sync.OnceValue(func() error { return view.Tables.Spread(ctx, applied.Table, view.Log.TableVersion(applied.Table)) })
-	var version uint64
-	for _, app := range file {
-		row, _ := view.Log.Row(authority.TableApps, app.ID)
-		s, _ := c.sources(fileInEffect{}, app.ID, row.Value) // an unreadable row is not served
-		rest, removed := definition.Supersede(s.Row, &app)
-		if len(removed) == 0 || c.Withholds(app) { // the row of a withheld app is another customer's
-			continue
-		}
-		value, err := json.Marshal(rest)
-		if err := cmp.Or(err, spread(), fence()); err != nil {
-			return err
-		}
-		version, err = view.Log.Swap(ctx, tables.Put{Table: authority.TableApps, Key: app.ID, Value: value}, row.Version, false)
-		if err != nil {
-			return err
-		}
-		c.env.Logger.Info("objects of the control API were deleted, because the configuration file defines them", "app", app.ID, "objects", removed)
-	}
-	if version == 0 {
-		return nil
-	}
-	return view.Tables.Spread(ctx, authority.TableApps, version)
 }

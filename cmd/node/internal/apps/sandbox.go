@@ -8,9 +8,11 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/enforcer"
 )
@@ -25,6 +27,10 @@ type Sandbox struct {
 
 // CreateApp implements rest.Authority.
 func (a Sandbox) CreateApp(ctx context.Context, app *auth.App, fixtures []auth.ChannelFixture) error {
+	change := definition.Change{Before: absent, After: definition.Resolve(definition.Sources{ID: app.ID, Row: app})}
+	if problems := definition.Validate(change, a.Catalog.Apps.Claims, a.Catalog.cfg.View.Log); len(problems) > 0 {
+		return errcode.Errorf(errcode.BadParamValue, "%s", problems[0])
+	}
 	value, err := json.Marshal(app)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 
+	"innkeeper/archive/stored"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/api"
@@ -23,6 +24,9 @@ type Config struct {
 	Monitor    *monitor.Monitor
 	Tenancy    *tenancy.Service
 	Reconciler *apps.Reconciler
+	Messages   *stored.Messages
+	// Overridden is node.Options.Overridden.
+	Overridden []string
 	// Reload is node.Options.Reload.
 	Reload func() (changed, restart []string, err error)
 	// Undelivered implements api.Config.Undelivered.
@@ -55,7 +59,7 @@ func (a *API) resources() api.Config {
 		Log: view.Log, Apps: a.cfg.Catalog.Apps, Sources: a.cfg.Catalog.Sources, WithheldFor: a.cfg.Catalog.WithheldFor,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, Accounts: a.cfg.Accounting.Customers,
-		Features: view.Log,
+		Features: view.Log, KeptLimits: a.cfg.Messages.KeptLimits,
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,

@@ -75,7 +75,7 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		return nil, control.Conflict("%v; until then, change the file of each node and restart it", err)
 	}
 	digests, _ := in["settings"].(map[string]any)
-	skipped := config.UnappliedSettings(*a.env.Live.Load(), digests)
+	skipped := config.UnappliedSettings(*a.env.Live.Load(), digests, a.cfg.Overridden)
 	changes, err := a.review(r.Context(), apps, skipped)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	}
 	erasure := definition.DescribeErasure(a.env.Live.Load().Channels.EraseDelay.String(), features)
 	for _, c := range changes {
-		out.Changes = append(out.Changes, c.Diff(erasure)...)
+		out.Changes = append(out.Changes, c.Diff(erasure, a.cfg.Messages.KeptLimits)...)
 	}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w.String())

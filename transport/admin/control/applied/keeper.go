@@ -67,7 +67,14 @@ type Keeper struct {
 	last  atomic.Pointer[State]
 
 	reloads  atomic.Uint64
+	handled  atomic.Pointer[progress]
 	previous atomic.Pointer[entries] // of the file that this process took up last
+}
+
+// progress is how many reloads Run has handled. outdated is closed when there is a newer value.
+type progress struct {
+	reloads  uint64
+	outdated chan struct{}
 }
 
 // New makes a Keeper.
@@ -75,7 +82,9 @@ func New(c Config) *Keeper {
 	if c.LastFile == nil {
 		c.LastFile = c.File
 	}
-	return &Keeper{Config: c, look: make(chan struct{}, 1), first: cmp.Or(c.File().Digest, noApps)}
+	k := &Keeper{Config: c, look: make(chan struct{}, 1), first: cmp.Or(c.File().Digest, noApps)}
+	k.handled.Store(&progress{outdated: make(chan struct{})})
+	return k
 }
 
 // Look has Run look at the file and the log again.
@@ -92,6 +101,18 @@ func (k *Keeper) Reloaded() {
 	k.Look()
 }
 
+// AwaitReloads waits until Run has applied or rejected the files of all reloads so far, or until the timeout.
+func (k *Keeper) AwaitReloads(timeout time.Duration) {
+	reloads, expired := k.reloads.Load(), time.After(timeout)
+	for p := k.handled.Load(); p.reloads < reloads; p = k.handled.Load() {
+		select {
+		case <-p.outdated:
+		case <-expired:
+			return
+		}
+	}
+}
+
 // Run takes up the file, now and whenever Look is called, and warns when files of nodes differ. It returns when ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	if k.Clock.WaitSettled(ctx) != nil {
@@ -101,7 +122,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer renew.Stop()
 	retry := time.NewTimer(0)
 	defer retry.Stop()
-	written, differ, handled := "", []string(nil), uint64(0)
+	written, differ := "", []string(nil)
 	var superseded uint64 // the version of the apps for which Supersede has succeeded
 	for {
 		select {
@@ -112,12 +133,12 @@ func (k *Keeper) Run(ctx context.Context) {
 		case <-k.look:
 		case <-retry.C:
 		}
-		reloads := k.reloads.Load()
+		reloads, handled := k.reloads.Load(), k.handled.Load()
 		file := k.File()
 		note := cmp.Or(file.Digest, noApps)
 		local, _ := k.State() // warn logs the error
-		if note != written || reloads != handled || k.nowDeployed(local, file) || k.rescues(local) {
-			err := k.takeUp(ctx, file, reloads != handled)
+		if note != written || reloads != handled.reloads || k.nowDeployed(local, file) || k.rescues(local) {
+			err := k.takeUp(ctx, file, reloads != handled.reloads)
 			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
 				err = nil
@@ -126,7 +147,9 @@ func (k *Keeper) Run(ctx context.Context) {
 				retry.Reset(again)
 				continue
 			}
-			written, handled = note, reloads
+			written = note
+			k.handled.Store(&progress{reloads, make(chan struct{})})
+			close(handled.outdated)
 			k.previous.Store(new(file.entries()))
 		}
 		differ = k.warn(differ)

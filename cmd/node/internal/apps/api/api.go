@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"maps"
 
+	"innkeeper/channel"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -68,6 +69,8 @@ type Config struct {
 	Accounts Accounts
 	// Sources returns the latest sources of an app, and the version of its row, or 0.
 	Sources func(id string) (s definition.Sources, version uint64, err error)
+	// KeptLimits is stored.Messages.KeptLimits.
+	KeptLimits func(app, namespace string) channel.Persist
 	// WithheldFor returns the account that the configuration names for an app which is withheld, or "".
 	WithheldFor func(app string) string
 	Features    protocol.Gate

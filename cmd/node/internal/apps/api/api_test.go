@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/channel"
 	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -137,8 +138,9 @@ func newWorld(t *testing.T) *world {
 			}
 			return s, row.Version, err
 		},
-		Spread: func(context.Context, string, uint64) error { return nil },
-		Node:   "a", Cluster: func() string { return "c" },
+		KeptLimits: func(string, string) channel.Persist { return channel.Persist{} },
+		Spread:     func(context.Context, string, uint64) error { return nil },
+		Node:       "a", Cluster: func() string { return "c" },
 	})
 	for _, match := range regexp.MustCompile(`"operationId": "(\w+)"`).FindAllSubmatch(control.OpenAPI, -1) {
 		if id := string(match[1]); ops[id] == nil { // another package implements it

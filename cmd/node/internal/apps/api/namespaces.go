@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
@@ -98,6 +99,7 @@ func (s namespaceOps) createNamespace(r *control.Request, in map[string]any) (an
 		return nil, err
 	}
 	n.CreatedMs = s.c.Clock.Now().UnixMilli()
+	kept := s.c.KeptLimits(r.Path("app"), n.ID)
 	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
 		if app.Namespace(n.ID) != nil {
 			return control.Conflict("namespace %q already exists; update it instead", n.ID)
@@ -111,7 +113,7 @@ func (s namespaceOps) createNamespace(r *control.Request, in map[string]any) (an
 	if err != nil {
 		return nil, err
 	}
-	return control.Created(showNamespace(c.After.Namespace(n.ID))), nil
+	return control.Created(s.showChanged(c, n.ID, kept)), nil
 }
 
 func (s namespaceOps) getNamespace(r *control.Request, app *definition.App) (any, error) {
@@ -126,6 +128,7 @@ func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any)
 	if given, ok := change["id"]; ok && given != id {
 		return nil, invalidField("id", "cannot be changed; create another namespace")
 	}
+	kept := s.c.KeptLimits(r.Path("app"), id)
 	c, err := s.changeNamespace(r, func(row *auth.App, n *definition.Namespace) error {
 		next, err := s.readNamespace(row.ID, patch(config.Record(n.Namespace), change))
 		next.CreatedMs, next.ModifiedMs = n.Row.CreatedMs, s.c.Clock.Now().UnixMilli()
@@ -135,11 +138,16 @@ func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any)
 	if err != nil {
 		return nil, err
 	}
+	return s.showChanged(c, id, kept), nil
+}
+
+// showChanged shows a namespace after a change, with a warning if that erases messages.
+func (s namespaceOps) showChanged(c definition.Change, id string, kept channel.Persist) map[string]any {
 	out := showNamespace(c.After.Namespace(id))
-	if c.ShortensRetention(id) {
+	if c.ShortensRetention(id, kept) {
 		out["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
 	}
-	return out, nil
+	return out
 }
 
 func (s namespaceOps) deleteNamespace(r *control.Request) (any, error) {

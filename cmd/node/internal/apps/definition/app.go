@@ -4,7 +4,7 @@
 //   - app.go: [App], the app that is in effect.
 //   - resolve.go: [Resolve], which decides which source supplies each object.
 //   - rows.go: the meaning of a stored row, and the edits that depend on the file.
-//   - validate.go and features.go: [Validate], which the control API, applied files and reloads share.
+//   - validate.go and features.go: [Validate], which the control API, the sandbox API, applied files and reloads share.
 //   - diff.go: [Change], and the descriptions that operators read.
 package definition
 
@@ -130,8 +130,11 @@ func (a *App) Overrides(namespace string) config.Namespace {
 	return orZero(cmp.Or(a.byNamespace[namespace], a.byNamespace[""]))
 }
 
-// Retention returns the limits of the namespaces that store messages.
+// Retention returns the limits of the namespaces that store messages, or nil if the app does not exist.
 func (a *App) Retention() map[string]channel.Persist {
+	if !a.Exists() {
+		return nil
+	}
 	limits := map[string]channel.Persist{}
 	for id, n := range a.byNamespace {
 		if keep := Persist(*n); keep != (channel.Persist{}) {

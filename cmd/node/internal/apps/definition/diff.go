@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -21,17 +22,17 @@ func (c Change) AffectsChannels() bool {
 	return c.Before.Deleting != c.After.Deleting || c.Before.Lifecycle != c.After.Lifecycle || len(before)+len(after) > 0 && !reflect.DeepEqual(before, after)
 }
 
-// Diff describes a change of the file, without secrets. erasure is the result of DescribeErasure.
-func (c Change) Diff(erasure string) []config.AppChange {
+// Diff describes a change of the file, without secrets. erasure is the result of DescribeErasure, and kept is stored.Messages.KeptLimits.
+func (c Change) Diff(erasure string, kept func(app, namespace string) channel.Persist) []config.AppChange {
 	before, after := c.Before, c.After
 	list := config.AppChanges(before.asList(), after.asList())
 	add := func(op, format string, args ...any) {
 		list = append(list, config.AppChange{Op: op, App: after.ID, Text: fmt.Sprintf(format, args...)})
 	}
-	switch kept := before.Stored && after.Stored; {
-	case kept && before.File == nil && after.File != nil:
+	switch stays := before.Stored && after.Stored; {
+	case stays && before.File == nil && after.File != nil:
 		add("change", "app %s  (created with the control API; its keys, namespaces and rules are kept in addition to those in the file)", after.ID)
-	case kept && before.File != nil && after.File == nil:
+	case stays && before.File != nil && after.File == nil:
 		add("change", "app %s  (created with the control API, so it is kept, with %d keys, %d namespaces, %d rules)",
 			after.ID, len(after.Keys), len(after.Namespaces), len(after.Rules))
 	}
@@ -40,7 +41,7 @@ func (c Change) Diff(erasure string) []config.AppChange {
 		add("change", "the file takes over %s %s  (the one that was created with the control API is deleted)", o.Kind, o.ID)
 	}
 	for _, n := range after.Namespaces {
-		if c.ShortensRetention(n.ID) {
+		if c.ShortensRetention(n.ID, kept(after.ID, n.ID)) {
 			add("remove", "stored messages of namespace %s that exceed its lower limits  (%s)", n.ID, erasure)
 		}
 	}
@@ -55,9 +56,10 @@ func DescribeErasure(delay string, cluster protocol.Gate) string {
 	return "erased after " + delay + ", unless you restore the limits"
 }
 
-// ShortensRetention reports whether the change erases stored messages of a namespace. Removing all limits does not.
-func (c Change) ShortensRetention(namespace string) bool {
-	before, after := Persist(c.Before.Overrides(namespace)), Persist(c.After.Overrides(namespace))
+// ShortensRetention reports whether the change erases stored messages of a namespace. Removing all limits does not: the messages
+// then have the limits kept, with which any later ones are compared.
+func (c Change) ShortensRetention(namespace string, kept channel.Persist) bool {
+	before, after := cmp.Or(Persist(c.Before.Overrides(namespace)), kept), Persist(c.After.Overrides(namespace))
 	return after != channel.Persist{} && stored.Widest(before, after) != after
 }
 

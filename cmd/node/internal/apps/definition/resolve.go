@@ -100,7 +100,7 @@ func (a *App) resolveNamespaces(file *config.App, row *auth.App) {
 		n.ID = stored.ID
 		a.Namespaces = append(a.Namespaces, Namespace{n, &row.Namespaces[i], err})
 		if err != nil {
-			a.report(Object{KindNamespace, n.ID}, "", "cannot be read and is ignored: "+err.Error())
+			a.report(Object{KindNamespace, n.ID}, "", "cannot be used: "+err.Error())
 			continue
 		}
 		n.PresenceMembers = cmp.Or(n.PresenceMembers, members)

@@ -1,6 +1,6 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: an object of the control API returns when the file that took it over drops it
-  file: review.go
+  file: takeover.go
   old: 'len(removed) == 0 || c.Withholds(app)'
   new: 'true'
   run: TestPrintedListedAndServedObjectsAgree
