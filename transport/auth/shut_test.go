@@ -42,7 +42,10 @@ func TestShutKeys(t *testing.T) {
 		{"of a disabled app", AppDisabled, errcode.AppDisabled},
 		{"open again", Open, 0},
 	} {
-		key.Shut = c.shut
+		key.Shut, key.Capability = c.shut, all
+		if c.shut != Open {
+			key.Capability = Capability{}
+		}
 		keys.Replace([]Key{key})
 		is := func(what string, err *errcode.Error, code int) {
 			t.Helper()

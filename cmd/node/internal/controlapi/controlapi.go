@@ -63,9 +63,6 @@ func (a *API) resources() api.Config {
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
-		Lists: api.Lists{
-			Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() }, Limits: a.cfg.Accounting.Limits,
-			NameOf: func(id string) string { return a.cfg.Catalog.Apps.App(id).Name },
-		},
+		Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() },
 	}
 }

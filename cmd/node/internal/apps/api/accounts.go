@@ -3,14 +3,12 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/accounts"
@@ -229,30 +227,18 @@ func (s accountOps) assignPlan(ctx context.Context, scope limits.Scope, plan any
 
 // changeAccount applies do to an account's record by compare and swap, and returns when all nodes have applied it. It returns the previous record.
 func (s accountOps) changeAccount(ctx context.Context, id string, do func(*accounts.Record) error) (before accounts.Record, err error) {
-	for range changeTries {
-		before, was, err := accounts.Read(s.c.Log, id)
-		next := before
+	err = s.update(ctx, accounts.Table, id, fmt.Sprintf("account %q", id), func() (any, uint64, error) {
+		next, was, err := accounts.Read(s.c.Log, id)
+		before = next
 		if err == nil {
 			err = do(&next)
 		}
 		if err == nil {
 			err = s.c.Features.Require(ctx, protocol.Accounts)
 		}
-		if err != nil {
-			return before, err
-		}
-		version, err := s.swap(ctx, accounts.Table, id, next, was)
-		if errors.Is(err, tables.ErrExists) {
-			if err = s.catchUp(ctx); err == nil {
-				continue
-			}
-		}
-		if err != nil {
-			return before, err
-		}
-		return before, s.c.Spread(ctx, accounts.Table, version)
-	}
-	return before, control.Conflict("too many concurrent changes to account %q; try again", id)
+		return next, was, err
+	})
+	return before, err
 }
 
 // deleteAccount marks the account, so that no app joins it, and then removes what it has. Repeating the request finishes an interrupted one.

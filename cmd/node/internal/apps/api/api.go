@@ -10,6 +10,7 @@ package api
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 
@@ -36,6 +37,7 @@ type Log interface {
 
 // Apps are the apps that the node has applied.
 type Apps interface {
+	App(id string) *definition.App
 	AccountOf(app string) string
 	Claims(claim string) []*definition.App
 }
@@ -49,6 +51,11 @@ type Limits interface {
 	InFile(limits.Scope) (entry limits.Entry, ok bool)
 	Prepare(context.Context, limits.Scope, limits.Entry) error
 	Usage(limits.Key) enforcer.State
+	List(tables.Range) []limits.Scope
+	Raised() []limits.Key
+	PlanOf(limits.Scope) string
+	EachPlanUser(plan string) iter.Seq[limits.Scope]
+	CountPlanUsers(plan string) int
 	LimitNewApp(ctx context.Context, app string) error
 	UnlimitApp(ctx context.Context, app string) error
 }
@@ -62,9 +69,9 @@ type Config struct {
 	Stats  interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 	}
-	Blocks  func(app string) []auth.Block // those that this node has applied
-	Tenancy Tenancy
-	Lists   Lists
+	Blocks    func(app string) []auth.Block // those that this node has applied
+	Tenancy   Tenancy
+	Directory func() Directory
 
 	Accounts Accounts
 	// Sources returns the latest sources of an app, and the version of its row, or 0.
@@ -109,13 +116,14 @@ func NewCustomer(c Config) Customer { return Customer{&store{c}} }
 
 // Ops are the operations by their id in openapi.json.
 func Ops(c Config) map[string]control.Op {
-	s, body := &store{c}, (*control.Request).Map
+	s := &store{c}
+	body, page := (*control.Request).Map, (*control.Request).Paging
 	ops := map[string]control.Op{
 		"me":                  appOps{s}.me,
-		"listAccounts":        listOps{s}.listAccounts,
-		"listAccountApps":     listOps{s}.listAccountApps,
+		"listAccounts":        with(page, listOps{s}.listAccounts),
+		"listAccountApps":     with(page, listOps{s}.listAccountApps),
 		"accountStats":        appOps{s}.accountStats,
-		"listApps":            listOps{s}.listApps,
+		"listApps":            with(page, listOps{s}.listApps),
 		"createApp":           appOps{s}.createApp,
 		"getApp":              with(s.appInPath, appOps{s}.getApp),
 		"updateApp":           appOps{s}.updateApp,
@@ -150,12 +158,12 @@ func Ops(c Config) map[string]control.Op {
 		"listBlocks":          with(s.appInPath, blockOps{s}.list),
 		"setBlock":            with(s.appInPath, blockOps{s}.set),
 		"deleteBlock":         with(s.appInPath, blockOps{s}.remove),
-		"listPlans":           planOps{s}.listPlans,
+		"listPlans":           with(page, planOps{s}.listPlans),
 		"createPlan":          with(body, planOps{s}.createPlan),
-		"getPlan":             planOps{s}.getPlan,
+		"getPlan":             with(page, planOps{s}.getPlan),
 		"updatePlan":          with(body, planOps{s}.updatePlan),
 		"deletePlan":          planOps{s}.deletePlan,
-		"listLimits":          listOps{s}.listLimits,
+		"listLimits":          with(page, listOps{s}.listLimits),
 		"getAppLimits":        with(limitOps{s}.appScope, limitOps{s}.getLimits),
 		"updateAppLimits":     with(limitOps{s}.appScope, limitOps{s}.updateLimits),
 		"deleteAppLimits":     with(limitOps{s}.appScope, limitOps{s}.deleteLimits),

@@ -58,6 +58,7 @@ func (a apps) IDs() []string {
 	return slices.Compact(ids)
 }
 
+func (apps) App(string) *definition.App      { return &definition.App{} }
 func (apps) Claims(string) []*definition.App { return nil }
 func (apps) AccountOf(string) string         { return "acme" }
 
@@ -69,7 +70,10 @@ func (a apps) AppsOf(_, after string) iter.Seq[string] { return a.Apps(after) }
 func (apps) Accounts(after string) iter.Seq[string]    { return paging.One("acme")(after) }
 
 // noLimits are limits that nobody reached.
-type noLimits struct{ log *eventful }
+type noLimits struct {
+	api.Limits
+	log *eventful
+}
 
 func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
@@ -121,12 +125,12 @@ func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { ret
 func newWorld(t *testing.T) *world {
 	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	ops := api.Ops(api.Config{
-		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
+		Log: log, Apps: apps{log}, Limits: noLimits{log: log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
 		Features:    new(protocoltest.Gate),
 		Blocks:      auth.NewKeys(nil).Blocks,
 		Occupied:    func(string) bool { return false },
 		Undelivered: func(context.Context, string) (map[string]int, bool) { return nil, true },
-		Lists:       api.Lists{Directory: func() api.Directory { return apps{log} }},
+		Directory:   func() api.Directory { return apps{log} },
 		Sources: func(id string) (s definition.Sources, version uint64, err error) {
 			s.ID = id
 			if id == "demo" {

@@ -3,11 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
-	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/limits"
@@ -92,34 +90,20 @@ func (s limitOps) patchEntry(ctx context.Context, scope limits.Scope, change map
 	if err := s.checkWritable(scope, change); err != nil {
 		return err
 	}
-	for range changeTries {
-		if err := s.c.Log.ReadIndex(ctx); err != nil {
-			return err
-		}
+	return s.update(ctx, enforcer.Table, string(scope), "the limits", func() (any, uint64, error) {
 		entry, was, err := s.c.Limits.Stored(scope)
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		entry, err = entry.Patch(change)
 		if p, ok := limits.AsProblem(err); ok {
-			return control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
+			return nil, 0, control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
 		}
 		if err = cmp.Or(err, check(entry, was != 0)); err != nil {
-			return err
+			return nil, 0, err
 		}
-		if err := s.c.Limits.Prepare(ctx, scope, entry); err != nil {
-			return err
-		}
-		version, err := s.swap(ctx, enforcer.Table, string(scope), entry, was)
-		if errors.Is(err, tables.ErrExists) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		return s.c.Spread(ctx, enforcer.Table, version)
-	}
-	return control.Conflict("too many concurrent changes to the limits; try again")
+		return entry, was, s.c.Limits.Prepare(ctx, scope, entry)
+	})
 }
 
 // checkWritable refuses a change that would have no effect, because the configuration file takes precedence.

@@ -16,47 +16,26 @@ import (
 // A page of accounts or plans lists only this many apps or users for each of them. Otherwise one entry could be as long as a whole list.
 const appsPerAccount, usersPerPlan = 100, 10
 
-// Lists holds the indexes from which the lists of the whole cluster are read, so that a page costs what its entries cost.
-type Lists struct {
-	Directory func() Directory
-	// NameOf returns the display name of an app, or "".
-	NameOf func(app string) string
-	Limits LimitIndex
-}
-
-// Directory is apps.Directory.
+// Directory is apps.Directory. With it, the cost of a page depends only on its entries.
 type Directory interface {
 	Apps(after string) iter.Seq[string]
 	AppsOf(account, after string) iter.Seq[string]
 	Accounts(after string) iter.Seq[string]
 }
 
-// LimitIndex is the part of enforcer.Enforcer that finds scopes.
-type LimitIndex interface {
-	List(tables.Range) []limits.Scope
-	Raised() []limits.Key
-	PlanOf(limits.Scope) string
-	EachPlanUser(plan string) iter.Seq[limits.Scope]
-	CountPlanUsers(plan string) int
+func (s listOps) listApps(r *control.Request, q paging.Query) (any, error) {
+	return s.pageOfApps(r, s.c.Directory().Apps, q)
 }
 
-func (s listOps) listApps(r *control.Request) (any, error) {
-	return s.pageOfApps(r, s.c.Lists.Directory().Apps)
-}
-
-func (s listOps) listAccountApps(r *control.Request) (any, error) {
-	return s.pageOfApps(r, s.appsOf(r.Path("account")))
+func (s listOps) listAccountApps(r *control.Request, q paging.Query) (any, error) {
+	return s.pageOfApps(r, s.appsOf(r.Path("account")), q)
 }
 
 func (s listOps) appsOf(account string) paging.Source {
-	return func(after string) iter.Seq[string] { return s.c.Lists.Directory().AppsOf(account, after) }
+	return func(after string) iter.Seq[string] { return s.c.Directory().AppsOf(account, after) }
 }
 
-func (s listOps) pageOfApps(r *control.Request, source paging.Source) ([]shownApp, error) {
-	q, err := r.Paging()
-	if err != nil {
-		return nil, err
-	}
+func (s listOps) pageOfApps(r *control.Request, source paging.Source, q paging.Query) ([]shownApp, error) {
 	status, err := r.Choice("status", "enabled", "disabled")
 	if err != nil {
 		return nil, err
@@ -64,7 +43,7 @@ func (s listOps) pageOfApps(r *control.Request, source paging.Source) ([]shownAp
 	text := strings.ToLower(strings.TrimSpace(r.Query().Get("contains")))
 	has := func(field string) bool { return strings.Contains(strings.ToLower(field), text) }
 	page, next, err := paging.Ordered(q, source, func(id string) (shownApp, bool, error) {
-		if text != "" && !has(id) && !has(s.c.Lists.NameOf(id)) && !has(s.c.Apps.AccountOf(id)) {
+		if text != "" && !has(id) && !has(s.c.Apps.App(id).Name) && !has(s.c.Apps.AccountOf(id)) {
 			return shownApp{}, false, nil
 		}
 		app, _, err := s.look(id)
@@ -85,16 +64,12 @@ type listedAccount struct {
 	accountLabels
 }
 
-func (s listOps) listAccounts(r *control.Request) (any, error) {
-	q, err := r.Paging()
-	if err != nil {
-		return nil, err
-	}
+func (s listOps) listAccounts(r *control.Request, q paging.Query) (any, error) {
 	var apps paging.Query
 	if q.Limit > 0 {
 		apps.Limit = appsPerAccount
 	}
-	ids := paging.Merge(s.c.Lists.Directory().Accounts, accountOps(s).explicitAccounts, paging.One(authority.DefaultAccount))
+	ids := paging.Merge(s.c.Directory().Accounts, accountOps(s).explicitAccounts, paging.One(authority.DefaultAccount))
 	page, next, err := paging.Ordered(q, ids, func(id string) (listedAccount, bool, error) {
 		ids, more, err := paging.Ordered(apps, s.appsOf(id), func(app string) (string, bool, error) { return app, true, nil })
 		return listedAccount{id, ids, more != "", accountOps(s).labelsOf(id)}, true, err
@@ -106,8 +81,8 @@ func (s listOps) listAccounts(r *control.Request) (any, error) {
 // levelRaised selects the limits that are approaching or exceeded.
 const levelRaised = "raised"
 
-func (s listOps) listLimits(r *control.Request) (any, error) {
-	scopes, err := s.pageOfScopes(r)
+func (s listOps) listLimits(r *control.Request, q paging.Query) (any, error) {
+	scopes, err := s.pageOfScopes(r, q)
 	list := make([]shownLimits, len(scopes))
 	for i := 0; i < len(scopes) && err == nil; i++ {
 		list[i], err = limitOps(s).showLimits(scopes[i])
@@ -116,11 +91,7 @@ func (s listOps) listLimits(r *control.Request) (any, error) {
 }
 
 // pageOfScopes reads from the narrowest index that the filters allow. The parameter search applies to the ID, without the kind of scope.
-func (s listOps) pageOfScopes(r *control.Request) ([]limits.Scope, error) {
-	q, err := r.Paging()
-	if err != nil {
-		return nil, err
-	}
+func (s listOps) pageOfScopes(r *control.Request, q paging.Query) ([]limits.Scope, error) {
 	kinds := []string{"account", "app"}
 	if kind, err := r.Choice("scope", kinds...); err != nil {
 		return nil, err
@@ -131,7 +102,7 @@ func (s listOps) pageOfScopes(r *control.Request) ([]limits.Scope, error) {
 	if err != nil {
 		return nil, err
 	}
-	index, plan, prefix := s.c.Lists.Limits, r.Query().Get("plan"), q.Search
+	index, plan, prefix := s.c.Limits, r.Query().Get("plan"), q.Search
 	var candidates iter.Seq[limits.Scope]
 	switch {
 	case level != "":
@@ -170,27 +141,24 @@ func rangeOf(q paging.Query, prefix string) tables.Range {
 
 // raisedScopes returns the scopes that have a limit at a level and, unless plan is empty, that plan.
 func (s listOps) raisedScopes(level, plan string) (scopes []limits.Scope) {
-	for _, k := range s.c.Lists.Limits.Raised() {
-		if (level == levelRaised || s.c.Limits.Usage(k).Level.String() == level) && (plan == "" || s.c.Lists.Limits.PlanOf(k.Scope) == plan) {
+	for _, k := range s.c.Limits.Raised() {
+		if (level == levelRaised || s.c.Limits.Usage(k).Level.String() == level) && (plan == "" || s.c.Limits.PlanOf(k.Scope) == plan) {
 			scopes = append(scopes, k.Scope)
 		}
 	}
 	return slices.Compact(scopes)
 }
 
-func (s planOps) listPlans(r *control.Request) (any, error) {
-	q, err := r.Paging()
-	if err != nil {
-		return nil, err
-	}
+func (s planOps) listPlans(r *control.Request, q paging.Query) (any, error) {
 	rows := rangeOf(q, string(limits.PlanScope(q.Search)))
 	rows.After = string(limits.PlanScope(q.After))
-	plans, next := paging.Slice(q, s.c.Lists.Limits.List(rows), limits.Scope.ID)
+	plans, next := paging.Slice(q, s.c.Limits.List(rows), limits.Scope.ID)
 	r.SetNext(next)
 	var users paging.Query
 	if q.Limit > 0 {
 		users.Limit = usersPerPlan
 	}
+	var err error
 	list := make([]shownPlan, len(plans))
 	for i := 0; i < len(plans) && err == nil; i++ {
 		list[i], _, err = s.showPlanPage(plans[i].ID(), users)
@@ -199,11 +167,7 @@ func (s planOps) listPlans(r *control.Request) (any, error) {
 }
 
 // getPlan pages the users of the plan.
-func (s planOps) getPlan(r *control.Request) (any, error) {
-	q, err := r.Paging()
-	if err != nil {
-		return nil, err
-	}
+func (s planOps) getPlan(r *control.Request, q paging.Query) (any, error) {
 	plan, next, err := s.showPlanPage(r.Path("plan"), q)
 	r.SetNext(next)
 	return plan, err

@@ -30,8 +30,8 @@ func (s planOps) showPlanPage(id string, users paging.Query) (plan shownPlan, ne
 	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
 		err = control.NotFound("plan", id)
 	}
-	plan = shownPlan{ID: id, Limits: entry.Own, UsedByCount: s.c.Lists.Limits.CountPlanUsers(id)}
-	plan.UsedBy, next = paging.Unordered(users, s.c.Lists.Limits.EachPlanUser(id), scopeText)
+	plan = shownPlan{ID: id, Limits: entry.Own, UsedByCount: s.c.Limits.CountPlanUsers(id)}
+	plan.UsedBy, next = paging.Unordered(users, s.c.Limits.EachPlanUser(id), scopeText)
 	return plan, next, err
 }
 

@@ -42,23 +42,42 @@ func (s *store) appInPath(r *control.Request) (*definition.App, error) {
 // changeTries is how often a change is retried when others change the same row.
 const changeTries = 10
 
+// update replaces a row by compare and swap, and returns when all nodes have applied it. next returns the new value and the version that it
+// has read. what names the row in an error.
+func (s *store) update(ctx context.Context, table, key, what string, next func() (value any, was uint64, err error)) error {
+	for range changeTries {
+		if err := s.catchUp(ctx); err != nil {
+			return err
+		}
+		value, was, err := next()
+		if err != nil {
+			return err
+		}
+		version, err := s.swap(ctx, table, key, value, was)
+		if err == nil {
+			return s.c.Spread(ctx, table, version)
+		}
+		if !errors.Is(err, tables.ErrExists) {
+			return err
+		}
+	}
+	return control.Conflict("too many concurrent changes to %s; try again", what)
+}
+
 // change edits an app's row, validates the result and stores it by compare and swap. It returns when all nodes have applied it.
 // edit receives a private draft, and may modify its Row, also through the Row of one of its objects.
 func (s *store) change(ctx context.Context, id string, edit func(draft *definition.App) error) (c definition.Change, err error) {
-	for range changeTries {
-		if err := s.catchUp(ctx); err != nil {
-			return c, err
-		}
+	err = s.update(ctx, authority.TableApps, id, fmt.Sprintf("app %q", id), func() (any, uint64, error) {
 		current, was, err := s.look(id)
 		if err != nil {
-			return c, err
+			return nil, 0, err
 		}
 		if !current.Stored { // any change puts the row into effect, and its existing problems must not prevent their repair
 			current = definition.Resolve(current.Draft())
 		}
 		draft := definition.Resolve(current.Draft())
 		if err := edit(draft); err != nil {
-			return c, err
+			return nil, 0, err
 		}
 		draft.Row.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		c = definition.Change{Before: current, After: definition.Resolve(draft.Sources)}
@@ -67,23 +86,14 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 			problems = append(problems, control.Problem{Field: p.Field, Message: p.Text})
 		}
 		if len(problems) > 0 {
-			return c, control.Invalid(problems...)
+			return nil, 0, control.Invalid(problems...)
 		}
 		if len(draft.Row.Dialects) > len(current.Row.Dialects) { // only now, so that a refused request does not raise the level
-			if err := s.c.Features.Require(ctx, protocol.DialectSettings); err != nil {
-				return c, err
-			}
+			err = s.c.Features.Require(ctx, protocol.DialectSettings)
 		}
-		version, err := s.swap(ctx, authority.TableApps, id, draft.Row, was)
-		if errors.Is(err, tables.ErrExists) {
-			continue
-		}
-		if err != nil {
-			return c, err
-		}
-		return c, s.c.Spread(ctx, authority.TableApps, version)
-	}
-	return c, control.Conflict("too many concurrent changes to app %q; try again", id)
+		return draft.Row, was, err
+	})
+	return c, err
 }
 
 func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) (uint64, error) {
