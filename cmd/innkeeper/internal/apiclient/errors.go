@@ -37,16 +37,16 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 	} else if line, _, _ := bytes.Cut(body, []byte("\n")); len(line) > 0 {
 		text += fmt.Sprintf(": %.200q", line)
 	}
-	route, unknown := strings.CutSuffix(text, unknownRouteSuffix)
+	unknown := resp.StatusCode == http.StatusNotFound && strings.Contains(text, unknownRouteHint)
 	if unknown {
-		text = fmt.Sprintf("the node at %s has no route %s, probably because it runs an older version than this command; "+
-			"upgrade it, or choose another node with --admin", resp.Request.URL.Host, route)
+		text = fmt.Sprintf("the node at %s does not support this request, probably because it runs an older version than this command; "+
+			"upgrade it, or choose another node with --admin", resp.Request.URL.Host)
 	}
 	return &Refusal{resp.StatusCode, text, unknown}
 }
 
-// unknownRouteSuffix distinguishes a route that the control API lacks from a missing object, which has the same code.
-const unknownRouteSuffix = " was not found; /openapi.json describes the routes"
+// unknownRouteHint distinguishes a route that the control API lacks from a missing object, which has the same code.
+const unknownRouteHint = "; /openapi.json describes "
 
 // ExplainVersion replaces the error of a node that lacks a route. It names the version that added the route, and what to do until the upgrade.
 func ExplainVersion(err error, version, alternative string) error {
