@@ -26,7 +26,7 @@ type layer struct {
 const dialects = "transport/ably/... transport/centrifugo/... transport/pusher/..."
 
 // testTooling is the code that only tests and their tools use.
-const testTooling = "cmd/internal/testkit/... cluster/memnet cluster/protocol/protocoltest"
+const testTooling = "cmd/internal/testkit/... cluster/memnet cluster/protocol/protocoltest raftstore/raftstoretest"
 
 // layers is ordered from the lowest layer to the highest. TestLayers enforces it.
 var layers = []layer{

@@ -76,3 +76,9 @@ func cutBounds(first, last, lo, hi uint64) (newFirst, newLast uint64, err error)
 	}
 	return 0, 0, errors.New("cannot delete from the middle of the log")
 }
+
+// OpenLog gives package raftstoretest the log of a stopped node, until done is called.
+func OpenLog(d Disk) (logs raft.LogStore, stable raft.StableStore, done func() error, err error) {
+	s, err := d.start()
+	return s, s, func() error { return s.close() }, err
+}
