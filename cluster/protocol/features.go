@@ -64,6 +64,8 @@ var (
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
 	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
 
+	Statements = Feature{"statements and billing cycles", Level7} // an older node drops an account's cycle when it changes the account
+
 	PongSetting        = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section
 	KafkaCompression   = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
 	PendingCounts      = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them

@@ -15,6 +15,8 @@ type Row struct {
 	Key     string
 	Value   []byte
 	Version uint64 // of the table when the row was written
+	// ExpireMs is that of the Put.
+	ExpireMs int64
 }
 
 // Changes describes how a table has changed since an earlier version.

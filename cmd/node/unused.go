@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/certs/issuance"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/attribution"
+	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/recorder"
 )
 
@@ -57,7 +58,7 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 			switch name {
 			case attributes.Table, audit.Table, replicas.Name, recorder.TableTaken:
 			case publicguard.Table, issuance.Table: // the settings of a file produce them
-			case meter.TableWatermark, attribution.Table: // usage itself is in other tables
+			case meter.TableWatermark, attribution.Table, coverage.Table: // usage itself is in other tables
 			case tenancy.Table: // it only lists app IDs; whatever those apps own is in other tables
 			case applied.Table:
 				if !applied.FromFiles(row.Key, row.Value) {

@@ -107,7 +107,7 @@ func (l *Log) ReadIndex(ctx context.Context) error { return ctx.Err() }
 
 // Put writes a row.
 func (l *Log) Put(ctx context.Context, p tables.Put) (uint64, error) {
-	return l.write(p.Table, p.Key, func(row tables.Row, exists bool) (value []byte, err error) {
+	return l.write(p.Table, p.Key, p.ExpireMs, func(row tables.Row, exists bool) (value []byte, err error) {
 		if p.IfAbsent && exists && !bytes.Equal(row.Value, p.Value) {
 			return nil, tables.ErrExists
 		}
@@ -117,7 +117,7 @@ func (l *Log) Put(ctx context.Context, p tables.Put) (uint64, error) {
 
 // Swap writes or removes a row that is still the one written at a version of the table; 0: that does not exist.
 func (l *Log) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error) {
-	return l.write(p.Table, p.Key, func(row tables.Row, _ bool) (value []byte, err error) {
+	return l.write(p.Table, p.Key, p.ExpireMs, func(row tables.Row, _ bool) (value []byte, err error) {
 		switch {
 		case row.Version != was:
 			return nil, tables.ErrExists
@@ -130,11 +130,11 @@ func (l *Log) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (
 
 // Delete removes a row.
 func (l *Log) Delete(ctx context.Context, table, key string) (uint64, error) {
-	return l.write(table, key, func(tables.Row, bool) ([]byte, error) { return nil, nil })
+	return l.write(table, key, 0, func(tables.Row, bool) ([]byte, error) { return nil, nil })
 }
 
 // write replaces a row by what decide returns, nil for none.
-func (l *Log) write(table, key string, decide func(row tables.Row, exists bool) ([]byte, error)) (version uint64, err error) {
+func (l *Log) write(table, key string, expireMs int64, decide func(row tables.Row, exists bool) ([]byte, error)) (version uint64, err error) {
 	if l.Fail != nil {
 		if err := l.Fail(table, key); err != nil {
 			return 0, err
@@ -153,7 +153,7 @@ func (l *Log) write(table, key string, decide func(row tables.Row, exists bool) 
 	if value == nil {
 		delete(t.rows, key)
 	} else {
-		t.rows[key] = tables.Row{Key: key, Value: value, Version: t.version}
+		t.rows[key] = tables.Row{Key: key, Value: value, Version: t.version, ExpireMs: expireMs}
 	}
 	select {
 	case l.changed <- struct{}{}:

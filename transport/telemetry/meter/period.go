@@ -120,25 +120,6 @@ func (p Period) spans(nowMs int64, quarters Period) (list []span) {
 	return list
 }
 
-// Check returns an error if the period needs intervals that have expired, so that its totals would be too low.
-func (p Period) Check(retention Retention, w Watermark, nowMs int64) *BadParam {
-	for _, s := range p.spans(nowMs, w.Quarters()) {
-		if s.unit == Month || s.FromMs+retention[s.unit].Milliseconds() > nowMs {
-			continue
-		}
-		field, remedy := "end", fmt.Sprintf("use a whole %s in UTC", s.unit+1)
-		if s.FromMs == p.FromMs && (s.unit+1).Start(s.FromMs) != s.FromMs {
-			field = "start"
-		}
-		if s.unit == Minute && w.Exact(s.Period) {
-			remedy = "use a multiple of 15 minutes"
-		}
-		return &BadParam{field, fmt.Sprintf("needs usage by %s from %s, which is kept for only %.3g days (meter.%[1]ss); %[4]s",
-			s.unit, s.unit.ID(s.FromMs), retention[s.unit].Hours()/24, remedy)}
-	}
-	return nil
-}
-
 // Sums returns the measured usage of each series in a period.
 func (a *Archive) Sums(series []string, p Period, nowMs int64) (map[string]*Row, error) {
 	totals := make(map[string]*Row, len(series))

@@ -55,6 +55,11 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
+	for _, gap := range report.Gaps {
+		if gap.Kind.Incomplete() {
+			fmt.Fprintln(env.Stderr, "warning: the report is incomplete:", gap)
+		}
+	}
 	if report.StoredBytesIncomplete {
 		fmt.Fprintln(env.Stderr, "warning: a node did not answer, so the stored bytes may be too low")
 	}

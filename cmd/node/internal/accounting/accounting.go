@@ -136,7 +136,8 @@ func (a *Accounting) newMeter(env *component.Env) {
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
-		Totals: func() bool { return view.Log.Active(protocol.ClusterUsage) },
+		ClusterID: func() string { return view.Store.View().ClusterID },
+		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
 		Host:     func() recorder.Host { return a.sources.Host },
 		Gateway:  func() recorder.Gateway { return a.sources.Gateway },

@@ -92,6 +92,7 @@ const (
 var Shared = map[string]string{
 	"table:meter": billing, "table:meter-taken": billing, "table:stats": billing, "table:usage": billing, "table:usage-blocks": billing,
 	"table:attributions": billing, "table:usage-watermark": noAppData, "table:accounts": noAppData, "table:account-tokens": noAppData,
+	"table:usage-coverage": noAppData,
 
 	"table:audit":         "records what operators did, including the deletion",
 	"table:configuration": "holds the applied file, which no longer has the app",

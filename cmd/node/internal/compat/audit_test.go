@@ -141,6 +141,7 @@ var ungated = map[string]string{
 	"table:accounts":        "the control API calls Require before it writes a row",
 	"table:account-tokens":  "the control API calls Require before it writes a row",
 	"table:attributions":    "written only while all members support it; a later leader records what an older one has left out",
+	"table:usage-coverage":  "an older node ignores it and reports no gaps, as it always did; waiting for a level would leave a restore unmarked",
 	"table:usage-watermark": "written only while all members support it; an older leader does not reopen the minutes before it",
 
 	"table:usage":        "the meter calls Require before it writes a row that an older leader would miss",

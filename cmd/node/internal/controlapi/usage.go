@@ -15,7 +15,7 @@ import (
 func (a *API) newUsage() *usage.Service {
 	view, accounting := a.cfg.View, a.cfg.Accounting
 	return &usage.Service{
-		Archive: accounting.Meter.Archive, Retention: accounting.Retention, Retained: accounting.Budget.Retained, Clock: view.Clock,
+		Log: view.Log, Archive: accounting.Meter.Archive, Retention: accounting.Retention, Retained: accounting.Budget.Retained, Clock: view.Clock,
 		Book: accounting.Attributions.Book, Current: accounting.Customers, Records: accounting.Meter.Records,
 		Stored: func(ctx context.Context, apps []string) (map[string]int64, bool) {
 			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes(), apps)

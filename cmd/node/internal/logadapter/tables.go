@@ -20,7 +20,7 @@ type Tables struct{ *raftstore.Store }
 // Row returns a row as this node has applied it.
 func (t Tables) Row(table, key string) (tables.Row, bool) {
 	r, ok := t.Store.Tables().Row(table, key)
-	return tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}, ok
+	return tables.Row{Key: r.Key, Value: r.Value, Version: r.Version, ExpireMs: r.ExpireMs}, ok
 }
 
 // Rows returns all rows of a table as this node has applied them, and the table's version.
@@ -43,7 +43,7 @@ func (t Tables) ChangesAfter(table string, after uint64) (tables.Changes, bool) 
 func tableRows(rows []raftstore.Row) []tables.Row {
 	list := make([]tables.Row, len(rows))
 	for i, r := range rows {
-		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version}
+		list[i] = tables.Row{Key: r.Key, Value: r.Value, Version: r.Version, ExpireMs: r.ExpireMs}
 	}
 	return list
 }

@@ -18,6 +18,7 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/coverage"
 )
 
 const (
@@ -151,7 +152,7 @@ func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 		}
 		// The time makes keys unique even where a restored cluster repeats a term.
 		k.serial = max(k.serial, uint64(nowMs))
-		puts, err := w.Blocks(term, k.c.Retention, func() uint64 { k.serial++; return k.serial })
+		puts, err := w.Blocks(term, coverage.Read(k.c.Log).Longest(w.Start(), k.c.Retention), func() uint64 { k.serial++; return k.serial })
 		if err == nil {
 			err = inParallel(puts, func(p meter.Put) error { return k.put(ctx, p) })
 		}

@@ -60,6 +60,8 @@ type Config struct {
 
 	Log     tables.Log
 	Cluster Cluster
+	// ClusterID changes when the cluster is restored or recovered. It may be nil.
+	ClusterID func() string
 	// Host and Gateway are called once Run was.
 	Host    func() Host
 	Gateway func() Gateway
@@ -296,6 +298,9 @@ func (r *Recorder) sample(nowMs int64) {
 	if t := r.term; t != nil && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
 		t.meter.Totals = totals
 		t.meter.Sample(nowMs, r.board)
+		if r.followsRecords {
+			t.coverage.Sampled(max(nowMs, t.meter.Floor()))
+		}
 		for _, app := range t.meter.Counted() {
 			r.counted[app] = struct{}{}
 		}

@@ -11,6 +11,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/attribution"
+	"innkeeper/transport/telemetry/meter/coverage"
 )
 
 // A new leader writes this row before it reads the state: when it has been applied here, so has everything that was
@@ -35,6 +36,8 @@ type term struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	meter  *meter.Meter
+	// coverage is safe for concurrent use.
+	coverage *coverage.Writer
 
 	watermark        meter.Watermark
 	watermarkVersion uint64
@@ -78,6 +81,10 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 		if err := r.writeWatermark(t, r.withExactness(t, t.watermark, !t.hadUsage && r.c.Features.Active(protocol.UsageShares))); err != nil {
 			return err
 		}
+	}
+	t.coverage = &coverage.Writer{Log: r.c.Log, Archive: r.Archive, Term: number, Retention: r.c.Retention, FinalMs: t.watermark.FinalMs}
+	if r.c.ClusterID != nil {
+		t.coverage.ClusterID = r.c.ClusterID()
 	}
 	r.c.CatchUp() // the first sample needs the account of each app
 	if err := r.resume(t); err != nil {
@@ -187,6 +194,9 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	}
 	r.c.CatchUp()
 	if done, err := r.attribute(t, shares); !done {
+		return err
+	}
+	if err := t.coverage.Record(t.ctx); err != nil {
 		return err
 	}
 	if next.FinalMs, next.Boots = finalMs, r.liveBoots(); next.SinceMs == 0 {

@@ -56,6 +56,9 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	r.mu.Lock()
 	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), false)
 	r.mu.Unlock()
+	if err := t.coverage.Record(t.ctx); err != nil {
+		return err
+	}
 	if err := r.commit(t, batch); err != nil {
 		return err
 	}

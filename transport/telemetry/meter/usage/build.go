@@ -58,6 +58,7 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	if err != nil {
 		return nil, err
 	}
+	report.setGaps(s.coverage().Gaps(period, b.watermark, s.Clock.Now().UnixMilli())) // intervals may have expired while they were read
 	report.Next, report.StoredBytesIncomplete = next, !complete
 	report.Rows = slices.DeleteFunc(rows, func(row Row) bool { return !b.selects(&row, accounts, next == "") })
 	const last = "\xff" // after every account id

@@ -21,7 +21,7 @@ var csvHeader = []string{
 }
 
 // lastColumns follow those of the regions, so that every older column keeps its position.
-var lastColumns = []string{"incarnation", "account_incarnation", "final"}
+var lastColumns = []string{"incarnation", "account_incarnation", "final", "complete"}
 
 // table returns the header and the rows of an export. A cell is a string, a time, an integer or a float64.
 func (r *Report) table() (table [][]any) {
@@ -36,7 +36,7 @@ func (r *Report) table() (table [][]any) {
 			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
 			row.Channels.Peak, row.Channels.PeakAt, row.Connections.Peak, row.Connections.PeakAt, row.Channels.Minutes, row.Connections.Minutes,
 			row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered, row.StoredBytes,
-		}, row.regionCells(regions), []any{row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final)}))
+		}, row.regionCells(regions), []any{row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final), strconv.FormatBool(r.Complete)}))
 	}
 	return table
 }

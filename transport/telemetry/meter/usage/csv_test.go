@@ -52,7 +52,7 @@ func TestCSVKeepsNamesAsText(t *testing.T) {
 func TestCSVAppendsColumnsForRegions(t *testing.T) {
 	report := usage.Report{Rows: []usage.Row{{Scope: "app", App: "a"}, {Scope: "app", App: "b"}}}
 	plain := strings.Split(string(report.CSV()), "\r\n")
-	if !strings.HasSuffix(plain[0], ",stored_bytes,incarnation,account_incarnation,final") {
+	if !strings.HasSuffix(plain[0], ",stored_bytes,incarnation,account_incarnation,final,complete") {
 		t.Errorf("header without regions: %s", plain[0])
 	}
 	report.Rows[0].Regions = []usage.Region{{Region: "us", Connections: usage.Gauge{Peak: 3, PeakAt: time.Date(2026, 1, 17, 19, 2, 11, 0, time.UTC), Minutes: 1.5}}}
@@ -64,7 +64,7 @@ func TestCSVAppendsColumnsForRegions(t *testing.T) {
 		",4,,2,0,,0",
 	} {
 		cells := strings.Split(plain[i], ",")
-		older, last := strings.Join(cells[:len(cells)-3], ","), strings.Join(cells[len(cells)-3:], ",")
+		older, last := strings.Join(cells[:len(cells)-4], ","), strings.Join(cells[len(cells)-4:], ",")
 		if want := older + added + "," + last; got[i] != want {
 			t.Errorf("line %d is %s, want %s", i, got[i], want)
 		}

@@ -398,7 +398,7 @@ func TestSimulatedMonth(t *testing.T) {
 		m.start(0)
 		defer m.kill(0)
 		service := &usage.Service{
-			Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
+			Log: m, Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
 			Stored: func(context.Context, []string) (map[string]int64, bool) { return nil, true },
 		}
 		export := func(from, to time.Time) *usage.Report {

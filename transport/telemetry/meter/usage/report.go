@@ -22,6 +22,9 @@ type Report struct {
 	InProgress bool `json:"inProgress"`
 	// Final reports that they never will. While a node runs an older release, a period can be neither in progress nor final.
 	Final bool `json:"final"`
+	// Complete is false if usage may be missing from the figures, or belong to another period. Gaps then says when and why.
+	Complete bool  `json:"complete"`
+	Gaps     []Gap `json:"gaps,omitempty"`
 	// Assumed reports that the period began before the cluster recorded attributions and shares. Its labels are then the earliest recorded
 	// ones, and its accounts have their own counters instead of the sums of their apps.
 	Assumed bool `json:"assumed,omitempty"`

@@ -9,6 +9,7 @@ import (
 	_ "time/tzdata" // containers and Windows have no database of time zones
 
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/telemetry/meter"
@@ -17,6 +18,7 @@ import (
 
 // Service builds reports.
 type Service struct {
+	Log       tables.Log
 	Archive   *meter.Archive
 	Retention meter.Retention
 	Book      *attribution.Book
@@ -92,7 +94,7 @@ func (s *Service) readPeriod(q url.Values) (period meter.Period, zone *time.Loca
 	switch {
 	case bad != nil:
 	case period.FromMs <= now.UnixMilli():
-		bad = period.Check(s.Retention, s.Archive.Watermark(), now.UnixMilli())
+		bad = period.Check(s.coverage(), s.Archive.Watermark(), now.UnixMilli())
 	case q.Get("month") != "":
 		bad = &meter.BadParam{Field: "month", Text: fmt.Sprintf("%.40q is in the future; the current month in %s is %s", q.Get("month"), zone, now.In(zone).Format("2006-01"))}
 	default:

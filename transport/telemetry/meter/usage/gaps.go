@@ -1,0 +1,41 @@
+package usage
+
+import (
+	"fmt"
+	"time"
+
+	"innkeeper/transport/telemetry/meter/coverage"
+)
+
+// Gap is a part of a period that its figures do not describe.
+type Gap struct {
+	Kind  coverage.Kind `json:"kind"`
+	Start time.Time     `json:"start"`
+	End   time.Time     `json:"end"` // excluded
+}
+
+var gapCauses = map[coverage.Kind]string{
+	coverage.Restored:   "is missing, because the cluster was restored to an earlier state",
+	coverage.Clock:      "may be billed in a later period, because the cluster's clock was wrong",
+	coverage.Expired:    "has expired",
+	coverage.Unobserved: "was not measured, because the cluster was down",
+}
+
+// String describes the gap in a sentence.
+func (g Gap) String() string {
+	cause, known := gapCauses[g.Kind]
+	if !known {
+		cause = fmt.Sprintf("is not covered (%q)", g.Kind)
+	}
+	return fmt.Sprintf("usage from %s to %s UTC %s", moment(g.Start), moment(g.End), cause)
+}
+
+func (r *Report) setGaps(gaps []coverage.Gap) {
+	r.Complete = true
+	for _, g := range gaps {
+		r.Gaps = append(r.Gaps, Gap{g.Kind, time.UnixMilli(g.FromMs).UTC(), time.UnixMilli(g.ToMs).UTC()})
+		r.Complete = r.Complete && !g.Kind.Incomplete()
+	}
+}
+
+func (s *Service) coverage() coverage.Coverage { return coverage.Read(s.Log).Assuming(s.Retention) }
