@@ -121,7 +121,7 @@ func TestIdleAppThatHasMovedRepaysNothingOfAnotherApp(t *testing.T) {
 	f.owners["v"] = "other"
 	f.second(map[string]uint64{"w": 1})
 	f.second(map[string]uint64{"w": 16})
-	account := part{f.term, len(f.meter.chunks), hashed(placement(AccountSeries("acme")), len(f.meter.chunks))}.key()
+	account := part{f.term, len(f.meter.state.chunks), hashed(placement(AccountSeries("acme")), len(f.meter.state.chunks))}.key()
 	for _, p := range f.meter.Due(f.nowMs, true).Puts {
 		if strings.HasPrefix(p.Key, account) {
 			f.log.put(p)

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -11,6 +12,17 @@ import (
 //
 // That comparison is valid only if both sides agree on the account's apps. Each app's series therefore names its account, and the series that
 // take part in a move are marked until all of them are committed. Without such evidence, an account never receives the difference.
+
+// baselines keeps the baselines of accounts consistent with those of their apps.
+type baselines struct {
+	accrual *accrual
+	state   *stateWriter
+	assign  func(app string) Assignment
+
+	moving     []*series // those with series.movedFrom
+	debts      map[baselineKey]*debt
+	bootSeenMs map[string]int64 // when each boot that has a baseline was last alive
+}
 
 // ownAccount is series.account in an account's series. It shows that this version has written the baselines.
 const ownAccount = "*"
@@ -34,7 +46,7 @@ type credit struct {
 }
 
 // moveBaselines makes an app's series a member of an account. It returns the previous account, or nil. Past usage stays there.
-func (m *Meter) moveBaselines(app, to *series) (from *series) {
+func (bl *baselines) moveBaselines(app, to *series) (from *series) {
 	if to.account == "" {
 		to.account = ownAccount
 		to.rewrite(false)
@@ -48,56 +60,53 @@ func (m *Meter) moveBaselines(app, to *series) (from *series) {
 	if previous == "" || len(app.boots) == 0 {
 		return nil
 	}
-	from = m.series(previous)
+	from = bl.accrual.series(previous)
 	for i := range app.boots {
 		b := &app.boots[i]
 		from.boot(b.id, b.seenMs).counted.sub(&b.counted)
 		to.boot(b.id, b.seenMs).counted.Add(&b.counted)
 	}
 	for _, s := range [...]*series{app, from, to} {
-		m.markMoving(s, previous)
+		bl.markMoving(s, previous)
 	}
 	return from
 }
 
-func (m *Meter) markMoving(s *series, from string) {
+func (bl *baselines) markMoving(s *series, from string) {
 	s.movedFrom = from
 	s.rewrite(true)
 	s.chunk.require()
-	m.moving = append(m.moving, s)
+	bl.moving = append(bl.moving, s)
 }
 
-// confirmMoves removes the marks of moves that are completely committed.
-func (m *Meter) confirmMoves() {
-	if len(m.moving) == 0 || !m.settled() {
-		return
-	}
-	for _, s := range m.moving {
+// confirmMoves removes the marks of all moves. They must be completely committed.
+func (bl *baselines) confirmMoves() {
+	for _, s := range bl.moving {
 		if s.chunk != nil {
 			s.movedFrom = ""
 			s.rewrite(true)
 		}
 	}
-	m.moving = nil
+	bl.moving = nil
 }
 
 // reconcileAccounts compares the baselines of the resumed accounts with those of their apps. It records their debts, and returns their credits.
-func (m *Meter) reconcileAccounts() (credits []credit) {
-	sums, doubtful := m.sumBaselines()
-	for s := range m.allSeries {
+func (bl *baselines) reconcileAccounts() (credits []credit) {
+	sums, doubtful := bl.sumBaselines()
+	for s := range bl.state.allSeries {
 		if s.movedFrom != "" {
 			doubtful[s.name] = true
-			m.markMoving(s, s.movedFrom)
+			bl.markMoving(s, s.movedFrom)
 		}
 		if strings.HasPrefix(s.name, AccountSeries("")) && sums[s.name] == nil {
 			sums[s.name] = new(series)
 		}
 	}
-	m.debts = map[baselineKey]*debt{}
+	bl.debts = map[baselineKey]*debt{}
 	for name, apps := range sums {
-		account := m.find(name)
+		account := bl.state.find(name)
 		if account == nil {
-			account = m.series(name)
+			account = bl.accrual.series(name)
 		} else if account.account == "" {
 			doubtful[name] = true
 		}
@@ -105,8 +114,8 @@ func (m *Meter) reconcileAccounts() (credits []credit) {
 			account.account = ownAccount
 			account.rewrite(false)
 		}
-		if missed := m.reconcile(account, apps, doubtful[name]); missed != (Counters{}) {
-			m.wake(account, m.sampler.previousMs)
+		if missed := bl.reconcile(account, apps, doubtful[name]); missed != (Counters{}) {
+			bl.accrual.wake(account, bl.accrual.previousMs)
 			credits = append(credits, credit{account, missed})
 		}
 	}
@@ -114,14 +123,14 @@ func (m *Meter) reconcileAccounts() (credits []credit) {
 }
 
 // sumBaselines adds up the baselines of each account's apps. doubtful has the accounts whose own baselines may cover other apps.
-func (m *Meter) sumBaselines() (sums map[string]*series, doubtful map[string]bool) {
+func (bl *baselines) sumBaselines() (sums map[string]*series, doubtful map[string]bool) {
 	sums, doubtful = map[string]*series{}, map[string]bool{}
-	for app, s := range m.latestIncarnations() {
+	for app, s := range bl.latestIncarnations() {
 		if len(s.boots) == 0 {
 			continue
 		}
 		if s.account == "" { // a released version wrote it
-			s.account = m.assign(app).Account.Series()
+			s.account = bl.assign(app).Account.Series()
 			s.rewrite(false)
 			doubtful[s.account] = true
 		} else if s.movedFrom != "" {
@@ -141,7 +150,7 @@ func (m *Meter) sumBaselines() (sums map[string]*series, doubtful map[string]boo
 }
 
 // reconcile raises the baselines of an account to the sums of its apps, and returns the usage that it has missed.
-func (m *Meter) reconcile(account, apps *series, doubtful bool) (missed Counters) {
+func (bl *baselines) reconcile(account, apps *series, doubtful bool) (missed Counters) {
 	known := len(account.boots)
 	for i := range apps.boots {
 		account.boot(apps.boots[i].id, apps.boots[i].seenMs)
@@ -157,12 +166,12 @@ func (m *Meter) reconcile(account, apps *series, doubtful bool) (missed Counters
 		ahead.sub(&sum.counted)
 		own.counted.Add(&behind)
 		account.rewrite(false)
-		forgotten := i >= known && m.sampler.nowMs-sum.seenMs >= bootsKept // only the account's chunk was committed without that boot
+		forgotten := i >= known && bl.accrual.nowMs-sum.seenMs >= bootsKept // only the account's chunk was committed without that boot
 		if !doubtful && !forgotten {
 			missed.Add(&behind)
 		}
 		if ahead != (Counters{}) {
-			m.debts[baselineKey{account, own.id}] = &debt{ahead, doubtful}
+			bl.debts[baselineKey{account, own.id}] = &debt{ahead, doubtful}
 		}
 	}
 	return missed
@@ -173,21 +182,21 @@ const recentMs = writeEvery + 10_000
 
 // repaysLast reports whether an app that has moved in this round was idle on a boot before. A debt of its former account is then most likely
 // the usage of the other apps, so those repay it first.
-func (m *Meter) repaysLast(l *appLink, boot string) bool {
-	return l.former != nil && m.debts[baselineKey{l.former, boot}] != nil &&
-		!slices.ContainsFunc(l.own.boots, func(b sum) bool { return b.id == boot && m.sampler.nowMs-b.seenMs <= recentMs })
+func (bl *baselines) repaysLast(l *appLink, boot string) bool {
+	return l.former != nil && bl.debts[baselineKey{l.former, boot}] != nil &&
+		!slices.ContainsFunc(l.own.boots, func(b sum) bool { return b.id == boot && bl.accrual.nowMs-b.seenMs <= recentMs })
 }
 
 // repayDebt reduces an app's increase by what its account has already counted.
-func (m *Meter) repayDebt(l *appLink, boot string, increase *Counters) {
-	if len(m.debts) == 0 {
+func (bl *baselines) repayDebt(l *appLink, boot string, increase *Counters) {
+	if len(bl.debts) == 0 {
 		return
 	}
 	key := baselineKey{l.account, boot}
 	if l.former != nil {
 		key.series = l.former
 	}
-	d := m.debts[key]
+	d := bl.debts[key]
 	if d == nil {
 		return
 	}
@@ -196,25 +205,71 @@ func (m *Meter) repayDebt(l *appLink, boot string, increase *Counters) {
 		repaid[i] = min(d.Counters[i], increase[i])
 	}
 	increase.sub(&repaid)
-	key.series.boot(boot, m.sampler.nowMs).counted.sub(&repaid)
+	key.series.boot(boot, bl.accrual.nowMs).counted.sub(&repaid)
 	key.series.touch(false, peaksRow)
 	if d.sub(&repaid); d.Counters == (Counters{}) {
-		delete(m.debts, key)
+		delete(bl.debts, key)
 	}
 }
 
 // settleAccounts ends the first sample of a term: it adds the credits, and writes off the doubtful debts.
-func (m *Meter) settleAccounts(credits []credit) {
-	if m.sampler.round > 1 {
+func (bl *baselines) settleAccounts(credits []credit) {
+	if bl.accrual.round > 1 {
 		return
 	}
 	for i := range credits {
 		credits[i].series.add(&credits[i].missed)
 	}
-	for key, d := range m.debts {
+	for key, d := range bl.debts {
 		if d.doubtful {
-			key.series.boot(key.boot, m.sampler.nowMs).counted.sub(&d.Counters)
-			delete(m.debts, key)
+			key.series.boot(key.boot, bl.accrual.nowMs).counted.sub(&d.Counters)
+			delete(bl.debts, key)
 		}
 	}
+}
+
+// latestIncarnations returns the series that has the baselines of each app ID.
+func (bl *baselines) latestIncarnations() map[string]*series {
+	latest, numbers := map[string]*series{}, map[string]int{}
+	for s := range bl.state.allSeries {
+		if app, n, ok := cutIncarnation(s.name, AppSeries("")); ok && n > numbers[app] {
+			latest[app], numbers[app] = s, n
+		}
+	}
+	return latest
+}
+
+// recall notes the boots of a resumed series.
+func (bl *baselines) recall(s *series) {
+	for i := range s.boots {
+		b := &s.boots[i]
+		bl.bootSeenMs[b.id] = max(bl.bootSeenMs[b.id], b.seenMs)
+	}
+}
+
+// noteAlive renews the baselines of boots.
+func (bl *baselines) noteAlive(boots []string) {
+	for _, id := range boots {
+		bl.bootSeenMs[id] = bl.accrual.nowMs
+	}
+}
+
+// expireBoots drops the baselines of boots that have long been gone, and reports whether there were any. A live boot keeps its baselines,
+// because it may report an idle app again at any time.
+func (bl *baselines) expireBoots() bool {
+	boots := len(bl.bootSeenMs)
+	maps.DeleteFunc(bl.bootSeenMs, func(_ string, seenMs int64) bool { return bl.accrual.nowMs-seenMs > bootsKept })
+	if len(bl.bootSeenMs) == boots {
+		return false
+	}
+	expired := func(boot string) bool { _, known := bl.bootSeenMs[boot]; return !known }
+	maps.DeleteFunc(bl.debts, func(key baselineKey, _ *debt) bool { return expired(key.boot) })
+	for s := range bl.state.allSeries {
+		before := len(s.boots)
+		s.boots = slices.DeleteFunc(s.boots, func(b sum) bool { return expired(b.id) })
+		if len(s.boots) < before {
+			s.chunk.touch(false, checkpointRow)
+		}
+	}
+	return true
 }

@@ -159,8 +159,8 @@ func TestDepartedCustomersCostNothing(t *testing.T) {
 				}
 			}
 		})
-		if len(c.meter.awake) != 2 {
-			t.Errorf("%d series are awake beside %d departed customers", len(c.meter.awake), departed)
+		if len(c.meter.accrual.awake) != 2 {
+			t.Errorf("%d series are awake beside %d departed customers", len(c.meter.accrual.awake), departed)
 		}
 		return bytes, allocations
 	}

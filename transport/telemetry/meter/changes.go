@@ -53,7 +53,7 @@ type seriesLog struct {
 }
 
 // WriteChanges makes the meter commit deltas and peaks. Call it once the cluster has feature level 5.
-func (m *Meter) WriteChanges() { m.changes = true }
+func (m *Meter) WriteChanges() { m.state.changes = true }
 
 // touch marks a series as changed. needs is the least row that can hold the change.
 func (s *series) touch(urgent bool, needs rowKind) {
@@ -341,3 +341,5 @@ func decodeCheckpoint(b []byte) ([]*series, error) {
 	}
 	return order, r.end()
 }
+
+const chunkVersion = 1

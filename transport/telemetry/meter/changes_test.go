@@ -102,9 +102,9 @@ func TestCrashKeepsPeaksExact(t *testing.T) {
 				}
 			}
 			log.write(m, c.nowMs)
-			next := c.lead(t, log, m.term+1, true)
-			for i := range m.chunks {
-				for name := range m.chunks[i].series {
+			next := c.lead(t, log, m.state.term+1, true)
+			for i := range m.state.chunks {
+				for name := range m.state.chunks[i].series {
 					if recent[name] == nil {
 						recent[name] = map[int64]Row{}
 					}

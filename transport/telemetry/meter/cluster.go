@@ -5,15 +5,11 @@ package meter
 const ClusterSeries = "c/"
 
 // collectCluster adds the figures of this round to ClusterSeries. It runs after the apps are linked, and before any series is visited.
-func (m *Meter) collectCluster() {
-	k := &m.sampler
-	if k.cluster = (Now{}); !m.Totals {
-		return
-	}
+func (k *sampler) collectCluster() {
 	for _, l := range k.linked {
 		k.cluster = Now{k.cluster.Channels + l.now.Channels, k.cluster.Connections + l.now.Connections}
 	}
 	if k.cluster != (Now{}) {
-		m.series(ClusterSeries)
+		k.accrual.series(ClusterSeries)
 	}
 }

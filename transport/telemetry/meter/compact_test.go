@@ -50,7 +50,7 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 				m = log.resume(t, term)
 			}
 			m.Pack(rapid.Bool().Draw(t, "packs"))
-			m.packer.all = rapid.Bool().Draw(t, "all")
+			m.intervals.packer.all = rapid.Bool().Draw(t, "all")
 			board.Take("b", &Report{N: n + 1, Apps: []App{
 				{ID: "a", Connections: rapid.Int64Range(0, 9).Draw(t, "a"), Counters: Counters{InboundREST: n}}, {ID: "b", Connections: 1},
 			}})

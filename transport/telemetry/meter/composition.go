@@ -76,13 +76,12 @@ type breakdown struct {
 
 // explainPeaks records the composition of the series that have reached the peak of their hour in this sample. It uses the same partitions as
 // the sample did, so the parts add up to the peak even while a partition moves.
-func (m *Meter) explainPeaks(b *Board) {
-	k := &m.sampler
-	if len(k.peaked) == 0 {
+func explainPeaks(peaked []*series, b *Board) {
+	if len(peaked) == 0 {
 		return
 	}
 	apps := map[string]*breakdown{}
-	for _, s := range k.peaked {
+	for _, s := range peaked {
 		for l := range s.eachApp {
 			if apps[l.name] == nil {
 				apps[l.name] = &breakdown{byPrefix: map[string]*Part{}}
@@ -92,7 +91,7 @@ func (m *Meter) explainPeaks(b *Board) {
 	for _, p := range b.counted() {
 		addPrefixes(apps, p.Prefixes)
 	}
-	for _, s := range k.peaked {
+	for _, s := range peaked {
 		own, total := map[string]*breakdown{}, int64(0)
 		for l := range s.eachApp {
 			name := ""
@@ -106,8 +105,6 @@ func (m *Meter) explainPeaks(b *Board) {
 			s.rewrite(true)
 		}
 	}
-	clear(k.peaked)
-	k.peaked = k.peaked[:0]
 }
 
 // addPrefixes adds a value of Partition.Prefixes to the apps that are in the map.

@@ -1,47 +1,48 @@
 package meter
 
-import (
-	"maps"
-	"slices"
-)
+import "slices"
 
 // A series is dormant while nothing is open and no node reports its app. Samples skip it. It is visited only when one of its active
 // intervals ends, so a customer that has left costs at most four visits.
 
 // adopt adds a series that was created or resumed.
-func (m *Meter) adopt(name string, s *series) {
-	if m.keep(name, s); s.dormant {
-		m.schedule(s)
+func (ac *accrual) adopt(name string, s *series) {
+	ac.state.keep(name, s)
+	if region, _, ok := SplitRegionSeries(name); ok {
+		ac.regions[region] = struct{}{}
+	}
+	if s.dormant {
+		ac.schedule(s)
 	} else {
-		m.awake = append(m.awake, s)
+		ac.awake = append(ac.awake, s)
 	}
 }
 
 // wake makes a series take part in samples again. It had nothing open until atMs.
-func (m *Meter) wake(s *series, atMs int64) {
+func (ac *accrual) wake(s *series, atMs int64) {
 	if !s.dormant {
 		return
 	}
 	s.dormant, s.dueMs = false, 0
-	m.close(s, s.rest(atMs))
-	m.awake = append(m.awake, s)
+	ac.close(s, s.rest(atMs))
+	ac.awake = append(ac.awake, s)
 }
 
 // retireIdle ends a round, and makes the series dormant that had no part in it.
-func (m *Meter) retireIdle() {
-	m.awake = slices.DeleteFunc(m.awake, func(s *series) bool {
+func (ac *accrual) retireIdle() {
+	ac.awake = slices.DeleteFunc(ac.awake, func(s *series) bool {
 		s.dormant = s.apps == nil && s.regional == 0 && s.last == (Now{}) && !s.now[Minute].Active()
 		s.apps, s.fresh, s.regional = nil, false, 0
 		if s.dormant {
 			s.rewrite(false)
-			m.schedule(s)
+			ac.schedule(s)
 		}
 		return s.dormant
 	})
 }
 
 // schedule arranges for the finest active interval of a dormant series to be closed.
-func (m *Meter) schedule(s *series) {
+func (ac *accrual) schedule(s *series) {
 	s.dueMs = 0
 	for u := Month; u >= Hour; u-- {
 		if s.now[u].Active() {
@@ -54,24 +55,24 @@ func (m *Meter) schedule(s *series) {
 	if s.dueMs == 0 {
 		return
 	}
-	if m.due[s.dueMs] == nil {
-		m.due[s.dueMs] = map[*series]struct{}{}
+	if ac.due[s.dueMs] == nil {
+		ac.due[s.dueMs] = map[*series]struct{}{}
 	}
-	m.due[s.dueMs][s] = struct{}{}
+	ac.due[s.dueMs][s] = struct{}{}
 }
 
 // closeDormant closes the active intervals of dormant series that have ended.
-func (m *Meter) closeDormant() {
-	nowMs := m.sampler.nowMs
-	for dueMs, scheduled := range m.due {
+func (ac *accrual) closeDormant() {
+	nowMs := ac.nowMs
+	for dueMs, scheduled := range ac.due {
 		if dueMs > nowMs {
 			continue
 		}
-		delete(m.due, dueMs)
+		delete(ac.due, dueMs)
 		for s := range scheduled {
 			if s.dueMs == dueMs && s.chunk != nil {
-				m.close(s, s.rest(nowMs))
-				m.schedule(s)
+				ac.close(s, s.rest(nowMs))
+				ac.schedule(s)
 			}
 		}
 	}
@@ -111,43 +112,20 @@ func (s *series) rest(toMs int64) []closed {
 // forgetEveryMs is how often unused boots and series are looked for.
 const forgetEveryMs = 30_000
 
-// forget drops the baselines of boots that have long been gone, and series without activity. A live boot keeps its baselines, because it
-// may report an idle app again at any time. All series are visited only after a boot has expired, and once per month.
+// forget drops unused boots and series. All series are visited only after a boot has expired, and once per month.
 func (m *Meter) forget(b *Board) {
-	k := &m.sampler
-	for _, ids := range [...][]string{k.boots, b.members} {
-		for _, id := range ids {
-			m.bootSeenMs[id] = k.nowMs
-		}
-	}
-	if k.nowMs/forgetEveryMs == m.forgotMs/forgetEveryMs {
+	m.baselines.noteAlive(m.sampler.boots)
+	m.baselines.noteAlive(b.members)
+	nowMs := m.accrual.nowMs
+	if nowMs/forgetEveryMs == m.forgotMs/forgetEveryMs {
 		return
 	}
-	m.forgotMs = k.nowMs
-	maps.DeleteFunc(k.apps, func(_ string, l *appLink) bool { return l.round != k.round })
-	k.last = nil
-
-	boots, month := len(m.bootSeenMs), Month.Start(k.nowMs)
-	maps.DeleteFunc(m.bootSeenMs, func(_ string, seenMs int64) bool { return k.nowMs-seenMs > bootsKept })
+	m.forgotMs = nowMs
+	m.sampler.dropUnusedLinks()
+	expired := m.baselines.expireBoots()
 	// A series stays until its last month is final, so that a new leader does not mistake its rows for orphans.
-	mayDrop := m.finalMs == 0 || m.finalMs >= month
-	if len(m.bootSeenMs) == boots && (m.sweptMonth == month || !mayDrop) {
-		return
-	}
-	if mayDrop {
+	if month := Month.Start(nowMs); (m.finalMs == 0 || m.finalMs >= month) && (expired || m.sweptMonth != month) {
 		m.sweptMonth = month
-	}
-	expired := func(boot string) bool { _, known := m.bootSeenMs[boot]; return !known }
-	maps.DeleteFunc(m.debts, func(key baselineKey, _ *debt) bool { return expired(key.boot) })
-	for s := range m.allSeries {
-		c, before := s.chunk, len(s.boots)
-		if s.boots = slices.DeleteFunc(s.boots, func(b sum) bool { return expired(b.id) }); len(s.boots) < before {
-			c.touch(false, checkpointRow)
-		}
-		if mayDrop && s.dormant && s.idle() {
-			delete(c.series, s.name)
-			s.chunk = nil
-			c.touch(false, checkpointRow)
-		}
+		m.state.dropIdle()
 	}
 }

@@ -55,42 +55,32 @@ func (w Watermark) Quarters() Period {
 // NextQuarter returns the start of the first quarter hour that begins after a time.
 func NextQuarter(ms int64) int64 { return quarterStart(ms) + quarterMs }
 
-// require holds the watermark back until the chunk is committed as it is now.
-func (c *chunk) require() { c.requiredTick = c.tick }
-
 // settled reports whether every closed interval and every move is committed.
-func (m *Meter) settled() bool {
-	for i := range m.chunks {
-		if c := &m.chunks[i]; c.foreign || c.committedTick < c.requiredTick {
-			return false
-		}
-	}
-	return len(m.pending) == 0
-}
+func (m *Meter) settled() bool { return len(m.intervals.pending) == 0 && m.state.settled() }
 
 // Final returns the time before which no leader can change a figure, or 0 while something has yet to be committed.
 func (m *Meter) Final() int64 {
 	if !m.Sampled() || !m.settled() {
 		return 0
 	}
-	return m.sampler.floorMs
+	return m.accrual.floorMs
 }
 
 // Sampled reports whether Sample has been called.
-func (m *Meter) Sampled() bool { return m.sampler.round > 0 }
+func (m *Meter) Sampled() bool { return m.accrual.round > 0 }
 
 // Floor returns the start of the minute of the last sample.
-func (m *Meter) Floor() int64 { return m.sampler.floorMs }
+func (m *Meter) Floor() int64 { return m.accrual.floorMs }
 
 // SetWatermark passes on the committed Watermark.FinalMs, or 0 if the cluster maintains none.
 func (m *Meter) SetWatermark(finalMs int64) {
 	if m.finalMs = finalMs; !m.Sampled() {
-		m.sampler.floorMs = finalMs
+		m.accrual.floorMs = finalMs
 	}
 }
 
 // Regions returns the regions of all series that this meter has had, in order.
-func (m *Meter) Regions() []string { return slices.Sorted(maps.Keys(m.regions)) }
+func (m *Meter) Regions() []string { return slices.Sorted(maps.Keys(m.accrual.regions)) }
 
 // interval identifies a row, apart from its term.
 type interval struct {
@@ -111,13 +101,13 @@ func (i interval) end() int64 {
 func (m *Meter) FindOrphans(rows, packs []Stored, w Watermark) error {
 	// Released versions drop a series as soon as its month has ended, so an absent series proves nothing about their rows.
 	absenceCounts := w.FinalMs > 0 && w.ExactFromMs != nil
-	m.orphans = map[interval]struct{}{}
+	m.intervals.orphans = map[interval]struct{}{}
 	examine := func(i interval, term uint64) {
-		if term >= m.term || i.end() <= w.FinalMs {
+		if term >= m.state.term || i.end() <= w.FinalMs {
 			return
 		}
-		if s := m.find(strings.TrimPrefix(i.series, quarterPrefix)); s == nil && absenceCounts || s != nil && s.atMs < i.end() {
-			m.orphans[i] = struct{}{}
+		if s := m.state.find(strings.TrimPrefix(i.series, quarterPrefix)); s == nil && absenceCounts || s != nil && s.atMs < i.end() {
+			m.intervals.orphans[i] = struct{}{}
 		}
 	}
 	for _, row := range rows {
@@ -140,10 +130,10 @@ func (m *Meter) FindOrphans(rows, packs []Stored, w Watermark) error {
 
 // voidOrphans supersedes the orphans whose intervals this meter has passed without writing a row.
 func (m *Meter) voidOrphans() {
-	for i := range m.orphans {
+	for i := range m.intervals.orphans {
 		end := i.end()
-		if s := m.find(strings.TrimPrefix(i.series, quarterPrefix)); end <= m.sampler.nowMs || s != nil && end <= s.atMs {
-			m.queue(i, new(Row))
+		if s := m.state.find(strings.TrimPrefix(i.series, quarterPrefix)); end <= m.accrual.nowMs || s != nil && end <= s.atMs {
+			m.intervals.queue(i, new(Row))
 		}
 	}
 }

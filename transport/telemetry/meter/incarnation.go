@@ -89,32 +89,21 @@ func (f Incarnations) Current(series string) string {
 
 // appSeries returns the series of an incarnation. Nodes count by app ID since their start, so a new series continues from the counters that
 // the previous one has already recorded, and a series that has a successor never counts again.
-func (m *Meter) appSeries(app string, incarnation int) *series {
-	for m.find(IncarnationSeries(app, incarnation+1)) != nil {
+func (ac *accrual) appSeries(app string, incarnation int) *series {
+	for ac.state.find(IncarnationSeries(app, incarnation+1)) != nil {
 		incarnation++
 	}
 	name := IncarnationSeries(app, incarnation)
-	if m.find(name) != nil {
-		return m.series(name)
+	if ac.state.find(name) != nil {
+		return ac.series(name)
 	}
-	s := m.series(name)
+	s := ac.series(name)
 	for n := incarnation - 1; n >= 1; n-- {
-		if previous := m.find(IncarnationSeries(app, n)); previous != nil {
+		if previous := ac.state.find(IncarnationSeries(app, n)); previous != nil {
 			s.boots, s.account = slices.Clone(previous.boots), previous.account
 			s.rewrite(true)
 			break
 		}
 	}
 	return s
-}
-
-// latestIncarnations returns the series that has the baselines of each app ID.
-func (m *Meter) latestIncarnations() map[string]*series {
-	latest, numbers := map[string]*series{}, map[string]int{}
-	for s := range m.allSeries {
-		if app, n, ok := cutIncarnation(s.name, AppSeries("")); ok && n > numbers[app] {
-			latest[app], numbers[app] = s, n
-		}
-	}
-	return latest
 }

@@ -16,7 +16,7 @@ func TestConnectionsOfTheDeadAreNotCountedTwice(t *testing.T) {
 		}
 		b.Live(live, now)
 		m.Sample(now, b)
-		return m.chunk(AppSeries("app")).series[AppSeries("app")].last.Connections
+		return m.state.chunk(AppSeries("app")).series[AppSeries("app")].last.Connections
 	}
 	both := []string{"a", "b"}
 	second(map[string]int64{"a": 10, "b": 10}, both...)
@@ -56,7 +56,7 @@ func TestNewLeaderKnowsWhoIsSilent(t *testing.T) {
 		}
 	}
 	m.Sample(now, b)
-	if got := m.chunk(AppSeries("app")).series[AppSeries("app")].last.Connections; got != 20 {
+	if got := m.state.chunk(AppSeries("app")).series[AppSeries("app")].last.Connections; got != 20 {
 		t.Errorf("%d connections, want 20: those of the dead leader came back", got)
 	}
 }

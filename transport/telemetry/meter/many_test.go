@@ -113,7 +113,7 @@ func TestStateThatDoesNotFit(t *testing.T) {
 		}
 	}
 	if c.meter.Split() {
-		t.Errorf("the state has %d rows", len(c.meter.chunks))
+		t.Errorf("the state has %d rows", len(c.meter.state.chunks))
 	}
 }
 

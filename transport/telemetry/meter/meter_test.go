@@ -272,7 +272,7 @@ func (w *world) second(nowMs int64) {
 	if !w.boards[w.leader].Complete() {
 		return
 	}
-	unknown := w.meter.chunk(AppSeries("app")).series[AppSeries("app")] == nil
+	unknown := w.meter.state.chunk(AppSeries("app")).series[AppSeries("app")] == nil
 	w.meter.Sample(nowMs, w.boards[w.leader])
 	w.sampledMs = nowMs
 	// The oracle sees the same second.

@@ -31,10 +31,10 @@ type packed struct {
 }
 
 // Pack says whether all nodes understand packs. Until then each minute and hour of a series is a row of its own.
-func (m *Meter) Pack(on bool) { m.packer.on = on }
+func (m *Meter) Pack(on bool) { m.intervals.packer.on = on }
 
 // PackAll packs days and months too. Call it once the cluster uses blocks, and so cannot return to the first release.
-func (m *Meter) PackAll() { m.packer.all = true }
+func (m *Meter) PackAll() { m.intervals.packer.all = true }
 
 // take keeps an interval for pack, if it belongs into one.
 func (k *packer) take(i interval, row *Row) bool {
@@ -49,8 +49,8 @@ func (k *packer) take(i interval, row *Row) bool {
 }
 
 // pack makes rows of what has ended in this sample.
-func (m *Meter) pack() {
-	k := &m.packer
+func (q *intervalWriter) pack() {
+	k := &q.packer
 	for at, list := range k.ends {
 		n := 1
 		for n*packSeries < len(list)/2 {
@@ -59,8 +59,8 @@ func (m *Meter) pack() {
 		packs := make([][]byte, n)
 		finish := func(i int) {
 			k.made++
-			m.pending = append(m.pending, Put{
-				Table: TablePacks, Key: packKey(at, m.term, k.made), Value: packs[i], ExpireMs: m.expiry(at.unit, at.start),
+			q.pending = append(q.pending, Put{
+				Table: TablePacks, Key: packKey(at, q.term, k.made), Value: packs[i], ExpireMs: q.expiry(at.unit, at.start),
 			})
 			packs[i] = nil
 		}

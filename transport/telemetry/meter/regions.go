@@ -26,7 +26,7 @@ func (b *Board) Locate(regions map[string]string) {
 
 // collectRegions adds the connections of this round to the regional series. It runs after the apps are linked, and before any series
 // is visited.
-func (m *Meter) collectRegions(b *Board) {
+func (k *sampler) collectRegions(b *Board) {
 	type key struct {
 		region string
 		total  *series
@@ -38,16 +38,16 @@ func (m *Meter) collectRegions(b *Board) {
 		}
 		for i := range boot.apps {
 			if app := &boot.apps[i]; app.Connections > 0 {
-				l := m.sampler.apps[app.ID]
+				l := k.apps[app.ID]
 				connections[key{boot.region, l.own}] += app.Connections
 				connections[key{boot.region, l.account}] += app.Connections
 			}
 		}
 	}
-	for k, n := range connections {
+	for of, n := range connections {
 		// A new series starts at the total's last sample and waits for late nodes if the total does, so that the regions add up to it.
-		s := m.seriesFrom(k.total.atMs, RegionSeries(k.region, k.total.name))
-		s.fresh = s.fresh && k.total.fresh
+		s := k.accrual.seriesFrom(of.total.atMs, RegionSeries(of.region, of.total.name))
+		s.fresh = s.fresh && of.total.fresh
 		s.regional = n
 	}
 }

@@ -23,12 +23,12 @@ func (b *Board) Relays() (reports []*Report) {
 
 // Accepts reports whether the meter knows how much of a relayed report has been counted.
 func (m *Meter) Accepts(r *Report, nowMs int64) bool {
-	return nowMs-max(m.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
+	return nowMs-max(m.baselines.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
 }
 
 // RecallBoots passes on which boots were alive at the watermark. The baselines of an idle boot do not show that, because they are not written.
 func (m *Meter) RecallBoots(w Watermark) {
 	for _, id := range w.Boots {
-		m.bootSeenMs[id] = max(m.bootSeenMs[id], w.FinalMs)
+		m.baselines.bootSeenMs[id] = max(m.baselines.bootSeenMs[id], w.FinalMs)
 	}
 }

@@ -26,17 +26,17 @@ func placement(name string) string {
 }
 
 // shareSeries returns an account's share of an app's series, which has not been visited in this round.
-func (m *Meter) shareSeries(app *series, account Account) *series {
+func (ac *accrual) shareSeries(app *series, account Account) *series {
 	if !app.shared {
 		app.shared = true
 		app.rewrite(true)
-		if name := shareName(initialShare, app.name); m.find(name) == nil {
+		if name := shareName(initialShare, app.name); ac.state.find(name) == nil {
 			initial := &series{atMs: app.atMs, last: app.last, now: app.now, quarter: app.quarter}
-			m.adopt(name, initial)
+			ac.adopt(name, initial)
 			initial.rewrite(true)
 		}
 	}
-	share := m.seriesFrom(app.atMs, shareName(account.key(), app.name))
+	share := ac.seriesFrom(app.atMs, shareName(account.key(), app.name))
 	share.rewrite(true)
 	return share
 }
