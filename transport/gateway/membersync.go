@@ -53,6 +53,7 @@ func (s *memberSyncer) sync(a *attachment) {
 	if o := a.channel.presence[a.conn.session.id]; o != nil && o.entrant == a {
 		if d := o.missedEnter; d != nil {
 			s.sender.delivery(a, d, d, nil)
+			a.conn.meter.presenceOut.addMembers(d.Presence...)
 		}
 		o.entrant, o.missedEnter = nil, nil
 	}
@@ -124,13 +125,14 @@ func (s *memberSyncer) sendPage(m *memberSync, page *frame.PresencePage) {
 	if !wanted {
 		return
 	}
-	served, slow := m.recipients[:0], []*attachment(nil)
+	served, slow, size := m.recipients[:0], []*attachment(nil), PresenceSize(page.Members)
 	for _, a := range m.recipients {
 		if !s.sender.offerMembers(a, page, MemberPage{SyncID: m.id, Index: m.page, More: page.More, Members: page.Members}) {
 			slow = append(slow, a)
 			continue
 		}
 		served = append(served, a)
+		a.conn.meter.presenceOut.add(len(page.Members), size)
 		if !page.More {
 			a.sync = nil
 		}

@@ -26,6 +26,10 @@ type AppStats struct {
 	Out             uint64 // messages times the attachments that received them
 	OutBytes        uint64 // a delta counts as the whole message
 
+	PresenceIn, PresenceInBytes   uint64 // accepted changes, and members that enter with an attachment
+	PresenceOut, PresenceOutBytes uint64 // events and listed members, times the attachments that received them
+	History, HistoryBytes         uint64 // see Channels.CountHistory
+
 	// Messages that were refused because of a limit, or failed for another reason.
 	RealtimeRefused, RealtimeFailed uint64
 	RESTRefused, RESTFailed         uint64
@@ -40,6 +44,9 @@ func (g *Gateway) Metered(yield func(app string, usage AppStats) bool) {
 			Realtime: m.realtime.messages.Load(), RealtimeBytes: m.realtime.bytes.Load(),
 			REST: m.rest.messages.Load(), RESTBytes: m.rest.bytes.Load(),
 			Out: m.out.messages.Load(), OutBytes: m.out.bytes.Load(),
+			PresenceIn: m.presenceIn.messages.Load(), PresenceInBytes: m.presenceIn.bytes.Load(),
+			PresenceOut: m.presenceOut.messages.Load(), PresenceOutBytes: m.presenceOut.bytes.Load(),
+			History: m.history.messages.Load(), HistoryBytes: m.history.bytes.Load(),
 			RealtimeRefused: m.realtime.refused.Load(), RealtimeFailed: m.realtime.failed.Load(),
 			RESTRefused: m.rest.refused.Load(), RESTFailed: m.rest.failed.Load(),
 		}
@@ -99,14 +106,38 @@ type appMeter struct {
 	connections, attachments                  atomic.Int64
 	connects, connectsRefused, connectsFailed atomic.Uint64
 	realtime, rest, out                       traffic
+	presenceIn, presenceOut, history          volume
 	conns                                     appConns
 }
 
-type traffic struct{ messages, bytes, refused, failed atomic.Uint64 }
+type volume struct{ messages, bytes atomic.Uint64 }
 
-func (t *traffic) add(messages, bytes int) {
-	t.messages.Add(uint64(messages))
-	t.bytes.Add(uint64(bytes))
+func (v *volume) add(messages, bytes int) {
+	if messages > 0 {
+		v.messages.Add(uint64(messages))
+		v.bytes.Add(uint64(bytes))
+	}
+}
+
+func (v *volume) addMembers(members ...frame.Member) { v.add(len(members), PresenceSize(members)) }
+
+// PresenceSize is the billed size of presence events. It covers the same fields as frame.Size.
+func PresenceSize(members []frame.Member) (n int) {
+	for i := range members {
+		n += len(members[i].ClientID) + len(members[i].Data) + len(members[i].Extras)
+	}
+	return n
+}
+
+// CountHistory records that a request has returned past messages or presence events to an app. History and Lookup count nothing themselves,
+// because callers filter their results, and the node also uses them.
+func (c *Channels) CountHistory(app string, messages, bytes int) {
+	c.hub.meters.of(app).history.add(messages, bytes)
+}
+
+type traffic struct {
+	volume
+	refused, failed atomic.Uint64
 }
 
 func (t *traffic) countFailure(err *errcode.Error, messages int) {
@@ -124,6 +155,8 @@ type outboundUsage struct {
 	current         *frame.Delivery
 	recipients      int // of current
 	messages, bytes int // of the earlier runs
+
+	presence, presenceBytes int // likewise
 }
 
 func (u *outboundUsage) add(d *frame.Delivery) {
@@ -146,10 +179,13 @@ func (u *outboundUsage) endRun() {
 	}
 	u.messages += u.recipients * len(u.current.Messages)
 	u.bytes += u.recipients * size
+	u.presence += u.recipients * len(u.current.Presence)
+	u.presenceBytes += u.recipients * PresenceSize(u.current.Presence)
 	u.recipients = 0
 }
 
 func (u *outboundUsage) addTo(m *appMeter) {
 	u.endRun()
 	m.out.add(u.messages, u.bytes)
+	m.presenceOut.add(u.presence, u.presenceBytes)
 }

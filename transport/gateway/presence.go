@@ -57,6 +57,9 @@ func (t *presenceTracker) enter(a *attachment) {
 	m.ID = a.conn.messageIDBase(int64(t.channels.hub.nextRequestID())) + ":0"
 	o.entered = append(slices.DeleteFunc(o.entered, func(old frame.Member) bool { return old.ClientID == m.ClientID }), m)
 	o.markChanged()
+	if !a.granted.hidden() {
+		a.conn.meter.presenceIn.addMembers(m)
+	}
 	a.entered = true
 	if a.has(frame.ModePresenceSubscribe) && !a.granted.foldsUsers() {
 		o.entrant, o.missedEnter = a, nil

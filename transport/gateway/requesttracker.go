@@ -303,6 +303,8 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 	} else if r.messages > 0 {
 		t.hub.counters.messagesIn.Add(uint64(r.messages))
 		r.conn.meter.realtime.add(r.messages, r.bytes)
+	} else if change, ok := r.message.(*frame.PresenceChange); ok {
+		r.conn.meter.presenceIn.addMembers(change.Members...)
 	}
 	reportOutcome(r, failure)
 	t.sender.result(r.conn, r.slot, result)

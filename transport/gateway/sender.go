@@ -107,6 +107,9 @@ func (s *sender) attached(a *attachment, m Attached) {
 	a.view.resetDeltas()
 	if a.usesRoster {
 		m.Users = a.channel.roster.usersWith(a.granted.member())
+		if !a.granted.hidden() {
+			a.conn.meter.presenceOut.addMembers(m.Users...)
+		}
 	}
 	c := a.conn
 	if c.gathering().add(m) {

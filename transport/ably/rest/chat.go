@@ -224,17 +224,25 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 
 // inRoomNow is a message of a room as it is now.
 func (c *call) inRoomNow(id auth.Identity, serial string, name channelname.Name) (chat.Message, *errcode.Error) {
-	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
-	if failure != nil {
-		return chat.Message{}, c.backendError("look up a message", failure)
-	}
-	if err := errcode.Refused(r.Refusal); err != nil {
+	d, err := c.lookupInRoom(id, serial, name)
+	if err != nil {
 		return chat.Message{}, err
 	}
-	if len(r.Deliveries) == 0 || !chat.Of(&r.Deliveries[0].Messages[0]) {
-		return chat.Message{}, errcode.Refused(frame.NotFound)
+	return chat.Read(d, 0), nil
+}
+
+func (c *call) lookupInRoom(id auth.Identity, serial string, name channelname.Name) (*frame.Delivery, *errcode.Error) {
+	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
+	if failure != nil {
+		return nil, c.backendError("look up a message", failure)
 	}
-	return chat.Read(r.Deliveries[0], 0), nil
+	if err := errcode.Refused(r.Refusal); err != nil {
+		return nil, err
+	}
+	if len(r.Deliveries) == 0 || !chat.Of(&r.Deliveries[0].Messages[0]) {
+		return nil, errcode.Refused(frame.NotFound)
+	}
+	return r.Deliveries[0], nil
 }
 
 // roomMessage serves GET /chat/v4/rooms/{room}/messages/{serial}.
@@ -243,11 +251,12 @@ func (c *call) roomMessage(serial string, name channelname.Name) *errcode.Error 
 	if err != nil {
 		return err
 	}
-	m, err := c.inRoomNow(id, serial, name)
+	d, err := c.lookupInRoom(id, serial, name)
 	if err != nil {
 		return err
 	}
-	return c.replyDocument(http.StatusOK, m)
+	c.countLookup(d)
+	return c.replyDocument(http.StatusOK, chat.Read(d, 0))
 }
 
 // roomMessageVersions serves GET /chat/v4/rooms/{room}/messages/{serial}/versions.

@@ -81,6 +81,7 @@ func (c *call) message(serial string, name channelname.Name) *errcode.Error {
 	case len(r.Deliveries) == 0:
 		return errcode.Refused(frame.NotFound)
 	}
+	c.countLookup(r.Deliveries[0])
 	appendOne := wire.AppendOne
 	if c.v3 {
 		appendOne = wire.AppendOneV3
@@ -128,6 +129,7 @@ func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ..
 	if r, err = c.lookup(name, q, ops...); err != nil {
 		return r, err
 	}
+	c.countLookup(r.Deliveries...)
 	link := func(rel string, after int) {
 		v := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 		if after > 0 {

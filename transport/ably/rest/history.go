@@ -11,6 +11,7 @@ import (
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/filter"
 	"innkeeper/transport/telemetry/meter"
 )
@@ -99,7 +100,28 @@ func (c *call) pastPage(last string, name channelname.Name, of frame.Of, keep fu
 	if next != nil {
 		c.pastLink("next", last, *next)
 	}
+	c.countPast(items)
 	return items, nil
+}
+
+// countPast bills the messages or presence events of a response.
+func (c *call) countPast(items []wire.Past) {
+	bytes := 0
+	for _, item := range items {
+		if item.Of.Presence != nil {
+			bytes += gateway.PresenceSize(item.Of.Presence[item.Index:][:1])
+		} else {
+			bytes += frame.Size(item.Of.Messages[item.Index:][:1])
+		}
+	}
+	c.cfg.Backend.CountHistory(c.app, len(items), bytes)
+}
+
+// countLookup bills the result of a lookup that is returned to the client.
+func (c *call) countLookup(found ...*frame.Delivery) {
+	for _, d := range found {
+		c.cfg.Backend.CountHistory(c.app, len(d.Messages), frame.Size(d.Messages))
+	}
 }
 
 // cut adds the page's messages of whole publishes to items; next is nil when nothing follows.

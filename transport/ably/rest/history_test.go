@@ -229,3 +229,5 @@ func TestHistoryOfAFilteredName(t *testing.T) {
 		t.Errorf("a filter that cannot be: %d %s", w.Code, w.Body)
 	}
 }
+
+func (*fakeBackend) CountHistory(string, int, int) {}

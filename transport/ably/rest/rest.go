@@ -39,6 +39,8 @@ type Backend interface {
 	Query(ctx context.Context, app, name string) (frame.QueryResult, error)
 	// History gives publishes that a channel keeps, without opening it.
 	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
+	// CountHistory records the usage of a response with past messages.
+	CountHistory(app string, messages, bytes int)
 	// Presence gives members of a channel, without opening it.
 	Presence(ctx context.Context, app, name string, q frame.PresenceQuery) (frame.PresencePage, error)
 	// Lookup gives one message that a channel keeps, its versions or its annotations.

@@ -330,3 +330,5 @@ func FuzzCentrifugoGRPCAPI(f *testing.F) {
 		}
 	})
 }
+
+func (*cluster) CountHistory(string, int, int) {}

@@ -20,6 +20,7 @@ var errHistoryTooLarge = &codes.Error{Code: codes.LimitExceeded.Code, Message: "
 // Channels asks the owners of channels. *gateway.Channels implements it.
 type Channels interface {
 	History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error)
+	CountHistory(app string, messages, bytes int)
 	Members(ctx context.Context, app, name string) ([]frame.Member, error)
 	PresenceCounts(ctx context.Context, app, name string) (frame.PresenceCounts, error)
 }
@@ -72,6 +73,7 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 		}
 		n := len(result.Publications)
 		if page.Limit -= n - before; !answer.More || n == before || page.Limit == 0 {
+			r.Channels.CountHistory(r.App, n, size)
 			return result, nil
 		}
 		page.Since, page.Offset, page.Epoch = true, result.Publications[n-1].Offset, answer.Epoch

@@ -73,6 +73,7 @@ func queryChannel(r *request, name names.Name, wanted attributes) (channelInfo, 
 		}
 		info["cache"] = nil
 		if ttl := expires.Sub(r.gateway.Config().Auth.Clock.Now()); ok {
+			r.gateway.Channels().CountHistory(r.app.ID, 1, len(data))
 			info["cache"] = map[string]any{"data": string(data), "ttl": max(int(ttl.Seconds()), 0)}
 		}
 	}
