@@ -16,11 +16,11 @@ import (
 // maxMethods limits the methods of each type in sizeLimited.
 const maxMethods = 50
 
-// maxAppMethods replaces it in the packages that define apps.
+// maxAppMethods replaces it in the packages that define apps or meter them.
 const maxAppMethods = 30
 
 // sizeLimited lists the packages, with those below them, whose types tend to absorb every new feature.
-var sizeLimited = []string{"cluster", "cmd/node"}
+var sizeLimited = []string{"cluster", "cmd/node", "transport/telemetry/meter"}
 
 // stricterLimits are by package and type.
 var stricterLimits = map[string]int{"cmd/node.boot": 30}
@@ -57,7 +57,7 @@ func TestTypesStaySmall(t *testing.T) {
 			if !ok {
 				limit = maxMethods
 			}
-			if withinAny(path, []string{"cmd/node/internal/apps"}) {
+			if withinAny(path, []string{"cmd/node/internal/apps", "transport/telemetry/meter"}) {
 				limit = maxAppMethods
 			}
 			if count > limit {

@@ -64,6 +64,9 @@ var (
 	IdentityRecords   = Feature{"records of which app uses an ID", Level6}                                // an older leader drops them, which is harmless
 	PreviousSecrets   = Feature{"pusher.previous_secret, or a previous_key for Centrifugo's API", Level6} // an older node cannot decode the section
 
+	DetailedUsage = Feature{"usage of presence and history, and compact records of peaks", Level7} // an older leader drops their baselines
+	UsageRedating = Feature{"correcting usage that a wrong clock has dated", Level7}               // an older node would read the hidden records
+
 	Statements = Feature{"statements and billing cycles", Level7} // an older node drops an account's cycle when it changes the account
 
 	PongSetting        = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section

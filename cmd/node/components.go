@@ -123,7 +123,8 @@ func (b *boot) addApps() (err error) {
 	if err != nil {
 		return err
 	}
-	b.accounting = accounting.New(b.env, b.view, &accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
+	b.accounting = accounting.New(b.env, b.view, b.node.opts.MessageFS,
+		&accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }
@@ -162,7 +163,7 @@ func (b *boot) addOperations() error {
 	b.operator = operator.New(b.env, operator.Config{
 		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.AppsAfter, BeginDrain: n.beginDrain,
 	})
-	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, Meter: b.accounting.Meter, Transfer: b.operator.Transfer})
+	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, PastUsage: b.accounting.PastUsage, Transfer: b.operator.Transfer})
 	return nil
 }
 

@@ -66,6 +66,8 @@ var (
 	linkRelayed         = kind{"link_relayed", admin.Warning, "links are relayed"}
 	linkSlow            = kind{"link_slow", admin.Warning, "links are slow"}
 	diskLow             = kind{"disk_low", admin.Warning, "nodes are low on disk space"}
+	usageFillsDisk      = kind{"usage_fills_disk", admin.Warning, "nodes will run out of disk space for usage statistics"}
+	usageMisdated       = kind{"usage_misdated", admin.Warning, "nodes date usage in the future"}
 	clockOffset         = kind{"clock_offset", admin.Warning, "clocks are wrong"}
 	clocksDisagree      = kind{"clocks_disagree", admin.Warning, ""}
 	underReplicated     = kind{"under_replicated", admin.Warning, ""}
@@ -114,6 +116,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.apps()
 	a.configuration()
 	a.reloads()
+	a.usage()
 	a.erasures()
 	a.membership()
 	a.rules()

@@ -210,6 +210,9 @@ func (m *monthly) record(ctx context.Context, k limits.Key, limit limits.Limit, 
 	if row, ok := m.c.Log.Row(TableLevels, levelKey(k)); ok && len(row.Value) > 0 {
 		reached = decodeMilestone(row.Value)
 	}
+	if reached.MonthMs > m.c.Clock.Now().Add(time.Hour).UnixMilli() {
+		reached.MonthMs = 0 // a wrong clock has dated it, so it would hold until the end of that month
+	}
 	for _, step := range reached.Advance(limit, monthMs, used) {
 		about, _ := json.Marshal(levelRow{SinceMs: m.c.Clock.Now().UnixMilli(), MonthMs: step.MonthMs, Threshold: step.Threshold})
 		change := Change{Table: TableLevels, Key: levelKey(k), Level: step.Level, About: about}

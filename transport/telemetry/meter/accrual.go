@@ -12,6 +12,8 @@ type accrual struct {
 	previousMs int64
 	// floorMs is the start of the running minute. Earlier minutes may be final.
 	floorMs int64
+	// latestMs is the latest time that any series has reached.
+	latestMs int64
 
 	awake   []*series                      // those that are not dormant
 	due     map[int64]map[*series]struct{} // dormant series by series.dueMs
@@ -31,7 +33,7 @@ func (ac *accrual) begin(nowMs int64) {
 	if nowMs-ac.previousMs > gapMax || nowMs < ac.previousMs {
 		ac.previousMs = nowMs
 	}
-	ac.nowMs, ac.floorMs = nowMs, Minute.Start(nowMs)
+	ac.nowMs, ac.floorMs, ac.latestMs = nowMs, Minute.Start(nowMs), max(ac.latestMs, nowMs)
 }
 
 // series returns a series that takes part in this round. It creates or wakes the series if necessary.

@@ -2,13 +2,11 @@ package meter
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
-	"strings"
 	"sync"
-
-	"github.com/cespare/xxhash/v2"
 )
 
 // Log is what an Archive reads: a node's copy of the log. Values are shared and never written to.
@@ -32,8 +30,7 @@ type Archive struct {
 	watermark Watermark
 	packs     [numUnits][]past
 	blocks    [numUnits][]block // by window
-	state     *states
-	running   map[part]*chunkReader // rows of the state that were asked for
+	state     *stateReader
 }
 
 // past is an interval that is over: of one series, or a pack.
@@ -48,7 +45,7 @@ func (a *Archive) Forget() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	clear(a.versions)
-	a.packs, a.blocks, a.state, a.running = [numUnits][]past{}, [numUnits][]block{}, nil, nil
+	a.packs, a.blocks, a.state = [numUnits][]past{}, [numUnits][]block{}, nil
 }
 
 // NewArchive makes one.
@@ -84,15 +81,6 @@ type Query struct {
 	FromMs, ToMs int64
 	Forwards     bool
 	Limit        int
-
-	measuredOnly bool // ignore fixtures
-}
-
-// candidate is an interval that may have something of a series.
-type candidate struct {
-	past
-	pack bool   // value is a pack
-	now  *Entry // the interval is not over
 }
 
 // block is a row of TableBlocks.
@@ -101,112 +89,30 @@ type block struct {
 	row Stored
 }
 
-// blockCache holds the uncompressed records of blocks, by key, for a series of queries.
-type blockCache map[string][]byte
-
-// blockCacheMax bounds the number of blocks in a cache.
-const blockCacheMax = 256
-
-// Find gives the intervals in which something was open or done. more says that there are others behind them.
+// Find returns the intervals in which a series was active. more reports that there are further ones.
 func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
-	q.Series = a.Incarnations.Current(q.Series)
-	return a.find(q, nil)
-}
-
-func (a *Archive) find(q Query, cache blockCache) (list []Entry, more bool, err error) {
-	candidates, blocks, err := a.candidates(q)
+	name := a.Incarnations.Current(q.Series)
+	s, err := a.scan(selection{names: []string{name}, unit: q.Unit, starts: Period{q.FromMs, min(q.ToMs, maxMs) + 1}, backwards: !q.Forwards, fixtures: true})
 	if err != nil {
 		return nil, false, err
 	}
-	if candidates, err = a.addBlocks(q, candidates, blocks, cache); err != nil {
-		return nil, false, err
-	}
-	// Of one interval the latest term comes first, and the running one last: the log may already have all of it.
-	slices.SortStableFunc(candidates, func(x, y candidate) int {
-		byTime := cmp.Compare(x.start, y.start)
-		if !q.Forwards {
-			byTime = -byTime
+	index := activityIndex{archive: a, name: name}
+	for w := range s.windows {
+		if len(w.blocks) > 0 && index.excludes(q.Unit, s.starts.Intersect(Period{w.start, w.start + windowMs[q.Unit]})) {
+			w.blocks = nil
 		}
-		return cmp.Or(byTime, cmp.Compare(y.term, x.term))
-	})
-	decided := int64(math.MinInt64)
-	for _, c := range candidates {
-		if c.start == decided {
-			continue // of two terms the later counts
-		}
-		e := Entry{Series: q.Series, Unit: q.Unit, StartMs: c.start}
-		if c.now != nil {
-			e = *c.now
-		} else {
-			value := c.value
-			if c.pack {
-				if value, err = unpack(value, q.Series); err == nil && value == nil {
-					continue
-				}
-			}
-			if err != nil {
-				return nil, false, err
-			}
-			r := newReader(value)
-			e.Row = r.row()
-			if err := r.end(); err != nil {
-				return nil, false, err
-			}
-		}
-		if decided = c.start; e.Row.Samples == 0 && !e.Row.Active() {
-			continue // it supersedes an orphan
-		}
-		if len(list) == q.Limit {
-			return list, true, nil
-		}
-		list = append(list, e)
-	}
-	return list, false, nil
-}
-
-// addBlocks reads blocks in the order of the query, and stops after the window that exceeds its limit.
-func (a *Archive) addBlocks(q Query, list []candidate, blocks []block, cache blockCache) ([]candidate, error) {
-	if !q.Forwards {
-		slices.Reverse(blocks)
-	}
-	found := map[int64]bool{}
-	for i, b := range blocks {
-		if len(found) > q.Limit && b.window != blocks[i-1].window {
-			break
-		}
-		records, err := a.readBlock(b.row, cache)
-		if err != nil {
-			return nil, err
-		}
-		if err := eachRecord(records, b.window, func(r record) {
-			if string(r.series) == q.Series && r.start >= q.FromMs && r.start <= q.ToMs {
-				r.value, found[r.start] = slices.Clone(r.value), true
-				list = append(list, candidate{past: r.past})
+		if err := s.read(context.Background(), w, func(_ int, e *Entry) {
+			if len(list) <= q.Limit {
+				list = append(list, *e)
 			}
 		}); err != nil {
-			return nil, err
+			return nil, false, err
+		}
+		if len(list) > q.Limit {
+			return list[:q.Limit], true, nil
 		}
 	}
-	return list, nil
-}
-
-// readBlock returns the uncompressed records of a block.
-func (a *Archive) readBlock(row Stored, cache blockCache) ([]byte, error) {
-	if records, ok := cache[row.Key]; ok {
-		return records, nil
-	}
-	value, err := a.BlockContent(row)
-	if err != nil {
-		return nil, err
-	}
-	records, err := decompressBlock(value)
-	if err == nil && cache != nil {
-		if len(cache) >= blockCacheMax {
-			clear(cache)
-		}
-		cache[row.Key] = records
-	}
-	return records, err
+	return list, false, nil
 }
 
 // BlockContent returns the value that a row of TableBlocks had before it was moved to a file.
@@ -224,102 +130,40 @@ func (a *Archive) BlockContent(row Stored) ([]byte, error) {
 	return a.ReadFile(file)
 }
 
-// candidates returns the intervals in memory and the blocks that may answer a query.
-func (a *Archive) candidates(q Query) (list []candidate, blocks []block, err error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	// The states first: a row that is older than the state is missing at no time.
-	if err := a.refreshState(); err != nil {
-		return nil, nil, err
-	}
-	list = a.scanRows(q)
-	a.refreshIndexes()
-	all, hash := a.blocks[q.Unit], xxhash.Sum64String(q.Series)
-	first, _ := slices.BinarySearchFunc(all, q.FromMs-windowMs[q.Unit]+1, func(b block, ms int64) int { return cmp.Compare(b.window, ms) })
-	for i := first; i < len(all) && all[i].window <= q.ToMs; i++ {
-		if hash%uint64(all[i].buckets) == uint64(all[i].bucket) {
-			blocks = append(blocks, all[i])
-		}
-	}
-	within := func(all []past) []past {
-		from := func(ms int64) int {
-			i, _ := slices.BinarySearchFunc(all, ms, func(p past, ms int64) int { return cmp.Compare(p.start, ms) })
-			return i
-		}
-		first := from(q.FromMs)
-		return all[first:max(first, from(q.ToMs+1))]
-	}
-	for _, p := range within(a.packs[q.Unit]) {
-		if packHas(p.value, q.Series) {
-			list = append(list, candidate{past: p, pack: true})
-		}
-	}
-	if strings.HasPrefix(q.Series, quarterPrefix) {
-		return list, blocks, nil
-	}
-	s, err := a.series(q.Series)
-	if s != nil {
-		e := new(s.entry(q.Series, q.Unit))
-		if a.refreshWatermark(); s.dormant && a.watermark.FinalMs > e.AsOfMs {
-			e.Row.sample(Now{}, a.watermark.FinalMs-e.AsOfMs, a.watermark.FinalMs)
-			e.AsOfMs = a.watermark.FinalMs
-		}
-		if e.StartMs >= q.FromMs && e.StartMs <= q.ToMs && e.Row.Active() {
-			list = append(list, candidate{past: past{start: e.StartMs}, now: e})
-		}
-	}
-	return list, blocks, err
-}
-
-// scanRows returns the candidates in TableRows.
-func (a *Archive) scanRows(q Query) (list []candidate) {
-	own := rowGroup(q.Unit, q.Series)
-	for _, row := range a.log.Scan(TableRows, own+"/", rowKey(q.Unit, q.Series, max(q.FromMs-1, 0), 0)) {
-		group, start, term, ok := parseRowKey(row.Key)
-		if ok && group == own && start >= q.FromMs && start <= q.ToMs && !(q.measuredOnly && term == fixtureTerm) {
-			list = append(list, candidate{past: past{start, term, row.Value}})
-		}
-	}
-	return list
-}
-
 // Running returns the current interval of a series as it was last committed. It is empty if the series has none, or cannot be read.
 func (a *Archive) Running(name string, u Unit) Entry {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.refreshState() != nil {
+	state, err := a.committedState()
+	if err != nil {
 		return Entry{}
 	}
-	s, _ := a.series(name)
+	s, _ := state.series(name)
 	return s.entry(name, u)
 }
 
-// series is the state of a series, nil if it has none.
-func (a *Archive) series(name string) (*series, error) {
-	p, ok := a.state.newest(name)
-	if !ok {
-		return nil, nil
-	}
-	if a.running[p] == nil {
-		a.running[p] = &chunkReader{rows: a.state.rows[p], found: map[string]*series{}}
-	}
-	return a.running[p].series(name)
-}
-
-// refreshState reads TableState if it has changed.
-func (a *Archive) refreshState() error {
+// committedState returns the current version of TableState.
+func (a *Archive) committedState() (*stateReader, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if rows, changed := a.changed(TableState); changed {
 		state, err := readStates(rows, math.MaxUint64)
 		if err != nil {
 			delete(a.versions, TableState)
-			return err
+			return nil, err
 		}
-		a.state, a.running = state, map[part]*chunkReader{}
+		a.state = &stateReader{states: state, readers: map[part]*chunkReader{}}
 	}
-	return nil
+	return a.state, nil
 }
 
-// refreshIndexes reads the packs and blocks if they have changed. Call it after reading TableRows.
+// stored returns the packs and blocks of a unit, oldest first. Call it after reading TableRows.
+func (a *Archive) stored(u Unit) (packs []past, blocks []block) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.refreshIndexes()
+	return a.packs[u], a.blocks[u]
+}
+
+// refreshIndexes reads the packs and blocks if they have changed.
 func (a *Archive) refreshIndexes() {
 	if rows, changed := a.changed(TablePacks); changed {
 		a.packs = [numUnits][]past{}
@@ -329,6 +173,9 @@ func (a *Archive) refreshIndexes() {
 				a.packs[u] = append(a.packs[u], p)
 			}
 		}
+		for _, packs := range a.packs {
+			slices.SortFunc(packs, func(x, y past) int { return cmp.Compare(x.start, y.start) })
+		}
 	}
 	// The blocks last: they are committed before the rows that they replace are deleted.
 	if rows, changed := a.changed(TableBlocks); changed {
@@ -337,6 +184,9 @@ func (a *Archive) refreshIndexes() {
 			if key, ok := parseBlockKey(row.Key); ok {
 				a.blocks[key.unit] = append(a.blocks[key.unit], block{key, row})
 			}
+		}
+		for _, blocks := range a.blocks { // keys sort by time only while it has 13 digits
+			slices.SortFunc(blocks, func(x, y block) int { return cmp.Compare(x.window, y.window) })
 		}
 	}
 }

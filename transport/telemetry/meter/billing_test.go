@@ -24,7 +24,7 @@ func (f *office) asReleased() {
 		for _, s := range all {
 			s.account, s.movedFrom, s.quarter = "", "", Row{}
 		}
-		f.log.put(Put{Table: TableState, Key: p.key(), Value: (&chunk{series: all}).appendCheckpoint(nil, false)})
+		f.log.put(Put{Table: TableState, Key: p.key(), Value: (&chunk{series: all}).appendCheckpoint(nil, onlyCheckpoints)})
 	}
 }
 
@@ -204,7 +204,7 @@ func TestFindAgreesWithDecode(t *testing.T) {
 		for _, rows := range state.rows {
 			all, _ := rows.decode()
 			for name, want := range all {
-				if got, err := rows.find(name); err != nil || !reflect.DeepEqual(got.append(nil), want.append(nil)) {
+				if got, err := rows.find(name); err != nil || !reflect.DeepEqual(got.append(nil, plainChanges), want.append(nil, plainChanges)) {
 					t.Fatalf("%s: got %+v, %v; want %+v", name, got, err, want)
 				}
 			}

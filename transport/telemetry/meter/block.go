@@ -42,6 +42,12 @@ type blockKey struct {
 	expireMs        int64
 }
 
+// These bits of blockKey.serial say which records a block of hours has. Releases up to 0.6 set neither, and ignore them.
+const (
+	onlyQuarters = 1 << 62
+	noQuarters   = 1 << 61
+)
+
 const blockKeyFormat = "%d/%013d/%016x/%x/%x/%x/%d"
 
 func (k blockKey) String() string {
@@ -151,9 +157,27 @@ func compressBlock(records []byte) []byte {
 	return compressor().EncodeAll(records, []byte{inlineBlock})
 }
 
-func decompressBlock(value []byte) ([]byte, error) {
+// blockBuffers holds buffers for uncompressed records.
+var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// walkBlock calls yield for each record of a block. The bytes of a record are valid only during that call.
+func (a *Archive) walkBlock(b block, yield func(record)) error {
+	value, err := a.BlockContent(b.row)
+	if err != nil {
+		return err
+	}
+	buffer := blockBuffers.Get().(*[]byte)
+	defer blockBuffers.Put(buffer)
+	*buffer, err = decompressBlock((*buffer)[:0], value)
+	if err != nil {
+		return err
+	}
+	return eachRecord(*buffer, b.window, yield)
+}
+
+func decompressBlock(dst, value []byte) ([]byte, error) {
 	if len(value) == 0 || value[0] != inlineBlock {
 		return nil, errBad
 	}
-	return decompressor().DecodeAll(value[1:], nil)
+	return decompressor().DecodeAll(value[1:], dst)
 }

@@ -117,6 +117,7 @@ func (b *Board) Live(ids []string, nowMs int64) {
 		live[id] = true
 	}
 	for id, k := range b.boots {
+		k.goneMs, k.lateMs = min(k.goneMs, nowMs), min(k.lateMs, nowMs) // the clock may have gone back
 		if k.n != k.seen {
 			k.seen, k.lateMs = k.n, 0
 		} else if k.lateMs == 0 {

@@ -2,7 +2,6 @@ package meter
 
 import (
 	"encoding/binary"
-	"fmt"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -14,7 +13,7 @@ import (
 //   - The peaks have the extremes of the minute that were reached since then. They are written immediately.
 //
 // The delta and the peaks begin with the hash of the row that they extend, and are ignored once that row has been replaced. They
-// refer to series by position in the checkpoint. Only nodes of feature level 5 read them.
+// refer to series by position in the checkpoint.
 const (
 	deltaSuffix = "+delta"
 	peaksSuffix = "+peaks"
@@ -33,16 +32,57 @@ const (
 	checkpointRow
 )
 
+// stateFormat says which rows a leader writes for a chunk. Every release reads the formats of the earlier ones.
+type stateFormat int
+
+const (
+	onlyCheckpoints stateFormat = iota
+	// plainChanges have plainCounters counters. A new composition needs a delta with the whole series. They need feature level 5.
+	plainChanges
+	// explainedChanges begin with the complement of the hash, and their number of counters. Each series' differences are followed by the
+	// composition of its minute. Whole series share the names in their compositions. They need feature level 7.
+	explainedChanges
+)
+
+const plainCounters = 21
+
+func (f stateFormat) counters() int {
+	if f == explainedChanges {
+		return int(numCounters)
+	}
+	return plainCounters
+}
+
+// appendHeader begins a row that extends the one with a hash.
+func (f stateFormat) appendHeader(dst []byte, hash uint64) []byte {
+	if f != explainedChanges {
+		return binary.LittleEndian.AppendUint64(dst, hash)
+	}
+	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, ^hash), uint64(f.counters()))
+}
+
+// appendComposition encodes 0 if the extended row has the same composition, and otherwise 1 and the new one.
+func (f stateFormat) appendComposition(dst []byte, composition, extended string) []byte {
+	switch {
+	case f != explainedChanges:
+		return dst
+	case composition == extended:
+		return append(dst, 0)
+	}
+	return appendString(append(dst, 1), composition)
+}
+
 // chunkLog is what a Meter knows about the committed rows of a chunk.
 type chunkLog struct {
-	checkpoint uint64    // hash of that row
-	head       uint64    // hash of the delta, or of the checkpoint if it is newer
-	order      []*series // of the checkpoint, followed by those that were created since
-	needs      rowKind   // the least that the next write must be
-	unsure     bool      // a checkpoint or a delta may or may not be committed
-	extended   bool      // a delta or peaks may exist
-	closed     bool      // a series has closed a minute since the last delta or checkpoint
-	deltaBytes int       // of all deltas since the checkpoint
+	format     stateFormat // of the checkpoint, and so of the rows that extend it
+	checkpoint uint64      // hash of that row
+	head       uint64      // hash of the delta, or of the checkpoint if it is newer
+	order      []*series   // of the checkpoint, followed by those that were created since
+	needs      rowKind     // the least that the next write must be
+	unsure     bool        // a checkpoint or a delta may or may not be committed
+	extended   bool        // a delta or peaks may exist
+	closed     bool        // a series has closed a minute since the last delta or checkpoint
+	deltaBytes int         // of all deltas since the checkpoint
 }
 
 // seriesLog is what a Meter knows about a series in those rows.
@@ -50,10 +90,25 @@ type seriesLog struct {
 	base    []byte // its numbers at the checkpoint, as uvarints; nil if it is not in the checkpoint
 	changed bool   // since the checkpoint
 	peaked  bool   // since the head
+
+	baseComposition, headComposition string // of its minute, at the checkpoint and at the head
 }
 
 // WriteChanges makes the meter commit deltas and peaks. Call it once the cluster has feature level 5.
-func (m *Meter) WriteChanges() { m.state.changes = true }
+func (m *Meter) WriteChanges() { m.state.format = max(m.state.format, plainChanges) }
+
+// WriteExplainedChanges is WriteChanges for a cluster at feature level 7.
+func (m *Meter) WriteExplainedChanges() { m.state.format = explainedChanges }
+
+// explain sets the composition of the running minute.
+func (s *series) explain(composition string) {
+	s.now[Minute].composition = composition
+	if s.chunk.log.format == explainedChanges {
+		s.touch(true, peaksRow)
+	} else {
+		s.rewrite(true)
+	}
+}
 
 // touch marks a series as changed. needs is the least row that can hold the change.
 func (s *series) touch(urgent bool, needs rowKind) {
@@ -83,27 +138,22 @@ func (s *series) timeFields() [4]*int64 {
 
 // numbers appends all fields of a series that can change within a minute. The gauge fields come first. Those that advance with the
 // clock are relative to it, so that they do not differ from the checkpoint.
-func (s *series) numbers(dst []uint64) []uint64 {
+func (s *series) numbers(dst []uint64, counters int) []uint64 {
 	for _, field := range s.gaugeFields() {
 		dst = append(dst, uint64(*field))
 	}
 	for _, field := range s.timeFields() {
 		dst = append(dst, uint64(*field))
 	}
-	dst = append(append(dst, uint64(s.now[Minute].Ms-s.atMs)), s.now[Minute].Counters[:storedCounters]...)
+	dst = append(append(dst, uint64(s.now[Minute].Ms-s.atMs)), s.now[Minute].Counters[:counters]...)
 	for i := range s.boots {
-		dst = append(append(dst, uint64(s.boots[i].seenMs-s.atMs)), s.boots[i].counted[:storedCounters]...)
+		dst = append(append(dst, uint64(s.boots[i].seenMs-s.atMs)), s.boots[i].counted[:counters]...)
 	}
 	return dst
 }
 
-// storedCounters is the number of counters in a delta. It is part of the format, so a new counter needs a new kind of delta.
-const storedCounters = 21
-
-var _ [storedCounters]uint64 = Counters{}
-
 // setNumbers is the inverse of numbers.
-func (s *series) setNumbers(numbers []uint64) {
+func (s *series) setNumbers(numbers []uint64, counters int) {
 	for _, field := range s.gaugeFields() {
 		*field, numbers = int64(numbers[0]), numbers[1:]
 	}
@@ -111,26 +161,27 @@ func (s *series) setNumbers(numbers []uint64) {
 		*field, numbers = int64(numbers[0]), numbers[1:]
 	}
 	s.now[Minute].Ms = int64(numbers[0]) + s.atMs
-	numbers = numbers[1+copy(s.now[Minute].Counters[:], numbers[1:]):]
+	numbers = numbers[1+copy(s.now[Minute].Counters[:counters], numbers[1:]):]
 	for i := range s.boots {
 		s.boots[i].seenMs = int64(numbers[0]) + s.atMs
-		numbers = numbers[1+copy(s.boots[i].counted[:], numbers[1:]):]
+		numbers = numbers[1+copy(s.boots[i].counted[:counters], numbers[1:]):]
 	}
 }
 
-// appendCheckpoint encodes all series. With changes set, it also prepares the rows that extend it.
-func (c *chunk) appendCheckpoint(dst []byte, changes bool) []byte {
+// appendCheckpoint encodes all series. Depending on the format, it also prepares the rows that extend it.
+func (c *chunk) appendCheckpoint(dst []byte, format stateFormat) []byte {
 	dst = binary.AppendUvarint(dst, chunkVersion)
 	dst = binary.AppendUvarint(dst, uint64(len(c.series)))
 	clear(c.log.order)
-	c.log.order = c.log.order[:0]
+	c.log.order, c.log.format = c.log.order[:0], format
 	var numbers []uint64
 	for name, s := range c.series {
-		dst = s.append(appendString(dst, name))
-		if !changes {
+		dst = s.append(appendString(dst, name), format)
+		if format == onlyCheckpoints {
 			continue
 		}
-		c.log.order, s.log, numbers = append(c.log.order, s), seriesLog{base: s.log.base[:0]}, s.numbers(numbers[:0])
+		c.log.order, numbers = append(c.log.order, s), s.numbers(numbers[:0], format.counters())
+		s.log = seriesLog{base: s.log.base[:0], baseComposition: s.now[Minute].composition, headComposition: s.now[Minute].composition}
 		for _, n := range numbers {
 			s.log.base = binary.AppendUvarint(s.log.base, n)
 		}
@@ -157,17 +208,20 @@ func (s *series) subtractBase(numbers []uint64) bool {
 // appendDelta encodes the series that have changed since the checkpoint. Each is its distance from the previous one and its
 // differences, or else 0, its name and the whole series.
 func (c *chunk) appendDelta(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, c.log.checkpoint)
+	dst = c.log.format.appendHeader(dst, c.log.checkpoint)
 	var numbers []uint64
 	previous := -1
 	for i, s := range c.log.order {
 		if s.log.peaked = false; !s.log.changed {
 			continue
 		}
-		if numbers = s.numbers(numbers[:0]); s.subtractBase(numbers) {
+		s.log.headComposition = s.now[Minute].composition
+		numbers = s.numbers(numbers[:0], c.log.format.counters())
+		if s.subtractBase(numbers) {
 			dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers), i
+			dst = c.log.format.appendComposition(dst, s.now[Minute].composition, s.log.baseComposition)
 		} else {
-			dst = s.append(appendString(append(dst, 0), s.name))
+			dst = s.append(appendString(append(dst, 0), s.name), c.log.format)
 		}
 	}
 	c.log.head = xxhash.Sum64(dst)
@@ -212,7 +266,7 @@ func (r *reader) addDifferences(numbers []uint64) {
 // appendPeaks encodes the gauge fields of the series with a new extreme, as differences from the checkpoint. It returns nil if one of
 // these series is not in the checkpoint.
 func (c *chunk) appendPeaks(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, c.log.head)
+	dst = c.log.format.appendHeader(dst, c.log.head)
 	previous := -1
 	for i, s := range c.log.order {
 		if !s.log.peaked {
@@ -226,13 +280,14 @@ func (c *chunk) appendPeaks(dst []byte) []byte {
 			return nil
 		}
 		dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers[:]), i
+		dst = c.log.format.appendComposition(dst, s.now[Minute].composition, s.log.headComposition)
 	}
 	return dst
 }
 
 // encode returns the smallest row that holds at least what kind does.
-func (c *chunk) encode(kind rowKind, changes bool) (value []byte, _ rowKind) {
-	if kind = max(kind, c.log.needs); !changes || c.log.unsure || len(c.log.order) == 0 {
+func (c *chunk) encode(kind rowKind, format stateFormat) (value []byte, _ rowKind) {
+	if kind = max(kind, c.log.needs); format != c.log.format || c.log.unsure || len(c.log.order) == 0 {
 		kind = checkpointRow
 	}
 	if kind == peaksRow {
@@ -253,93 +308,13 @@ func (c *chunk) encode(kind rowKind, changes bool) (value []byte, _ rowKind) {
 		}
 	}
 	c.log.deltaBytes = 0
-	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16), changes)
+	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16), format)
 	c.bytes = len(value)
 	return value, checkpointRow
 }
 
 func (k rowKind) suffix() string {
 	return [...]string{peaksRow: peaksSuffix, deltaRow: deltaSuffix, checkpointRow: ""}[k]
-}
-
-// chunkRows are the committed rows of a chunk. Those that do not exist are nil.
-type chunkRows struct{ checkpoint, delta, peaks []byte }
-
-// extends returns a reader for the body of a row, which is empty unless the row extends the given one.
-func extends(row, extended []byte) (body reader, ok bool) {
-	if len(row) < 8 || binary.LittleEndian.Uint64(row) != xxhash.Sum64(extended) {
-		return reader{}, false
-	}
-	return newReader(row[8:]), true
-}
-
-// decode returns the series of a chunk by name.
-func (rows chunkRows) decode() (map[string]*series, error) {
-	order, err := decodeCheckpoint(rows.checkpoint)
-	if err != nil {
-		return nil, err
-	}
-	list := make(map[string]*series, len(order))
-	for _, s := range order {
-		list[s.name] = s
-	}
-	head := rows.checkpoint
-	delta, ok := extends(rows.delta, head)
-	if ok {
-		head = rows.delta
-	}
-	// Both rows hold differences from the checkpoint, so the peaks are resolved before the delta changes it.
-	peaks, _ := extends(rows.peaks, head)
-	gauges := map[string][]uint64{}
-	for rest := order; len(peaks.Rest) > 0 && peaks.Err == nil; {
-		if s := peaks.skip(&rest, peaks.Uvarint()); s != nil {
-			gauges[s.name] = s.numbers(nil)[:len(s.gaugeFields())]
-			peaks.addDifferences(gauges[s.name])
-		}
-	}
-	var numbers []uint64
-	for rest := order; len(delta.Rest) > 0 && delta.Err == nil; {
-		if distance := delta.Uvarint(); distance == 0 {
-			name := delta.Text()
-			list[name] = delta.series()
-		} else if s := delta.skip(&rest, distance); s != nil {
-			numbers = s.numbers(numbers[:0])
-			delta.addDifferences(numbers)
-			s.setNumbers(numbers)
-		}
-	}
-	if delta.Err != nil || peaks.Err != nil {
-		return nil, fmt.Errorf("changes: %w", errBad)
-	}
-	for name, numbers := range gauges {
-		for i, field := range list[name].gaugeFields() {
-			*field = int64(numbers[i])
-		}
-	}
-	return list, nil
-}
-
-// skip removes n series from a list, and returns the last of them. It fails r and returns nil if there is no such series.
-func (r *reader) skip(list *[]*series, n uint64) *series {
-	if n == 0 || n > uint64(len(*list)) {
-		r.Fail(errBad)
-		return nil
-	}
-	s := (*list)[n-1]
-	*list = (*list)[n:]
-	return s
-}
-
-func decodeCheckpoint(b []byte) ([]*series, error) {
-	r := newReader(b)
-	r.version(chunkVersion)
-	order := make([]*series, r.count(8))
-	for i := range order {
-		name := r.Text()
-		order[i] = r.series()
-		order[i].name = name
-	}
-	return order, r.end()
 }
 
 const chunkVersion = 1

@@ -114,7 +114,7 @@ func TestPeakOfAReleasedVersionIsLocated(t *testing.T) {
 	put(Day, march.UnixMilli(), 8)
 	for u := Month; u >= Minute; u-- {
 		put(u, at, 9)
-		sums, err := NewArchive(log).Sums([]string{"a/shop"}, Period{march.UnixMilli(), Month.End(march.UnixMilli())}, maxMs)
+		sums, err := NewArchive(log).Sums(t.Context(), []string{"a/shop"}, Period{march.UnixMilli(), Month.End(march.UnixMilli())}, maxMs)
 		if err != nil || sums["a/shop"].ChannelsPeakAt != u.Start(at)/1000 {
 			t.Errorf("with usage by %s: %+v, %v", u, sums["a/shop"], err)
 		}

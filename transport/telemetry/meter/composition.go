@@ -42,6 +42,12 @@ func (r *Row) Composition() (c Composition, ok bool) {
 	return c, d.Err == nil && len(c.Parts) > 0
 }
 
+// droppedComposition replaces a composition for which the state had no room. It has no parts, so older releases ignore it.
+const droppedComposition = "\x02"
+
+// CompositionDropped reports whether the composition was recorded, but had to be discarded.
+func (r *Row) CompositionDropped() bool { return r.composition == droppedComposition }
+
 func (c Composition) encode() string {
 	b := []byte{0}
 	if c.Exact {
@@ -100,9 +106,8 @@ func explainPeaks(peaked []*series, b *Board) {
 			}
 			own[name], total = apps[l.name], total+apps[l.name].total.Channels
 		}
-		if minute := &s.now[Minute]; total == minute.Channels.Peak { // an older node reports no prefixes
-			minute.composition = compose(own).encode()
-			s.rewrite(true)
+		if total == s.now[Minute].Channels.Peak { // an older node reports no prefixes
+			s.explain(compose(own).encode())
 		}
 	}
 }

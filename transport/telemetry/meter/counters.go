@@ -34,6 +34,14 @@ const (
 	InboundRESTFailed
 	ConnectionsFailed // refused, but not because of a limit
 
+	// These are counted from feature level 7. They are not part of Messages and Bytes.
+	PresencePublished
+	PresencePublishedBytes
+	PresenceDelivered
+	PresenceDeliveredBytes
+	HistoryRead // messages and presence events
+	HistoryReadBytes
+
 	numCounters
 )
 
@@ -158,6 +166,6 @@ func (r *reader) end() error {
 	return nil
 }
 
-func appendString(dst []byte, s string) []byte {
+func appendString[T string | []byte](dst []byte, s T) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }

@@ -8,6 +8,7 @@ import "slices"
 // adopt adds a series that was created or resumed.
 func (ac *accrual) adopt(name string, s *series) {
 	ac.state.keep(name, s)
+	ac.latestMs = max(ac.latestMs, s.atMs)
 	if region, _, ok := SplitRegionSeries(name); ok {
 		ac.regions[region] = struct{}{}
 	}

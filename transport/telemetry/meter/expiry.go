@@ -94,16 +94,8 @@ func FirstInBlock(a *Archive, row Stored) (startMs int64, err error) {
 	return startMs, err
 }
 
-// eachInBlock calls yield for each record in a row of TableBlocks.
+// eachInBlock is Archive.walkBlock for a row of TableBlocks.
 func eachInBlock(a *Archive, row Stored, yield func(record)) error {
-	content, err := a.BlockContent(row)
-	if err != nil {
-		return err
-	}
-	records, err := decompressBlock(content)
-	if err != nil {
-		return err
-	}
 	key, _ := parseBlockKey(row.Key)
-	return eachRecord(records, key.window, yield)
+	return a.walkBlock(block{key, row}, yield)
 }

@@ -29,6 +29,8 @@ type Watermark struct {
 	Regions []string `json:"regions,omitempty"`
 	// Boots were members when FinalMs was reached.
 	Boots []string `json:"boots,omitempty"`
+	// Corrections are ordered by term. They need feature level 7, because older leaders drop them.
+	Corrections []Correction `json:"corrections,omitempty"`
 	// Term makes the row change with each leader, which fails the compare-and-swap of the previous one.
 	Term uint64 `json:"term"`
 }
@@ -103,7 +105,7 @@ func (m *Meter) FindOrphans(rows, packs []Stored, w Watermark) error {
 	absenceCounts := w.FinalMs > 0 && w.ExactFromMs != nil
 	m.intervals.orphans = map[interval]struct{}{}
 	examine := func(i interval, term uint64) {
-		if term >= m.state.term || i.end() <= w.FinalMs {
+		if term >= m.state.term || i.end() <= w.FinalMs || w.hiddenBy(i, term) != nil {
 			return
 		}
 		if s := m.state.find(strings.TrimPrefix(i.series, quarterPrefix)); s == nil && absenceCounts || s != nil && s.atMs < i.end() {

@@ -1,7 +1,31 @@
 package meter
 
+import "sync"
+
 // lookupsBeforeDecode is how many series are read from a chunk one at a time. After that, decoding the whole chunk is cheaper.
 const lookupsBeforeDecode = 16
+
+// stateReader reads series from one version of TableState. It is safe for concurrent use.
+type stateReader struct {
+	*states
+
+	mu      sync.Mutex
+	readers map[part]*chunkReader
+}
+
+// series returns nil if the series has no state. The result must not be modified.
+func (r *stateReader) series(name string) (*series, error) {
+	p, ok := r.newest(name)
+	if !ok {
+		return nil, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.readers[p] == nil {
+		r.readers[p] = &chunkReader{rows: r.rows[p], found: map[string]*series{}}
+	}
+	return r.readers[p].series(name)
+}
 
 // chunkReader reads the series of one committed chunk. Reading a few allocates nothing for the others.
 type chunkReader struct {
@@ -26,57 +50,6 @@ func (c *chunkReader) series(name string) (s *series, err error) {
 	}
 	c.found, c.complete = all, true
 	return all[name], nil
-}
-
-// find is decode for one series. It returns nil if the chunk does not have it.
-func (rows chunkRows) find(name string) (s *series, err error) {
-	checkpoint := newReader(rows.checkpoint)
-	checkpoint.version(chunkVersion)
-	var position uint64 // from 1
-	for i := range checkpoint.count(8) {
-		if string(checkpoint.bytes()) == name {
-			s, position = checkpoint.series(), uint64(i+1)
-			break
-		}
-		checkpoint.skipSeries()
-	}
-	head := rows.checkpoint
-	delta, ok := extends(rows.delta, head)
-	if ok {
-		head = rows.delta
-	}
-	peaks, _ := extends(rows.peaks, head)
-	var gauges []uint64
-	for at := uint64(0); len(peaks.Rest) > 0 && peaks.Err == nil; {
-		if at += peaks.Uvarint(); s != nil && at == position {
-			gauges = s.numbers(nil)[:len(s.gaugeFields())]
-			peaks.addDifferences(gauges)
-		} else {
-			peaks.skipDifferences()
-		}
-	}
-	for at := uint64(0); len(delta.Rest) > 0 && delta.Err == nil; {
-		distance := delta.Uvarint()
-		switch at += distance; {
-		case distance == 0 && string(delta.bytes()) == name:
-			s = delta.series()
-		case distance == 0:
-			delta.skipSeries()
-		case s != nil && at == position:
-			numbers := s.numbers(nil)
-			delta.addDifferences(numbers)
-			s.setNumbers(numbers)
-		default:
-			delta.skipDifferences()
-		}
-	}
-	if checkpoint.Err != nil || delta.Err != nil || peaks.Err != nil {
-		return nil, errBad
-	}
-	for i, value := range gauges {
-		*s.gaugeFields()[i] = int64(value)
-	}
-	return s, nil
 }
 
 // skipNumbers skips n varints.

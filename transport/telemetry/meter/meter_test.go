@@ -67,6 +67,9 @@ func (l *tableLog) write(m *Meter, nowMs int64) *Batch {
 		if l.writes%40 > 10 {
 			m.WriteChanges()
 		}
+		if l.writes%40 > 25 {
+			m.WriteExplainedChanges()
+		}
 		if l.writes%70 == 0 {
 			m.Split()
 		}

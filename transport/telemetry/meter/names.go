@@ -20,19 +20,15 @@ func (a *Archive) SeriesOf(p Period) ([]string, error) {
 		if err != nil || b.window >= p.ToMs || b.window+windowMs[Month] <= p.FromMs {
 			continue
 		}
-		var records []byte
-		if records, err = a.readBlock(b.row, nil); err == nil {
-			err = eachRecord(records, b.window, add)
-		}
+		err = a.walkBlock(b, add)
 	}
 	return slices.Sorted(maps.Keys(names)), err
 }
 
 // eachMonth calls yield for the months that are in memory, running or past, and returns the blocks of the others.
 func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if err := a.refreshState(); err != nil {
+	state, err := a.committedState()
+	if err != nil {
 		return nil, err
 	}
 	for _, row := range a.log.Scan(TableRows, rowGroup(Month, ""), "") {
@@ -40,13 +36,13 @@ func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
 			yield(record{[]byte(strings.TrimPrefix(group, rowGroup(Month, ""))), past{start, term, row.Value}})
 		}
 	}
-	a.refreshIndexes()
-	for _, pack := range a.packs[Month] {
+	packs, blocks := a.stored(Month)
+	for _, pack := range packs {
 		if err := eachPacked(pack, yield); err != nil {
 			return nil, err
 		}
 	}
-	for _, rows := range a.state.rows {
+	for _, rows := range state.rows {
 		running, err := rows.decode()
 		if err != nil {
 			return nil, err
@@ -57,5 +53,5 @@ func (a *Archive) eachMonth(yield func(record)) ([]block, error) {
 			}
 		}
 	}
-	return a.blocks[Month], nil
+	return blocks, nil
 }

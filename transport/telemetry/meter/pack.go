@@ -104,22 +104,8 @@ func parsePackKey(key string) (u Unit, p past, ok bool) {
 	return Unit(letter), p, err == nil && letter >= 0
 }
 
-// packHas says whether a series would be in a pack, if it was active then.
-func packHas(pack []byte, name string) bool {
+// packBucket returns the hash bucket of the series in a pack.
+func packBucket(pack []byte) (buckets, bucket uint64) {
 	r := newReader(pack)
-	n, i := r.Uvarint(), r.Uvarint()
-	return n > 0 && n <= 1<<20 && i == uint64(hashed(name, int(n)))
-}
-
-// unpack finds the row of a series, nil if it is not there.
-func unpack(pack []byte, name string) ([]byte, error) {
-	r := newReader(pack)
-	r.Uvarint()
-	r.Uvarint()
-	for len(r.Rest) > 0 {
-		if of, row := r.bytes(), r.bytes(); string(of) == name {
-			return row, r.err()
-		}
-	}
-	return nil, r.err()
+	return r.Uvarint(), r.Uvarint()
 }

@@ -3,14 +3,14 @@ package meter
 import (
 	"cmp"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
 	"time"
 )
 
 // Period is a range of whole minutes in Unix milliseconds. It includes FromMs and excludes ToMs.
 type Period struct{ FromMs, ToMs int64 }
+
+func (p Period) contains(ms int64) bool { return ms >= p.FromMs && ms < p.ToMs }
 
 // periodForms are the accepted ways to write the bounds of a period, besides those of ParseTime.
 var periodForms = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04"}
@@ -118,71 +118,4 @@ func (p Period) spans(nowMs int64, quarters Period) (list []span) {
 		at = next.ToMs
 	}
 	return list
-}
-
-// Sums returns the measured usage of each series in a period.
-func (a *Archive) Sums(series []string, p Period, nowMs int64) (map[string]*Row, error) {
-	totals := make(map[string]*Row, len(series))
-	for _, name := range series {
-		totals[name] = new(Row)
-	}
-	return totals, a.eachEntry(series, p, nowMs, func(name string, e *Entry) { totals[name].Merge(&e.Row) })
-}
-
-// eachEntry calls yield for the active intervals that cover a period.
-func (a *Archive) eachEntry(series []string, p Period, nowMs int64, yield func(name string, e *Entry)) error {
-	cache := blockCache{}
-	for _, s := range p.spans(nowMs, a.Watermark().Quarters()) {
-		// One window at a time, so that its blocks fit into the cache.
-		for from := s.FromMs; from < s.ToMs; {
-			to := min(s.ToMs, from-from%windowMs[s.unit]+windowMs[s.unit])
-			for _, name := range series {
-				q := Query{Series: name, Unit: s.unit, FromMs: from, ToMs: to - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
-				if s.quarters {
-					q.Series = quarterPrefix + name
-				}
-				entries, _, err := a.find(q, cache)
-				if err != nil {
-					return err
-				}
-				for i := range entries {
-					if err := a.locatePeaks(&entries[i], cache); err != nil {
-						return err
-					}
-					yield(name, &entries[i])
-				}
-			}
-			from = to
-		}
-	}
-	return nil
-}
-
-// locatePeaks fills in the times of peaks that a released version measured. Each is the start of the finest interval that is still
-// kept and has the peak.
-func (a *Archive) locatePeaks(e *Entry, cache blockCache) error {
-	for _, of := range [...]func(*Row) (peak int64, at *int64){
-		func(r *Row) (int64, *int64) { return r.Channels.Peak, &r.ChannelsPeakAt },
-		func(r *Row) (int64, *int64) { return r.Connections.Peak, &r.ConnectionsPeakAt },
-	} {
-		peak, at := of(&e.Row)
-		if peak == 0 || *at != 0 {
-			continue
-		}
-		unit, start := e.Unit, e.StartMs
-		for ; unit > Minute; unit-- {
-			q := Query{Series: e.Series, Unit: unit - 1, FromMs: start, ToMs: unit.End(start) - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
-			finer, _, err := a.find(q, cache)
-			if err != nil {
-				return err
-			}
-			i := slices.IndexFunc(finer, func(f Entry) bool { n, _ := of(&f.Row); return n == peak })
-			if i < 0 {
-				break
-			}
-			start = finer[i].StartMs
-		}
-		*at = start / 1000
-	}
-	return nil
 }

@@ -47,7 +47,7 @@ func TestUsageOfEveryReleaseExportsTheSameFigures(t *testing.T) {
 			}
 			for u := range numUnits {
 				for _, start := range []int64{u.Start(scriptMidnight - 1), scriptMidnight} {
-					sums, err := NewArchive(r.Log).Sums(scriptSeries, Period{start, u.End(start)}, maxMs)
+					sums, err := NewArchive(r.Log).Sums(t.Context(), scriptSeries, Period{start, u.End(start)}, maxMs)
 					for _, series := range scriptSeries {
 						if line := fmt.Sprint(series, " ", u.ID(start), " ", billedFigures(sums[series])); err != nil || !slices.Contains(r.Figures, line) {
 							t.Errorf("release 0.%d did not record %s (%v)", release, line, err)
@@ -59,7 +59,7 @@ func TestUsageOfEveryReleaseExportsTheSameFigures(t *testing.T) {
 		check()
 		s := &script{t: t, log: r.Log, term: 100}
 		s.lead()
-		s.meter.WriteChanges()
+		s.meter.WriteExplainedChanges()
 		s.commit(s.meter.Due(maxMs, true))
 		compactScript(t, r.Log)
 		check()

@@ -187,14 +187,31 @@ func (s *series) idle() bool {
 	return !r.Active()
 }
 
-func (s *series) append(dst []byte) []byte {
+// rows returns all running intervals.
+func (s *series) rows() [numUnits + 1]*Row {
+	return [...]*Row{&s.now[Minute], &s.now[Hour], &s.now[Day], &s.now[Month], &s.quarter}
+}
+
+func (s *series) append(dst []byte, format stateFormat) []byte {
+	if format != explainedChanges {
+		return s.appendWith(dst, nil)
+	}
+	bare := *s
+	for _, row := range bare.rows() {
+		row.composition = ""
+	}
+	return bare.appendWith(dst, appendCompositions(make([]byte, 0, 256), s))
+}
+
+// appendWith encodes the series, and optionally the result of appendCompositions.
+func (s *series) appendWith(dst, compositions []byte) []byte {
 	for _, v := range [...]int64{s.atMs, s.last.Channels, s.last.Connections} {
 		dst = binary.AppendUvarint(dst, uint64(v))
 	}
 	for u := range Month {
 		dst = s.now[u].append(dst)
 	}
-	dst = s.now[Month].appendWith(dst, s.appendAttached(make([]byte, 0, 256)))
+	dst = s.now[Month].appendWith(dst, append(s.appendAttached(make([]byte, 0, 512)), compositions...))
 	dst = binary.AppendUvarint(dst, uint64(len(s.boots)))
 	for i := range s.boots {
 		b := &s.boots[i]
@@ -245,13 +262,16 @@ func (s *series) appendAttached(dst []byte) []byte {
 	return dst
 }
 
-// readAttached is the inverse of appendAttached. It ignores what a later version may append.
+// readAttached is the inverse of appendAttached, and reads the compositions that may follow. It ignores what a later version may append.
 func (s *series) readAttached(b []byte) error {
 	r := newReader(b)
 	flags := r.Uvarint()
 	s.shared, s.dormant, s.account, s.movedFrom = flags&flagShared != 0, flags&flagDormant != 0, r.Text(), r.Text()
 	if flags&flagQuarter != 0 {
 		s.quarter = r.row()
+	}
+	if len(r.Rest) > 0 {
+		readCompositions(&r, s)
 	}
 	return r.err()
 }

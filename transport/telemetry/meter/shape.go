@@ -68,10 +68,29 @@ func leaves(r *Row) []leaf {
 	traffic("outbound.realtime", out, outBytes)
 	traffic("outbound.all", out, outBytes)
 	traffic("all", in+out, inBytes+outBytes)
+	// Presence and history are not added to the entries above, which keep the meaning that they had before these were counted.
+	amount := func(a Amount, paths ...string) {
+		for _, path := range paths {
+			if a.Count > 0 {
+				list = append(list, leaf{"messages." + path + ".count", float64(a.Count)}, leaf{"messages." + path + ".data", float64(a.Data)})
+			}
+		}
+	}
+	published, delivered, all := presenceOf(&r.Counters)
+	amount(published, "inbound.realtime.presence", "inbound.all.presence")
+	amount(delivered, "outbound.realtime.presence", "outbound.all.presence")
+	amount(all, "all.presence")
+	amount(Amount{Count: r.Counters[HistoryRead], Data: r.Counters[HistoryReadBytes]}, "outbound.rest.all", "outbound.rest.messages")
 	if r.details != nil {
 		list = append(list, r.details.leaves(r)...)
 	}
 	return list
+}
+
+func presenceOf(c *Counters) (published, delivered, all Amount) {
+	published = Amount{Count: c[PresencePublished], Data: c[PresencePublishedBytes]}
+	delivered = Amount{Count: c[PresenceDelivered], Data: c[PresenceDeliveredBytes]}
+	return published, delivered, Amount{Count: published.Count + delivered.Count, Data: published.Data + delivered.Data}
 }
 
 // Flat is the entry in the flat shape. app may be "".
@@ -111,6 +130,7 @@ type Nested struct {
 type Traffic struct {
 	All      Amount `json:"all"`
 	Messages Amount `json:"messages"`
+	Presence Amount `json:"presence,omitzero"` // not included in All
 }
 
 // Amount is how many messages, and how many bytes of data in them.
@@ -159,7 +179,7 @@ func (e *Entry) Nested() Nested {
 	c := &r.Counters
 	traffic := func(count, bytes, failed, refused uint64) Traffic {
 		a := Amount{Count: count, Data: bytes, Failed: failed, Refused: refused}
-		return Traffic{a, a}
+		return Traffic{All: a, Messages: a}
 	}
 	in, inBytes := c[InboundRealtime]+c[InboundREST], c[InboundRealtimeBytes]+c[InboundRESTBytes]
 	failed, refused := c[InboundRealtimeFailed]+c[InboundRESTFailed], c[InboundRealtimeRefused]+c[InboundRESTRefused]
@@ -180,6 +200,11 @@ func (e *Entry) Nested() Nested {
 		Channels:      resource(&r.Channels, ChannelsOpened, ChannelsRefused),
 		APIRequests:   Requests{c[APIRequests], c[APIRequestsFailed], c[APIRequestsRefused]},
 		TokenRequests: Requests{c[TokenRequests], c[TokenRequestsFailed], c[TokenRequestsRefused]},
+	}
+	n.Inbound.All.Presence, n.Outbound.All.Presence, n.All.Presence = presenceOf(c)
+	n.Inbound.Realtime.Presence, n.Outbound.Realtime.Presence = n.Inbound.All.Presence, n.Outbound.All.Presence
+	if c[HistoryRead] > 0 {
+		n.Outbound.REST = new(traffic(c[HistoryRead], c[HistoryReadBytes], 0, 0))
 	}
 	if d := r.details; d != nil {
 		n.Persisted, n.Connections.Plain, n.Connections.TLS = d.persisted(), d.connections(r, plainConnections), d.connections(r, tlsConnections)

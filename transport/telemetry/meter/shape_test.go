@@ -69,7 +69,8 @@ func FuzzDecode(f *testing.F) {
 	s := newSeries(march.UnixMilli() + 5000)
 	s.count(1, "b", &Counters{7})
 	c := chunk{series: map[string]*series{"a/x": s}}
-	checkpoint := c.appendCheckpoint(nil, true)
+	s.now[Hour].composition = Composition{Parts: []Part{{"x", "p:", 2, 1}}}.encode()
+	checkpoint := c.appendCheckpoint(nil, explainedChanges)
 	f.Add(checkpoint)
 	s.sample(s.atMs+1000, Now{3, 4})
 	s.log.changed = true
@@ -85,11 +86,13 @@ func FuzzDecode(f *testing.F) {
 		DecodeWatermark(b)
 		chunkRows{checkpoint: b}.decode()
 		chunkRows{checkpoint: b}.find("a/x")
-		row := append(binary.LittleEndian.AppendUint64(nil, c.log.checkpoint), b...)
-		chunkRows{checkpoint: checkpoint, delta: row}.decode()
-		chunkRows{checkpoint: checkpoint, peaks: row}.decode()
-		chunkRows{checkpoint: checkpoint, delta: row}.find("a/x")
-		chunkRows{checkpoint: checkpoint, peaks: row}.find("a/x")
+		for _, hash := range []uint64{c.log.checkpoint, ^c.log.checkpoint} {
+			row := append(binary.LittleEndian.AppendUint64(nil, hash), b...)
+			chunkRows{checkpoint: checkpoint, delta: row}.decode()
+			chunkRows{checkpoint: checkpoint, peaks: row}.decode()
+			chunkRows{checkpoint: checkpoint, delta: row}.find("a/x")
+			chunkRows{checkpoint: checkpoint, peaks: row}.find("a/x")
+		}
 	})
 }
 

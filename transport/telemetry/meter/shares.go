@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"context"
 	"slices"
 	"strings"
 )
@@ -43,7 +44,7 @@ func (ac *accrual) shareSeries(app *series, account Account) *series {
 
 // Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
 // accounts, which must include all to which it has moved.
-func (a *Archive) Shares(app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
+func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
 	initial, later = new(Row), map[Account]*Row{}
 	sums := map[string]*Row{shareName(initialShare, app): initial}
 	names := []string{shareName(initialShare, app)}
@@ -56,7 +57,7 @@ func (a *Archive) Shares(app string, accounts []Account, p Period, nowMs int64) 
 	// The app is read first. A move that is committed meanwhile then cannot make its later usage appear to be initial.
 	var whole []Entry
 	divided := map[packed]bool{}
-	err = a.eachEntry(append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
+	err = a.eachEntry(ctx, append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
 		if name == app {
 			whole = append(whole, *e)
 			return

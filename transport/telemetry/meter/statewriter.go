@@ -4,10 +4,10 @@ import "slices"
 
 // stateWriter holds the series in chunks, and decides when and in which format each chunk is written to TableState.
 type stateWriter struct {
-	term    uint64
-	changes bool     // see WriteChanges
-	chunks  []chunk  // by the hash of a series' name
-	old     []string // keys of the rows to delete once all chunks are written
+	term   uint64
+	format stateFormat
+	chunks []chunk  // by the hash of a series' name
+	old    []string // keys of the rows to delete once all chunks are written
 }
 
 // chunk is a set of series that are committed together.
@@ -119,7 +119,7 @@ func (w *stateWriter) addDue(b *Batch, all bool) {
 	for i := range w.chunks {
 		bytes += w.chunks[i].bytes
 	}
-	b.Large = bytes > largeState && !w.changes
+	b.Large = bytes > largeState && w.format == onlyCheckpoints
 	for i := range w.chunks {
 		c := &w.chunks[i]
 		waited, kind := b.nowMs-c.wroteMs, deltaRow
@@ -127,15 +127,15 @@ func (w *stateWriter) addDue(b *Batch, all bool) {
 		case !c.changed:
 			continue
 		case all || waited < 0 || waited >= writeEvery:
-		case c.urgent && (w.changes || bytes <= urgentBytes && waited >= int64(bytes/stateRate)):
+		case c.urgent && (w.format != onlyCheckpoints || bytes <= urgentBytes && waited >= int64(bytes/stateRate)):
 			kind = peaksRow
 		default:
 			continue
 		}
-		value, kind := c.encode(kind, w.changes)
+		value, kind := c.encode(kind, w.format)
 		if len(value) > rowMax && len(w.chunks) >= chunksMax {
 			c.dropCompositions()
-			value, kind = c.encode(checkpointRow, w.changes)
+			value, kind = c.encode(checkpointRow, w.format)
 		}
 		b.Crowded = b.Crowded || c.bytes > rowMax*3/4
 		if len(value) > rowMax {
@@ -153,10 +153,11 @@ func (w *stateWriter) addDue(b *Batch, all bool) {
 // dropCompositions shrinks a chunk that cannot be split any further. The figures matter more than their explanations.
 func (c *chunk) dropCompositions() {
 	for _, s := range c.series {
-		for u := range s.now {
-			s.now[u].composition = ""
+		for _, row := range s.rows() {
+			if row.composition != "" {
+				row.composition = droppedComposition
+			}
 		}
-		s.quarter.composition = ""
 	}
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"text/tabwriter"
 	"time"
@@ -22,7 +23,7 @@ func explainPeaks(env terminal.Env, report *usage.Report, allRows bool) error {
 		}
 		fmt.Fprintf(out, "\nPeak of %s %s: %d channels at %s UTC\n", row.Scope, terminal.Printable(id), g.Peak, g.PeakAt.Format(time.DateTime))
 		if g.Explanation == nil {
-			fmt.Fprintln(out, "Its channels were not recorded, because it was not the peak of its hour, or a node ran an older release.")
+			fmt.Fprintln(out, terminal.Printable(cmp.Or(g.Unexplained, usage.NotRecorded)))
 			continue
 		}
 		fmt.Fprintln(out, "APP\tCHANNELS\tOPEN\tOCCUPIED\tUNOCCUPIED")

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"path/filepath"
 
+	"innkeeper/archive"
 	"innkeeper/channel/host"
 	"innkeeper/cluster"
 	"innkeeper/cluster/protocol"
@@ -46,6 +47,7 @@ type Sources struct {
 type Accounting struct {
 	Limits    *enforcer.Enforcer
 	Meter     *recorder.Recorder
+	PastUsage *history.Keeper
 	Budget    *budget.Manager
 	Retention meter.Retention
 
@@ -56,8 +58,8 @@ type Accounting struct {
 	sources Sources
 }
 
-// New returns an Accounting that does nothing until Limits and Meter are run.
-func New(env *component.Env, view *clusterview.View, customers *Customers) *Accounting {
+// New returns an Accounting that does nothing until Limits and Meter are run. disk reports the free space; nil is the machine's.
+func New(env *component.Env, view *clusterview.View, disk archive.FS, customers *Customers) *Accounting {
 	index := customers.Index
 	kept, most := env.Config.Meter, meter.DefaultRetention
 	a := &Accounting{view: view, Retention: meter.Retention{
@@ -68,7 +70,7 @@ func New(env *component.Env, view *clusterview.View, customers *Customers) *Acco
 	customers.view, customers.limits, customers.logger = view, a.Limits, env.Logger
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
 	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
-	a.newMeter(env)
+	a.newMeter(env, disk)
 	a.newBudget(env, index.Revision)
 	return a
 }
@@ -122,7 +124,7 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 	a.sources.Gateway.ConnectedApps(yield)
 }
 
-func (a *Accounting) newMeter(env *component.Env) {
+func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 	view := a.view
 	c := history.Config{
 		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
@@ -130,11 +132,12 @@ func (a *Accounting) newMeter(env *component.Env) {
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
 		c.Dir = filepath.Join(dir, "usage")
+		c.Space = func() (free, total uint64, err error) { return archive.Space(disk, dir) }
 	}
-	past := history.New(c)
+	a.PastUsage = history.New(c)
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
-		Retention: a.Retention, History: past, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
+		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
@@ -147,7 +150,7 @@ func (a *Accounting) newMeter(env *component.Env) {
 	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
 		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
 	})
-	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return past.Files().Answer(request) })
+	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return a.PastUsage.Files().Answer(request) })
 }
 
 // regions returns the region of each member by boot ID, once all nodes support usage by region.

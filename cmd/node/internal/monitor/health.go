@@ -85,6 +85,8 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.Overloaded = m.shed.within(overloadShown) || m.deferred.lasted(deferralSamples)
 	reload := m.env.Live.LastReload()
 	c.ReloadFailed, c.RestartFor, c.Erasures = reload.Failed, reload.Restart, m.erasures()
+	c.UsageGrowth, c.DiskFree = m.cfg.Accounting.PastUsage.Shortage()
+	c.UsageAheadMs = m.cfg.Accounting.Meter.AheadMs()
 	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()

@@ -13,7 +13,7 @@ func (m *Monitor) Collectors() []prometheus.Collector {
 	cfg, recorded := m.cfg, m.cfg.Accounting.Meter
 	list := append(cfg.Certs.Collectors(),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		admin.UsageFilesMissing(recorded.MissingFiles),
+		admin.UsageFilesMissing(cfg.Accounting.PastUsage.Missing),
 		admin.HealthCollector(m.localHealth),
 		admin.NewCollector(admin.Sources{
 			Node: m.nodeStats, Log: m.logStats, Links: m.linkStats, Traffic: m.trafficStats,

@@ -10,7 +10,7 @@ import (
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/telemetry/meter/recorder"
+	"innkeeper/transport/telemetry/meter/history"
 )
 
 const (
@@ -27,9 +27,9 @@ const (
 
 // Config holds the dependencies of a Sequence.
 type Config struct {
-	View    *clusterview.View
-	Gateway *gateway.Gateway
-	Meter   *recorder.Recorder
+	View      *clusterview.View
+	Gateway   *gateway.Gateway
+	PastUsage *history.Keeper
 	// Transfer passes leadership to another node.
 	Transfer func(context.Context) (leader string, err error)
 }
@@ -54,7 +54,7 @@ func (s *Sequence) Run(ctx context.Context) {
 	if n.DrainTimeout > 0 && !s.handOver(ctx, n.DrainTimeout) {
 		spread = 0 // clients have no other node to go to
 	}
-	s.cfg.Meter.AwaitCopies(copying)
+	s.cfg.PastUsage.AwaitCopies(copying)
 	s.transferLeadership(ctx)
 	draining, done := context.WithTimeout(ctx, spread+disconnectTimeout)
 	defer done()

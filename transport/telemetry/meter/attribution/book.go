@@ -127,12 +127,12 @@ func (b *Book) Accounts(after string) iter.Seq[string] {
 	}
 }
 
-// existing returns the subjects that exist according to their histories.
-func (b *Book) existing() (list []Subject) {
+// existing returns the subjects that have not ended by a time, according to their histories.
+func (b *Book) existing(nowMs int64) (list []Subject) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for s, r := range b.subjects {
-		if !r.history.Last().Ended {
+		if last := r.history.Last(); !last.Ended || last.AtMs > nowMs {
 			list = append(list, s)
 		}
 	}

@@ -66,6 +66,8 @@ type Pass struct {
 	Shares bool
 	// Backdate starts a new history at the creation of its subject, for a cluster that has usage from before it had histories.
 	Backdate bool
+	// Redate repeats the last entry of a history that a wrong clock has dated after AtMs, which lowers its times.
+	Redate bool
 }
 
 type write struct {
@@ -77,7 +79,7 @@ type write struct {
 // Record commits the changes that were noted before the call. done is false if some are left for the next call.
 func (w *Writer) Record(ctx context.Context, p Pass) (done bool, err error) {
 	w.Book.Sync()
-	dirty := w.take()
+	dirty := w.take(p.AtMs)
 	// The apps come first, because they decide whether their accounts exist.
 	apps, complete := w.plan(dirty, App, p)
 	for _, a := range apps {
@@ -99,7 +101,7 @@ func (w *Writer) Record(ctx context.Context, p Pass) (done bool, err error) {
 }
 
 // take returns the dirty subjects, and begins a new set.
-func (w *Writer) take() map[Subject]bool {
+func (w *Writer) take(nowMs int64) map[Subject]bool {
 	w.mu.Lock()
 	dirty := w.dirty
 	w.dirty = map[Subject]bool{}
@@ -108,7 +110,7 @@ func (w *Writer) take() map[Subject]bool {
 		return dirty
 	}
 	dirty = map[Subject]bool{}
-	for _, s := range w.Book.existing() {
+	for _, s := range w.Book.existing(nowMs) {
 		dirty[s] = false
 	}
 	for app := range w.Source.Apps() {
@@ -135,6 +137,7 @@ func (w *Writer) plan(dirty map[Subject]bool, kind Kind, p Pass) (writes []write
 			known = false // an unused account ID gets no history
 		}
 		next, needed := r.history.Next(now, known, p.Shares)
+		needed = needed || p.Redate && r.history.Last().AtMs > p.AtMs
 		if !needed && (!unsure || len(r.history) == 0) {
 			delete(dirty, s)
 			continue

@@ -34,7 +34,7 @@ type Kind string
 const (
 	// Restored is the time between a backup and the first sample of the cluster that was restored or recovered from it.
 	Restored Kind = "restored"
-	// Clock is the time during which the clock was ahead.
+	// Clock is the time during which the clock was wrong.
 	Clock Kind = "clock"
 	// Unobserved is more than a minute without samples. A cluster without a leader serves no clients, so no usage is missing.
 	Unobserved Kind = "unobserved"
@@ -51,7 +51,7 @@ type Gap struct {
 	FromMs int64  `json:"from_ms"`
 	ToMs   int64  `json:"to_ms"`
 	Term   uint64 `json:"term"` // of the leader that noticed it
-	// ReachedMs is the latest time that a wrong clock has shown.
+	// ReachedMs is the latest time that a wrong clock has shown. Only a correction has it.
 	ReachedMs int64 `json:"reached_ms,omitempty"`
 }
 
@@ -114,9 +114,9 @@ func (c Coverage) current(u meter.Unit) []lifetime {
 	return slices.DeleteFunc(slices.Clone(c.lifetimes), func(l lifetime) bool { return l.Unit != u || l.ToMs != 0 })
 }
 
-// Corrections returns the gaps of the kind Clock.
+// Corrections returns the gaps of a clock that was ahead, and whose usage was moved back.
 func (c Coverage) Corrections() []Gap {
-	return slices.DeleteFunc(slices.Clone(c.gaps), func(g Gap) bool { return g.Kind != Clock })
+	return slices.DeleteFunc(slices.Clone(c.gaps), func(g Gap) bool { return g.ReachedMs == 0 })
 }
 
 // FirstMonth returns the start of the first month that can have usage, or false if no leader has recorded it.
@@ -130,11 +130,13 @@ func (c Coverage) FirstMonth() (startMs int64, ok bool) {
 
 // Expired implements meter.Expiry.
 func (c Coverage) Expired(u meter.Unit, p meter.Period, nowMs int64) (lost meter.Period, kept time.Duration) {
-	for _, g := range c.gaps {
-		nowMs = max(nowMs, g.ReachedMs) // the clock by which the partition log expires rows never goes back
-	}
+	corrections := c.Corrections()
 	for _, l := range c.lifetimes {
-		part := p.Intersect(l.starts()).Intersect(meter.Period{ToMs: nowMs - l.KeptMs + 1})
+		untilMs := nowMs - l.KeptMs + 1
+		for _, g := range corrections { // the wrong clock may have expired the intervals that were stored before its correction
+			untilMs = max(untilMs, min(g.ReachedMs-l.KeptMs+1, u.Start(g.ToMs-1)))
+		}
+		part := p.Intersect(l.starts()).Intersect(meter.Period{ToMs: untilMs})
 		switch {
 		case l.Unit != u || part.Empty():
 		case lost.Empty():

@@ -48,6 +48,8 @@ type Config struct {
 	Dir       string // "" on a node without a disk; blocks then stay in the log
 	Memory    int    // 0: DefaultMemory
 	Retention meter.Retention
+	// Space returns the size of the volume of Dir. It may be nil.
+	Space func() (free, total uint64, err error)
 	// Compacted is called after rows have been deleted from the log, or replaced with references.
 	Compacted func()
 	Clock     *clock.Clock // nil: the local clock
@@ -56,10 +58,14 @@ type Config struct {
 
 // Keeper runs on every node. Run and Step must not be called concurrently.
 type Keeper struct {
-	c       Config
-	files   *Files
-	active  atomic.Bool
-	missing atomic.Int64
+	c        Config
+	files    *Files
+	active   atomic.Bool
+	missing  atomic.Int64
+	shortage atomic.Pointer[shortage]
+
+	forecastAt  time.Time
+	keepExpired bool // see steadyClock
 
 	serial      uint64
 	compactedAt time.Time
@@ -95,13 +101,16 @@ func (k *Keeper) Run(ctx context.Context) {
 	tick := time.NewTicker(stepEvery)
 	defer tick.Stop()
 	var warned time.Time
+	var steady steadyClock
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
-		if err := k.Step(ctx, k.c.Clock.Earliest()); err != nil && ctx.Err() == nil && time.Since(warned) > 10*time.Minute {
+		now := k.c.Clock.Earliest()
+		k.keepExpired = !steady.observe(now, time.Now())
+		if err := k.Step(ctx, now); err != nil && ctx.Err() == nil && time.Since(warned) > 10*time.Minute {
 			warned = time.Now()
 			k.c.Logger.Warn("cannot move past usage to disk; retrying", "err", err)
 		}
@@ -122,20 +131,25 @@ func (k *Keeper) Step(ctx context.Context, now time.Time) error {
 	if err != nil || k.c.Dir == "" || !k.Active() {
 		return cmp.Or(compacting, err)
 	}
-	if changed {
+	if changed && !k.keepExpired {
 		err = k.files.removeExpired(now.UnixMilli(), k.blocks)
 	}
 	err = cmp.Or(err, k.fill(ctx))
+	k.forecast(now)
 	if k.c.Cluster.Leads() {
 		err = cmp.Or(err, k.offload(ctx))
 	}
 	return cmp.Or(compacting, err)
 }
 
-// compact replaces closed windows with blocks.
+// compact replaces closed windows with blocks, and as much of the open ones as exceeds Config.Memory.
 func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 	term := k.c.Cluster.Term()
-	windows, memory := meter.ClosedWindows(k.rows(meter.TableRows), k.rows(meter.TablePacks), k.closedUntil(nowMs))
+	rows, packs, untilMs := k.rows(meter.TableRows), k.rows(meter.TablePacks), k.closedUntil(nowMs)
+	windows, memory := meter.ClosedWindows(rows, packs, untilMs)
+	if memory > k.c.Memory {
+		windows = append(windows, meter.EarlyWindows(rows, packs, untilMs, k.c.Memory)...)
+	}
 	if len(windows) == 0 || memory < k.c.Memory && k.c.Log.TableVersion(meter.TableBlocks) == 0 {
 		return nil
 	}

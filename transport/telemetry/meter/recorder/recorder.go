@@ -7,6 +7,7 @@
 //   - write.go: committing.
 //   - announce.go: publishing committed minutes.
 //   - term.go: taking over from the last leader, the attributions and the watermark.
+//   - clock.go: a clock that has gone back.
 package recorder
 
 import (
@@ -99,7 +100,7 @@ type Recorder struct {
 	attributionsDue chan struct{} // capacity 1
 	local           localApps
 	announcer       announcer
-	spareApps       sync.Pool // of *[]meter.App, from reports that the board has replaced
+	reports         reportPool
 
 	mu             sync.Mutex
 	n              uint64 // of the last report
@@ -203,42 +204,43 @@ func (r *Recorder) report() {
 	for _, m := range r.c.Cluster.Members() {
 		switch {
 		case m.Node == self.Node:
-		case r.supports(m.Node, protocol.PeakPrefixes):
+		case r.c.supports(m.Node, protocol.PeakPrefixes):
 			r.c.Cluster.SendReport(m.Node, current()) // the next one makes up for one that is lost
 		default:
 			r.c.Cluster.SendReport(m.Node, released())
 		}
 	}
 	r.mu.Lock()
-	r.take(self.Boot, report)
+	r.reports.recycle(r.board.Take(self.Boot, report))
 	r.mu.Unlock()
 	r.relay()
 	r.settle()
 }
 
-// newReport returns an empty report. Its list of apps is large and arrives every second, so it reuses the memory of an earlier one.
-func (r *Recorder) newReport() *meter.Report {
-	if spare, ok := r.spareApps.Get().(*[]meter.App); ok {
+// reportPool reuses the memory of the reports that the board has replaced. Their lists of apps are large, and arrive every second.
+type reportPool struct{ lists sync.Pool }
+
+func (p *reportPool) get() *meter.Report {
+	if spare, ok := p.lists.Get().(*[]meter.App); ok {
 		return &meter.Report{Apps: (*spare)[:0]}
 	}
 	return &meter.Report{}
 }
 
-// take gives a report to the board. r.mu is held.
-func (r *Recorder) take(boot string, report *meter.Report) {
-	if spare := r.board.Take(boot, report); cap(spare) > 0 && len(spare) >= cap(spare)/4 {
-		r.spareApps.Put(&spare)
+func (p *reportPool) recycle(spare []meter.App) {
+	if cap(spare) > 0 && len(spare) >= cap(spare)/4 {
+		p.lists.Put(&spare)
 	}
 }
 
-func (r *Recorder) supports(node string, f protocol.Feature) bool {
-	return r.c.PeerLevel == nil || f.SupportedBy(r.c.PeerLevel(node))
+func (c *Config) supports(node string, f protocol.Feature) bool {
+	return c.PeerLevel == nil || f.SupportedBy(c.PeerLevel(node))
 }
 
 // relay sends the last reports of dead boots to the leader, which may have started after they were sent.
 func (r *Recorder) relay() {
 	leader := r.c.Cluster.Leader()
-	if leader == "" || leader == r.c.Cluster.Self().Node || !r.supports(leader, protocol.RelayedUsage) {
+	if leader == "" || leader == r.c.Cluster.Self().Node || !r.c.supports(leader, protocol.RelayedUsage) {
 		return
 	}
 	r.mu.Lock()
@@ -251,7 +253,7 @@ func (r *Recorder) relay() {
 
 // OnReport takes the report of another node's boot. It does not block.
 func (r *Recorder) OnReport(from tables.Member, payload []byte) {
-	report := r.newReport()
+	report := r.reports.get()
 	if err := report.Decode(payload); err != nil {
 		r.c.Logger.Error("unreadable meter report of a node ignored", "peer", from.Node, "err", err)
 		return
@@ -260,14 +262,14 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 	defer r.mu.Unlock()
 	switch {
 	case report.Of == "":
-		r.take(from.Boot, report)
+		r.reports.recycle(r.board.Take(from.Boot, report))
 	case r.term != nil && r.term.meter.Accepts(report, r.c.Clock.Earliest().UnixMilli()):
-		r.take(report.Of, report)
+		r.reports.recycle(r.board.Take(report.Of, report))
 	}
 }
 
-func (r *Recorder) liveBoots() (boots []string) {
-	for _, m := range r.c.Cluster.Members() {
+func (c *Config) liveBoots() (boots []string) {
+	for _, m := range c.Cluster.Members() {
 		boots = append(boots, m.Boot)
 	}
 	return boots
@@ -275,7 +277,7 @@ func (r *Recorder) liveBoots() (boots []string) {
 
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
-	live := r.liveBoots()
+	live := r.c.liveBoots()
 	var regions map[string]string
 	if r.c.Regions != nil {
 		regions = r.c.Regions()
@@ -288,14 +290,14 @@ func (r *Recorder) sample(nowMs int64) {
 	if r.n%seenEvery == 0 {
 		r.noteSeen()
 	}
-	if !r.c.Cluster.IsLeader() || r.term != nil && !r.leads(r.term) {
+	if !r.c.Cluster.IsLeader() || r.term != nil && !r.term.leads() {
 		r.endTerm()
 	}
 	if !r.c.Cluster.Leads() {
 		return
 	}
 	// A new leader that started just now waits until it has heard of every partition, but not forever.
-	if t := r.term; t != nil && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
+	if t := r.term; t != nil && t.checkClock(nowMs) && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
 		t.meter.Totals = totals
 		t.meter.Sample(nowMs, r.board)
 		if r.followsRecords {
@@ -382,12 +384,6 @@ func (r *Recorder) Month(series string, startMs int64) meter.Counters {
 	}
 	return e.Row.Counters
 }
-
-// MissingFiles is the number of files with past usage that this node has yet to fetch.
-func (r *Recorder) MissingFiles() int64 { return r.c.History.Missing() }
-
-// AwaitCopies waits for the other members to fetch the files with past usage; see history.Keeper.AwaitCopies.
-func (r *Recorder) AwaitCopies(ctx context.Context) { r.c.History.AwaitCopies(ctx) }
 
 // Totals are the open channels of the cluster and what each boot holds and did; whole is true if all partitions have reported.
 func (r *Recorder) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {

@@ -7,6 +7,7 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/activeset"
 	"innkeeper/cluster/protocol"
+	"innkeeper/transport/gateway"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -24,17 +25,31 @@ type localApp struct {
 	meter.App
 	reported  bool
 	changedMs int64
+	// uncounted is the presence and history from before the cluster could record them. They would be billed in the wrong period.
+	uncounted [6]uint64
+}
+
+// setDetails sets the counters from meter.PresencePublished on.
+func (a *localApp) setDetails(s *gateway.AppStats, recorded bool) {
+	totals := [...]uint64{s.PresenceIn, s.PresenceInBytes, s.PresenceOut, s.PresenceOutBytes, s.History, s.HistoryBytes}
+	if !recorded {
+		a.uncounted = totals
+	}
+	for i, total := range totals {
+		a.Counters[meter.PresencePublished+meter.Counter(i)] = total - a.uncounted[i]
+	}
 }
 
 // update applies a change to an app, and reports the app again if that has changed it.
-func (l *localApps) update(id string, nowMs int64, change func(*meter.App)) {
+func (l *localApps) update(id string, nowMs int64, change func(*localApp)) {
 	a := l.byID[id]
 	if a == nil {
 		a = &localApp{App: meter.App{ID: id}}
 		l.byID[id] = a
 	}
 	before := a.App
-	if change(&a.App); a.App == before && a.changedMs != 0 {
+	change(a)
+	if a.App == before && a.changedMs != 0 {
 		return
 	}
 	if a.changedMs = nowMs; a.reported {
@@ -64,14 +79,14 @@ func (r *Recorder) measure() *meter.Report {
 	if r.n++; r.n == 1 || nowMs < r.startedMs { // the clock may have been ahead before it was synchronized
 		r.startedMs = nowMs
 	}
-	report := r.newReport()
+	report := r.reports.get()
 	report.N, report.StartedMs = r.n, r.startedMs
 	r.mu.Unlock()
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
 	for i, p := range channels.Partitions {
 		report.Partitions[i] = partitionOf(p)
 	}
-	r.readCounters(channels.Opened, nowMs)
+	r.local.readCounters(&r.c, channels.Opened, nowMs)
 	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
 		r.local.omitIdle(min(r.Watermark().FinalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	}
@@ -97,15 +112,16 @@ func partitionOf(open host.OpenChannels) meter.Partition {
 }
 
 // readCounters updates the local apps from all sources.
-func (r *Recorder) readCounters(opened map[string]uint64, nowMs int64) {
+func (l *localApps) readCounters(from *Config, opened map[string]uint64, nowMs int64) {
 	for id, n := range opened {
-		r.local.update(id, nowMs, func(a *meter.App) { a.Counters[meter.ChannelsOpened] = n })
+		l.update(id, nowMs, func(a *localApp) { a.Counters[meter.ChannelsOpened] = n })
 	}
-	r.c.RefusedChannels(func(id string, n uint64) {
-		r.local.update(id, nowMs, func(a *meter.App) { a.Counters[meter.ChannelsRefused] = n })
+	from.RefusedChannels(func(id string, n uint64) {
+		l.update(id, nowMs, func(a *localApp) { a.Counters[meter.ChannelsRefused] = n })
 	})
-	for id, s := range r.c.Gateway().Metered {
-		r.local.update(id, nowMs, func(a *meter.App) {
+	detailed := from.Features.Active(protocol.DetailedUsage)
+	for id, s := range from.Gateway().Metered {
+		l.update(id, nowMs, func(a *localApp) {
 			a.Connections = s.Connections
 			c := &a.Counters
 			c[meter.ConnectionsOpened], c[meter.ConnectionsRefused], c[meter.ConnectionsFailed] = s.Connects, s.ConnectsRefused, s.ConnectsFailed
@@ -114,10 +130,11 @@ func (r *Recorder) readCounters(opened map[string]uint64, nowMs int64) {
 			c[meter.InboundRealtime], c[meter.InboundRealtimeBytes] = s.Realtime, s.RealtimeBytes
 			c[meter.InboundREST], c[meter.InboundRESTBytes] = s.REST, s.RESTBytes
 			c[meter.OutboundRealtime], c[meter.OutboundRealtimeBytes] = s.Out, s.OutBytes
+			a.setDetails(&s, detailed)
 		})
 	}
-	for id, s := range r.c.Requests() {
-		r.local.update(id, nowMs, func(a *meter.App) {
+	for id, s := range from.Requests() {
+		l.update(id, nowMs, func(a *localApp) {
 			c := &a.Counters
 			c[meter.TokenRequests], c[meter.TokenRequestsFailed] = s.Tokens, s.TokensFailed
 			c[meter.APIRequests], c[meter.APIRequestsFailed] = s.Others, s.OthersFailed

@@ -30,12 +30,14 @@ var errDeposed = errors.New("this node is no longer the leader")
 
 // term is one period in which this node meters the cluster. Recorder.mu guards meter, and only the writing goroutine uses the fields below it.
 type term struct {
+	c       *Config
 	number  uint64
 	sinceMs int64
 	// ctx ends with the term. Otherwise the log would retry a write through the next leader, which may have made that period final.
 	ctx    context.Context
 	cancel context.CancelFunc
 	meter  *meter.Meter
+	clock  clockState // guarded like meter
 	// coverage is safe for concurrent use.
 	coverage *coverage.Writer
 
@@ -47,15 +49,15 @@ type term struct {
 }
 
 // Records reports whether leaders maintain the watermark and the attributions.
-func (r *Recorder) Records() bool { return r.usable(protocol.BillingRecords) }
+func (r *Recorder) Records() bool { return r.c.usable(protocol.BillingRecords) }
 
-func (r *Recorder) usable(f protocol.Feature) bool {
-	return r.c.Features.Active(f) || r.c.Features.Check(f).Usable()
+func (c *Config) usable(f protocol.Feature) bool {
+	return c.Features.Active(f) || c.Features.Check(f).Usable()
 }
 
 // leads reports whether a term is still that of the leader.
-func (r *Recorder) leads(t *term) bool {
-	return r.c.Cluster.IsLeader() && r.c.Cluster.Term() == t.number
+func (t *term) leads() bool {
+	return t.c.Cluster.IsLeader() && t.c.Cluster.Term() == t.number
 }
 
 // endTerm is called with r.mu held.
@@ -71,18 +73,18 @@ func (r *Recorder) endTerm() {
 
 // takeOver continues with what the log holds.
 func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
-	t := &term{number: number, ctx: ctx}
+	t := &term{c: &r.c, number: number, ctx: ctx}
 	if _, err := r.c.Log.Put(ctx, tables.Put{Table: tableTaken, Key: keyTaken, Value: []byte(r.c.Cluster.Self().Boot)}); err != nil {
 		return err
 	}
 	t.sinceMs, t.hadUsage = r.c.Clock.Earliest().UnixMilli(), r.c.Log.TableVersion(meter.TableState) > 0
 	// Writing the watermark fences the previous leader. If its last write came first, so did all that it declared final.
-	if r.readWatermark(t); r.Records() {
-		if err := r.writeWatermark(t, r.withExactness(t, t.watermark, !t.hadUsage && r.c.Features.Active(protocol.UsageShares))); err != nil {
+	if t.readWatermark(); r.Records() {
+		if err := t.writeWatermark(t.withExactness(t.watermark, !t.hadUsage && r.c.Features.Active(protocol.UsageShares))); err != nil {
 			return err
 		}
 	}
-	t.coverage = &coverage.Writer{Log: r.c.Log, Archive: r.Archive, Term: number, Retention: r.c.Retention, FinalMs: t.watermark.FinalMs}
+	t.coverage = &coverage.Writer{Log: r.c.Log, Archive: r.Archive, Term: t.watermark.MeterTerm(number), Retention: r.c.Retention, FinalMs: t.watermark.FinalMs}
 	if r.c.ClusterID != nil {
 		t.coverage.ClusterID = r.c.ClusterID()
 	}
@@ -92,7 +94,7 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.leads(t) {
+	if t.leads() {
 		r.endTerm()
 		t.ctx, t.cancel = context.WithCancel(ctx)
 		r.term = t
@@ -106,7 +108,10 @@ func (r *Recorder) resume(t *term) (err error) {
 		rows, _ := archiveLog{r.c.Log}.Rows(table)
 		return rows
 	}
-	if t.meter, err = meter.Resume(t.number, read(meter.TableState), r.c.Retention, r.c.Account); err != nil {
+	if t.meter, err = meter.Resume(t.watermark.MeterTerm(t.number), read(meter.TableState), r.c.Retention, r.c.Account); err != nil {
+		return err
+	}
+	if err := t.meter.Rewind(t.ctx, r.Archive); err != nil {
 		return err
 	}
 	if t.meter.Incarnations = r.Incarnations; r.c.Attributions != nil {
@@ -120,7 +125,7 @@ func (r *Recorder) resume(t *term) (err error) {
 
 // configure passes on to the meter what the cluster supports.
 func (r *Recorder) configure(t *term) {
-	packs, records := r.packs(), r.Records()
+	packs, records := r.c.usable(protocol.PackedUsage), r.Records()
 	changes, blocks := r.c.Features.Active(protocol.UsageChanges), r.c.History != nil && r.c.History.Active()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,6 +134,9 @@ func (r *Recorder) configure(t *term) {
 	t.meter.WriteQuarters(records)
 	if changes {
 		t.meter.WriteChanges()
+	}
+	if r.c.Features.Active(protocol.DetailedUsage) {
+		t.meter.WriteExplainedChanges()
 	}
 	if blocks {
 		t.meter.PackAll()
@@ -157,28 +165,26 @@ func (r *Recorder) assignment(app string) (meter.Assignment, bool) {
 // attribute records the changes of apps and accounts. It reports whether all that this node has applied are committed.
 func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
 	r.mu.Lock()
-	sampled, floorMs := t.meter.Sampled(), t.meter.Floor()
+	sampled, floorMs, clock := t.meter.Sampled(), t.meter.Floor(), t.clock
 	r.mu.Unlock()
 	switch {
 	case r.c.Attributions == nil:
 		return true, nil
 	case !sampled: // the first sample has usage from before the failover, which belongs to the recorded accounts
 		return false, nil
-	case !r.leads(t):
+	case !t.leads():
 		return false, errDeposed
 	}
 	return r.c.Attributions.Record(t.ctx, attribution.Pass{
 		AtMs: max(r.c.Clock.Earliest().UnixMilli(), floorMs), Shares: shares, Backdate: t.hadUsage && t.watermark.FinalMs == 0,
+		Redate: len(t.watermark.Corrections) > 0 && clock.reachedMs == 0,
 	})
 }
 
 // advanceWatermark makes the minutes final whose figures and attributions are all committed.
 func (r *Recorder) advanceWatermark(t *term) error {
-	if t.watermarkUnsure {
-		if err := r.c.Log.ReadIndex(t.ctx); err != nil {
-			return err
-		}
-		r.readWatermark(t)
+	if err := t.confirmWatermark(); err != nil {
+		return err
 	}
 	r.mu.Lock()
 	finalMs, floorMs, regions := t.meter.Final(), t.meter.Floor(), t.meter.Regions()
@@ -199,15 +205,15 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	if err := t.coverage.Record(t.ctx); err != nil {
 		return err
 	}
-	if next.FinalMs, next.Boots = finalMs, r.liveBoots(); next.SinceMs == 0 {
+	if next.FinalMs, next.Boots = finalMs, r.c.liveBoots(); next.SinceMs == 0 {
 		next.SinceMs = finalMs
 	}
-	return r.writeWatermark(t, r.withExactness(t, next, shares))
+	return t.writeWatermark(t.withExactness(next, shares))
 }
 
 // withExactness records from when usage is exact, if shares are being recorded.
-func (r *Recorder) withExactness(t *term, w meter.Watermark, shares bool) meter.Watermark {
-	switch nowMs := r.c.Clock.Earliest().UnixMilli(); {
+func (t *term) withExactness(w meter.Watermark, shares bool) meter.Watermark {
+	switch nowMs := t.c.Clock.Earliest().UnixMilli(); {
 	case !shares || w.ExactFromMs != nil:
 	case !t.hadUsage && nowMs-t.sinceMs < foundingTime.Milliseconds():
 		w.ExactFromMs = new(int64)
@@ -217,20 +223,32 @@ func (r *Recorder) withExactness(t *term, w meter.Watermark, shares bool) meter.
 	return w
 }
 
-func (r *Recorder) readWatermark(t *term) {
-	row, _ := r.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
+func (t *term) readWatermark() {
+	row, _ := t.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
 	t.watermark, t.watermarkVersion, t.watermarkUnsure = meter.DecodeWatermark(row.Value), row.Version, false
 }
 
-func (r *Recorder) writeWatermark(t *term, w meter.Watermark) error {
-	if !r.leads(t) {
+func (t *term) writeWatermark(w meter.Watermark) error {
+	if !t.leads() {
 		return errDeposed
 	}
 	w.Term = t.number
 	value, _ := json.Marshal(w) // plain data
-	_, err := r.c.Log.Swap(t.ctx, tables.Put{Table: meter.TableWatermark, Key: meter.WatermarkKey, Value: value}, t.watermarkVersion, false)
+	_, err := t.c.Log.Swap(t.ctx, tables.Put{Table: meter.TableWatermark, Key: meter.WatermarkKey, Value: value}, t.watermarkVersion, false)
 	if t.watermarkUnsure = err != nil; err == nil {
-		r.readWatermark(t)
+		t.readWatermark()
 	}
 	return err
+}
+
+// confirmWatermark reads the outcome of a write that has failed.
+func (t *term) confirmWatermark() error {
+	if !t.watermarkUnsure {
+		return nil
+	}
+	if err := t.c.Log.ReadIndex(t.ctx); err != nil {
+		return err
+	}
+	t.readWatermark()
+	return nil
 }

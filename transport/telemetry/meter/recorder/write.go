@@ -38,7 +38,7 @@ func (r *Recorder) write(ctx context.Context) {
 func (r *Recorder) currentTerm() *term {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.term == nil || !r.leads(r.term) {
+	if r.term == nil || !r.term.leads() {
 		return nil
 	}
 	return r.term
@@ -59,7 +59,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	if err := t.coverage.Record(t.ctx); err != nil {
 		return err
 	}
-	if err := r.commit(t, batch); err != nil {
+	if err := t.commit(batch); err != nil {
 		return err
 	}
 	r.announcer.add(batch.Minutes)
@@ -74,6 +74,9 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
 		}
 	}
+	if handled, err := r.correctClock(t); handled {
+		return err
+	}
 	if !r.Records() {
 		return nil
 	}
@@ -81,38 +84,35 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 }
 
 // commit writes a batch in its order.
-func (r *Recorder) commit(t *term, batch *meter.Batch) error {
-	if err := r.put(t, batch.Puts[:batch.Rows]); err != nil {
+func (t *term) commit(batch *meter.Batch) error {
+	if err := t.put(batch.Puts[:batch.Rows]); err != nil {
 		return err
 	}
-	if err := r.put(t, batch.Puts[batch.Rows:]); err != nil {
+	if err := t.put(batch.Puts[batch.Rows:]); err != nil {
 		return err
 	}
 	for _, key := range batch.Deletes {
-		if _, err := r.c.Log.Delete(t.ctx, meter.TableState, key); err != nil {
+		if _, err := t.c.Log.Delete(t.ctx, meter.TableState, key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// packs says whether all nodes can read packs.
-func (r *Recorder) packs() bool { return r.usable(protocol.PackedUsage) }
-
 // writers is how many rows are on their way to the log at once.
 const writers = 16
 
 // put writes rows in any order.
-func (r *Recorder) put(t *term, rows []meter.Put) error {
+func (t *term) put(rows []meter.Put) error {
 	for some := range slices.Chunk(rows, writers) {
-		if !r.leads(t) {
+		if !t.leads() {
 			return errDeposed
 		}
 		errs := make([]error, len(some))
 		var all sync.WaitGroup
 		for i, p := range some {
 			all.Go(func() {
-				_, errs[i] = r.c.Log.Put(t.ctx, tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
+				_, errs[i] = t.c.Log.Put(t.ctx, tables.Put{Table: p.Table, Key: p.Key, Value: p.Value, ExpireMs: p.ExpireMs, NoWait: true})
 			})
 		}
 		all.Wait()

@@ -50,11 +50,11 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	if err := b.checkKnown(apps); err != nil {
 		return nil, err
 	}
-	if err := b.readSums(accounts, apps); err != nil {
+	if err := b.readSums(ctx, accounts, apps); err != nil {
 		return nil, err
 	}
 	stored, complete := s.Stored(ctx, apps)
-	rows, err := b.rows(accounts, apps, stored)
+	rows, err := b.rows(ctx, accounts, apps, stored)
 	if err != nil {
 		return nil, err
 	}
@@ -170,7 +170,7 @@ func (b *builder) measured(series string) bool {
 }
 
 // readSums reads the series of all incarnations of the accounts and apps, with their regions.
-func (b *builder) readSums(accounts, apps []string) (err error) {
+func (b *builder) readSums(ctx context.Context, accounts, apps []string) (err error) {
 	names := map[string]struct{}{}
 	add := func(series string) {
 		names[series] = struct{}{}
@@ -188,7 +188,7 @@ func (b *builder) readSums(accounts, apps []string) (err error) {
 			add(meter.IncarnationSeries(id, n+1))
 		}
 	}
-	b.sums, err = b.Archive.Sums(slices.Collect(maps.Keys(names)), b.period, b.nowMs)
+	b.sums, err = b.Archive.Sums(ctx, slices.Collect(maps.Keys(names)), b.period, b.nowMs)
 	return err
 }
 

@@ -31,6 +31,12 @@ const (
 	occupiedRemedy = "Most of these channels had subscribers. Detach clients from channels that they no longer show, or combine several topics in one channel."
 )
 
+// The values of Gauge.Unexplained.
+const (
+	NotRecorded = "Its channels were not recorded, because it was not the peak of its hour, or a node ran an older release."
+	discarded   = "The record of its channels was discarded, because the cluster had too many apps and prefixes to keep all of them."
+)
+
 // explain converts the composition of an account, or of the given app.
 func explain(c meter.Composition, app string) *Explanation {
 	e := &Explanation{Exact: c.Exact, Remedy: occupiedRemedy}

@@ -56,6 +56,11 @@ type Row struct {
 
 	Messages Traffic `json:"messages"`
 	Bytes    Traffic `json:"bytes"`
+	// Presence and history are not part of Messages and Bytes.
+	Presence        Traffic `json:"presence"`
+	PresenceBytes   Traffic `json:"presenceBytes"`
+	HistoryMessages uint64  `json:"historyMessages"`
+	HistoryBytes    uint64  `json:"historyBytes"`
 	// StoredBytes is the size of the stored messages at the time of the report, summed over all replicas.
 	StoredBytes int64 `json:"storedBytes"`
 	// RetainedBytes is the estimated memory of the channels at the time of the report, without replicas.
@@ -76,6 +81,8 @@ type Gauge struct {
 	Minutes float64   `json:"minutes"`         // the sum of the minutes for which each was open
 	// Explanation is set for channels, if the composition of their peak was recorded.
 	Explanation *Explanation `json:"explanation,omitempty"`
+	// Unexplained says why a peak of channels has no Explanation.
+	Unexplained string `json:"unexplained,omitempty"`
 }
 
 // Traffic counts messages or their bytes.
@@ -90,8 +97,19 @@ func (r *Row) fill(sum *meter.Row) {
 	r.Channels, r.Connections = gauge(sum.Channels, sum.ChannelsPeakAt), gauge(sum.Connections, sum.ConnectionsPeakAt)
 	r.Messages = Traffic{c.Messages(), c.Messages() - c[meter.OutboundRealtime], c[meter.OutboundRealtime]}
 	r.Bytes = Traffic{c.Bytes(), c.Bytes() - c[meter.OutboundRealtimeBytes], c[meter.OutboundRealtimeBytes]}
-	if composition, ok := sum.Composition(); ok {
+	traffic := func(published, delivered meter.Counter) Traffic {
+		return Traffic{c[published] + c[delivered], c[published], c[delivered]}
+	}
+	r.Presence = traffic(meter.PresencePublished, meter.PresenceDelivered)
+	r.PresenceBytes = traffic(meter.PresencePublishedBytes, meter.PresenceDeliveredBytes)
+	r.HistoryMessages, r.HistoryBytes = c[meter.HistoryRead], c[meter.HistoryReadBytes]
+	switch composition, ok := sum.Composition(); {
+	case ok:
 		r.Channels.Explanation = explain(composition, r.App)
+	case sum.CompositionDropped():
+		r.Channels.Unexplained = discarded
+	case sum.Channels.Peak > 0:
+		r.Channels.Unexplained = NotRecorded
 	}
 }
 

@@ -1,6 +1,7 @@
 package usage
 
 import (
+	"context"
 	"time"
 
 	"innkeeper/transport/telemetry/meter"
@@ -14,7 +15,7 @@ type accountTotals struct {
 }
 
 // rows returns the rows of some accounts and apps. A row exists if its subject existed during the period, or has usage in it.
-func (b *builder) rows(accounts, apps []string, stored map[string]int64) ([]Row, error) {
+func (b *builder) rows(ctx context.Context, accounts, apps []string, stored map[string]int64) ([]Row, error) {
 	var retained map[string]int64
 	if b.Retained != nil {
 		retained = b.Retained()
@@ -32,7 +33,7 @@ func (b *builder) rows(accounts, apps []string, stored map[string]int64) ([]Row,
 			if n == b.Archive.Incarnations.OfApp(id) {
 				app.stored, app.retained = stored[id], retained[id]
 			}
-			if err := b.divide(&app); err != nil {
+			if err := b.divide(ctx, &app); err != nil {
 				return nil, err
 			}
 			for account, share := range app.shares {
@@ -70,11 +71,11 @@ func (a *appUsage) lastAccount() meter.Account {
 }
 
 // divide sets the shares of an app.
-func (b *builder) divide(app *appUsage) (err error) {
+func (b *builder) divide(ctx context.Context, app *appUsage) (err error) {
 	initialLife, later := app.life.Divide()
 	initial := b.sums[app.series]
 	if app.shares = map[meter.Account]*meter.Row{}; len(later) > 0 {
-		if initial, app.shares, err = b.Archive.Shares(app.series, later, b.period, b.nowMs); err != nil {
+		if initial, app.shares, err = b.Archive.Shares(ctx, app.series, later, b.period, b.nowMs); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,42 @@
+package coverage
+
+import (
+	"slices"
+
+	"innkeeper/transport/telemetry/meter"
+)
+
+// stepSlackMs allows for the rounding of gaps, and for a restart between the two readings of the clock.
+const stepSlackMs = 5 * minuteMs
+
+// ExplainStep decides whether a clock that has gone back from reachedMs is now right. If so, it returns the gap during which it was wrong.
+//
+// A correction rewrites all usage after the present, so a node that starts in 1970 must not cause one. The step has to undo a leap, which
+// looks like a time without samples. Either the clock has returned into that time, and far enough to leave room for what was observed
+// since, or the step is as long as a leap of at least half an hour in the last week.
+func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64) (gap Gap, ok bool) {
+	stepMs, skippedMs := reachedMs-nowMs, int64(0)
+	for _, leap := range slices.Backward(c.gaps) {
+		for _, correction := range w.Corrections {
+			if leap.Term <= correction.Term {
+				leap.ToMs = min(leap.ToMs, correction.AtMs)
+			}
+		}
+		lengthMs, fromMs := leap.ToMs-leap.FromMs, meter.Minute.Start(leap.FromMs-1)
+		if leap.Kind == Clock || lengthMs <= 0 || leap.ToMs > reachedMs+minuteMs || c.wasBehind(leap.FromMs) {
+			continue
+		}
+		skippedMs += lengthMs
+		returned := nowMs < leap.ToMs && stepMs <= skippedMs+stepSlackMs
+		sameLength := lengthMs >= 30*minuteMs && reachedMs-leap.ToMs <= 7*24*60*minuteMs && max(stepMs-lengthMs, lengthMs-stepMs) <= stepSlackMs
+		if stepMs > 0 && nowMs >= fromMs && (returned || sameLength) {
+			return Gap{Kind: Clock, FromMs: fromMs, ToMs: meter.Minute.Start(nowMs) + minuteMs, ReachedMs: reachedMs}, true
+		}
+	}
+	return Gap{}, false
+}
+
+// wasBehind reports whether the clock showed a time after a step that was not corrected. A leap from there only returns to the present.
+func (c Coverage) wasBehind(ms int64) bool {
+	return slices.ContainsFunc(c.gaps, func(g Gap) bool { return g.Kind == Clock && g.ReachedMs == 0 && ms >= g.FromMs && ms <= g.ToMs })
+}
