@@ -223,6 +223,7 @@ func (b *boot) addServer() error {
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())
+	b.group.Go(controlAPI.IssueStatements)
 	b.server.Metrics.MustRegister(admin.MulticastCollector(b.regional.Stats), b.plane.OverloadCollector(b.view.Cluster))
 	b.reconciler.OnConfig(b.server.RebuildAdmin)
 	return nil

@@ -60,6 +60,10 @@ func hasUserData(tables map[string][]raftstore.Row) bool {
 			case publicguard.Table, issuance.Table: // the settings of a file produce them
 			case meter.TableWatermark, attribution.Table, coverage.Table: // usage itself is in other tables
 			case tenancy.Table: // it only lists app IDs; whatever those apps own is in other tables
+			case meter.TableRows:
+				if !meter.IsDocument(row.Key) { // an idle account has statements too
+					return true
+				}
 			case applied.Table:
 				if !applied.FromFiles(row.Key, row.Value) {
 					return true

@@ -1034,6 +1034,59 @@ paths:
           description: The account token is missing, wrong, expired or revoked.
         default:
           $ref: '#/components/responses/Error'
+  /account/statements:
+    get:
+      operationId: listOwnStatements
+      summary: List the account's statements, newest first
+      security:
+      - accountToken: []
+      parameters:
+      - name: month
+        in: query
+        description: Only cycles that began in this month, such as 2026-01.
+        schema:
+          type: string
+      - name: format
+        in: query
+        description: json (default), csv or xlsx.
+        schema:
+          type: string
+      - name: rows
+        in: query
+        description: With account, the rows of apps are omitted.
+        schema:
+          type: string
+      - name: revisions
+        in: query
+        description: With all, superseded statements are included.
+        schema:
+          type: string
+      - name: id
+        in: query
+        description: Only this statement.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        description: The most statements to return.
+        schema:
+          type: string
+      - name: after
+        in: query
+        description: The field next of the previous page.
+        schema:
+          type: string
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        '401':
+          description: The account token is missing, wrong, expired or revoked.
+        default:
+          $ref: '#/components/responses/Error'
   /account/limits:
     get:
       operationId: getOwnLimits

@@ -158,6 +158,8 @@ func (v *visit) controlAPI() {
 		control GET /apps/{app}/export
 		control GET /apps/{app}/stats?unit=month
 		control GET /usage?account={account}
+		control GET /accounts/{account}/statements
+		control GET /statements?month=2000-01&search={account}&limit=1
 		control POST /apps/{app}/keys {"id":"more"}
 		control GET /apps/{app}/keys
 		control GET /apps/{app}/keys/{key}
@@ -354,7 +356,7 @@ func (v *visit) otherAPIs() {
 func (v *visit) customerPage() {
 	created := v.request("control POST /accounts/{account}/tokens", "{}")
 	token := v.capture("{whole}", "token", created)
-	for _, path := range []string{"/account/", "/account/usage", "/account/stats", "/account/limits"} {
+	for _, path := range []string{"/account/", "/account/usage", "/account/statements", "/account/stats", "/account/limits"} {
 		v.costs.measure("client GET "+path, func() {
 			_, err := v.app.Call("GET", v.app.URL(strings.Replace(path, "stats", "stats?unit=month", 1)), "", "Authorization", "Bearer "+token)
 			v.app.Must(err)

@@ -74,6 +74,8 @@ func kindOf(typ string) string {
 	switch strings.TrimPrefix(typ, "*") {
 	case "string":
 		return "text"
+	case "int":
+		return "a whole number"
 	case "bool":
 		return "true or false"
 	}
@@ -243,6 +245,9 @@ func (h *handler) serve(route route, op Op) http.Handler {
 			}
 			if request.body, err = readBody(r, route.bodyMax()); err == nil {
 				answer, err = op(request)
+			}
+			if slow, ok := answer.(Slow); ok {
+				w, answer, err = slow.await(w)
 			}
 			if err == nil && request.next != "" {
 				paging.Link(w.Header(), r.URL.Query(), request.next)

@@ -80,7 +80,7 @@ func StartsOf(table, key string) (u Unit, starts Period, ok bool) {
 		return u, Period{p.start, p.start + 1}, ok
 	}
 	group, start, term, ok := parseRowKey(key)
-	if !ok || term == fixtureTerm {
+	if !ok || term == fixtureTerm || IsDocument(key) {
 		return 0, Period{}, false
 	}
 	u = Unit(slices.Index(unitLetters[:], group[0]))

@@ -121,7 +121,7 @@ func (m *Meter) FindOrphans(rows, packs []Stored, w Watermark) error {
 		}
 	}
 	for _, row := range rows {
-		if group, start, term, ok := parseRowKey(row.Key); ok {
+		if group, start, term, ok := parseRowKey(row.Key); ok && !IsDocument(row.Key) {
 			if u := slices.Index(unitLetters[:], group[0]); u >= 0 {
 				examine(interval{group[2:], packed{Unit(u), start}}, term)
 			}

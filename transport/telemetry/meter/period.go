@@ -55,6 +55,11 @@ func (u Unit) inZone(start int64, zone *time.Location) Period {
 	return Period{fromWallClock(start, zone), fromWallClock(u.End(start), zone)}
 }
 
+// Midnight returns the time at which a day begins in a zone. Like time.Date, it normalizes the month.
+func Midnight(year int, month time.Month, day int, zone *time.Location) int64 {
+	return fromWallClock(time.Date(year, month, day, 0, 0, 0, 0, time.UTC).UnixMilli(), zone)
+}
+
 // fromWallClock returns the minute at which the clocks of a zone show a time. If they skip that time, it is when they do so.
 func fromWallClock(wallMs int64, zone *time.Location) int64 {
 	wall := time.UnixMilli(wallMs).UTC()

@@ -16,14 +16,14 @@ type AccountsCmd struct {
 	List    accountsListCmd    `cmd:"" help:"List the accounts."`
 	Get     accountsGetCmd     `cmd:"" help:"Show an account."`
 	Create  accountsCreateCmd  `cmd:"" help:"Create an account."`
-	Update  accountsUpdateCmd  `cmd:"" help:"Rename an account, or change its plan."`
+	Update  accountsUpdateCmd  `cmd:"" help:"Rename an account, or change its plan or billing cycle."`
 	Suspend accountsSuspendCmd `cmd:"" help:"Disconnect and refuse the clients of all the account's apps."`
 	Resume  accountsResumeCmd  `cmd:"" help:"End the suspension of an account."`
 	Delete  accountsDeleteCmd  `cmd:"" help:"Delete an account that has no apps."`
 	Tokens  accountTokensCmd   `cmd:"" help:"Manage the tokens with which a customer reads its own usage."`
 }
 
-var accountColumns = []column{{"ACCOUNT", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"PLAN", "plan"}, {"APPS", "apps"}}
+var accountColumns = []column{{"ACCOUNT", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"PLAN", "plan"}, {"APPS", "apps"}, {"TIME ZONE", "timezone"}, {"BILLING DAY", "billingDay"}}
 
 func exampleHelp(commands string) string { return "Example:\n  innkeeper accounts " + commands }
 
@@ -77,6 +77,18 @@ func (c accountsGetCmd) Run(env terminal.Env) error {
 type accountChange struct {
 	Name *string `placeholder:"TEXT" help:"Display name."`
 	Plan *string `placeholder:"PLAN" help:"The plan whose limits apply to all its apps together. An empty value removes the plan."`
+
+	Timezone   *string `placeholder:"ZONE" help:"Time zone of its billing cycles, such as Europe/Berlin. A new account has UTC."`
+	BillingDay *int    `placeholder:"DAY" help:"Day of the month on which its billing cycles begin, from 1 to 28. A new account has 1."`
+}
+
+// body returns the fields that were given. id may be nil.
+func (c accountChange) body(id *string) map[string]any {
+	fields := present(map[string]*string{"id": id, "name": c.Name, "plan": c.Plan, "timezone": c.Timezone})
+	if c.BillingDay != nil {
+		fields["billingDay"] = *c.BillingDay
+	}
+	return fields
 }
 
 type accountsCreateCmd struct {
@@ -90,7 +102,7 @@ func (accountsCreateCmd) Help() string {
 
 // Run creates an account.
 func (c accountsCreateCmd) Run(env terminal.Env) error {
-	return c.show(env, accountColumns, "POST", present(map[string]*string{"id": &c.Account, "name": c.Name, "plan": c.Plan}), "accounts")
+	return c.show(env, accountColumns, "POST", c.body(&c.Account), "accounts")
 }
 
 type accountsUpdateCmd struct {
@@ -98,11 +110,13 @@ type accountsUpdateCmd struct {
 	accountChange
 }
 
-func (accountsUpdateCmd) Help() string { return exampleHelp("update acme --plan pro") }
+func (accountsUpdateCmd) Help() string {
+	return "A new time zone or billing day applies from the end of the current cycle.\n\n" + exampleHelp("update acme --plan pro")
+}
 
 // Run changes an account.
 func (c accountsUpdateCmd) Run(env terminal.Env) error {
-	return c.show(env, accountColumns, "PATCH", present(map[string]*string{"name": c.Name, "plan": c.Plan}), "accounts", c.Account)
+	return c.show(env, accountColumns, "PATCH", c.body(nil), "accounts", c.Account)
 }
 
 type accountsSuspendCmd struct {

@@ -27,6 +27,8 @@ type UsageCmd struct {
 	Wait     time.Duration `default:"10m" placeholder:"DURATION" help:"How long --final waits. Default: ${default}."`
 	CSV      bool          `name:"csv" help:"Print CSV for programs."`
 	XLSX     bool          `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
+
+	Statements bool `help:"Show stored bills: those of --account, or those whose billing cycles began in --month."`
 }
 
 func (UsageCmd) Help() string {
@@ -37,6 +39,7 @@ Examples:
   innkeeper usage --explain --account acme
   innkeeper usage --month 2026-01 --final --csv
   innkeeper usage --month 2026-01 --xlsx > usage.xlsx
+  innkeeper usage --statements --month 2026-01 --csv
   innkeeper usage --start 2026-01-15 --end 2026-02-14 --account acme`
 }
 
@@ -51,15 +54,14 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	if c.Explain && (c.CSV || c.XLSX) {
 		return terminal.UsageError(errors.New("--explain cannot be combined with --csv or --xlsx; --json includes the explanations"))
 	}
+	if c.Statements {
+		return c.printStatements(env)
+	}
 	body, report, err := c.await(env)
 	if err != nil {
 		return err
 	}
-	for _, gap := range report.Gaps {
-		if gap.Kind.Incomplete() {
-			fmt.Fprintln(env.Stderr, "warning: the report is incomplete:", gap)
-		}
-	}
+	warnOfGaps(env, report.Gaps)
 	if report.StoredBytesIncomplete {
 		fmt.Fprintln(env.Stderr, "warning: a node did not answer, so the stored bytes may be too low")
 	}
@@ -84,14 +86,15 @@ const finalPoll = time.Second
 // await returns the report. With --final, it waits until that is final.
 func (c UsageCmd) await(env terminal.Env) (body []byte, report usage.Report, err error) {
 	query := nonEmpty(map[string]string{"month": c.Month, "start": c.Start, "end": c.End, "timezone": c.Timezone, "account": c.Account, "app": c.App})
+	query.Set("progress", "true")
 	if c.Split {
 		query.Set("split", "account")
 	}
 	for deadline, first := time.Now().Add(c.Wait), true; ; first = false {
-		if body, err = c.request(env, "GET", query, nil, "usage"); err != nil {
+		if body, err = c.export(env, query, "usage"); err != nil {
 			return nil, report, err
 		}
-		if report = (usage.Report{}); json.Unmarshal(body, &report) != nil {
+		if report = (usage.Report{Complete: true}); json.Unmarshal(body, &report) != nil { // an older node knows of no gaps
 			return nil, report, apiclient.UnexpectedResponse(c.Admin, "admin", errors.New("it is not a usage report"))
 		}
 		switch end := report.End.Format(time.RFC3339); {
@@ -129,6 +132,9 @@ func drawUsage(env terminal.Env, report *usage.Report) error {
 		state = " (in progress)"
 	} else if report.Final {
 		state = " (final)"
+	}
+	if !report.Complete {
+		state += " (incomplete)"
 	}
 	fmt.Fprintf(env.Stdout, "Usage from %s to %s UTC%s\n\n", report.Start.Format(minutes), report.End.Format(minutes), state)
 	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)

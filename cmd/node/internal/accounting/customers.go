@@ -40,7 +40,8 @@ func (c *Customers) incarnations() meter.Incarnations {
 	}
 }
 
-// Observe implements attribution.Source. It reads the plan first, because a deletion is recorded before it removes the plan.
+// Observe implements attribution.Source. A creation stores the plan first and a deletion removes it last, so it reads the plan both before
+// and after the rest.
 func (c *Customers) Observe(s attribution.Subject) (attribution.Entry, bool) {
 	if s.Kind == attribution.Account {
 		return c.observeAccount(s.ID), true
@@ -58,6 +59,7 @@ func (c *Customers) Observe(s attribution.Subject) (attribution.Entry, bool) {
 	} else if account != c.Index.AccountOf(s.ID) { // it was created during this call
 		return c.Observe(s)
 	}
+	e.Plan = cmp.Or(e.Plan, c.limits.PlanOf(limits.AppScope(s.ID)))
 	e.Account = meter.Account{ID: account, Incarnation: c.Records.Of(account).Incarnation()}
 	return e, e.Incarnation > 0
 }
@@ -65,6 +67,7 @@ func (c *Customers) Observe(s attribution.Subject) (attribution.Entry, bool) {
 func (c *Customers) observeAccount(id string) attribution.Entry {
 	plan := c.limits.PlanOf(limits.AccountScope(id))
 	r := c.Records.Of(id)
+	plan = cmp.Or(plan, c.limits.PlanOf(limits.AccountScope(id)))
 	e := attribution.Entry{Incarnation: r.Incarnation(), Name: r.Name, Plan: plan, AtMs: r.CreatedMs, Ended: r.State == accounts.Implicit || r.State == accounts.Deleting}
 	if r.State == accounts.Deleting || r.CreatedMs != 0 {
 		return e

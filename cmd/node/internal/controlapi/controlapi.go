@@ -13,6 +13,8 @@ import (
 	"innkeeper/cmd/node/internal/monitor"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 // Config holds the dependencies of an API.
@@ -33,17 +35,28 @@ type Config struct {
 type API struct {
 	env *component.Env
 	cfg Config
+
+	usage      *usage.Service
+	statements *statement.Service
 }
 
 // New returns an API.
-func New(env *component.Env, cfg Config) *API { return &API{env, cfg} }
+func New(env *component.Env, cfg Config) *API {
+	a := &API{env: env, cfg: cfg}
+	a.usage = a.newUsage()
+	a.statements = &statement.Service{Usage: a.usage, Features: cfg.View.Log}
+	a.usage.Statement = a.statements.Report
+	return a
+}
 
 // Extend adds the operations to ops.
 func (a *API) Extend(ops map[string]control.Op) {
 	maps.Copy(ops, api.Ops(a.resources()))
 	ops["getEffectiveConfiguration"] = a.getEffective
 	ops["reloadConfiguration"] = a.reload
-	ops["getUsage"] = a.newUsage().Get
+	ops["getUsage"] = a.usage.Get
+	ops["listStatements"] = a.statements.ListAll
+	ops["listAccountStatements"] = a.statements.ListOfAccount
 	ops["getConfiguration"] = a.getConfiguration
 	ops["compareConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, false) }
 	ops["applyConfiguration"] = func(r *control.Request) (any, error) { return a.applyFile(r, true) }
@@ -55,7 +68,7 @@ func (a *API) resources() api.Config {
 		Log: view.Log, Apps: a.cfg.Catalog.Apps, Sources: a.cfg.Catalog.Sources, WithheldFor: a.cfg.Catalog.WithheldFor,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Meter, Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, Accounts: a.cfg.Accounting.Customers,
-		Features: view.Log,
+		Features: view.Log, Retention: a.cfg.Accounting.Retention,
 		Blocks:   api.Blocks{List: a.cfg.Catalog.Keys.Blocks},
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,

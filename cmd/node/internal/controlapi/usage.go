@@ -10,6 +10,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/telemetry/meter/usage"
 	"innkeeper/transport/telemetry/meter/usage/portal"
+	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 func (a *API) newUsage() *usage.Service {
@@ -23,12 +24,19 @@ func (a *API) newUsage() *usage.Service {
 	}
 }
 
+// IssueStatements stores the statements that are due while this node leads, until ctx ends.
+func (a *API) IssueStatements(ctx context.Context) {
+	view := a.cfg.View
+	issuer := &statement.Issuer{Usage: a.usage, Features: view.Log, Leads: view.Leads, Limits: a.cfg.Accounting.Customers.LimitsWithPlan, Logger: a.env.Logger}
+	issuer.Run(ctx)
+}
+
 // Portal returns the handler of the routes that customers call with an account token.
 func (a *API) Portal() http.Handler {
 	view, customer := a.cfg.View, api.NewCustomer(a.resources())
 	return portal.New(portal.Config{
 		Tokens: &accounts.Tokens{Log: view.Log, Records: a.cfg.Catalog.Accounts, Clock: view.Clock},
-		Ops:    map[string]portal.Op{"usage": a.newUsage().GetOwn, "stats": customer.OwnStats, "limits": customer.OwnLimits},
+		Ops:    map[string]portal.Op{"usage": a.usage.GetOwn, "statements": a.statements.ListOwn, "stats": customer.OwnStats, "limits": customer.OwnLimits},
 		Page:   dashboard.Customer(portal.Prefix), Logger: a.env.Logger,
 		Current: func() *errcode.Error { return view.Standing().Current() },
 	})

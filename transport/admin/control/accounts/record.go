@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/telemetry/meter/cycle"
 )
 
 // Table has a Record as JSON for each account ID that was ever created, changed or deleted through the API.
@@ -33,10 +34,15 @@ type Record struct {
 	Name       string `json:"name,omitempty"`
 	CreatedMs  int64  `json:"created_ms,omitempty"`
 	ModifiedMs int64  `json:"modified_ms,omitempty"`
+	// Cycles has the billing cycles by incarnation. A deletion keeps them, because the last statement is issued after it.
+	Cycles map[int]cycle.Schedule `json:"cycles,omitempty"`
 }
 
 // Incarnation numbers the accounts that have used the ID, starting at 1.
 func (r Record) Incarnation() int { return r.Deletions + 1 }
+
+// Schedule returns the billing cycles of the current incarnation.
+func (r Record) Schedule() cycle.Schedule { return r.Cycles[r.Incarnation()] }
 
 // Read returns a record from this node's copy of the partition log, and the version of its row.
 func Read(log tables.Log, id string) (r Record, version uint64, err error) {

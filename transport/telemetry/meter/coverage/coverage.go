@@ -18,7 +18,7 @@ import (
 	"innkeeper/transport/telemetry/meter"
 )
 
-// Table has one row for each Gap and lifetime as JSON, and the ID of the cluster that metered last.
+// Table has one row for each Gap and lifetime as JSON, and the ID of the cluster that metered last. Package statement keeps its cursor there.
 const Table = "usage-coverage"
 
 const (

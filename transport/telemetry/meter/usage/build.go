@@ -119,6 +119,9 @@ func (b *builder) selectAccounts() (accounts []string, next string) {
 	if b.Account != "" {
 		return []string{b.Account}, ""
 	}
+	if b.Accounts != nil {
+		return b.Accounts, ""
+	}
 	var measured []string
 	for _, name := range b.active {
 		if account, ok := meter.AccountOfSeries(name); ok && account.ID != "" {
@@ -144,7 +147,7 @@ func (b *builder) selectApps(accounts []string, lastPage bool) []string {
 		apps = slices.AppendSeq(append(apps, b.Book.AppsOf(account)...), b.Current.AppsOf(account))
 	}
 	for _, name := range b.active {
-		if app, ok := meter.AppOfSeries(name); ok && lastPage && !b.filtered() {
+		if app, ok := meter.AppOfSeries(name); ok && lastPage && !b.filtered() && b.Accounts == nil {
 			apps = append(apps, app)
 		}
 	}

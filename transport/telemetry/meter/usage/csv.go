@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 	"unicode"
+
+	"innkeeper/transport/admin/control"
 )
 
 // byteOrderMark makes Excel read the file as UTF-8.
@@ -23,14 +25,29 @@ var csvHeader = []string{
 // lastColumns follow those of the regions, so that every older column keeps its position.
 var lastColumns = []string{"incarnation", "account_incarnation", "final", "complete"}
 
-// table returns the header and the rows of an export. A cell is a string, a time, an integer or a float64.
-func (r *Report) table() (table [][]any) {
-	regions := r.regionNames()
+// Table has the header and the rows of an export. A cell is a string, a time, an integer or a float64.
+type Table [][]any
+
+// TableOf returns the rows of some reports under one header.
+func TableOf(reports ...*Report) (table Table) {
+	var regions []string
+	for _, r := range reports {
+		regions = append(regions, r.regionNames()...)
+	}
+	slices.Sort(regions)
+	regions = slices.Compact(regions)
 	var header []any
 	for _, name := range slices.Concat(csvHeader, regionHeader(regions), lastColumns) {
 		header = append(header, name)
 	}
 	table = append(table, header)
+	for _, r := range reports {
+		table = r.appendRows(table, regions)
+	}
+	return table
+}
+
+func (r *Report) appendRows(table Table, regions []string) Table {
 	for _, row := range r.Rows {
 		table = append(table, slices.Concat([]any{
 			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
@@ -41,12 +58,23 @@ func (r *Report) table() (table [][]any) {
 	return table
 }
 
-// CSV encodes the report as RFC 4180 with a byte order mark.
-func (r *Report) CSV() []byte {
+// Download returns the table as a file in the format csv or xlsx.
+func (t Table) Download(name, format string) control.Download {
+	if format == "xlsx" {
+		return control.Download{Name: name + ".xlsx", ContentType: xlsxType + ".sheet", Content: t.XLSX()}
+	}
+	return control.Download{Name: name + ".csv", ContentType: "text/csv; charset=utf-8", Content: t.CSV()}
+}
+
+// CSV encodes the table of the report.
+func (r *Report) CSV() []byte { return TableOf(r).CSV() }
+
+// CSV encodes the table as RFC 4180 with a byte order mark.
+func (t Table) CSV() []byte {
 	out := bytes.NewBufferString(byteOrderMark)
 	w := csv.NewWriter(out)
 	w.UseCRLF = true
-	for _, cells := range r.table() {
+	for _, cells := range t {
 		record := make([]string, len(cells))
 		for i, cell := range cells {
 			switch v := cell.(type) {

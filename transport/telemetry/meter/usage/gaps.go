@@ -2,6 +2,7 @@ package usage
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"innkeeper/transport/telemetry/meter/coverage"
@@ -28,6 +29,11 @@ func (g Gap) String() string {
 		cause = fmt.Sprintf("is not covered (%q)", g.Kind)
 	}
 	return fmt.Sprintf("usage from %s to %s UTC %s", moment(g.Start), moment(g.End), cause)
+}
+
+// HasExpired reports whether some intervals of the period are no longer kept.
+func (r *Report) HasExpired() bool {
+	return slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Kind == coverage.Expired })
 }
 
 func (r *Report) setGaps(gaps []coverage.Gap) {

@@ -4,9 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/url"
-	"strings"
+	"sync/atomic"
 	"time"
-	_ "time/tzdata" // containers and Windows have no database of time zones
 
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
@@ -14,6 +13,7 @@ import (
 	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/attribution"
+	"innkeeper/transport/telemetry/meter/cycle"
 )
 
 // Service builds reports.
@@ -27,6 +27,8 @@ type Service struct {
 	Records func() bool
 	// Stored returns the stored bytes of at least the given apps. complete is false if a node did not answer.
 	Stored func(ctx context.Context, apps []string) (byApp map[string]int64, complete bool)
+	// Statement returns the stored report of the selected account's billing cycle, or nil if the period is not one.
+	Statement func(context.Context, meter.Period, Selection) (*Report, error)
 	// Retained returns the bytes that each app retains in memory. It may be nil.
 	Retained func() map[string]int64
 	Clock    *clock.Clock // nil: the local clock
@@ -35,6 +37,8 @@ type Service struct {
 // Selection says which rows a report has. The zero value selects all.
 type Selection struct {
 	Account, App string
+	// Accounts replaces Page with a sorted list of IDs.
+	Accounts []string
 	// Page selects accounts, each with all its apps.
 	Page paging.Query
 	// ByAccount gives an app that has moved one row for each of its accounts.
@@ -70,53 +74,57 @@ func (s *Service) answer(r *control.Request, selection Selection) (any, error) {
 	if bad != nil {
 		return nil, control.Invalid(control.Problem{Field: bad.Field, Message: bad.Text})
 	}
-	report, err := s.Report(r.Context(), period, selection)
+	progress, err := r.Choice("progress", "true", "false")
 	if err != nil {
 		return nil, err
 	}
-	r.SetNext(report.Next)
-	name := fmt.Sprintf("usage-%s-%s.%s", report.Start.In(zone).Format(time.DateOnly), report.End.Add(-time.Minute).In(zone).Format(time.DateOnly), format)
-	switch format {
-	case "xlsx":
-		return control.Download{Name: name, ContentType: xlsxType + ".sheet", Content: report.XLSX()}, nil
-	case "csv":
-		return control.Download{Name: name, ContentType: "text/csv; charset=utf-8", Content: report.CSV()}, nil
+	var percent atomic.Int64
+	ctx := meter.WithProgress(r.Context(), func(fraction float64) { percent.Store(max(percent.Load(), int64(100*fraction))) })
+	exports := format == "csv" || format == "xlsx"
+	run := func() (any, error) {
+		report, err := s.available(ctx, period, selection)
+		if err != nil {
+			return nil, err
+		}
+		r.SetNext(report.Next)
+		if !exports {
+			return report, nil
+		}
+		name := fmt.Sprintf("usage-%s-%s", report.Start.In(zone).Format(time.DateOnly), report.End.Add(-time.Minute).In(zone).Format(time.DateOnly))
+		return TableOf(report).Download(name, format), nil
 	}
-	return report, nil
+	if progress == "true" && !exports && selection.Customer == 0 {
+		return control.Slow{Run: run, Percent: func() int { return int(percent.Load()) }}, nil
+	}
+	return run()
+}
+
+// available is Report for a period whose intervals may have expired. It then returns the account's statement, or a refusal.
+func (s *Service) available(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
+	covered, watermark, nowMs := s.coverage(), s.Archive.Watermark(), s.Clock.Now().UnixMilli()
+	if selection.Account != "" && selection.App == "" && len(period.Expired(covered, watermark, nowMs)) > 0 {
+		if report, err := s.Statement(ctx, period, selection); report != nil || err != nil {
+			return report, err
+		}
+	}
+	if bad := period.Check(covered, watermark, nowMs); bad != nil {
+		return nil, control.Invalid(control.Problem{Field: bad.Field, Message: bad.Text})
+	}
+	return s.Report(ctx, period, selection)
 }
 
 func (s *Service) readPeriod(q url.Values) (period meter.Period, zone *time.Location, bad *meter.BadParam) {
-	if zone, bad = parseZone(q.Get("timezone")); bad != nil {
+	if zone, bad = cycle.ParseZone(q.Get("timezone")); bad != nil {
 		return period, nil, bad
 	}
 	now := s.Clock.Now()
 	period, bad = meter.ParsePeriod(q.Get("month"), q.Get("start"), q.Get("end"), zone, now.UnixMilli())
 	switch {
-	case bad != nil:
-	case period.FromMs <= now.UnixMilli():
-		bad = period.Check(s.coverage(), s.Archive.Watermark(), now.UnixMilli())
+	case bad != nil || period.FromMs <= now.UnixMilli():
 	case q.Get("month") != "":
 		bad = &meter.BadParam{Field: "month", Text: fmt.Sprintf("%.40q is in the future; the current month in %s is %s", q.Get("month"), zone, now.In(zone).Format("2006-01"))}
 	default:
 		bad = &meter.BadParam{Field: "start", Text: fmt.Sprintf("%.40q is in the future; it is now %s", q.Get("start"), now.In(zone).Format(time.RFC3339))}
 	}
 	return period, zone, bad
-}
-
-// parseZone reads an IANA name or an offset. The plus sign of an offset arrives as a space if the client did not escape it.
-func parseZone(text string) (*time.Location, *meter.BadParam) {
-	text = strings.TrimSpace(text)
-	if text == "" || strings.EqualFold(text, "UTC") {
-		return time.UTC, nil
-	}
-	for _, offset := range [...]string{text, "+" + text} {
-		if t, err := time.Parse("-07:00", offset); err == nil {
-			_, seconds := t.Zone()
-			return time.FixedZone(offset, seconds), nil
-		}
-	}
-	if zone, err := time.LoadLocation(text); err == nil && text != "Local" { // nodes may have different local zones
-		return zone, nil
-	}
-	return nil, &meter.BadParam{Field: "timezone", Text: fmt.Sprintf("%.60q is not a time zone; write it like Europe/Berlin or +05:30, with that letter case", text)}
 }

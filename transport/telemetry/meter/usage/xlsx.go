@@ -46,9 +46,12 @@ var xlsxParts = [][2]string{
 		`<cellStyles count="1"><cellStyle name="Normal" xfId="0" builtinId="0"/></cellStyles></styleSheet>`},
 }
 
-// XLSX encodes the report as an Office Open XML workbook with the columns of the CSV. Its cells have types, so a spreadsheet never
+// XLSX encodes the table of the report.
+func (r *Report) XLSX() []byte { return TableOf(r).XLSX() }
+
+// XLSX encodes the table as an Office Open XML workbook with the columns of the CSV. Its cells have types, so a spreadsheet never
 // turns a name into a number, a date or a formula.
-func (r *Report) XLSX() []byte {
+func (t Table) XLSX() []byte {
 	var out bytes.Buffer
 	archive := zip.NewWriter(&out)
 	create := func(name string) io.Writer {
@@ -59,7 +62,7 @@ func (r *Report) XLSX() []byte {
 	for _, part := range xlsxParts {
 		io.WriteString(create(part[0]), part[1])
 	}
-	writeSheet(create("xl/worksheets/sheet1.xml"), r.table())
+	writeSheet(create("xl/worksheets/sheet1.xml"), t)
 	archive.Close()
 	return out.Bytes()
 }

@@ -54,13 +54,16 @@ type accountLabels struct {
 	Incarnation int            `json:"incarnation"`
 	Created     int64          `json:"created,omitempty"`
 	Modified    int64          `json:"modified,omitempty"`
+	Timezone    string         `json:"timezone"`
+	BillingDay  int            `json:"billingDay"`
 }
 
 // labelsOf ignores a row that cannot be decoded. Every request that would change it fails.
 func (s accountOps) labelsOf(id string) accountLabels {
 	r, _, _ := accounts.Read(s.c.Log, id)
 	entry, _, _ := s.c.Limits.Entry(limits.AccountScope(id))
-	return accountLabels{r.Name, cmp.Or(r.State, accounts.Active), entry.Plan, r.State == accounts.Implicit, r.Incarnation(), r.CreatedMs, r.ModifiedMs}
+	rule := r.Schedule().Latest()
+	return accountLabels{r.Name, cmp.Or(r.State, accounts.Active), entry.Plan, r.State == accounts.Implicit, r.Incarnation(), r.CreatedMs, r.ModifiedMs, rule.Zone, rule.Day}
 }
 
 // explicitAccounts is the paging.Source of the accounts that were created through the API. They need not have apps.
@@ -123,7 +126,9 @@ func (s accountOps) admitToAccount(id string) (warning string, err error) {
 // accountInput is the body that creates or changes an account.
 type accountInput struct {
 	ID, Name, Status *string
-	Plan             any // a name, or null for none
+	Plan             any     // a name, or null for none
+	Timezone         *string `json:"timezone"`
+	BillingDay       *int    `json:"billingDay"`
 	hasPlan          bool
 }
 
@@ -133,6 +138,12 @@ func (s accountOps) readAccountInput(r *control.Request) (in accountInput, err e
 	}
 	fields, _ := r.Map() // Decode has read it
 	_, in.hasPlan = fields["plan"]
+	if value, given := fields["timezone"]; given && value == nil {
+		in.Timezone = new("UTC")
+	}
+	if value, given := fields["billingDay"]; given && value == nil {
+		in.BillingDay = new(1)
+	}
 	plan, isText := in.Plan.(string)
 	switch {
 	case in.Name != nil && len(*in.Name) > 200:
@@ -149,7 +160,8 @@ func (s accountOps) readAccountInput(r *control.Request) (in accountInput, err e
 	if plan != "" && !slices.Contains(s.c.Limits.Plans(), limits.PlanScope(plan)) {
 		return in, invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", plan)
 	}
-	return in, nil
+	err = s.checkCycle(r.Context(), &in)
+	return in, err
 }
 
 func (s accountOps) createAccount(r *control.Request) (any, error) {
@@ -161,15 +173,11 @@ func (s accountOps) createAccount(r *control.Request) (any, error) {
 	if text := config.CheckID(id); text != "" {
 		return nil, invalidField("id", "%.80q is not a valid account id; %s", id, text)
 	}
-	shown, err := s.saveAccount(r.Context(), id, in, func(record accounts.Record) error {
-		if record.State != accounts.Implicit {
-			return control.Conflict("account %q already exists; update it, or choose another id", id)
-		}
-		if s.accountExists(id, record) { // a new customer must not get the apps or the used quota of another
-			return control.Conflict("account %q already exists, because apps or limits name it; update it, delete it, or choose another id", id)
-		}
-		return nil
-	})
+	if plan, _ := in.Plan.(string); plan != "" {
+		shown, err := s.createWithPlan(r.Context(), id, in)
+		return control.Created(shown), err
+	}
+	shown, err := s.saveAccount(r.Context(), id, in, true, func(record accounts.Record) error { return s.checkUnused(id, record) })
 	return control.Created(shown), err
 }
 
@@ -189,7 +197,7 @@ func (s accountOps) updateAccount(r *control.Request) (any, error) {
 	if in.ID != nil && *in.ID != id {
 		return nil, invalidField("id", "cannot be changed; create another account, and move the apps to it")
 	}
-	return s.saveAccount(r.Context(), id, in, func(record accounts.Record) error {
+	return s.saveAccount(r.Context(), id, in, false, func(record accounts.Record) error {
 		if !s.accountExists(id, record) {
 			return control.NotFound("account", id)
 		}
@@ -198,7 +206,7 @@ func (s accountOps) updateAccount(r *control.Request) (any, error) {
 }
 
 // saveAccount applies an input to an account if check accepts its record, and returns when all nodes have applied the result.
-func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput, check func(accounts.Record) error) (any, error) {
+func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput, isNew bool, check func(accounts.Record) error) (any, error) {
 	_, err := s.changeAccount(ctx, id, func(r *accounts.Record) error {
 		if r.State == accounts.Deleting {
 			return beingDeleted(id)
@@ -206,9 +214,10 @@ func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput,
 		if err := check(*r); err != nil {
 			return err
 		}
-		if r.ModifiedMs = s.c.Clock.Now().UnixMilli(); !s.accountExists(id, *r) {
+		if r.ModifiedMs = s.c.Clock.Now().UnixMilli(); isNew {
 			r.CreatedMs = r.ModifiedMs
 		}
+		in.applyCycle(r, isNew)
 		r.Name = *cmp.Or(in.Name, &r.Name)
 		r.State = cmp.Or(accounts.State(*cmp.Or(in.Status, new(""))), r.State, accounts.Active)
 		return nil
@@ -280,7 +289,7 @@ func (s accountOps) deleteAccount(r *control.Request) (any, error) {
 				return control.Conflict("account %q was deleted concurrently", id)
 			}
 			if r.State = state; deletions > 0 {
-				*r = accounts.Record{Deletions: r.Deletions + deletions}
+				*r = accounts.Record{Deletions: r.Deletions + deletions, Cycles: r.Cycles}
 			}
 			return nil
 		})

@@ -69,7 +69,7 @@ func (s tokenOps) createAccountToken(r *control.Request) (any, error) {
 	case len(s.tokenRows(id)) >= maxAccountTokens:
 		return nil, control.Conflict("the account has %d tokens, which is the maximum; revoke some, or give them a duration", maxAccountTokens)
 	case record.State == accounts.Implicit: // otherwise the token would outlive the account's last app, and pass to the next user of the ID
-		_, err = accountOps(s).saveAccount(ctx, id, accountInput{}, func(accounts.Record) error { return nil })
+		_, err = accountOps(s).saveAccount(ctx, id, accountInput{}, false, func(accounts.Record) error { return nil })
 	default:
 		err = s.c.Features.Require(ctx, protocol.Accounts)
 	}

@@ -55,6 +55,9 @@ type Limits interface {
 
 // Config holds the dependencies of the operations.
 type Config struct {
+	// Retention is that of usage.
+	Retention meter.Retention
+
 	Clock  *clock.Clock // nil: the local clock
 	Log    Log
 	Apps   Apps

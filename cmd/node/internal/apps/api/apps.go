@@ -11,6 +11,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
@@ -40,9 +41,11 @@ type shownApp struct {
 	Created  int64             `json:"created,omitempty"`
 	Modified int64             `json:"modified,omitempty"`
 	Warning  string            `json:"warning,omitempty"` // only in the response to a change
+	// Suspended reports that the app refuses all clients because of its account, whatever its Status is.
+	Suspended bool `json:"suspended,omitempty"`
 }
 
-func showApp(app *definition.App) shownApp {
+func (s appOps) showApp(app *definition.App) shownApp {
 	row := cmp.Or(app.Row, &auth.App{})
 	out := shownApp{
 		ID: app.ID, Name: cmp.Or(row.Name, app.ID), Account: app.Account, Status: "enabled", Source: definition.FromAPI,
@@ -51,6 +54,8 @@ func showApp(app *definition.App) shownApp {
 	if app.File != nil {
 		out.Source = definition.FromFile
 	}
+	account, _, _ := accounts.Read(s.c.Log, app.Account) // a row that cannot be decoded suspends nothing
+	out.Suspended = account.State == accounts.Suspended
 	if row.Disabled {
 		out.Status = "disabled"
 	}
@@ -91,6 +96,12 @@ func (s appOps) createApp(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The limits come first, so that the app's usage is never recorded without its plan.
+	if _, was, _ := s.c.Sources(app.ID); was == 0 {
+		if err := s.c.Limits.LimitNewApp(r.Context(), app.ID); err != nil {
+			return nil, err
+		}
+	}
 	version, err := s.swap(r.Context(), authority.TableApps, app.ID, &app, 0)
 	if errors.Is(err, tables.ErrExists) {
 		if _, was, err := s.look(app.ID); was > 0 && control.IsNotFound(err) {
@@ -102,12 +113,12 @@ func (s appOps) createApp(r *control.Request) (any, error) {
 		err = s.confirmCreated(r.Context(), &app)
 	}
 	if err == nil {
-		err = s.c.Limits.LimitNewApp(r.Context(), app.ID)
+		err = s.c.Limits.LimitNewApp(r.Context(), app.ID) // again, in case the deletion of a predecessor has removed them
 	}
 	if err == nil {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
-	shown := showApp(definition.Resolve(definition.Sources{ID: app.ID, Row: &app}))
+	shown := s.showApp(definition.Resolve(definition.Sources{ID: app.ID, Row: &app}))
 	shown.Warning = warning
 	return control.Created(shown), err
 }
@@ -133,7 +144,7 @@ func (s appOps) getApp(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return showApp(app), nil
+	return s.showApp(app), nil
 }
 
 func (s appOps) updateApp(r *control.Request) (any, error) {
@@ -158,7 +169,7 @@ func (s appOps) updateApp(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return showApp(c.After), nil
+	return s.showApp(c.After), nil
 }
 
 // moveApp changes the account of an app. The meter leaves past usage with the previous account.

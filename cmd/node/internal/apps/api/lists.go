@@ -71,7 +71,7 @@ func (s listOps) pageOfApps(r *control.Request, source paging.Source) ([]shownAp
 		if control.IsNotFound(err) {
 			return shownApp{}, false, nil
 		}
-		shown := showApp(app)
+		shown := appOps(s).showApp(app)
 		return shown, status == "" || shown.Status == status, err
 	})
 	r.SetNext(next)
@@ -95,9 +95,15 @@ func (s listOps) listAccounts(r *control.Request) (any, error) {
 		apps.Limit = appsPerAccount
 	}
 	ids := paging.Merge(s.c.Lists.Directory().Accounts, accountOps(s).explicitAccounts, paging.One(authority.DefaultAccount))
+	text := strings.ToLower(strings.TrimSpace(r.Query().Get("contains")))
+	has := func(field string) bool { return strings.Contains(strings.ToLower(field), text) }
 	page, next, err := paging.Ordered(q, ids, func(id string) (listedAccount, bool, error) {
+		labels := accountOps(s).labelsOf(id)
+		if !has(id) && !has(labels.Name) && text != strings.ToLower(labels.Plan) && text != string(labels.Status) {
+			return listedAccount{}, false, nil
+		}
 		ids, more, err := paging.Ordered(apps, s.appsOf(id), func(app string) (string, bool, error) { return app, true, nil })
-		return listedAccount{id, ids, more != "", accountOps(s).labelsOf(id)}, true, err
+		return listedAccount{id, ids, more != "", labels}, true, err
 	})
 	r.SetNext(next)
 	return page, err

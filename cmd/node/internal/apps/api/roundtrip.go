@@ -63,7 +63,7 @@ func appToCreate(r *control.Request, body map[string]any) (map[string]any, error
 		return nil, nil
 	}
 	err := checkSame(r, body, "accountId", "account")
-	return without(body, "accountId", "keptIn", "created", "modified", "warning"), err
+	return without(body, "accountId", "keptIn", "created", "modified", "warning", "suspended"), err
 }
 
 // appToUpdate keeps only what differs, because some fields of an app from a file are read-only.
@@ -72,14 +72,14 @@ func (s appOps) appToUpdate(r *control.Request, body map[string]any) (map[string
 	if body["keptIn"] == nil || err != nil {
 		return nil, nil
 	}
-	shown := showApp(app)
+	shown := s.showApp(app)
 	for field, current := range map[string]any{"name": shown.Name, "accountId": shown.Account} {
 		if body[field] == current {
 			delete(body, field)
 		}
 	}
 	err = checkSame(r, body, "id", "app")
-	return without(body, "id", "keptIn", "created", "modified", "warning"), err
+	return without(body, "id", "keptIn", "created", "modified", "warning", "suspended"), err
 }
 
 // keyFromResponse drops the secret and the status, which a request cannot set.

@@ -24,7 +24,7 @@ import (
 // Prefix begins the paths of the page and of its API.
 const Prefix = "/account/"
 
-// The requests that one account may make to one node. Loading the page takes three, and one more for each region.
+// The requests that one account may make to one node. Loading the page takes four, and one more for each region.
 const requestsPerSecond, requestBurst = 5, 50
 
 // Op answers a request about one account.

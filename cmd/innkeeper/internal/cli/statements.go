@@ -1,0 +1,100 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"text/tabwriter"
+	"time"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/telemetry/meter/cycle"
+	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage/statement"
+)
+
+// printStatements implements usage --statements.
+func (c UsageCmd) printStatements(env terminal.Env) error {
+	switch {
+	case c.Start+c.End+c.Timezone+c.App != "":
+		return terminal.UsageError(errors.New("--statements cannot be combined with --start, --end, --timezone or --app, because a statement covers one account's billing cycle"))
+	case c.Account+c.Month == "":
+		return terminal.UsageError(errors.New("--statements needs --month for all accounts, or --account for all months"))
+	}
+	body, list, err := c.awaitStatements(env)
+	if err != nil {
+		return err
+	}
+	if list.Pending > 0 {
+		fmt.Fprintf(env.Stderr, "warning: billing cycles of this month without a statement yet: %d; repeat the command when they have ended\n", list.Pending)
+	}
+	var gaps []usage.Gap
+	for _, s := range list.Statements {
+		gaps = append(gaps, s.Gaps...)
+	}
+	warnOfGaps(env, gaps)
+	switch {
+	case c.CSV:
+		_, err = env.Stdout.Write(list.Table().CSV())
+	case c.XLSX:
+		_, err = terminal.Raw(env.Stdout).Write(list.Table().XLSX())
+	case c.JSON:
+		_, err = env.Stdout.Write(body)
+	default:
+		err = drawStatements(env, list)
+		for i := 0; i < len(list.Statements) && c.Explain && err == nil; i++ {
+			err = explainPeaks(env, &list.Statements[i].Report, false)
+		}
+	}
+	return err
+}
+
+// awaitStatements returns the statements. With --final, it waits until none is pending.
+func (c UsageCmd) awaitStatements(env terminal.Env) ([]byte, *statement.List, error) {
+	path := []string{"statements"}
+	if c.Account != "" {
+		path = []string{"accounts", c.Account, "statements"}
+	}
+	for deadline, first := time.Now().Add(c.Wait), true; ; first = false {
+		body, err := c.export(env, nonEmpty(map[string]string{"month": c.Month}), path...)
+		if err != nil {
+			return nil, nil, err
+		}
+		list := new(statement.List)
+		switch err := json.Unmarshal(body, list); {
+		case err != nil || list.Statements == nil:
+			return nil, nil, apiclient.UnexpectedResponse(c.Admin, "admin", errors.New("it is not a list of statements"))
+		case list.Warning != "":
+			return nil, nil, errors.New(list.Warning)
+		case !c.Final || list.Pending == 0:
+			return body, list, nil
+		case time.Now().After(deadline):
+			return nil, nil, fmt.Errorf("billing cycles without a statement after %v: %d; repeat the command when they have ended, or omit --final", c.Wait, list.Pending)
+		case first:
+			fmt.Fprintf(env.Stderr, "waiting for billing cycles to end: %d\n", list.Pending)
+		}
+		if err := awaitNextPoll(env); err != nil {
+			return nil, nil, err
+		}
+	}
+}
+
+func drawStatements(env terminal.Env, list *statement.List) error {
+	const minutes = "2006-01-02 15:04"
+	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "ACCOUNT\tFROM\tUNTIL\tTIME ZONE\tPLAN\tPEAK CHANNELS\tPEAK CONNECTIONS\tMESSAGES\tBYTES\tREVISION\tCOMPLETE")
+	for _, s := range list.Statements {
+		zone, bad := cycle.ParseZone(s.Timezone)
+		if bad != nil {
+			zone = time.UTC
+		}
+		for _, row := range s.Rows {
+			if row.App == "" {
+				fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%t\n", terminal.Printable(s.Account), s.Start.In(zone).Format(minutes), s.End.In(zone).Format(minutes), zone,
+					terminal.OrDash(terminal.Printable(row.Plan)), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Complete)
+			}
+		}
+	}
+	return out.Flush()
+}

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/telemetry/meter/usage"
+)
+
+// export reads usage without a time limit. It prints the node's progress in steps of at least ten percent.
+func (c UsageCmd) export(env terminal.Env, query url.Values, path ...string) ([]byte, error) {
+	base, err := c.Open(env)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.CheckToken(env); err != nil {
+		return nil, err
+	}
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	next := 0
+	body, err := base.Export(ctx, query, func(percent int) {
+		if percent >= next {
+			fmt.Fprintf(env.Stderr, "reading usage: %d%%\n", percent)
+			next = percent + 10
+		}
+	}, path...)
+	if ctx.Err() != nil {
+		return nil, errors.New("interrupted before the export was complete")
+	}
+	return body, err
+}
+
+// warnOfGaps prints each distinct gap that makes a report incomplete.
+func warnOfGaps(env terminal.Env, gaps []usage.Gap) {
+	printed := map[string]bool{}
+	for _, gap := range gaps {
+		if text := gap.String(); gap.Kind.Incomplete() && !printed[text] {
+			fmt.Fprintln(env.Stderr, "warning: the figures are incomplete:", text)
+			printed[text] = true
+		}
+	}
+}
