@@ -129,14 +129,14 @@ test('apps are loaded one page at a time', async () => {
   await page.getByText('Page 2,').waitFor();
   assert.equal(await page.locator('tbody tr').count(), 11);
   await page.getByLabel('Search apps').fill('Shop 007');
-  await page.getByRole('link', { name: 'shop-007' }).waitFor();
+  await page.getByRole('link', { name: 'shop-007', exact: true }).waitFor();
   assert.equal(await page.locator('tbody tr').count(), 1);
 });
 
 test('no table is clipped on a phone', async () => {
   await page.setViewportSize({ width: 360, height: 740 });
   const clipped = [];
-  for (const view of ['', 'apps', 'nodes', 'channels', 'events', 'limits', 'app?id=shop-000&part=rules']) {
+  for (const view of ['', 'apps', 'customers', 'nodes', 'channels', 'events', 'limits', 'app?id=shop-000&part=rules']) {
     await page.goto('about:blank');
     await open(view);
     await page.locator('#connection[data-state=live]').waitFor();

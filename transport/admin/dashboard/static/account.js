@@ -1,7 +1,6 @@
 // The page on which a customer sees its own usage. Its token is in the fragment of the address, which no server receives.
-import { el, name, note, section, table, visible } from './dom.js';
-import { bytes, count } from './format.js';
-import { usageReport } from './usagereport.js';
+import { el, visible } from './dom.js';
+import { appsOf, usageReport } from './usagereport.js';
 
 const patience = 15_000; // ms for one response
 const params = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
@@ -12,20 +11,12 @@ async function read(path) {
   const response = await fetch(path, { headers: { authorization: `Bearer ${params.token}` }, signal: AbortSignal.timeout(patience) });
   if (response.ok) return response.headers.has('content-disposition') ? response.blob() : response.json();
   if (response.status === 401) throw new Error('the link has expired or was revoked; get a new one from your provider');
-  throw new Error((await response.json().catch(() => null))?.error?.message ?? `the server returned status ${response.status}`);
-}
-
-/** @param {any[]} rows of a report */
-function appsOf(rows) {
-  const list = table('Usage by app', ['App', ['Messages', 'number'], ['Data', 'number minor'], ['Peak connections', 'number minor'], ['Peak channels', 'number']]);
-  list.body.append(...rows.filter((r) => r.app).map((r) => el('tr', {}, el('th', { scope: 'row' }, name(r.name ?? r.app), r.deleted && el('small', {}, ' deleted')),
-    el('td', { class: 'number' }, count(r.messages.total)), [bytes(r.bytes.total), count(r.connections.peak)].map((text) => el('td', { class: 'number minor' }, text)),
-    el('td', { class: 'number' }, count(r.channels.peak)))));
-  return section('By app', { hidden: !list.body.children.length }, list.node, note('Apps can peak at different times, so their peaks can add up to more than the total.'));
+  const message = (await response.json().catch(() => null))?.error?.message ?? `the server returned status ${response.status}`;
+  throw Object.assign(new Error(message), { status: response.status });
 }
 
 const heading = el('h1', {}, 'Usage'), suspended = el('p', { class: 'notice bad', hidden: true }, 'This account is suspended, so its apps refuse all clients.');
-const report = usageReport(params, () => ({ read, id: params.token?.split('.')[1] ?? '', usage: 'usage?', stats: 'stats', limits: 'limits' }), ({ report: { rows }, limits }) => {
+const report = usageReport(params, () => ({ read, id: params.token?.split('.')[1] ?? '', usage: 'usage?', stats: 'stats', limits: 'limits', statements: 'statements' }), ({ report: { rows }, limits }) => {
   heading.textContent = document.title = `Usage of ${visible(limits.name ?? limits.id)}`;
   suspended.hidden = limits.status !== 'suspended';
   return [appsOf(rows)];

@@ -9,7 +9,8 @@ import { route } from './router.js';
 import { memory } from './series.js';
 import { session } from './session.js';
 import { showCustomers, showStatus } from './status.js';
-import { account, app } from './views/app.js';
+import { account, accounts } from './views/accounts.js';
+import { app } from './views/app.js';
 import { apps } from './views/apps.js';
 import { channel } from './views/channel.js';
 import { channels } from './views/channels.js';
@@ -32,7 +33,7 @@ const back = sessionStorage.getItem('view'); // before signing in elsewhere
 sessionStorage.removeItem('view');
 if (back && !location.hash) history.replaceState(null, '', back);
 
-const view = route({ '': overview, channels, channel, connections, console: debugConsole, events, nodes, targets, workers, usage, deliveries, limits, apps, app, account, try: trial }, world);
+const view = route({ '': overview, channels, channel, connections, console: debugConsole, events, nodes, targets, workers, usage, deliveries, limits, apps, app, account, customers: accounts, try: trial }, world);
 const slow = 5000; // ms that figures may be behind
 let connection = { state: 'connecting' }, heard = 0, missed = true; // heard: when the figures were gathered; missed: samples of the last minutes are to be read
 let least = Infinity, late = 0; // ms between the clocks of node and page at the best summary of this connection, and how much longer the last one took

@@ -20,12 +20,12 @@ export function confirmed(question, verb) {
 
 // collection shows what is at a path; new ones are made at makes. one is what an item is called, columns are [title, cell(item), class], fields those of its form,
 // made(item) is shown after it was made, and actions are [label, does(item, reload), question] besides Edit and Delete.
-// If paged is set, the node searches the list, and only one page of it is loaded.
-export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [], paged = false }) {
+// If paged is set, the node searches the list, and only one page of it is loaded. With a searchHint, a short list has the search too.
+export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [], paged = false, searchHint = '' }) {
   const editor = el('div'), answer = el('div', { role: 'status' }), shown = el('div', {}, note('Loading…'));
   const list = table(`List of ${one}s`, [...columns.map(([title, , cls]) => [title, cls]), ['', 'actions']], { stacked: true });
   const add = el('button', { type: 'button', class: 'first', onclick: () => edit(null) }, `New ${one}`);
-  const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', oninput: () => (paged ? find() : render()) });
+  const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: searchHint, oninput: () => (paged ? find() : render()) });
   const finder = el('label', { hidden: true }, `Search ${one}s `, search), part = note();
   const tools = el('div', { class: 'controls', hidden: true }, add, finder);
   const previous = el('button', { type: 'button', onclick: () => { cursors.pop(); load(); } }, 'Previous page');
@@ -88,7 +88,7 @@ export function collection({ where, makes = where, query = '', one, about, colum
     const found = text && !paged ? items.filter((i) => `${i.id} ${i.name ?? ''}`.toLowerCase().includes(text)) : items;
     pager.hidden = !paged || (items.length <= most && !cursors.length);
     [previous.disabled, following.disabled] = [!cursors.length, items.length <= most];
-    finder.hidden = items.length <= most && !text && !cursors.length;
+    finder.hidden = !searchHint && items.length <= most && !text && !cursors.length;
     say(part, !pager.hidden ? `Page ${count(cursors.length + 1)}, in the order of the IDs.` : found.length > most ? `The first ${most} of ${count(found.length)}.` : '');
     rows(list.body, found.slice(0, most), text ? `No ${one} matches.` : `There are no ${one}s.`, (i) => JSON.stringify(i), (i) => el('tr', {}, ...columns.map(([, cell, cls]) => el('td', { class: cls }, cell(i))), el('td', { class: 'actions' }, buttons(i))));
   }

@@ -20,7 +20,7 @@ async function ask(method, path, body) {
   const headers = { accept: 'application/json' }, used = token;
   if (used) headers.authorization = `Bearer ${used}`;
   if (body !== undefined) headers['content-type'] = 'application/json';
-  const signal = method === 'GET' ? AbortSignal.timeout(patience) : undefined; // the outcome of a change is worth waiting for
+  const signal = method === 'GET' && !path.endsWith('&format=csv') ? AbortSignal.timeout(patience) : undefined; // an export, or the outcome of a change, is worth waiting for
   const r = await fetch(path.startsWith('../') ? path : `../v1/${path}`, { method, headers, signal, body: body === undefined ? undefined : JSON.stringify(body) })
     .catch((e) => { throw Object.assign(e, { unknown: method !== 'GET' }); }); // a change whose answer is lost may have been made
   if (r.status === 204) return null;

@@ -2,13 +2,18 @@
 import { el, labeled, name, note, say, section, table, tiles, visible } from './dom.js';
 import { average, bytes, count, failed } from './format.js';
 import { rangeChart, rangeLegend, rangeText } from './ranges.js';
+import { daysOf, gapNotices, isMonthInUTC, readBilling, standingOf, timeIn } from './statements.js';
 
+/** @import {Billing, Cycle, Statement} from './statements.js' */
 /** @import {Range} from './ranges.js' */
-/** @typedef {{start: Date, end: Date, unit: 'minute' | 'hour' | 'day' | 'month'}} Period */
+/** @typedef {{start: Date, end: Date, unit: 'minute' | 'hour' | 'day' | 'month', zone?: string}} Period */
 
 const minute = 60_000, hour = 60 * minute, day = 24 * hour;
 const idLength = { minute: 16, hour: 13, day: 10, month: 7 }; // of an interval's ID, such as 2026-01-31:12
 const presets = { month: 'This month', previous: 'Last month', hour: 'Last hour', day: 'Last 24 hours', year: 'Last 12 months', custom: 'Other days…' };
+
+/** @param {string} [text] */
+const isStatementID = (text = '') => /^\d{8}T\d{4}Z-\d+-\d+$/.test(text);
 
 /** @type {(t: Date, months: number) => Date} */
 const monthAfter = (t, months) => new Date(Date.UTC(t.getUTCFullYear(), t.getUTCMonth() + months));
@@ -52,45 +57,93 @@ function intervals({ start, end, unit }, stats) {
   return list;
 }
 
-/** @param {string} [time] */
-const utc = (time) => (time ? `${time.slice(0, 19).replace('T', ' ')} UTC` : '');
+/**
+ * Returns the period of a billing cycle. One that has just begun in local time has no whole day in UTC to chart.
+ * @param {Cycle} cycle
+ * @returns {Period}
+ */
+function periodOfCycle(cycle) {
+  const start = new Date(cycle.start);
+  return { start, end: new Date(cycle.end), zone: cycle.timezone, unit: +start % day && Date.now() - +start < 2 * day ? 'hour' : 'day' };
+}
+
+/**
+ * Returns the whole intervals of a period. Statistics follow UTC, so the others would show the usage of adjacent billing cycles.
+ * @param {Period} period
+ * @returns {Period}
+ */
+function charted(period) {
+  const length = { minute, hour, day, month: day }[period.unit];
+  return { ...period, start: new Date(Math.ceil(+period.start / length) * length), end: new Date(Math.floor(+period.end / length) * length) };
+}
 
 /** @param {Period} period */
 const isCurrent = (period) => +period.end > Date.now();
 
+/** @typedef {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} Limits */
+
 /**
- * Returns tiles with the peaks of a period, when they were first reached, and their current limits.
- * @param {{limits: Record<string, {soft?: number, hard?: number}>}} set
- * @param {any} row the scope's usage in the period
+ * Returns the limits with which a report can be compared. Today's say nothing about a past period, so that needs a statement.
+ * @param {Period} period
+ * @param {any} report
+ * @param {any} row
+ * @param {Limits} today
+ * @returns {Limits | undefined}
  */
-function peakTiles(set, row) {
+function limitsOf(period, report, row, today) {
+  if (!report.id) return isCurrent(period) && Date.now() - +period.start < 35 * day ? today : undefined;
+  const quotas = isMonthInUTC(report) && !row.planChanges; // they follow UTC, and one plan
+  return report.limits && { limits: report.limits, plan: row.plan, now: quotas ? { monthlyMessages: { value: row.messages.total }, monthlyBytes: { value: row.bytes.total } } : {} };
+}
+
+/**
+ * Reports whether a peak exceeds a limit only because the plan was changed afterwards.
+ * @param {Limits} set
+ * @param {any} row
+ * @param {string} key
+ */
+function underEarlierPlan(set, row, key) {
+  const { soft, hard } = set.limits[key] ?? {};
+  return row[key].peak > (hard ?? soft ?? Infinity) && Date.parse(row[key].peakAt) <= Date.parse(row.planChanges?.at(-1).at);
+}
+
+/**
+ * Returns tiles with the peaks of a period, when they were first reached, and their limits if those are known.
+ * @param {Limits | undefined} set
+ * @param {any} row the scope's usage in the period
+ * @param {string} zone
+ */
+function peakTiles(set, row, zone) {
   return el('dl', { class: 'tiles main peaks' }, ['channels', 'connections'].map((key) => {
-    const { soft, hard } = set.limits[key] ?? {}, { peak, peakAt } = row[key];
+    const { soft, hard } = set?.limits[key] ?? {}, { peak, peakAt } = row[key];
     const limit = hard ? `limit ${count(hard)}` : soft ? `soft limit ${count(soft)}` : 'no limit';
-    return el('div', {}, el('dt', {}, `Peak ${key}`), el('dd', {}, count(peak), ' ', el('small', {}, limit), el('small', { class: 'at' }, utc(peakAt) || 'No activity')));
+    return el('div', {}, el('dt', {}, `Peak ${key}`), el('dd', {}, count(peak), ' ', set && el('small', {}, underEarlierPlan(set, row, key) ? 'under an earlier plan' : limit),
+      el('small', { class: 'at' }, timeIn(peakAt, zone) || 'No activity')));
   }));
 }
 
 /**
  * Returns a bar for each limit that has a total. A past period has none for the totals that describe the present.
- * @param {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} set
+ * @param {Limits} set
  * @param {any} row the scope's usage in the period
  * @param {boolean} current
  */
 function limitBars(set, row, current) {
+  const peak = (/** @type {string} */ key) => (underEarlierPlan(set, row, key) ? undefined : row[key].peak), month = current ? ' this month (UTC)' : '';
   /** @type {[string, string, number | undefined, (n: number) => string][]} */
   const totals = [
-    ['channels', 'Peak channels in the period', row.channels.peak, count], ['connections', 'Peak connections in the period', row.connections.peak, count],
-    ['monthlyMessages', 'Messages this month', set.now.monthlyMessages?.value, count], ['monthlyBytes', 'Data this month', set.now.monthlyBytes?.value, bytes],
-    ['retainedBytes', 'Memory now', row.retainedBytes, bytes],
+    ['channels', 'Peak channels in the period', peak('channels'), count], ['connections', 'Peak connections in the period', peak('connections'), count],
+    ['monthlyMessages', `Messages${month}`, set.now.monthlyMessages?.value, count], ['monthlyBytes', `Data${month}`, set.now.monthlyBytes?.value, bytes],
+    ['retainedBytes', 'Memory now', current ? row.retainedBytes : undefined, bytes],
   ];
-  const bars = totals.filter(([limit]) => set.limits[limit] && (current || limit === 'channels' || limit === 'connections')).map(([limit, label, value = 0, format]) => {
+  const limited = totals.filter(([limit]) => set.limits[limit]);
+  const bars = limited.filter(([, , value]) => value !== undefined).map(([limit, label, value = 0, format]) => {
     const { soft, hard } = set.limits[limit], max = hard ?? soft ?? 1, near = soft ?? 0.8 * max;
     const level = hard && value >= hard ? 'bad' : value >= near ? 'warn' : 'good';
     return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }),
-      hard !== undefined && limit.startsWith('monthly') && el('small', {}, `${format(Math.max(hard - value, 0))} remaining`));
+      current && hard !== undefined && limit.startsWith('monthly') && el('small', {}, `${format(Math.max(hard - value, 0))} remaining`));
   });
-  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', {}, bars.length ? el('div', { class: 'charts' }, bars) : note(`No limit applies to ${current ? 'channels, connections, monthly messages or monthly data' : 'channels or connections'}.`));
+  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', { hidden: limited.length > 0 && !bars.length }, bars.length ? el('div', { class: 'charts' }, bars) : note(`No limit applies to ${current ? 'channels, connections, monthly messages or monthly data' : 'channels or connections'}.`));
 }
 
 /** @param {Range[]} ranges */
@@ -135,7 +188,7 @@ function byRegion(period, regions, stats) {
   const list = table('Connections by region', ['Region', ['Connection-minutes', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
   const ranges = stats.map((one) => gauge(intervals(period, one), 'connections.all'));
   list.body.append(...regions.map(({ region, connections: c }, i) => el('tr', {}, el('th', { scope: 'row' }, visible(region)),
-    [count(c.minutes), average(activeMean(ranges[i])), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, utc(c.peakAt)))));
+    [count(c.minutes), average(activeMean(ranges[i])), count(c.peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, timeIn(c.peakAt, period.zone)))));
   const charts = regions.map(({ region }, i) => chartOf(`Connections in ${visible(region)}`, ranges[i]));
   const node = section('By region', { hidden: !regions.length }, list.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)),
     note('Regions can peak at different times, so their peaks can add up to more than the total. A channel counts once for the whole cluster.'));
@@ -164,14 +217,14 @@ function figures(period, row, stats) {
   const summary = table('Minimum, mean and peak', ['', ['Minimum', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak at', 'minor']]);
   /** @type {[string, number, number, number, string][]} */
   const lines = [
-    ['Channels', least(channels.map((r) => r.min)), activeMean(channels), row.channels.peak, utc(row.channels.peakAt)],
-    ['Connections', least(connections.map((r) => r.min)), activeMean(connections), row.connections.peak, utc(row.connections.peakAt)],
+    ['Channels', least(channels.map((r) => r.min)), activeMean(channels), row.channels.peak, timeIn(row.channels.peakAt, period.zone)],
+    ['Connections', least(connections.map((r) => r.min)), activeMean(connections), row.connections.peak, timeIn(row.connections.peakAt, period.zone)],
     [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, busiest.label],
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
     [count(min), average(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
   const charts = [chartOf('Channels', channels), chartOf('Connections', connections), chartOf('Messages', messages)];
-  const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for channels.idle_close after its last use. Times are in UTC.`);
+  const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for channels.idle_close after its last use. The charts are in UTC.`);
   return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
 }
 
@@ -189,12 +242,22 @@ function explanationOf({ explanation }) {
     !explanation.exact && note('There were many prefixes, so the other channels may include some with the listed ones.'))];
 }
 
+/** @param {any[]} rows of a report */
+export function appsOf(rows) {
+  const list = table('Usage by app', ['App', ['Messages', 'number'], ['Data', 'number minor'], ['Peak connections', 'number minor'], ['Peak channels', 'number']]);
+  list.body.append(...rows.filter((r) => r.app).map((r) => el('tr', {}, el('th', { scope: 'row' }, name(r.name ?? r.app), r.deleted && el('small', {}, ' deleted')),
+    el('td', { class: 'number' }, count(r.messages.total)), [bytes(r.bytes.total), count(r.connections.peak)].map((text) => el('td', { class: 'number minor' }, text)),
+    el('td', { class: 'number' }, count(r.channels.peak)))));
+  return section('By app', { hidden: !list.body.children.length }, list.node, note('Apps can peak at different times, so their peaks can add up to more than the total.'));
+}
+
 /**
  * @typedef {object} Source where a report is read
  * @property {(path: string) => Promise<any>} read
  * @property {string} usage a path that ends in ? or &, so that parameters can follow
  * @property {string} stats
  * @property {string} limits
+ * @property {string} [statements] only an account has them
  * @property {string} id for the name of a download
  */
 
@@ -205,6 +268,7 @@ function explanationOf({ explanation }) {
  * @property {string} query the parameters of the period
  * @property {Record<string, string>} chosen the period as the controls have it
  * @property {boolean} current
+ * @property {boolean} isStatement
  */
 
 /**
@@ -216,7 +280,8 @@ function explanationOf({ explanation }) {
  */
 export function usageReport(params, source, more, refused) {
   const today = new Date().toISOString().slice(0, 10);
-  const preset = el('select', { onchange: load }, Object.entries(presets).map(([value, text]) => el('option', { value, selected: value === params.period }, text)));
+  const stored = el('optgroup', { label: 'Statements' }, isStatementID(params.period) && el('option', { value: params.period, selected: true }, 'Loading…'));
+  const preset = el('select', { onchange: load }, Object.entries(presets).map(([value, text]) => el('option', { value, selected: value === params.period }, text)), stored);
   const from = el('input', { type: 'date', onchange: load, value: params.from ?? `${today.slice(0, 8)}01` }), to = el('input', { type: 'date', onchange: load, value: params.to ?? today });
   const days = [el('label', {}, 'First day ', from), el('label', {}, 'Last day ', to)];
   const outcome = el('p', { class: 'note bad', role: 'alert' }), shown = el('div', { class: 'stack' }, note('Loading…'));
@@ -224,16 +289,44 @@ export function usageReport(params, source, more, refused) {
   let charts = [];
   let latest = 0;
 
-  function selected() {
-    const period = periodOf(preset.value, from.value, to.value);
-    return { period, query: String(new URLSearchParams({ start: period.start.toISOString(), end: period.end.toISOString() })) };
+  /**
+   * Returns the period that the controls select, and its statement if it has one. For an account, the months are its billing cycles.
+   * @param {Source} of
+   * @returns {Promise<{period: Period, query: string, billing: Billing, statement?: Statement}>}
+   */
+  async function selected(of) {
+    const choice = preset.value;
+    /** @type {Billing} */
+    const billing = of.statements ? await readBilling(of.read, of.statements) : { statements: [] };
+    const id = choice === 'previous' ? billing.statements.find((s) => s.end === billing.current?.start)?.id : isStatementID(choice) && choice;
+    const statement = id && of.statements ? (await of.read(`${of.statements}?id=${id}`)).statements[0] : undefined;
+    const fallback = isStatementID(choice) ? 'month' : choice; // the statement may be of the account that was shown before
+    const cycle = statement ?? (fallback === 'month' && billing.current);
+    const period = cycle ? periodOfCycle(cycle) : periodOf(fallback, from.value, to.value);
+    return { period, billing, statement, query: String(new URLSearchParams({ start: period.start.toISOString(), end: period.end.toISOString() })) };
   }
 
-  /** @param {Pick<Source, 'read' | 'usage' | 'id'>} of */
-  async function download({ read, usage, id }) {
+  /**
+   * Offers the cycles and statements of the account that is shown.
+   * @param {Billing} billing
+   * @param {Statement} [chosen]
+   */
+  function offer({ statements, current }, chosen) {
+    const choice = preset.value, local = current && !isMonthInUTC(current);
+    const all = chosen && !statements.some((s) => s.id === chosen.id) ? [...statements, chosen] : statements;
+    stored.replaceChildren(...all.map((s) => el('option', { value: s.id }, daysOf(s))));
+    stored.hidden = !all.length;
+    preset.options[0].text = local ? 'This billing cycle' : presets.month;
+    preset.options[1].text = local && statements[0]?.end === current.start ? 'Last billing cycle' : presets.previous;
+    preset.value = isStatementID(choice) && !chosen ? 'month' : choice;
+  }
+
+  /** @param {Pick<Source, 'read' | 'usage' | 'id' | 'statements'>} [of] the default is the scope that is shown */
+  async function download(of) {
     try {
-      const { period, query } = selected(), href = URL.createObjectURL(await read(`${usage}${query}&format=csv`));
-      el('a', { href, download: `usage-${id}-${period.start.toISOString().slice(0, 10)}.csv` }).click();
+      const { read, usage, id, statements } = of ?? source(), { period, query, statement } = await selected(source());
+      const href = URL.createObjectURL(await read(`${statement && statements ? `${statements}?id=${statement.id}` : usage + query}&format=csv`));
+      el('a', { href, download: `usage-${id}-${timeIn(+period.start, period.zone).slice(0, 10)}.csv` }).click();
       setTimeout(() => URL.revokeObjectURL(href), minute);
       say(outcome, '');
     } catch (e) {
@@ -250,29 +343,33 @@ export function usageReport(params, source, more, refused) {
     const mine = ++latest, custom = preset.value === 'custom';
     for (const label of days) label.hidden = !custom;
     try {
-      const { period, query } = selected(), of = source();
-      const statsPath = `${of.stats}?unit=${period.unit}&start=${+period.start}&end=${+period.end - 1}&limit=1000`;
-      const [report, stats, limits] = await Promise.all([of.read(of.usage + query), of.read(statsPath), of.read(of.limits)]);
+      const of = source(), { period, query, billing, statement } = await selected(of), whole = charted(period), { zone = 'UTC' } = period;
+      const statsPath = `${of.stats}?unit=${period.unit}&start=${+whole.start}&end=${+whole.end - 1}&limit=1000`;
+      const [report, stats, limits] = await Promise.all([statement ?? of.read(of.usage + query), of.read(statsPath), of.read(of.limits)]);
       const row = report.rows.findLast((/** @type {any} */ r) => r.scope === report.rows[0].scope); // the latest user of the ID
       /** @type {Parameters<typeof byRegion>[1]} */
       const regions = row?.regions ?? [];
       const regionStats = await Promise.all(regions.map(({ region }) => of.read(`${statsPath}&region=${encodeURIComponent(region)}`)));
       if (mine !== latest) return;
       end();
-      const current = isCurrent(period), further = more({ report, limits, query, current, chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
+      offer(billing, statement);
+      const current = !statement && isCurrent(period);
+      const further = more({ report, limits, query, current, isStatement: Boolean(statement), chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
       if (!row) {
-        shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...further);
+        shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...gapNotices(report, zone), ...further);
         return;
       }
-      const made = figures(period, row, stats), regional = byRegion(period, regions, regionStats);
+      const made = figures(whole, row, stats), regional = byRegion(whole, regions, regionStats), applied = limitsOf(period, report, row, limits);
       charts = [...made.charts, ...regional.charts];
-      const state = note(report.final ? 'These figures are final.' : 'These figures can still change.', Boolean(row.plan) && !current && ` The plan at the end of the period was ${visible(row.plan)}.`);
-      shown.replaceChildren(peakTiles(limits, row), made.totals, state, limitBars(limits, row, current), ...explanationOf(row.channels), made.detail, regional.node, ...further);
+      made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
+      if (+whole.start !== +period.start || +whole.end !== +period.end) made.detail.append(note(`The charts show the ${period.unit}s in UTC that are entirely within the period.`));
+      shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals,
+        ...(applied ? [limitBars(applied, row, current)] : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
     } catch (e) {
       if (mine === latest) shown.replaceChildren(refused(e, load));
     }
   }
 
-  const controls = [el('label', {}, 'Period ', preset), ...days, el('button', { type: 'button', onclick: () => download(source()) }, 'Download CSV')];
+  const controls = [el('label', {}, 'Period ', preset), ...days, el('button', { type: 'button', onclick: () => download() }, 'Download CSV')];
   return { controls, outcome, shown, load, download, end };
 }

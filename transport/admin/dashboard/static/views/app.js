@@ -1,6 +1,7 @@
 // One app: its keys, namespaces, rules and limits, one part at a time.
 import { el, name, visible } from '../dom.js';
 import { link } from '../router.js';
+import { suspensionOf } from './accounts.js';
 import { centrifugo } from './centrifugo.js';
 import { keys } from './keys.js';
 import { namespaces } from './namespaces.js';
@@ -16,6 +17,7 @@ export function app({ id = '', part = 'keys' }) {
     title: `${title} of ${visible(id)}`, of: 'apps',
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('apps') }, 'Apps'), ' /'), el('h1', {}, name(id))),
     parts: [
+      suspensionOf(id),
       el('nav', { class: 'parts', 'aria-label': 'Parts of the app' }, ...Object.entries(parts).map(([p, [text]]) => el('a', { href: link('app', { id, part: p }), 'aria-current': text === title && 'page' }, text)),
         el('a', { href: link('usage', { of: `app/${id}` }) }, 'Usage'),
         el('a', { href: link('channels', { app: id }) }, 'Open channels'),
@@ -24,9 +26,3 @@ export function app({ id = '', part = 'keys' }) {
     ],
   };
 }
-
-export const account = ({ id = 'default' }) => ({
-  title: `Limits of account ${visible(id)}`, of: 'limits',
-  heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('limits') }, 'Limits'), ' /'), el('h1', {}, 'Account ', name(id))),
-  parts: [el('section', { 'aria-label': 'Limits' }, setLimits('accounts', id))],
-});

@@ -15,7 +15,8 @@ export function apps() {
     parts: [el('section', { 'aria-label': 'Apps' }, collection({
       where: 'apps', makes: 'accounts/default/apps', one: 'app', fields, paged: true,
       about: 'An app has its own channels, keys, namespaces, rules and limits. Apps from the configuration file must be edited in that file, but you can add keys, namespaces and rules to them here.',
-      columns: [['App', (a) => el('a', { href: link('app', { id: a.id }) }, name(a.id))], ['Name', (a) => visible(a.name)], ['Status', (a) => el('span', { class: `state ${a.status === 'enabled' ? 'good' : 'warn'}` }, a.status)], ['Account', (a) => name(a.accountId)]],
+      columns: [['App', (a) => el('a', { href: link('app', { id: a.id }) }, name(a.id))], ['Name', (a) => visible(a.name)], ['Status', (a) => el('span', { class: `state ${a.status === 'enabled' && !a.suspended ? 'good' : 'warn'}` }, a.suspended && a.status === 'enabled' ? 'suspended' : a.status)],
+        ['Account', (a) => el('a', { href: link('account', { id: a.accountId }) }, name(a.accountId))]],
       made: (a) => el('span', {}, ' ', el('a', { href: link('app', { id: a.id, part: 'keys' }) }, 'Create a key'), '.'),
     }))],
   };

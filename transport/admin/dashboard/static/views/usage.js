@@ -3,7 +3,7 @@ import { locked, look, path } from '../control.js';
 import { el, name, note, section, table, visible } from '../dom.js';
 import { bytes, count } from '../format.js';
 import { link, moved } from '../router.js';
-import { usageReport } from '../usagereport.js';
+import { appsOf, usageReport } from '../usagereport.js';
 
 const accountsPerPage = 25, rowsShown = 200, suggestions = 10;
 const typingPause = 200; // ms
@@ -79,21 +79,46 @@ async function findScopes(text) {
   return lists.flat().sort((a, b) => isExact(b) - isExact(a));
 }
 
+/**
+ * Returns the account default if it has an app, or else the account of the first app.
+ * @returns {Promise<string | undefined>}
+ */
+async function firstAccount() {
+  const [own, all] = await Promise.all([look('accounts/default/apps?limit=1'), look('apps?limit=1')]);
+  return (own[0] ?? all[0])?.accountId;
+}
+
 /** @param {{of?: string, period?: string, from?: string, to?: string}} params */
 export function usage(params) {
-  let scope = params.of ?? 'account/default', searches = 0;
+  let scope = params.of ?? '', searches = 0, ended = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let typing;
   const options = el('datalist', { id: 'usage-scopes' });
   const field = el('input', { type: 'search', list: 'usage-scopes', value: scope, autocomplete: 'off', spellcheck: 'false', placeholder: 'The start of an ID', oninput: suggest, onchange: choose });
 
   const report = usageReport(params, () => {
+    if (!scope) throw new Error('no account or app is selected');
     const [kind, id] = scope.split('/'), where = path(`${kind}s`, id);
-    return { read: look, id, usage: `usage?${new URLSearchParams({ [kind]: id })}&`, stats: `${where}/stats`, limits: `${where}/limits` };
-  }, ({ report: { rows }, query, chosen, current }) => {
+    return { read: look, id, usage: `usage?${new URLSearchParams({ [kind]: id })}&`, stats: `${where}/stats`, limits: `${where}/limits`, statements: kind === 'account' ? `${where}/statements` : undefined };
+  }, ({ report: { rows }, query, chosen, current, isStatement }) => {
     moved('usage', { of: scope, ...chosen });
-    return [customers(query, chosen, scope), ...(current ? [memoryByApp(rows)] : [])];
+    return isStatement ? [appsOf(rows)] : [customers(query, chosen, scope), ...(current ? [memoryByApp(rows)] : [])];
   }, locked);
+
+  async function openFirst() {
+    try {
+      const id = await firstAccount();
+      if (ended || scope) return;
+      if (!id) {
+        report.shown.replaceChildren(note('There are no apps yet, so there is no usage.'));
+        return;
+      }
+      field.value = scope = `account/${id}`;
+      report.load();
+    } catch (e) {
+      report.shown.replaceChildren(locked(e, openFirst));
+    }
+  }
 
   function suggest() {
     clearTimeout(typing);
@@ -122,11 +147,13 @@ export function usage(params) {
   const stay = (event) => event.preventDefault();
   const form = el('form', { class: 'controls', onsubmit: stay }, el('label', {}, 'Account or app ', field), options, report.controls,
     el('button', { type: 'button', onclick: () => report.download({ read: look, usage: 'usage?', id: 'all' }) }, 'CSV of all accounts'), report.outcome);
-  report.load();
+  if (scope) report.load();
+  else openFirst();
   return {
     title: 'Usage',
     parts: [el('section', { 'aria-label': 'Scope and period' }, form), report.shown],
     end() {
+      ended = true;
       clearTimeout(typing);
       report.end();
     },

@@ -1,0 +1,123 @@
+// The Customers page, which lists the accounts, and the page of one account.
+import { collection } from '../collection.js';
+import { locked, look, path } from '../control.js';
+import { el, labeled, name, note, section, table, tiles, visible } from '../dom.js';
+import { bytes, count, none } from '../format.js';
+import { link } from '../router.js';
+import { daysOf, readBilling } from '../statements.js';
+import { setLimits } from './setlimits.js';
+
+/** @import {Statement} from '../statements.js' */
+/** @typedef {{id: string, name?: string, plan?: string, status?: string, apps: string[], moreApps?: boolean, timezone?: string, billingDay?: number}} Account */
+
+const fields = [
+  { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', about: 'It cannot be changed.', once: true },
+  { name: 'name', label: 'Name', kind: 'text', hint: 'such as Acme Inc.', empty: 'id' },
+  { name: 'plan', label: 'Plan', kind: 'text', hint: 'none' },
+  { name: 'status', label: 'Status', kind: 'choice', options: [['active'], ['suspended']], about: 'The apps of a suspended account refuse all clients.' },
+  { name: 'timezone', label: 'Time zone', kind: 'text', hint: 'UTC', about: 'Such as Europe/Berlin. A change applies from the next billing cycle.' },
+  { name: 'billingDay', label: 'Billing day', kind: 'number', hint: '1', about: 'The day on which cycles begin, from 1 to 28.' },
+];
+
+/**
+ * @param {Account} a
+ * @param {number} most
+ */
+function appLinks({ apps, moreApps }, most) {
+  if (!apps.length) return 'No apps';
+  return el('span', {}, apps.slice(0, most).flatMap((id, i) => [i > 0 && ', ', el('a', { href: link('app', { id }) }, visible(id))]),
+    apps.length > most && ` and ${moreApps ? 'over ' : ''}${count(apps.length - most)} more`);
+}
+
+/** @type {[string, (a: Account) => Node | string][]} */
+const columns = [
+  ['Account', (a) => el('a', { href: link('account', { id: a.id }) }, name(a.id))],
+  ['Name', (a) => visible(a.name ?? none)],
+  ['Plan', (a) => visible(a.plan ?? none)],
+  ['Status', ({ status = 'active' }) => el('span', { class: `state ${status === 'active' ? 'good' : 'warn'}` }, status)],
+  ['Apps', (a) => appLinks(a, 3)],
+];
+
+export function accounts() {
+  return {
+    title: 'Customers',
+    parts: [el('section', { 'aria-label': 'Customers' }, collection({
+      where: 'accounts', one: 'account', fields, columns, paged: true, searchHint: 'ID, name, plan or status',
+      about: 'Each customer has an account, whose apps share a plan and a bill. Open an account to see its statements.',
+      made: (/** @type {Account} */ a) => el('span', {}, ' ', el('a', { href: link('account', { id: a.id }) }, 'Open it'), '.'),
+    }))],
+  };
+}
+
+/** @param {string} id */
+function summaryOf(id) {
+  const node = el('div', { class: 'stack' }, note('Loading…'));
+  async function load() {
+    try {
+      /** @type {Account} */
+      const a = await look(path('accounts', id));
+      const facts = el('dl', { class: 'tiles' });
+      tiles(facts, [['Name', visible(a.name ?? none)], ['Plan', visible(a.plan ?? none)], ['Status', a.status], ['Billing day', a.billingDay ?? 1, a.timezone ?? 'UTC']]);
+      node.replaceChildren(facts, section('Apps', {}, el('p', {}, appLinks(a, 100))));
+      if (a.status === 'suspended') node.prepend(el('p', { class: 'notice bad' }, 'This account is suspended, so its apps refuse all clients.'));
+    } catch (e) {
+      node.replaceChildren(locked(e, load));
+    }
+  }
+  load();
+  return node;
+}
+
+/**
+ * @param {string} id of the account
+ * @param {Statement} s
+ */
+function statementRow(id, s) {
+  const [row] = s.rows;
+  return el('tr', {}, el('th', { scope: 'row' }, el('a', { href: link('usage', { of: `account/${id}`, period: s.id }) }, daysOf(s)), ' ',
+    el('small', {}, s.timezone, s.revision > 1 && `, revision ${s.revision}`)),
+  el('td', {}, visible(row.plan ?? none)), el('td', {}, el('span', { class: `state ${s.complete ? 'good' : 'warn'}` }, s.complete ? 'complete' : 'incomplete')),
+  [count(row.messages.total), bytes(row.bytes.total), count(row.connections.peak), count(row.channels.peak)].map((text) => el('td', { class: 'number' }, text)));
+}
+
+/** @param {string} id */
+function statementsOf(id) {
+  const list = table('Statements', ['Billing cycle', 'Plan', 'Figures', ['Messages', 'number'], ['Data', 'number'], ['Peak connections', 'number'], ['Peak channels', 'number']], { stacked: true });
+  const footer = el('div', { class: 'controls' });
+  async function load(after = '') {
+    footer.replaceChildren(note('Loading…'));
+    try {
+      const { statements, current, next, warning } = await readBilling(look, path('accounts', id, 'statements'), after);
+      list.body.append(...statements.map((s) => labeled(list.body, statementRow(id, s))));
+      list.node.hidden = !list.body.children.length;
+      footer.replaceChildren(note(list.node.hidden && 'There are no statements yet. ', warning && `Note that ${warning}. `,
+        current && ['The current cycle is ', el('a', { href: link('usage', { of: `account/${id}` }) }, daysOf(current)), '.']));
+      if (next) footer.prepend(el('button', { type: 'button', onclick: () => load(next) }, 'Older statements'));
+    } catch (e) {
+      footer.replaceChildren(locked(e, () => load(after)));
+    }
+  }
+  load();
+  return section('Statements', {}, list.node, footer);
+}
+
+/** @param {{id?: string}} params */
+export const account = ({ id = 'default' }) => ({
+  title: `Account ${visible(id)}`, of: 'customers',
+  heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('customers') }, 'Customers'), ' /'), el('h1', {}, 'Account ', name(id))),
+  parts: [summaryOf(id), statementsOf(id), section('Limits', {}, setLimits('accounts', id))],
+});
+
+/**
+ * Returns a notice that appears if the account of an app is suspended.
+ * @param {string} app
+ */
+export function suspensionOf(app) {
+  const notice = el('p', { class: 'notice bad', hidden: true });
+  look(path('apps', app)).then(({ suspended, accountId: id }) => {
+    if (!suspended) return;
+    notice.append('This app refuses all clients, because its account ', el('a', { href: link('account', { id }) }, visible(id)), ' is suspended.');
+    notice.hidden = false;
+  }, () => {}); // the rest of the page reports the error
+  return notice;
+}
