@@ -9,6 +9,9 @@ import (
 // Answer writes the result of an operation that reads, for a handler that serves it outside the control API.
 func Answer(w http.ResponseWriter, answer any, err error) {
 	h := &handler{Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	if slow, ok := answer.(Slow); ok {
+		w, answer, err = slow.await(w)
+	}
 	if err != nil {
 		h.fail(w, err)
 	} else if file, ok := answer.(Download); ok {

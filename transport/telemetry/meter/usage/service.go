@@ -93,7 +93,7 @@ func (s *Service) answer(r *control.Request, selection Selection) (any, error) {
 		name := fmt.Sprintf("usage-%s-%s", report.Start.In(zone).Format(time.DateOnly), report.End.Add(-time.Minute).In(zone).Format(time.DateOnly))
 		return TableOf(report).Download(name, format), nil
 	}
-	if progress == "true" && !exports && selection.Customer == 0 {
+	if progress == "true" && !exports && selection.Customer == 0 { // the portal has to see errors, to hide their details
 		return control.Slow{Run: run, Percent: func() int { return int(percent.Load()) }}, nil
 	}
 	return run()

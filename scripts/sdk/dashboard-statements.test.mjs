@@ -1,0 +1,114 @@
+// Statements on the customer's page and in the dashboard, and the Customers page. The node is restored from a backup of March 2025,
+// which this command writes: go test ./cmd/node/sharedrules -run KeepsTheLimits -update-statements-backup
+import { test, before, after } from 'node:test';
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { launchChromium } from './chromium.mjs';
+import { binary, serve } from './server.mjs';
+
+const pictures = process.env.SCREENSHOTS; // a directory
+const january = '20250131T2300Z-1-1', february = '20250228T2300Z-1-1', hostile = '<img src=x onerror="window.hacked=1">';
+const errors = [];
+let dir, node, browser, page, customerPage;
+
+const innkeeper = (...words) => promisify(execFile)(binary, words);
+const command = (...words) => innkeeper(...words, '--admin', node.admin(0));
+const open = (view) => page.goto(`${node.admin(0)}/dashboard/#/${view}`);
+const row = (region, text) => page.getByRole('region', { name: region, exact: true }).getByRole('row').filter({ hasText: text });
+
+async function checkLayouts(name) {
+  for (const [layout, width] of [['phone', 360], ['desktop', 1280]]) {
+    await page.setViewportSize({ width, height: 800 });
+    await page.waitForFunction(() => [...globalThis.document.querySelectorAll('html, .scroll:has(.stacked)')].every((e) => e.scrollWidth <= e.clientWidth + 1));
+    if (pictures) await page.screenshot({ path: join(pictures, `${name}-${layout}.png`), fullPage: true });
+  }
+}
+
+async function openAsCustomer(period) {
+  await page.goto('about:blank');
+  await page.goto(`${customerPage}&period=${period}`);
+}
+
+before(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'innkeeper-statements-'));
+  await innkeeper('restore', join(import.meta.dirname, 'testdata', 'statements.backup'), '--data-dir', dir);
+  node = await serve({ node: { data_dir: dir }, meter: { months: '876000h' } });
+  await command('usage', '--statements', '--month', '2025-03', '--final');
+  await command('accounts', 'create', 'zeta', '--name', hostile, '--timezone', 'Asia/Kolkata', '--billing-day', '15');
+  customerPage = node.url(0) + JSON.parse((await command('accounts', 'tokens', 'create', 'acme', '--json')).stdout).page;
+  browser = await launchChromium();
+  page = await browser.context.newPage();
+  page.setDefaultTimeout(60_000);
+  page.on('pageerror', (e) => errors.push(String(e)));
+});
+
+after(async () => {
+  await browser?.close();
+  await node?.stop();
+  if (dir) await rm(dir, { recursive: true, force: true });
+});
+
+test('the command lists statements in local time, and warns of the restore', async () => {
+  const { stdout, stderr } = await command('usage', '--statements', '--account', 'acme');
+  assert.match(stdout, /acme +2025-01-01 00:00 +2025-02-01 00:00 +Europe\/Berlin +pro +255 .* true\n/);
+  assert.match(stdout, /acme +2025-03-01 00:00 .* false\n/);
+  assert.match(stderr, /usage from 2025-03-02 12:00:00 to 2025-03-31 22:00:00 UTC is missing/);
+});
+
+test('a past cycle is compared with its own limits, in the time zone of the account', async () => {
+  await openAsCustomer(january);
+  await page.locator('.quota.good').getByText('255 of 1,000').waitFor();
+  await page.getByText('Statement from 2025-01-01 00:00 until 2025-02-01 00:00 Europe/Berlin.').waitFor();
+  await page.locator('.peaks').getByText(/2025-01-17 19:00:\d\d Europe\/Berlin/).waitFor();
+  await checkLayouts('statement');
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
+  assert.equal(download.suggestedFilename(), 'usage-acme-2025-01-01.csv');
+  assert.match(await readFile(await download.path(), 'utf8'), /\naccount,acme,,Acme Inc.,pro,.*,Europe\/Berlin\r/);
+});
+
+test('a peak before a downgrade is not compared with the lower limit', async () => {
+  await openAsCustomer(february);
+  await page.locator('.peaks').getByText('under an earlier plan').waitFor();
+  assert.equal(await page.locator('.quota.bad').count(), 0);
+});
+
+test('a statement names the time that it does not cover', async () => {
+  await openAsCustomer('20250331T2200Z-1-1');
+  await page.getByText('Usage from 2025-03-02 13:00:00 to 2025-04-01 00:00:00 Europe/Berlin is missing').waitFor();
+  await checkLayouts('incomplete');
+});
+
+test('Usage opens a customer if the account default has no app', async () => {
+  await open('usage');
+  await page.getByRole('heading', { name: 'Limits of plan free' }).waitFor();
+  assert.equal(await page.getByLabel('Account or app').inputValue(), 'account/acme');
+  await checkLayouts('usage-of-customer');
+});
+
+test('the Customers page finds and suspends an account, and leads to its statements', async () => {
+  await open('customers');
+  await row('List of accounts', hostile).waitFor();
+  await page.getByRole('button', { name: 'Edit acme' }).click();
+  await page.getByRole('combobox', { name: 'Status' }).selectOption('suspended');
+  await page.getByRole('button', { name: 'Save' }).click();
+  await row('List of accounts', /Acme Inc.*free.*suspended.*shop/).waitFor();
+  await checkLayouts('accounts');
+  await page.getByLabel('Search accounts').fill('INC.');
+  await row('List of accounts', 'zeta').waitFor({ state: 'detached' });
+  await page.getByRole('link', { name: 'acme' }).click();
+  await page.getByText('This account is suspended').waitFor();
+  await row('Statements', 'incomplete').first().waitFor();
+  await checkLayouts('account');
+  await row('Statements', 'incomplete').first().getByRole('link').click();
+  await page.getByText(/^Statement from /).waitFor();
+
+  await open('apps');
+  await row('List of apps', 'suspended').getByRole('link', { name: 'shop' }).click();
+  await page.getByText('because its account acme is suspended').waitFor();
+  assert.equal(await page.evaluate('window.hacked'), undefined);
+  assert.deepEqual(errors, []);
+});
