@@ -116,16 +116,18 @@ func (r *rewinder) run(ctx context.Context, selects func(name string) bool) erro
 			return err
 		}
 	}
-	shares := map[string][]*series{}
 	for i, name := range names {
-		s := r.accrual.seriesFrom(r.AtMs, name)
-		r.reopen(s, &found[i])
-		if app := placement(name); app != name {
-			shares[app] = append(shares[app], s)
+		r.reopen(r.accrual.seriesFrom(r.AtMs, name), &found[i])
+	}
+	shares := map[string][]string{}
+	for s := range r.accrual.state.allSeries {
+		app := placement(s.name)
+		if _, rewound := slices.BinarySearch(names, app); rewound && isShare(s.name) && s.name != shareName(initialShare, app) {
+			shares[app] = append(shares[app], s.name)
 		}
 	}
-	for app, list := range shares {
-		r.completeShares(app, list)
+	for app, later := range shares {
+		r.deriveInitialShare(app, later)
 	}
 	return nil
 }
@@ -170,17 +172,20 @@ func (r *rewinder) reopen(s *series, found *misdated) {
 	s.rewrite(true)
 }
 
-// completeShares handles an app whose first move happened under the wrong clock. Its initial share lacks the reopened intervals.
-func (r *rewinder) completeShares(app string, shares []*series) {
-	initial := r.accrual.seriesFrom(r.AtMs, shareName(initialShare, app))
-	for i, whole := range r.accrual.seriesFrom(r.AtMs, app).rows() {
-		rest := *whole
-		for _, share := range shares {
-			rest.subtract(share.rows()[i])
+// deriveInitialShare gives the initial share of an app whatever its later shares do not have. If the first move happened under the wrong
+// clock, that share has no records of the reopened intervals.
+func (r *rewinder) deriveInitialShare(app string, later []string) {
+	rows := func(name string) [numUnits + 1]*Row { return r.accrual.seriesFrom(r.AtMs, name).rows() }
+	for i, initial := range rows(shareName(initialShare, app)) {
+		rest := *rows(app)[i]
+		for _, name := range later {
+			rest.subtract(rows(name)[i])
 		}
-		if rest.Counters != (Counters{}) || rest.Channels.Area > 0 || rest.Connections.Area > 0 {
-			initial.rows()[i].Merge(&rest)
+		if rest.Counters.Messages() > initial.Counters.Messages() || rest.Channels.Area > initial.Channels.Area || rest.Connections.Area > initial.Connections.Area {
+			initial.Merge(&rest) // for the peaks
 		}
+		initial.Counters, initial.Channels.Area, initial.Connections.Area = rest.Counters, rest.Channels.Area, rest.Connections.Area
+		initial.Samples = max(initial.Samples, rest.Samples)
 	}
 }
 

@@ -1,25 +1,24 @@
-// Package meter counts what a cluster has open and does, per app and per account, and keeps the true peaks.
+// Package meter counts what each app and account has open and does, and keeps the true peaks. It has no clock, goroutine or network.
 //
-// It is pure: no clock, no goroutine, no network. The node feeds a [Board] with one [Report] of every node each second. The
-// Board knows what is open in the cluster at this moment. On the leader a [Meter] samples it each second and makes rows of
-// minutes, hours, days and months, which the node commits to the log. An [Archive] answers questions about them on any node.
+// One peak takes this path to a bill:
 //
-// What must always hold: a partition counts once, by its newest epoch, and with its last known count while it moves; what
-// a dead boot held is out once its death is known; a counter's increase counts exactly once, whoever leads. Gauges are
-// absolute and counters run on for the life of a boot, so no lost or repeated report makes a difference.
+//  1. Every second, each node sends a [Report] to the [Board] of every core node (report.go, board.go, relay.go).
+//  2. On the leader, the sampler of the [Meter] adds up the reports for each app, account, share and region (sampler.go, shares.go,
+//     regions.go), and records what a new peak consists of (composition.go). The baselines make an account count each increase of its apps
+//     once, also through moves and failovers (baselines.go).
+//  3. The accrual adds the sample to the running minute of the series. It merges closed minutes into hours, days and months, and skips idle
+//     series (accrual.go, series.go, dormant.go).
+//  4. The stateWriter commits the peak immediately, in a format that all nodes can read (statewriter.go, changes.go, chunkrows.go). The
+//     intervalWriter commits closed intervals (intervalwriter.go, pack.go). The [Watermark] then declares them final (final.go).
+//  5. Package history compacts them into blocks, and moves those to files (compact.go, block.go).
+//  6. On any core node, the [Archive] reads one series through an index, or sums up many in one pass (scan.go, index.go, sums.go).
+//  7. Package usage labels the sums from package attribution, and adds the gaps from package coverage. Package statement stores the result.
 //
-// The parts that billing depends on each have a file:
+// correction.go undoes the effect of a clock that was ahead. shape.go and fixture.go have the formats of Ably's statistics.
 //
-//   - baselines.go: an account counts each increase of its apps once, also through moves and changes of the leader.
-//   - relay.go: a leader that has just restarted gets the last reports of dead boots from the other nodes.
-//   - shares.go: the usage of an app that has moved, by account.
-//   - final.go: the [Watermark], before which no figure changes.
-//   - composition.go: what a peak consisted of.
-//   - dormant.go: idle customers cost nothing per sample.
+// A partition counts once, by its newest epoch, and with its last known count while it moves. The connections of a dead boot stop counting
+// when its death is known. Gauges are absolute and counters last as long as their boot, so a lost or repeated report makes no difference.
+// Anything that opens and closes between two samples is missed.
 //
-// Package attribution records who owned each app and which plan applied, and package usage combines that with these figures.
-//
-// The peak is that of samples one second apart: what opens and closes between two of them is not seen.
-//
-// Nothing here is safe for concurrent use, except an [Archive].
+// Only an [Archive] is safe for concurrent use.
 package meter

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"strings"
@@ -11,7 +12,7 @@ func (a *Archive) SeriesOf(p Period) ([]string, error) {
 	p.FromMs = Month.Start(p.FromMs)
 	names := map[string]bool{}
 	add := func(r record) {
-		if r.start >= p.FromMs && r.start < p.ToMs {
+		if p.contains(r.start) && !bytes.HasPrefix(r.series, []byte(documentPrefix)) {
 			names[string(r.series)] = true
 		}
 	}

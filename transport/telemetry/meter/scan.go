@@ -156,8 +156,8 @@ func (s *scan) each(ctx context.Context, yield func(position int, e *Entry)) err
 
 // read calls yield for the active intervals in a window. Each series is in the order of the selection. An entry is valid during the call.
 func (s *scan) read(ctx context.Context, w scanWindow, yield func(position int, e *Entry)) error {
-	if len(w.rows)+len(w.packs)+len(w.blocks) == 0 {
-		return nil
+	if len(w.rows)+len(w.packs)+len(w.blocks) == 0 || ctx.Err() != nil {
+		return ctx.Err()
 	}
 	found, err := s.collect(ctx, w)
 	if err != nil {

@@ -54,7 +54,8 @@ func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, p 
 			sums[name], names = later[account], append(names, name)
 		}
 	}
-	// The app is read first. A move that is committed meanwhile then cannot make its later usage appear to be initial.
+	ctx = WithProgress(ctx, func(float64) {}) // one app is no measure of an export
+	// The app and its shares come from one version of the state, so a concurrent move cannot make later usage appear to be initial.
 	var whole []Entry
 	divided := map[packed]bool{}
 	err = a.eachEntry(ctx, append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {

@@ -13,7 +13,8 @@ func (a *Archive) Sums(ctx context.Context, series []string, p Period, nowMs int
 
 // eachEntry calls yield for the active intervals that cover a period.
 func (a *Archive) eachEntry(ctx context.Context, series []string, p Period, nowMs int64, yield func(name string, e *Entry)) error {
-	for _, span := range p.spans(nowMs, a.Watermark().Quarters()) {
+	spans := p.spans(nowMs, a.Watermark().Quarters())
+	for n, span := range spans {
 		names := series
 		if span.quarters {
 			names = make([]string, len(series))
@@ -26,6 +27,7 @@ func (a *Archive) eachEntry(ctx context.Context, series []string, p Period, nowM
 			return err
 		}
 		for w := range s.windows {
+			reportProgress(ctx, (float64(n)+float64(max(0, w.start-span.FromMs))/float64(span.ToMs-span.FromMs))/float64(len(spans)))
 			var undated []Entry
 			err := s.read(ctx, w, func(i int, e *Entry) {
 				if r := &e.Row; r.Channels.Peak > 0 && r.ChannelsPeakAt == 0 || r.Connections.Peak > 0 && r.ConnectionsPeakAt == 0 {

@@ -27,3 +27,17 @@
   run: TestBilling
   want: G8
   says: a final period has changed
+- name: a correction of the clock drops the misdated usage
+  file: correction.go
+  old: 's.now[Minute].Merge(&found.later[u])'
+  new: 's.now[Minute].Merge(&Row{})'
+  run: TestBillingAfterAWrongDate
+  want: G8
+  says: the months have
+- name: a quiet app's statistics read every window
+  file: archive.go
+  old: 'w.blocks = nil'
+  new: '_ = w'
+  run: TestOtherCustomersCostNothingWithAge
+  in: ./cmd/node/sharedrules
+  says: 'the cost grows with the history of other customers: client GET /stats'

@@ -23,7 +23,10 @@ var csvHeader = []string{
 }
 
 // lastColumns follow those of the regions, so that every older column keeps its position.
-var lastColumns = []string{"incarnation", "account_incarnation", "final", "complete"}
+var lastColumns = []string{
+	"incarnation", "account_incarnation", "final", "complete",
+	"presence_published", "presence_delivered", "presence_bytes_published", "presence_bytes_delivered", "history_messages", "history_bytes",
+}
 
 // Table has the header and the rows of an export. A cell is a string, a time, an integer or a float64.
 type Table [][]any
@@ -53,7 +56,10 @@ func (r *Report) appendRows(table Table, regions []string) Table {
 			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
 			row.Channels.Peak, row.Channels.PeakAt, row.Connections.Peak, row.Connections.PeakAt, row.Channels.Minutes, row.Connections.Minutes,
 			row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered, row.StoredBytes,
-		}, row.regionCells(regions), []any{row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final), strconv.FormatBool(r.Complete)}))
+		}, row.regionCells(regions), []any{
+			row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final), strconv.FormatBool(r.Complete),
+			row.Presence.Published, row.Presence.Delivered, row.PresenceBytes.Published, row.PresenceBytes.Delivered, row.HistoryMessages, row.HistoryBytes,
+		}))
 	}
 	return table
 }
