@@ -10,7 +10,7 @@ import (
 
 // Collectors returns the metrics of the components, which are read at each scrape.
 func (m *Monitor) Collectors() []prometheus.Collector {
-	cfg, recorded := m.cfg, m.cfg.Accounting.Meter
+	cfg := m.cfg
 	list := append(cfg.Certs.Collectors(),
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		admin.UsageFilesMissing(cfg.Accounting.PastUsage.Missing),
