@@ -160,7 +160,7 @@ func (b *boot) leave() (completed bool, err error) {
 
 // awaitUsageCopies delays a requested drain, which has no deadline, while other nodes copy usage files. The node keeps serving meanwhile.
 func (b *boot) awaitUsageCopies(ctx context.Context) {
-	b.interruptible(ctx, nil, b.accounting.Meter.AwaitCopies)
+	b.interruptible(ctx, nil, b.accounting.PastUsage.AwaitCopies)
 }
 
 // interruptible runs work, and cancels it if the node is killed, the boot is declared dead or an error arrives. It returns that reason.
