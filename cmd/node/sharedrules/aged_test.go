@@ -36,3 +36,17 @@ func TestAgedClusterReportsEveryMonth(t *testing.T) {
 		}
 	})
 }
+
+func TestStatusWarnsBeforeUsageFillsTheDisk(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		n := c.Nodes[0]
+		n.Files.SetSize(8e6)
+		n.Files.SetFree(2e6)
+		c.Age(aged.Options{Customers: aged.Busy("old%d", 10), Age: 48 * time.Hour})
+		c.App().AwaitStatus("usage_fills_disk", true)
+		n.Files.SetSize(8e9)
+		n.Files.SetFree(2e9)
+		time.Sleep(10 * time.Minute)
+		c.App().AwaitStatus("usage_fills_disk", false)
+	})
+}

@@ -82,21 +82,21 @@ func TestOtherCustomersCostNothing(t *testing.T) {
 			if _, exempt := growsWithTheCluster[name]; exempt {
 				continue
 			}
-			compareCosts(t, name+", after the others have left", fewLeft[name], manyLeft[name], 1)
+			compareCosts(t, "the number of customers", name+", after the others have left", fewLeft[name], manyLeft[name], 1)
 			// Periodic work is linear in the connected customers, and so is whatever waits long enough to include it.
 			allowed := 1.0
 			if _, linear := growsWithActivity[name]; linear || name == goroutines || max(fewConnected[name].took, manyConnected[name].took) >= 100*time.Millisecond {
 				allowed = float64(many) / float64(few)
 			}
-			compareCosts(t, name+", while the others are connected", fewConnected[name], manyConnected[name], allowed)
+			compareCosts(t, "the number of customers", name+", while the others are connected", fewConnected[name], manyConnected[name], allowed)
 		}
 	})
 }
 
-func compareCosts(t *testing.T, what string, few, many cost, allowed float64) {
+func compareCosts(t *testing.T, cause, what string, few, many cost, allowed float64) {
 	report := t.Logf
 	if many.allocations > growthMax*allowed*few.allocations || many.bytes > growthMax*allowed*few.bytes && !strings.Contains(what, readsTheStore) {
-		report, what = t.Errorf, "the cost grows with the number of customers: "+what
+		report, what = t.Errorf, "the cost grows with "+cause+": "+what
 	}
 	report("%s: %.0f → %.0f allocations, %.0f → %.0f bytes", what, few.allocations, many.allocations, few.bytes, many.bytes)
 }

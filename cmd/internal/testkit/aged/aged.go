@@ -49,6 +49,8 @@ type Options struct {
 	// Minutes and Hours are how far these units reach back. The defaults are their default retentions. Shorter times save work, but
 	// reports that need the omitted intervals are too low.
 	Minutes, Hours time.Duration
+	// NoBackfill keeps the cluster from issuing the statements of the past, which would disturb a measurement.
+	NoBackfill bool
 }
 
 // History is generated usage.
@@ -58,6 +60,8 @@ type History struct {
 	// Files and FileBytes are the number and the size of the files.
 	Files     int
 	FileBytes int64
+	// UnitBytes divides FileBytes by unit.
+	UnitBytes [numUnits]int64
 	// Months has the usage of each app by the start of the month in UTC, including the running month.
 	Months map[string]map[int64]meter.Row
 }

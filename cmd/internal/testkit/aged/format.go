@@ -172,6 +172,7 @@ func (b *blockWriter) write(u meter.Unit, buckets [][]byte, i int) {
 	content := b.compressor.EncodeAll(records, []byte{'b'})
 	file.Sum = sha256.Sum256(content)
 	h.Files, h.FileBytes = h.Files+1, h.FileBytes+int64(len(content))
+	h.UnitBytes[u] += int64(len(content))
 	key := fmt.Sprintf("%d/%013d/%016x/%x/%x/%x/%d", int(u), w.start, Term, len(buckets), i, h.Files, file.ExpireMs)
 	h.Rows = append(h.Rows, raftstore.Put{Table: meter.TableBlocks, Key: key, Value: file.Reference(), ExpireMs: file.ExpireMs})
 	b.err = cmp.Or(b.err, os.WriteFile(filepath.Join(b.dir, file.Name()), content, 0o600))

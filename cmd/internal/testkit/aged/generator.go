@@ -8,6 +8,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/attribution"
+	"innkeeper/transport/telemetry/meter/coverage"
 )
 
 const (
@@ -43,6 +44,9 @@ func newGenerator(o Options, dir string) *generator {
 		minutesFromMs: meter.Hour.Start(before(o.Minutes)), untilMs: meter.Minute.Start(before(0)),
 	}
 	g.blocks = newBlockWriter(g.history, dir, g.untilMs)
+	if o.NoBackfill {
+		g.put(coverage.Table, "statements", `{"since_ms":%d,"through_ms":%[1]d}`, g.untilMs)
+	}
 	for _, c := range o.Customers {
 		app, account := meter.AppSeries(c.App), meter.AccountSeries(c.Account)
 		g.tenants = append(g.tenants, tenant{Customer: c, series: [2]string{app, account}, quarterSeries: [2]string{"q/" + app, "q/" + account}})

@@ -30,12 +30,12 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and tenants and failover, which take several minutes each."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, usage, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and usage, tenants and failover, which take several minutes each."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
 	Window    int           `default:"64" help:"Messages that the publisher of the fan-out may be ahead of the slowest subscriber."`
-	Customers int           `default:"10000" help:"How many customers tenants signs up."`
+	Customers int           `default:"10000" help:"How many customers tenants signs up, and usage exports."`
 	KillOnly  bool          `help:"In tenants, measure only what happens when the leader is killed."`
 	Profiles  string        `help:"Write CPU profiles of the nodes to this directory, in cycles, cycles3, tenants and failover." type:"existingdir"`
 	Timeout   time.Duration `default:"45m" help:"Give up after this long."`
@@ -71,6 +71,7 @@ func (b *bench) all() []scenario {
 		{"gateways", b.gateways},
 		{"persist", b.persist},
 		{"meter", b.meter},
+		{"usage", b.usage},
 		{"tenants", b.tenants},
 		{"failover", b.failover},
 		{"blackout", b.blackout},
@@ -104,7 +105,7 @@ func (b *bench) Run() error {
 	}
 	var failed []string
 	for _, s := range all {
-		if len(b.Scenarios) > 0 && !slices.Contains(b.Scenarios, s.name) || len(b.Scenarios) == 0 && slices.Contains([]string{"stored", "targets", "tenants", "failover"}, s.name) {
+		if len(b.Scenarios) > 0 && !slices.Contains(b.Scenarios, s.name) || len(b.Scenarios) == 0 && slices.Contains([]string{"stored", "targets", "usage", "tenants", "failover"}, s.name) {
 			continue
 		}
 		b.progress("— %s", s.name)

@@ -22,7 +22,7 @@ import (
 )
 
 // meter measures the leader's meter in this process and in simulated time, without Raft. Every app has its own account, and has
-// clients and messages on each of three nodes in every second.
+// changing clients, channels and messages on each of three nodes in every second.
 func (b *bench) meter(ctx context.Context) error {
 	sizes := []int{1000, 10_000}
 	if b.Quick {
@@ -55,10 +55,12 @@ func (b *bench) meterApps(ctx context.Context, apps int) error {
 	for at := end.AddDate(0, 0, -90); at.Before(end); {
 		step, left := 24*time.Hour, end.Sub(at)
 		switch {
-		case left <= 20*time.Minute:
+		case left <= time.Hour && left > 50*time.Minute: // the start of an hour has the most new peaks
 			step = time.Second
-		case left <= time.Hour:
+		case left <= time.Hour+15*time.Minute:
 			step = time.Minute
+		case left <= 12*time.Hour:
+			step = 15 * time.Minute
 		case left <= 24*time.Hour:
 			step = time.Hour
 		}
@@ -72,15 +74,14 @@ func (b *bench) meterApps(ctx context.Context, apps int) error {
 			used, seconds, written = used+ownCPU()-began, seconds+step, written+n
 		}
 	}
-	disk, err := leader.fillIndex(ctx, end)
-	if err != nil {
+	if err := leader.fillIndex(ctx, end); err != nil {
 		return err
 	}
 	what := fmt.Sprintf("meter of %d busy apps and their accounts: ", apps)
 	b.atMost(what+"CPU on the leader", 100*used.Seconds()/seconds.Seconds(), "% of a core", 5)
 	b.atMost(what+"heap after 90 days", float64(liveHeap()-before)/1e6, "MB", 300)
-	b.note(what+"files after 90 days", fmt.Sprintf("%.0f MB", float64(disk)/1e6), "–")
-	b.note(what+"writes to the partition log", fmt.Sprintf("%.2f MB/s", float64(written)/1e6/seconds.Seconds()), "–")
+	b.atMost(what+"most uncompacted usage in the partition log", float64(leader.mostUncompacted)/1e6, "MB", 50)
+	b.atMost(what+"writes to the partition log", float64(written)/1e6/seconds.Seconds(), "MB/s", 1.5)
 	runtime.KeepAlive(leader)
 	return nil
 }
@@ -127,6 +128,16 @@ func (l *meterLoad) next() [3][]byte {
 	for node := range l.reports {
 		r := &l.reports[node]
 		r.N++
+		for i := range r.Partitions {
+			p := &r.Partitions[i]
+			p.Prefixes = p.Prefixes[:0]
+			for n := i; n < len(r.Apps); n += len(r.Partitions) {
+				open := max(4, p.Open[r.Apps[n].ID]+l.random.Int64N(3)-1)
+				p.AddApp(r.Apps[n].ID, open, open, 2)
+				p.AddPrefix("chat:", open-2, open-2)
+				p.AddPrefix("orders:", 2, 2)
+			}
+		}
 		for i := range r.Apps {
 			app, n := &r.Apps[i], 1+l.random.Uint64N(20)
 			app.Connections = max(1, app.Connections+l.random.Int64N(3)-1)
@@ -142,15 +153,16 @@ func (l *meterLoad) next() [3][]byte {
 
 // meterLeader does what the recorder does on the leader. It is a history.Cluster of one.
 type meterLeader struct {
-	dir    string
 	log    *tablestest.Log
 	board  *meter.Board
 	meter  *meter.Meter
 	keeper *history.Keeper
+
+	mostUncompacted int
 }
 
 func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
-	l = &meterLeader{dir: dir, log: tablestest.New(), board: meter.NewBoard()}
+	l = &meterLeader{log: tablestest.New(), board: meter.NewBoard()}
 	l.keeper = history.New(history.Config{
 		Features: new(protocoltest.Gate),
 		Log:      l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
@@ -161,7 +173,7 @@ func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	}
 	if l.meter, err = meter.Resume(1, nil, meter.DefaultRetention, func(app string) string { return accounts[app] }); err == nil {
 		l.meter.Pack(true)
-		l.meter.WriteChanges()
+		l.meter.WriteExplainedChanges()
 		l.meter.WriteQuarters(true)
 	}
 	return l, err
@@ -205,44 +217,46 @@ func (l *meterLeader) second(ctx context.Context, at time.Time, reports [3][]byt
 	if l.meter.Wrote(batch); batch.Crowded {
 		l.meter.Split()
 	}
+	if batch.Rows > 0 {
+		l.mostUncompacted = max(l.mostUncompacted, l.bytesOf(meter.TableRows)+l.bytesOf(meter.TablePacks))
+	}
 	if at.Second()%5 == 0 {
 		err = l.keeper.Step(ctx, at)
 	}
 	return written, err
 }
 
-// fillIndex stands in for the minutes and hours that were skipped: it repeats the references of the fullest window of each for the
-// whole retention. It returns the size that all files would have.
-func (l *meterLeader) fillIndex(ctx context.Context, now time.Time) (disk int64, err error) {
-	rows, _ := l.log.Rows(meter.TableBlocks)
-	windows, sizes, fullest := map[string][]tables.Row{}, map[string]int64{}, map[meter.Unit]string{}
+func (l *meterLeader) bytesOf(table string) (bytes int) {
+	rows, _ := l.log.Rows(table)
 	for _, row := range rows {
-		file, _, err := meter.FileOf(meter.Stored{Key: row.Key, Value: row.Value})
-		if err != nil {
-			return 0, err
-		}
-		info, err := os.Stat(l.dir + "/" + file.Name())
-		if err != nil {
-			return 0, err
-		}
+		bytes += len(row.Key) + len(row.Value)
+	}
+	return bytes
+}
+
+// fillIndex stands in for the minutes and hours that were skipped: it repeats the references of the fullest window of each for the
+// whole retention.
+func (l *meterLeader) fillIndex(ctx context.Context, now time.Time) error {
+	rows, _ := l.log.Rows(meter.TableBlocks)
+	windows, fullest := map[string][]tables.Row{}, map[meter.Unit]string{}
+	for _, row := range rows {
 		fields := strings.SplitN(row.Key, "/", 3)
 		unit, _ := strconv.Atoi(fields[0])
 		window := fields[0] + "/" + fields[1]
-		windows[window], sizes[window], disk = append(windows[window], row), sizes[window]+info.Size(), disk+info.Size()
-		if sizes[window] > sizes[fullest[meter.Unit(unit)]] {
+		windows[window] = append(windows[window], row)
+		if len(windows[window]) > len(windows[fullest[meter.Unit(unit)]]) {
 			fullest[meter.Unit(unit)] = window
 		}
 	}
 	for _, unit := range []meter.Unit{meter.Minute, meter.Hour} {
 		for i := range meter.DefaultRetention[unit] / unit.Window() {
-			disk += sizes[fullest[unit]]
 			for _, row := range windows[fullest[unit]] {
 				key := fmt.Sprintf("%d/%013d%s", unit, i, strings.TrimPrefix(row.Key, fullest[unit]))
 				if _, err := l.log.Put(ctx, tables.Put{Table: meter.TableBlocks, Key: key, Value: row.Value}); err != nil {
-					return 0, err
+					return err
 				}
 			}
 		}
 	}
-	return disk, l.keeper.Step(ctx, now)
+	return l.keeper.Step(ctx, now)
 }

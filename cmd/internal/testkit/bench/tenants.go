@@ -15,12 +15,13 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/load"
+	"innkeeper/cmd/internal/testkit/aged"
 	"innkeeper/cmd/internal/testkit/customer"
 	"innkeeper/cmd/internal/testkit/process"
 )
 
 // tenants measures three nodes with many customers of package customer, first with one of them, and then with 1%, 10% and all of them
-// connected. Finally it kills the leader, and connects every customer once more.
+// connected. Finally it kills the leader, and connects every customer once more. The cluster has their usage of a year.
 func (b *bench) tenants(ctx context.Context) error {
 	r := &tenantRun{bench: b, total: b.Customers, span: 10 * time.Second}
 	if b.Quick {
@@ -39,6 +40,10 @@ func (b *bench) tenants(ctx context.Context) error {
 	}
 	defer r.cluster.stop()
 	defer func() { load.Fleet(r.clients).Close() }()
+	// All minutes and hours would take 14 GB per node.
+	if _, err := r.cluster.age(ctx, aged.Options{Customers: aged.Busy("app%d", r.total), Minutes: time.Hour, Hours: time.Hour}); err != nil {
+		return err
+	}
 	r.webhook = receiver.URL
 	if err := customer.CreatePlan(r.caller(ctx, 0)); err != nil {
 		return err
