@@ -9,8 +9,15 @@ func WithProgress(ctx context.Context, report func(fraction float64)) context.Co
 	return context.WithValue(ctx, progressKey{}, report)
 }
 
-func reportProgress(ctx context.Context, fraction float64) {
-	if report, ok := ctx.Value(progressKey{}).(func(float64)); ok {
-		report(fraction)
+// countProgress returns the function to call before each block of a span, or nil. All spans of a period have the same weight.
+func countProgress(ctx context.Context, span, spans, blocks int) func() {
+	report, ok := ctx.Value(progressKey{}).(func(float64))
+	if !ok {
+		return nil
+	}
+	done := span * blocks
+	return func() {
+		report(float64(done) / float64(spans*blocks))
+		done++
 	}
 }

@@ -22,6 +22,8 @@ type selection struct {
 	undoing *Correction
 	// witness, if not nil, is called for the records of all series in the packs and blocks that are read.
 	witness func(record)
+	// passed, if not nil, is called for each block before it is read or skipped.
+	passed func()
 }
 
 // candidate is one version of an interval.
@@ -218,6 +220,9 @@ func (s *scan) collect(ctx context.Context, w scanWindow) ([][]candidate, error)
 		otherKind = noQuarters
 	}
 	for _, b := range w.blocks {
+		if s.passed != nil {
+			s.passed()
+		}
 		if b.serial&otherKind != 0 || !s.needsBucket(uint64(b.buckets), uint64(b.bucket)) {
 			continue
 		}

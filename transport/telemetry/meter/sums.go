@@ -26,6 +26,7 @@ func (a *Archive) eachEntry(ctx context.Context, series []string, p Period, nowM
 		if err != nil {
 			return err
 		}
+		s.passed = countProgress(ctx, n, len(spans), len(s.blocks))
 		for w := range s.windows {
 			reportProgress(ctx, (float64(n)+float64(max(0, w.start-span.FromMs))/float64(span.ToMs-span.FromMs))/float64(len(spans)))
 			var undated []Entry

@@ -46,7 +46,9 @@ func TestExportOfASlowAnswer(t *testing.T) {
 			go server.Serve(listener)
 			defer server.Close()
 
-			dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return network.Host("10.0.0.2").Dial(ctx, addr) }
+			dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+				return network.Host("10.0.0.2").Dial(ctx, addr)
+			}
 			client := Client{URL: &url.URL{Scheme: "http", Host: "10.0.0.1:80", Path: "/"}, HTTP: &http.Client{Transport: &http.Transport{DialContext: dial}}}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
