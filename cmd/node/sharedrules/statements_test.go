@@ -10,6 +10,7 @@ import (
 
 	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 	"innkeeper/transport/limits"
@@ -130,6 +131,35 @@ func TestStatementsAreBackfilledWhenAnUpgradeIsFinished(t *testing.T) {
 		a.restartAt("2000-02-21 12:00:00")
 		if s := a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=3").Statements[0]; s.Limits != nil {
 			a.Fatalf("January has today's limits: %+v", s)
+		}
+	})
+}
+
+func TestStatementOfAWrongClockIsRevised(t *testing.T) {
+	var skew time.Duration
+	nodetest.Run(t, nodetest.Options{Tune: func(_ int, o *node.Options) {
+		ahead := skew
+		o.ClockSkew = func() time.Duration { return ahead }
+	}}, func(c *nodetest.Cluster) {
+		const path = "/accounts/acme/statements"
+		a := billedApp{c.App()}
+		a.signUp(`"timezone":"Europe/Berlin"`, "shop")
+		a.send("room", 10)
+		skew = 40 * 24 * time.Hour
+		a.restartAt("2000-01-10 12:00:00")
+		a.send("room", 5)
+		a.expectStatements(path, "20000131T2300Z-1-1=10")
+		skew = 0
+		a.restartAt("2000-01-11 12:00:00")
+		a.expectStatements(path, "")
+		a.send("room", 15)
+		a.restartAt("2000-02-10 12:00:00")
+		a.send("room", 40)
+		a.restartAt("2000-03-10 12:00:00")
+		a.expectStatements(path, "20000229T2300Z-1-1=40 20000131T2300Z-1-2=30")
+		all := a.expectStatements(path+"?revisions=all", "20000229T2300Z-1-1=40 20000131T2300Z-1-2=30 20000131T2300Z-1-1=10").Statements
+		if !all[0].Complete || all[1].Complete || all[1].Superseded || !all[2].Superseded {
+			a.Fatalf("the statements are marked wrongly: %+v", all)
 		}
 	})
 }

@@ -2,7 +2,6 @@ package meter
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +40,7 @@ func IsDocument(key string) bool { return strings.HasPrefix(key, rowGroup(Month,
 func ReadDocuments(ctx context.Context, a *Archive, names []string, p Period) (map[DocumentKey][]byte, error) {
 	found, wanted, hashes := map[DocumentKey][]byte{}, map[string]string{}, []uint64{}
 	add := func(name string, r past) {
-		if r.start >= p.FromMs && r.start < p.ToMs {
+		if p.contains(r.start) {
 			found[DocumentKey{name, r.start, int(r.term)}] = slices.Clone(r.value)
 		}
 	}
@@ -55,16 +54,16 @@ func ReadDocuments(ctx context.Context, a *Archive, names []string, p Period) (m
 		}
 	}
 	// The blocks come last, because they are committed before the rows that they replace are deleted.
-	for _, row := range a.log.Scan(TableBlocks, fmt.Sprintf("%d/", int(Month)), "") {
-		b, ok := parseBlockKey(row.Key)
+	_, blocks := a.stored(Month)
+	for _, b := range startingIn(blocks, Period{p.FromMs - windowMs[Month] + 1, p.ToMs}) {
 		inBucket := func(hash uint64) bool { return hash%uint64(b.buckets) == uint64(b.bucket) }
-		if !ok || p.Intersect(Period{b.window, b.window + windowMs[Month]}).Empty() || !slices.ContainsFunc(hashes, inBucket) {
+		if !slices.ContainsFunc(hashes, inBucket) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if err := eachInBlock(a, row, func(r record) {
+		if err := a.walkBlock(b, func(r record) {
 			if name, ok := wanted[string(r.series)]; ok {
 				add(name, r.past)
 			}

@@ -90,12 +90,7 @@ func StartsOf(table, key string) (u Unit, starts Period, ok bool) {
 // FirstInBlock returns the start of the oldest interval in a row of TableBlocks.
 func FirstInBlock(a *Archive, row Stored) (startMs int64, err error) {
 	startMs = math.MaxInt64
-	err = eachInBlock(a, row, func(r record) { startMs = min(startMs, r.start) })
-	return startMs, err
-}
-
-// eachInBlock is Archive.walkBlock for a row of TableBlocks.
-func eachInBlock(a *Archive, row Stored, yield func(record)) error {
 	key, _ := parseBlockKey(row.Key)
-	return a.walkBlock(block{key, row}, yield)
+	err = a.walkBlock(block{key, row}, func(r record) { startMs = min(startMs, r.start) })
+	return startMs, err
 }

@@ -28,7 +28,6 @@ func (a *Archive) eachEntry(ctx context.Context, series []string, p Period, nowM
 		}
 		s.passed = countProgress(ctx, n, len(spans), len(s.blocks))
 		for w := range s.windows {
-			reportProgress(ctx, (float64(n)+float64(max(0, w.start-span.FromMs))/float64(span.ToMs-span.FromMs))/float64(len(spans)))
 			var undated []Entry
 			err := s.read(ctx, w, func(i int, e *Entry) {
 				if r := &e.Row; r.Channels.Peak > 0 && r.ChannelsPeakAt == 0 || r.Connections.Peak > 0 && r.ConnectionsPeakAt == 0 {

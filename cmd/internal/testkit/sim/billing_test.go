@@ -3,6 +3,7 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 var billingSeeds = flag.Int("billing-seeds", 4, "how many seeds TestBillingUnderFaults runs, from -first")
@@ -182,6 +184,27 @@ func (r *billingRun) export(query string) (report usage.Report) {
 	return report
 }
 
+// januaryFromStatements joins the statements of all accounts, whose rows must be those of the month's report.
+func (r *billingRun) januaryFromStatements() (report usage.Report) {
+	var list statement.List
+	r.Eventually("the statements are issued", func() error {
+		list = statement.List{}
+		r.Must(json.Unmarshal([]byte(r.request("GET", "/statements?month=2000-01", "", "")), &list))
+		if list.Pending > 0 {
+			return fmt.Errorf("%d are pending", list.Pending)
+		}
+		return nil
+	})
+	slices.SortFunc(list.Statements, func(a, b statement.Statement) int {
+		return cmp.Or(cmp.Compare(a.Account, b.Account), cmp.Compare(a.Incarnation, b.Incarnation))
+	})
+	for _, s := range list.Statements {
+		s.Rows = append(report.Rows, s.Rows...)
+		report = s.Report
+	}
+	return report
+}
+
 // The periods that end during a run.
 var billingPeriods = []string{"month=2000-01", "month=2000-01&split=account", "start=2000-01-31T23:59Z&end=2000-02-01T00:00Z", "start=2000-01-31T23:45Z&end=2000-02-01T00:00Z&split=account"}
 
@@ -231,6 +254,7 @@ func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*bill
 			r.checkUnchanged(query, r.export(query))
 		}
 		r.checkJanuary(r.export("month=2000-01"), r.export("month=2000-01&split=account"))
+		r.checkUnchanged("month=2000-01&split=account", r.januaryFromStatements())
 		r.checkTotals(r.export(run), r.export(run+"&split=account"))
 		running := r.export("start=2000-01&end=2000-02&split=account")
 		accounts := slices.DeleteFunc(slices.Clone(running.Rows), func(row usage.Row) bool { return row.App != "" })

@@ -425,6 +425,20 @@ func TestSimulatedMonth(t *testing.T) {
 			t.Errorf("past usage was not moved to files: %d blocks", len(rows))
 		}
 
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		late := 0 // blocks from the cancellation on
+		ctx = meter.WithProgress(ctx, func(fraction float64) {
+			if fraction > 0.7 {
+				cancel()
+				late++
+			}
+		})
+		_, err := service.Report(ctx, meter.Period{FromMs: january.Add(time.Minute).UnixMilli(), ToMs: february.UnixMilli()}, usage.Selection{})
+		if !errors.Is(err, context.Canceled) || late != 1 {
+			t.Errorf("a canceled export returned %v after %d further blocks", err, late)
+		}
+
 		slices.Sort(m.events)
 		if want := []string{
 			"February app/game/monthlyMessages approaching", "February app/game/monthlyMessages exceeded",
