@@ -141,20 +141,19 @@ func eachRecord(records []byte, window int64, yield func(record)) error {
 	return r.err()
 }
 
-// These options are valid, so the constructors cannot fail. EncodeAll and DecodeAll start no goroutines.
-var (
-	compressor = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(rowMax), zstd.WithEncoderLevel(zstd.SpeedFastest))
-		return e
-	})
-	decompressor = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*rowMax))
-		return d
-	})
-)
+// The codecs contain channels, so they are created at start-up. A simulated cluster could not share those that another one has created.
+var compressor, decompressor = newCodecs()
+
+// newCodecs cannot fail, because its options are valid. EncodeAll and DecodeAll start no goroutines.
+func newCodecs() (*zstd.Encoder, *zstd.Decoder) {
+	e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(rowMax), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	e.EncodeAll(nil, nil) // creates the channel
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*rowMax))
+	return e, d
+}
 
 func compressBlock(records []byte) []byte {
-	return compressor().EncodeAll(records, []byte{inlineBlock})
+	return compressor.EncodeAll(records, []byte{inlineBlock})
 }
 
 // blockBuffers holds buffers for uncompressed records.
@@ -179,5 +178,5 @@ func decompressBlock(dst, value []byte) ([]byte, error) {
 	if len(value) == 0 || value[0] != inlineBlock {
 		return nil, errBad
 	}
-	return decompressor().DecodeAll(value[1:], dst)
+	return decompressor.DecodeAll(value[1:], dst)
 }
