@@ -34,7 +34,7 @@ func runWithClock(t *testing.T, play func(*clockRun)) {
 	skew := new(atomic.Int64)
 	options := nodetest.Options{
 		Manual:    true,
-		Configure: func(cfg *config.Config) { cfg.Cluster.Partitions, cfg.Meter.MemoryBytes = 1, 1 },
+		Configure: func(cfg *config.Config) { cfg.Meter.MemoryBytes = 1 },
 		Tune:      func(_ int, o *node.Options) { o.ClockSkew = func() time.Duration { return time.Duration(skew.Load()) } },
 	}
 	nodetest.Run(t, options, func(c *nodetest.Cluster) {
@@ -71,6 +71,7 @@ func (r *clockRun) setClock(skew, down time.Duration) {
 	}
 	r.skew.Store(int64(skew))
 	r.Start()
+	r.Nodes[0].AwaitReady() // fails if the node has refused to start
 	if was != 0 {
 		r.wrong[len(r.wrong)-1][1] = time.Now().Add(2 * time.Minute)
 	}
@@ -220,7 +221,7 @@ func pickDuration(rng *rand.Rand, choices ...time.Duration) time.Duration {
 	return choices[rng.IntN(len(choices))]
 }
 
-func TestBillingUnderClockMoves(t *testing.T) {
+func TestBillingUnderFaultsOfTheClock(t *testing.T) {
 	t.Parallel()
 	for i := range *billingSeeds {
 		seed := uint64(*first + i)

@@ -230,10 +230,10 @@ function figures(period, row, stats) {
 
 /**
  * Returns a table of the channels that made up a peak, and its remedy.
- * @param {{explanation?: {exact: boolean, remedy: string, parts: {app?: string, prefix?: string, channels: number, occupied: number, unoccupied: number}[]}}} channels
+ * @param {{unexplained?: string, explanation?: {exact: boolean, remedy: string, parts: {app?: string, prefix?: string, channels: number, occupied: number, unoccupied: number}[]}}} channels
  */
-function explanationOf({ explanation }) {
-  if (!explanation) return [];
+function explanationOf({ explanation, unexplained }) {
+  if (!explanation) return unexplained ? [section('What made up the peak of channels', {}, note(unexplained))] : [];
   const list = table('Channels of the peak', ['Channels', 'App', ['Open', 'number'], ['Occupied', 'number'], ['Unoccupied', 'number']], { stacked: true });
   list.body.append(...explanation.parts.map((p) => labeled(list.body, el('tr', {},
     el('th', { scope: 'row' }, p.prefix ? name(`${p.prefix}*`) : 'Other channels'), el('td', {}, p.app ? name(p.app) : 'Other apps'),
