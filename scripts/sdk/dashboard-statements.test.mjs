@@ -103,7 +103,8 @@ test('the Customers page finds and suspends an account, and leads to its stateme
   await page.getByText('This account is suspended').waitFor();
   await row('Statements', 'incomplete').first().waitFor();
   await checkLayouts('account');
-  await row('Statements', 'incomplete').first().getByRole('link').click();
+  await page.getByRole('button', { name: 'Older statements' }).click();
+  await row('Statements', 'Europe/Berlin').nth(6).getByRole('link').click();
   await page.getByText(/^Statement from /).waitFor();
 
   await open('apps');

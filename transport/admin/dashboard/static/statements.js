@@ -2,7 +2,7 @@
 import { el, note, visible } from './dom.js';
 
 /** @typedef {{start: string, end: string, timezone: string}} Cycle */
-/** @typedef {Cycle & {id: string, revision: number, complete: boolean, rows: any[]}} Statement */
+/** @typedef {Cycle & {id: string, incarnation: number, revision: number, complete: boolean, rows: any[]}} Statement */
 /** @typedef {{statements: Statement[], current?: Cycle, next?: string, warning?: string}} Billing */
 
 /**
@@ -32,8 +32,8 @@ export const isMonthInUTC = ({ start, end }) => [start, end].every((time) => tim
  * @param {string} path
  * @returns {Promise<Billing>}
  */
-export function readBilling(read, path, after = '') {
-  return read(`${path}?rows=account&limit=24&after=${encodeURIComponent(after)}`).catch((e) => {
+export function readBilling(read, path, limit = 36, after = '') {
+  return read(`${path}?rows=account&limit=${limit}&after=${encodeURIComponent(after)}`).catch((e) => {
     if (e.status === 404) return { statements: [] };
     throw e;
   });

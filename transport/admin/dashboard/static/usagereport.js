@@ -268,7 +268,7 @@ export function appsOf(rows) {
  * @property {string} query the parameters of the period
  * @property {Record<string, string>} chosen the period as the controls have it
  * @property {boolean} current
- * @property {boolean} isStatement
+ * @property {boolean} isStatement the period was chosen from the statements, so it may have expired for other accounts
  */
 
 /**
@@ -354,7 +354,7 @@ export function usageReport(params, source, more, refused) {
       end();
       offer(billing, statement);
       const current = !statement && isCurrent(period);
-      const further = more({ report, limits, query, current, isStatement: Boolean(statement), chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
+      const further = more({ report, limits, query, current, isStatement: isStatementID(preset.value), chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
       if (!row) {
         shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...gapNotices(report, zone), ...further);
         return;
@@ -362,7 +362,7 @@ export function usageReport(params, source, more, refused) {
       const made = figures(whole, row, stats), regional = byRegion(whole, regions, regionStats), applied = limitsOf(period, report, row, limits);
       charts = [...made.charts, ...regional.charts];
       made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
-      if (+whole.start !== +period.start || +whole.end !== +period.end) made.detail.append(note(`The charts show the ${period.unit}s in UTC that are entirely within the period.`));
+      if (+whole.start !== +period.start || +whole.end !== +period.end) made.detail.append(note(`The ${period.unit}s that are partly in another billing cycle are not charted.`));
       shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals,
         ...(applied ? [limitBars(applied, row, current)] : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
     } catch (e) {
@@ -370,6 +370,6 @@ export function usageReport(params, source, more, refused) {
     }
   }
 
-  const controls = [el('label', {}, 'Period ', preset), ...days, el('button', { type: 'button', onclick: () => download() }, 'Download CSV')];
+  const controls = [el('label', { class: 'period' }, 'Period ', preset), ...days, el('button', { type: 'button', onclick: () => download() }, 'Download CSV')];
   return { controls, outcome, shown, load, download, end };
 }

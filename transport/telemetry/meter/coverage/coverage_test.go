@@ -70,6 +70,7 @@ func TestRetentionOfAnOlderReleaseIsInferred(t *testing.T) {
 		refused bool
 	}{
 		"never changed":          {[]tables.Put{row("d", at(1, 15), 800*day), row("h", at(1, 15), 400*day)}, false},
+		"idle for a long time":   {[]tables.Put{row("d", at(-12, 1), 800*day)}, false},
 		"an hour expires sooner": {[]tables.Put{row("h", at(4, 1), 90*day)}, true},
 		"a day has no hours":     {[]tables.Put{row("d", at(1, 31), 800*day), row("h", at(5, 9), 400*day)}, true},
 	} {

@@ -2,6 +2,7 @@ package coverage
 
 import (
 	"math"
+	"slices"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/telemetry/meter"
@@ -19,6 +20,8 @@ type unitSurvey struct {
 	storedFromMs, firstMs int64
 	// shorter describes the rows that expire earlier than configured. Its ToMs is 0 without any.
 	shorter lifetime
+	// active has times that each contain a whole stored interval.
+	active map[meter.Period]struct{}
 }
 
 // takeSurvey reads the keys of all stored intervals, and one block of each unit.
@@ -26,7 +29,7 @@ func takeSurvey(log tables.Log, archive *meter.Archive, retention meter.Retentio
 	s := new(survey)
 	for u := range meter.Month + 1 {
 		keptMs := retention[u].Milliseconds()
-		s.units[u] = unitSurvey{keptMs, math.MaxInt64, math.MaxInt64, lifetime{Unit: u, KeptMs: keptMs}}
+		s.units[u] = unitSurvey{keptMs, math.MaxInt64, math.MaxInt64, lifetime{Unit: u, KeptMs: keptMs}, map[meter.Period]struct{}{}}
 	}
 	for _, table := range []string{meter.TableRows, meter.TablePacks, meter.TableBlocks} {
 		rows, _ := log.Rows(table)
@@ -44,6 +47,7 @@ func takeSurvey(log tables.Log, archive *meter.Archive, retention meter.Retentio
 					unit.firstMs = min(unit.firstMs, firstMs)
 				}
 			}
+			unit.active[meter.Period{FromMs: starts.FromMs, ToMs: u.End(u.Start(starts.ToMs - 1))}] = struct{}{}
 			unit.add(starts, row.ExpireMs)
 			s.newestMs = max(s.newestMs, starts.FromMs)
 		}
@@ -59,15 +63,22 @@ func (u *unitSurvey) add(starts meter.Period, expireMs int64) {
 	}
 }
 
+func (u *unitSurvey) activeWithin(p meter.Period) bool {
+	for active := range u.active {
+		if p.Intersect(active) == active {
+			return true
+		}
+	}
+	return false
+}
+
 // lifetimes returns the first entries of a unit. The current one comes last.
 func (s *survey) lifetimes(u meter.Unit, nowMs int64) (list []lifetime) {
 	unit := s.units[u]
-	// An active interval has active finer ones. If it ended before the oldest of those, they have expired.
-	for coarser := u + 1; coarser <= meter.Month; coarser++ {
-		if firstMs := s.units[coarser].firstMs; firstMs != math.MaxInt64 && coarser.End(firstMs) <= unit.storedFromMs {
-			list = append(list, lifetime{Unit: u, ToMs: min(unit.storedFromMs, u.Start(nowMs))})
-			break
-		}
+	// An active interval has active finer ones. If they are missing although the configured retention would have kept them, it was shorter.
+	missing := meter.Period{FromMs: nowMs - unit.configuredMs, ToMs: min(unit.storedFromMs, u.Start(nowMs))}
+	if slices.ContainsFunc(s.units[u+1:], func(coarser unitSurvey) bool { return coarser.activeWithin(missing) }) {
+		list = append(list, lifetime{Unit: u, ToMs: missing.ToMs})
 	}
 	current := lifetime{Unit: u, KeptMs: unit.configuredMs}
 	if u == meter.Month { // the months before a cluster's first are empty, and not expired

@@ -10,6 +10,8 @@ import { setLimits } from './setlimits.js';
 /** @import {Statement} from '../statements.js' */
 /** @typedef {{id: string, name?: string, plan?: string, status?: string, apps: string[], moreApps?: boolean, timezone?: string, billingDay?: number}} Account */
 
+const statementsPerPage = 6;
+
 const fields = [
   { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', about: 'It cannot be changed.', once: true },
   { name: 'name', label: 'Name', kind: 'text', hint: 'such as Acme Inc.', empty: 'id' },
@@ -75,7 +77,7 @@ function summaryOf(id) {
 function statementRow(id, s) {
   const [row] = s.rows;
   return el('tr', {}, el('th', { scope: 'row' }, el('a', { href: link('usage', { of: `account/${id}`, period: s.id }) }, daysOf(s)), ' ',
-    el('small', {}, s.timezone, s.revision > 1 && `, revision ${s.revision}`)),
+    el('small', {}, s.timezone, s.incarnation > 1 && `, customer ${s.incarnation} with this ID`, s.revision > 1 && `, revision ${s.revision}`)),
   el('td', {}, visible(row.plan ?? none)), el('td', {}, el('span', { class: `state ${s.complete ? 'good' : 'warn'}` }, s.complete ? 'complete' : 'incomplete')),
   [count(row.messages.total), bytes(row.bytes.total), count(row.connections.peak), count(row.channels.peak)].map((text) => el('td', { class: 'number' }, text)));
 }
@@ -87,7 +89,7 @@ function statementsOf(id) {
   async function load(after = '') {
     footer.replaceChildren(note('Loading…'));
     try {
-      const { statements, current, next, warning } = await readBilling(look, path('accounts', id, 'statements'), after);
+      const { statements, current, next, warning } = await readBilling(look, path('accounts', id, 'statements'), statementsPerPage, after);
       list.body.append(...statements.map((s) => labeled(list.body, statementRow(id, s))));
       list.node.hidden = !list.body.children.length;
       footer.replaceChildren(note(list.node.hidden && 'There are no statements yet. ', warning && `Note that ${warning}. `,
