@@ -1,10 +1,10 @@
 package sharedrules
 
+
 import (
 	"maps"
 	"runtime/debug"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -38,7 +38,8 @@ func measureWithHistory(t *testing.T, history aged.Options) (measured costs) {
 	return measured
 }
 
-// TestOtherCustomersCostNothingWithAge compares a cluster that is a year old with one that has a fraction of its intervals.
+// TestOtherCustomersCostNothingWithAge compares a cluster that is a year old with one that has a fraction of its intervals. Months have no
+// index above them, so both clusters have a full window of those.
 func TestOtherCustomersCostNothingWithAge(t *testing.T) {
 	process.SkipSlow(t, "generates the usage of a year")
 	needsExactAllocations(t)
@@ -46,7 +47,7 @@ func TestOtherCustomersCostNothingWithAge(t *testing.T) {
 	young := measureWithHistory(t, aged.Options{Age: youngDays * day, Minutes: day, Hours: 10 * day})
 	old := measureWithHistory(t, aged.Options{})
 	for _, name := range slices.Sorted(maps.Keys(young)) {
-		if !strings.HasPrefix(name, "admin GET /backup") {
+		if _, exempt := growsWithTheCluster[name]; !exempt {
 			compareCosts(t, "the history of other customers", name, young[name], old[name], 1)
 		}
 	}

@@ -137,7 +137,7 @@ func (w *Window) Blocks(term uint64, retention Retention, serial func() uint64) 
 	if w.unit != Hour {
 		return encodeBlocks(key, others, serial), nil
 	}
-	// Quarter hours are four fifths of the records, and few queries need them.
+	// Quarter hours are 80% of the records, and few queries need them.
 	return slices.Concat(
 		encodeBlocks(key, others, func() uint64 { return serial() | noQuarters }),
 		encodeBlocks(key, quarters, func() uint64 { return serial() | onlyQuarters }),

@@ -40,7 +40,7 @@ func (b *bench) tenants(ctx context.Context) error {
 	}
 	defer r.cluster.stop()
 	defer func() { load.Fleet(r.clients).Close() }()
-	// All minutes and hours would take 14 GB per node.
+	// All minutes and hours would take 15 GB per node.
 	if _, err := r.cluster.age(ctx, aged.Options{Customers: aged.Busy("app%d", r.total), Minutes: time.Hour, Hours: time.Hour}); err != nil {
 		return err
 	}

@@ -58,7 +58,7 @@ func (b *bench) quietStats(ctx context.Context, neighbors int) error {
 		return err
 	}
 	defer c.stop()
-	history, err := c.age(ctx, aged.Options{Customers: append(aged.Busy("app%d", neighbors), aged.Customer{App: "demo", Account: "default", Every: 7 * 24 * time.Hour})})
+	_, err = c.age(ctx, aged.Options{Customers: append(aged.Busy("app%d", neighbors), aged.Customer{App: "demo", Account: "default", Every: 7 * 24 * time.Hour})})
 	if err != nil {
 		return err
 	}
@@ -77,9 +77,6 @@ func (b *bench) quietStats(ctx context.Context, neighbors int) error {
 	}
 	slices.Sort(costs)
 	b.atMost(fmt.Sprintf("CPU for GET /stats of a quiet app beside %d busy ones", neighbors), millis(costs[rounds/2])/requests, "ms", 30)
-	for u, bytes := range history.UnitBytes {
-		b.note(fmt.Sprintf("files with the %ss of a busy customer after a year", meter.Unit(u)), fmt.Sprintf("%.1f kB", float64(bytes)/1e3/float64(neighbors)), "–")
-	}
 	return nil
 }
 
@@ -92,8 +89,13 @@ func (b *bench) localExport(ctx context.Context, customers int) error {
 	defer c.stop()
 	const day = 24 * time.Hour
 	midnight := time.Now().UTC().Truncate(day)
-	if _, err := c.age(ctx, aged.Options{Customers: aged.Busy("app%d", customers), Until: midnight, Age: 32 * day, Minutes: time.Minute, Hours: day}); err != nil {
+	history, err := c.age(ctx, aged.Options{Customers: aged.Busy("app%d", customers), Until: midnight, Age: 32 * day, Minutes: time.Hour, Hours: day})
+	if err != nil {
 		return err
+	}
+	for u, days := range []float64{meter.Minute: 1.0 / 24, meter.Hour: 1, meter.Day: 32} {
+		perDay := float64(history.UnitBytes[u]) / days / float64(customers)
+		b.note(fmt.Sprintf("files of a busy customer, per day of meter.%ss", meter.Unit(u)), fmt.Sprintf("%.2f kB", perDay/1e3), "–")
 	}
 	if err := sleep(ctx, time.Duration(customers)*4*time.Millisecond); err != nil { // the leader records that these customers no longer exist
 		return err
