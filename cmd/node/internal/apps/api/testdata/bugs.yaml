@@ -6,3 +6,10 @@
   run: TestCustody/leftover
   want: run
   says: still has the data of an app of account
+- name: an account exists before its plan does
+  file: accounts.go
+  old: 's.createWithPlan(r.Context(), id, in)'
+  new: 's.saveAccount(r.Context(), id, in, true, func(accounts.Record) error { return nil })'
+  in: ./cmd/node/sharedrules
+  run: TestFirstPlanIsNotAChange
+  says: has the plan "free" after
