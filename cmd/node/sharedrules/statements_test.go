@@ -177,15 +177,17 @@ func TestInvalidBillingCyclesAreRefused(t *testing.T) {
 	})
 }
 
-// The leader records plans once per second. With a slow disk, that often falls between the two writes of a creation.
+// The leader records plans once per second. The disk is slow, and the creations begin at every phase of that second, so it falls between
+// the two writes of some.
 func TestFirstPlanIsNotAChange(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App()}
 		a.control("POST", "/plans", `{"id":"free"}`)
 		a.Must(c.Nodes[0].Reload(func(cfg *config.Config) { cfg.Limits.NewAppsPlan = "free" }))
 		c.Nodes[0].Disk.OnWritten(func(raftstore.Write) { time.Sleep(70 * time.Millisecond) })
-		const customers = 25
+		const customers = 40
 		for i := range customers {
+			time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second + time.Duration(i)*time.Second/customers)))
 			a.control("POST", "/accounts", fmt.Sprintf(`{"id":"new%d","plan":"free"}`, i))
 			a.control("POST", fmt.Sprintf("/accounts/new%d/apps", i), "{}")
 		}
