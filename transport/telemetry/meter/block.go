@@ -42,6 +42,12 @@ type blockKey struct {
 	expireMs        int64
 }
 
+// These bits of blockKey.serial say which records a block of hours has. Releases up to 0.6 set neither, and ignore them.
+const (
+	onlyQuarters = 1 << 62
+	noQuarters   = 1 << 61
+)
+
 const blockKeyFormat = "%d/%013d/%016x/%x/%x/%x/%d"
 
 func (k blockKey) String() string {
@@ -135,25 +141,42 @@ func eachRecord(records []byte, window int64, yield func(record)) error {
 	return r.err()
 }
 
-// These options are valid, so the constructors cannot fail. EncodeAll and DecodeAll start no goroutines.
-var (
-	compressor = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(rowMax), zstd.WithEncoderLevel(zstd.SpeedFastest))
-		return e
-	})
-	decompressor = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*rowMax))
-		return d
-	})
-)
+// The codecs contain channels, so they are created at start-up. A simulated cluster could not share those that another one has created.
+var compressor, decompressor = newCodecs()
 
-func compressBlock(records []byte) []byte {
-	return compressor().EncodeAll(records, []byte{inlineBlock})
+// newCodecs cannot fail, because its options are valid. EncodeAll and DecodeAll start no goroutines.
+func newCodecs() (*zstd.Encoder, *zstd.Decoder) {
+	e, _ := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(rowMax), zstd.WithEncoderLevel(zstd.SpeedFastest))
+	e.EncodeAll(nil, nil) // creates the channel
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*rowMax))
+	return e, d
 }
 
-func decompressBlock(value []byte) ([]byte, error) {
+func compressBlock(records []byte) []byte {
+	return compressor.EncodeAll(records, []byte{inlineBlock})
+}
+
+// blockBuffers holds buffers for uncompressed records.
+var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// walkBlock calls yield for each record of a block. The bytes of a record are valid only during that call.
+func (a *Archive) walkBlock(b block, yield func(record)) error {
+	value, err := a.BlockContent(b.row)
+	if err != nil {
+		return err
+	}
+	buffer := blockBuffers.Get().(*[]byte)
+	defer blockBuffers.Put(buffer)
+	*buffer, err = decompressBlock((*buffer)[:0], value)
+	if err != nil {
+		return err
+	}
+	return eachRecord(*buffer, b.window, yield)
+}
+
+func decompressBlock(dst, value []byte) ([]byte, error) {
 	if len(value) == 0 || value[0] != inlineBlock {
 		return nil, errBad
 	}
-	return decompressor().DecodeAll(value[1:], nil)
+	return decompressor.DecodeAll(value[1:], dst)
 }

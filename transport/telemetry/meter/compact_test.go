@@ -50,7 +50,7 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 				m = log.resume(t, term)
 			}
 			m.Pack(rapid.Bool().Draw(t, "packs"))
-			m.packer.all = rapid.Bool().Draw(t, "all")
+			m.intervals.packer.all = rapid.Bool().Draw(t, "all")
 			board.Take("b", &Report{N: n + 1, Apps: []App{
 				{ID: "a", Connections: rapid.Int64Range(0, 9).Draw(t, "a"), Counters: Counters{InboundREST: n}}, {ID: "b", Connections: 1},
 			}})
@@ -114,7 +114,7 @@ func TestPeakOfAReleasedVersionIsLocated(t *testing.T) {
 	put(Day, march.UnixMilli(), 8)
 	for u := Month; u >= Minute; u-- {
 		put(u, at, 9)
-		sums, err := NewArchive(log).Sums([]string{"a/shop"}, Period{march.UnixMilli(), Month.End(march.UnixMilli())}, maxMs)
+		sums, err := NewArchive(log).Sums(t.Context(), []string{"a/shop"}, Period{march.UnixMilli(), Month.End(march.UnixMilli())}, maxMs)
 		if err != nil || sums["a/shop"].ChannelsPeakAt != u.Start(at)/1000 {
 			t.Errorf("with usage by %s: %+v, %v", u, sums["a/shop"], err)
 		}

@@ -42,6 +42,12 @@ func (r *Row) Composition() (c Composition, ok bool) {
 	return c, d.Err == nil && len(c.Parts) > 0
 }
 
+// droppedComposition replaces a composition for which the state had no room. It has no parts, so older releases ignore it.
+const droppedComposition = "\x02"
+
+// CompositionDropped reports whether the composition was recorded, but had to be discarded.
+func (r *Row) CompositionDropped() bool { return r.composition == droppedComposition }
+
 func (c Composition) encode() string {
 	b := []byte{0}
 	if c.Exact {
@@ -76,13 +82,12 @@ type breakdown struct {
 
 // explainPeaks records the composition of the series that have reached the peak of their hour in this sample. It uses the same partitions as
 // the sample did, so the parts add up to the peak even while a partition moves.
-func (m *Meter) explainPeaks(b *Board) {
-	k := &m.sampler
-	if len(k.peaked) == 0 {
+func explainPeaks(peaked []*series, b *Board) {
+	if len(peaked) == 0 {
 		return
 	}
 	apps := map[string]*breakdown{}
-	for _, s := range k.peaked {
+	for _, s := range peaked {
 		for l := range s.eachApp {
 			if apps[l.name] == nil {
 				apps[l.name] = &breakdown{byPrefix: map[string]*Part{}}
@@ -92,7 +97,7 @@ func (m *Meter) explainPeaks(b *Board) {
 	for _, p := range b.counted() {
 		addPrefixes(apps, p.Prefixes)
 	}
-	for _, s := range k.peaked {
+	for _, s := range peaked {
 		own, total := map[string]*breakdown{}, int64(0)
 		for l := range s.eachApp {
 			name := ""
@@ -101,13 +106,10 @@ func (m *Meter) explainPeaks(b *Board) {
 			}
 			own[name], total = apps[l.name], total+apps[l.name].total.Channels
 		}
-		if minute := &s.now[Minute]; total == minute.Channels.Peak { // an older node reports no prefixes
-			minute.composition = compose(own).encode()
-			s.rewrite(true)
+		if total == s.now[Minute].Channels.Peak { // an older node reports no prefixes
+			s.explain(compose(own).encode())
 		}
 	}
-	clear(k.peaked)
-	k.peaked = k.peaked[:0]
 }
 
 // addPrefixes adds a value of Partition.Prefixes to the apps that are in the map.

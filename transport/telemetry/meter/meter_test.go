@@ -67,6 +67,9 @@ func (l *tableLog) write(m *Meter, nowMs int64) *Batch {
 		if l.writes%40 > 10 {
 			m.WriteChanges()
 		}
+		if l.writes%40 > 25 {
+			m.WriteExplainedChanges()
+		}
 		if l.writes%70 == 0 {
 			m.Split()
 		}
@@ -272,7 +275,7 @@ func (w *world) second(nowMs int64) {
 	if !w.boards[w.leader].Complete() {
 		return
 	}
-	unknown := w.meter.chunk(AppSeries("app")).series[AppSeries("app")] == nil
+	unknown := w.meter.state.chunk(AppSeries("app")).series[AppSeries("app")] == nil
 	w.meter.Sample(nowMs, w.boards[w.leader])
 	w.sampledMs = nowMs
 	// The oracle sees the same second.

@@ -31,10 +31,10 @@ type packed struct {
 }
 
 // Pack says whether all nodes understand packs. Until then each minute and hour of a series is a row of its own.
-func (m *Meter) Pack(on bool) { m.packer.on = on }
+func (m *Meter) Pack(on bool) { m.intervals.packer.on = on }
 
 // PackAll packs days and months too. Call it once the cluster uses blocks, and so cannot return to the first release.
-func (m *Meter) PackAll() { m.packer.all = true }
+func (m *Meter) PackAll() { m.intervals.packer.all = true }
 
 // take keeps an interval for pack, if it belongs into one.
 func (k *packer) take(i interval, row *Row) bool {
@@ -49,8 +49,8 @@ func (k *packer) take(i interval, row *Row) bool {
 }
 
 // pack makes rows of what has ended in this sample.
-func (m *Meter) pack() {
-	k := &m.packer
+func (q *intervalWriter) pack() {
+	k := &q.packer
 	for at, list := range k.ends {
 		n := 1
 		for n*packSeries < len(list)/2 {
@@ -59,8 +59,8 @@ func (m *Meter) pack() {
 		packs := make([][]byte, n)
 		finish := func(i int) {
 			k.made++
-			m.pending = append(m.pending, Put{
-				Table: TablePacks, Key: packKey(at, m.term, k.made), Value: packs[i], ExpireMs: m.expiry(at.unit, at.start),
+			q.pending = append(q.pending, Put{
+				Table: TablePacks, Key: packKey(at, q.term, k.made), Value: packs[i], ExpireMs: q.expiry(at.unit, at.start),
 			})
 			packs[i] = nil
 		}
@@ -104,22 +104,8 @@ func parsePackKey(key string) (u Unit, p past, ok bool) {
 	return Unit(letter), p, err == nil && letter >= 0
 }
 
-// packHas says whether a series would be in a pack, if it was active then.
-func packHas(pack []byte, name string) bool {
+// packBucket returns the hash bucket of the series in a pack.
+func packBucket(pack []byte) (buckets, bucket uint64) {
 	r := newReader(pack)
-	n, i := r.Uvarint(), r.Uvarint()
-	return n > 0 && n <= 1<<20 && i == uint64(hashed(name, int(n)))
-}
-
-// unpack finds the row of a series, nil if it is not there.
-func unpack(pack []byte, name string) ([]byte, error) {
-	r := newReader(pack)
-	r.Uvarint()
-	r.Uvarint()
-	for len(r.Rest) > 0 {
-		if of, row := r.bytes(), r.bytes(); string(of) == name {
-			return row, r.err()
-		}
-	}
-	return nil, r.err()
+	return r.Uvarint(), r.Uvarint()
 }

@@ -3,14 +3,14 @@ package meter
 import (
 	"cmp"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
 	"time"
 )
 
 // Period is a range of whole minutes in Unix milliseconds. It includes FromMs and excludes ToMs.
 type Period struct{ FromMs, ToMs int64 }
+
+func (p Period) contains(ms int64) bool { return ms >= p.FromMs && ms < p.ToMs }
 
 // periodForms are the accepted ways to write the bounds of a period, besides those of ParseTime.
 var periodForms = []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05", "2006-01-02 15:04"}
@@ -53,6 +53,11 @@ func ParsePeriod(month, start, end string, zone *time.Location, nowMs int64) (p 
 // inZone returns the interval that has the same date and time in a zone as the one at start has in UTC.
 func (u Unit) inZone(start int64, zone *time.Location) Period {
 	return Period{fromWallClock(start, zone), fromWallClock(u.End(start), zone)}
+}
+
+// Midnight returns the time at which a day begins in a zone. Like time.Date, it normalizes the month.
+func Midnight(year int, month time.Month, day int, zone *time.Location) int64 {
+	return fromWallClock(time.Date(year, month, day, 0, 0, 0, 0, time.UTC).UnixMilli(), zone)
 }
 
 // fromWallClock returns the minute at which the clocks of a zone show a time. If they skip that time, it is when they do so.
@@ -118,90 +123,4 @@ func (p Period) spans(nowMs int64, quarters Period) (list []span) {
 		at = next.ToMs
 	}
 	return list
-}
-
-// Check returns an error if the period needs intervals that have expired, so that its totals would be too low.
-func (p Period) Check(retention Retention, w Watermark, nowMs int64) *BadParam {
-	for _, s := range p.spans(nowMs, w.Quarters()) {
-		if s.unit == Month || s.FromMs+retention[s.unit].Milliseconds() > nowMs {
-			continue
-		}
-		field, remedy := "end", fmt.Sprintf("use a whole %s in UTC", s.unit+1)
-		if s.FromMs == p.FromMs && (s.unit+1).Start(s.FromMs) != s.FromMs {
-			field = "start"
-		}
-		if s.unit == Minute && w.Exact(s.Period) {
-			remedy = "use a multiple of 15 minutes"
-		}
-		return &BadParam{field, fmt.Sprintf("needs usage by %s from %s, which is kept for only %.3g days (meter.%[1]ss); %[4]s",
-			s.unit, s.unit.ID(s.FromMs), retention[s.unit].Hours()/24, remedy)}
-	}
-	return nil
-}
-
-// Sums returns the measured usage of each series in a period.
-func (a *Archive) Sums(series []string, p Period, nowMs int64) (map[string]*Row, error) {
-	totals := make(map[string]*Row, len(series))
-	for _, name := range series {
-		totals[name] = new(Row)
-	}
-	return totals, a.eachEntry(series, p, nowMs, func(name string, e *Entry) { totals[name].Merge(&e.Row) })
-}
-
-// eachEntry calls yield for the active intervals that cover a period.
-func (a *Archive) eachEntry(series []string, p Period, nowMs int64, yield func(name string, e *Entry)) error {
-	cache := blockCache{}
-	for _, s := range p.spans(nowMs, a.Watermark().Quarters()) {
-		// One window at a time, so that its blocks fit into the cache.
-		for from := s.FromMs; from < s.ToMs; {
-			to := min(s.ToMs, from-from%windowMs[s.unit]+windowMs[s.unit])
-			for _, name := range series {
-				q := Query{Series: name, Unit: s.unit, FromMs: from, ToMs: to - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
-				if s.quarters {
-					q.Series = quarterPrefix + name
-				}
-				entries, _, err := a.find(q, cache)
-				if err != nil {
-					return err
-				}
-				for i := range entries {
-					if err := a.locatePeaks(&entries[i], cache); err != nil {
-						return err
-					}
-					yield(name, &entries[i])
-				}
-			}
-			from = to
-		}
-	}
-	return nil
-}
-
-// locatePeaks fills in the times of peaks that a released version measured. Each is the start of the finest interval that is still
-// kept and has the peak.
-func (a *Archive) locatePeaks(e *Entry, cache blockCache) error {
-	for _, of := range [...]func(*Row) (peak int64, at *int64){
-		func(r *Row) (int64, *int64) { return r.Channels.Peak, &r.ChannelsPeakAt },
-		func(r *Row) (int64, *int64) { return r.Connections.Peak, &r.ConnectionsPeakAt },
-	} {
-		peak, at := of(&e.Row)
-		if peak == 0 || *at != 0 {
-			continue
-		}
-		unit, start := e.Unit, e.StartMs
-		for ; unit > Minute; unit-- {
-			q := Query{Series: e.Series, Unit: unit - 1, FromMs: start, ToMs: unit.End(start) - 1, Forwards: true, Limit: math.MaxInt, measuredOnly: true}
-			finer, _, err := a.find(q, cache)
-			if err != nil {
-				return err
-			}
-			i := slices.IndexFunc(finer, func(f Entry) bool { n, _ := of(&f.Row); return n == peak })
-			if i < 0 {
-				break
-			}
-			start = finer[i].StartMs
-		}
-		*at = start / 1000
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package meter
 
 import (
+	"context"
 	"slices"
 	"strings"
 )
@@ -26,24 +27,24 @@ func placement(name string) string {
 }
 
 // shareSeries returns an account's share of an app's series, which has not been visited in this round.
-func (m *Meter) shareSeries(app *series, account Account) *series {
+func (ac *accrual) shareSeries(app *series, account Account) *series {
 	if !app.shared {
 		app.shared = true
 		app.rewrite(true)
-		if name := shareName(initialShare, app.name); m.find(name) == nil {
+		if name := shareName(initialShare, app.name); ac.state.find(name) == nil {
 			initial := &series{atMs: app.atMs, last: app.last, now: app.now, quarter: app.quarter}
-			m.adopt(name, initial)
+			ac.adopt(name, initial)
 			initial.rewrite(true)
 		}
 	}
-	share := m.seriesFrom(app.atMs, shareName(account.key(), app.name))
+	share := ac.seriesFrom(app.atMs, shareName(account.key(), app.name))
 	share.rewrite(true)
 	return share
 }
 
 // Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
 // accounts, which must include all to which it has moved.
-func (a *Archive) Shares(app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
+func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
 	initial, later = new(Row), map[Account]*Row{}
 	sums := map[string]*Row{shareName(initialShare, app): initial}
 	names := []string{shareName(initialShare, app)}
@@ -53,10 +54,11 @@ func (a *Archive) Shares(app string, accounts []Account, p Period, nowMs int64) 
 			sums[name], names = later[account], append(names, name)
 		}
 	}
-	// The app is read first. A move that is committed meanwhile then cannot make its later usage appear to be initial.
+	ctx = WithProgress(ctx, func(float64) {}) // one app is no measure of an export
+	// The app and its shares come from one version of the state, so a concurrent move cannot make later usage appear to be initial.
 	var whole []Entry
 	divided := map[packed]bool{}
-	err = a.eachEntry(append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
+	err = a.eachEntry(ctx, append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
 		if name == app {
 			whole = append(whole, *e)
 			return

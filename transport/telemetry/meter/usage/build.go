@@ -50,14 +50,15 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	if err := b.checkKnown(apps); err != nil {
 		return nil, err
 	}
-	if err := b.readSums(accounts, apps); err != nil {
+	if err := b.readSums(ctx, accounts, apps); err != nil {
 		return nil, err
 	}
 	stored, complete := s.Stored(ctx, apps)
-	rows, err := b.rows(accounts, apps, stored)
+	rows, err := b.rows(ctx, accounts, apps, stored)
 	if err != nil {
 		return nil, err
 	}
+	report.setGaps(s.coverage().Gaps(period, b.watermark, s.Clock.Now().UnixMilli())) // intervals may have expired while they were read
 	report.Next, report.StoredBytesIncomplete = next, !complete
 	report.Rows = slices.DeleteFunc(rows, func(row Row) bool { return !b.selects(&row, accounts, next == "") })
 	const last = "\xff" // after every account id
@@ -118,6 +119,9 @@ func (b *builder) selectAccounts() (accounts []string, next string) {
 	if b.Account != "" {
 		return []string{b.Account}, ""
 	}
+	if b.Accounts != nil {
+		return b.Accounts, ""
+	}
 	var measured []string
 	for _, name := range b.active {
 		if account, ok := meter.AccountOfSeries(name); ok && account.ID != "" {
@@ -143,7 +147,7 @@ func (b *builder) selectApps(accounts []string, lastPage bool) []string {
 		apps = slices.AppendSeq(append(apps, b.Book.AppsOf(account)...), b.Current.AppsOf(account))
 	}
 	for _, name := range b.active {
-		if app, ok := meter.AppOfSeries(name); ok && lastPage && !b.filtered() {
+		if app, ok := meter.AppOfSeries(name); ok && lastPage && !b.filtered() && b.Accounts == nil {
 			apps = append(apps, app)
 		}
 	}
@@ -169,7 +173,7 @@ func (b *builder) measured(series string) bool {
 }
 
 // readSums reads the series of all incarnations of the accounts and apps, with their regions.
-func (b *builder) readSums(accounts, apps []string) (err error) {
+func (b *builder) readSums(ctx context.Context, accounts, apps []string) (err error) {
 	names := map[string]struct{}{}
 	add := func(series string) {
 		names[series] = struct{}{}
@@ -187,7 +191,7 @@ func (b *builder) readSums(accounts, apps []string) (err error) {
 			add(meter.IncarnationSeries(id, n+1))
 		}
 	}
-	b.sums, err = b.Archive.Sums(slices.Collect(maps.Keys(names)), b.period, b.nowMs)
+	b.sums, err = b.Archive.Sums(ctx, slices.Collect(maps.Keys(names)), b.period, b.nowMs)
 	return err
 }
 

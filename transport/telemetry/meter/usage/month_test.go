@@ -398,7 +398,7 @@ func TestSimulatedMonth(t *testing.T) {
 		m.start(0)
 		defer m.kill(0)
 		service := &usage.Service{
-			Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
+			Log: m, Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
 			Stored: func(context.Context, []string) (map[string]int64, bool) { return nil, true },
 		}
 		export := func(from, to time.Time) *usage.Report {
@@ -423,6 +423,20 @@ func TestSimulatedMonth(t *testing.T) {
 		}
 		if rows, _ := m.Rows(meter.TableBlocks); len(rows) < 34 || len(rows[0].Value) > 40 {
 			t.Errorf("past usage was not moved to files: %d blocks", len(rows))
+		}
+
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		late := 0 // blocks from the cancellation on
+		ctx = meter.WithProgress(ctx, func(fraction float64) {
+			if fraction > 0.7 {
+				cancel()
+				late++
+			}
+		})
+		_, err := service.Report(ctx, meter.Period{FromMs: january.Add(time.Minute).UnixMilli(), ToMs: february.UnixMilli()}, usage.Selection{})
+		if !errors.Is(err, context.Canceled) || late != 1 {
+			t.Errorf("a canceled export returned %v after %d further blocks", err, late)
 		}
 
 		slices.Sort(m.events)
