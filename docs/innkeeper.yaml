@@ -384,6 +384,8 @@ outbound:
   proxy_resolves: false          # send host names to the proxy instead of checked addresses
   deny_private: false            # refuse the connections of apps to private addresses, also without a proxy
   # allow_private: [hooks.internal, 10.1.0.0/16]
+  # only: [example.com, "10.1.0.7:5432"]   # refuse all other destinations
+  # allow_in_copy: [staging.example.com]   # the only destinations after innkeeper restore --copy
 
 auth:
   # Allow anyone to create apps with POST /apps, as SDK test suites do. "innkeeper dev" enables this. Do not enable it in production.

@@ -15,6 +15,7 @@ contents:
 - {src: "${STAGE}/innkeeper", dst: /usr/bin/innkeeper, expand: true, file_info: {mode: 0755}}
 - {src: packaging/innkeeper.service, dst: /usr/lib/systemd/system/innkeeper.service, file_info: {mode: 0644}}
 - {src: packaging/innkeeper-worker@.service, dst: /usr/lib/systemd/system/innkeeper-worker@.service, file_info: {mode: 0644}}
+- {src: packaging/innkeeper-backup.service, dst: /usr/lib/systemd/system/innkeeper-backup.service, file_info: {mode: 0644}}
 # The configuration holds secrets, which the service reads and does not change.
 - {dst: /etc/innkeeper, type: dir, file_info: {mode: 0750, group: innkeeper}}
 - {src: packaging/innkeeper.yaml, dst: /etc/innkeeper/innkeeper.yaml, type: config|noreplace, file_info: {mode: 0640, group: innkeeper}}
@@ -22,6 +23,7 @@ contents:
 - {src: packaging/needrestart.conf, dst: /etc/needrestart/conf.d/innkeeper.conf, type: config, packager: deb, file_info: {mode: 0644}}
 - {src: docs/innkeeper.yaml, dst: /usr/share/doc/innkeeper/innkeeper.yaml, file_info: {mode: 0644}}
 - {src: docs/operate/operations.md, dst: /usr/share/doc/innkeeper/operations.md, file_info: {mode: 0644}}
+- {src: docs/operate/backups.md, dst: /usr/share/doc/innkeeper/backups.md, file_info: {mode: 0644}}
 - {src: docs/deploy/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
 - {src: docs/backend/workers.md, dst: /usr/share/doc/innkeeper/workers.md, file_info: {mode: 0644}}
 - {src: docs/operate/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}

@@ -12,4 +12,6 @@ for secret in "$dir/root.secret" "$dir/cluster.secret"; do
 done
 if [ -z "${DPKG_ROOT:-}" ] && [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
+	# An older program cannot verify the backups of a newer cluster.
+	systemctl try-restart innkeeper-backup.service || true
 fi

@@ -5,6 +5,7 @@ case "$1" in
 remove | 0)
 	if [ -d /run/systemd/system ]; then
 		systemctl stop 'innkeeper-worker@*.service'
+		systemctl disable --now innkeeper-backup.service
 		systemctl disable --now innkeeper.service
 	fi
 	;;

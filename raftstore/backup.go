@@ -3,12 +3,13 @@ package raftstore
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
-	"os"
 	"time"
 
 	"innkeeper/cluster/wire"
@@ -104,65 +105,67 @@ func (e *BackupError) Error() string {
 
 func (e *BackupError) Unwrap() error { return e.Cause }
 
-// CheckBackup reads a backup to its end and says what it holds. Errors of its contents are BackupErrors. It does not keep the values
-// of rows in memory.
-func CheckBackup(path string) (BackupInfo, error) {
-	info, _, err := readBackup(path, fsm.LoadWithoutValues)
-	return info, err
+// ReadBackup reads a backup to its end, and returns its rows with the values that value has returned. name identifies it in errors.
+// Errors other than those of value are BackupErrors.
+func ReadBackup(name string, from io.Reader, value RowValue) (_ BackupInfo, rows func(table string) []Row, _ error) {
+	info, s, err := readBackup(name, from, value)
+	return info, rowsOf(s), err
 }
 
-// stateReader is fsm.Load or fsm.LoadWithoutValues.
-type stateReader func(io.Reader) (*fsm.State, error)
+func rowsOf(s *fsm.State) func(table string) []Row {
+	return func(table string) []Row { return s.Tables().View(table).Rows() }
+}
 
-func readBackup(path string, read stateReader) (BackupInfo, *fsm.State, error) {
-	f, err := os.Open(path)
+func readBackup(name string, from io.Reader, value RowValue) (BackupInfo, *fsm.State, error) {
+	var failure error // such as a full disk, which says nothing about the backup
+	info, s, err := parseBackup(from, func(table string, row Row) (kept []byte, _ error) {
+		kept, failure = value(table, row)
+		return kept, failure
+	})
 	if err != nil {
-		return BackupInfo{}, nil, fmt.Errorf("backup: %w", err)
-	}
-	defer f.Close()
-	info, s, err := parseBackup(f, read)
-	if err != nil {
-		return BackupInfo{}, nil, &BackupError{path, err}
+		return BackupInfo{}, nil, cmp.Or[error](failure, &BackupError{name, err})
 	}
 	return info, s, nil
 }
 
-func parseBackup(f io.ReadSeeker, read stateReader) (info BackupInfo, s *fsm.State, err error) {
-	size, err := f.Seek(0, io.SeekEnd)
-	if err == nil {
-		_, err = f.Seek(0, io.SeekStart)
+// parseBackup reads in one pass, so value sees rows before the checksum of the whole backup has been verified.
+func parseBackup(from io.Reader, value RowValue) (info BackupInfo, s *fsm.State, err error) {
+	r := bufio.NewReaderSize(from, 64<<10)
+	if magic, err := r.Peek(len(backupMagic)); string(magic) != backupMagic {
+		if err == nil || err == io.EOF {
+			err = errors.New("the file is not a backup, or was written by a newer version")
+		}
+		return info, nil, err
 	}
+	body := bufio.NewReaderSize(backupBody{r, sha256.New()}, 64<<10)
+	_, err = body.Discard(len(backupMagic))
 	if err != nil {
 		return info, nil, err
 	}
-	magic := make([]byte, len(backupMagic))
-	if _, err := io.ReadFull(f, magic); err != nil || string(magic) != backupMagic {
-		return info, nil, errors.New("the file is not a backup, or was written by a newer version")
+	return decodeBackup(body, value)
+}
+
+// backupBody reads a backup without its checksum. It returns io.EOF only if the checksum matches.
+type backupBody struct {
+	from *bufio.Reader
+	sum  hash.Hash
+}
+
+func (b backupBody) Read(p []byte) (int, error) {
+	ahead, err := b.from.Peek(max(b.from.Buffered(), sha256.Size+1))
+	if err == io.EOF && !bytes.Equal(ahead, b.sum.Sum(nil)) {
+		err = errors.New("checksum mismatch: the file is damaged or incomplete")
 	}
-	size -= sha256.Size
-	if size < int64(len(backupMagic)) {
-		return info, nil, io.ErrUnexpectedEOF
+	if err != nil {
+		return 0, err
 	}
-	sum := sha256.New()
-	sum.Write(magic)
-	if _, err := io.CopyN(sum, f, size-int64(len(magic))); err != nil {
-		return info, nil, unexpected(err)
-	}
-	want := make([]byte, sha256.Size)
-	if _, err := io.ReadFull(f, want); err != nil {
-		return info, nil, unexpected(err)
-	}
-	if !bytes.Equal(sum.Sum(nil), want) {
-		return info, nil, errors.New("checksum mismatch: the file is damaged or incomplete")
-	}
-	if _, err := f.Seek(int64(len(magic)), io.SeekStart); err != nil {
-		return info, nil, err
-	}
-	return decodeBackup(bufio.NewReaderSize(io.LimitReader(f, size-int64(len(magic))), 64<<10), read)
+	n := copy(p, ahead[:len(ahead)-sha256.Size])
+	b.sum.Write(p[:n])
+	return b.from.Discard(n)
 }
 
 // decodeBackup reads what is between the magic and the checksum.
-func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *fsm.State, err error) {
+func decodeBackup(r *bufio.Reader, value RowValue) (info BackupInfo, s *fsm.State, err error) {
 	kind, head, err := fsm.ReadFrame(r)
 	if err == nil && kind != backupHead {
 		err = fmt.Errorf("it begins with a frame of kind %d", kind)
@@ -171,13 +174,13 @@ func decodeBackup(r *bufio.Reader, read stateReader) (info BackupInfo, s *fsm.St
 		info, err = decodeBackupInfo(head)
 	}
 	if err == nil {
-		s, err = read(r)
+		s, err = fsm.LoadWith(r, value)
 	}
 	if err != nil {
 		return info, nil, unexpected(err)
 	}
 	if _, err := r.ReadByte(); err != io.EOF {
-		return info, nil, errors.New("it has unexpected data after its end")
+		return info, nil, cmp.Or(err, errors.New("it has unexpected data after its end"))
 	}
 	if got := describe(s, 0); got.ClusterID != info.ClusterID || got.LastSeq != info.LastSeq || got.Occupied != info.Occupied || got.Partitions != info.Partitions {
 		return info, nil, errors.New("its header does not match its contents")

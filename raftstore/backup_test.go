@@ -41,7 +41,7 @@ func backupOf(t testing.TB, s *fsm.State) []byte {
 
 func TestGoldenBackup(t *testing.T) {
 	b := golden(t, "backup", backupOf(t, livedState(t)))
-	info, s, err := parseBackup(bytes.NewReader(b), fsm.Load)
+	info, s, err := parseBackup(bytes.NewReader(b), nil)
 	if want := (BackupInfo{"0123456789abcdefghij", 5, 70, 1_700_000_000_000, 1, 1}); err != nil || info != want || s.Events().LastSeq() != 5 {
 		t.Errorf("got %+v, %v, want %+v", info, err, want)
 	}
@@ -53,14 +53,14 @@ func TestDamagedBackupIsRefused(t *testing.T) {
 	for i := range whole {
 		damaged := bytes.Clone(whole)
 		damaged[i] ^= 0x41
-		if _, _, err := parseBackup(bytes.NewReader(damaged), fsm.Load); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(damaged), nil); err == nil {
 			t.Fatalf("byte %d damaged and not noticed", i)
 		}
-		if _, _, err := parseBackup(bytes.NewReader(whole[:i]), fsm.Load); err == nil {
+		if _, _, err := parseBackup(bytes.NewReader(whole[:i]), nil); err == nil {
 			t.Fatalf("cut to %d bytes and not noticed", i)
 		}
 	}
-	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0)), fsm.Load); err == nil {
+	if _, _, err := parseBackup(bytes.NewReader(append(bytes.Clone(whole), 0)), nil); err == nil {
 		t.Error("one byte too many and not noticed")
 	}
 	file, dir := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
@@ -137,10 +137,7 @@ func TestInterruptedRestore(t *testing.T) {
 		if _, err := Restore(file, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore: %v", err)
 		}
-		_, late, err := readBackup(file, fsm.Load) // another restore that found the directory empty, as this one did
-		if err != nil {
-			return err
-		}
+		late := func(string) (*fsm.State, error) { return livedState(t), nil } // another restore that found the directory empty, as this one did
 		if _, _, err := restoreAlone(late, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore that began at the same time: %v", err)
 		}

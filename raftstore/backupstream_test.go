@@ -3,10 +3,7 @@ package raftstore
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"testing"
-
-	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestBackupsStreamExternalRows checks that neither writing nor checking a backup holds the data that rows refer to, and that a restore
@@ -32,7 +29,7 @@ func TestBackupsStreamExternalRows(t *testing.T) {
 	if err := writeBackup(&file, describe(s, 0), s.Snapshot(), value); err != nil {
 		t.Fatal(err)
 	}
-	held := func(read func(io.Reader) (*fsm.State, error)) (n int) {
+	held := func(read RowValue) (n int) {
 		_, got, err := parseBackup(bytes.NewReader(file.Bytes()), read)
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +41,7 @@ func TestBackupsStreamExternalRows(t *testing.T) {
 		}
 		return n
 	}
-	if checked, restored := held(fsm.LoadWithoutValues), held(fsm.Load); checked != 0 || restored < rows*size {
+	if checked, restored := held(func(string, Row) ([]byte, error) { return nil, nil }), held(nil); checked != 0 || restored < rows*size {
 		t.Errorf("a check holds %d bytes and a restore %d; want 0 and at least %d", checked, restored, rows*size)
 	}
 }

@@ -46,7 +46,7 @@ func FuzzBackup(f *testing.F) {
 	b := bytes.NewBuffer(backupOf(f, livedState(f)))
 	seed(f, b.Bytes()[len(backupMagic):b.Len()-32], b.Bytes()[len(backupMagic):b.Len()/2])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		info, s, err := decodeBackup(bufio.NewReader(bytes.NewReader(b)), fsm.Load)
+		info, s, err := decodeBackup(bufio.NewReader(bytes.NewReader(b)), nil)
 		if err == nil && (s.Events().LastSeq() != info.LastSeq || s.Cluster().ID != info.ClusterID) {
 			t.Fatalf("%+v is not what is in it", info)
 		}

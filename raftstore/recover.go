@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/cluster/ring"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
@@ -26,6 +27,8 @@ type RecoverOptions struct {
 	AcceptLoss bool
 	// DryRun only reads the directory.
 	DryRun bool
+	// Inspect receives the partitions and the rows that were found, before anything is changed. It may be nil.
+	Inspect func(partitions ring.Table, rows func(table string) []Row)
 }
 
 // Recovered describes the state that Recover found.
@@ -247,6 +250,9 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 	if state.Cluster().ID == "" {
 		return r, fmt.Errorf("data dir %s has no readable cluster state (%w); use another node's directory, or restore a backup with innkeeper restore",
 			path, cmp.Or(s.damage, ErrNoCluster))
+	}
+	if o.Inspect != nil {
+		o.Inspect(state.Cluster().Table, rowsOf(state))
 	}
 	kept, err := keptMembers(state.Cluster().Members, node, o.Keep)
 	switch {

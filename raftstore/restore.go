@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -10,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -29,7 +27,9 @@ type Restored struct {
 
 // Additions are what the caller of Restore adds to a backup.
 type Additions struct {
-	// Inspect is called first, with the feature level that all of the backup's members supported, and with its rows. It may be nil.
+	// Value is called for each row while the backup is read, and returns the value to keep. It may write into the directory of Files. It may be nil.
+	Value func(dir, table string, row Row) ([]byte, error)
+	// Inspect is called after that, with the feature level that all of the backup's members supported, and with its rows. It may be nil.
 	Inspect func(level int, rows func(table string) []Row)
 	// Level is called next, with the feature level that is in effect in the new cluster. It may be nil.
 	Level func(level int)
@@ -41,6 +41,11 @@ type Additions struct {
 	Files func(dir string) error
 }
 
+// LevelRow returns the row for Additions.Rows that raises the feature level of the new cluster.
+func LevelRow(level int, release string) Put {
+	return Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: fsm.LevelRow{Level: level, Release: release}.Encode()}
+}
+
 // ofFileSystem tells whether an entry of a directory is the file system's own: a new volume has these in its root.
 func ofFileSystem(e os.DirEntry) bool {
 	return e.IsDir() && (e.Name() == "lost+found" || e.Name() == ".snapshot")
@@ -50,39 +55,37 @@ func ofFileSystem(e os.DirEntry) bool {
 // must be empty, but for lost+found of a new volume, or not there. Events keep their ids. The new cluster has an id of its own, so that what is left of the old
 // one can have nothing to do with it; the first start counts as one after a stop of the whole cluster.
 func Restore(backup, dir string, add Additions) (Restored, error) {
-	return restore(func() (BackupInfo, *fsm.State, error) { return readBackup(backup, fsm.Load) }, dir, add)
+	f, err := os.Open(backup)
+	if err != nil {
+		return Restored{}, fmt.Errorf("backup: %w", err)
+	}
+	defer f.Close()
+	return RestoreStream(backup, f, dir, add)
 }
 
-// RestoreStream is Restore for a backup that is not a file. It buffers the backup in memory. name identifies it in errors.
-func RestoreStream(name string, backup io.Reader, dir string, add Additions) (Restored, error) {
-	return restore(func() (info BackupInfo, s *fsm.State, err error) {
-		content, err := io.ReadAll(io.LimitReader(backup, int64(len(backupMagic))))
-		if err == nil && string(content) == backupMagic { // any other input is refused below, and may be endless
-			content, err = io.ReadAll(io.MultiReader(strings.NewReader(backupMagic), backup))
-		}
-		if err != nil {
-			return info, nil, fmt.Errorf("backup %s: %w", name, err)
-		}
-		if info, s, err = parseBackup(bytes.NewReader(content), fsm.Load); err != nil {
-			return info, nil, &BackupError{name, err}
-		}
-		return info, s, nil
-	}, dir, add)
-}
-
-func restore(read func() (BackupInfo, *fsm.State, error), dir string, add Additions) (Restored, error) {
+// RestoreStream is Restore for a stream, which it reads once. name identifies it in errors.
+func RestoreStream(name string, backup io.Reader, dir string, add Additions) (r Restored, err error) {
 	if err := vacant(dir); err != nil {
 		return Restored{}, fmt.Errorf("restore: %w", err)
 	}
-	info, s, err := read()
-	if err != nil {
-		return Restored{}, err
+	read := func(tmp string) (s *fsm.State, err error) {
+		r.Backup, s, err = readBackup(name, backup, func(table string, row Row) ([]byte, error) {
+			if add.Value == nil {
+				return row.Value, nil
+			}
+			return add.Value(tmp, table, row)
+		})
+		return s, err
 	}
-	r := Restored{Backup: info}
-	if r.NodeID, r.ClusterID, err = restoreAlone(s, dir, add); err != nil {
-		return Restored{}, fmt.Errorf("restore into %s: %w", dir, err)
+	existed := exists(dir)
+	r.NodeID, r.ClusterID, err = restoreAlone(read, dir, add)
+	if err == nil {
+		return r, nil
 	}
-	return r, nil
+	if !existed {
+		os.Remove(dir) // fails if another restore is using it
+	}
+	return Restored{}, fmt.Errorf("restore into %s: %w", dir, err)
 }
 
 // vacant is nil if a directory has nothing in it but what a restore leaves that was interrupted, or is running.
@@ -100,7 +103,7 @@ func vacant(dir string) error {
 }
 
 // restoreAlone is restoreInto under the lock of the data dir, so that of two restores into it one fails and changes nothing.
-func restoreAlone(s *fsm.State, dir string, add Additions) (node, cluster string, err error) {
+func restoreAlone(read func(tmp string) (*fsm.State, error), dir string, add Additions) (node, cluster string, err error) {
 	if err := os.MkdirAll(dir, privateDir); err != nil {
 		return "", "", err
 	}
@@ -113,7 +116,7 @@ func restoreAlone(s *fsm.State, dir string, add Additions) (node, cluster string
 		return "", "", err
 	}
 	if err = os.RemoveAll(filepath.Join(dir, restoring)); err == nil {
-		node, cluster, err = restoreInto(s, dir, add)
+		node, cluster, err = restoreInto(read, dir, add)
 	}
 	if err != nil && vacant(dir) == nil {
 		err = errors.Join(err, os.Remove(lock.Name()))
@@ -130,16 +133,20 @@ func interrupted(dir string) bool {
 
 // restoreInto makes the data dir in a directory inside of it and then moves everything to its place, the node's id last: until then, no
 // node starts on it (interrupted).
-func restoreInto(s *fsm.State, dir string, add Additions) (node, cluster string, err error) {
+func restoreInto(read func(tmp string) (*fsm.State, error), dir string, add Additions) (node, cluster string, err error) {
 	tmp := filepath.Join(dir, restoring)
 	disk, err := OpenDir(tmp)
 	if err != nil {
 		return "", "", errors.Join(err, os.RemoveAll(tmp))
 	}
+	s, err := read(tmp)
+	if err != nil {
+		return "", "", errors.Join(err, disk.Close(), os.RemoveAll(tmp))
+	}
 	node = disk.NodeID()
 	level := supportedLevel(s)
 	s.StartNewCluster(newClusterID(), node, nil, time.Now().UnixMilli())
-	rows := func(table string) []Row { return s.Tables().View(table).Rows() }
+	rows := rowsOf(s)
 	if add.Inspect != nil {
 		add.Inspect(level, rows)
 	}

@@ -13,6 +13,9 @@ import (
 	"innkeeper/cluster/ring"
 )
 
+// ErrNoneStored means that a backup is complete without messages. The command recognizes it by the text before the colon.
+var ErrNoneStored = errors.New("no messages are stored: no namespace sets persist")
+
 // backupWriter exports the messages of the whole cluster.
 type backupWriter struct {
 	*env
@@ -26,8 +29,11 @@ type backupWriter struct {
 // Backup gets ready to write the messages of all partitions, each as its owner has it. An error says why that is not possible now.
 func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, error) {
 	s := bw.store.Load()
+	if s == nil && bw.inUse() {
+		return nil, errors.New("this node has not opened its message store; try again later, or use another node")
+	}
 	if s == nil {
-		return nil, errors.New("no messages are stored: no namespace sets persist")
+		return nil, ErrNoneStored
 	}
 	walk, err := bw.walker(ctx, s)
 	if err != nil {

@@ -71,6 +71,7 @@ var (
 
 	PongSetting        = Feature{"pusher.require_pong", Level7}                     // an older node cannot decode the section
 	KafkaCompression   = Feature{"the setting kafka.compression", Level7}           // an older node cannot read the rule
+	Copies             = Feature{"copies made by restore --copy", Level7}           // an older node would contact the original's backends
 	PendingCounts      = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
 	JobReceipts        = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
 	ForwardedEdits     = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out

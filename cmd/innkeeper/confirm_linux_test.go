@@ -81,6 +81,8 @@ func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
 		}
 	})
 	dir, settings := t.TempDir(), file(t, "apps: [{id: shop, keys: [{key: 'shop.root:a-secret-that-is-long-enough'}]}]")
+	stopped := t.TempDir()
+	succeeds(t, "restore", "testdata/backups/0.6.backup", "--data-dir", stopped)
 	for line, want := range map[string]string{
 		"cluster remove n2":                  "removes node fra-n2 (n2) from the cluster, which continues with 1 running node.",
 		"messages accept-loss":               "discards the damaged messages",
@@ -94,7 +96,7 @@ func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
 		"limits delete app/shop":             "removes all limits",
 		"plans delete free":                  "deletes plan free",
 		"config apply " + settings:           "- key web",
-		"recover --data-dir " + dir:          "only voter of a new cluster",
+		"recover --data-dir " + stopped:      "only voter of a new cluster",
 		"repair --rejoin --data-dir " + dir:  "discards the Raft state",
 	} {
 		keyboard, tty := pseudoTerminal(t)

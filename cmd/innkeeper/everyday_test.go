@@ -17,7 +17,6 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/cli"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/raftstore"
 	"innkeeper/transport/certs/certstest"
 )
 
@@ -164,14 +163,10 @@ func TestEverydayCommands(t *testing.T) {
 	var out string
 	until(t, "the warning about stored messages", func() bool {
 		out, errs = run(s.reach(), "", terminal.ExitOK, "backup", "-")
-		return strings.Contains(errs, "add --messages FILE")
+		return strings.Contains(errs, "add --all")
 	})
-	if _, err := raftstore.CheckBackup(file(t, out)); err != nil {
-		t.Errorf("the backup on standard output: %v", err)
-	}
-	if err := raftstore.CopyBackup(io.Discard, strings.NewReader(out[:len(out)-1])); err == nil {
-		t.Error("a truncated backup was copied without an error")
-	}
+	run(nil, out, terminal.ExitOK, "restore", "-", "--dry-run")
+	run(nil, out[:len(out)-1], terminal.ExitRefused, "restore", "-", "--dry-run")
 
 	operator := []string{"INNKEEPER_ADMIN=" + s.admin}
 	defer s.attach(t, "chat:open").Close()

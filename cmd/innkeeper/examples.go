@@ -12,12 +12,12 @@ var examples = map[string]string{
 	"context use":    "innkeeper context use prod\ninnkeeper context use          # this machine again",
 	"context remove": "innkeeper context remove prod",
 
-	"restore": "innkeeper restore innkeeper.backup --data-dir ./data\ninnkeeper restore innkeeper.backup --messages messages.backup --data-dir ./data",
+	"restore": "innkeeper restore innkeeper.backup --data-dir ./data\ninnkeeper restore innkeeper.backup --copy --data-dir ./drill\ninnkeeper restore innkeeper.backup --dry-run",
 	"status":  "innkeeper status\ninnkeeper status --admin 10.0.0.2:8180 --json",
 	"version": "innkeeper version\ninnkeeper version --json",
 	"health":  "innkeeper health\ninnkeeper health --admin 10.0.0.2:8180",
 	"audit":   "innkeeper audit --limit 20\ninnkeeper audit --important --contains shop",
-	"backup":  "innkeeper backup innkeeper.backup\ninnkeeper backup innkeeper.backup --messages messages.backup",
+	"backup":  "innkeeper backup --all innkeeper.backup\ninnkeeper backup ./backups --every 24h --keep 7",
 
 	"cluster status":          "innkeeper cluster status || echo 'the cluster needs attention'",
 	"cluster members":         "innkeeper cluster members --admin 10.0.0.2:8180",

@@ -145,14 +145,19 @@ func TestPackageUnit(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("there is no systemd-analyze")
 	}
-	unit := filepath.Join(t.TempDir(), "innkeeper.service")
-	text := u.within(read(t, filepath.Join(u.root, "usr/lib/systemd/system/innkeeper.service")))
+	for _, name := range []string{"innkeeper.service", "innkeeper-backup.service"} {
+		verifyUnit(t, name, u.within(read(t, filepath.Join(u.root, "usr/lib/systemd/system", name))))
+	}
+}
+
+func verifyUnit(t *testing.T, name, text string) {
+	unit := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(unit, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	out, err := exec.Command("systemd-analyze", "verify", unit).CombinedOutput()
 	for line := range strings.Lines(string(out)) {
-		if strings.Contains(line, "innkeeper.service") { // others are about units of this machine
+		if strings.Contains(line, name) { // others are about units of this machine
 			t.Errorf("%s", line)
 		}
 	}

@@ -99,6 +99,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 		return n.awaitsGossip(err)
 	}
 	b.group.DeferErr(b.view.Store.Close)
+	n.copies.Bind(b.view.Store)
 	b.group.Go(b.view.Clock.Run, b.view.WatchLeadership, b.view.Tables.Run)
 	return nil
 }

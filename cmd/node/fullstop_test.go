@@ -1,10 +1,9 @@
 package node_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -12,9 +11,9 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/health"
-	"innkeeper/raftstore"
 )
 
 // TestFullStop stops all nodes at once; any two of three disks start the cluster again. Then it stops them one by one, as scaling
@@ -49,12 +48,9 @@ func TestFullStop(t *testing.T) {
 		})
 		write, err := second.Operator().Backup(a.Context, true)
 		a.Must(err)
-		path := filepath.Join(a.T.TempDir(), "backup")
-		f, err := os.Create(path)
-		a.Must(err)
-		defer f.Close()
-		a.Must(write(f))
-		if info, err := raftstore.CheckBackup(path); err != nil || info.Occupied != 2 {
+		var backup bytes.Buffer
+		a.Must(write(&backup))
+		if info, err := node.VerifyBackup(a.Context, node.BackupSource{Backup: &backup}); err != nil || info.Info.Occupied != 2 {
 			a.T.Errorf("the backup has %+v (%v), want two channels", info, err)
 		}
 		startTogether(third, first)

@@ -19,6 +19,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/dnswait"
 	"innkeeper/cmd/node/internal/liveconfig"
+	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/cmd/node/internal/tlscerts"
 	"innkeeper/raftstore"
@@ -83,7 +84,8 @@ type Node struct {
 	disk raftstore.Disk
 	log  *slog.Logger
 
-	dialer   *egress.Dialer  // to everything outside the cluster
+	dialer   *egress.Dialer // to everything outside the cluster
+	copies   recovery.CopyDetector
 	keys     *secure.Keys    // of the cluster
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
 	ownsDisk bool
@@ -174,7 +176,7 @@ func (n *Node) newDialer() (*egress.Dialer, error) {
 	if resolver == nil && n.opts.Net == nil {
 		resolver = net.DefaultResolver
 	}
-	return egress.New(egress.Config{Policy: policy, Dial: n.net.Dial, Resolver: resolver, Logger: n.log}), nil
+	return egress.New(egress.Config{Policy: policy, Dial: n.net.Dial, Resolver: resolver, IsCopy: n.copies.IsCopy, Logger: n.log}), nil
 }
 
 // StartError says that a node could not start, as an error of New does: it has served nobody.

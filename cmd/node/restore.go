@@ -13,7 +13,9 @@ import (
 	"innkeeper/channel/replication/replicas"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/internal/version"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
@@ -26,55 +28,93 @@ import (
 // The apps of the node's configuration file are in force from the first start. Until all is written, no node starts on the directory. When
 // ctx ends before, it stays empty.
 func Restore(ctx context.Context, backup, messages, dataDir string) (r raftstore.Restored, n dump.Counts, err error) {
-	return restore(ctx, messages, func(add raftstore.Additions) (raftstore.Restored, error) {
-		return raftstore.Restore(backup, dataDir, add)
-	})
+	f, err := os.Open(backup)
+	if err != nil {
+		return r, n, fmt.Errorf("backup: %w", err)
+	}
+	defer f.Close()
+	return RestoreStream(ctx, backup, f, messages, dataDir)
 }
 
 // RestoreStream is Restore for a backup that is read from a stream. name identifies the stream in errors.
 func RestoreStream(ctx context.Context, name string, backup io.Reader, messages, dataDir string) (raftstore.Restored, dump.Counts, error) {
-	return restore(ctx, messages, func(add raftstore.Additions) (raftstore.Restored, error) {
-		return raftstore.RestoreStream(name, cancelled{ctx, backup}, dataDir, add)
+	source := BackupSource{Name: name, Backup: backup, MessagesName: messages}
+	if messages != "" {
+		f, err := os.Open(messages)
+		if err != nil {
+			return raftstore.Restored{}, dump.Counts{}, err
+		}
+		defer f.Close()
+		source.Messages = f
+	}
+	r, contents, err := RestoreBackup(ctx, source, RestoreOptions{DataDir: dataDir})
+	return r, contents.Messages, err
+}
+
+// RestoreOptions are the options of RestoreBackup.
+type RestoreOptions struct {
+	DataDir string
+	// Copy creates a cluster whose nodes connect only to the destinations in outbound.allow_in_copy.
+	Copy bool
+}
+
+// RestoreBackup is Restore with all options. It reads the source once, and its memory does not depend on past usage or stored messages.
+func RestoreBackup(ctx context.Context, source BackupSource, o RestoreOptions) (raftstore.Restored, BackupContents, error) {
+	reader, err := openBackup(ctx, source)
+	if err != nil {
+		return raftstore.Restored{}, BackupContents{}, err
+	}
+	r := &restorer{backupReader: reader, asCopy: o.Copy}
+	restored, err := raftstore.RestoreStream(source.Name, r.state, o.DataDir, raftstore.Additions{
+		Value: r.usage.Value, Inspect: r.inspect, Level: r.setLevel, Files: r.writeFiles, Rows: r.addedRows, Term: restoredTerm,
+	})
+	r.contents.Info = restored.Backup
+	return restored, r.contents, err
+}
+
+// restorer has the steps of a restore, which package raftstore calls in this order.
+type restorer struct {
+	*backupReader
+	asCopy         bool
+	selection      *stored.Selection
+	recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
+	level          int
+}
+
+func (r *restorer) inspect(supportedLevel int, rows func(table string) []raftstore.Row) {
+	r.describe(rows)
+	r.selection = stored.NewSelection(tableRows(rows(stored.TableDeletions)), tenancy.BeingRemoved(tableRows(rows(tenancy.Table))))
+	r.recordsAllApps = protocol.AppRemoval.SupportedBy(supportedLevel)
+}
+
+func (r *restorer) setLevel(level int) {
+	r.level, r.selection.IndexAppends = level, protocol.AppendIndex.SupportedBy(level)
+}
+
+func (r *restorer) writeFiles(dir string) error {
+	if err := r.usage.Sync(dir); err != nil {
+		return err
+	}
+	return r.readMessages(func(from io.Reader) (dump.Counts, error) {
+		return stored.Restore(from, storage.MessagesDir(dir), r.selection)
 	})
 }
 
-func restore(ctx context.Context, messages string, restoreState func(raftstore.Additions) (raftstore.Restored, error)) (r raftstore.Restored, n dump.Counts, err error) {
-	var from *os.File
-	if messages != "" {
-		if from, err = os.Open(messages); err != nil {
-			return r, n, err
-		}
-		defer from.Close()
+func (r *restorer) addedRows(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
+	var withMessages []string
+	if r.recordsAllApps {
+		withMessages = r.selection.Apps()
 	}
-	var selection *stored.Selection
-	var recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
-	inspect := func(level int, rows func(table string) []raftstore.Row) {
-		selection = stored.NewSelection(tableRows(rows(stored.TableDeletions)), tenancy.BeingRemoved(tableRows(rows(tenancy.Table))))
-		recordsAllApps = protocol.AppRemoval.SupportedBy(level)
+	records, unowned := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, withMessages, time.Now())
+	r.contents.Messages.Unowned = int64(unowned)
+	puts := restoredRows(node, rows, records)
+	if r.asCopy {
+		puts = append(puts, recovery.CopyRows()...)
 	}
-	setLevel := func(level int) { selection.IndexAppends = protocol.AppendIndex.SupportedBy(level) }
-	addRows := func(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
-		var withMessages []string
-		if recordsAllApps {
-			withMessages = selection.Apps()
-		}
-		records, unowned := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, withMessages, time.Now())
-		n.Unowned = int64(unowned)
-		return restoredRows(node, rows, records)
+	if r.asCopy && !protocol.Copies.SupportedBy(r.level) {
+		puts = append(puts, raftstore.LevelRow(protocol.Copies.Level(), version.Current))
 	}
-	r, err = restoreState(raftstore.Additions{Inspect: inspect, Level: setLevel, Rows: addRows, Term: restoredTerm, Files: func(dir string) (err error) {
-		if from != nil {
-			n, err = stored.Restore(cancelled{ctx, from}, storage.MessagesDir(dir), selection)
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", messages, err)
-		}
-		return nil
-	}})
-	return r, n, err
+	return puts
 }
 
 // cancelled ends a reader with its context.

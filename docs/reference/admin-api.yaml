@@ -566,6 +566,22 @@ paths:
                 type: string
         default:
           $ref: '#/components/responses/Error'
+  /backup/schedule:
+    post:
+      operationId: reportBackupSchedule
+      summary: Report a backup schedule, so that the status shows missed backups
+      parameters:
+      - {name: every, in: query, required: true, description: "The interval, such as 24h. 0 ends the schedule.", schema: {type: string}}
+      - {name: age, in: query, description: "The age of the newest verified backup, such as 0s.", schema: {type: string}}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /audit:
     get:
       operationId: getAudit

@@ -50,12 +50,19 @@ groups:
     annotations:
       summary: "{{ $labels.job }}: {{ $value }} partitions have no replica, so another node failure may lose messages"
       action: "Check the links between the nodes: innkeeper cluster status"
+  - alert: InnkeeperBackupOverdue
+    expr: max by (job) (innkeeper_health_problem{kind="backup_overdue"})
+    for: 5m
+    labels: {severity: ticket}
+    annotations:
+      summary: "{{ $labels.job }}: no scheduled backup has succeeded for two intervals"
+      action: "Read the log of the service or pod innkeeper-backup. docs/operate/backups.md, Schedule backups"
   # This covers every problem in innkeeper status that has no alert of its own, including kinds that later versions add.
   - alert: InnkeeperDegraded
     expr: |
       max by (job, kind, node, app, rule) (innkeeper_health_problem{
         severity!="info",
-        kind!~"no_quorum|no_leader|no_lease|node_down|node_impaired|node_overloaded|low_resources|data_damaged|under_replicated|clock.*|certificate_.*|app_out_of_memory|rule_failing|rule_paused|workers_lacking"
+        kind!~"no_quorum|no_leader|no_lease|node_down|node_impaired|node_overloaded|low_resources|data_damaged|under_replicated|clock.*|certificate_.*|app_out_of_memory|rule_failing|rule_paused|workers_lacking|backup_overdue"
       })
     for: 10m
     labels: {severity: ticket}

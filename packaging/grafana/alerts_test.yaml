@@ -363,3 +363,15 @@ tests:
   - expr: count(ALERTS{alertname="InnkeeperManyCustomerBackendsFailing", alertstate="firing"})
     eval_time: 30m
     exp_samples: [{labels: '{}', value: 1}]
+- name: backups stop, and resume
+  interval: 1m
+  input_series:
+  - {series: 'innkeeper_health_problem{job="j", instance="a", kind="backup_overdue", severity="warning"}', values: 1x20 stale}
+  - {series: 'innkeeper_health_problem{job="j", instance="b", kind="backup_overdue", severity="warning"}', values: 1x20 stale}
+  promql_expr_test:
+  - expr: count by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 15m
+    exp_samples: [{labels: '{alertname="InnkeeperBackupOverdue"}', value: 1}]
+  - expr: count by (alertname) (ALERTS{alertstate="firing"})
+    eval_time: 25m
+    exp_samples: []

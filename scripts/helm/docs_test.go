@@ -17,7 +17,7 @@ import (
 var row = regexp.MustCompile("(?m)^\\| `([\\w.]+)` \\| (?:([^|]+) )?\\|")
 
 // whole are values that the table describes in one row, though they have parts.
-var whole = []string{"config", "resources", "gateways.resources", "ingress.annotations"}
+var whole = []string{"config", "resources", "gateways.resources", "backup.resources", "ingress.annotations"}
 
 func TestEveryValueIsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/reference/helm-values.md")
@@ -116,7 +116,7 @@ func TestExamples(t *testing.T) {
 
 // TestValuesOnOtherPages renders the chart with the examples of values outside the Kubernetes page.
 func TestValuesOnOtherPages(t *testing.T) {
-	for _, name := range []string{"deploy/gateway-nodes.md", "deploy/tls.md"} {
+	for _, name := range []string{"deploy/gateway-nodes.md", "deploy/tls.md", "operate/backups.md"} {
 		page, err := os.ReadFile("../../docs/" + name)
 		if err != nil {
 			t.Fatal(err)

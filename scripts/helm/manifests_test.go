@@ -36,6 +36,9 @@ type manifests struct {
 	gateways      *appsv1.Deployment
 	gatewayBudget *policyv1.PodDisruptionBudget
 	autoscaler    *autoscalingv2.HorizontalPodAutoscaler
+
+	backup      *appsv1.Deployment
+	backupClaim *corev1.PersistentVolumeClaim
 }
 
 // add decodes a rendered file strictly: unknown and repeated fields and wrong types are errors, as with server-side validation.
@@ -74,8 +77,10 @@ func (m *manifests) object(kind metav1.TypeMeta) metav1.Object {
 		m.set = &appsv1.StatefulSet{}
 		return m.set
 	case "apps/v1 Deployment":
-		m.gateways = &appsv1.Deployment{}
-		return m.gateways
+		return &appsv1.Deployment{}
+	case "v1 PersistentVolumeClaim":
+		m.backupClaim = &corev1.PersistentVolumeClaim{}
+		return m.backupClaim
 	case "autoscaling/v2 HorizontalPodAutoscaler":
 		m.autoscaler = &autoscalingv2.HorizontalPodAutoscaler{}
 		return m.autoscaler
@@ -136,6 +141,12 @@ func (m *manifests) keep(t *testing.T, object metav1.Object) {
 			m.gatewayBudget = o
 		} else {
 			m.budget = o
+		}
+	case *appsv1.Deployment:
+		if strings.HasSuffix(name, "-backup") {
+			m.backup = o
+		} else {
+			m.gateways = o
 		}
 	case *corev1.ConfigMap:
 		put(t, &m.configMaps, name, o)

@@ -85,6 +85,9 @@ type Conditions struct {
 	DiskFree     uint64 `json:"disk_free,omitempty"`
 	UsageAheadMs int64  `json:"usage_ahead_ms,omitempty"` // the future time at which it dates new usage
 
+	LostUsageFiles int      `json:"lost_usage_files,omitempty"` // that no running node could supply
+	LostUsage      []string `json:"lost_usage,omitempty"`       // the periods of the first ones
+
 	ReloadFailed bool      `json:"reload_failed,omitempty"`
 	RestartFor   []string  `json:"restart_for,omitempty"` // changed settings that wait for a restart
 	Erasures     []Erasure `json:"erasures,omitempty"`    // the earliest ones

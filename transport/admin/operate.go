@@ -23,6 +23,8 @@ type Operations struct {
 	// Backup gets ready to write all that the cluster has agreed on: as of now by the leader's word, or as this node has it
 	// when stale. write is called once, when it is sure to begin.
 	Backup func(ctx context.Context, stale bool) (write func(io.Writer) error, err error)
+	// RecordSchedule stores what a backup schedule reports.
+	RecordSchedule func(context.Context, ScheduleReport) error
 	// Apps returns the IDs of some apps, as examples for an error message.
 	Apps func() []string
 }

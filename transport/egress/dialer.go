@@ -5,6 +5,7 @@
 //   - A name is looked up again while it has connections. A connection whose address has left the answer is replaced (conn.go).
 //   - A client whose request gets no response stops using all of its connections (renewer.go).
 //   - Connections can go through an HTTP proxy (proxy.go), and private addresses can be refused (policy.go).
+//   - Allowlists limit the destinations, and a restored copy of a cluster has none by default (allowlist.go).
 //
 // Clients receive only a [DialFunc]. What else the [Dialer] needs to know about a connection travels in the context, so that it passes
 // through the wrappers of client libraries; see [Trusted], [Watch] and [Rotation].
@@ -50,7 +51,9 @@ type Config struct {
 	// Resolver may be nil. Names are then passed to Dial, so changed addresses are not noticed, and names that the policy needs to
 	// check are refused.
 	Resolver Resolver
-	Logger   *slog.Logger
+	// IsCopy reports whether the node belongs to a copy of a cluster. It may block until that is known, and may be nil.
+	IsCopy func(context.Context) (bool, error)
+	Logger *slog.Logger
 }
 
 // Dialer is safe for concurrent use.
@@ -95,13 +98,31 @@ func Trusted(dial DialFunc) DialFunc {
 	}
 }
 
+type socketKey struct{}
+
+// UnixSocket returns a context with which the Dialer takes its address for the path of a Unix socket.
+func UnixSocket(ctx context.Context) context.Context {
+	return context.WithValue(ctx, socketKey{}, true)
+}
+
 // Dial implements DialFunc.
-func (d *Dialer) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	host, port, err := net.SplitHostPort(addr)
+func (d *Dialer) Dial(ctx context.Context, addr string) (_ net.Conn, err error) {
+	to := destination{host: addr, trusted: ctx.Value(trustedKey{}) != nil, socket: ctx.Value(socketKey{}) != nil}
+	if !to.socket {
+		to.host, to.port, err = net.SplitHostPort(addr)
+	}
+	if err == nil && d.cfg.IsCopy != nil {
+		to.fromCopy, err = d.cfg.IsCopy(ctx)
+	}
+	if err == nil {
+		err = d.cfg.checkBeforeLookup(to)
+	}
 	if err != nil {
 		return nil, err
 	}
-	to := destination{host: host, port: port, trusted: ctx.Value(trustedKey{}) != nil}
+	if to.socket {
+		return new(net.Dialer).DialContext(ctx, "unix", addr)
+	}
 	rotation, _ := ctx.Value(rotationKey{}).(*Rotation)
 	if rotation == nil {
 		return d.dial(ctx, to, nil)
@@ -119,10 +140,13 @@ func (d *Dialer) dial(ctx context.Context, to destination, turn *turn) (net.Conn
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return d.dialFirst(ctx, to, []netip.Addr{ip.Unmap()}, nil, nil)
 	}
-	switch {
+	unresolved := d.cfg.proxyResolves(to) || d.cfg.Resolver == nil || host == ""
+	switch unlisted := d.cfg.checkListed(to, netip.Addr{}); {
+	case unresolved && unlisted != nil:
+		return nil, unlisted
 	case d.cfg.proxyResolves(to):
 		return d.dialNameAtProxy(ctx, to)
-	case d.cfg.Resolver == nil || host == "":
+	case unresolved:
 		if d.cfg.needsAddress(to) {
 			return nil, fmt.Errorf("cannot check the address of %q against the outbound settings; use an IP address", host)
 		}

@@ -20,17 +20,34 @@ type Policy struct {
 	// DenyPrivate also refuses an app's direct connections to private addresses.
 	DenyPrivate  bool
 	AllowPrivate Hosts
+	// Only, unless nil, refuses all other destinations, including those that belong to the node.
+	Only *Allowlist
+	// AllowInCopy does the same if Config.IsCopy reports true. A destination must then be in both lists.
+	AllowInCopy Allowlist
 }
 
 // destination is what a client asked for.
 type destination struct {
 	host, port string
 	trusted    bool
+	socket     bool // host is the path of a Unix socket
+	fromCopy   bool
+	isProxy    bool
+}
+
+func (to destination) String() string {
+	if to.socket {
+		return to.host
+	}
+	return net.JoinHostPort(to.host, to.port)
 }
 
 // route decides how to connect to one address of a destination.
 func (p *Policy) route(to destination, ip netip.Addr) (proxied bool, err error) {
 	ip = ip.WithZone("")
+	if err := p.checkListed(to, ip); err != nil {
+		return false, err
+	}
 	local := ip.IsLoopback() || ip.IsUnspecified() || to.trusted && isMetadata(ip)
 	proxied = p.mayProxy(to) && !local && !p.NoProxy.hasAddress(ip)
 	if to.trusted || !proxied && !p.DenyPrivate || !isPrivate(ip) || p.AllowPrivate.hasName(to.host) || p.AllowPrivate.hasAddress(ip) {

@@ -76,7 +76,9 @@ func (d *Dialer) tunnel(ctx context.Context, addr string) (net.Conn, error) {
 	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
 		return nil, fmt.Errorf("the port %q is not a number", port)
 	}
-	raw, err := Trusted(d.Dial)(ctx, p.addr)
+	proxy := destination{trusted: true, isProxy: true}
+	proxy.host, proxy.port, _ = net.SplitHostPort(p.addr) // ParseProxy has joined them
+	raw, err := d.dial(ctx, proxy, nil)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to the proxy %s: %w", p.addr, err)
 	}

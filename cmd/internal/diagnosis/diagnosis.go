@@ -25,6 +25,7 @@ type Facts struct {
 	Rules   []dispatch.RuleStatus // that are being delivered; healthy ones may be left out
 
 	Apps         AppFacts
+	Recovery     RecoveryFacts
 	WorkerGroups []workers.Health
 	// AccountOf returns the account of an app. If it is nil, all apps are the operator's.
 	AccountOf func(app string) string
@@ -84,6 +85,8 @@ var (
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 	workersFailing      = kind{"workers_failing", admin.Warning, "worker groups have failing jobs"}
+	backupOverdue       = kind{"backup_overdue", admin.Warning, ""}
+	usageDamaged        = kind{"usage_damaged", admin.Warning, "nodes lack files with past usage"}
 
 	nodeStopped      = kind{"node_stopped", admin.Info, "nodes are stopping or have stopped"}
 	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
@@ -93,6 +96,7 @@ var (
 	erasurePending   = kind{"erasure_pending", admin.Info, "erasures are pending"}
 	mixedVersions    = kind{"upgrade_unfinished", admin.Info, ""}
 	twoNodes         = kind{"two_nodes", admin.Info, ""}
+	restoredCopy     = kind{"copy", admin.Info, ""}
 	limitExceeded    = kind{"limit_exceeded", admin.Info, "limits are exceeded"}
 	limitApproaching = kind{"limit_approaching", admin.Info, "limits are nearly reached"}
 )
@@ -119,6 +123,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.usage()
 	a.erasures()
 	a.membership()
+	a.recovery()
 	a.rules()
 	a.outboxes()
 	a.stalledOutboxes()

@@ -82,7 +82,7 @@ limits: {new_apps: {channels: {soft: 8, hard: 10}, messageSize: {hard: 2048}}, n
 websocket: {compression: true, compression_level: 6, compression_min_size: 100}
 meter: {minutes: 48h, hours: 72h, days: 96h, months: 120h, memory_bytes: 4096}
 tracing: {enabled: false, endpoint: "https://collector:4318", sample: 2.5%, service_name: chat, headers: {X-Key: abc}, tls: {server_name: c}}
-outbound: {proxy: "http://me:pw@proxy:3128", proxy_resolves: true, no_proxy: [.internal], deny_private: true, allow_private: [10.1.0.0/16]}
+outbound: {proxy: "http://me:pw@proxy:3128", proxy_resolves: true, no_proxy: [.internal], deny_private: true, allow_private: [10.1.0.0/16], only: [example.com], allow_in_copy: ["staging.example.com:443"]}
 cluster: {partitions: 64, trust_refused: false, relay: false, survive: region, preferred_region: eu-west-1, feature_level: 4, id: abc, secrets: [a-cluster-secret-that-is-long-enough, plaintext]}
 log: {level: debug, format: json}
 `)
@@ -130,7 +130,7 @@ log: {level: debug, format: json}
 			Enabled: new(false), Endpoint: "https://collector:4318", Sample: new(0.025), ServiceName: "chat", Headers: map[string]string{"X-Key": "abc"},
 			TLS: TracingTLS{ServerName: "c"},
 		},
-		Outbound: Outbound{Proxy: "http://me:pw@proxy:3128", ProxyResolves: true, NoProxy: []string{".internal"}, DenyPrivate: true, AllowPrivate: []string{"10.1.0.0/16"}},
+		Outbound: Outbound{Proxy: "http://me:pw@proxy:3128", ProxyResolves: true, NoProxy: []string{".internal"}, DenyPrivate: true, AllowPrivate: []string{"10.1.0.0/16"}, Only: []string{"example.com"}, AllowInCopy: []string{"staging.example.com:443"}},
 		Cluster:  Cluster{Partitions: 64, TrustRefused: new(false), Relay: new(false), Survive: "region", PreferredRegion: "eu-west-1", FeatureLevel: 4, ID: "abc", Secrets: []string{"a-cluster-secret-that-is-long-enough", "plaintext"}},
 		Log:      Log{Level: "debug", Format: "json"},
 	}
@@ -371,6 +371,7 @@ func TestRefused(t *testing.T) {
 		{"compression level", "websocket: {compression: true, compression_level: 10}" + app, []string{"websocket.compression_level: 10 is out of range", "1 to 9"}},
 		{"a SOCKS proxy", "outbound: {proxy: 'socks5://proxy:1080'}" + app, []string{"outbound.proxy: is not valid", "http://HOST:PORT"}},
 		{"a port in no_proxy", "outbound: {proxy: 'http://proxy:3128', no_proxy: ['db:5432']}" + app, []string{`outbound.no_proxy: "db:5432" is not a domain`}},
+		{"a URL in an allowlist", "outbound: {only: ['https://example.com']}" + app, []string{`outbound.only: "https://example.com" is not a destination`}},
 		{"proxy_resolves without a proxy", "outbound: {proxy_resolves: true}" + app, []string{"outbound.proxy_resolves: has no effect"}},
 		{"minutes for ever", "meter: {minutes: 9000h}" + app, []string{"meter.minutes: 9000h0m0s is out of range", "to 1488h0m0s"}},
 		{"collector without scheme", "tracing: {endpoint: 'collector:4318'}" + app, []string{`tracing.endpoint: "collector:4318" is not the address`, "http://localhost:4318"}},

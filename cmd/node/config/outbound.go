@@ -14,6 +14,8 @@ type Outbound struct {
 	ProxyResolves bool     `koanf:"proxy_resolves" help:"Send host names to the proxy instead of addresses that the node has looked up and checked. The proxy must then refuse names with private addresses itself."`
 	DenyPrivate   bool     `koanf:"deny_private" help:"Refuse direct connections to loopback, private and link-local addresses for the rules, hooks, token issuers, Centrifugo proxies and outboxes of apps."`
 	AllowPrivate  []string `koanf:"allow_private" help:"Domains, IP addresses and ranges that apps may connect to although they are private." example:"[hooks.internal, 10.1.0.0/16]"`
+	Only          []string `koanf:"only" help:"Refuse all outgoing connections except to these domains, IP addresses, ranges and Unix sockets. An entry can have a port. An empty list refuses nothing." example:"[example.com, 10.1.0.7:5432]"`
+	AllowInCopy   []string `koanf:"allow_in_copy" help:"The only destinations of a cluster that was created by innkeeper restore --copy, in the format of outbound.only. Other clusters ignore it." example:"[staging.example.com]"`
 }
 
 // Policy returns the settings in the form that the dialer uses.
@@ -46,5 +48,17 @@ func (o *Outbound) parse(bad func(key, format string, args ...any)) egress.Polic
 		return h
 	}
 	policy.NoProxy, policy.AllowPrivate = hosts("outbound.no_proxy", o.NoProxy), hosts("outbound.allow_private", o.AllowPrivate)
+	allowlist := func(key string, list []string) (l egress.Allowlist) {
+		for _, entry := range list {
+			if err := l.Add(entry); err != nil {
+				bad(key, "%v", err)
+			}
+		}
+		return l
+	}
+	policy.AllowInCopy = allowlist("outbound.allow_in_copy", o.AllowInCopy)
+	if len(o.Only) > 0 {
+		policy.Only = new(allowlist("outbound.only", o.Only))
+	}
 	return policy
 }

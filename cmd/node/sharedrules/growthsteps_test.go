@@ -389,6 +389,7 @@ func (v *visit) operatorAPI() {
 		admin GET /messages/deletions?app={app}
 		admin GET /backup
 		admin GET /backup/messages
+		admin POST /backup/schedule?every=24h&age=0s
 		admin GET /audit?limit=10
 		admin POST /console/publish?app={app}&channel=private:room {"name":"n","data":"x"}
 		admin GET /recent

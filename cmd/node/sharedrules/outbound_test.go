@@ -230,6 +230,7 @@ type outboundSetup struct {
 	realResolver bool   // Go's resolver queries outside.dns
 	needsNode    bool   // selects the kinds
 	before       func(*outside)
+	tune         func(*node.Options)
 }
 
 const proxyIP = "10.0.1.2"
@@ -239,6 +240,9 @@ func (setup outboundSetup) run(t *testing.T, test func(*outside)) {
 	o := &outside{names: &nameServers{records: map[string]string{"proxy.internal": proxyIP}}}
 	o.kinds = slices.DeleteFunc(slices.Clone(connectionKinds), func(k connectionKind) bool { return k.needsNode != setup.needsNode })
 	tune := func(_ int, options *node.Options) {
+		if setup.tune != nil {
+			setup.tune(options)
+		}
 		if options.Resolver = o.names; setup.noResolver {
 			options.Resolver, options.Net = nil, resolvingHost{o.Network.Host(nodetest.NodeIP(0)), o.names}
 		} else if setup.realResolver {

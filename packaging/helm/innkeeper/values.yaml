@@ -53,6 +53,19 @@ gateways:
   nodeSelector: {}              # default: nodeSelector below
   tolerations: []               # default: tolerations below
 
+# A pod that writes verified backups to a volume of its own, which remains when the release is uninstalled.
+backup:
+  enabled: false
+  every: 24h
+  keep: 7
+  size: 64Gi                    # for keep + 1 archives
+  storageClass: ""
+  existingClaim: ""             # your own PersistentVolumeClaim, to use instead
+  admin: ""                     # default: the admin Service; with admin_tls, a URL with a name from the certificate
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 2Gi}
+
 # Where clients connect.
 service:
   type: ClusterIP               # NodePort or LoadBalancer

@@ -14,8 +14,9 @@ import (
 // Load reads a snapshot.
 func Load(r io.Reader) (*State, error) { return (&loader{}).read(r) }
 
-// LoadWithoutValues is like Load, but discards the values of rows. It validates a backup, whose rows include all past usage.
-func LoadWithoutValues(r io.Reader) (*State, error) { return (&loader{skipValues: true}).read(r) }
+// LoadWith is like Load, but stores for each row what value returns, unless value is nil. The rows of a backup include all past usage, which
+// need not fit into memory.
+func LoadWith(r io.Reader, value RowValue) (*State, error) { return (&loader{value: value}).read(r) }
 
 // loader fills a state from frames.
 type loader struct {
@@ -25,8 +26,8 @@ type loader struct {
 	part  uint64 // of that frame
 	prev  []byte // last entry of that partition
 
-	skipValues bool
-	groups     workers.Loader
+	value  RowValue
+	groups workers.Loader
 }
 
 func (l *loader) read(r io.Reader) (*State, error) {
@@ -76,7 +77,7 @@ func (l *loader) load(kind byte, b []byte) error {
 	case frameTables:
 		return l.state.tables.loadClock(b)
 	case frameTable:
-		return l.state.tables.load(b, l.skipValues)
+		return l.state.tables.load(b, l.value)
 	case frameLayout:
 		return l.state.loadLayout(b)
 	case frameFold:

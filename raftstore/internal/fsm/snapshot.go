@@ -79,7 +79,7 @@ type Snapshot struct {
 // setFrames are the frames of the sets, in the order of Sets.all.
 var setFrames = [...]byte{frameOccupied, frameOpen, frameUsers, frameRegions}
 
-// RowValue returns the value that a row of a table is to have in a backup.
+// RowValue returns the value that a row of a table is to have in a backup, or after it has been read from one.
 type RowValue func(table string, row Row) ([]byte, error)
 
 // Snapshot returns a view of the state. Its cost does not depend on the number of channels or rows.

@@ -237,8 +237,8 @@ func (t *Tables) loadClock(b []byte) error {
 	return d.End()
 }
 
-// load reads a frame of a table. With skipValues, it validates the rows and stores them without values.
-func (t *Tables) load(b []byte, skipValues bool) error {
+// load reads a frame of a table. value may be nil.
+func (t *Tables) load(b []byte, value RowValue) (err error) {
 	d := wire.Reader{Rest: b}
 	name, version := d.String(maxTableName), d.Uvarint()
 	if d.Err != nil || name == "" {
@@ -258,8 +258,11 @@ func (t *Tables) load(b []byte, skipValues bool) error {
 		if d.Err != nil {
 			return fmt.Errorf("table %q: %w", name, d.Err)
 		}
-		if skipValues {
-			r.Value = nil
+		if value != nil {
+			r.Value, err = value(name, r)
+		}
+		if err != nil {
+			return err
 		}
 		r.Value = slices.Clone(r.Value)
 		t.set(name, tb, r)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"innkeeper/transport/internal/pgclient"
 )
 
@@ -62,4 +64,20 @@ func Describe(dsn string) string {
 		return "an invalid DSN"
 	}
 	return fmt.Sprintf("%s:%d/%s", config.Host, config.Port, config.Database)
+}
+
+// Servers returns the addresses or sockets in a connection string, or nil if it cannot be parsed on this machine.
+func Servers(dsn string) []string {
+	parsed, err := pgclient.ParseDSN(dsn)
+	if err != nil {
+		return nil
+	}
+	config := parsed.Resolved()
+	_, first := pgconn.NetworkAddress(config.Host, config.Port)
+	servers := []string{first}
+	for _, fallback := range config.Fallbacks {
+		_, address := pgconn.NetworkAddress(fallback.Host, fallback.Port)
+		servers = append(servers, address)
+	}
+	return servers
 }

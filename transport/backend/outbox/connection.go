@@ -71,10 +71,9 @@ func (c connector) dialSocket(ctx context.Context, network, address string) (con
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
 	if network == "unix" {
-		conn, err = new(net.Dialer).DialContext(ctx, network, address)
-	} else {
-		conn, err = c.dial(ctx, address)
+		ctx = egress.UnixSocket(ctx)
 	}
+	conn, err = c.dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}

@@ -48,8 +48,11 @@ func newGRPCBackend(p *settings.Proxy, o Options) (backend, error) {
 			grpc.WithTransportCredentials(security), grpc.WithDefaultCallOptions(call...), grpc.WithConnectParams(reconnect),
 			grpc.WithIdleTimeout(egress.IdleTimeout),
 		}
-		if o.Dial != nil && !strings.HasPrefix(target, "unix:") {
+		if o.Dial != nil {
 			options = append(options, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+				if strings.HasPrefix(target, "unix:") { // gRPC passes unix:PATH or unix://PATH
+					return o.Dial(egress.UnixSocket(ctx), "unix", strings.TrimPrefix(strings.TrimPrefix(address, "unix:"), "//"))
+				}
 				return o.Dial(watch.Context(ctx), "tcp", address)
 			}))
 		}

@@ -6,3 +6,10 @@
   run: TestEveryCombinationOfReplies
   in: ./transport/egress
   says: during the fault
+- name: a copy connects to the destinations of the node
+  file: allowlist.go
+  old: 'case to.isProxy:'
+  new: 'case to.trusted:'
+  run: TestAllowlists
+  in: ./transport/egress
+  says: reached "direct

@@ -108,6 +108,16 @@ func FileOf(row Stored) (f BlockFile, inline bool, err error) {
 	return f, false, fmt.Errorf("usage block %.80q: %w", row.Key, errBad)
 }
 
+// DescribeBlock names the period and the file of a row of TableBlocks, for people.
+func DescribeBlock(key string, file BlockFile) string {
+	k, ok := parseBlockKey(key)
+	if !ok {
+		return "file " + file.Name()
+	}
+	start := time.UnixMilli(k.window).UTC()
+	return fmt.Sprintf("usage by %s from %s to %s (file %s)", k.unit, start.Format(time.RFC3339), start.Add(k.unit.Window()).Format(time.RFC3339), file.Name())
+}
+
 // record is one interval of one series.
 type record struct {
 	series []byte

@@ -46,6 +46,7 @@ func (c RepairCmd) Run(env terminal.Env) (err error) {
 	case err != nil:
 		return explainLoss(err)
 	case r.Recovered != nil:
+		printFound(env, *r.Recovered)
 		printRecovered(env, c.DataDir, *r.Recovered, nil)
 	case r.Discarded:
 		fmt.Fprintf(env.Stdout, "The Raft state of node %s was set aside. Start the node with node.join naming the others; it receives the log from the leader.\n", r.NodeID)
@@ -58,7 +59,7 @@ func (c RepairCmd) Run(env terminal.Env) (err error) {
 type RecoverCmd struct {
 	confirmFlags
 	DataDir    string   `required:"" placeholder:"DIR" help:"Data directory of the stopped node."`
-	DryRun     bool     `help:"Only show how far the node's log goes."`
+	DryRun     bool     `help:"Only show how far the node's log goes, and what would be lost."`
 	Keep       []string `placeholder:"NODE" help:"Ids of other surviving nodes that will rejoin with their stored messages."`
 	AcceptLoss bool     `help:"If the directory is damaged, continue from the entries before the damage."`
 }
@@ -78,12 +79,20 @@ func (c RecoverCmd) Run(env terminal.Env) (err error) {
 	if c.DataDir, err = config.ExpandHome(c.DataDir); err != nil {
 		return err
 	}
-	if !c.DryRun {
-		if err := c.confirm(env, impactf("This makes %s the only voter of a new cluster. Changes that only other nodes have are lost.", terminal.Printable(c.DataDir))); err != nil {
-			return err
-		}
+	found, loss, err := previewRecovery(c.DataDir, c.Keep)
+	restoreOwner(env, c.DataDir, err)
+	if err != nil {
+		return err
 	}
-	r, err := raftstore.Recover(c.DataDir, raftstore.RecoverOptions{Keep: c.Keep, AcceptLoss: c.AcceptLoss, DryRun: c.DryRun})
+	printFound(env, found)
+	fmt.Fprint(env.Stdout, loss)
+	if c.DryRun {
+		return nil
+	}
+	if err := c.confirm(env, impactf("This makes %s the only voter of a new cluster. Changes that only other nodes have are lost.", terminal.Printable(c.DataDir))); err != nil {
+		return err
+	}
+	r, err := raftstore.Recover(c.DataDir, raftstore.RecoverOptions{Keep: c.Keep, AcceptLoss: c.AcceptLoss})
 	restoreOwner(env, c.DataDir, err)
 	if err != nil {
 		return explainLoss(err)
@@ -110,14 +119,14 @@ func restoreOwner(env terminal.Env, dir string, failure error) {
 	}
 }
 
-func printRecovered(env terminal.Env, dir string, r raftstore.Recovered, kept []string) {
+func printFound(env terminal.Env, r raftstore.Recovered) {
 	fmt.Fprintf(env.Stdout, "node %s of cluster %s: term %d, index %d, seq %d, %d channels occupied\n", r.NodeID, r.FormerClusterID, r.Term, r.Index, r.LastSeq, r.Occupied)
 	if r.Damage != nil {
 		fmt.Fprintf(env.Stdout, "Later entries may be missing: %v\n", r.Damage)
 	}
-	if r.ClusterID == "" {
-		return
-	}
+}
+
+func printRecovered(env terminal.Env, dir string, r raftstore.Recovered, kept []string) {
 	fmt.Fprintf(env.Stdout, "%s now holds the new cluster %s. Update cluster.id if it is set, and start this node.\n", dir, r.ClusterID)
 	if len(kept) > 0 {
 		fmt.Fprintf(env.Stdout, "On %s, run innkeeper repair --rejoin, and start them with node.join naming this node.\n", strings.Join(kept, ", "))

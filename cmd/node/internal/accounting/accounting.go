@@ -131,7 +131,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 		Compacted: func() { a.Meter.Forget() }, Clock: view.Clock, Logger: env.Logger,
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
-		c.Dir = filepath.Join(dir, "usage")
+		c.Dir = filepath.Join(dir, history.DirName)
 		c.Space = func() (free, total uint64, err error) { return archive.Space(disk, dir) }
 	}
 	a.PastUsage = history.New(c)

@@ -151,6 +151,7 @@ var ungated = map[string]string{
 	"table:full-disks":   "matters only for stored messages, which are gated",
 	"table:certificates": "read only by nodes with node.tls.acme, which an older node refuses",
 	"table:audit":        "informational; changes made through an older node are not recorded",
+	"table:recovery":     "restore --copy raises the level itself; the backup schedule is informational, and must not rule out a rollback",
 	"table:sessions":     "rows expire within 12 hours, so a sign-out is no reason to rule out a rollback permanently",
 }
 

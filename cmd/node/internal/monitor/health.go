@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/dispatch"
@@ -20,6 +21,8 @@ const (
 	problemsPerKind = 10
 	// outboxesReported limits the failing and stalled outboxes in the figures of a node.
 	outboxesReported = 100
+	// lostUsageReported limits the lost usage files that the figures of a node describe.
+	lostUsageReported = 3
 	// slowLink is the queueing delay from which a link is reported.
 	slowLink = time.Second
 
@@ -42,6 +45,7 @@ func (m *Monitor) facts(s admin.Summary, rules []dispatch.RuleStatus) diagnosis.
 		Cluster: m.Status(), Summary: s, Rules: rules, AccountOf: m.cfg.Catalog.Apps.AccountOf, OwnAccounts: m.ownAccounts(),
 		WorkerGroups: m.cfg.View.Store.Workers().Health(diagnosis.GroupMayHaveProblems),
 		Apps:         m.appFacts(),
+		Recovery:     recovery.Facts(m.cfg.View.Log, m.cfg.View.Clock.Now()),
 	}
 }
 
@@ -90,6 +94,8 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
+	lost := m.cfg.Accounting.PastUsage.Lost()
+	c.LostUsageFiles, c.LostUsage = len(lost), lost[:min(len(lost), lostUsageReported)]
 	for node, backlog := range links.Congestion().Backlogs() {
 		if backlog.Delay >= slowLink {
 			c.SlowLinks = append(c.SlowLinks, node)

@@ -5,6 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"innkeeper/cluster"
+	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/transport/admin"
 )
 
@@ -15,6 +16,7 @@ func (m *Monitor) Collectors() []prometheus.Collector {
 		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		admin.UsageFilesMissing(cfg.Accounting.PastUsage.Missing),
 		admin.HealthCollector(m.localHealth),
+		admin.LastBackup(func() int64 { return recovery.LastBackupMs(cfg.View.Log) }),
 		admin.NewCollector(admin.Sources{
 			Node: m.nodeStats, Log: m.logStats, Links: m.linkStats, Traffic: m.trafficStats,
 			Clock: m.ClockStats, Certificates: cfg.Certs.Stats, Disk: cfg.Storage.DiskStats, FileStale: cfg.Catalog.FileStale,

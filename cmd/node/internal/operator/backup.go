@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 
+	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -38,10 +40,23 @@ func (o *Operator) Backup(ctx context.Context, stale bool) (func(io.Writer) erro
 	}, nil
 }
 
-// backupValue puts the content of usage files into a backup, in place of the references to them.
+// backupValue puts the content of usage files into a backup, in place of the references to them. The reference to a lost file stays, so that
+// the rest is saved, and readers can report the missing data.
 func (o *Operator) backupValue(table string, row raftstore.Row) ([]byte, error) {
 	if table != meter.TableBlocks {
 		return row.Value, nil
 	}
-	return o.cfg.Meter.BlockContent(meter.Stored{Key: row.Key, Value: row.Value})
+	content, err := o.cfg.Meter.BlockContent(meter.Stored{Key: row.Key, Value: row.Value})
+	if err != nil {
+		o.env.Logger.Warn("the backup lacks a usage file", "err", err)
+		return row.Value, nil
+	}
+	return content, nil
+}
+
+// RecordSchedule stores the report of a backup schedule.
+func (o *Operator) RecordSchedule(ctx context.Context, report admin.ScheduleReport) error {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	return recovery.RecordSchedule(ctx, o.view.Log, report, o.view.Clock.Now())
 }

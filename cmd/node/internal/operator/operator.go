@@ -53,7 +53,7 @@ func New(env *component.Env, cfg Config) *Operator {
 // Operations returns the operations for package admin.
 func (o *Operator) Operations() admin.Operations {
 	return admin.Operations{
-		Transfer: o.Transfer, Remove: o.Remove, Drain: o.Drain, Backup: o.Backup,
+		Transfer: o.Transfer, Remove: o.Remove, Drain: o.Drain, Backup: o.Backup, RecordSchedule: o.RecordSchedule,
 		Repartition: o.Repartition, Partitioning: o.Partitioning, Apps: o.exampleApps,
 	}
 }

@@ -31,6 +31,11 @@ app.kubernetes.io/name: innkeeper-gateway
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{- define "innkeeper.backupSelector" -}}
+app.kubernetes.io/name: innkeeper-backup
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
 {{/* A label selector for core and gateway pods. */}}
 {{- define "innkeeper.allPods" -}}
 matchLabels: {app.kubernetes.io/instance: {{ .Release.Name | quote }}}

@@ -27,6 +27,13 @@ spec:
     {{- end }}
     from: {{- toYaml ($.Values.networkPolicy.backendsFrom | default (list (dict "podSelector" dict))) | nindent 4 }}
   {{- end }}
+  {{- if (.Values.backup).enabled }}
+  - ports:
+    - {port: admin}
+    from:
+    - podSelector:
+        matchLabels: {{- include "innkeeper.backupSelector" . | nindent 10 }}
+  {{- end }}
   {{- with .Values.networkPolicy.adminFrom }}
   - ports:
     - {port: admin}

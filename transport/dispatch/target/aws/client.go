@@ -54,12 +54,13 @@ func newClient(c *target.Config, service string, classes map[string]target.Class
 	signer := newClusterSigner(c.Now)
 	return &client{
 		config: c, service: service, http: h, signer: signer, classes: classes,
-		endpoint:    cmp.Or(strings.TrimRight(settings.Endpoint, "/"), publicEndpoint(service, settings.Region)),
+		endpoint:    cmp.Or(strings.TrimRight(settings.Endpoint, "/"), PublicEndpoint(service, settings.Region)),
 		credentials: &credentialSource{settings: settings, signer: signer, dial: c.Dial, http: &http.Client{Transport: h.Transport, Timeout: c.Timeout}},
 	}
 }
 
-func publicEndpoint(service, region string) string {
+// PublicEndpoint returns the default URL of a service.
+func PublicEndpoint(service, region string) string {
 	domain := "amazonaws.com"
 	if strings.HasPrefix(region, "cn-") {
 		domain += ".cn"

@@ -22,6 +22,9 @@ const (
 	requestHeld    = 'h' // answered with one byte per file: 1 if the node has it
 )
 
+// DirName is the subdirectory of a data directory that holds the files.
+const DirName = "usage"
+
 const requestTimeout = 5 * time.Second
 
 // Files are the block files of one node. They never change once they are written. It is safe for concurrent use.
@@ -32,6 +35,8 @@ type Files struct {
 
 	mu   sync.Mutex
 	held map[meter.BlockFile]struct{} // nil until the directory has been listed
+	// damaged has the files that failed their checksum, so that the listing omits those that were read before it.
+	damaged sync.Map
 }
 
 // Read returns the content of a file, from another node if this one has no intact copy.
@@ -79,6 +84,7 @@ func (f *Files) readLocal(file meter.BlockFile) ([]byte, error) {
 	content, err := os.ReadFile(filepath.Join(f.dir, file.Name()))
 	if err == nil && !file.Holds(content) {
 		err = errors.New("checksum mismatch")
+		f.damaged.Store(file, nil)
 	}
 	if err != nil && f.has(file) {
 		f.log.Warn("a file with past usage is damaged; fetching it from another node", "file", filepath.Join(f.dir, file.Name()), "err", err)
@@ -163,6 +169,9 @@ func (f *Files) open() error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for file := range f.damaged.Range {
+		delete(held, file.(meter.BlockFile))
+	}
 	f.held = held
 	return nil
 }

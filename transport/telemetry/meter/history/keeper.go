@@ -62,6 +62,7 @@ type Keeper struct {
 	files    *Files
 	active   atomic.Bool
 	missing  atomic.Int64
+	lost     atomic.Value // []string
 	shortage atomic.Pointer[shortage]
 
 	forecastAt  time.Time
@@ -95,6 +96,12 @@ func (k *Keeper) Active() bool { return k.active.Load() }
 
 // Missing is the number of blocks that this node has yet to fetch.
 func (k *Keeper) Missing() int64 { return k.missing.Load() }
+
+// Lost describes the blocks of which the latest step found no intact copy on any running node.
+func (k *Keeper) Lost() []string {
+	lost, _ := k.lost.Load().([]string)
+	return lost
+}
 
 // Run calls Step until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
@@ -227,13 +234,21 @@ func (k *Keeper) fill(ctx context.Context) error {
 		return err
 	}
 	k.missing.Store(int64(len(lacking)))
+	var lost []string
+	defer func() { k.lost.Store(lost) }()
 	for _, b := range lacking {
 		content, failure := b.inline, ctx.Err()
 		if failure != nil {
 			return failure
 		}
 		if content == nil {
+			content, failure = k.files.readLocal(b.file) // an operator may have put it back
+		}
+		if failure != nil {
 			content, failure = k.files.fetch(ctx, b.file)
+		}
+		if failure != nil {
+			lost = append(lost, meter.DescribeBlock(b.key, b.file))
 		}
 		if failure == nil {
 			failure = k.files.save(b.file, content)

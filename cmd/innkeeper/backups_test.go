@@ -1,0 +1,247 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/cluster/ring"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/testkit/aged"
+	"innkeeper/transport/admin/control/tenancy"
+)
+
+var recordBackups = flag.String("record-backups", "", "VERSION=PROGRAM of a release whose backups are written to testdata")
+
+// exitsWith runs a command, and returns both of its outputs.
+func exitsWith(t *testing.T, want int, args ...string) string {
+	t.Helper()
+	code, out, errs := command(args...)
+	if code != want {
+		t.Fatalf("%q: code %d, want %d: %s%s", args, code, want, out, errs)
+	}
+	return out + errs
+}
+
+func succeeds(t *testing.T, args ...string) string {
+	t.Helper()
+	return exitsWith(t, terminal.ExitOK, args...)
+}
+
+func writeText(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// storingSite returns a site that stores the messages of the namespace chat without a time limit.
+func storingSite(t *testing.T) site {
+	s := newSite(t, filepath.Join(t.TempDir(), "data"))
+	writeText(t, s.file, strings.Replace(read(t, s.file), "id: demo,", "id: demo, namespaces: [{id: chat, persist_messages: 100}],", 1))
+	return s
+}
+
+// populate creates the data that checkPopulated expects, and keeps a client attached.
+func (s site) populate(t *testing.T) {
+	t.Helper()
+	succeeds(t, "apps", "create", "shop", "--admin", s.admin)
+	conn := s.attach(t, "chat:a")
+	t.Cleanup(func() { conn.Close() })
+	until(t, "an acknowledged publish", func() bool { return s.publish("chat:a", "first") })
+}
+
+// awaitOwners waits until a new cluster has recorded who owns the apps of its file. A restore of an earlier backup withholds their messages.
+func (s site) awaitOwners(t *testing.T) {
+	t.Helper()
+	until(t, "record of the apps", func() bool {
+		_, backup, _ := command("backup", "-", "--admin", s.admin)
+		return strings.Contains(backup, tenancy.Table)
+	})
+}
+
+func (s site) checkPopulated(t *testing.T, withMessages bool) {
+	t.Helper()
+	s.expectOutput(t, "shop", "apps", "list")
+	var messages []struct{ ID string }
+	s.get(t, "/channels/chat:a/messages?end=9000000000000", &messages)
+	if withMessages && (len(messages) != 1 || messages[0].ID != "first") {
+		t.Errorf("the history is %v", messages)
+	}
+}
+
+func (s site) awaitStatus(t *testing.T, text string) {
+	t.Helper()
+	until(t, fmt.Sprintf("status with %q", text), func() bool {
+		_, out, _ := command("status", "--admin", s.admin)
+		return strings.Contains(out, text)
+	})
+}
+
+// serveAged starts a node with the usage of a year.
+func (s site) serveAged(t *testing.T, options aged.Options) (*process, *aged.History) {
+	t.Helper()
+	s.serve(t).ready(s).kill()
+	history, err := aged.InstallInDirs(options, s.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.serve(t).ready(s), history
+}
+
+func recordRelease(t *testing.T, version, program string) {
+	s, path := storingSite(t), "testdata/backups/"+version
+	args := []string{"backup", path + ".backup", "--messages", path + ".messages"}
+	if version == "0.1" { // it stores no messages
+		s, args = newSite(t, s.dir), args[:2]
+	}
+	launch(t, exec.Command(program, "serve", "--config", s.file)).ready(s)
+	if !slices.Contains([]string{"0.1", "0.2", "0.3", "0.4"}, version) {
+		s.awaitOwners(t)
+	}
+	s.populate(t)
+	launch(t, exec.Command(program, append(args, "--admin", s.admin)...)).refused(terminal.ExitOK)
+}
+
+func TestBackupsOfEveryRelease(t *testing.T) {
+	t.Parallel()
+	if version, program, ok := strings.Cut(*recordBackups, "="); ok {
+		recordRelease(t, version, program)
+		return
+	}
+	backups, _ := filepath.Glob("testdata/backups/*.backup")
+	if len(backups) < 6 {
+		t.Fatalf("found only %q", backups)
+	}
+	for _, backup := range backups {
+		t.Run(filepath.Base(backup), func(t *testing.T) {
+			t.Parallel()
+			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channels occupied", "contains no stored messages")
+			s := storingSite(t)
+			args, withMessages := []string{"restore", backup, "--data-dir", s.dir}, filepath.Base(backup) != "0.1.backup"
+			if withMessages {
+				args = append(args, "--messages", strings.TrimSuffix(backup, "backup")+"messages")
+			}
+			if said := succeeds(t, args...); strings.Contains(said, "warning") == withMessages {
+				t.Errorf("restore printed %s", said)
+			}
+			s.serve(t, longGrace).ready(s)
+			s.checkPopulated(t, withMessages)
+			if occupied := s.occupied(t); len(occupied) != 1 {
+				t.Errorf("the occupied channels are %v", occupied)
+			}
+		})
+	}
+}
+
+func TestAlteredArchivesAreRefused(t *testing.T) {
+	t.Parallel()
+	s, again := storingSite(t), storingSite(t)
+	s.serve(t).ready(s)
+	s.awaitOwners(t)
+	s.populate(t)
+	code, archive, errs := command("backup", "--all", "-", "--admin", s.admin)
+	if code != terminal.ExitOK {
+		t.Fatal(errs)
+	}
+	restore := func(content string, flags ...string) *process {
+		cmd := itself(t, "", append([]string{"restore", "-", "--data-dir", again.dir}, flags...)...)
+		cmd.Stdin = strings.NewReader(content)
+		return launch(t, cmd)
+	}
+	for _, at := range []int{100, len(archive) - 100, len(archive) - 1} { // in the state, the messages and the manifest
+		flipped := []byte(archive)
+		flipped[at] ^= 1
+		for content, want := range map[string]string{archive[:at]: "archive is incomplete", string(flipped): "archive is damaged"} {
+			restore(content).refused(terminal.ExitRefused, want)
+			restore(content, "--dry-run").refused(terminal.ExitRefused, want)
+			if left, err := os.ReadDir(again.dir); !os.IsNotExist(err) {
+				t.Fatalf("a refused restore left %v: %v", left, err)
+			}
+		}
+	}
+	restore(archive, "--messages", s.file).refused(terminal.ExitRefused, "includes the stored messages")
+	restore(archive).refused(terminal.ExitOK, "restored 1 publishes")
+	again.serve(t).ready(again)
+	again.checkPopulated(t, true)
+}
+
+func TestBackupsWithoutMessagesAndWithDamagedUsage(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := newSite(t, dir+"/data")
+	s.serveAged(t, aged.Options{Customers: aged.Busy("old%d", 1), Minutes: time.Hour, Hours: 24 * time.Hour})
+	wantParts(t, "two files", succeeds(t, "backup", dir+"/state", "--messages", dir+"/messages", "--admin", s.admin), "contains no messages")
+	wantParts(t, "two files", succeeds(t, "restore", dir+"/state", "--messages", dir+"/messages", "--data-dir", t.TempDir()), "restored 0 publishes")
+
+	files, _ := filepath.Glob(s.dir + "/usage/*-*")
+	damaged := files[len(files)-1]
+	writeText(t, damaged, "x"+read(t, damaged)[1:])
+	again, name := newSite(t, dir+"/restored"), filepath.Base(damaged)
+	wantParts(t, "backup", exitsWith(t, terminal.ExitRefused, "backup", "--all", dir+"/all", "--admin", s.admin), "can be restored", name)
+	wantParts(t, "restore", succeeds(t, "restore", dir+"/all", "--data-dir", again.dir), "warning", name)
+	wantParts(t, "recover", succeeds(t, "recover", "--dry-run", "--data-dir", again.dir), name)
+	again.serve(t).ready(again)
+	s.awaitStatus(t, name)
+	again.awaitStatus(t, name)
+}
+
+func TestBackupFlagMistakes(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"": "<file>", "x --keep 3": "needs --every", "x --every 0s": "at least 1s", "x --every 1h --keep 0": "at least 1", "- --every 1h": "name a directory",
+		"x --all --messages y": "remove --messages", "x --every 1h --stale": "remove --stale", "x --forget-schedule": "without a file",
+	} {
+		wantParts(t, line, exitsWith(t, terminal.ExitUsage, strings.Fields("backup "+line)...), want)
+	}
+}
+
+func TestRecoverPredictsItsLoss(t *testing.T) {
+	t.Parallel()
+	sites := lasting(t)
+	var nodes []*process
+	for _, s := range sites {
+		nodes = append(nodes, s.serve(t))
+	}
+	for i, s := range sites {
+		nodes[i].ready(s)
+	}
+	until(t, "replicas", func() bool { return !slices.ContainsFunc(sites, func(s site) bool { return !s.copied() }) })
+	s := sites[0]
+	const channels = 20
+	for i := range channels {
+		until(t, "an acknowledged publish", func() bool { return s.publish(fmt.Sprint("chat:", i), "before") })
+	}
+	succeeds(t, "apps", "create", "shop", "--admin", s.admin) // the survivor's log is now up to date
+	for _, p := range nodes {
+		p.kill()
+	}
+	preview := succeeds(t, "recover", "--data-dir", s.dir, "--dry-run")
+	t.Log(preview)
+	_, numbers, _ := strings.Cut(regexp.MustCompile(`of 8 partitions: .*`).FindString(preview), ": ")
+	keepAll := []string{"recover", "--data-dir", s.dir, "--dry-run"}
+	for _, holder := range regexp.MustCompile(`Node (\S+) has`).FindAllStringSubmatch(preview, -1) {
+		keepAll = append(keepAll, "--keep", holder[1])
+	}
+	wantParts(t, "with the holders", succeeds(t, keepAll...), "Every partition has")
+	wantParts(t, "the recovery", succeeds(t, "recover", "--data-dir", s.dir), preview)
+	s.serve(t).ready(s)
+	for i := range channels {
+		channel := fmt.Sprint("chat:", i)
+		until(t, "a publish after the recovery", func() bool { return s.publish(channel, "after") })
+		announced := slices.Contains(strings.Split(numbers, ", "), fmt.Sprint(ring.Partition(ring.Hash("demo", channel), 8)))
+		// A former replica can have more than the log promises.
+		if got := s.history(t, channel); !announced && len(got) != 2 {
+			t.Errorf("%s has only %q, which was not announced", channel, got)
+		} else if announced {
+			t.Logf("%s was announced as lost, and has %q", channel, got)
+		}
+	}
+}

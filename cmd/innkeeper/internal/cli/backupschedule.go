@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"time"
+
+	"innkeeper/cluster"
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/innkeeper/internal/schedule"
+	"innkeeper/cmd/innkeeper/internal/terminal"
+)
+
+const defaultKeep = 7
+
+func (c BackupCmd) runSchedule(ctx context.Context, env terminal.Env) error {
+	s := schedule.Schedule{
+		Dir: c.File, Every: *c.Every, Keep: defaultKeep, Cluster: scheduledCluster{c.OperatorFlags, env}, Logger: slog.New(slog.NewTextHandler(env.Stderr, nil)),
+	}
+	if c.Keep != nil {
+		s.Keep = *c.Keep
+	}
+	return s.Run(ctx)
+}
+
+func (c BackupCmd) forgetSchedule(ctx context.Context, env terminal.Env) error {
+	if err := (scheduledCluster{c.OperatorFlags, env}).Report(ctx, 0, nil); err != nil {
+		return err
+	}
+	fmt.Fprintln(env.Stdout, "the cluster no longer expects scheduled backups")
+	return nil
+}
+
+// scheduledCluster implements schedule.Cluster.
+type scheduledCluster struct {
+	flags apiclient.OperatorFlags
+	env   terminal.Env
+}
+
+// withClient uses a new client each time. It therefore reads a rotated token, and a load balancer can choose another node after a failure.
+func (c scheduledCluster) withClient(use func(apiclient.Client) error) error {
+	env := c.env
+	env.Cleanups = new(terminal.Cleanups)
+	defer env.Cleanups.Run()
+	base, err := c.flags.Open(env)
+	if err != nil {
+		return err
+	}
+	defer base.HTTP.CloseIdleConnections()
+	return use(base)
+}
+
+func (c scheduledCluster) ID(ctx context.Context) (id string, err error) {
+	err = c.withClient(func(base apiclient.Client) error {
+		status, err := apiclient.Get[cluster.Status](ctx, base, "cluster")
+		id = status.ClusterID
+		return err
+	})
+	if err == nil && id == "" {
+		err = errors.New("the node has not joined a cluster yet")
+	}
+	return id, err
+}
+
+func (c scheduledCluster) Save(ctx context.Context, beside string) (saved schedule.Saved, err error) {
+	err = c.withClient(func(base apiclient.Client) error {
+		file, contents, err := backupClient{env: c.env, base: base, all: true}.save(ctx, beside)
+		saved = schedule.Saved{File: file, Cluster: contents.Info.ClusterID, Contents: describeBackup(contents), Incomplete: missingUsage(contents)}
+		return err
+	})
+	return saved, err
+}
+
+func (c scheduledCluster) Report(ctx context.Context, every time.Duration, age *time.Duration) error {
+	query := url.Values{"every": {every.String()}}
+	if age != nil {
+		query.Set("age", age.Round(time.Millisecond).String())
+	}
+	return c.withClient(func(base apiclient.Client) error {
+		request := base.At("backup", "schedule")
+		request.RawQuery = query.Encode()
+		_, err := request.Call(ctx, http.MethodPost)
+		if refusal, ok := errors.AsType[*apiclient.Refusal](err); ok && refusal.Status == http.StatusNotFound {
+			return fmt.Errorf("%s does not record backup schedules; use a core node of version 0.7 or later", base.Host)
+		}
+		return err
+	})
+}

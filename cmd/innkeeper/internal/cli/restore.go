@@ -1,0 +1,157 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+
+	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
+)
+
+type RestoreCmd struct {
+	File     string `arg:"" help:"Backup to restore, or - for standard input."`
+	DataDir  string `filled:"" placeholder:"DIR" help:"Data directory to create; it must be empty or not exist. Required without --dry-run."`
+	Messages string `filled:"" placeholder:"FILE" help:"Also restore the stored messages in this file of backup --messages."`
+	Copy     bool   `help:"Create a copy for a drill or for staging, which connects only to the hosts in outbound.allow_in_copy."`
+	DryRun   bool   `help:"Only verify the backup, and show its contents and the hosts that it would contact."`
+}
+
+func (RestoreCmd) Help() string {
+	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Without --copy, the new cluster delivers to the original's backends and consumes its outboxes. See docs/operate/backups.md.`
+}
+
+// Run restores or verifies the backup.
+func (c RestoreCmd) Run(env terminal.Env) (err error) {
+	switch {
+	case c.DataDir == "" && !c.DryRun:
+		return terminal.UsageError(errors.New("missing flags: --data-dir=DIR; to only verify the backup, pass --dry-run"))
+	case c.Messages == "-":
+		return terminal.UsageError(errors.New("--messages must name a file; only the first backup can come from standard input"))
+	case c.File == "-" && (env.Stdin == nil || terminal.IsTerminal(env.Stdin)):
+		return terminal.UsageError(errors.New("standard input is a terminal; redirect a backup to it"))
+	}
+	for _, path := range []*string{&c.File, &c.DataDir, &c.Messages} {
+		*path, err = config.ExpandHome(*path)
+		if err != nil {
+			return err
+		}
+	}
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	err = c.read(ctx, env)
+	if errors.Is(err, context.Canceled) {
+		return errors.New("stopped by a signal; nothing was restored")
+	}
+	return err
+}
+
+func (c RestoreCmd) read(ctx context.Context, env terminal.Env) error {
+	name, backup, err := c.open(ctx, env)
+	if err != nil {
+		return fmt.Errorf("backup: %w", err)
+	}
+	defer backup.Close()
+	source := node.BackupSource{Name: name, Backup: withProgress(env, "reading the backup", backup), MessagesName: c.Messages}
+	if c.Messages != "" {
+		messages, err := os.Open(c.Messages)
+		if err != nil {
+			return err
+		}
+		defer messages.Close()
+		source.Messages = withProgress(env, "reading stored messages", messages)
+	}
+	if c.DryRun {
+		return c.verify(ctx, env, source)
+	}
+	return c.restore(ctx, env, source)
+}
+
+func (c RestoreCmd) open(ctx context.Context, env terminal.Env) (name string, _ io.ReadCloser, _ error) {
+	if c.File != "-" {
+		f, err := os.Open(c.File)
+		return c.File, f, err
+	}
+	// A read from standard input cannot be interrupted, so a signal closes a pipe instead.
+	from, to := io.Pipe()
+	context.AfterFunc(ctx, func() { to.CloseWithError(ctx.Err()) })
+	go func() {
+		_, err := io.Copy(to, env.Stdin)
+		to.CloseWithError(err)
+	}()
+	return "on standard input", from, nil
+}
+
+func (c RestoreCmd) verify(ctx context.Context, env terminal.Env, source node.BackupSource) error {
+	found, err := node.VerifyBackup(ctx, source)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(env.Stdout, "backup %s is intact: %s\n", source.Name, describeBackup(found))
+	c.printDestinations(env, found)
+	c.warnAboutMessages(env, found)
+	return missingUsage(found)
+}
+
+func (c RestoreCmd) restore(ctx context.Context, env terminal.Env, source node.BackupSource) error {
+	r, found, err := node.RestoreBackup(ctx, source, node.RestoreOptions{DataDir: c.DataDir, Copy: c.Copy})
+	if err != nil {
+		return err
+	}
+	restoreOwner(env, c.DataDir, nil)
+	if found.CoversMessages {
+		fmt.Fprintf(env.Stdout, "restored %d publishes on %d channels\n", found.Messages.Publishes, found.Messages.Channels)
+	}
+	fmt.Fprintf(env.Stdout, "%s holds node %s of the new cluster %s\nfrom %s\n", c.DataDir, r.NodeID, r.ClusterID, contents(r.Backup))
+	c.printDestinations(env, found)
+	c.warnAboutMessages(env, found)
+	if err := missingUsage(found); err != nil {
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: %v\n", err)
+	}
+	return nil
+}
+
+// destinationsShown limits the list after a restore. A dry run lists all.
+const destinationsShown = 20
+
+func (c RestoreCmd) printDestinations(env terminal.Env, found node.BackupContents) {
+	if found.OfCopy && !c.Copy {
+		fmt.Fprintln(env.Stdout, "The backup was taken from a copy.")
+	}
+	if c.Copy || found.OfCopy {
+		fmt.Fprintln(env.Stdout, "The restored cluster is a copy: it connects only to the hosts in outbound.allow_in_copy.")
+		return
+	}
+	var lines []string
+	for _, address := range slices.Sorted(maps.Keys(found.Destinations)) {
+		lines = append(lines, terminal.Escape(address+" for "+joinFirst(found.Destinations[address], 3, ", ")))
+	}
+	if hidden := len(lines) - destinationsShown; hidden > 0 && !c.DryRun {
+		lines = append(lines[:destinationsShown], fmt.Sprintf("%d more, which --dry-run lists", hidden))
+	}
+	fmt.Fprintln(env.Stdout, "When it starts, the restored cluster will contact:")
+	for _, line := range append(lines, "any hosts in its configuration file") {
+		fmt.Fprintln(env.Stdout, "  "+line)
+	}
+	fmt.Fprintln(env.Stdout, "If the original cluster is still in use, restore with --copy instead.")
+}
+
+func (c RestoreCmd) warnAboutMessages(env terminal.Env, found node.BackupContents) {
+	if !found.CoversMessages {
+		fmt.Fprintln(env.Stderr, "innkeeper: warning: this backup contains no stored messages; if a namespace sets persist, add --messages FILE, or use an archive of backup --all")
+	}
+	n := found.Messages
+	if n.Skipped > 0 {
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d publishes were not restored, because they belong to apps that were created after %s was taken "+
+			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", n.Skipped, c.File)
+	}
+	if n.Unowned > 0 {
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d apps have restored messages, but were created after %s was taken; their IDs are withheld. "+
+			"After the start, list them with: innkeeper apps removals\n", n.Unowned, c.File)
+	}
+}

@@ -1,0 +1,163 @@
+// Package schedule takes backups at an interval, and deletes old ones. The names in its directory are its only state, so a restart
+// neither repeats nor skips a backup.
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"innkeeper/cluster/backoff"
+	"innkeeper/cmd/internal/backupfile"
+)
+
+const (
+	// checkEvery is how soon a schedule notices a restored cluster, a deleted archive or a step of the clock.
+	checkEvery            = time.Minute
+	firstRetry, lastRetry = 2 * time.Second, 15 * time.Minute
+
+	temporaryPrefix = "innkeeper-partial"
+	// abandonedAfter is when an unchanged temporary file is deleted. Until then, another schedule in the directory may be verifying it.
+	abandonedAfter = time.Hour
+)
+
+// Cluster is the cluster that a Schedule backs up.
+type Cluster interface {
+	ID(context.Context) (string, error)
+	// Save writes a verified archive to a new file whose path begins with prefix. It leaves no file after an error.
+	Save(ctx context.Context, prefix string) (Saved, error)
+	// Report records the schedule, and the age of the newest archive if there is one.
+	Report(ctx context.Context, every time.Duration, age *time.Duration) error
+}
+
+// Saved describes a new archive.
+type Saved struct {
+	File, Cluster, Contents string
+	Incomplete              error // what the archive lacks, or nil
+}
+
+// Schedule is configured through its exported fields.
+type Schedule struct {
+	Dir     string
+	Every   time.Duration
+	Keep    int
+	Cluster Cluster
+	Logger  *slog.Logger
+
+	reported string // identifies the last report that the cluster has accepted
+}
+
+// Run takes backups until ctx ends. It retries every failure, except that the directory cannot be created.
+func (s *Schedule) Run(ctx context.Context) error {
+	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
+		return fmt.Errorf("--every needs a directory: %w", err)
+	}
+	s.Logger.Info("backup schedule started", "dir", s.Dir, "every", s.Every, "keep", s.Keep)
+	var retry time.Duration
+	for ctx.Err() == nil {
+		wait, err := s.step(ctx)
+		if err != nil && ctx.Err() == nil {
+			retry = min(backoff.Next(retry, firstRetry, lastRetry), s.Every)
+			wait = retry
+			s.Logger.Error("backup failed", "err", err, "retry_in", retry)
+		} else {
+			retry = 0
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// step takes a backup if one is due, and returns the time until the next step. It reports first, so that the cluster also knows about a
+// schedule that never succeeds.
+func (s *Schedule) step(ctx context.Context) (wait time.Duration, err error) {
+	cluster, err := s.Cluster.ID(ctx)
+	if err != nil {
+		return 0, err
+	}
+	archives, err := s.list(cluster)
+	s.report(ctx, cluster, archives)
+	if err != nil {
+		return 0, err
+	}
+	if len(archives) > 0 {
+		if left := time.Until(archives[0].taken.Add(s.Every)); left > 0 {
+			return min(left, checkEvery), nil
+		}
+	}
+	return 0, s.backUp(ctx)
+}
+
+func (s *Schedule) list(cluster string) ([]archive, error) {
+	entries, err := os.ReadDir(s.Dir)
+	var names []string
+	for _, entry := range entries {
+		names = append(names, entry.Name())
+	}
+	return archivesOf(cluster, names, time.Now()), err
+}
+
+func (s *Schedule) report(ctx context.Context, cluster string, archives []archive) {
+	var age *time.Duration
+	id := cluster
+	if len(archives) > 0 {
+		id, age = archives[0].name(), new(time.Since(archives[0].taken))
+	}
+	if id == s.reported {
+		return
+	}
+	if err := s.Cluster.Report(ctx, s.Every, age); err == nil {
+		s.reported = id
+	} else if ctx.Err() == nil {
+		s.Logger.Warn("cannot report the schedule, so the cluster's status does not reflect it", "err", err)
+	}
+}
+
+func (s *Schedule) backUp(ctx context.Context) error {
+	s.removeAbandoned()
+	began := time.Now()
+	saved, err := s.Cluster.Save(ctx, filepath.Join(s.Dir, temporaryPrefix))
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(s.Dir, archive{saved.Cluster, began, saved.Incomplete != nil}.name())
+	if err := os.Rename(saved.File, path); err != nil {
+		return errors.Join(err, os.Remove(saved.File))
+	}
+	backupfile.SyncDir(s.Dir) // before older archives are deleted
+	s.Logger.Info("backup written and verified", "file", path, "contents", saved.Contents, "duration", time.Since(began).Round(time.Millisecond))
+	if saved.Incomplete != nil {
+		s.Logger.Warn("backup is incomplete", "file", path, "err", saved.Incomplete)
+	}
+	archives, err := s.list(saved.Cluster)
+	for _, a := range expired(archives, s.Keep) {
+		s.remove(a.name())
+	}
+	return err
+}
+
+// removeAbandoned deletes what a killed process has left.
+func (s *Schedule) removeAbandoned() {
+	entries, _ := os.ReadDir(s.Dir) // list reports the error
+	for _, entry := range entries {
+		if info, err := entry.Info(); err == nil && strings.HasPrefix(entry.Name(), temporaryPrefix+".") && time.Since(info.ModTime()) > abandonedAfter {
+			s.remove(entry.Name())
+		}
+	}
+}
+
+func (s *Schedule) remove(name string) {
+	if err := os.Remove(filepath.Join(s.Dir, name)); err != nil {
+		s.Logger.Warn("cannot delete an old backup", "err", err)
+		return
+	}
+	s.Logger.Info("old backup deleted", "file", name)
+}

@@ -1,0 +1,83 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type fakeCluster struct {
+	id                    string
+	failUntil             time.Time
+	incomplete, reportErr error
+
+	every time.Duration
+	last  time.Time
+}
+
+func (c *fakeCluster) ID(context.Context) (string, error) { return c.id, nil }
+
+func (c *fakeCluster) Save(_ context.Context, prefix string) (Saved, error) {
+	if time.Now().Before(c.failUntil) {
+		return Saved{}, errors.New("messages are being copied")
+	}
+	return Saved{File: prefix + ".tmp", Cluster: c.id, Incomplete: c.incomplete}, os.WriteFile(prefix+".tmp", nil, 0o600)
+}
+
+func (c *fakeCluster) Report(_ context.Context, every time.Duration, age *time.Duration) error {
+	c.every = every
+	if age != nil {
+		c.last = time.Now().Add(-*age)
+	}
+	return c.reportErr
+}
+
+func TestSchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, c := t.TempDir(), &fakeCluster{id: "a", failUntil: time.Now().Add(time.Hour)}
+		others := []string{"innkeeper-19990101T000000Z-other.backup", "innkeeper-20500101T000000Z-a.backup", "notes"}
+		for _, name := range append(others, temporaryPrefix+".1.tmp") {
+			path := filepath.Join(dir, name)
+			if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Chtimes(path, time.Now(), time.Now().Add(-2*abandonedAfter))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		runFor := func(what string, d time.Duration, archives ...string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), d)
+			defer cancel()
+			err := (&Schedule{Dir: dir, Every: time.Hour, Keep: 2, Cluster: c, Logger: slog.New(slog.DiscardHandler)}).Run(ctx)
+			want := slices.Clone(others)
+			for _, a := range archives {
+				want = append(want, "innkeeper-20000101T"+a+".backup")
+			}
+			slices.Sort(want)
+			entries, _ := os.ReadDir(dir)
+			if err != nil || !slices.EqualFunc(entries, want, func(e os.DirEntry, name string) bool { return e.Name() == name }) {
+				t.Fatalf("%s: found %v (%v), want %q", what, entries, err, want)
+			}
+		}
+		runFor("only failures", time.Hour)
+		if c.every != time.Hour || !c.last.IsZero() {
+			t.Errorf("after only failures, the cluster knows %+v", c)
+		}
+		runFor("three backups", 150*time.Minute, "020000Z-a", "030000Z-a")
+		runFor("a restart", 10*time.Minute, "020000Z-a", "030000Z-a")
+		if age := time.Since(c.last); age != 40*time.Minute {
+			t.Errorf("the reported backup is %v old", age)
+		}
+		c.failUntil = c.last.Add(time.Hour + 5*time.Second)
+		runFor("retries", time.Hour, "030000Z-a", "040006Z-a")
+		c.incomplete, c.reportErr = errors.New("a file is lost"), errors.New("an older node")
+		kept := []string{"040006Z-a", "060006Z-a.incomplete", "070006Z-a.incomplete"}
+		runFor("damage", 3*time.Hour, kept...)
+		c.id, c.incomplete = "b", nil
+		runFor("a new cluster", 150*time.Minute, append(kept, "084000Z-b", "094000Z-b")...)
+	})
+}

@@ -1,0 +1,102 @@
+package node
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+
+	"innkeeper/archive/dump"
+	"innkeeper/cluster/tables"
+	"innkeeper/cmd/internal/backupfile"
+	"innkeeper/cmd/node/internal/recovery"
+	"innkeeper/raftstore"
+)
+
+// BackupSource is an archive, or a backup of the partition log with an optional backup of messages. The names appear in errors.
+type BackupSource struct {
+	Name   string
+	Backup io.Reader
+
+	MessagesName string
+	Messages     io.Reader // nil for none, and for an archive
+}
+
+// BackupContents describes a backup that has been read.
+type BackupContents struct {
+	Info raftstore.BackupInfo
+	// CoversMessages is false if the source has only the partition log, so that any stored messages are missing.
+	CoversMessages bool
+	Messages       dump.Counts
+	// MissingUsage describes the files with past usage that were already lost when the backup was taken.
+	MissingUsage []string
+	// Destinations has the addresses that the apps in the backup connect to, each with descriptions of its users.
+	Destinations map[string][]string
+	// OfCopy reports that the backup was taken from a copy. A cluster that is restored from it is a copy too.
+	OfCopy bool
+}
+
+// VerifyBackup reads and decodes a whole backup without writing anything.
+func VerifyBackup(ctx context.Context, source BackupSource) (BackupContents, error) {
+	r, err := openBackup(ctx, source)
+	if err != nil {
+		return BackupContents{}, err
+	}
+	info, rows, err := raftstore.ReadBackup(source.Name, r.state, func(table string, row raftstore.Row) ([]byte, error) { return r.usage.Value("", table, row) })
+	if err != nil {
+		return BackupContents{}, err
+	}
+	r.contents.Info = info
+	r.describe(rows)
+	err = r.readMessages(dump.Check)
+	return r.contents, err
+}
+
+// backupReader hides the format of a source, and collects its description.
+type backupReader struct {
+	ctx      context.Context
+	source   BackupSource
+	archive  *backupfile.Reader // nil for separate files
+	state    io.Reader
+	usage    recovery.UsageExtractor
+	contents BackupContents
+}
+
+func openBackup(ctx context.Context, source BackupSource) (*backupReader, error) {
+	from := bufio.NewReader(cancelled{ctx, source.Backup})
+	r := &backupReader{ctx: ctx, source: source, archive: backupfile.NewReader(from), state: from}
+	if r.archive == nil {
+		return r, nil
+	}
+	if source.Messages != nil {
+		return nil, fmt.Errorf("backup %s is an archive, which includes the stored messages; restore it without %s", source.Name, source.MessagesName)
+	}
+	r.state = r.archive.Section(backupfile.State)
+	return r, nil
+}
+
+// describe is called when the state has been read.
+func (r *backupReader) describe(rows func(table string) []raftstore.Row) {
+	c := &r.contents
+	c.CoversMessages = r.archive != nil || r.source.Messages != nil
+	c.MissingUsage, c.OfCopy = r.usage.Missing, recovery.MarksCopy(rows(recovery.Table))
+	c.Destinations = recovery.Destinations(func(table string) []tables.Row { return tableRows(rows(table)) })
+}
+
+// readMessages reads the rest of the source. It calls read only if there are messages.
+func (r *backupReader) readMessages(read func(io.Reader) (dump.Counts, error)) (err error) {
+	name, from := r.source.MessagesName, r.source.Messages
+	if r.archive != nil {
+		name, from = "backup "+r.source.Name, r.archive.Section(backupfile.Messages)
+	}
+	if from != nil {
+		r.contents.Messages, err = read(cancelled{r.ctx, from})
+	}
+	if err == nil && r.archive != nil {
+		err = r.archive.Finish()
+	}
+	if err != nil && r.ctx.Err() == nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return r.ctx.Err()
+}

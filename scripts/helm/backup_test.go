@@ -1,0 +1,42 @@
+package helm
+
+import (
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+func TestBackupPod(t *testing.T) {
+	m := release{name: "innkeeper"}.install(t, "{backup: {enabled: true, every: 6h}, networkPolicy: {enabled: true}}")
+	pod := m.backup.Spec.Template
+	checkRestricted(t, "Deployment", &pod.ObjectMeta, &pod.Spec)
+	selects := func(selector map[string]string) bool {
+		return labels.SelectorFromSet(selector).Matches(labels.Set(pod.Labels))
+	}
+	for name, service := range m.services {
+		if selects(service.Spec.Selector) {
+			t.Errorf("the Service %s selects the backup pod", name)
+		}
+	}
+	if rule := m.policy.Spec.Ingress[2]; rule.Ports[0].Port.StrVal != "admin" || !selects(rule.From[0].PodSelector.MatchLabels) {
+		t.Errorf("the NetworkPolicy does not admit the backup pod: %+v", rule)
+	}
+	if c := pod.Spec.Containers[0]; strings.Join(c.Args, " ") != "backup /backups --every 6h --keep 7" || c.Env[0].Value != "http://innkeeper-admin:8180" {
+		t.Errorf("the container is %+v", c)
+	}
+	claim := m.backupClaim
+	if pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName != claim.Name {
+		t.Errorf("the pod does not use the claim %s", claim.Name)
+	}
+	if claim.Labels["app.kubernetes.io/instance"] != "" || claim.Annotations["helm.sh/resource-policy"] != "keep" {
+		t.Errorf("a restore or an uninstallation would delete the backups: %+v", claim.ObjectMeta)
+	}
+}
+
+func TestBackupPodStopsForARestore(t *testing.T) {
+	m := release{name: "innkeeper"}.install(t, "{replicas: 0, backup: {enabled: true, existingClaim: mine}}")
+	if spec := m.backup.Spec; *spec.Replicas != 0 || m.backupClaim != nil || spec.Template.Spec.Volumes[0].PersistentVolumeClaim.ClaimName != "mine" {
+		t.Errorf("got %+v and the claim %+v", spec, m.backupClaim)
+	}
+}
