@@ -18,6 +18,9 @@ const kindMirror = 0xf8
 // mirrorTimeout bounds one request for changes. It exceeds the time for which the source holds a request.
 const mirrorTimeout = 10 * time.Second
 
+// ErrMirrorLost is returned by Mirror.UpdateMirror if only a new boot can follow the core nodes.
+var ErrMirrorLost = errors.New("the core nodes may have returned to an earlier state")
+
 // Mirror copies the view and the tables from core nodes to gateway nodes, whose Log shows the copy.
 type Mirror interface {
 	// ServeMirror answers a request on a core node.
@@ -82,6 +85,9 @@ func (g *gatewayNode) follow() {
 		if err == nil {
 			g.failure.Store(nil)
 			continue
+		}
+		if errors.Is(err, ErrMirrorLost) {
+			g.self.markDead(err.Error())
 		}
 		g.turn.Add(1)
 		g.failure.Store(new(err.Error()))

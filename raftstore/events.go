@@ -7,10 +7,12 @@ import (
 	"sync"
 
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/leadership"
 )
 
 // Events reads the event log, and keeps the cursors of its readers. Reading the events of one app costs what that app's own events cost.
 type Events struct {
+	timeline leadership.Prelude
 	store    *Store
 	applied  signal // fired after each batch with events
 	appended appSignals

@@ -22,6 +22,9 @@ func newMirror() *mirror {
 	return m
 }
 
+// ErrMirrorLost is returned by Update if the store must be replaced.
+var ErrMirrorLost = fsm.ErrMirrorLost
+
 // Update copies what another store has beyond this one. ask must pass a request to that store's Serve. With wait, the call
 // blocks for a few seconds if there is nothing new.
 //
@@ -29,8 +32,8 @@ func newMirror() *mirror {
 // source had at one Raft index, and that index never decreases. Calls may overlap, and may use different sources.
 func (m *Mirroring) Update(ctx context.Context, wait bool, ask func(ctx context.Context, request []byte) ([]byte, error)) error {
 	next := m.store.mirror.current.Load()
-	for more := true; more; wait = false {
-		answer, err := ask(ctx, next.Request(wait))
+	for origin, more := next, true; more; wait = false {
+		answer, err := ask(ctx, origin.AppendOrigin(next.Request(wait)))
 		if err != nil {
 			return err
 		}

@@ -44,14 +44,23 @@ func (m *Mirroring) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	}
 	timeout := time.NewTimer(mirrorWait)
 	defer timeout.Stop()
-	for {
+	for current := false; ; {
 		changed := m.changed.wait()
 		leadership := fsm.Leadership{Term: m.store.Term(), Leader: m.store.Leader(), Servers: m.store.membership.Servers()}
 		removals := m.store.levels.Active(protocol.MirroredRemovals)
 		answer := locked(m.store, func(s *fsm.State) fsm.MirrorAnswer {
 			return s.AnswerMirror(r, leadership, m.store.config.mirrored, removals)
 		})
-		if !r.Wait || !answer.Empty() {
+		switch {
+		case answer.Diverged && current:
+			return []byte(fsm.MirrorLost), nil
+		case answer.Diverged:
+			if err := m.store.ReadIndex(ctx); err != nil {
+				return nil, err
+			}
+			current = true
+			continue
+		case !r.Wait || !answer.Empty():
 			return answer.Encode(), nil
 		}
 		select {

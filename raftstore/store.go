@@ -397,6 +397,9 @@ func (s *Store) awaitWrite(ctx context.Context, call func() error) error {
 // appendCommand returns the response of the state machine, or an error of Raft.
 func (s *Store) appendCommand(ctx context.Context, cmd []byte) (response any, err error) {
 	err = s.node.Writes.Do(func() error {
+		if err := s.events.ensureTimeline(ctx); err != nil {
+			return err
+		}
 		response, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
 		return err
 	})

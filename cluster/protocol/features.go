@@ -70,6 +70,7 @@ var (
 	JobReceipts        = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
 	ForwardedEdits     = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
 	AppendRollup       = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
+	Timelines          = Feature{"timelines of event IDs", Level7}                  // an older node stops at the command
 	AppendIndex        = Feature{"the index of stored appends", Level7}             // an older node would not erase its copies of the text
 	EraseDelay         = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
 	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace

@@ -122,7 +122,7 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 	if _, _, err := Restore(t.Context(), backup, "", dir); err != nil {
 		t.Fatal(err)
 	}
-	await(run(t, configure(dir)).ready(), "member_added zoë", "member_added bob", "member_removed bob", "member_removed zoë")
+	await(run(t, configure(dir)).ready(), "member_added zoë", "member_added bob", "member_removed bob", "gap ", "member_removed zoë")
 }
 
 func TestMemberEventsAreOffByDefault(t *testing.T) {

@@ -719,7 +719,13 @@ paths:
         description: The next value of the previous page.
         schema:
           type: string
+      - name: rule
+        in: query
+        description: Only the channels that this state rule selects. A page can then be empty although it has a next one.
+        schema:
+          type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -739,7 +745,17 @@ paths:
                 - as_of
                 - channels
                 properties:
+                  ended_timelines:
+                    type: array
+                    description: The earlier timelines, each with its last seq. Only on the first page of a request with a rule.
+                    items:
+                      type: object
+                      required: [id, last]
+                      properties:
+                        id: {type: string}
+                        last: {type: integer}
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -786,6 +802,7 @@ paths:
         schema:
           type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -806,6 +823,7 @@ paths:
                 - members
                 properties:
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -862,6 +880,7 @@ paths:
         schema:
           type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -883,6 +902,7 @@ paths:
                 - events
                 properties:
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   first:
                     type: integer
                     description: The seq from which all of the app's events are retained.
@@ -1812,6 +1832,12 @@ components:
       description: The cluster value of an earlier response. Another cluster, such as a restored one, refuses the request with code 40011.
       schema:
         type: string
+    timeline:
+      name: timeline
+      in: query
+      description: The timeline value of the previous response. If the log has lost the requested position, the request is refused with code 40011.
+      schema:
+        type: string
     direction:
       name: direction
       in: query
@@ -1854,6 +1880,9 @@ components:
     ClusterPrefix:
       type: string
       description: The first 8 characters of the cluster ID, which changes with a restore. It is also in the header X-Innkeeper-Cluster.
+    Timeline:
+      type: string
+      description: The prefix of the IDs of new events, which changes with a full restart or a restore. A stream has it in the header X-Innkeeper-Timeline.
     WorkerGroup:
       type: object
       required: [app, id, prefix, workers, capacity, assigned, waiting, total, finished, failed]

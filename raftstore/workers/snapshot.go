@@ -17,6 +17,7 @@ const tasksPerPart = 1000
 // the order of their changes.
 type part struct {
 	Last    uint64         `json:"last,omitempty"`
+	Skips   []skip         `json:"skips,omitempty"`
 	Group   *groupRecord   `json:"group,omitempty"`
 	Workers []workerRecord `json:"workers,omitempty"`
 	Tasks   []storedTask   `json:"tasks,omitempty"`
@@ -30,12 +31,13 @@ type storedTask struct {
 // Snapshot is a copy of the state.
 type Snapshot struct {
 	last   uint64
+	skips  []skip
 	groups []part // each with all its tasks, unordered
 }
 
 // Snapshot copies the state. Sorting and encoding are left to Parts, which may run concurrently with later changes.
 func (s *State) Snapshot() Snapshot {
-	snap := Snapshot{last: s.last}
+	snap := Snapshot{last: s.last, skips: s.skips}
 	for _, g := range s.allGroups() {
 		p := part{Group: new(g.groupRecord), Tasks: make([]storedTask, 0, len(g.tasks))}
 		for _, w := range g.workers {
@@ -56,7 +58,7 @@ func (s Snapshot) Parts() iter.Seq[[]byte] {
 			b, _ := json.Marshal(p) // strings and numbers always encode
 			return yield(b)
 		}
-		if s.last == 0 && len(s.groups) == 0 || !emit(part{Last: s.last}) {
+		if s.last == 0 && len(s.groups) == 0 || !emit(part{Last: s.last, Skips: s.skips}) {
 			return
 		}
 		for _, g := range s.groups {
@@ -91,6 +93,7 @@ func (l *Loader) Load(b []byte) error {
 	}
 	s := l.State
 	s.last = max(s.last, p.Last)
+	s.skips = append(s.skips, p.Skips...)
 	if p.Group != nil {
 		if s.group(p.Group.App, p.Group.ID) != nil {
 			return fmt.Errorf("worker group %q occurs twice", p.Group.ID)

@@ -35,6 +35,7 @@ const (
 // State holds all groups. The zero value is empty. It is not safe for concurrent use.
 type State struct {
 	last    uint64              // the counter
+	skips   []skip              // replaced, never modified
 	groups  map[string][]*group // by app, ordered by ID
 	held    map[uint64]*task    // by fencing token, until the worker releases it
 	pools   map[string]*pool    // by the scope of a quota

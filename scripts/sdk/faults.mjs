@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { cp, lstat, mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { createServer, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -74,6 +74,13 @@ export async function closed(...clients) {
   }
 }
 
+// stopped reports whether all threads of a process have obeyed SIGSTOP. Without /proc, it assumes so.
+async function stopped(pid) {
+  const threads = await readdir(`/proc/${pid}/task`).catch(() => []);
+  const states = await Promise.all(threads.map((id) => readFile(`/proc/${pid}/task/${id}/stat`, 'utf8').catch(() => '')));
+  return states.every((state) => state.includes(') T '));
+}
+
 // serve runs nodes as processes of their own, which can be killed. args are flags of all of them, and rules and further settings belong to their app.
 export async function serve(count, args = [], rules = [], settings = {}) {
   const dir = await mkdtemp(join(tmpdir(), 'innkeeper-continuity-'));
@@ -97,9 +104,24 @@ export async function serve(count, args = [], rules = [], settings = {}) {
     }
     throw new Error(`node ${i} is not ready`);
   };
-  for (let i = 0; i < count; i++) run(i);
-  for (let i = 0; i < count; i++) await ready(i);
+  const startAll = async (flagsOf) => {
+    for (let i = 0; i < count; i++) run(i, flagsOf(i));
+    for (let i = 0; i < count; i++) await ready(i);
+  };
+  const aroundFirst = (i) => (i === 0 ? ['--node.bootstrap_expect', '1'] : ['--node.join', join_[0]]);
+  const killAll = async () => {
+    for (const n of nodes) n.child.kill('SIGKILL');
+    await Promise.all(nodes.map((n) => n.exited));
+  };
+  const wipe = async () => {
+    await killAll();
+    for (let i = 0; i < count; i++) await rm(join(dir, `n${i}`), { recursive: true });
+  };
+  const copy = (from, to) => cp(join(dir, from), join(dir, to), { recursive: true, filter: async (path) => !(await lstat(path)).isSocket() });
+  await startAll(() => undefined);
   return {
+    count,
+    status: async () => (await fetch(`http://127.0.0.1:${port(0, 1)}/cluster`)).json(),
     port: (i) => port(i, 0),
     async kill(i, signal = 'SIGKILL') {
       nodes[i].child.kill(signal);
@@ -113,16 +135,33 @@ export async function serve(count, args = [], rules = [], settings = {}) {
     backUp: () => promisify(execFile)(binary, ['backup', join(dir, 'backup'), '--admin', `127.0.0.1:${port(0, 1)}`]),
     // restore replaces all nodes with a new cluster that starts from the backup.
     async restore() {
-      for (const n of nodes) n.child.kill('SIGKILL');
-      await Promise.all(nodes.map((n) => n.exited));
-      for (let i = 0; i < count; i++) await rm(join(dir, `n${i}`), { recursive: true });
+      await wipe();
       await promisify(execFile)(binary, ['restore', join(dir, 'backup'), '--data-dir', join(dir, 'n0')]);
-      for (let i = 0; i < count; i++) run(i, i === 0 ? ['--node.bootstrap_expect', '1'] : ['--node.join', join_[0]]);
-      for (let i = 0; i < count; i++) await ready(i);
+      await startAll(aroundFirst);
+    },
+    // copyDisks does what a provider's snapshots of running machines do.
+    async copyDisks() {
+      await rm(join(dir, 'copies'), { recursive: true, force: true });
+      for (const n of nodes) n.child.kill('SIGSTOP');
+      for (const n of nodes) await eventually('the node has stopped', true, () => stopped(n.child.pid), 60_000);
+      for (let i = 0; i < count; i++) await copy(`n${i}`, `copies/n${i}`);
+      for (const n of nodes) n.child.kill('SIGCONT');
+    },
+    // revert returns all nodes to those copies.
+    async revert() {
+      await wipe();
+      for (let i = 0; i < count; i++) await copy(`copies/n${i}`, `n${i}`);
+      await startAll(() => undefined);
+    },
+    // recover continues from the copy of the first node, as if it were the only survivor and had fallen behind.
+    async recover() {
+      await wipe();
+      await copy('copies/n0', 'n0');
+      await promisify(execFile)(binary, ['recover', '--data-dir', join(dir, 'n0')]);
+      await startAll(aroundFirst);
     },
     async stop() {
-      for (const n of nodes) n.child.kill('SIGKILL');
-      await Promise.all(nodes.map((n) => n.exited));
+      await killAll();
       await rm(dir, { recursive: true, force: true });
     },
   };

@@ -2,6 +2,7 @@
 // ends when each library runs exactly one job for every occupied channel, and every watcher equals /occupied.
 //
 //   LIBRARIES=long       also fails each node in turn under 1,000 jobs, plants bugs, and measures 10,000 idle jobs
+//   REWINDS=long         restores, recovers and reverts clusters of one and three nodes with 10,000 channels, and restarts one 20 times
 //   LANGUAGES=node,go    tests only those libraries
 //   PREVIOUS_RELEASE=1   says that INNKEEPER names a build of 0.5, so the libraries must refuse to catch up
 import assert from 'node:assert/strict';
@@ -10,10 +11,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
+import { corrections } from './libraries/corrections.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
 import * as recipes from './libraries/recipes.mjs';
 import * as replies from './libraries/replies.mjs';
+import { restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
@@ -54,6 +57,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('shutdown', 'SIGTERM drains a worker, and hands over its channels', work.shutdown);
   scenario('webhooks', 'repeated requests on eight lanes are handled once, and in order for each channel', (scene) => repeatedWebhooks(target)(scene));
   scenario('signatures', 'forged requests are refused, and gaps and restores reach the handler', unusualWebhooks);
+  scenario('corrections', 'a receiver with a key corrects only what was lost', corrections);
   scenario('refusals', 'a wrong key ends a worker and a watcher with an error', work.refusals);
   scenario('catchup', 'a job receives the earlier and the live messages once', work.catchUp);
   scenario('manual', "the manual's examples run", work.manualExamples);
@@ -77,13 +81,21 @@ describe('on a failing cluster', () => {
   scenario('restore', 'workers and watchers continue with a restored cluster', faults.restore(jobs));
 });
 
+const longRewinds = process.env.REWINDS === 'long';
+describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 : 3, skip: Boolean(work.previousRelease) }, () => {
+  const all = ['revert', 'restore', 'recover'], channels = longRewinds ? 10_000 : 50;
+  scenario('rewind1', 'receivers, watchers and workers converge with one node', rewinds(1, longRewinds ? all : ['revert', 'restore'], channels));
+  scenario('rewind3', 'they converge with three nodes', rewinds(3, longRewinds ? all : ['revert', 'recover'], channels));
+  scenario('restarts', 'restarts cause no marker and no correction', restarts(longRewinds ? 20 : 2));
+});
+
 if (long) {
   scenario('blocked', 'jobs fail if their worker cannot open its stream', replies.blockedStream);
   scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
   scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
   scenario('latency', 'the time from a question to its reply', replies.latency);
   scenario('recipes', "the manual's recipes work in their frameworks", recipes.frameworks);
-  scenario('store', "the manual's PostgreSQL store handles a burst", recipes.postgresStore);
+  scenario('store', "the manual's PostgreSQL store handles a burst and a restore", recipes.postgresStore);
 
   test("types: the README's example passes tsc --strict with the installed package", async () => {
     const { dir } = libraries.find(({ name }) => name === 'node'), modules = join(root, 'scripts/sdk/node_modules');
@@ -95,7 +107,9 @@ if (long) {
     ['job.js', "return { outcome: 'released' };", "return { outcome: 'finished' };", work.shutdown, /jobs: \d+ differences, such as missing/],
     ['worker.js', "this.#stopJobs('lease-lost');", '', work.suspendedWorker, /lease-lost/],
     ['watch.js', 'listed.get(channel) !== seq', '!listed.has(channel)', faults.gap, /watcher: 10 differences/],
-    ['receive.js', 'last.rank >= event.rank', 'last.rank === event.rank', unusualWebhooks, /aaaaaaaa-9/],
+    ['positions.js', 'last.rank >= place.rank', 'last.rank === place.rank', unusualWebhooks, /aaaaaaaa-9/],
+    ['reconcile.js', 'timeline, !isState(event))', 'timeline, true)', corrections, /a restart with a backlog/],
+    ['reconcile.js', 'Number(place.rank) > (this.ends.get(place.origin) ?? -1)', '!this.ends.has(place.origin)', rewinds(1, ['revert'], 50), /does not alternate|receiver: /],
   ];
   for (const [i, [file, correct, wrong, steps, failure]] of bugs.entries()) {
     test(`planted: a bug in ${file} is found`, async (t) => {

@@ -10,10 +10,13 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { root, run } from './libraries/install.mjs';
 import { publicNames } from './libraries/names.mjs';
+import { withoutKey } from './libraries/rewinds.mjs';
+import { Scene } from './libraries/scene.mjs';
 import { binary } from './server.mjs';
 
 const releases = ['bdec04a7'];
 const long = process.env.LIBRARIES === 'long';
+Object.assign(process.env, { INSTALLED_PYTHON: await run(root, 'scripts/python-tools'), SOURCE_DATE_EPOCH: '1700000000' }); // for a checkout's scripts
 
 /** Returns a directory with a release's libraries, scenarios and manual. It uses the tools that this checkout has installed. */
 async function checkout(t, commit) {
@@ -27,7 +30,7 @@ async function checkout(t, commit) {
 }
 
 async function runScenarios(tree) {
-  const env = { ...process.env, INNKEEPER: binary, INSTALLED_PYTHON: await run(root, 'scripts/python-tools'), LIBRARIES: '', SOURCE_DATE_EPOCH: '1700000000' };
+  const env = { ...process.env, INNKEEPER: binary, LIBRARIES: '' };
   delete env.NODE_TEST_CONTEXT;
   const selection = long ? [] : ['--test-name-pattern=^(outcomes|final|shutdown|webhooks|signatures|refusals|catchup|manual):'];
   const { error, output } = await new Promise((resolve) => {
@@ -46,6 +49,14 @@ for (const commit of releases) {
   test(`the public names of ${commit} still exist`, async (t) => assert.deepEqual(await missingNames(await checkout(t, commit), root), []));
 
   test(`the libraries of ${commit} work with this server`, async (t) => runScenarios(await checkout(t, commit)));
+
+  test(`the receivers of ${commit} continue after a reverted disk and a restore`, async (t) => {
+    const tree = await checkout(t, commit), { install } = await import(join(tree, 'scripts/sdk/libraries/install.mjs'));
+    const dir = await mkdtemp(join(tmpdir(), 'innkeeper-released-'));
+    t.after(() => rm(dir, { recursive: true, force: true }));
+    const scene = new Scene('released', { libraries: await install(dir), patience: 90_000 });
+    await withoutKey(scene).finally(() => scene.close());
+  });
 
   if (long) {
     test(`the programs of ${commit} work with the current libraries`, async (t) => {

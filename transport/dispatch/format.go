@@ -23,7 +23,11 @@ func appendEvent(dst []byte, e *Event) []byte {
 		dst = appendString(append(dst, `{"id":`...), e.ID)
 		dst = appendString(append(dst, `,"app":`...), e.App)
 		dst = strconv.AppendUint(append(dst, `,"type":"gap","from":`...), e.From, 10)
-		return append(strconv.AppendUint(append(dst, `,"to":`...), e.To, 10), '}')
+		dst = strconv.AppendUint(append(dst, `,"to":`...), e.To, 10)
+		if e.MarksRestore() {
+			dst = appendString(append(dst, `,"reason":`...), restoreReason)
+		}
+		return append(dst, '}')
 	}
 	dst = appendString(append(dst, `{"id":`...), e.ID)
 	dst = strconv.AppendUint(append(dst, `,"seq":`...), e.Seq, 10)

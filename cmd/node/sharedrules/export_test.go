@@ -62,7 +62,8 @@ func TestExportAndSizesCoverTheRegistry(t *testing.T) {
 			exported, sizes := view.export(), view.sizes()
 			for _, entry := range appdata.Registry {
 				lines, size := exported[entry.Name], sizes[entry.Name]
-				if entry.Name != "outbox checkpoints" && (len(lines) == 0 || size.Bytes == 0) { // see TestOutboxCheckpointsBelongToTheirApp
+				// See TestOutboxCheckpointsBelongToTheirApp and TestReportedRestoresBelongToTheirApp.
+				if entry.Name != "outbox checkpoints" && entry.Name != "reported restores" && (len(lines) == 0 || size.Bytes == 0) {
 					t.Errorf("node %d exports %d %s, of %d bytes", i, len(lines), entry.Name, size.Bytes)
 				}
 				// The markers of streams are stored, but not exported.

@@ -228,7 +228,7 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		ownKey := regexp.MustCompile(a.ID + "($|[^-])")
 		for _, entry := range appdata.Registry {
 			for _, place := range entry.Covers {
-				if name, ok := strings.CutPrefix(place, "table:"); ok && name != "forgotten" && name != outbox.CheckpointTable && !slices.Contains(tablesOf(before["admin /backup"], ownKey), name) {
+				if name, ok := strings.CutPrefix(place, "table:"); ok && name != "forgotten" && name != "restores" && name != outbox.CheckpointTable && !slices.Contains(tablesOf(before["admin /backup"], ownKey), name) {
 					t.Errorf("the test does not fill the table %s", name)
 				}
 			}

@@ -179,6 +179,8 @@ export interface WebhookEvent {
   time_ms?: number;
   /** In a vacated event, the seq of the matching occupied event. */
   ends?: number;
+  /** Set if the library has derived the event from a listing, after a gap or a restore. */
+  reconciled?: boolean;
   [field: string]: unknown;
 }
 
@@ -190,13 +192,19 @@ export interface Positions<Transaction = void> {
    * reaches the event handler.
    */
   update(key: string, handle: (position: string | null | undefined, transaction: Transaction) => Promise<string>): Promise<unknown>;
+  /** Returns each key that starts with the prefix, with its position. The option `key` of `receive` needs it. */
+  scan?(prefix: string): StoredPositions | PromiseLike<StoredPositions>;
 }
 
-/** Keeps the most recently updated positions in memory. */
+/** Pairs of a key and its position. */
+export type StoredPositions = Iterable<readonly string[]> | AsyncIterable<readonly string[]>;
+
+/** Keeps the most recently updated positions in memory, and prefers those of occupied channels. */
 export class MemoryPositions implements Positions {
   /** @param limit Default: 100,000. */
   constructor(limit?: number);
   update(key: string, handle: (position: string | undefined) => Promise<string>): Promise<void>;
+  scan(prefix: string): [string, string][];
 }
 
 export interface ReceiveOptions<Transaction = void> {
@@ -204,6 +212,13 @@ export interface ReceiveOptions<Transaction = void> {
   secrets: string | readonly string[];
   /** Default: one MemoryPositions for the whole process. */
   positions?: Positions<Transaction> | undefined;
+  /**
+   * An API key of the rule's app, with channel-metadata on all channels. With it, the handler receives the occupied and vacated events that
+   * correct its state after a gap or a restore. It has no default.
+   */
+  key?: string | undefined;
+  /** Where to use that key. Default: INNKEEPER_URL, or http://127.0.0.1:8080. */
+  urls?: string | readonly string[] | undefined;
 }
 
 /** The headers of node:http or of the Fetch API. */

@@ -1,5 +1,6 @@
 export { InnkeeperError } from './src/client.js';
 export { fakeJob } from './src/fake.js';
-export { MemoryPositions, SignatureError, receive } from './src/receive.js';
+export { MemoryPositions } from './src/positions.js';
+export { SignatureError, receive } from './src/receive.js';
 export { watch } from './src/watch.js';
 export { work } from './src/worker.js';

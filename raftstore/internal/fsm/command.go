@@ -41,6 +41,8 @@ const (
 	cmdWorkers5 command = 33
 	// cmdWorkers7 has that layout too, and switches its group to the rules of feature level 7.
 	cmdWorkers7 command = 37
+	// cmdTimeline begins a timeline.
+	cmdTimeline command = 38
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -94,6 +96,8 @@ func (c command) String() string {
 		return "workers-5"
 	case cmdWorkers7:
 		return "workers-7"
+	case cmdTimeline:
+		return "timeline"
 	case cmdPlanted:
 		return "planted"
 	}
@@ -283,6 +287,8 @@ func CheckCommand(b []byte) error {
 		_, err = decodeTableChange(cmd, body)
 	case cmdEraseEvents:
 		_, err = decodeErase(body)
+	case cmdTimeline:
+		_, err = decodeTimeline(body)
 	case cmdNotice:
 		_, err = decodeNotice(body)
 	case cmdRepartition:

@@ -11,7 +11,7 @@
 //
 //   - The placement has the members, and each partition's owner and epoch (placement.go, repartition.go).
 //   - [Sets] has the occupied channels, open channels, channel members and active regions (sets.go, partition.go, setindex.go).
-//   - [EventLog] has the events and the cursors of their readers (eventlog.go, sharedlog.go, cursors.go).
+//   - [EventLog] has the events and the cursors of their readers (eventlog.go, sharedlog.go, cursors.go). Timelines give events their IDs (timeline.go).
 //   - [Tables] has rows of bytes by table and key (tables.go).
 //   - Package workers has the worker groups, which change in the same entry as the occupied set.
 //

@@ -26,7 +26,7 @@ var released = struct {
 // snapshots Tables.Level, for the others Levels.Check in raftstore.
 var newer = struct{ kinds, notices, frames []byte }{
 	kinds:  []byte{byte(event.MemberAdded), byte(event.MemberRemoved), byte(event.RegionActive), byte(event.RegionInactive)},
-	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers},
+	frames: []byte{frameBacklogs, frameFloors, frameAppFold, frameWaiting, frameUsers, frameRegions, frameWorkers, frameTimelines},
 }
 
 // TestReleasedLanguage tries every number: what a released node does not know has a level above it, and so is proposed only when

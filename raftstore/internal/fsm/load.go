@@ -90,6 +90,8 @@ func (l *loader) load(kind byte, b []byte) error {
 			l.state.events.rewound[name] = d.Uvarint()
 		}
 		return d.Err
+	case frameTimelines:
+		return l.state.loadTimelines(b)
 	case frameFormer:
 		d := wire.Reader{Rest: b}
 		for len(d.Rest) > 0 {

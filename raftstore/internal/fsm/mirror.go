@@ -85,6 +85,9 @@ func (m *Image) Request(wait bool) []byte { return m.request(wait).append(nil) }
 
 // Update returns the image after the answer to its request. If more is set, the result is incomplete, and must send another request.
 func (m *Image) Update(answer []byte) (next *Image, more bool, err error) {
+	if string(answer) == MirrorLost {
+		return nil, false, ErrMirrorLost
+	}
 	page, err := decodeMirrorPage(answer)
 	if err != nil {
 		return nil, false, err
@@ -132,6 +135,9 @@ func (s *State) MirrorRevision(mirrored func(table string) bool) uint64 {
 
 // MirrorAnswer is an immutable view of what a state has beyond a request.
 type MirrorAnswer struct {
+	// Diverged means that either the mirror is from a lost history, or the state is behind. The answer must not be sent.
+	Diverged bool
+
 	request MirrorRequest
 	head    mirrorPage // without tables
 	changed []changedTable
@@ -145,7 +151,7 @@ type changedTable struct {
 
 // AnswerMirror returns what the state has beyond a request. removals reports whether the mirror can read a list of removed keys.
 func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table string) bool, removals bool) MirrorAnswer {
-	a := MirrorAnswer{request: r, head: mirrorPage{index: s.index, Leadership: l}}
+	a := MirrorAnswer{Diverged: !s.continues(r), request: r, head: mirrorPage{index: s.index, Leadership: l}}
 	if s.version > r.version {
 		a.head.placement = new(s.placement)
 	}

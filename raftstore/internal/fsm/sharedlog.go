@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/wire"
@@ -175,30 +174,3 @@ func (e *rawEvent) event(ids eventIDs) Event {
 		Ends: e.ends, SinceMs: e.sinceMs,
 	}
 }
-
-// eventIDs generates the IDs of events. An ID names the cluster that committed the event, so it stays the same after a restore.
-type eventIDs struct {
-	clusterID string
-	former    []formerCluster // in order; never changed
-}
-
-// formerCluster is a cluster whose log this one was restored from.
-type formerCluster struct {
-	id   string
-	last uint64 // seq of its last event
-}
-
-func (s *State) eventIDs() eventIDs { return eventIDs{s.clusterID, s.former} }
-
-func (i eventIDs) prefix(seq uint64) string {
-	id := i.clusterID
-	for _, f := range i.former {
-		if seq <= f.last {
-			id = f.id
-			break
-		}
-	}
-	return id[:min(8, len(id))]
-}
-
-func (i eventIDs) of(seq uint64) string { return i.prefix(seq) + "-" + strconv.FormatUint(seq, 10) }

@@ -28,6 +28,7 @@ import (
 //	waiting   app, then as fold: an app's events between its floor and the shared log; level 5
 //	rewound   name, uvarint seq, for each cursor that was moved back and has not reached its earlier position
 //	former    cluster id, uvarint last seq, for each cluster whose log this was
+//	timelines ID, uvarint last seq, for each timeline including the current one; level 7
 //	open      uvarint partition, entries of open channels in their encoded form and order
 //	layout    uvarint first epoch of the layout, then the last epoch of each partition of the one before; absent in the first
 //	users     uvarint partition, entries of channel members in their encoded form and order; level 3
@@ -56,6 +57,8 @@ const (
 	frameAppFold  byte = 34
 	frameWaiting  byte = 35
 
+	frameTimelines byte = 38
+
 	maxFrameBytes    = 64 << 20
 	frameBytesTarget = 32 << 10 // bytes
 )
@@ -73,7 +76,7 @@ type Snapshot struct {
 	workers  workers.Snapshot
 
 	// These are payloads of frames. An empty one is omitted.
-	rewound, former, layout []byte
+	rewound, former, timelines, layout []byte
 }
 
 // setFrames are the frames of the sets, in the order of Sets.all.
@@ -87,6 +90,7 @@ func (s *State) Snapshot() *Snapshot {
 	f := &Snapshot{
 		head: s.appendHead(nil), events: s.events.shared.view(), fold: s.events.fold, backlogs: s.events.backlogs.freeze(),
 		tables: s.tables.freeze(), nowMs: s.tables.nowMs, layout: s.appendLayout(nil), workers: s.workers.Snapshot(),
+		timelines: s.appendTimelines(nil),
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.events.rewound)) {
 		f.rewound = binary.AppendUvarint(wire.AppendBytes(f.rewound, name), s.events.rewound[name])
@@ -175,6 +179,9 @@ func (s *Snapshot) Encode(w io.Writer, value RowValue) error {
 	}
 	if len(s.former) > 0 {
 		fw.frame(frameFormer, nil, s.former)
+	}
+	if len(s.timelines) > 0 {
+		fw.frame(frameTimelines, nil, s.timelines)
 	}
 	if len(s.layout) > 0 {
 		fw.frame(frameLayout, nil, s.layout)

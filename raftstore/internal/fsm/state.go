@@ -15,6 +15,7 @@ type State struct {
 	placement
 	lastRecord []uint64        // by partition: the number of the last record applied in the current epoch
 	former     []formerCluster // the clusters from which this log was restored
+	timelines  event.Timelines // nil until the first cmdTimeline
 	sets       Sets
 	events     EventLog
 	tables     Tables
@@ -96,6 +97,14 @@ func (s *State) Apply(b []byte) (result any, placed bool, err error) {
 		}
 		s.events.eraseEvents(c)
 		return nil, false, nil
+	case cmdTimeline:
+		c, err := decodeTimeline(body)
+		if err != nil {
+			return nil, false, fmt.Errorf("%v: %w", cmd, err)
+		}
+		s.beginTimeline(c.id)
+		s.workers.BeginTimeline(c.timeMs)
+		return s.recordFork(c.id), false, nil
 	case cmdRepartition:
 		c, err := decodeRepartition(body)
 		if err != nil {

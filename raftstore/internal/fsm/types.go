@@ -51,7 +51,7 @@ type MembershipChange struct {
 // Event is a committed transition or notice.
 type Event struct {
 	Seq          uint64 // consecutive across all channels, from 1
-	ID           string // first 8 characters of the cluster id, "-", seq
+	ID           string // the timeline, "-", seq
 	App, Channel string
 	Kind         event.Kind
 	TimeMs       int64
@@ -117,6 +117,6 @@ type ChannelMember struct {
 
 // Gap is a range of events that a reader receives only in folded form.
 type Gap struct {
-	ID       string // first 8 characters of the cluster id, "-gap-", from, "-", to
+	ID       string // the timeline, "-gap-", from, "-", to
 	From, To uint64 // seqs; From > To: there is no gap
 }

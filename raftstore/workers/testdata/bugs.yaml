@@ -66,3 +66,10 @@
   new: ''
   run: TestTokensIncreaseAcrossARestore
   in: ./raftstore/workers
+- name: a worker keeps its cursor after a rewind
+  file: timeline.go
+  old: 'k.After < cursor && cursor <= k.Last'
+  new: 'false'
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: the worker'

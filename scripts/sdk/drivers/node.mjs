@@ -35,7 +35,7 @@ async function handleJob(job) {
 
 const refused = new Set();
 
-async function handleEvent({ id, type, channel }) {
+async function handleEvent({ id, type, channel, seq, ends }) {
   print('begin', { id, type, channel });
   await sleep(2);
   if (behaviorOf(channel) === 'flaky' && !refused.has(id)) {
@@ -43,7 +43,7 @@ async function handleEvent({ id, type, channel }) {
     print('refused', { id, type, channel });
     throw new Error('planted failure');
   }
-  print('handled', { id, type, channel });
+  print('handled', { id, type, channel, seq, ends });
 }
 
 try {
@@ -52,7 +52,7 @@ try {
   if (mode === 'receive') {
     const server = createServer(async (request, response) => {
       const body = Buffer.concat(await request.toArray());
-      response.statusCode = await receive(body, request.headers, config, handleEvent).then(() => 204, (error) => (error instanceof SignatureError ? 401 : 500));
+      response.statusCode = await receive(body, request.headers, { ...config, key: config.reconcileKey }, handleEvent).then(() => 204, (error) => (error instanceof SignatureError ? 401 : 500));
       response.end();
     }).listen(0, '127.0.0.1', () => print('listening', { port: server.address().port }));
   }

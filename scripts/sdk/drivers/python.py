@@ -55,7 +55,7 @@ async def handle_job(job: Job) -> None:
 
 
 async def handle_event(event: Event) -> None:
-    fields = {"id": event.id, "type": event.type, "channel": event.channel}
+    fields = {"id": event.id, "type": event.type, "channel": event.channel, "seq": event.seq, "ends": event.fields.get("ends")}
     emit("begin", **fields)
     await asyncio.sleep(0.002)
     if behavior_of(event.channel) == "flaky" and event.id not in refused:
@@ -65,10 +65,10 @@ async def handle_event(event: Event) -> None:
     emit("handled", **fields)
 
 
-async def serve(secrets: list[str]) -> None:
+async def serve(secrets: list[str], key: str | None, urls: list[str] | None) -> None:
     async def respond(request: web.BaseRequest) -> web.Response:
         try:
-            await receive(await request.read(), request.headers, handle_event, secrets=secrets)
+            await receive(await request.read(), request.headers, handle_event, secrets=secrets, key=key, urls=urls)
         except SignatureError:
             return web.Response(status=401)
         except RuntimeError:
@@ -89,7 +89,7 @@ async def main(mode: str, config: dict[str, Any]) -> None:
     elif mode == "watch":
         await watch(lambda change: emit("change", **vars(change)), on_sync=lambda _: emit("synced"), **options)
     else:
-        await serve(config["secrets"])
+        await serve(config["secrets"], config.get("reconcileKey"), config.get("urls"))
 
 
 try:

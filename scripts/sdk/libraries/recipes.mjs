@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { proxy } from '../faults.mjs';
 import { freeBase } from '../server.mjs';
+import { scriptedCluster } from './corrections.mjs';
 import { example, root, run } from './install.mjs';
 import { Program } from './programs.mjs';
 import { Chat, startWorker, withScripts } from './replies.mjs';
@@ -74,7 +75,7 @@ async function startRecipe(scene, { name, language, text, before, after = '' }, 
 }
 
 /** @param {number} count */
-const occupiedEvents = (count) => Array.from({ length: count }, (_, i) => ({ id: `aaaaaaaa-${i + 1}`, seq: i + 1, type: 'occupied', channel: `chat:${i}` }));
+const occupiedEvents = (count) => Array.from({ length: count }, (_, i) => ({ id: `aaaaaaaa-${i + 1}`, seq: i + 1, time_ms: 1, type: 'occupied', channel: `chat:${i}` }));
 
 /** @param {Scene} scene */
 export async function frameworks(scene) {
@@ -91,12 +92,15 @@ export async function frameworks(scene) {
 }
 
 /**
- * A pool of ten connections handles 100 events and a gap, which arrive twice.
+ * A pool of ten connections handles 100 events and a gap, which arrive twice. A restore then loses 60 of those events.
  * @param {Scene} scene
  */
 export async function postgresStore(scene) {
   const programs = await run(root, 'scripts/target-servers', 'postgres'), dir = await mkdtemp(join(tmpdir(), 'innkeeper-store-')), port = await freeBase([0]);
   scene.defer(() => rm(dir, { recursive: true, force: true }));
+  const occupied = Object.fromEntries(occupiedEvents(40).map(({ channel, seq }) => [channel, seq]));
+  const node = await scriptedCluster(() => ({ ends: { aaaaaaaa: 40, bbbbbbbb: 40 }, occupied }));
+  scene.defer(node.close);
   await chmod(dir, 0o777);
   const unprivileged = [...process.getuid() === 0 ? ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'] : [], 'env', '-C', dir];
   await run(dir, ...unprivileged, join(programs, 'initdb'), '-D', 'data', '-U', 'test', '--auth=trust', '--no-locale', '--no-sync');
@@ -109,10 +113,14 @@ export async function postgresStore(scene) {
       after: `await sql.unsafe('CREATE TABLE positions (key text PRIMARY KEY, position text)')
 await sql.unsafe('CREATE TABLE events (id text)')
 const { body, headers } = ${JSON.stringify(signed([...occupiedEvents(100), { id: 'gap', type: 'gap' }]))}
-await Promise.all([1, 2].map(() => receive(body, headers, { secrets, positions }, handler)))
-console.log(String((await sql.unsafe('SELECT * FROM events')).length))`,
+const options = { secrets, positions, key: 'demo.root:secret', urls: '${node.url}' }
+await Promise.all([1, 2].map(() => receive(body, headers, options, handler)))
+console.log(String((await sql.unsafe('SELECT * FROM events')).length))
+const marker = ${JSON.stringify(signed([{ id: 'bbbbbbbb-gap-41-40', type: 'gap' }]))}
+await Promise.all([1, 2].map(() => receive(marker.body, marker.headers, { ...options, positions: { ...positions } }, handler))) // as two processes do
+console.log(String((await sql.unsafe("SELECT * FROM events WHERE id LIKE '%vacated%'")).length))`,
     }, port);
-    await scene.each([program], () => assert.deepEqual(program.lines, ['102']));
+    await scene.each([program], () => assert.deepEqual(program.lines, ['102', '60']));
   } finally {
     server.signal('SIGQUIT');
     await server.closed;

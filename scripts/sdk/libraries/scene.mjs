@@ -20,7 +20,7 @@ export async function listen(handle) {
 }
 
 /** Fails with the first differences between two lists. */
-function assertSame(what, actual, expected) {
+export function assertSame(what, actual, expected) {
   const counts = new Map();
   for (const item of actual) counts.set(item, (counts.get(item) ?? 0) + 1);
   for (const item of expected) counts.set(item, (counts.get(item) ?? 0) - 1);
@@ -31,6 +31,8 @@ function assertSame(what, actual, expected) {
 export class Scene {
   /** The node that answers this scene's own requests, and that its subscribers use. */
   home = 2;
+  /** The time between two attempts of a check. */
+  pause = 100;
   #programs = [];
   #workers = [];
   #watchers = [];
@@ -68,7 +70,7 @@ export class Scene {
   }
 
   watchers(first = 0) {
-    const watchers = this.start('watch', () => ({ urls: [0, 1, 2].map((i) => this.url((first + i) % 3)), prefix: this.prefix }));
+    const watchers = this.start('watch', () => ({ urls: [0, 1, 2].map((i) => this.url((first + i) % this.cluster.count)), prefix: this.prefix }));
     this.#watchers.push(...watchers);
     return watchers;
   }
@@ -124,7 +126,7 @@ export class Scene {
 
   /** Repeats a check until it no longer throws, and returns its result. */
   async until(check) {
-    for (const deadline = Date.now() + this.patience; ; await sleep(100)) {
+    for (const deadline = Date.now() + this.patience; ; await sleep(this.pause)) {
       try {
         return await check();
       } catch (error) {

@@ -27,7 +27,7 @@ export function signed(events, { rule = 'state', key = secret, age = 0 } = {}) {
 }
 
 /** Each request has its own connection, because a receiver may close an idle one at any time. */
-async function post(port, { headers, body }) {
+export async function post(port, { headers, body }) {
   const [response] = await once(send(`http://127.0.0.1:${port}/`, { method: 'POST', headers, agent: false }).end(body), 'response');
   return response.resume().statusCode;
 }
@@ -95,9 +95,10 @@ export async function unusualWebhooks(scene) {
   }
   await scene.each(drivers, (driver) => assert.deepEqual(driver.all('handled').map(({ id }) => id), cases.flatMap((one) => one.slice(3))));
 
-  const port = await freeBase([0]);
-  const edit = (source) => source.replace('9000', `${port}, '127.0.0.1'`).replace('process.env.WEBHOOK_SECRET', `'${secret}'`);
+  const port = await freeBase([0]), { timeline } = await scene.get('/occupied?limit=1'), current = signed([event(`${timeline ?? 'aaaaaaaa'}-99`)]);
+  const edit = (source) => source.replace('9000', `${port}, '127.0.0.1'`).replace('process.env.WEBHOOK_SECRET', `'${secret}'`)
+    .replace('process.env.INNKEEPER_KEY', timeline ? '$&' : 'undefined');
   await scene.each(await runExample(scene, 'node', 'docs/backend/webhooks.md', 'receive(', edit), async (program) => {
-    assert.deepEqual([await post(port, { body: genuine.body }), await post(port, genuine), program.lines], [401, 204, ['occupied chat:a']]);
+    assert.deepEqual([await post(port, { body: genuine.body }), await post(port, current), program.lines], [401, 204, ['occupied chat:a']]);
   });
 }

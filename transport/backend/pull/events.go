@@ -14,10 +14,11 @@ const scanChunk = 1000
 
 // eventsAnswer is the body of GET /events.
 type eventsAnswer struct {
-	First   uint64           `json:"first"` // the app's events are complete from this seq on
-	Last    uint64           `json:"last"`  // newest; unless limit cut the answer short, it covers all up to here
-	Events  []dispatch.Event `json:"events"`
-	Cluster string           `json:"cluster"`
+	First    uint64           `json:"first"` // the app's events are complete from this seq on
+	Last     uint64           `json:"last"`  // newest; unless limit cut the answer short, it covers all up to here
+	Events   []dispatch.Event `json:"events"`
+	Cluster  string           `json:"cluster"`
+	Timeline string           `json:"timeline"`
 }
 
 func (h *Handler) events(r *http.Request, app string) (any, error) {
@@ -41,7 +42,7 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 	if err := h.fresh(r.Context(), q, ""); err != nil {
 		return nil, err
 	}
-	if err := h.catchUp(r.Context(), after); err != nil {
+	if err := h.reach(r, after); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
@@ -52,6 +53,7 @@ func (h *Handler) events(r *http.Request, app string) (any, error) {
 			return nil, r.Context().Err() // which is no proof that nothing happened
 		}
 		if err != nil || len(answer.Events) > 0 || ctx.Err() != nil {
+			answer.Timeline = h.timeline()
 			return answer, err
 		}
 		// All up to answer.Last is not for this reader: look no more at it.

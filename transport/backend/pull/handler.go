@@ -72,7 +72,7 @@ func (h *Handler) Events(w http.ResponseWriter, r *http.Request) {
 	h.serve(w, r, h.events)
 }
 
-// Occupied serves GET /occupied?limit=N&cursor=CURSOR&prefix=PREFIX&consistency=leader.
+// Occupied serves GET /occupied?limit=N&cursor=CURSOR&prefix=PREFIX&rule=ID&consistency=leader.
 func (h *Handler) Occupied(w http.ResponseWriter, r *http.Request) {
 	if !cors.Serve(w, r) {
 		h.serve(w, r, h.occupied)

@@ -37,10 +37,11 @@ type Member struct {
 
 // membersAnswer is one page of GET /members.
 type membersAnswer struct {
-	AsOf    uint64   `json:"as_of"` // all pages of the listing reflect the events up to this seq
-	Members []Member `json:"members"`
-	Next    string   `json:"next,omitempty"` // cursor of the next page; absent on the last
-	Cluster string   `json:"cluster"`
+	AsOf     uint64   `json:"as_of"` // all pages of the listing reflect the events up to this seq
+	Members  []Member `json:"members"`
+	Next     string   `json:"next,omitempty"` // cursor of the next page; absent on the last
+	Cluster  string   `json:"cluster"`
+	Timeline string   `json:"timeline"`
 }
 
 func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
@@ -70,7 +71,7 @@ func (h *Handler) listMembers(r *http.Request, app string) (any, error) {
 		}
 		q.AfterChannel, q.AfterUser = c.at.Name[:c.at.Hash], c.at.Name[c.at.Hash:]
 	}
-	answer := membersAnswer{AsOf: c.asOf, Cluster: h.cluster(), Members: []Member{}}
+	answer := membersAnswer{AsOf: c.asOf, Cluster: h.cluster(), Timeline: h.timeline(), Members: []Member{}}
 	var size pageSize
 	for {
 		q.Limit = min(int(limit)-len(answer.Members), scanChunk)

@@ -3,6 +3,7 @@ package pull
 import (
 	"errors"
 	"net/http"
+	"net/url"
 
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/dispatch"
@@ -11,10 +12,12 @@ import (
 
 // occupiedAnswer is one page of GET /occupied.
 type occupiedAnswer struct {
-	AsOf     uint64         `json:"as_of"` // the seq that all pages of the listing are true for
-	Channels []occupiedItem `json:"channels"`
-	Next     string         `json:"next,omitempty"` // cursor of the next page; absent on the last
-	Cluster  string         `json:"cluster"`
+	AsOf     uint64          `json:"as_of"` // the seq that all pages of the listing are true for
+	Channels []occupiedItem  `json:"channels"`
+	Next     string          `json:"next,omitempty"` // cursor of the next page; absent on the last
+	Cluster  string          `json:"cluster"`
+	Timeline string          `json:"timeline"`
+	Ended    []endedTimeline `json:"ended_timelines,omitempty"` // only on the first page for a rule
 }
 
 type occupiedItem struct {
@@ -34,14 +37,23 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	want, err := h.wanted(url.Values{"rule": {q.Get("rule")}}, app)
+	if err != nil {
+		return nil, err
+	}
 	var after *Position
 	if resumed {
 		after = &c.at
 	}
-	answer := occupiedAnswer{AsOf: c.asOf, Cluster: h.cluster(), Channels: []occupiedItem{}}
+	timelines := h.source.Timelines()
+	answer := occupiedAnswer{AsOf: c.asOf, Cluster: h.cluster(), Timeline: timelines.Current(), Channels: []occupiedItem{}}
+	if q.Get("rule") != "" && !resumed {
+		answer.Ended = endedTimelines(timelines)
+	}
 	var size pageSize
-	for {
-		channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, min(int(limit)-len(answer.Channels), scanChunk))
+	candidate := dispatch.Event{App: app, Kind: dispatch.Occupied}
+	for left := int(limit); ; { // channels that a rule excludes count too, which bounds the work for one page
+		channels, next, err := h.source.OccupiedPage(c.asOf, app, prefix, after, min(left, scanChunk))
 		switch {
 		case errors.Is(err, ErrCompacted):
 			return nil, errcode.Errorf(errcode.StalePage,
@@ -50,7 +62,12 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 		case err != nil:
 			return nil, err
 		}
+		left -= len(channels)
 		for i, o := range channels {
+			candidate.Channel = o.Name
+			if !want(&candidate) {
+				continue
+			}
 			answer.Channels = append(answer.Channels, occupiedItem{o.Name, o.SinceMs, o.Seq})
 			if size.add(o.Name, ""); size.full() && i < len(channels)-1 {
 				next = &Position{Hash: ring.Hash(app, o.Name), Name: o.Name}
@@ -60,7 +77,7 @@ func (h *Handler) occupied(r *http.Request, app string) (any, error) {
 		if err := size.charge(r.Context()); err != nil || next == nil {
 			return answer, err
 		}
-		if after = next; size.full() || len(answer.Channels) == int(limit) {
+		if after = next; size.full() || left == 0 {
 			c.at = *next
 			answer.Next = c.text()
 			return answer, nil
@@ -75,7 +92,7 @@ func (h *Handler) beginPage(r *http.Request, listing uint64) (c cursor, resumed 
 		if c, err = resume(text, listing); err != nil {
 			return c, false, err
 		}
-		return c, true, h.catchUp(r.Context(), c.asOf)
+		return c, true, h.reach(r, c.asOf)
 	}
 	// Consumers build their tables from this page, so by default it must not be stale.
 	if err := h.fresh(r.Context(), q, levelLeader); err != nil {

@@ -41,8 +41,8 @@ func TestBodiesExactly(t *testing.T) {
 		serve http.HandlerFunc
 		want  string
 	}{
-		{h.Events, `{"first":1,"last":1,"events":[{"id":"c1-1","seq":1,"app":"demo","channel":"chat:<a>","type":"occupied","time_ms":1001}],"cluster":"c1"}`},
-		{h.Occupied, `{"as_of":1,"channels":[{"channel":"chat:<a>","since_ms":1001,"seq":1}],"cluster":"c1"}`},
+		{h.Events, `{"first":1,"last":1,"events":[{"id":"c1-1","seq":1,"app":"demo","channel":"chat:<a>","type":"occupied","time_ms":1001}],"cluster":"c1","timeline":"t2"}`},
+		{h.Occupied, `{"as_of":1,"channels":[{"channel":"chat:<a>","since_ms":1001,"seq":1}],"cluster":"c1","timeline":"t2"}`},
 	} {
 		r, w := httptest.NewRequest("GET", "/", nil), httptest.NewRecorder()
 		r.Header.Set("App", "demo")

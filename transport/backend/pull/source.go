@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"innkeeper/channel/event"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/web/standing"
 )
@@ -17,6 +18,8 @@ type Source interface {
 	Standing() standing.Standing
 	// ClusterID returns the ID of the cluster, or "" if this node does not know it yet.
 	ClusterID() string
+	// Timelines returns the timelines of the log.
+	Timelines() event.Timelines
 	// Events returns up to limit of an app's events with a seq greater than after, in order, and fewer only if there are no more. The
 	// app's events are complete from first on, and last is the newest seq of the log. Where after lies before first-1 it may return an
 	// error instead of the events; first and last are then true all the same.

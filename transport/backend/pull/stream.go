@@ -42,6 +42,8 @@ type stream struct {
 	w      http.ResponseWriter
 	flush  *http.ResponseController
 
+	timeline string // if set, the stream ends with this timeline, so that the reader learns of the next one
+
 	at    uint64 // everything up to here was looked at
 	exact bool   // events missing right behind at are a gap, also behind 0
 	stale bool   // the reader wants to stay although the node is cut off
@@ -71,7 +73,7 @@ func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, e
 	if err := h.fresh(r.Context(), q, ""); err != nil {
 		return nil, err
 	}
-	if err := h.catchUp(r.Context(), after); err != nil {
+	if err := h.reach(r, after); err != nil {
 		return nil, err
 	}
 	return &stream{source: h.source, app: app, want: want, w: w, flush: http.NewResponseController(w), at: after, told: after, exact: exact, stale: q.Get("consistency") == levelStale}, nil
@@ -102,6 +104,9 @@ func (s *stream) run(ctx context.Context) {
 	}
 	for ctx.Err() == nil && (s.stale || s.source.Standing() == standing.InTouch) && exchange.Check(ctx) == nil {
 		first, last, events, err := s.source.Events(s.app, s.at, streamChunk)
+		if s.timeline != "" && s.timeline != s.source.Timelines().Current() {
+			return
+		}
 		if first > s.at+1 {
 			s.gap(first)
 			continue
@@ -197,7 +202,11 @@ func (h *Handler) serveStream(w http.ResponseWriter, r *http.Request) {
 		h.refuse(w, r, explain(ctx, err))
 		return
 	}
-	header := w.Header()
+	header, timeline := w.Header(), h.timeline()
+	if r.URL.Query().Get("timeline") != "" {
+		s.timeline = timeline
+	}
+	header.Set(timelineHeader, timeline)
 	header.Set("Content-Type", "text/event-stream")
 	header.Set(clusterHeader, h.cluster())
 	header.Set("Cache-Control", "no-store")

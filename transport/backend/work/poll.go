@@ -146,7 +146,11 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 		}
 	}
 	var prefix string
-	read := func(s *workers.State) { w, prefix, err = s.Worker(c.id.App, c.group, c.worker) }
+	var lost bool
+	read := func(s *workers.State) {
+		w, prefix, err = s.Worker(c.id.App, c.group, c.worker)
+		lost = s.Lost(p.Cursor)
+	}
 	c.cfg.Log.Read(read)
 	if errors.Is(err, workers.ErrNoGroup) {
 		if p.Cursor != 0 {
@@ -158,7 +162,7 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 		return w, err
 	}
 	switch {
-	case p.Cursor != 0 && p.Cursor < w.Session:
+	case p.Cursor != 0 && p.Cursor < w.Session, lost:
 		return w, workers.ErrNoSession
 	case p.Cursor != 0 || err == nil && w.FinalRun == p.FinalRun:
 		return w, err

@@ -23,7 +23,7 @@ import (
 // Config holds the dependencies and settings of a Dispatcher. Only Log is required.
 type Config struct {
 	Log    dispatch.EventLog
-	Parked ParkedStore     // without it, parked events hold back their rule's cursor
+	Parked ParkedStore     // without it, parked events hold back their rule's cursor, and restores are not reported
 	Rules  []dispatch.Rule // the initial ones; see Dispatcher.Replace
 	// Settled returns when every rule that was created on any node before the call has been passed to Replace. No cursor is dropped before.
 	Settled func(ctx context.Context) error

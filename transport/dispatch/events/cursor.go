@@ -33,7 +33,8 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 	if t.config.Parked != nil {
 		_, parked = t.config.Parked.Row(ParkedTable, rule.Cursor())
 	}
-	if exists && !parked && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
+	_, restored := t.config.restores().Due(rule)
+	if exists && !restored && !parked && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
 		return origin{after: max(rule.After, cursor), current: true}, false
 	}
 	from = originOf(rule)
@@ -76,6 +77,7 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	if missed.To > 0 {
 		q.gap.open(time.Now(), missed, rule.App)
 	}
+	d.restore, d.restoreDue = c.restores().Due(rule)
 	if !from.replayed {
 		d.skip = missed.To
 	}

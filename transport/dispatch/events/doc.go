@@ -24,7 +24,7 @@
 //
 // The log retains the events after a cursor up to a limit, and then folds them ([dispatch.EventLog].Read). The target then receives a
 // [dispatch.Gap], followed by the events that bring each channel to its current state. Folding relies on no event being sent more than
-// [dispatch.Reach] ahead of the committed cursor.
+// [dispatch.Reach] ahead of the committed cursor. After a restore, each rule begins with a marker too (restore.go).
 //
 // The leader drops the cursor and the parked events of a rule that it does not have, unless [Config].Keep protects them (cleanup.go).
 package events

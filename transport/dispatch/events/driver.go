@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/runner"
@@ -33,6 +34,10 @@ type driver struct {
 	skip      uint64 // events up to here belong to a gap of which nothing is sent
 	exhausted bool   // a full parked set has been logged
 
+	restore    event.Restore
+	restoreDue bool // its marker has not been queued yet
+	recording  bool // the acceptance of its marker is being committed
+
 	// Each of these ends the session.
 	replay  *replay
 	dropped uint64 // the seq whose commit found that the cursor is gone
@@ -45,6 +50,7 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 	if d.replay != nil || d.dropped > 0 || d.stale || q.lost {
 		return runner.Next{Stop: true}
 	}
+	d.openRestoreGap(now)
 	d.read(now, woken)
 	if marker := q.nextGap(now); marker != nil {
 		d.sendGap(*marker)
@@ -70,7 +76,7 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 			"channels", progress.ParkedChannels, "events", progress.ParkedEvents)
 	}
 	d.exhausted = progress.ParkedFull
-	return runner.Next{Deadline: q.deadline(), Idle: !d.unread && q.idle(), Stop: q.lost}
+	return runner.Next{Deadline: q.deadline(), Idle: !d.unread && !d.recording && q.idle(), Stop: q.lost}
 }
 
 // send starts a request, unless this node has lost its lease or the batch is empty. done is not called if the session has canceled it.
@@ -130,7 +136,11 @@ func (d *driver) countPart(batch []dispatch.Event, accepted []bool) (n int) {
 
 // sendGap sends the marker of a gap. With a format that has none, the gap is only logged and counted.
 func (d *driver) sendGap(marker dispatch.Event) {
-	if d.queue.gap.backoff.Failures == 0 {
+	switch {
+	case d.queue.gap.backoff.Failures > 0:
+	case marker.MarksRestore():
+		d.Warn("the cluster was restored, so a target may have events that are no longer valid", "after", marker.To, "gap_marker", d.Rule.Format.MarksGaps())
+	default:
 		d.Warn("events skipped for a target: they expired before it accepted them, or its rule was disabled", "from", marker.From, "to", marker.To)
 	}
 	var batch []dispatch.Event
@@ -141,6 +151,9 @@ func (d *driver) sendGap(marker dispatch.Event) {
 		d.queue.gapDone(now, batch != nil, err, d.config.Rand())
 		if err == nil {
 			d.CountGap()
+		}
+		if err == nil && marker.MarksRestore() {
+			d.recordRestore()
 		}
 		d.report(now, err)
 	})

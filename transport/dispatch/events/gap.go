@@ -43,7 +43,10 @@ func (q *queue) gapDone(now time.Time, sent bool, err error, jitter float64) {
 		q.target.Failed(now, &q.gap.backoff, health.Request{}, err, jitter)
 		return
 	}
-	q.gap = gap{reported: q.gap.marker.To}
+	if !q.gap.marker.MarksRestore() {
+		q.gap.reported = q.gap.marker.To
+	}
+	q.gap = gap{reported: q.gap.reported}
 	if sent {
 		q.accepted(now, health.Request{}, false)
 	}

@@ -45,6 +45,7 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	inherited := previous != nil && previous.Rule.Source == w.Rule.Source
 	if inherited {
 		r.queue, predecessor = previous.queue, previous.Worker
+		r.marker.restore = previous.marker.restore // its marker may be in the queue
 		r.queue.lost = r.queue.lost || needsMarker(&previous.Rule, &w.Rule)
 		if previous.Rule.Since == w.Rule.Since {
 			r.since = previous.since // Since may have been ahead of the clock then; see sinceOf
@@ -133,10 +134,11 @@ func (d *driver) finish(now time.Time, b *batch, err error) {
 	for _, t := range b.tasks {
 		a.forget(t.channel)
 		switch {
-		case !t.complete || d.source != channel.SourceOccupancy:
+		case !t.complete:
 		case t.channel == allChannels:
 			d.marker.accepted = true
 			d.countStore.wake(d.Rule.App)
+		case d.source != channel.SourceOccupancy:
 		case q.owns(t.channel) && a.delivered(d.source, t.channel):
 			a.finals.accept(t.channel)
 			counted = append(counted, t)

@@ -113,7 +113,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 		e.apps.Delete(id)
 	}
 	a.mu.Unlock()
-	if counted || started {
+	if counted || started || e.countStore.owesRestore(next) {
 		e.countStore.wake(id)
 	}
 	if counted && started && e.countStore != nil { // for an app's first such rule, the channels report when their settings change

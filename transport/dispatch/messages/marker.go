@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -17,6 +18,8 @@ import (
 
 // An occupancy rule that has missed counts sends one gap marker for all channels, after which its receiver forgets them. The node that sends
 // the marker records its acceptance, and every node then repeats the counts of its channels. The counts therefore follow the marker.
+//
+// After a restore, message and presence rules send such a marker too. dispatch.Restores records it, which needs no feature level.
 
 // allChannels is the name under which a marker is queued. No channel has it, but it has an owner as they do.
 const allChannels = ""
@@ -37,6 +40,32 @@ type marker struct {
 	accepted   bool   // and not recorded yet
 	losses     uint64 // of the row when the marker was queued
 	repeatedMs int64  // the AcceptedMs after which this node has repeated its counts
+
+	restore         event.Restore // that the queued marker reports, or the zero value
+	repeatedRestore uint64        // the version of dispatch.Restores.Reported after which this node has repeated its counts
+}
+
+func (l *countStore) restores() dispatch.Restores { return dispatch.Restores{Log: l.Log} }
+
+// owesRestore reports whether one of the rules has to report a restore.
+func (l *countStore) owesRestore(rules []*rule) bool {
+	return l != nil && slices.ContainsFunc(rules, func(r *rule) bool {
+		_, due := l.restores().Due(&r.Rule)
+		return due
+	})
+}
+
+// RestoresChanged must receive the changes of event.RestoreTable.
+func (e *Engine) RestoresChanged(changes tables.Changes) {
+	for _, row := range changes.Written {
+		if id, _, ofRule := strings.Cut(row.Key, "/"); ofRule {
+			e.withApp(id, func(*app) { e.countStore.wake(id) })
+			continue
+		}
+		for id := range e.apps.Range {
+			e.countStore.wake(id.(string))
+		}
+	}
 }
 
 // needsMarker reports whether an occupancy rule was given other channels in the configuration file, which does not change Resumed.
@@ -66,9 +95,13 @@ func (k *countSync) writeMarker(ctx context.Context, r *rule, m markerRow, was u
 	return err
 }
 
-func (k *countSync) occupancyRules() (rules []*rule) {
+func (k *countSync) rules() (rules []*rule) {
 	k.app.locked(func() { rules = slices.Clone(k.app.rules) })
-	return slices.DeleteFunc(rules, func(r *rule) bool { return r.source != channel.SourceOccupancy })
+	return rules
+}
+
+func (k *countSync) occupancyRules() []*rule {
+	return slices.DeleteFunc(k.rules(), func(r *rule) bool { return r.source != channel.SourceOccupancy })
 }
 
 // recordLosses moves queue.lost of each rule to its row.
@@ -92,7 +125,7 @@ func (k *countSync) recordLosses(ctx context.Context, usable bool) error {
 
 // sendMarkers advances the markers of the app's rules, and deletes the rows of former rules.
 func (k *countSync) sendMarkers(ctx context.Context) (err error) {
-	for _, r := range k.occupancyRules() {
+	for _, r := range k.rules() {
 		err = errors.Join(err, k.sendMarker(ctx, r))
 	}
 	needed := func(row tables.Row) bool {
@@ -112,25 +145,32 @@ func (k *countSync) sendMarkers(ctx context.Context) (err error) {
 func (k *countSync) sendMarker(ctx context.Context, r *rule) error {
 	m, version := k.readMarker(r)
 	var local marker
-	k.app.locked(func() { local, r.marker.repeatedMs = r.marker, m.AcceptedMs })
-	if local.repeatedMs != m.AcceptedMs {
+	counts, reported := r.source == channel.SourceOccupancy, k.restores().Reported(&r.Rule).Version
+	k.app.locked(func() { local, r.marker.repeatedMs, r.marker.repeatedRestore = r.marker, m.AcceptedMs, reported })
+	if counts && (local.repeatedMs != m.AcceptedMs || local.repeatedRestore != reported) {
 		k.Owner().RepeatCounts(k.id)
 	}
-	nowMs, resumed, lost := k.engine.cfg.Clock.Now().UnixMilli(), r.Rule.Resumed > m.Resumed, m.Losses > m.Reported
-	k.unfinished = k.unfinished || resumed || lost
+	nowMs, resumed, lost := k.engine.cfg.Clock.Now().UnixMilli(), counts && r.Rule.Resumed > m.Resumed, counts && m.Losses > m.Reported
+	restore, restored := k.restores().Due(&r.Rule)
+	k.unfinished = k.unfinished || resumed || lost || restored
 	switch {
+	case local.accepted && local.restore != event.Restore{}:
+		if err := k.restores().Record(ctx, &r.Rule, local.restore); err != nil {
+			return err
+		}
+		k.app.locked(func() { r.marker.accepted, r.marker.restore = resumed || lost, event.Restore{} }) // the next round records those
 	case local.accepted:
 		next := markerRow{Losses: m.Losses, Reported: min(max(m.Reported, local.losses), m.Losses), Resumed: max(m.Resumed, r.Rule.Resumed), AcceptedMs: max(nowMs, m.AcceptedMs+1)}
 		if err := k.writeMarker(ctx, r, next, version); err != nil {
 			return err
 		}
 		k.app.locked(func() { r.marker.accepted = false })
-	case (resumed || lost && nowMs-m.AcceptedMs >= markerInterval.Milliseconds()) && k.usable():
+	case (restored || resumed || lost && nowMs-m.AcceptedMs >= markerInterval.Milliseconds()) && k.usable():
 		k.Owner().IfOwner(k.id, allChannels, func(c host.Change) {
 			k.app.mu.Lock()
 			defer k.app.mu.Unlock()
 			if !r.marker.accepted && r.queue.upToDate(allChannels) {
-				r.marker.losses, c.MayBeInFlight = m.Losses, true
+				r.marker.losses, r.marker.restore, c.MayBeInFlight = m.Losses, restore, true
 				r.queue.add(time.Now(), &c)
 				r.Wake()
 			}

@@ -20,6 +20,10 @@ func (j *job) read(t *task) ([]dispatch.Item, error) {
 	ctx, cancel := context.WithTimeout(j.session.Ctx, j.Rule.Timeout)
 	defer cancel()
 	switch {
+	case j.source == channel.SourceHistory && t.channel == allChannels:
+		j.app.mu.Lock()
+		defer j.app.mu.Unlock()
+		return []dispatch.Item{j.session.Sink.RestoreGap(j.marker.restore)}, nil
 	case j.source == channel.SourceHistory && t.skip:
 		return j.readSkipped(t), nil
 	case j.source == channel.SourceHistory:

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"innkeeper/archive/stored"
+	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/transport/admin/control/accounts"
@@ -65,6 +66,7 @@ var Registry = []Entry{
 	table("used quotas", enforcer.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
+	table("reported restores", event.RestoreTable, prefixed("/")),
 	table("undelivered counts", messages.CountTable, prefixed("/")),
 	{
 		Name: "state events", Covers: []string{"frame:frameEvents", "frame:frameFold", "frame:frameAppFold", "frame:frameWaiting"},
@@ -101,7 +103,7 @@ var Shared = map[string]string{
 	"table:message-store": noAppData, "table:sessions": noAppData, "table:versions": noAppData,
 
 	"frame:frameFloors":   "holds one seq per app ID, which must never decrease",
-	"frame:frameBacklogs": noAppData,
+	"frame:frameBacklogs": noAppData, "frame:frameTimelines": noAppData,
 
 	"frame:frameTable": "holds the tables, which are listed one by one",
 	"frame:frameEnd":   noAppData, "frame:frameFormer": noAppData, "frame:frameLayout": noAppData, "frame:frameTables": noAppData,

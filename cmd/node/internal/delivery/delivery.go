@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
@@ -97,6 +98,7 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 		return err
 	}
 	view.Follow(tables.Handler{Table: messages.CountTable, Update: d.Messages.CountStoreChanged})
+	view.Follow(tables.Handler{Table: event.RestoreTable, Update: d.Messages.RestoresChanged})
 	view.OnLeadership(d.Dispatcher.Lead)
 	d.Inspector = inspect.New(inspect.Config{
 		Dispatcher: d.Dispatcher, NodeRules: d.NodeRules(), Messages: d.Messages, Node: env.NodeID, Others: view.Others, Leader: view.Leader,

@@ -153,6 +153,9 @@ func (s PullSource) Standing() standing.Standing { return s.NodeStanding() }
 // ClusterID implements pull.Source.
 func (s PullSource) ClusterID() string { return s.Store.View().ClusterID }
 
+// Timelines implements pull.Source.
+func (s PullSource) Timelines() event.Timelines { return s.Store.Events().Timelines() }
+
 // Events implements pull.Source. It starts at the app's floor if that is above after.
 func (s PullSource) Events(app string, after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
 	for {

@@ -161,5 +161,9 @@ func (m *Membership) ServeMirror(ctx context.Context, request []byte) ([]byte, e
 
 // UpdateMirror implements cluster.Mirror.
 func (m *Membership) UpdateMirror(ctx context.Context, wait bool, ask func(context.Context, []byte) ([]byte, error)) error {
-	return m.store.Mirroring().Update(ctx, wait, ask)
+	err := m.store.Mirroring().Update(ctx, wait, ask)
+	if errors.Is(err, raftstore.ErrMirrorLost) {
+		return cluster.ErrMirrorLost
+	}
+	return err
 }

@@ -1,20 +1,19 @@
 package backend
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"regexp"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 )
 
 const (
 	// maxMemoryPositions bounds the default store, which needs about 200 bytes per channel.
 	maxMemoryPositions = 100_000
-	// maxOrigins is the number of clusters that a position remembers. A batch can contain events from before and after a restore.
-	maxOrigins = 4
+	// maxOrigins is the number of timelines that a position remembers. A batch can span a restart or a restore.
+	maxOrigins = 8
 )
 
 // Positions stores how far the events of each channel have been handled. It must be safe for concurrent use.
@@ -24,12 +23,20 @@ type Positions interface {
 	//
 	// A store that several processes share must lock the key meanwhile, as SELECT ... FOR UPDATE does. The context that it passes to handle
 	// reaches the event handler, so it can carry the transaction. Keys and positions are opaque ASCII text of at most 256 bytes.
+	// With ReceiveConfig.Key, positions are longer, because they include the name of an occupied channel.
 	Update(ctx context.Context, key string, handle func(ctx context.Context, position string) (string, error)) error
+}
+
+// PositionScanner is a store that can list its positions. ReceiveConfig.Key needs one.
+type PositionScanner interface {
+	Positions
+	// Scan calls visit for each key, one at a time and in any order. visit does not block or use the store.
+	Scan(ctx context.Context, visit func(key, position string)) error
 }
 
 // position is the place of an event in its channel's order. Positions with different origins are unrelated.
 type position struct {
-	origin string // the cluster prefix, or "@" for a message serial; empty if the ID has no order
+	origin string // the timeline, or "@" for a message serial; empty if the ID has no order
 	major  uint64
 	minor  uint64
 }
@@ -53,34 +60,19 @@ func positionOf(eventID string) position {
 	return position{}
 }
 
-// advancePosition returns the stored position that follows an event, and whether the event is new. A stored position lists the ID of the
-// latest event from each origin.
-func advancePosition(stored, eventID string) (next string, isNew bool) {
-	event, ids := positionOf(eventID), strings.Fields(stored)
-	for i, id := range ids {
-		if last := positionOf(id); last.origin == event.origin {
-			if event.major < last.major || event.major == last.major && event.minor <= last.minor {
-				return stored, false
-			}
-			ids = slices.Delete(ids, i, i+1)
-			break
-		}
-	}
-	return strings.Join(slices.Insert(ids[:min(len(ids), maxOrigins-1)], 0, eventID), " "), true
-}
-
-// memoryPositions evicts the least recently updated key. The receiver serializes the updates of each key.
+// memoryPositions evicts the least recently updated key, but those of occupied channels last. The receiver serializes the updates of each key.
 type memoryPositions struct {
 	limit int
 
-	mu      sync.Mutex
-	entries map[string]*list.Element
-	order   list.List // of memoryPosition, oldest first
+	mu               sync.Mutex
+	entries          map[string]*list.Element
+	occupied, others list.List // of memoryPosition, oldest first
 }
 
 type memoryPosition struct {
 	key      string
 	position string
+	order    *list.List // that it is in
 }
 
 func newMemoryPositions(limit int) *memoryPositions {
@@ -108,10 +100,25 @@ func (m *memoryPositions) set(key, position string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if e := m.entries[key]; e != nil {
-		m.order.Remove(e)
+		e.Value.(memoryPosition).order.Remove(e)
+	} else if len(m.entries) >= m.limit {
+		oldest := cmp.Or(m.others.Front(), m.occupied.Front())
+		evicted := oldest.Value.(memoryPosition)
+		evicted.order.Remove(oldest)
+		delete(m.entries, evicted.key)
 	}
-	m.entries[key] = m.order.PushBack(memoryPosition{key, position})
-	if len(m.entries) > m.limit {
-		delete(m.entries, m.order.Remove(m.order.Front()).(memoryPosition).key)
+	order := &m.others
+	if parseState(position).occupied() {
+		order = &m.occupied
 	}
+	m.entries[key] = order.PushBack(memoryPosition{key, position, order})
+}
+
+func (m *memoryPositions) Scan(_ context.Context, visit func(key, position string)) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, e := range m.entries {
+		visit(key, e.Value.(memoryPosition).position)
+	}
+	return nil
 }

@@ -32,6 +32,8 @@ type Event struct {
 	TimeMs int64  `json:"time_ms"`
 	// User is the client ID of a member event.
 	User string `json:"user"`
+	// Reconciled is set if the library has derived the event from a listing. See ReceiveConfig.Key.
+	Reconciled bool `json:"reconciled,omitempty"`
 	// Raw is the whole event, including the fields that only some types have, such as "message".
 	Raw json.RawMessage `json:"-"`
 }
@@ -47,6 +49,14 @@ type ReceiveConfig struct {
 	MaxBodyBytes int64
 	// Logger receives the errors of the handler and the store. The default is slog.Default().
 	Logger *slog.Logger
+
+	// Key is an API key of the rule's app, with the operation "channel-metadata" on all channels. With it, the handler receives the
+	// occupied and vacated events that correct its state after a gap or a restore. It has no default.
+	Key string
+	// URLs are where the key is used, with the default of WatchConfig.URLs.
+	URLs []string
+	// HTTPClient replaces the default client for those requests.
+	HTTPClient *http.Client
 }
 
 // Receive returns an HTTP handler for the webhooks of rules in the innkeeper format. It verifies each request, and calls handler for the
@@ -55,7 +65,7 @@ type ReceiveConfig struct {
 //
 // If handler returns an error, the node sends that event and the following ones again. Its context does not end when the node stops
 // waiting, so a slow handler still makes progress. Gaps and occupancy events have no order, so they can reach handler more than once. A
-// gap means that events were lost; use [Watch] if you need the exact set of occupied channels.
+// gap means that events were lost; with a Key, the corrections precede it.
 func Receive(cfg ReceiveConfig, handler func(ctx context.Context, event Event) error) (http.Handler, error) {
 	if handler == nil {
 		return nil, errors.New("the handler is nil")
@@ -68,7 +78,14 @@ func Receive(cfg ReceiveConfig, handler func(ctx context.Context, event Event) e
 		cfg.Positions = newMemoryPositions(maxMemoryPositions)
 	}
 	cfg.MaxBodyBytes, cfg.Logger = cmp.Or(cfg.MaxBodyBytes, defaultMaxBodyBytes), cmp.Or(cfg.Logger, slog.Default())
-	return &receiver{ReceiveConfig: cfg, keys: keys, handler: handler}, nil
+	rc := &receiver{ReceiveConfig: cfg, keys: keys, handler: handler}
+	if cfg.Key != "" {
+		rc.reconciler, err = newReconciler(rc)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return rc, nil
 }
 
 type receiver struct {
@@ -76,6 +93,8 @@ type receiver struct {
 	keys    signingKeys
 	handler func(context.Context, Event) error
 	busy    sync.Map // from each key that is being handled to a channel that is closed afterwards
+
+	reconciler *reconciler // nil without a key
 }
 
 // ServeHTTP explains refusals in the response, where the rule's status shows them.
@@ -140,23 +159,31 @@ func decodeBatch(body []byte) (events []Event, err error) {
 
 // handle calls the handler unless the event is a duplicate. ctx ends only the wait for the event's channel.
 func (rc *receiver) handle(ctx context.Context, e Event) error {
-	key := positionKey(e)
+	if rc.reconciler != nil {
+		if err := rc.reconciler.before(ctx, e); err != nil {
+			return err
+		}
+	}
+	return rc.update(ctx, positionKey(e), func(ctx context.Context, stored string) (string, error) {
+		if positionOf(e.ID).origin == "" { // it has no order, but the handler needs the store's transaction
+			return stored, rc.handler(ctx, e)
+		}
+		next, isNew := parseState(stored).advance(e, rc.reconciler != nil)
+		if !isNew {
+			return stored, nil
+		}
+		return next.String(), rc.handler(ctx, e)
+	})
+}
+
+// update changes a position while no other request does. ctx ends only the wait for that.
+func (rc *receiver) update(ctx context.Context, key string, handle func(context.Context, string) (string, error)) error {
 	unlock, err := rc.lock(ctx, key)
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	ctx = context.WithoutCancel(ctx)
-	return rc.Positions.Update(ctx, key, func(ctx context.Context, stored string) (string, error) {
-		if positionOf(e.ID).origin == "" { // it has no order, but the handler needs the store's transaction
-			return stored, rc.handler(ctx, e)
-		}
-		next, isNew := advancePosition(stored, e.ID)
-		if !isNew {
-			return stored, nil
-		}
-		return next, rc.handler(ctx, e)
-	})
+	return rc.Positions.Update(context.WithoutCancel(ctx), key, handle)
 }
 
 // positionKey is a hash, because a channel's name can be long and can contain characters that databases refuse.

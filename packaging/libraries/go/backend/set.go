@@ -19,6 +19,8 @@ type Set struct {
 	Stale bool `json:"stale,omitempty"`
 	// Cluster identifies the event log. It changes when a backup is restored, and is empty for clusters older than 0.6.
 	Cluster string `json:"cluster,omitempty"`
+	// Timeline lets a node detect that its log has lost Seq, as after a return to an old disk. It is empty for clusters older than 0.7.
+	Timeline string `json:"timeline,omitempty"`
 	// Prefix is the WatchConfig.Prefix with which the set was loaded.
 	Prefix string `json:"prefix,omitempty"`
 }

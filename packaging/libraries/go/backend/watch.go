@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -60,7 +61,7 @@ func Watch(ctx context.Context, cfg WatchConfig, onChange func(Change)) (err err
 		return errors.New("the handler is nil")
 	}
 	w := &watcher{WatchConfig: cfg, onChange: onChange}
-	if w.URLs, err = baseURLs(cfg.URLs); err != nil {
+	if w.urls, err = baseURLs(cfg.URLs); err != nil {
 		return err
 	}
 	if w.client, err = newClient(cfg.Key, cfg.HTTPClient); err != nil {
@@ -78,9 +79,8 @@ func Watch(ctx context.Context, cfg WatchConfig, onChange func(Change)) (err err
 // watcher belongs to the goroutine of Watch.
 type watcher struct {
 	WatchConfig
-	client   *client
+	lister
 	onChange func(Change)
-	node     int    // index in URLs
 	origin   string // the cluster prefix of the latest event
 }
 
@@ -96,7 +96,7 @@ func (w *watcher) run(ctx context.Context) error {
 		case refusal != nil && refusal.permanent():
 			return err
 		default:
-			w.node = (w.node + 1) % len(w.URLs)
+			w.node = (w.node + 1) % len(w.urls)
 		}
 		w.OnError(err)
 		if w.Set.Seq != before {
@@ -128,72 +128,25 @@ func (w *watcher) advance(ctx context.Context) error {
 	return err
 }
 
-// page is a response of GET /occupied.
-type page struct {
-	AsOf     uint64 `json:"as_of"`
-	Cluster  string `json:"cluster"`
-	Next     string `json:"next"`
-	Channels []struct {
-		Channel string `json:"channel"`
-		Seq     uint64 `json:"seq"`
-	} `json:"channels"`
-}
-
-// list reads all pages. They describe one position, even if different nodes serve them.
 func (w *watcher) list(ctx context.Context) (Set, error) {
-	listing := Set{Channels: map[string]uint64{}, Prefix: w.Prefix}
-	query := url.Values{"limit": {strconv.Itoa(pageSize)}, "prefix": {w.Prefix}}
-	for {
-		p, err := w.readPageFromAny(ctx, query)
-		if err != nil {
-			return Set{}, err
-		}
-		for _, c := range p.Channels {
-			listing.Channels[c.Channel] = c.Seq
-		}
-		if listing.Seq, listing.Cluster = p.AsOf, cmp.Or(listing.Cluster, p.Cluster); p.Next == "" {
-			return listing, nil
-		}
-		query.Set("cursor", p.Next)
-		if listing.Cluster != "" {
-			query.Set("cluster", listing.Cluster)
-		}
+	all, err := w.readAll(ctx, url.Values{"prefix": {w.Prefix}})
+	listing := Set{Channels: map[string]uint64{}, Prefix: w.Prefix, Seq: all.AsOf, Cluster: all.Cluster, Timeline: all.Timeline}
+	for _, c := range all.Channels {
+		listing.Channels[c.Channel] = c.Seq
 	}
-}
-
-// readPageFromAny tries each node once, so that the failure of one does not restart a long listing.
-func (w *watcher) readPageFromAny(ctx context.Context, query url.Values) (p page, err error) {
-	for range w.URLs {
-		p, err = w.readPage(ctx, query)
-		if refusal, ok := errors.AsType[*Error](err); err == nil || ctx.Err() != nil || ok && refusal.permanent() {
-			break
-		}
-		w.node = (w.node + 1) % len(w.URLs)
-	}
-	return p, err
-}
-
-func (w *watcher) readPage(ctx context.Context, query url.Values) (p page, err error) {
-	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-	defer cancel()
-	err = w.client.call(ctx, http.MethodGet, w.URLs[w.node]+"/occupied?"+query.Encode(), nil, &p)
-	if err == nil && p.Channels == nil {
-		err = errUnexpected(w.URLs[w.node], http.StatusOK)
-	}
-	return p, err
+	return listing, err
 }
 
 // follow applies the stream of events after the set's position. It always returns an error.
 func (w *watcher) follow(ctx context.Context) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	base := w.URLs[w.node]
+	base := w.urls[w.node]
 	silence := time.AfterFunc(responseTimeout, func() { cancel(fmt.Errorf("the event stream from %s is silent", base)) })
 	defer silence.Stop()
-	address := base + "/events"
-	if w.Set.Cluster != "" {
-		address += "?cluster=" + url.QueryEscape(w.Set.Cluster)
-	}
+	query := url.Values{}
+	setOrigin(query, w.Set.Cluster, w.Set.Timeline)
+	address := strings.TrimSuffix(base+"/events?"+query.Encode(), "?")
 	// The parameter after=0 would start at the oldest retained event, and hide a gap.
 	header := http.Header{"Accept": {"text/event-stream"}, "Last-Event-Id": {strconv.FormatUint(w.Set.Seq, 10)}}
 	response, err := w.client.open(ctx, http.MethodGet, address, header, nil)
@@ -201,6 +154,7 @@ func (w *watcher) follow(ctx context.Context) error {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	defer response.Body.Close()
+	w.Set.Timeline = cmp.Or(response.Header.Get("X-Innkeeper-Timeline"), w.Set.Timeline)
 	err = readStream(response.Body, func(m streamMessage) error {
 		silence.Stop() // a slow callback is not the node's silence
 		defer silence.Reset(maxSilence)

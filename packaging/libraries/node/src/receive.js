@@ -1,68 +1,42 @@
 // Webhook requests: Standard Webhooks signatures, and deduplication for each channel.
-import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import { MemoryPositions, advance, digest, enqueue, format, parse, placeOf } from './positions.js';
+import { reconcile } from './reconcile.js';
 
 /** @import { Positions, RequestHeaders, WebhookEvent } from '../index.js' */
+/** @import { Receiver } from './reconcile.js' */
 
 const TOLERANCE_SECONDS = 300;
-const MAX_ORIGINS = 4;
 const SECRET_PREFIX = 'whsec_';
 
 export class SignatureError extends Error {
   name = 'SignatureError';
 }
 
-/** @implements {Positions} */
-export class MemoryPositions {
-  /** @type {Map<string, string>} */
-  #ids = new Map();
-  #limit;
-
-  constructor(limit = 100_000) {
-    this.#limit = limit;
-  }
-
-  /**
-   * @param {string} key
-   * @param {(position: string | undefined) => Promise<string>} handle
-   */
-  async update(key, handle) {
-    const position = await handle(this.#ids.get(key));
-    this.#ids.delete(key);
-    this.#ids.set(key, position);
-    if (this.#ids.size <= this.#limit) return;
-    // 10% are evicted together, because each new iterator passes over the deleted entries again.
-    for (const oldest of this.#ids.keys()) {
-      if (this.#ids.size <= Math.ceil(0.9 * this.#limit)) break;
-      this.#ids.delete(oldest);
-    }
-  }
-}
-
 const defaultPositions = new MemoryPositions();
 
-/**
- * The end of each busy channel's queue of requests.
- * @type {Map<string, Promise<unknown>>}
- */
-const queues = new Map();
-
 /** @type {typeof import('../index.js').receive} */
-export async function receive(body, headers, { secrets, positions }, handler) {
+export async function receive(body, headers, { secrets, positions, urls, key: apiKey }, handler) {
   if (typeof body !== 'string' && !(body instanceof Uint8Array) && !(body instanceof ArrayBuffer)) {
     throw new TypeError('the signature covers the raw body, so pass a string or bytes instead of parsed JSON; in Express, put express.raw() before express.json()');
   }
   const bytes = typeof body === 'string' ? Buffer.from(body) : Buffer.from(new Uint8Array(body));
   verify(bytes, headers, [secrets].flat());
   /** @type {{ app?: string, rule?: string, events?: WebhookEvent[] }} */
-  const { app, rule, events } = JSON.parse(bytes.toString());
+  const { app = '', rule, events } = JSON.parse(bytes.toString());
   if (!rule || !Array.isArray(events)) throw new TypeError('the request is not in the innkeeper format; remove target.format from the rule');
+
+  const receiver = { app, rule, handler, connection: { urls, key: apiKey }, positions: /** @type {Positions<any>} */ (positions ?? defaultPositions) };
+  if (apiKey) {
+    if (!receiver.positions.scan) throw new TypeError('the option key needs positions with the method scan; implement it, or remove the key');
+    for (const event of events) await reconcile(receiver, event);
+  }
 
   // Channels are independent, and run concurrently. An event without a channel, such as a gap, keeps its place among all of them.
   /** @type {Map<string, WebhookEvent[]>} */
   const channels = new Map();
-  const store = /** @type {Positions<any>} */ (positions ?? defaultPositions);
   const flush = async () => {
-    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, store, handler))));
+    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, receiver))));
     channels.clear();
     for (const result of results) {
       if (result.status === 'rejected') throw result.reason;
@@ -70,7 +44,7 @@ export async function receive(body, headers, { secrets, positions }, handler) {
   };
   for (const event of events) {
     if (!event.channel) await flush();
-    const key = `${app}/${rule}/${createHash('sha256').update(event.channel ?? '').digest('hex')}`; // names can be long, and can contain NUL
+    const key = `${app}/${rule}/${digest(event.channel ?? '')}`;
     const own = channels.get(key) ?? [];
     own.push(event);
     channels.set(key, own);
@@ -112,62 +86,17 @@ function header(headers, name) {
 }
 
 /**
- * Runs a task after the earlier ones with the same key. A retry can arrive while its original is still being handled.
- * @param {string} key
- * @param {() => Promise<void>} task
- */
-async function enqueue(key, task) {
-  const turn = (queues.get(key) ?? Promise.resolve()).then(task, task);
-  queues.set(key, turn);
-  try {
-    await turn;
-  } finally {
-    if (queues.get(key) === turn) queues.delete(key);
-  }
-}
-
-/**
  * @param {string} key
  * @param {WebhookEvent[]} events of one channel, in order
- * @param {Positions<any>} positions
- * @param {(event: WebhookEvent, transaction?: any) => unknown} handler
+ * @param {Receiver} receiver
  */
-async function deliver(key, events, positions, handler) {
+async function deliver(key, events, { positions, handler, connection }) {
   for (const event of events) {
     const ordered = event.channel && placeOf(event.id);
     await positions.update(key, async (position, transaction) => {
-      const next = ordered ? advance(position ?? '', event.id) : position ?? '';
-      if (!ordered || next !== position) await handler(event, transaction);
-      return next;
+      const next = ordered && advance(parse(position), event, Boolean(connection.key));
+      if (!ordered || next) await handler(event, transaction);
+      return next ? format(next) : position ?? '';
     });
   }
-}
-
-/**
- * Returns the place of an event in its channel's order, if it has one. Only ranks with the same origin are comparable.
- * @param {string} id
- */
-function placeOf(id) {
-  const state = /^([0-9A-Za-z]{1,8})-(\d+)$/.exec(id);
-  if (state) return { origin: state[1], rank: state[2].padStart(20, '0') };
-  const message = /^(\d{14}-\d{3})@\S*:(\d+)$/.exec(id);
-  return message ? { origin: '@', rank: message[1] + message[2].padStart(20, '0') } : undefined;
-}
-
-/**
- * Returns the position after an event, which is unchanged for a duplicate. A position lists the latest event ID of each origin, because
- * a batch can have events from before and after a restore.
- * @param {string} position
- * @param {string} id
- */
-function advance(position, id) {
-  const event = placeOf(id);
-  const ids = [id];
-  for (const other of position.split(' ')) {
-    const last = placeOf(other);
-    if (!last || !event) continue;
-    if (last.origin !== event.origin) ids.push(other);
-    else if (last.rank >= event.rank) return position;
-  }
-  return ids.slice(0, MAX_ORIGINS).join(' ');
 }

@@ -4,8 +4,8 @@ import { Client, InnkeeperError, isPermanent } from './client.js';
 
 /** @import { Change, Occupied, WatchOptions } from '../index.js' */
 
-/** @typedef {{ as_of: number, cluster?: string, next?: string, channels: { channel: string, seq: number }[] }} Page */
-/** @typedef {{ first: number, last: number, events: { seq: number, type: string, channel: string, ends?: number }[] }} Events */
+/** @typedef {{ as_of: number, cluster?: string, timeline?: string, next?: string, channels: { channel: string, seq: number }[] }} Page */
+/** @typedef {{ first: number, last: number, timeline?: string, events: { seq: number, type: string, channel: string, ends?: number }[] }} Events */
 
 const POSITION_EXPIRED = 40011;
 const PAGE_SIZE = 1000;
@@ -39,6 +39,11 @@ class Watcher {
    * @type {string | undefined}
    */
   #cluster;
+  /**
+   * Lets a node detect that its log has lost the position. Nodes before 0.7 do not report it.
+   * @type {string | undefined}
+   */
+  #timeline;
 
   /**
    * @param {WatchOptions} options
@@ -69,11 +74,13 @@ class Watcher {
     const listed = new Map();
     let cursor;
     this.#cluster = undefined;
+    this.#timeline = undefined;
     do {
       const page = /** @type {Page} */ (await this.#get('/occupied', { prefix: this.#options.prefix, cursor }));
       for (const { channel, seq } of page.channels) listed.set(channel, seq);
       this.#position = page.as_of;
       this.#cluster ??= page.cluster;
+      this.#timeline ??= page.timeline;
       cursor = page.next;
     } while (cursor);
     for (const [channel, seq] of this.#occupied) {
@@ -87,7 +94,8 @@ class Watcher {
 
   /** Waits for the next events, and applies them. */
   async #follow() {
-    const { first, last, events } = /** @type {Events} */ (await this.#get('/events', { after: String(this.#position), wait: WAIT }));
+    const { first, last, timeline, events } = /** @type {Events} */ (await this.#get('/events', { after: String(this.#position), wait: WAIT }));
+    this.#timeline = timeline;
     // For position 0, a node starts at its oldest event instead of reporting a gap.
     if (this.#position === 0 && first > 1) throw new OutOfSync('the first events are no longer retained');
     for (const { seq, type, channel, ends } of events) {
@@ -120,7 +128,7 @@ class Watcher {
   async #get(path, parameters) {
     const { signal } = this.#options;
     const query = new URLSearchParams({ limit: String(PAGE_SIZE) });
-    for (const [name, value] of Object.entries({ ...parameters, cluster: this.#cluster })) {
+    for (const [name, value] of Object.entries({ ...parameters, cluster: this.#cluster, timeline: this.#timeline })) {
       if (value) query.set(name, value);
     }
     for (let backoff = MIN_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {

@@ -7,7 +7,8 @@ from ._client import InnkeeperError
 from ._fake import FakeJob
 from ._job import ClientOptions, Job, StopReason
 from ._message import Message
-from ._receive import Event, MemoryPositions, Positions, SignatureError, receive
+from ._positions import Event, MemoryPositions, Positions
+from ._receive import SignatureError, receive
 from ._watch import Change, watch
 from ._worker import work
 

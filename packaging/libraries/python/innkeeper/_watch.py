@@ -68,6 +68,7 @@ class Watcher:
         self._occupied: dict[str, int] = {}
         self._position = 0
         self._cluster = ""  # identifies the cluster that the position belongs to; nodes before 0.6 do not report it
+        self._timeline = ""  # lets a node detect that its log has lost the position; nodes before 0.7 do not report it
 
     async def run(self) -> NoReturn:
         while True:
@@ -82,12 +83,13 @@ class Watcher:
     async def _list(self) -> None:
         """Read all pages of a listing, and report how it differs from the known channels."""
         listed: dict[str, int] = {}
-        cursor = self._cluster = ""
+        cursor = self._cluster = self._timeline = ""
         while True:
             page = await self._get("/occupied", prefix=self._prefix, cursor=cursor)
             listed.update((item["channel"], item["seq"]) for item in page["channels"])
             self._position = page["as_of"]
             self._cluster = self._cluster or page.get("cluster", "")
+            self._timeline = self._timeline or page.get("timeline", "")
             if not (cursor := page.get("next", "")):
                 break
         for channel, seq in list(self._occupied.items()):
@@ -102,6 +104,7 @@ class Watcher:
     async def _follow(self) -> None:
         """Wait for the next events, and apply them."""
         page = await self._get("/events", after=str(self._position), wait=WAIT)
+        self._timeline = page.get("timeline", "")
         if self._position == 0 and page["first"] > 1:  # for position 0, a node starts at its oldest event instead of reporting a gap
             raise OutOfSyncError("the first events are no longer retained")
         for event in page["events"]:
@@ -124,7 +127,8 @@ class Watcher:
 
     async def _get(self, path: str, **parameters: str) -> Any:
         """Try one node after the other until a request succeeds or is refused."""
-        query = {name: value for name, value in {**parameters, "cluster": self._cluster, "limit": str(PAGE_SIZE)}.items() if value}
+        parameters.update(cluster=self._cluster, timeline=self._timeline, limit=str(PAGE_SIZE))
+        query = {name: value for name, value in parameters.items() if value}
         backoff = MIN_BACKOFF
         while True:
             try:

@@ -68,3 +68,17 @@
   new: 'next.rows.Has(Row{Key: key})'
   run: TestGatewayMirrorWithStaleUpstream
   want: mirror
+- name: a rewind reuses event IDs
+  file: state.go
+  old: 's.beginTimeline(c.id)'
+  new: ''
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: the ID'
+- name: a rewind reuses fencing tokens
+  file: state.go
+  old: 's.workers.BeginTimeline(c.timeMs)'
+  new: ''
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: the '

@@ -22,7 +22,7 @@ import (
 // config has durations in milliseconds.
 type config struct {
 	URLs, Secrets                                     []string
-	Key, Group, Prefix                                string
+	Key, ReconcileKey, Group, Prefix                  string
 	Capacity                                          int
 	FinalRuns                                         bool
 	Lease, FinalRunTimeout, DrainTimeout, StopTimeout int64
@@ -134,8 +134,8 @@ func watch(ctx context.Context, c config) error {
 
 func receive(ctx context.Context, c config) error {
 	var refused sync.Map
-	handler, err := backend.Receive(backend.ReceiveConfig{Secrets: c.Secrets}, func(_ context.Context, e backend.Event) error {
-		about := fields{"id": e.ID, "type": e.Type, "channel": e.Channel}
+	handler, err := backend.Receive(backend.ReceiveConfig{Secrets: c.Secrets, Key: c.ReconcileKey, URLs: c.URLs}, func(_ context.Context, e backend.Event) error {
+		about := fields{"id": e.ID, "type": e.Type, "channel": e.Channel, "seq": e.Seq, "ends": e.Ends}
 		emit("begin", about)
 		time.Sleep(2 * time.Millisecond)
 		if behavior(e.Channel) == "flaky" {

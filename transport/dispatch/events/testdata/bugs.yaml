@@ -12,3 +12,17 @@
   new: 'q.sent(now, lane); if err != nil { return }'
   run: TestAllKilled
   want: G4
+- name: an idle rule does not report a rewind
+  file: cursor.go
+  old: '_, restored := t.config.restores().Due(rule)'
+  new: 'restored := false'
+  run: TestReportedRestoresBelongToTheirApp
+  in: ./cmd/node/sharedrules
+  says: '1 times, want 2'
+- name: a rule reports a rewind again after each restart
+  file: driver.go
+  old: 'd.recordRestore()'
+  new: ''
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: the rule'

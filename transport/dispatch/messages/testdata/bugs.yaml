@@ -27,7 +27,7 @@
   want: G16
 - name: counts are not repeated after a gap marker
   file: marker.go
-  old: 'if local.repeatedMs != m.AcceptedMs {'
+  old: 'if counts && (local.repeatedMs != m.AcceptedMs || local.repeatedRestore != reported) {'
   new: 'if local.repeatedMs < 0 {'
   run: TestOccupancyRules/disabled
   want: G16

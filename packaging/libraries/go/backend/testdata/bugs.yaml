@@ -27,3 +27,17 @@
   run: TestNothingFollowsAWriteWithAnUnknownOutcome
   in: ./packaging/libraries/go/backend
   says: the writes are
+- name: a receiver misses a rewind within a timeline
+  file: reconcile.go
+  old: 'latest.major > end'
+  new: 'latest.major/1000 > end'
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: the receiver'
+- name: a receiver takes every restart for a rewind
+  file: reconcile.go
+  old: 'everything: !isStateEvent(e)'
+  new: 'everything: true'
+  run: TestRewinds/1
+  in: ./cmd/node/sharedrules
+  says: 'G18: a restart has caused'

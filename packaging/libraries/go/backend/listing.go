@@ -1,0 +1,80 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// page is a response of GET /occupied.
+type page struct {
+	AsOf     uint64 `json:"as_of"`
+	Cluster  string `json:"cluster"`
+	Timeline string `json:"timeline"`
+	Ended    []struct {
+		ID   string `json:"id"`
+		Last uint64 `json:"last"`
+	} `json:"ended_timelines"`
+	Next     string      `json:"next"`
+	Channels []occupancy `json:"channels"`
+}
+
+// lister reads GET /occupied. It is not safe for concurrent use.
+type lister struct {
+	client *client
+	urls   []string
+	node   int // index in urls
+}
+
+// readAll joins all pages. They describe one position, even if different nodes serve them.
+func (l *lister) readAll(ctx context.Context, query url.Values) (page, error) {
+	query.Set("limit", strconv.Itoa(pageSize))
+	all, err := l.readPageFromAny(ctx, query)
+	for err == nil && all.Next != "" {
+		query.Set("cursor", all.Next)
+		setOrigin(query, all.Cluster, all.Timeline)
+		var p page
+		p, err = l.readPageFromAny(ctx, query)
+		all.Channels, all.Next, all.Cluster = append(all.Channels, p.Channels...), p.Next, cmp.Or(all.Cluster, p.Cluster)
+	}
+	return all, err
+}
+
+// setOrigin makes a node refuse a position that its log does not include. Older nodes do not report these values.
+func setOrigin(query url.Values, cluster, timeline string) {
+	if cluster != "" {
+		query.Set("cluster", cluster)
+	}
+	if timeline != "" {
+		query.Set("timeline", timeline)
+	}
+}
+
+// readPageFromAny tries each node once, so that the failure of one does not restart a long listing.
+func (l *lister) readPageFromAny(ctx context.Context, query url.Values) (p page, err error) {
+	for range l.urls {
+		p, err = l.readPage(ctx, query)
+		if refusal, ok := errors.AsType[*Error](err); err == nil || ctx.Err() != nil || ok && refusal.permanent() {
+			break
+		}
+		l.node = (l.node + 1) % len(l.urls)
+	}
+	return p, err
+}
+
+func (l *lister) readPage(ctx context.Context, query url.Values) (p page, err error) {
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+	defer cancel()
+	err = l.client.call(ctx, http.MethodGet, l.urls[l.node]+"/occupied?"+query.Encode(), nil, &p)
+	if err == nil && p.Channels == nil {
+		err = errUnexpected(l.urls[l.node], http.StatusOK)
+	}
+	if err == nil && p.Timeline == "" && query.Has("rule") {
+		err = fmt.Errorf("the node at %s is older than version 0.7; upgrade it, or remove the receiver's Key", l.urls[l.node])
+	}
+	return p, err
+}
