@@ -36,6 +36,7 @@ type worker struct {
 	epoch     int // counts the resets of the cursor; answers from earlier ones are ignored
 	jobs      map[uint64]*running
 	releases  []release
+	skipped   map[uint64]bool // released ahead of the cursor, so a late answer can still list them as starts
 	draining  bool
 	announce  bool        // the cluster has yet to learn of the drain
 	stopTimer *time.Timer // fires shortly before the lease ends
@@ -88,7 +89,7 @@ type end struct {
 func newWorker(cfg WorkConfig, c *client, handler Handler) *worker {
 	w := &worker{
 		WorkConfig: cfg, client: c, handler: handler, jobs: map[uint64]*running{}, stopTimer: time.NewTimer(0), answered: time.Now(),
-		answers: make(chan *request), ends: make(chan end), reports: make(chan error),
+		answers: make(chan *request), ends: make(chan end), reports: make(chan error), skipped: map[uint64]bool{},
 	}
 	w.stopTimer.Stop()
 	return w
@@ -249,6 +250,11 @@ func (w *worker) receive(ctx context.Context, r *request) error {
 		if len(r.poll.Release) > 0 {
 			done := tokensOf(r.poll.Release)
 			w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return done[r.Token] })
+			for token := range done {
+				if token > w.cursor {
+					w.skipped[token] = true
+				}
+			}
 		}
 		w.apply(ctx, r)
 	case !late || refusal != nil:
@@ -289,7 +295,7 @@ func (w *worker) apply(ctx context.Context, r *request) {
 	ended := tokensOf(w.releases)
 	for _, one := range r.update.Start {
 		switch token := one.FencingToken; {
-		case token <= w.cursor || ended[token]:
+		case token <= w.cursor || ended[token] || w.skipped[token]:
 		case w.draining:
 			w.releases = append(w.releases, release{Token: token})
 		default:
@@ -374,6 +380,7 @@ func (w *worker) reset() {
 	w.stopTimer.Stop()
 	w.cursor, w.stopAt, w.healthy = 0, time.Time{}, false
 	w.epoch++
+	clear(w.skipped)
 }
 
 // leave reports the last outcomes and ends the session, so that the channels move immediately. If that fails, they move when the lease ends.

@@ -91,6 +91,11 @@ class Worker {
   #jobs = new Map();
   /** @type {Map<number, Release>} */
   #releases = new Map();
+  /**
+   * The tokens that were released ahead of the cursor, so a late answer can still list them as starts.
+   * @type {Set<number>}
+   */
+  #skipped = new Set();
   /** @type {Run[]} */
   #starting = [];
   /** When the next group starts even if the writer is congested. */
@@ -278,7 +283,10 @@ class Worker {
       this.#healthy = true;
       this.#answeredAt = performance.now();
       this.#drainAnnounced ||= poll.draining;
-      for (const release of poll.releases) this.#releases.delete(release.fencing_token);
+      for (const { fencing_token: token } of poll.releases) {
+        this.#releases.delete(token);
+        if (token > this.#cursor) this.#skipped.add(token);
+      }
       this.#apply(poll, update);
     } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
       this.#reset('the cluster has ended the session');
@@ -326,7 +334,7 @@ class Worker {
     if (update.notice) this.#client.report(new Error(update.notice));
     for (const assignment of update.start) {
       const token = assignment.fencing_token;
-      if (token <= this.#cursor || this.#releases.has(token)) continue;
+      if (token <= this.#cursor || this.#releases.has(token) || this.#skipped.has(token)) continue;
       if (this.#draining) {
         this.#releases.set(token, { fencing_token: token, outcome: 'released' });
       } else {
@@ -391,6 +399,7 @@ class Worker {
     this.#cursor = this.#stopAt = 0;
     this.#healthy = false;
     this.#epoch++;
+    this.#skipped.clear();
     this.#wake();
     if (hadLease) this.#client.report(new Error(`the worker has lost its lease and stops its jobs, because ${cause}`));
     this.#stopJobs('lease-lost');

@@ -131,6 +131,7 @@ class Worker:
         self._epoch = 0  # counts the resets of the cursor; responses from earlier epochs are ignored
         self._jobs: dict[int, Run] = {}
         self._releases: dict[int, Release] = {}
+        self._skipped: set[int] = set()  # released ahead of the cursor, so a late answer can still list them as starts
         self._draining = False
         self._drain_announced = False
         self._drain_ends = math.inf
@@ -268,6 +269,8 @@ class Worker:
             self._drain_announced |= poll.draining
             for release in poll.releases:
                 self._releases.pop(release["fencing_token"], None)
+                if release["fencing_token"] > self._cursor:
+                    self._skipped.add(release["fencing_token"])
             self._apply(poll, result)
         elif isinstance(result, InnkeeperError) and result.code == WORKER_GONE:
             self._reset("the cluster has ended the session")
@@ -292,7 +295,7 @@ class Worker:
             self._client.report(RuntimeWarning(notice))
         for assignment in update["start"]:
             token = assignment["fencing_token"]
-            if token <= self._cursor or token in self._releases:
+            if token <= self._cursor or token in self._releases or token in self._skipped:
                 continue
             if self._draining:
                 self._release(token, "released")
@@ -335,6 +338,7 @@ class Worker:
             self._client.report(ConnectionError(f"the worker has lost its lease and stops its jobs, because {cause}"))
         self._cursor, self._stop_at, self._healthy = 0, None, False
         self._epoch += 1
+        self._skipped.clear()
         self._stop_jobs("lease-lost")
 
     async def _probe_pinned_nodes(self) -> None:
