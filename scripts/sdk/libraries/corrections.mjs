@@ -25,6 +25,7 @@ const steps = [
   { what: 'events that the listing has replaced, and a late one of the lost history', send: 'cc-3+c bb-6-b' },
   { what: 'a gap with a failing handler', log: { ends: { aa: 2, cc: 4, dd: 9 }, occupied: { a: 1, d: 8, [flaky]: 9 } }, send: 'dd-gap-6-9', status: 500, calls: '-b -d +d' },
   { what: 'its retry', send: 'dd-gap-6-9', calls: `gap +${flaky}` },
+  { what: 'events that those corrections have replaced', send: 'dd-6-b dd-7-d dd-8+d' },
   { what: 'an event that is newer than the next listing', send: 'dd-10-a', calls: '-a' },
   { what: 'a gap with that listing', send: 'dd-gap-7-9', calls: 'gap' },
   { what: 'a gap of another rule', log: { ends: { ee: 1 }, occupied: {} }, rule: 'other', send: 'ee-gap-2-1', calls: 'gap' },

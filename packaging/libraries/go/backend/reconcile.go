@@ -244,10 +244,13 @@ func (h history) contradicts(state channelState, s suspect) bool {
 
 // step returns the next state on the way to the listed one, and the event that leads there if there is one.
 func (h history) step(state channelState, listed occupancy, now time.Time) (next channelState, e Event) {
-	if known := state.occupancy; state.occupied() && known != listed {
-		return channelState{ids: state.ids, floor: state.floor}, Event{Type: "vacated", Channel: known.Channel, Seq: h.seq, Ends: known.Seq, TimeMs: now.UnixMilli()}
-	}
 	next = channelState{ids: state.withLatest(h.id), floor: h.seq, occupancy: listed}
+	if known := state.occupancy; state.occupied() && known != listed {
+		if listed.Seq != 0 { // another step follows
+			next = channelState{ids: state.ids, floor: state.floor}
+		}
+		return next, Event{Type: "vacated", Channel: known.Channel, Seq: h.seq, Ends: known.Seq, TimeMs: now.UnixMilli()}
+	}
 	if state.occupancy == listed || !h.lacks(state) && state.latest().major == listed.Seq {
 		return next, Event{}
 	}

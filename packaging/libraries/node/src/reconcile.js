@@ -83,10 +83,10 @@ function correction(position, scanned, listed, history) {
   const { ids, floor, occupancy } = position, latest = Number(placeOf(ids[0] ?? '')?.rank ?? 0), lost = history.lacks(position);
   const newer = lost ? ids[0] !== scanned?.ids[0] : latest >= history.seq;
   if (newer || (floor === undefined && !listed) || (!lost && same(occupancy, listed))) return undefined;
-  if (occupancy && !same(occupancy, listed)) {
-    return { next: { ids, floor }, change: { type: 'vacated', channel: occupancy.channel, seq: history.seq, time_ms: Date.now(), ends: occupancy.seq } };
-  }
   const next = { ids: withLatest(ids, history.id), floor: history.seq, occupancy: listed };
+  if (occupancy && !same(occupancy, listed)) {
+    return { next: listed ? { ids, floor } : next, change: { type: 'vacated', channel: occupancy.channel, seq: history.seq, time_ms: Date.now(), ends: occupancy.seq } };
+  }
   if (!listed || occupancy || (!lost && latest === listed.seq)) return { next };
   return { next, change: { type: 'occupied', channel: listed.channel, seq: listed.seq, time_ms: listed.since_ms } };
 }

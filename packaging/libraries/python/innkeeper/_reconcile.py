@@ -84,10 +84,10 @@ class History:
         newer = position.latest() != scanned.latest() if lost else latest >= self.seq
         if newer or (position.floor is None and not listed) or (not lost and known == listed):
             return None
+        following = Position(position.with_latest(self.id), self.seq, listed)
         if known and known != listed:
             vacated = {"type": "vacated", "channel": known.channel, "seq": self.seq, "time_ms": int(time.time() * 1000), "ends": known.seq}
-            return Position(position.ids, position.floor), vacated
-        following = Position(position.with_latest(self.id), self.seq, listed)
+            return Position(position.ids, position.floor) if listed else following, vacated
         if not listed or known or (not lost and latest == listed.seq):
             return following, None
         return following, {"type": "occupied", "channel": listed.channel, "seq": listed.seq, "time_ms": listed.since_ms}
