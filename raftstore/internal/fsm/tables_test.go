@@ -193,7 +193,7 @@ func FuzzTables(f *testing.F) {
 		if d := (wire.Reader{Rest: b}); d.Byte() == frameTables {
 			s.tables.loadClock(d.Rest)
 		} else {
-			s.tables.load(b, false)
+			s.tables.load(b, nil)
 		}
 		s.do(t, put)
 		whole := snapshotBytes(t, s)
