@@ -41,6 +41,7 @@ var layers = []layer{
 	{path: "cluster/tick", shared: true, reason: "every package may import it"},
 	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
 	{path: "cluster/wire", shared: true, reason: "every package may import it"},
+	{path: "cmd/internal/plural", shared: true, standardOnly: true, reason: "commands and components both print counts"},
 
 	{path: "actor/turn", reason: "clients, links and actors share turns without depending on each other"},
 	{path: "actor", imports: "actor/turn", standardOnly: true, reason: "mailboxes are independent of channels and the network"},

@@ -93,7 +93,7 @@ func TestBackupPage(t *testing.T) {
 	s.populate(t) // before the rule exists, so the original has nothing to deliver
 	succeeds(t, "rules", "create", "demo", "state", "source=channel.state", "target.url="+backend.URL, "--admin", s.admin)
 	output, _ := page.run("What to save")
-	wantParts(t, "the backup", output, "1 channels occupied", "1 stored publishes")
+	wantParts(t, "the backup", output, "1 channel occupied", "1 stored publish on")
 
 	_, schedule := page.run("Schedule backups")
 	schedule.says("old backup deleted")
@@ -102,7 +102,7 @@ func TestBackupPage(t *testing.T) {
 	if len(archives) != 2 {
 		t.Fatalf("the schedule has kept %q", archives)
 	}
-	wantParts(t, "a scheduled backup", succeeds(t, "restore", archives[1], "--dry-run"), "1 stored publishes")
+	wantParts(t, "a scheduled backup", succeeds(t, "restore", archives[1], "--dry-run"), "1 stored publish on")
 	s.awaitStatus(t, "no scheduled backup has succeeded")
 	s.expectOutput(t, "no longer expects", "backup", "--forget-schedule")
 	original.kill()

@@ -123,7 +123,7 @@ func TestBackupsOfEveryRelease(t *testing.T) {
 	for _, backup := range backups {
 		t.Run(filepath.Base(backup), func(t *testing.T) {
 			t.Parallel()
-			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channels occupied", "contains no stored messages")
+			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channel occupied", "contains no stored messages")
 			s := storingSite(t)
 			args, withMessages := []string{"restore", backup, "--data-dir", s.dir}, filepath.Base(backup) != "0.1.backup"
 			if withMessages {
@@ -168,7 +168,7 @@ func TestAlteredArchivesAreRefused(t *testing.T) {
 		}
 	}
 	restore(archive, "--messages", s.file).refused(terminal.ExitRefused, "includes the stored messages")
-	restore(archive).refused(terminal.ExitOK, "restored 1 publishes")
+	restore(archive).refused(terminal.ExitOK, "restored 1 publish on")
 	again.serve(t).ready(again)
 	again.checkPopulated(t, true)
 }

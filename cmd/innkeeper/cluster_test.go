@@ -77,7 +77,7 @@ func TestClusterTables(t *testing.T) {
 		"problem info: node n4 has stopped; start it, or if it is permanently lost, run: innkeeper cluster remove n4",
 		"problem info: an upgrade is unfinished: node n2 runs an older version; upgrade the remaining nodes; innkeeper cluster members shows the versions",
 		"cluster c0ffee", "seen by fra-1 (n1, boot b1)", "leader n2 (term 7)", "lease of this node held, 3.5s left", "members 2 alive, 1 dead",
-		"log 4 servers, 3 vote, 1 of them unreachable, 0 may fail",
+		"log 4 servers, 3 voters, 1 of them unreachable, 0 may fail",
 		"versions 0.2.0 on 1, an older version on 1; new features wait until n2 is upgraded (feature level 1)", "secret NONE: "+node.OpenCluster, "links from this node down 0",
 		"partitions 4, 1 without an owner, 2 without a replica (table version 12)")
 	expectLines(t, show("members"),

@@ -65,7 +65,7 @@ func TestConfigApply(t *testing.T) {
 		t.Errorf("--json with a generated secret: code %d: %s\n%s", code, out, errs)
 	}
 	write("log: {level: info}")
-	if said := apply(terminal.ExitRefused); !strings.Contains(said, "would remove all 1 apps") {
+	if said := apply(terminal.ExitRefused); !strings.Contains(said, "would remove the only app") {
 		t.Errorf("a file without apps: %s", said)
 	}
 	apply(terminal.ExitOK, "--remove-all")

@@ -126,7 +126,7 @@ func TestDrainIsWatched(t *testing.T) {
 		says   string
 	}{
 		"another": {[]string{"n2"}, []string{status("n1", "alive", 3), status("n1", "leaving", 3), status("n1", "leaving", 1), status("n1", "leaving", 0), status("n1", "dead", 0)}, terminal.ExitOK,
-			"n2 is being drained\n  3 partitions left\n  1 partitions left\n  all partitions have moved; redirecting clients to other nodes\nn2 has stopped"},
+			"n2 is being drained\n  3 partitions left\n  1 partition left\n  all partitions have moved; redirecting clients to other nodes\nn2 has stopped"},
 		"another, while the one asked fails once": {[]string{"n2"}, []string{status("n1", "leaving", 0), "", status("n1", "leaving", 0), status("n1", "dead", 0)}, terminal.ExitOK, "n2 has stopped"},
 		"the one asked": {nil, []string{status("n2", "leaving", 2), status("n2", "leaving", 0)}, terminal.ExitOK, "redirecting clients to other nodes\nn2 has stopped"},
 		"removed":       {nil, []string{`{"members":[]}`}, terminal.ExitOK, "n2 has stopped"},

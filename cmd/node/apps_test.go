@@ -93,7 +93,7 @@ func TestAppsOfAFileReachAllNodes(t *testing.T) {
 		r.lets("demo.new:secret", true)
 		r.differ(second)
 	}
-	second.says("PUT", "/configuration", `{"apps": []}`, http.StatusBadRequest, "would remove all 1 apps", "removeAll")
+	second.says("PUT", "/configuration", `{"apps": []}`, http.StatusBadRequest, "would remove the only app", "removeAll")
 	second.says("PUT", "/configuration", `{"apps": [{"id": "a", "keys": [{"key": "b.c:d"}]}]}`, http.StatusBadRequest, `belongs to the app "b"`)
 }
 
@@ -132,7 +132,7 @@ func TestFileTakesInWhatWasMade(t *testing.T) {
 	cfg.Apps = []config.App{{ID: "other", Keys: []config.Key{{Key: "other.root:secret", Capability: map[string][]string{"*": {"*"}}}}}}
 	var got struct{ Changes []config.AppChange }
 	r.steer("POST", "/configuration/changes", string(jsonOf(t, map[string]any{"apps": config.AppRecords(cfg.Apps)})), http.StatusOK, &got)
-	stays := config.AppChange{Op: "change", App: "demo", Text: "app demo  (created with the control API, so it is kept, with 1 keys, 0 namespaces, 0 rules)"}
+	stays := config.AppChange{Op: "change", App: "demo", Text: "app demo  (created with the control API, so it is kept, with 1 key, 0 namespaces, 0 rules)"}
 	if !slices.Contains(got.Changes, stays) {
 		t.Errorf("changes: %+v", got.Changes)
 	}

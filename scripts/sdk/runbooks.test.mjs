@@ -193,7 +193,7 @@ story('replace a dead node', async (s, a, b, c) => {
   await until('a vote', async () => (await a.members()).servers.some((m) => m.node === fresh && m.voter));
   assert.deepEqual(await c.occupied(), ['chat:a']);
   assert.deepEqual(await vacated(c), []);
-  await until('3 votes', async () => /3 servers, 3 vote, 1 may fail/.test(await a.cli('cluster', 'status')));
+  await until('3 votes', async () => /3 servers, 3 voters, 1 may fail/.test(await a.cli('cluster', 'status')));
 });
 
 story('move a node to other addresses', async (s, a, b, c) => {
@@ -315,7 +315,7 @@ story('the majority is lost', async (s, a, b, c) => {
   await until('the client is back', () => client.connection.state === 'connected' && client.channels.get('chat:a').state === 'attached');
   await pause(1000);
   assert.deepEqual((await b.events()).map((e) => `${e.type} ${e.channel}`), ['occupied chat:a'], 'who comes back within the grace causes no event');
-  await until('3 votes', async () => /3 servers, 3 vote, 1 may fail/.test(await a.cli('cluster', 'status')));
+  await until('3 votes', async () => /3 servers, 3 voters, 1 may fail/.test(await a.cli('cluster', 'status')));
 });
 
 // Most of their time they wait.

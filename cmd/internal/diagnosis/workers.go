@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 )
@@ -39,7 +40,7 @@ func (a *assessment) workerGroups() {
 		case lacksCapacity(g):
 			a.addForApp(workersLacking, admin.Problem{
 				App: g.App, Summary: name + " lacks capacity",
-				Detail: fmt.Sprintf("no worker can take %d of its %d channels", g.Waiting, g.Total), Remedy: "start more workers, or raise their capacity",
+				Detail: fmt.Sprintf("no worker can take %d of its %s", g.Waiting, plural.Count(g.Total, "channel")), Remedy: "start more workers, or raise their capacity",
 			})
 		case g.Unclaimed > 0:
 			a.addForApp(workersLacking, admin.Problem{
@@ -53,10 +54,10 @@ func (a *assessment) workerGroups() {
 func describeFailures(g workers.Health) string {
 	var parts []string
 	if g.Crashing > 0 {
-		parts = append(parts, fmt.Sprintf("the jobs of %d of its %d channels keep failing", g.Crashing, g.Total))
+		parts = append(parts, fmt.Sprintf("the jobs of %d of its %s keep failing", g.Crashing, plural.Count(g.Total, "channel")))
 	}
 	if g.Broken > 0 {
-		parts = append(parts, fmt.Sprintf("new jobs keep failing on %d of its %d workers", g.Broken, g.Workers))
+		parts = append(parts, fmt.Sprintf("new jobs keep failing on %d of its %s", g.Broken, plural.Count(g.Workers, "worker")))
 	}
 	last := fmt.Sprintf("last error on worker %s: %q", g.Last.Worker, g.Last.Error) // quoted, because tenants write it
 	if g.Last.Channel != "" {

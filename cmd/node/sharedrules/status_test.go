@@ -25,7 +25,7 @@ func TestStatusNamesOutboxesAndWorkerGroups(t *testing.T) {
 			a.Must(err)
 			a.AwaitStatus("workers_lacking", false)
 			a.MustOpen("pusher/websocket", nodetest.Ann, "private:job")
-			a.Expect(a.AwaitStatus("workers_lacking", true), "worker group bots of app "+a.ID, "no worker can take 1 of its 1 channels")
+			a.Expect(a.AwaitStatus("workers_lacking", true), "worker group bots of app "+a.ID, "no worker can take 1 of its 1 channel")
 			_, err = a.Call("DELETE", group, "")
 			a.Must(err)
 			a.AwaitStatus("workers_lacking", false)

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/admin"
 )
 
@@ -29,5 +30,5 @@ func (c messagesAcceptLossCmd) Run(env terminal.Env) error {
 	if got.Partitions == 0 {
 		return c.tell(env, got, "node %s has no damaged messages\n", got.Node)
 	}
-	return c.tell(env, got, "node %s continues without the lost messages of %d partitions\n", got.Node, got.Partitions)
+	return c.tell(env, got, "node %s continues without the lost messages of %s\n", got.Node, plural.Count(got.Partitions, "partition"))
 }

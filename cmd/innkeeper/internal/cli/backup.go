@@ -14,6 +14,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/backupfile"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -141,15 +142,15 @@ func (c BackupCmd) clusterStoresMessages(ctx context.Context, env terminal.Env) 
 }
 
 func contents(i raftstore.BackupInfo) string {
-	return fmt.Sprintf("cluster %s as of %s: seq %d, %d channels occupied, %d partitions",
-		i.ClusterID, time.UnixMilli(i.TimeMs).UTC().Format(time.RFC3339), i.LastSeq, i.Occupied, i.Partitions)
+	return fmt.Sprintf("cluster %s as of %s: seq %d, %s occupied, %s",
+		i.ClusterID, time.UnixMilli(i.TimeMs).UTC().Format(time.RFC3339), i.LastSeq, plural.Count(i.Occupied, "channel"), plural.Count(i.Partitions, "partition"))
 }
 
 func describeBackup(c node.BackupContents) string {
 	if !c.CoversMessages {
 		return contents(c.Info)
 	}
-	return fmt.Sprintf("%s, %d stored publishes on %d channels", contents(c.Info), c.Messages.Publishes, c.Messages.Channels)
+	return fmt.Sprintf("%s, %s on %s", contents(c.Info), plural.Count(c.Messages.Publishes, "stored publish"), plural.Count(c.Messages.Channels, "channel"))
 }
 
 // missingUsage returns an error that names the periods that a backup lacks, or nil.

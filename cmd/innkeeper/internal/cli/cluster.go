@@ -19,6 +19,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
@@ -270,7 +271,7 @@ const older = "an older version"
 // margin says how many of the voters may fail from now on.
 func margin(s cluster.Status) string {
 	voters, unseen := diagnosis.Votes(s)
-	text := fmt.Sprintf("%d servers, %d vote", len(s.Servers), voters)
+	text := fmt.Sprintf("%s, %s", plural.Count(len(s.Servers), "server"), plural.Count(voters, "voter"))
 	if unseen > 0 {
 		text += fmt.Sprintf(", %d of them unreachable", unseen)
 	}

@@ -22,17 +22,17 @@ func TestMargin(t *testing.T) {
 		members []who
 		want    string
 	}{
-		{"alone", []who{self}, "1 servers, 1 vote, 0 may fail"},
-		{"three", []who{self, up("b"), up("c")}, "3 servers, 3 vote, 1 may fail"},
-		{"one that has no vote does not count", []who{self, up("b"), up("c"), {"d", "alive", "up", false}}, "4 servers, 3 vote, 1 may fail"},
-		{"one dead", []who{self, up("b"), {"c", "dead", "down", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"one gone that nobody has buried", []who{self, up("b"), {"c", "alive", "refused", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"two gone", []who{self, {"b", "alive", "down", true}, {"c", "dead", "down", true}}, "3 servers, 3 vote, 2 of them unreachable: no quorum, 1 more needed"},
-		{"one that hangs", []who{self, up("b"), {"c", "dead", "up", true}}, "3 servers, 3 vote, 1 of them unreachable, 0 may fail"},
-		{"one that leaves votes to the end", []who{self, up("b"), {"c", "leaving", "up", true}}, "3 servers, 3 vote, 1 may fail"},
-		{"one that comes back", []who{self, up("b"), {"c", "dead", "up", true}, {"c", "joining", "up", false}}, "3 servers, 3 vote, 1 may fail"},
-		{"two of five gone", []who{self, up("b"), up("c"), {"d", "dead", "down", true}, {"e", "dead", "down", true}}, "5 servers, 5 vote, 2 of them unreachable, 0 may fail"},
-		{"nothing known yet", nil, "0 servers, 0 vote, 0 may fail"},
+		{"alone", []who{self}, "1 server, 1 voter, 0 may fail"},
+		{"three", []who{self, up("b"), up("c")}, "3 servers, 3 voters, 1 may fail"},
+		{"one that has no vote does not count", []who{self, up("b"), up("c"), {"d", "alive", "up", false}}, "4 servers, 3 voters, 1 may fail"},
+		{"one dead", []who{self, up("b"), {"c", "dead", "down", true}}, "3 servers, 3 voters, 1 of them unreachable, 0 may fail"},
+		{"one gone that nobody has buried", []who{self, up("b"), {"c", "alive", "refused", true}}, "3 servers, 3 voters, 1 of them unreachable, 0 may fail"},
+		{"two gone", []who{self, {"b", "alive", "down", true}, {"c", "dead", "down", true}}, "3 servers, 3 voters, 2 of them unreachable: no quorum, 1 more needed"},
+		{"one that hangs", []who{self, up("b"), {"c", "dead", "up", true}}, "3 servers, 3 voters, 1 of them unreachable, 0 may fail"},
+		{"one that leaves votes to the end", []who{self, up("b"), {"c", "leaving", "up", true}}, "3 servers, 3 voters, 1 may fail"},
+		{"one that comes back", []who{self, up("b"), {"c", "dead", "up", true}, {"c", "joining", "up", false}}, "3 servers, 3 voters, 1 may fail"},
+		{"two of five gone", []who{self, up("b"), up("c"), {"d", "dead", "down", true}, {"e", "dead", "down", true}}, "5 servers, 5 voters, 2 of them unreachable, 0 may fail"},
+		{"nothing known yet", nil, "0 servers, 0 voters, 0 may fail"},
 	} {
 		var s cluster.Status
 		for _, m := range test.members {

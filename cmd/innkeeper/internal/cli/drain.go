@@ -10,6 +10,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 )
 
 type DrainCmd struct {
@@ -95,7 +96,7 @@ func (d *drainWatch) follow(ctx context.Context, base apiclient.Client) error {
 		case d.left == 0 && itself && (!refused || time.Since(heard) > drainPatience):
 			return nil // it is gone, though a proxy before it may go on answering
 		case time.Since(heard) > drainPatience:
-			return fmt.Errorf("it no longer responds, and it had %d partitions left when last seen: %w", d.left, err)
+			return fmt.Errorf("it no longer responds, and it had %s left when last seen: %w", plural.Count(d.left, "partition"), err)
 		}
 		select {
 		case <-time.After(drainPoll):
@@ -116,7 +117,7 @@ func (d *drainWatch) see(s cluster.Status) (gone bool) {
 		if m.Owned != d.left {
 			d.left = m.Owned
 			if d.left > 0 {
-				fmt.Fprintf(d.env.Stdout, "  %d partitions left\n", d.left)
+				fmt.Fprintf(d.env.Stdout, "  %s left\n", plural.Count(d.left, "partition"))
 			} else {
 				fmt.Fprintln(d.env.Stdout, "  all partitions have moved; redirecting clients to other nodes")
 			}

@@ -14,6 +14,7 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/admin"
 )
 
@@ -136,7 +137,7 @@ func (u *ClusterUsage) draw(to io.Writer) error {
 		fmt.Fprintf(out, "%s\t%s\t%d\t%d\t%d\n", terminal.Printable(m.App), terminal.Printable(m.Namespace), m.Channels, m.Publishes, m.Bytes)
 	}
 	if len(u.Nodes) > 1 && len(u.Messages) > 0 {
-		fmt.Fprintf(out, "Totals of %d nodes; every replica counts.\n", len(u.Nodes))
+		fmt.Fprintf(out, "Totals of %s; every replica counts.\n", plural.Count(len(u.Nodes), "node"))
 	}
 	if len(u.Largest) > 0 {
 		fmt.Fprintln(out, "\nAPP\tCHANNEL\tPUBLISHES\tBYTES")
@@ -161,15 +162,15 @@ func usageWarnings(page admin.StoredPage) (list []string) {
 		list = append(list, "node "+page.Node+" "+fmt.Sprintf(format, args...))
 	}
 	if page.Lacking > 0 {
-		warn("still fetches messages of %d partitions from other nodes; %d MB have arrived", page.Lacking, page.Fetched/1e6)
+		warn("still fetches messages of %s from other nodes; %d MB have arrived", plural.Count(page.Lacking, "partition"), page.Fetched/1e6)
 	}
 	if page.Copying > 0 {
-		warn("still copies messages of %d partitions to other nodes", page.Copying)
+		warn("still copies messages of %s to other nodes", plural.Count(page.Copying, "partition"))
 	}
 	if page.Unrepairable > 0 {
-		warn("has damaged messages in %d partitions and can reach no intact copy; see innkeeper messages accept-loss --help", page.Unrepairable)
+		warn("has damaged messages in %s and can reach no intact copy; see innkeeper messages accept-loss --help", plural.Count(page.Unrepairable, "partition"))
 	} else if page.Damaged > 0 {
-		warn("is repairing damaged messages in %d partitions", page.Damaged)
+		warn("is repairing damaged messages in %s", plural.Count(page.Damaged, "partition"))
 	}
 	if page.Refusing {
 		warn("refuses messages: its disk is almost full or too slow")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
@@ -120,7 +121,7 @@ func restoreOwner(env terminal.Env, dir string, failure error) {
 }
 
 func printFound(env terminal.Env, r raftstore.Recovered) {
-	fmt.Fprintf(env.Stdout, "node %s of cluster %s: term %d, index %d, seq %d, %d channels occupied\n", r.NodeID, r.FormerClusterID, r.Term, r.Index, r.LastSeq, r.Occupied)
+	fmt.Fprintf(env.Stdout, "node %s of cluster %s: term %d, index %d, seq %d, %s occupied\n", r.NodeID, r.FormerClusterID, r.Term, r.Index, r.LastSeq, plural.Count(r.Occupied, "channel"))
 	if r.Damage != nil {
 		fmt.Fprintf(env.Stdout, "Later entries may be missing: %v\n", r.Damage)
 	}

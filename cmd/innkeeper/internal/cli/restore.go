@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )
@@ -105,7 +106,7 @@ func (c RestoreCmd) restore(ctx context.Context, env terminal.Env, source node.B
 	}
 	restoreOwner(env, c.DataDir, nil)
 	if found.CoversMessages {
-		fmt.Fprintf(env.Stdout, "restored %d publishes on %d channels\n", found.Messages.Publishes, found.Messages.Channels)
+		fmt.Fprintf(env.Stdout, "restored %s on %s\n", plural.Count(found.Messages.Publishes, "publish"), plural.Count(found.Messages.Channels, "channel"))
 	}
 	fmt.Fprintf(env.Stdout, "%s holds node %s of the new cluster %s\nfrom %s\n", c.DataDir, r.NodeID, r.ClusterID, contents(r.Backup))
 	c.printDestinations(env, found)
@@ -147,11 +148,11 @@ func (c RestoreCmd) warnAboutMessages(env terminal.Env, found node.BackupContent
 	}
 	n := found.Messages
 	if n.Skipped > 0 {
-		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d publishes were not restored, because they belong to apps that were created after %s was taken "+
-			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", n.Skipped, c.File)
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: did not restore %s of apps that were created after %s was taken "+
+			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", plural.Count(n.Skipped, "publish"), c.File)
 	}
 	if n.Unowned > 0 {
-		fmt.Fprintf(env.Stderr, "innkeeper: warning: %d apps have restored messages, but were created after %s was taken; their IDs are withheld. "+
-			"After the start, list them with: innkeeper apps removals\n", n.Unowned, c.File)
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: restored the messages of %s created after %s was taken; such IDs are withheld. "+
+			"After the start, list them with: innkeeper apps removals\n", plural.Count(n.Unowned, "app"), c.File)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/telemetry/meter/usage"
 )
 
@@ -21,7 +22,7 @@ func explainPeaks(env terminal.Env, report *usage.Report, allRows bool) error {
 		if g.Peak == 0 || row.Scope != "account" && !allRows {
 			continue
 		}
-		fmt.Fprintf(out, "\nPeak of %s %s: %d channels at %s UTC\n", row.Scope, terminal.Printable(id), g.Peak, g.PeakAt.Format(time.DateTime))
+		fmt.Fprintf(out, "\nPeak of %s %s: %s at %s UTC\n", row.Scope, terminal.Printable(id), plural.Count(g.Peak, "channel"), g.PeakAt.Format(time.DateTime))
 		if g.Explanation == nil {
 			fmt.Fprintln(out, terminal.Printable(cmp.Or(g.Unexplained, usage.NotRecorded)))
 			continue

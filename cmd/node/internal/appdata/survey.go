@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/admin/control"
@@ -48,12 +49,12 @@ func (s *surveyor) report(ctx context.Context, app string) report {
 	}
 	s.cfg.Forget(app)
 	if n := s.cfg.Gateway.ConnectionsOfApp(app); n > 0 {
-		r.Busy = fmt.Sprintf("has %d connections", n)
+		r.Busy = fmt.Sprintf("has %s", plural.Count(n, "connection"))
 	} else if s.cfg.Gateway.IsWriting(ctx, app) { // it could otherwise reach the next incarnation
 		r.Busy = "has publishes that are waiting for their channels"
 	} else if n, settled := s.cfg.Host.ChannelsInUse(app); n > 0 {
 		s.cfg.Gateway.Channels().Absent(app)
-		r.Busy = fmt.Sprintf("has %d channels that are open or have presence members", n)
+		r.Busy = fmt.Sprintf("has %s open or with presence members", plural.Count(n, "channel"))
 	} else if !settled {
 		r.Busy = "is taking over partitions"
 	}

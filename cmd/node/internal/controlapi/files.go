@@ -107,8 +107,11 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	}
 	if all, _ := in["removeAll"].(bool); len(apps) == 0 && len(now)+len(others) > 0 && !all {
 		what := fmt.Sprintf("all %d apps", len(now))
-		if len(now) == 0 {
+		switch len(now) {
+		case 0:
 			what = "those in the files of " + strings.Join(others, ", ")
+		case 1:
+			what = "the only app"
 		}
 		return nil, control.Invalid(control.Problem{Field: "apps", Message: "is empty, and would remove " + what + "; set removeAll (--remove-all) if you intend that"})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/channel/host"
 	"innkeeper/cluster/secure"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/storage"
@@ -131,7 +132,7 @@ func (c *Checker) TrackJoin() (task func(context.Context)) {
 			return
 		}
 		c.storage.Messages.Settle(ctx, func(partitions int, why error) {
-			reason := fmt.Sprintf("stored messages of %d partitions are still being fetched from other nodes", partitions)
+			reason := fmt.Sprintf("stored messages of %s are still being fetched from other nodes", plural.Count(partitions, "partition"))
 			if why != nil {
 				reason += fmt.Sprintf(" (%v)", why)
 			}

@@ -10,6 +10,7 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 )
 
@@ -33,8 +34,8 @@ func (c Change) Diff(erasure string, kept func(app, namespace string) channel.Pe
 	case stays && before.File == nil && after.File != nil:
 		add("change", "app %s  (created with the control API; its keys, namespaces and rules are kept in addition to those in the file)", after.ID)
 	case stays && before.File != nil && after.File == nil:
-		add("change", "app %s  (created with the control API, so it is kept, with %d keys, %d namespaces, %d rules)",
-			after.ID, len(after.Keys), len(after.Namespaces), len(after.Rules))
+		add("change", "app %s  (created with the control API, so it is kept, with %s, %s, %s)",
+			after.ID, plural.Count(len(after.Keys), "key"), plural.Count(len(after.Namespaces), "namespace"), plural.Count(len(after.Rules), "rule"))
 	}
 	_, superseded := Supersede(after.Row, after.File)
 	for _, o := range superseded {
