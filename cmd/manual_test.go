@@ -20,6 +20,9 @@ const index = "docs/README.md"
 
 const upgradeGuide = "docs/operate/upgrading.md"
 
+// olderUpgrades has the steps from early versions, and the table of former paths.
+const olderUpgrades = "docs/operate/upgrading-older.md"
+
 // printed lists the pages and sections that released versions name in errors, help, alerts and the output of "config example".
 // When such a page moves, the table of former paths in the upgrade guide leads to it.
 var printed = []string{
@@ -158,13 +161,13 @@ func TestNamedPagesExist(t *testing.T) {
 func TestReleasedPathsStillWork(t *testing.T) {
 	files := texts(t)
 	moved := map[string]string{}
-	for _, row := range formerPath.FindAllStringSubmatch(files[upgradeGuide], -1) {
-		moved["docs/"+row[1]] = path.Join(path.Dir(upgradeGuide), row[2])
+	for _, row := range formerPath.FindAllStringSubmatch(files[olderUpgrades], -1) {
+		moved["docs/"+row[1]] = path.Join(path.Dir(olderUpgrades), row[2])
 	}
 	for _, place := range printed {
 		name, anchor, _ := strings.Cut(cmp.Or(moved[place], place), "#")
 		if page, ok := files[cmp.Or(moved[name], name)]; !ok || anchor != "" && !anchors(page)[anchor] {
-			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, upgradeGuide)
+			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, olderUpgrades)
 		}
 	}
 }
@@ -208,7 +211,7 @@ func TestIndexLeadsToEveryPage(t *testing.T) {
 // A new cluster starts at the highest level, so the guides for new users have no reason to mention one.
 func TestOnlyTheUpgradeGuideExplainsFeatureLevels(t *testing.T) {
 	mention := regexp.MustCompile(`(?i)feature\s+level`)
-	exempt := regexp.MustCompile(`^(docs/(reference|internals|decisions)/.*|CHANGELOG\.md|` + upgradeGuide + `)$`)
+	exempt := regexp.MustCompile(`^(docs/(reference|internals|decisions)/.*|CHANGELOG\.md|docs/concepts/glossary\.md|` + olderUpgrades + `|` + upgradeGuide + `)$`)
 	for name, text := range texts(t) {
 		if path.Ext(name) == ".md" && !exempt.MatchString(name) && mention.MatchString(text) {
 			t.Errorf("%s mentions a feature level; move the remark to %s", name, upgradeGuide)

@@ -27,6 +27,7 @@ contents:
 - {src: docs/deploy/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
 - {src: docs/backend/workers.md, dst: /usr/share/doc/innkeeper/workers.md, file_info: {mode: 0644}}
 - {src: docs/operate/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}
+- {src: docs/operate/upgrading-older.md, dst: /usr/share/doc/innkeeper/upgrading-older.md, file_info: {mode: 0644}}
 - {src: packaging/grafana/innkeeper.json, dst: /usr/share/doc/innkeeper/grafana.json, file_info: {mode: 0644}}
 - {src: packaging/grafana/alerts.yaml, dst: /usr/share/doc/innkeeper/alerts.yaml, file_info: {mode: 0644}}
 - {src: LICENSE, dst: /usr/share/doc/innkeeper/copyright, file_info: {mode: 0644}}

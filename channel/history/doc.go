@@ -30,4 +30,31 @@
 //   - disk.go and recover.go combine memory with the disk of a persisted channel, and reader.go reads it.
 //   - receipts.go finds the position of a worker group.
 //   - forget.go erases messages, and size.go estimates memory.
+//
+// # Stream marks
+//
+// Every delivery of a stream carries a mark (frame.Mark), which is the complete state of the stream, so the latest one is enough to
+// continue.
+//
+// Marks are replicated and stored as part of their deliveries. A delivery becomes visible only when all in-sync replicas have it, so an
+// offset that a new owner does not know has never been seen. A new replica receives the part that is older than the retention at the start
+// of its backlog.
+//
+// A new owner continues the epoch if its inherited history is complete since the latest mark. Otherwise a persisted channel reads the
+// latest mark from disk (channel/history/stream_disk.go). It continues if the mark is durable, the disks are known to be complete from that
+// mark on, and no two recent records have the same offset. A publish that only a former owner stored, and whose retry its successor
+// accepted, is skipped.
+//
+// The new fields travel in a header (0xe1) in front of the unchanged frame. frame.Downgrade removes them for nodes below feature level 3,
+// and from records on disk until that level is in effect.
+//
+// TestStreamMatchesModel in channel compares streams with a model. TestOffsetsSurviveFailoversAndMoves and
+// TestEpochChangesOnlyIfOffsetsMayBeLost in channel/host cover failures.
+//
+// # Mutable messages
+//
+// Updates, deletes, appends and annotations are ordinary publishes with their own serials, so resume and replication need no special
+// handling for them. The current version is derived from those entries. An append stores only the added text, and in-memory channels
+// periodically store a keyframe with the full text so that a growing message outlives its first publish. History and rewind return current
+// versions, while a resume replays the individual changes.
 package history

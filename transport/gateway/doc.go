@@ -1,6 +1,6 @@
 // Package gateway holds a node's client connections, counts their attachments and fans messages out to them. It is independent of
 // any client protocol: a [Dialect] parses what clients send and calls the methods of [Conn], and its [Encoder] produces what they
-// receive. docs/internals/gateway.md describes the structure and how to add a dialect.
+// receive. The gateway imports no dialect, and no dialect imports another.
 //
 // Channels live with the owners of their partitions. The gateway sends to owners through [Owners] and receives from them through
 // [Gateway.FromOwner]; it knows nothing about membership or consensus.
@@ -29,4 +29,95 @@
 //
 // Nothing is dropped silently. A full outbox closes the connection and asks the client to reconnect. A full shard queue makes
 // FromOwner return false, which restarts the session with that owner.
+//
+// # Connections
+//
+// Conn is the API that dialects use. Its transport is a WebSocket or one of the HTTP transports.
+//
+// A dialect acts for a connection in Handler.Receive. Timers and other goroutines use Conn.Do or Conn.DoLater, which run a function between
+// two messages. The handler can also implement Opener, Finalizer, Revalidator and Commander.
+//
+// Code without a connection, such as an HTTP API, uses three types that Gateway returns. Channels sends requests to owners, Users sends
+// commands to a user's connections on all nodes, and Relay serves HTTP transports.
+//
+// # HTTP transports
+//
+// An HTTP connection lives on the node that accepted it. Any node accepts the client's further requests, and Relay forwards them to the
+// node that its session names, so load balancers need no sticky sessions. At most 128 such requests to one node are open at a time; further
+// ones wait.
+//
+//   - Relay.ServeStream opens a streaming response. Its input comes from Relay.SendToStream, only within the app and dialect of its Scope.
+//   - Relay.OpenPolled opens a long-polling connection. Relay.Poll returns its output, and Relay.Send takes its input.
+//
+// # The hub
+//
+// The hub has up to eight shards, each of which serves a contiguous range of partitions. A shard is only an event loop. Its components hold
+// the state and need no locks. newShard builds them in order, and each uses only earlier ones.
+//
+// A gateway builds each variant of a delivery once: by format, by channel name, and by options such as annotation summaries, full appends
+// and deltas. The first message after an attach is sent in full, as is any message that a delta would not shrink.
+//
+// # Attachment options
+//
+// Without options, an attachment behaves as Ably's protocol expects. The fields of AttachOptions adapt it to another protocol. With Users,
+// the list and its later changes come from one roster, so they join without a gap or an overlap. A recovery by offset returns at most 2 MiB
+// by default.
+//
+// For server-side subscriptions, Login.Gather holds the outbox until all of Login.Attach are answered, and puts the answers into Accepted.
+//
+// # Admission
+//
+// Every publish of a client passes Admission.Admit: realtime and REST messages, edits and annotations. It runs on the read loop or in the
+// HTTP handler, never on a shard. It checks, in this order:
+//
+//  1. that the name is valid, that the channel is neither internal nor a metachannel, and that the capability allows the operation;
+//  2. what the dialect found wrong while decoding (Draft.Invalid);
+//  3. the size limit;
+//  4. privileged extras;
+//  5. the client IDs, and the capability that an edit needs;
+//  6. the hooks: first Draft.Hook, then the channel's hook from Config.Hooks. The size is checked again after each.
+//
+// Rate limits apply afterwards, in Conn.Publish and Channels.Publish.
+//
+// The gateway and auth also enforce these rules for every dialect (decision 0064):
+//
+//   - Conn.Attach, Conn.Presence, Admission.Admit and Channels refuse internal channels. The node's own components use InternalChannels.
+//   - A member of AttachOptions.Enter obeys the size and member limits (entrants.go and attacher.confirm). With Users, the limit counts
+//     users, and simultaneous joins through different nodes can exceed it.
+//   - A connection belongs to the client ID of its identity, and to those of SetUser and Enter. Users closes the connections of blocked
+//     users.
+//   - auth.Keys.Judge, to which a dialect reports each check, throttles wrong secrets and signatures.
+//
+// # Tests
+//
+// transport/gateway tests its interface through a test dialect, and transport/ably tests its behavior in depth with a fake owner. To
+// measure a change, run scripts/bench compare --baseline PROGRAM or go test -run '^$' -bench 'Fanout|IdleConnection' ./transport/ably.
+//
+// # Adding a dialect
+//
+// Start from the minimal dialect in transport/gateway/testdialect_test.go. The one in scripted_test.go uses the options.
+//
+//  1. Create a package below transport, and add it to dialects and layers in cmd/layers_test.go.
+//  2. Implement Encoder, and declare one Format for each wire format as a package-level variable. Connections share frames only if they
+//     have the same *Format. An encoder has no state. To send nothing for an event, return dst unchanged. To send several WebSocket
+//     messages, set Format.SplitLines. Convert or omit a payload that the format cannot carry; never close its subscribers.
+//  3. Implement Dialect.Open. If the request carries the credentials, return them as Handshake.Login. If the protocol sends them in a
+//     message, leave that nil and call Conn.Login from the handler. Set NoResume if every connection is new.
+//  4. Implement Handler.Receive: decode the message and call Attach, Detach, Publish, Presence, Reauthenticate, Send or Close. The Ref that
+//     you pass comes back in the answer. Keep the handler small, because every connection has one.
+//  5. Give each publish an increasing MsgSerial. Owners drop a publish whose connection and MsgSerial they have seen.
+//  6. Map Closure.Reconnect and Detached.Permanent to the protocol's codes. They decide whether clients retry.
+//  7. In an HTTP API, call Gateway.Admission().Admit and then Channels.Publish.
+//  8. If the protocol puts credentials into other headers or query parameters than Ably does, add them to secretHeaders or secretParams in
+//     clientevents.go, so that connection events omit them.
+//  9. Route requests to Gateway.WebSocketHandler(dialect) in cmd/node/internal/dialects. For HTTP transports, use Relay, as
+//     transport/ably/comet does.
+//  10. Set Format.Protocol. Report the refusals that the gateway does not see with ReportRefusal and Gateway.ReportRequest, for the debug
+//     console.
+//  11. Add its transports to Entries in cmd/internal/testkit/nodetest, and fill in their cells for every rule in cmd/node/sharedrules.
+//
+// If a client attaches again before the first request for that name is answered, only the second request is answered. A protocol that needs
+// an answer to each request calls Conn.AwaitAttachment first.
+//
+// Read JSON from a publisher with frame.ObjectOf. A struct ignores letter case, so it would find keys that the checks did not see.
 package gateway

@@ -3,6 +3,20 @@
 // scripts/target-servers installs the programs. HTTP, gRPC and Kafka (the fake kfake) run in this process.
 // Lambda is AWS's Runtime Interface Emulator, SQS and Kinesis are moto, and the others are the real servers. All but the
 // AWS emulators require TLS and a password.
+//
+// # Tests
+//
+// Every target must pass TestContract, TestFailover, TestEverySourceReachesEveryTarget and TestEverySourceSurvivesEveryFault.
+// TestMotoVerifiesSignatures lets moto check signatures and permissions. To repeat one test for some targets:
+//
+//	TARGET_SERVERS=$(scripts/target-servers) go test -tags integration -v ./cmd/internal/testkit/backends -run Failover -targets kafka,postgres
+//
+// The Lambda emulator, nats-server and RabbitMQ are killed, and PostgreSQL goes through crash recovery. kfake shuts down cleanly. moto and
+// the HTTP and gRPC receivers keep their data in memory, so their restart only closes the endpoint and its connections.
+//
+// This command runs an outbox while nodes are killed and frozen, PostgreSQL crashes, a standby is promoted and the link slows down:
+//
+//	TARGET_SERVERS=$(scripts/target-servers postgres) go test -tags integration -v -timeout 30m ./cmd/internal/testkit/backends -run 'OutboxChaos|OutboxMemory' -outbox-chaos
 package backends
 
 import (

@@ -44,4 +44,49 @@
 //
 // TestPlantedViolations plants flaws into a clean history. TestPlantedBugs builds the node anew with one place of its
 // source changed (a barrier that waits for nobody, a confirmation before the commit, …) and wants the checkers to find it.
+//
+// # Longer runs
+//
+// A long simulation, about an hour:
+//
+//	scripts/simulate --seeds 5200 --nodes 0 --minutes 3 --first 40000
+//
+// 200 gateway nodes in three zones; about 10 minutes and 8 GB:
+//
+//	scripts/simulate --seed 3 --nodes 5 --zones 3 --gateways 200 --minutes 1.75 --node-faults lose-zone,partial-cut
+//
+// Simulations that lose a zone or cut links:
+//
+//	scripts/simulate --seeds 20 --nodes 6 --zones 3 --minutes 1.75 --node-faults lose-zone,partial-cut
+//
+// For regions and gateway nodes, replace --zones 3 with --regions 3 --gateways 3.
+//
+// Simulations with reconnect_grace, which the others turn off because it can hide a false vacated:
+//
+//	scripts/test seeds-grace new-seeds-grace
+//
+// Interrupted leadership transfers:
+//
+//	scripts/test new-seeds-transfers
+//
+// Many apps with failing webhooks on a small event log:
+//
+//	go test -tags integration ./cmd/internal/testkit/sim -run TestTenants -tenant-seeds 300
+//
+// Apps, accounts and plans change around the end of a month; retentions change and backups are restored over many months; the clock leaps
+// and returns:
+//
+//	go test -tags integration ./cmd/internal/testkit/sim -run TestBilling -billing-seeds 300
+//
+// Occupancy rules change during outages and restarts:
+//
+//	go test -tags integration ./cmd/internal/testkit/sim -run TestOccupancyRules -occupancy-seeds 300
+//
+// Apps and keys change under faults:
+//
+//	go test -tags integration ./cmd/internal/testkit/sim -run TestAccess -access-seeds 100
+//
+// People return after failures, with real SDKs and proxies, and in 300 simulations:
+//
+//	scripts/test returns returns-seeds
 package sim
