@@ -1,6 +1,5 @@
 package sharedrules
 
-
 import (
 	"maps"
 	"runtime/debug"
