@@ -99,6 +99,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 		return n.awaitsGossip(err)
 	}
 	b.group.DeferErr(b.view.Store.Close)
+	n.copies.Bind(b.view.Store)
 	b.group.Go(b.view.Clock.Run, b.view.WatchLeadership, b.view.Tables.Run)
 	return nil
 }
@@ -220,7 +221,7 @@ func (b *boot) addServer() error {
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
-		Reconciler: b.reconciler, Reload: n.opts.Reload,
+		Reconciler: b.reconciler, Messages: b.storage.Messages, Reload: n.opts.Reload, Overridden: n.opts.Overridden,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())

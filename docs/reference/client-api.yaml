@@ -719,7 +719,13 @@ paths:
         description: The next value of the previous page.
         schema:
           type: string
+      - name: rule
+        in: query
+        description: Only the channels that this state rule selects. A page can then be empty although it has a next one.
+        schema:
+          type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -739,7 +745,17 @@ paths:
                 - as_of
                 - channels
                 properties:
+                  ended_timelines:
+                    type: array
+                    description: The earlier timelines, each with its last seq. Only on the first page of a request with a rule.
+                    items:
+                      type: object
+                      required: [id, last]
+                      properties:
+                        id: {type: string}
+                        last: {type: integer}
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -786,6 +802,7 @@ paths:
         schema:
           type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -806,6 +823,7 @@ paths:
                 - members
                 properties:
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   as_of:
                     type: integer
                     description: The seq for which all pages are exact.
@@ -862,6 +880,7 @@ paths:
         schema:
           type: string
       - $ref: '#/components/parameters/cluster'
+      - $ref: '#/components/parameters/timeline'
       - name: consistency
         in: query
         description: leader includes everything committed before the request. stale allows an isolated node to respond.
@@ -883,6 +902,7 @@ paths:
                 - events
                 properties:
                   cluster: {$ref: '#/components/schemas/ClusterPrefix'}
+                  timeline: {$ref: '#/components/schemas/Timeline'}
                   first:
                     type: integer
                     description: The seq from which all of the app's events are retained.
@@ -1667,6 +1687,7 @@ paths:
                           With cursor 0, finished is treated as released.
                       error: {type: string, description: The first 256 bytes are kept.}
                       progress: {type: boolean, description: 'The job has acknowledged a message, which resets the backoff. Only for assignments with receipts.'}
+                      blocked: {type: boolean, description: 'The last write was not confirmed, so the attempt that the job has recorded does not count.'}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
         '200':
@@ -1708,7 +1729,7 @@ paths:
       description: >-
         Requires an API key with work, and counts as one connection. Each line is a JSON object with a type, or an empty heartbeat. The first is
         opened, with the session, and the last is closed, possibly with an error. The others name a reader. A message has serial, name, data,
-        encoding, extras (as JSON text), client_id and time_ms. skipped has a serial up to which nothing more was selected. live follows the backlog.
+        encoding, extras (as JSON text), client_id, time_ms and origin. skipped has a serial up to which nothing more was selected. live follows the backlog.
         expired means that the history does not reach back to after, which is usual on idle channels, and gap that later messages may have been
         missed. After detached, attach a new reader. refused is permanent.
       responses:
@@ -1763,7 +1784,7 @@ paths:
       description: >-
         Requires the API key that has received the assignments. The writes run concurrently. Each gets one line with its id, and either an error or the
         next position. For open, gap says that messages may have expired while the channel had no job. Messages count toward the message rates,
-        and the request does not count toward apiRequestRate.
+        and the request does not count toward apiRequestRate. Retry an error with the status 429 or 5xx, which here includes unavailable hooks and monthly quotas.
       requestBody:
         content:
           application/json:
@@ -1781,7 +1802,7 @@ paths:
                         type: string
                         enum: [open, save, publish, begin, append, reply, cancel, interrupt, fail]
                         description: >-
-                          save only records the position, and publish ignores it. begin creates or restarts a draft. reply has the whole text, and
+                          save only records the position, and publish uses only its origin. begin creates or restarts a draft. reply has the whole text, and
                           closes the draft if there is one. cancel and interrupt close it as it is. fail publishes a notice.
                           reply, cancel and fail acknowledge the question.
                       id: {type: string, maxLength: 64, description: 'Random, and the same in a retry.'}
@@ -1793,6 +1814,7 @@ paths:
                           question: {type: string}
                           attempts: {type: integer}
                           draft: {type: string}
+                          origin: {type: string, description: 'That of the question, so that erasing it also erases this write.'}
                       name: {type: string}
                       data: {type: string}
                       encoding: {type: string, enum: [json, base64]}
@@ -1865,6 +1887,12 @@ components:
       description: The cluster value of an earlier response. Another cluster, such as a restored one, refuses the request with code 40011.
       schema:
         type: string
+    timeline:
+      name: timeline
+      in: query
+      description: The timeline value of the previous response. If the log has lost the requested position, the request is refused with code 40011.
+      schema:
+        type: string
     direction:
       name: direction
       in: query
@@ -1907,6 +1935,9 @@ components:
     ClusterPrefix:
       type: string
       description: The first 8 characters of the cluster ID, which changes with a restore. It is also in the header X-Innkeeper-Cluster.
+    Timeline:
+      type: string
+      description: The prefix of the IDs of new events, which changes with a full restart or a restore. A stream has it in the header X-Innkeeper-Timeline.
     WorkerGroup:
       type: object
       required: [app, id, prefix, workers, capacity, assigned, waiting, total, finished, failed]

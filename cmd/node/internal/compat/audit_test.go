@@ -134,6 +134,7 @@ var ungated = map[string]string{
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 
 	"field:rules.resumed":  "an older node sends no gap marker for an occupancy rule, as it always did",
+	"table:restores":       "an older node ignores it, and sends no gap marker after a restore, as it always did",
 	"table:pending-counts": "the owner of a channel calls Require before it writes a row",
 
 	"table:outbox-checkpoints": "written only while all nodes have level 5; an older node repeats rows, as it always did",
@@ -151,6 +152,7 @@ var ungated = map[string]string{
 	"table:full-disks":   "matters only for stored messages, which are gated",
 	"table:certificates": "read only by nodes with node.tls.acme, which an older node refuses",
 	"table:audit":        "informational; changes made through an older node are not recorded",
+	"table:recovery":     "restore --copy raises the level itself; the backup schedule is informational, and must not rule out a rollback",
 	"table:sessions":     "rows expire within 12 hours, so a sign-out is no reason to rule out a rollback permanently",
 }
 

@@ -3,18 +3,17 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
@@ -169,7 +168,7 @@ func (s accountOps) createAccount(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := *cmp.Or(in.ID, new(randomText(6)))
+	id := *cmp.Or(in.ID, new(auth.RandomText(6)))
 	if text := config.CheckID(id); text != "" {
 		return nil, invalidField("id", "%.80q is not a valid account id; %s", id, text)
 	}
@@ -232,39 +231,23 @@ func (s accountOps) assignPlan(ctx context.Context, scope limits.Scope, plan any
 	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": plan}, func(limits.Entry, bool) error { return nil }); err != nil {
 		return err
 	}
-	set, _, err := s.c.Limits.Read(scope)
-	if err != nil {
-		return err
-	}
-	return enforcer.ForgetLevels(ctx, s.c.Log, scope, set)
+	return limitOps(s).forgetLevels(ctx, scope)
 }
 
 // changeAccount applies do to an account's record by compare and swap, and returns when all nodes have applied it. It returns the previous record.
 func (s accountOps) changeAccount(ctx context.Context, id string, do func(*accounts.Record) error) (before accounts.Record, err error) {
-	for range changeTries {
-		before, was, err := accounts.Read(s.c.Log, id)
-		next := before
+	err = s.update(ctx, accounts.Table, id, fmt.Sprintf("account %q", id), func() (any, uint64, error) {
+		next, was, err := accounts.Read(s.c.Log, id)
+		before = next
 		if err == nil {
 			err = do(&next)
 		}
 		if err == nil {
 			err = s.c.Features.Require(ctx, protocol.Accounts)
 		}
-		if err != nil {
-			return before, err
-		}
-		version, err := s.swap(ctx, accounts.Table, id, next, was)
-		if errors.Is(err, tables.ErrExists) {
-			if err = s.catchUp(ctx); err == nil {
-				continue
-			}
-		}
-		if err != nil {
-			return before, err
-		}
-		return before, s.c.Spread(ctx, accounts.Table, version)
-	}
-	return before, control.Conflict("too many concurrent changes to account %q; try again", id)
+		return next, was, err
+	})
+	return before, err
 }
 
 // deleteAccount marks the account, so that no app joins it, and then removes what it has. Repeating the request finishes an interrupted one.
@@ -309,7 +292,7 @@ func (s accountOps) deleteAccount(r *control.Request) (any, error) {
 		_, err := setState(before.State, 0)
 		return nil, cmp.Or(err, joined)
 	}
-	if _, err := limitOps(s).deleteLimits(r, limitOps(s).accountScope); err != nil {
+	if _, err := limitOps(s).deleteLimits(r, limits.AccountScope(id)); err != nil {
 		return nil, err
 	}
 	if err := tokenOps(s).deleteAllTokens(ctx, id); err != nil {

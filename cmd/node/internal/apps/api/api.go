@@ -10,16 +10,17 @@ package api
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/base64"
+	"iter"
 	"log/slog"
 	"maps"
 
+	"innkeeper/channel"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/telemetry/meter"
@@ -36,6 +37,7 @@ type Log interface {
 
 // Apps are the apps that the node has applied.
 type Apps interface {
+	App(id string) *definition.App
 	AccountOf(app string) string
 	Claims(claim string) []*definition.App
 }
@@ -49,6 +51,11 @@ type Limits interface {
 	InFile(limits.Scope) (entry limits.Entry, ok bool)
 	Prepare(context.Context, limits.Scope, limits.Entry) error
 	Usage(limits.Key) enforcer.State
+	List(tables.Range) []limits.Scope
+	Raised() []limits.Key
+	PlanOf(limits.Scope) string
+	EachPlanUser(plan string) iter.Seq[limits.Scope]
+	CountPlanUsers(plan string) int
 	LimitNewApp(ctx context.Context, app string) error
 	UnlimitApp(ctx context.Context, app string) error
 }
@@ -65,13 +72,15 @@ type Config struct {
 	Stats  interface {
 		Find(meter.Query) ([]meter.Entry, bool, error)
 	}
-	Blocks  Blocks
-	Tenancy Tenancy
-	Lists   Lists
+	Blocks    func(app string) []auth.Block // those that this node has applied
+	Tenancy   Tenancy
+	Directory func() Directory
 
 	Accounts Accounts
 	// Sources returns the latest sources of an app, and the version of its row, or 0.
 	Sources func(id string) (s definition.Sources, version uint64, err error)
+	// KeptLimits is stored.Messages.KeptLimits.
+	KeptLimits func(app, namespace string) channel.Persist
 	// WithheldFor returns the account that the configuration names for an app which is withheld, or "".
 	WithheldFor func(app string) string
 	Features    protocol.Gate
@@ -80,10 +89,10 @@ type Config struct {
 	Node   string
 	// Cluster is the id of the cluster, "" while the node belongs to none.
 	Cluster func() string
-	// Occupied reports whether an app has occupied or open channels in the log. If it is nil, deleting an app does not wait for its last events.
+	// Occupied reports whether an app has occupied or open channels in the log.
 	Occupied func(app string) bool
-	Logger   *slog.Logger // required with Occupied
-	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond. It may be nil.
+	Logger   *slog.Logger
+	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
 }
 
@@ -97,6 +106,7 @@ type (
 	namespaceOps struct{ *store }
 	ruleOps      struct{ *store }
 	dialectOps   struct{ *store }
+	blockOps     struct{ *store }
 	limitOps     struct{ *store }
 	planOps      struct{ *store }
 	listOps      struct{ *store }
@@ -110,14 +120,15 @@ func NewCustomer(c Config) Customer { return Customer{&store{c}} }
 // Ops are the operations by their id in openapi.json.
 func Ops(c Config) map[string]control.Op {
 	s := &store{c}
+	body, page := (*control.Request).Map, (*control.Request).Paging
 	ops := map[string]control.Op{
 		"me":                  appOps{s}.me,
-		"listAccounts":        listOps{s}.listAccounts,
-		"listAccountApps":     listOps{s}.listAccountApps,
+		"listAccounts":        with(page, listOps{s}.listAccounts),
+		"listAccountApps":     with(page, listOps{s}.listAccountApps),
 		"accountStats":        appOps{s}.accountStats,
-		"listApps":            listOps{s}.listApps,
+		"listApps":            with(page, listOps{s}.listApps),
 		"createApp":           appOps{s}.createApp,
-		"getApp":              appOps{s}.getApp,
+		"getApp":              with(s.appInPath, appOps{s}.getApp),
 		"updateApp":           appOps{s}.updateApp,
 		"deleteApp":           removalOps{s}.deleteApp,
 		"purgeApp":            removalOps{s}.purgeApp,
@@ -125,51 +136,57 @@ func Ops(c Config) map[string]control.Op {
 		"measureApp":          removalOps{s}.measureApp,
 		"exportApp":           removalOps{s}.exportApp,
 		"listRemovals":        listOps{s}.listRemovals,
-		"appStats":            appOps{s}.appStats,
-		"listKeys":            keyOps{s}.listKeys,
+		"appStats":            with(s.appInPath, appOps{s}.appStats),
+		"listKeys":            with(s.appInPath, keyOps{s}.listKeys),
 		"createKey":           keyOps{s}.createKey,
-		"getKey":              keyOps{s}.getKey,
+		"getKey":              with(s.appInPath, keyOps{s}.getKey),
 		"updateKey":           keyOps{s}.updateKey,
 		"revokeKey":           keyOps{s}.revokeKey,
 		"deleteKey":           keyOps{s}.deleteKey,
-		"listNamespaces":      namespaceOps{s}.listNamespaces,
-		"createNamespace":     namespaceOps{s}.createNamespace,
-		"getNamespace":        namespaceOps{s}.getNamespace,
-		"updateNamespace":     namespaceOps{s}.updateNamespace,
+		"listNamespaces":      with(s.appInPath, namespaceOps{s}.listNamespaces),
+		"createNamespace":     with(body, namespaceOps{s}.createNamespace),
+		"getNamespace":        with(s.appInPath, namespaceOps{s}.getNamespace),
+		"updateNamespace":     with(body, namespaceOps{s}.updateNamespace),
 		"deleteNamespace":     namespaceOps{s}.deleteNamespace,
-		"listRules":           ruleOps{s}.listRules,
-		"createRule":          ruleOps{s}.createRule,
-		"getRule":             ruleOps{s}.getRule,
-		"updateRule":          ruleOps{s}.updateRule,
+		"listRules":           with(s.appInPath, ruleOps{s}.listRules),
+		"createRule":          with(body, ruleOps{s}.createRule),
+		"getRule":             with(s.appInPath, ruleOps{s}.getRule),
+		"updateRule":          with(body, ruleOps{s}.updateRule),
 		"deleteRule":          ruleOps{s}.deleteRule,
-		"listPlans":           planOps{s}.listPlans,
-		"createPlan":          planOps{s}.createPlan,
-		"getPlan":             planOps{s}.getPlan,
-		"updatePlan":          planOps{s}.updatePlan,
+		"listDialects":        with(s.appInPath, dialectOps{s}.list),
+		"getDialect":          with(s.appInPath, dialectOps{s}.get),
+		"setDialect":          dialectOps{s}.set,
+		"updateDialect":       dialectOps{s}.update,
+		"deleteDialect":       dialectOps{s}.remove,
+		"listBlocks":          with(s.appInPath, blockOps{s}.list),
+		"setBlock":            with(s.appInPath, blockOps{s}.set),
+		"deleteBlock":         with(s.appInPath, blockOps{s}.remove),
+		"listPlans":           with(page, planOps{s}.listPlans),
+		"createPlan":          with(body, planOps{s}.createPlan),
+		"getPlan":             with(page, planOps{s}.getPlan),
+		"updatePlan":          with(body, planOps{s}.updatePlan),
 		"deletePlan":          planOps{s}.deletePlan,
-		"listLimits":          listOps{s}.listLimits,
-		"getAppLimits":        func(r *control.Request) (any, error) { return limitOps{s}.getLimits(r, limitOps{s}.appScope) },
-		"updateAppLimits":     func(r *control.Request) (any, error) { return limitOps{s}.updateLimits(r, limitOps{s}.appScope) },
-		"deleteAppLimits":     func(r *control.Request) (any, error) { return limitOps{s}.deleteLimits(r, limitOps{s}.appScope) },
-		"getAccountLimits":    func(r *control.Request) (any, error) { return limitOps{s}.getLimits(r, limitOps{s}.accountScope) },
-		"updateAccountLimits": func(r *control.Request) (any, error) { return limitOps{s}.updateLimits(r, limitOps{s}.accountScope) },
-		"deleteAccountLimits": func(r *control.Request) (any, error) { return limitOps{s}.deleteLimits(r, limitOps{s}.accountScope) },
+		"listLimits":          with(page, listOps{s}.listLimits),
+		"getAppLimits":        with(limitOps{s}.appScope, limitOps{s}.getLimits),
+		"updateAppLimits":     with(limitOps{s}.appScope, limitOps{s}.updateLimits),
+		"deleteAppLimits":     with(limitOps{s}.appScope, limitOps{s}.deleteLimits),
+		"getAccountLimits":    with(limitOps{s}.accountScope, limitOps{s}.getLimits),
+		"updateAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.updateLimits),
+		"deleteAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.deleteLimits),
 	}
-	maps.Copy(ops, blockOpsOf(s))
 	maps.Copy(ops, accountOpsOf(s))
-	maps.Copy(ops, dialectOps{s}.ops())
 	acceptResponses(s, ops)
 	acceptAblyFields(ops)
 	return ops
 }
 
-// randomText is n random bytes as letters and digits, - and _, beginning with a letter or digit.
-func randomText(n int) string {
-	b := make([]byte, n)
-	for {
-		rand.Read(b)
-		if text := base64.RawURLEncoding.EncodeToString(b); text[0] != '-' && text[0] != '_' {
-			return text
+// with returns an operation that reads an argument from the request, and passes it to a handler.
+func with[T any](read func(*control.Request) (T, error), handle func(*control.Request, T) (any, error)) control.Op {
+	return func(r *control.Request) (any, error) {
+		argument, err := read(r)
+		if err != nil {
+			return nil, err
 		}
+		return handle(r, argument)
 	}
 }

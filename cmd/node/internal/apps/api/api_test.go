@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/channel"
 	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -57,6 +58,7 @@ func (a apps) IDs() []string {
 	return slices.Compact(ids)
 }
 
+func (apps) App(string) *definition.App      { return &definition.App{} }
 func (apps) Claims(string) []*definition.App { return nil }
 func (apps) AccountOf(string) string         { return "acme" }
 
@@ -68,7 +70,10 @@ func (a apps) AppsOf(_, after string) iter.Seq[string] { return a.Apps(after) }
 func (apps) Accounts(after string) iter.Seq[string]    { return paging.One("acme")(after) }
 
 // noLimits are limits that nobody reached.
-type noLimits struct{ log *eventful }
+type noLimits struct {
+	api.Limits
+	log *eventful
+}
 
 func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
@@ -120,10 +125,12 @@ func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { ret
 func newWorld(t *testing.T) *world {
 	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	ops := api.Ops(api.Config{
-		Log: log, Apps: apps{log}, Limits: noLimits{log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
-		Features: new(protocoltest.Gate),
-		Blocks:   api.Blocks{List: auth.NewKeys(nil).Blocks},
-		Lists:    api.Lists{Directory: func() api.Directory { return apps{log} }},
+		Log: log, Apps: apps{log}, Limits: noLimits{log: log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
+		Features:    new(protocoltest.Gate),
+		Blocks:      auth.NewKeys(nil).Blocks,
+		Occupied:    func(string) bool { return false },
+		Undelivered: func(context.Context, string) (map[string]int, bool) { return nil, true },
+		Directory:   func() api.Directory { return apps{log} },
 		Sources: func(id string) (s definition.Sources, version uint64, err error) {
 			s.ID = id
 			if id == "demo" {
@@ -135,8 +142,9 @@ func newWorld(t *testing.T) *world {
 			}
 			return s, row.Version, err
 		},
-		Spread: func(context.Context, string, uint64) error { return nil },
-		Node:   "a", Cluster: func() string { return "c" },
+		KeptLimits: func(string, string) channel.Persist { return channel.Persist{} },
+		Spread:     func(context.Context, string, uint64) error { return nil },
+		Node:       "a", Cluster: func() string { return "c" },
 	})
 	for _, match := range regexp.MustCompile(`"operationId": "(\w+)"`).FindAllSubmatch(control.OpenAPI, -1) {
 		if id := string(match[1]); ops[id] == nil { // another package implements it

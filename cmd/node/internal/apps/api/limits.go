@@ -3,12 +3,9 @@ package api
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 
-	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/limits"
@@ -23,7 +20,7 @@ func (s limitOps) appScope(r *control.Request) (limits.Scope, error) {
 func (s limitOps) accountScope(r *control.Request) (limits.Scope, error) {
 	id := r.Path("account")
 	if text := config.CheckID(id); text != "" {
-		return "", control.Invalid(control.Problem{Field: "account", Message: fmt.Sprintf("%q is not a valid account id; %s", id, text)})
+		return "", invalidField("account", "%q is not a valid account id; %s", id, text)
 	}
 	return limits.AccountScope(id), nil
 }
@@ -63,19 +60,11 @@ func (s limitOps) showLimits(scope limits.Scope) (shownLimits, error) {
 	return out, err
 }
 
-func (s limitOps) getLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
-		return nil, err
-	}
+func (s limitOps) getLimits(_ *control.Request, scope limits.Scope) (any, error) {
 	return s.showLimits(scope)
 }
 
-func (s limitOps) updateLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
-		return nil, err
-	}
+func (s limitOps) updateLimits(r *control.Request, scope limits.Scope) (any, error) {
 	change, err := r.Map()
 	if err != nil {
 		return nil, err
@@ -84,7 +73,7 @@ func (s limitOps) updateLimits(r *control.Request, of func(*control.Request) (li
 		if _, named := change["plan"]; !named || entry.Plan == "" || slices.Contains(s.c.Limits.Plans(), limits.PlanScope(entry.Plan)) {
 			return nil
 		}
-		return control.Invalid(control.Problem{Field: "plan", Message: fmt.Sprintf("%.60q does not exist; create it with: innkeeper plans create", entry.Plan)})
+		return invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", entry.Plan)
 	}); err != nil {
 		return nil, err
 	}
@@ -101,34 +90,20 @@ func (s limitOps) patchEntry(ctx context.Context, scope limits.Scope, change map
 	if err := s.checkWritable(scope, change); err != nil {
 		return err
 	}
-	for range changeTries {
-		if err := s.c.Log.ReadIndex(ctx); err != nil {
-			return err
-		}
+	return s.update(ctx, enforcer.Table, string(scope), "the limits", func() (any, uint64, error) {
 		entry, was, err := s.c.Limits.Stored(scope)
 		if err != nil {
-			return err
+			return nil, 0, err
 		}
 		entry, err = entry.Patch(change)
 		if p, ok := limits.AsProblem(err); ok {
-			return control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
+			return nil, 0, control.Invalid(control.Problem{Field: p.Field, Message: p.Text})
 		}
 		if err = cmp.Or(err, check(entry, was != 0)); err != nil {
-			return err
+			return nil, 0, err
 		}
-		if err := s.c.Limits.Prepare(ctx, scope, entry); err != nil {
-			return err
-		}
-		version, err := s.swap(ctx, enforcer.Table, string(scope), entry, was)
-		if errors.Is(err, tables.ErrExists) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		return s.c.Spread(ctx, enforcer.Table, version)
-	}
-	return control.Conflict("too many concurrent changes to the limits; try again")
+		return entry, was, s.c.Limits.Prepare(ctx, scope, entry)
+	})
 }
 
 // checkWritable refuses a change that would have no effect, because the configuration file takes precedence.
@@ -146,21 +121,23 @@ func (s limitOps) checkWritable(scope limits.Scope, change map[string]any) error
 	return nil
 }
 
-func (s limitOps) deleteLimits(r *control.Request, of func(*control.Request) (limits.Scope, error)) (any, error) {
-	scope, err := of(r)
-	if err != nil {
+func (s limitOps) deleteLimits(r *control.Request, scope limits.Scope) (any, error) {
+	if err := s.deleteRow(r.Context(), enforcer.Table, string(scope)); err != nil {
 		return nil, err
 	}
-	version, err := s.c.Log.Delete(r.Context(), enforcer.Table, string(scope))
-	if err == nil {
-		err = s.c.Spread(r.Context(), enforcer.Table, version)
+	return control.NoContent, s.forgetLevels(r.Context(), scope)
+}
+
+// forgetLevels calls enforcer.ForgetLevels with the current limits of each scope.
+func (s limitOps) forgetLevels(ctx context.Context, scopes ...limits.Scope) error {
+	for _, scope := range scopes {
+		set, _, err := s.c.Limits.Read(scope)
+		if err != nil {
+			return err
+		}
+		if err := enforcer.ForgetLevels(ctx, s.c.Log, scope, set); err != nil {
+			return err
+		}
 	}
-	var declared limits.Set
-	if err == nil {
-		declared, _, err = s.c.Limits.Read(scope)
-	}
-	if err == nil {
-		err = enforcer.ForgetLevels(r.Context(), s.c.Log, scope, declared)
-	}
-	return control.NoContent, err
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
@@ -27,10 +28,7 @@ func shownPart(id string, about map[string]any, source definition.Origin, create
 
 // settled removes the fields that only the API adds, so that an answer can be sent back as a request.
 func settled(in map[string]any) map[string]any {
-	for _, key := range []string{"kept_in", "created", "modified", "problem", "warning", "health"} {
-		delete(in, key)
-	}
-	return in
+	return without(in, "kept_in", "created", "modified", "problem", "warning", "health")
 }
 
 // patch applies a JSON merge patch (RFC 7396).
@@ -52,11 +50,7 @@ func patch(doc, change map[string]any) map[string]any {
 	return doc
 }
 
-func (s namespaceOps) listNamespaces(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) listNamespaces(r *control.Request, app *definition.App) (any, error) {
 	list := []map[string]any{}
 	for _, n := range app.Namespaces {
 		list = append(list, showNamespace(&n))
@@ -99,16 +93,13 @@ func (s namespaceOps) readNamespace(app string, in map[string]any) (auth.Namespa
 	return auth.Namespace{ID: p.ID, Config: record}, err
 }
 
-func (s namespaceOps) createNamespace(r *control.Request) (any, error) {
-	in, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) createNamespace(r *control.Request, in map[string]any) (any, error) {
 	n, err := s.readNamespace(r.Path("app"), in)
 	if err != nil {
 		return nil, err
 	}
 	n.CreatedMs = s.c.Clock.Now().UnixMilli()
+	kept := s.c.KeptLimits(r.Path("app"), n.ID)
 	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
 		if app.Namespace(n.ID) != nil {
 			return control.Conflict("namespace %q already exists; update it instead", n.ID)
@@ -122,29 +113,22 @@ func (s namespaceOps) createNamespace(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return control.Created(showNamespace(c.After.Namespace(n.ID))), nil
+	return control.Created(s.showChanged(c, n.ID, kept)), nil
 }
 
-func (s namespaceOps) getNamespace(r *control.Request) (any, error) {
-	app, _, err := s.look(r.Path("app"))
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) getNamespace(r *control.Request, app *definition.App) (any, error) {
 	if n := app.Namespace(r.Path("namespace")); n != nil {
 		return showNamespace(n), nil
 	}
 	return nil, control.NotFound("namespace", r.Path("namespace"))
 }
 
-func (s namespaceOps) updateNamespace(r *control.Request) (any, error) {
-	change, err := r.Map()
-	if err != nil {
-		return nil, err
-	}
+func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any) (any, error) {
 	id := r.Path("namespace")
 	if given, ok := change["id"]; ok && given != id {
-		return nil, control.Invalid(control.Problem{Field: "id", Message: "cannot be changed; create another namespace"})
+		return nil, invalidField("id", "cannot be changed; create another namespace")
 	}
+	kept := s.c.KeptLimits(r.Path("app"), id)
 	c, err := s.changeNamespace(r, func(row *auth.App, n *definition.Namespace) error {
 		next, err := s.readNamespace(row.ID, patch(config.Record(n.Namespace), change))
 		next.CreatedMs, next.ModifiedMs = n.Row.CreatedMs, s.c.Clock.Now().UnixMilli()
@@ -154,11 +138,16 @@ func (s namespaceOps) updateNamespace(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.showChanged(c, id, kept), nil
+}
+
+// showChanged shows a namespace after a change, with a warning if that erases messages.
+func (s namespaceOps) showChanged(c definition.Change, id string, kept channel.Persist) map[string]any {
 	out := showNamespace(c.After.Namespace(id))
-	if c.ShortensRetention(id) {
+	if c.ShortensRetention(id, kept) {
 		out["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
 	}
-	return out, nil
+	return out
 }
 
 func (s namespaceOps) deleteNamespace(r *control.Request) (any, error) {
