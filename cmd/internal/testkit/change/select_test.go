@@ -18,11 +18,11 @@ func TestSelectTests(t *testing.T) {
 	}
 	for _, c := range []struct{ paths, steps, raced string }{
 		{"", always, ""},
-		{"docs/start.md CHANGELOG.md", always, ""},
+		{"docs/concepts/glossary.md CHANGELOG.md", always, ""},
 		{"raftstore/store.go", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"raftstore/testdata/bugs.yaml", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"transport/pusher/session.go packaging/helm/innkeeper/values.yaml", always + " " + node + " sdk helm", "innkeeper/cmd/node innkeeper/transport/pusher"},
-		{"docs/start.md go.mod", everything, ""},
+		{"docs/concepts/glossary.md go.mod", everything, ""},
 		{"scripts/test", everything, ""},
 		{"go.mod raftstore/store.go", everything, "innkeeper/cmd/node innkeeper/raftstore"},
 	} {
