@@ -19,7 +19,7 @@ type DrainCmd struct {
 }
 
 func (DrainCmd) Help() string {
-	return `The node hands over its partitions and, if it is the leader, its leadership. It then disconnects its clients over a few seconds and exits with code 0. SIGTERM has the same effect. Channels keep their state and messages, and clients that reconnect within the vacate delay cause no events. The node rejoins when it is restarted.
+	return `The node hands over its partitions and, if it is the leader, its leadership. It then disconnects its clients over a few seconds and exits with code 0. SIGTERM has the same effect. Channels keep their state and messages, and clients that reconnect within state_events.reconnect_grace cause no events. The node rejoins when it is restarted.
 
 If new nodes are still copying files with past usage, the node waits for them first.
 
