@@ -166,6 +166,13 @@ func TestEveryListHasPages(t *testing.T) {
 				lists["/v1"+strings.NewReplacer("{app}", "shop", "{account}", "of-shop").Replace(path)] = ""
 			}
 		}
+		lists["/v1/accounts/of-shop/statements"] = "statements"
+		delete(lists, "/v1/statements") // it needs a month, and its pages are of accounts
+		_, err := a.Admin("GET", "/v1/statements?month=2000-01&limit=0", "")
+		a.Refused(err, "from 1 to 1000")
+		if _, pages := walkPages(a, "/v1/statements", "month=2000-01&limit=1", "statements"); pages < 3 {
+			t.Errorf("the statements of three customers have %d pages", pages)
+		}
 		for path, field := range lists {
 			_, err := a.Admin("GET", path+"?limit=0", "")
 			a.Refused(err, "from 1 to 1000")
