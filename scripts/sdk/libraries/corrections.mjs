@@ -16,7 +16,6 @@ const flaky = 'x:flaky:0';
 
 /** A step may replace the log, whose last timeline is the current one. It then sends events, and lists the calls that they cause. */
 const steps = [
-  { what: 'an older node', log: { ends: {}, occupied: {} }, send: 'aa-1+a', status: 500 },
   { what: 'the first events', log: { ends: { aa: 2 }, occupied: { a: 1, b: 2 } }, send: 'aa-1+a aa-2+b', calls: '+a +b' },
   { what: 'a restart with a backlog', log: { ends: { aa: 4, bb: 6 }, occupied: { a: 4, c: 5 } }, send: 'bb-5+c', calls: '+c' },
   { what: 'that backlog', send: 'aa-3-a aa-4+a bb-6-b', calls: '-a +a -b' },
@@ -29,17 +28,20 @@ const steps = [
   { what: 'an event that is newer than the next listing', send: 'dd-10-a', calls: '-a' },
   { what: 'a gap with that listing', send: 'dd-gap-7-9', calls: 'gap' },
   { what: 'a gap of another rule', log: { ends: { ee: 1 }, occupied: {} }, rule: 'other', send: 'ee-gap-2-1', calls: 'gap' },
+  { what: 'a rollback to an older release and its backup', log: { cluster: 'ff', ends: {}, occupied: {} }, send: 'gg-4+b ff-2-d ff-3+e', calls: '-d +e' },
+  { what: 'a gap that an older node cannot correct', send: 'ff-gap-4-5', status: 500 },
+  { what: 'that gap after the upgrade', log: { ends: { dd: 10, ff: 11 }, occupied: { [flaky]: 9 } }, send: 'ff-gap-4-5', calls: 'gap -e' },
 ];
 
 /**
  * Serves GET /occupied in pages of two channels.
- * @param {() => { ends: Record<string, number>, occupied: Record<string, number> }} current
+ * @param {() => { cluster?: string, ends: Record<string, number>, occupied: Record<string, number> }} current
  */
 export const scriptedCluster = (current) => listen((request, _, response) => {
   const ended = Object.entries(current().ends).map(([id, last]) => ({ id, last })), { id, last } = ended.pop() ?? {};
   const all = Object.entries(current().occupied).map(([channel, seq]) => ({ channel, seq, since_ms: 1 }));
   const from = Number(new URLSearchParams(request.url.split('?')[1]).get('cursor')), next = from + 2 < all.length ? String(from + 2) : undefined;
-  response.end(JSON.stringify({ as_of: last, timeline: id, ended_timelines: from ? undefined : ended, channels: all.slice(from, from + 2), next }));
+  response.end(JSON.stringify({ cluster: current().cluster, as_of: last, timeline: id, ended_timelines: from ? undefined : ended, channels: all.slice(from, from + 2), next }));
 });
 
 /** @param {Scene} scene */

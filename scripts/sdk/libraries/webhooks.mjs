@@ -96,8 +96,7 @@ export async function unusualWebhooks(scene) {
   await scene.each(drivers, (driver) => assert.deepEqual(driver.all('handled').map(({ id }) => id), cases.flatMap((one) => one.slice(3))));
 
   const port = await freeBase([0]), { timeline } = await scene.get('/occupied?limit=1'), current = signed([event(`${timeline ?? 'aaaaaaaa'}-99`)]);
-  const edit = (source) => source.replace('9000', `${port}, '127.0.0.1'`).replace('process.env.WEBHOOK_SECRET', `'${secret}'`)
-    .replace('process.env.INNKEEPER_KEY', timeline ? '$&' : 'undefined');
+  const edit = (source) => source.replace('9000', `${port}, '127.0.0.1'`).replace('process.env.WEBHOOK_SECRET', `'${secret}'`);
   await scene.each(await runExample(scene, 'node', 'docs/backend/webhooks.md', 'receive(', edit), async (program) => {
     assert.deepEqual([await post(port, { body: genuine.body }), await post(port, current), program.lines], [401, 204, ['occupied chat:a']]);
   });

@@ -23,11 +23,20 @@ type page struct {
 	Channels []occupancy `json:"channels"`
 }
 
+// olderNodeError means that a node cannot list the channels of a rule.
+type olderNodeError struct{ url, cluster string }
+
+func (e *olderNodeError) Error() string {
+	return fmt.Sprintf("the node at %s is older than version 0.7; upgrade it, or remove the receiver's Key", e.url)
+}
+
 // lister reads GET /occupied. It is not safe for concurrent use.
 type lister struct {
 	client *client
 	urls   []string
 	node   int // index in urls
+
+	stopsAtOlderNode bool
 }
 
 // readAll joins all pages. They describe one position, even if different nodes serve them.
@@ -61,6 +70,9 @@ func (l *lister) readPageFromAny(ctx context.Context, query url.Values) (p page,
 		if refusal, ok := errors.AsType[*Error](err); err == nil || ctx.Err() != nil || ok && refusal.permanent() {
 			break
 		}
+		if _, older := errors.AsType[*olderNodeError](err); older && l.stopsAtOlderNode {
+			break
+		}
 		l.node = (l.node + 1) % len(l.urls)
 	}
 	return p, err
@@ -74,7 +86,7 @@ func (l *lister) readPage(ctx context.Context, query url.Values) (p page, err er
 		err = errUnexpected(l.urls[l.node], http.StatusOK)
 	}
 	if err == nil && p.Timeline == "" && query.Has("rule") {
-		err = fmt.Errorf("the node at %s is older than version 0.7; upgrade it, or remove the receiver's Key", l.urls[l.node])
+		err = &olderNodeError{l.urls[l.node], p.Cluster}
 	}
 	return p, err
 }

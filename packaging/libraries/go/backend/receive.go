@@ -158,9 +158,11 @@ func decodeBatch(body []byte) (events []Event, err error) {
 }
 
 // handle calls the handler unless the event is a duplicate. ctx ends only the wait for the event's channel.
-func (rc *receiver) handle(ctx context.Context, e Event) error {
+func (rc *receiver) handle(ctx context.Context, e Event) (err error) {
+	dropFloor := false
 	if rc.reconciler != nil {
-		if err := rc.reconciler.before(ctx, e); err != nil {
+		dropFloor, err = rc.reconciler.before(ctx, e)
+		if err != nil {
 			return err
 		}
 	}
@@ -168,7 +170,11 @@ func (rc *receiver) handle(ctx context.Context, e Event) error {
 		if positionOf(e.ID).origin == "" { // it has no order, but the handler needs the store's transaction
 			return stored, rc.handler(ctx, e)
 		}
-		next, isNew := parseState(stored).advance(e, rc.reconciler != nil)
+		state := parseState(stored)
+		if dropFloor {
+			state.floor = 0
+		}
+		next, isNew := state.advance(e, rc.reconciler != nil)
 		if !isNew {
 			return stored, nil
 		}

@@ -20,6 +20,8 @@ const (
 	// maxCauses is how many finished comparisons the store remembers for each rule, and maxRuns how many the process does in total.
 	maxCauses = 4
 	maxRuns   = 10_000
+	// postponement is how long events are handled without a comparison after a node older than version 0.7 has answered.
+	postponement = 10 * time.Second
 )
 
 var logGapID = regexp.MustCompile(`^([0-9A-Za-z]{1,8})-gap-\d+-\d+$`)
@@ -49,22 +51,25 @@ func newReconciler(rc *receiver) (*reconciler, error) {
 }
 
 // before makes the corrections that must precede an event. They continue after ctx has ended, and the retry of the request waits for them.
-func (r *reconciler) before(ctx context.Context, e Event) error {
+// With dropFloor, the floor of the event's channel may be from a lost history, and must not suppress the event.
+func (r *reconciler) before(ctx context.Context, e Event) (dropFloor bool, err error) {
 	timeline := positionOf(e.ID).origin
 	cause := timeline
 	if gap := logGapID.FindStringSubmatch(e.ID); gap != nil {
 		timeline, cause = gap[1], e.ID
 	} else if !isStateEvent(e) {
-		return nil
+		return false, nil
 	}
 	name := [3]string{e.App, e.Rule, cause}
 	r.mu.Lock()
 	c, started := r.runs[name]
+	started = started && (c.repeatAt.IsZero() || time.Now().Before(c.repeatAt))
 	if !started {
 		if len(r.runs) >= maxRuns {
 			clear(r.runs)
 		}
 		c = &comparison{reconciler: r, lister: r.nodes, app: e.App, rule: e.Rule, scope: scopeOf(e), everything: !isStateEvent(e), done: make(chan struct{})}
+		c.stopsAtOlderNode = !c.everything
 		r.runs[name] = c
 	}
 	r.mu.Unlock()
@@ -72,13 +77,13 @@ func (r *reconciler) before(ctx context.Context, e Event) error {
 		defer r.finish(name, c)
 		c.err = errors.New("the store has panicked")
 		c.err = c.once(context.WithoutCancel(ctx), timeline, cause)
-		return c.err
+		return c.dropFloor, c.err
 	}
 	select {
 	case <-c.done:
-		return c.err
+		return c.dropFloor, c.err
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 }
 
@@ -100,6 +105,10 @@ type comparison struct {
 
 	done chan struct{}
 	err  error // set before done is closed
+
+	// Only a postponed comparison sets these.
+	dropFloor bool
+	repeatAt  time.Time // guarded by mu
 }
 
 // once does nothing if the store says that any process has finished a comparison with this cause.
@@ -114,6 +123,13 @@ func (c *comparison) once(ctx context.Context, timeline, cause string) error {
 	suspects, err := c.scan(ctx, timeline)
 	if err == nil && (c.everything || len(suspects) > 0) {
 		err = c.compare(ctx, suspects)
+	}
+	if older, ok := errors.AsType[*olderNodeError](err); ok && !c.everything {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		// On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
+		c.repeatAt, c.dropFloor = time.Now().Add(postponement), strings.HasPrefix(older.cluster, timeline)
+		return nil
 	}
 	if err == nil {
 		_, err = c.record(ctx, cause)

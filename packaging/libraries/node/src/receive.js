@@ -27,16 +27,20 @@ export async function receive(body, headers, { secrets, positions, urls, key: ap
   if (!rule || !Array.isArray(events)) throw new TypeError('the request is not in the innkeeper format; remove target.format from the rule');
 
   const receiver = { app, rule, handler, connection: { urls, key: apiKey }, positions: /** @type {Positions<any>} */ (positions ?? defaultPositions) };
+  /** @type {Set<string>} */
+  const withoutFloor = new Set();
   if (apiKey) {
     if (!receiver.positions.scan) throw new TypeError('the option key needs positions with the method scan; implement it, or remove the key');
-    for (const event of events) await reconcile(receiver, event);
+    for (const event of events) {
+      if (await reconcile(receiver, event)) withoutFloor.add(event.id);
+    }
   }
 
   // Channels are independent, and run concurrently. An event without a channel, such as a gap, keeps its place among all of them.
   /** @type {Map<string, WebhookEvent[]>} */
   const channels = new Map();
   const flush = async () => {
-    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, receiver))));
+    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, receiver, withoutFloor))));
     channels.clear();
     for (const result of results) {
       if (result.status === 'rejected') throw result.reason;
@@ -89,12 +93,15 @@ function header(headers, name) {
  * @param {string} key
  * @param {WebhookEvent[]} events of one channel, in order
  * @param {Receiver} receiver
+ * @param {Set<string>} withoutFloor the IDs of the events that no floor suppresses
  */
-async function deliver(key, events, { positions, handler, connection }) {
+async function deliver(key, events, { positions, handler, connection }, withoutFloor) {
   for (const event of events) {
     const ordered = event.channel && placeOf(event.id);
     await positions.update(key, async (position, transaction) => {
-      const next = ordered && advance(parse(position), event, Boolean(connection.key));
+      const stored = parse(position);
+      if (withoutFloor.has(event.id)) stored.floor = 0;
+      const next = ordered && advance(stored, event, Boolean(connection.key));
       if (!ordered || next) await handler(event, transaction);
       return next ? format(next) : position ?? '';
     });

@@ -6,7 +6,7 @@ import { digest, enqueue, format, isState, parse, placeOf, withLatest } from './
 /** @import { ConnectionOptions, Positions, WebhookEvent } from '../index.js' */
 /** @import { Occupancy, Position } from './positions.js' */
 
-/** @typedef {{ as_of: number, timeline: string, ended_timelines?: { id: string, last: number }[], next?: string, channels: Occupancy[] }} Page */
+/** @typedef {{ as_of: number, cluster?: string, timeline: string, ended_timelines?: { id: string, last: number }[], next?: string, channels: Occupancy[] }} Page */
 /**
  * @typedef {object} Receiver
  * @property {string} app
@@ -21,10 +21,23 @@ const REQUEST_TIMEOUT = 10_000;
 const CONCURRENCY = 16;
 const MAX_CAUSES = 4;
 const MAX_RUNS = 10_000;
+/** How long events are handled without a comparison after a node older than version 0.7 has answered. */
+const POSTPONEMENT = 10_000;
+
+class OlderNodeError extends Error {
+  /**
+   * @param {string} url
+   * @param {string} cluster
+   */
+  constructor(url, cluster = '') {
+    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option key`);
+    this.cluster = cluster;
+  }
+}
 
 /**
  * The runs of each store that are in progress or have succeeded. A run can outlast the webhook's timeout, so retries wait for it.
- * @type {WeakMap<object, Map<string, Promise<void>>>}
+ * @type {WeakMap<object, Map<string, Promise<boolean>>>}
  */
 const runs = new WeakMap();
 
@@ -32,21 +45,27 @@ const runs = new WeakMap();
  * Makes the corrections that must precede an event.
  * @param {Receiver} receiver
  * @param {WebhookEvent} event
+ * @returns {Promise<boolean>} whether the floor of the event's channel may be from a lost history, and must not suppress the event
  */
 export async function reconcile(receiver, event) {
   const timeline = isState(event) ? placeOf(event.id)?.origin : /^([0-9A-Za-z]{1,8})-gap-\d+-\d+$/.exec(event.id)?.[1];
-  if (!timeline) return;
+  if (!timeline) return false;
   const cause = isState(event) ? timeline : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
   const known = runs.get(receiver.positions) ?? new Map();
   runs.set(receiver.positions, known);
   if (!known.has(name)) {
     if (known.size >= MAX_RUNS) known.clear();
-    known.set(name, new Run(receiver, timeline, !isState(event)).once(cause).catch((error) => {
+    known.set(name, new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
+      if (error instanceof OlderNodeError && isState(event)) {
+        setTimeout(() => known.delete(name), POSTPONEMENT).unref?.();
+        // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
+        return error.cluster.startsWith(timeline);
+      }
       known.delete(name);
       throw error;
     }));
   }
-  await known.get(name);
+  return known.get(name);
 }
 
 /** The history of the event log, as of a listing. */
@@ -207,10 +226,10 @@ class Run {
     for (let left = client.urls.length; ; left--) {
       try {
         const page = /** @type {Page} */ (await client.request('GET', client.url, path, { timeout: REQUEST_TIMEOUT }));
-        if (!page.timeline) throw new Error(`the node at ${client.url} is older than version 0.7; upgrade it, or remove the option key`);
+        if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
         return page;
       } catch (error) {
-        if (left === 1 || isPermanent(error)) throw error;
+        if (left === 1 || isPermanent(error) || (error instanceof OlderNodeError && !this.#everything)) throw error;
         client.avoid(client.url);
       }
     }

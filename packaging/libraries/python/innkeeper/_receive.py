@@ -62,18 +62,19 @@ async def receive(
             raise ValueError("the request is not in the innkeeper format; remove target.format from the rule")
 
     receiver = Receiver(app, rule, urls, key, positions, handler)
+    without_floor: set[str] = set()
     if key:
         if not hasattr(positions, "scan"):
             raise TypeError("the argument key needs positions with the method scan; implement it, or remove the key")
-        for event in events:
-            await reconcile(receiver, event)
+        without_floor = {event.id for event in events if await reconcile(receiver, event)}
 
     # Channels are independent, and run concurrently. An event without a channel, such as a gap, keeps its place among all of them.
     for _, part in itertools.groupby(events, lambda event: bool(event.channel)):
         channels: dict[str, list[Event]] = {}
         for event in part:
             channels.setdefault(f"{app}/{rule}/{digest(event.channel)}", []).append(event)
-        results = await asyncio.gather(*(_deliver(name, own, receiver) for name, own in channels.items()), return_exceptions=True)
+        deliveries = (_deliver(name, own, receiver, without_floor) for name, own in channels.items())
+        results = await asyncio.gather(*deliveries, return_exceptions=True)
         for result in results:
             if result is not None:
                 raise result
@@ -97,10 +98,13 @@ def _verify(body: bytes, headers: Headers, secrets: Sequence[str]) -> None:
     raise SignatureError("the signature matches none of the secrets; check them, and pass the body exactly as it was received")
 
 
-async def _deliver(key: str, events: list[Event], receiver: Receiver) -> None:
+async def _deliver(key: str, events: list[Event], receiver: Receiver, without_floor: set[str]) -> None:
     async def handle(event: Event, position: str | None, *transaction: object) -> str:
         ordered = event.channel and place_of(event.id)
-        following = Position.parse(position).advance(event, bool(receiver.key)) if ordered else None
+        stored = Position.parse(position)
+        if event.id in without_floor:
+            stored = Position(stored.ids)
+        following = stored.advance(event, bool(receiver.key)) if ordered else None
         if not ordered or following:
             await settle(receiver.handler(event, *transaction))
         return str(following or position or "")

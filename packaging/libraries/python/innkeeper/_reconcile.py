@@ -23,9 +23,17 @@ REQUEST_TIMEOUT = 10.0
 CONCURRENCY = 16
 MAX_CAUSES = 4
 MAX_RUNS = 1000
+POSTPONEMENT = 10.0
+"""How long events are handled without a comparison after a node older than version 0.7 has answered."""
 
 Step = tuple[Position, dict[str, Any] | None]
 """The next position of a channel, and the fields of the event that leads there."""
+
+
+class OlderNodeError(ConnectionError):
+    def __init__(self, url: str, cluster: str) -> None:
+        super().__init__(f"the node at {url} is older than version 0.7; upgrade it, or remove the argument key")
+        self.cluster = cluster
 
 
 @dataclass(frozen=True)
@@ -44,17 +52,20 @@ _runs: dict[tuple[int, str, str, str], "Run"] = {}
 _runs_lock = threading.Lock()
 
 
-async def reconcile(receiver: Receiver, event: Event) -> None:
-    """Make the corrections that must precede an event."""
+async def reconcile(receiver: Receiver, event: Event) -> bool:
+    """Make the corrections that must precede an event.
+
+    Return whether the floor of the event's channel may be from a lost history, and must not suppress the event.
+    """
     everything = event.type not in STATE_TYPES
     match = re.fullmatch(r"([0-9A-Za-z]{1,8})-gap-\d+-\d+" if everything else r"([0-9A-Za-z]{1,8})-\d+", event.id)
     if not match:
-        return
+        return False
     cause = event.id if everything else match[1]
     name = (id(receiver.positions), receiver.app, receiver.rule, cause)
     with _runs_lock:
         run = _runs.get(name)
-        if run is None or (run.result.done() and run.result.exception()):
+        if run is None or (run.result.done() and (run.result.exception() or time.monotonic() >= run.repeat_at)):
             if len(_runs) >= MAX_RUNS:
                 for finished in [other for other in _runs if _runs[other].result.done()]:
                     del _runs[finished]
@@ -62,6 +73,7 @@ async def reconcile(receiver: Receiver, event: Event) -> None:
     if not run.result.done():
         await asyncio.wrap_future(run.result)
     run.result.result()
+    return run.drops_floor
 
 
 class History:
@@ -117,6 +129,8 @@ class Run:
         self._timeline = timeline
         self._everything = everything
         self._prefix = f"{receiver.app}/{receiver.rule}/"
+        self.repeat_at = math.inf
+        self.drops_floor = False
         self.result: concurrent.futures.Future[None] = concurrent.futures.Future()  # requests may wait in other event loops
         self.result.set_running_or_notify_cancel()
         self._task = asyncio.create_task(self._once(cause))
@@ -130,9 +144,18 @@ class Run:
 
     async def _once(self, cause: str) -> None:
         """Do nothing if the store says that any process has finished a run with this cause."""
-        if cause not in await self._record():
+        if cause in await self._record():
+            return
+        try:
             async with self._client:
                 await self._compare()
+        except OlderNodeError as error:
+            if self._everything:
+                raise
+            self.repeat_at = time.monotonic() + POSTPONEMENT
+            # On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
+            self.drops_floor = error.cluster.startswith(self._timeline)
+        else:
             await self._record(cause)
 
     async def _record(self, *added: str) -> list[str]:
@@ -221,9 +244,9 @@ class Run:
             try:
                 page = await client.request("GET", client.url, "/occupied", REQUEST_TIMEOUT, query=query)
                 if "timeline" not in page:
-                    raise ConnectionError(f"the node at {client.url} is older than version 0.7; upgrade it, or remove the argument key")
+                    raise OlderNodeError(client.url, page.get("cluster", ""))
                 return page
             except (InnkeeperError, ConnectionError) as error:
-                if left == 0 or is_permanent(error):
+                if left == 0 or is_permanent(error) or (isinstance(error, OlderNodeError) and not self._everything):
                     raise
                 client.avoid(client.url)
