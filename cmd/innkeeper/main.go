@@ -153,6 +153,7 @@ func newParser(env terminal.Env, only string) *kong.Kong {
 		kong.Exit(func(code int) { panic(parserExit(code)) }),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 110}),
 		kong.ExplicitGroups(append(commandGroups, serve.SettingGroups()...)),
+		durationFlags(),
 		kong.Resolvers(apiclient.Resolver{Env: env}),
 	)
 	if err != nil {

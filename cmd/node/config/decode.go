@@ -279,7 +279,7 @@ func (d decoder) duration(path string, v any, out reflect.Value) {
 		d.wrongType(path, v, wantDuration)
 		return
 	}
-	dur, err := parseDuration(s)
+	dur, err := ParseDuration(s)
 	if err != nil {
 		d.add(path, "%v", err)
 		return

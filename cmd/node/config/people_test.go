@@ -41,7 +41,7 @@ auth: {apps_api: on}
 		}
 	}
 	for text, want := range map[string]time.Duration{"1.5d": 36 * time.Hour, "-2 s": -2 * time.Second, "1h30m": 90 * time.Minute, "2 Wochen": -1, "5": -1, "s": -1, "1e9d": -1} {
-		if got, err := parseDuration(text); err != nil != (want == -1) || err == nil && got != want {
+		if got, err := ParseDuration(text); err != nil != (want == -1) || err == nil && got != want {
 			t.Errorf("%q is %v, %v", text, got, err)
 		}
 	}

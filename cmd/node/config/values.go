@@ -24,8 +24,8 @@ var durationUnits = map[string]string{
 	"d": "24", "day": "24", "days": "24", "w": "168", "week": "168", "weeks": "168",
 }
 
-// parseDuration reads what time.ParseDuration does, with spaces, days and weeks, and units in full.
-func parseDuration(text string) (time.Duration, error) {
+// ParseDuration reads what time.ParseDuration does, with spaces, days and weeks, and units in full.
+func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
 	}
