@@ -89,7 +89,6 @@ func TestBackupPage(t *testing.T) {
 	address := backend.Listener.Addr().String()
 
 	original := s.serve(t).ready(s)
-	s.awaitOwners(t)
 	s.populate(t) // before the rule exists, so the original has nothing to deliver
 	succeeds(t, "rules", "create", "demo", "state", "source=channel.state", "target.url="+backend.URL, "--admin", s.admin)
 	output, _ := page.run("What to save")

@@ -56,15 +56,7 @@ func (s site) populate(t *testing.T) {
 	conn := s.attach(t, "chat:a")
 	t.Cleanup(func() { conn.Close() })
 	until(t, "an acknowledged publish", func() bool { return s.publish("chat:a", "first") })
-}
-
-// awaitOwners waits until a new cluster has recorded who owns the apps of its file. A restore of an earlier backup withholds their messages.
-func (s site) awaitOwners(t *testing.T) {
-	t.Helper()
-	until(t, "record of the apps", func() bool {
-		_, backup, _ := command("backup", "-", "--admin", s.admin)
-		return strings.Contains(backup, tenancy.Table)
-	})
+	until(t, "an occupied channel", func() bool { return len(s.occupied(t)) == 1 })
 }
 
 func (s site) checkPopulated(t *testing.T, withMessages bool) {
@@ -103,8 +95,11 @@ func recordRelease(t *testing.T, version, program string) {
 		s, args = newSite(t, s.dir), args[:2]
 	}
 	launch(t, exec.Command(program, "serve", "--config", s.file)).ready(s)
-	if !slices.Contains([]string{"0.1", "0.2", "0.3", "0.4"}, version) {
-		s.awaitOwners(t)
+	if version == "0.5" || version == "0.6" { // their backups do not wait until the apps of the file are recorded
+		until(t, "record of the apps", func() bool {
+			_, backup, _ := command("backup", "-", "--admin", s.admin)
+			return strings.Contains(backup, tenancy.Table)
+		})
 	}
 	s.populate(t)
 	launch(t, exec.Command(program, append(args, "--admin", s.admin)...)).refused(terminal.ExitOK)
@@ -145,7 +140,6 @@ func TestAlteredArchivesAreRefused(t *testing.T) {
 	t.Parallel()
 	s, again := storingSite(t), storingSite(t)
 	s.serve(t).ready(s)
-	s.awaitOwners(t)
 	s.populate(t)
 	code, archive, errs := command("backup", "--all", "-", "--admin", s.admin)
 	if code != terminal.ExitOK {
@@ -159,7 +153,8 @@ func TestAlteredArchivesAreRefused(t *testing.T) {
 	for _, at := range []int{100, len(archive) - 100, len(archive) - 1} { // in the state, the messages and the manifest
 		flipped := []byte(archive)
 		flipped[at] ^= 1
-		for content, want := range map[string]string{archive[:at]: "archive is incomplete", string(flipped): "archive is damaged"} {
+		// The sizes of chunks depend on the network, and a flipped bit in a length looks like a truncation.
+		for content, want := range map[string]string{archive[:at]: "archive is incomplete", string(flipped): "use another backup"} {
 			restore(content).refused(terminal.ExitRefused, want)
 			restore(content, "--dry-run").refused(terminal.ExitRefused, want)
 			if left, err := os.ReadDir(again.dir); !os.IsNotExist(err) {
@@ -191,6 +186,9 @@ func TestBackupsWithoutMessagesAndWithDamagedUsage(t *testing.T) {
 	again.serve(t).ready(again)
 	s.awaitStatus(t, name)
 	again.awaitStatus(t, name)
+	again.expectOutput(t, name, "backup", "--accept-loss")
+	again.expectOutput(t, "no usage file", "backup", "--accept-loss")
+	succeeds(t, "backup", "--all", dir+"/accepted", "--admin", again.admin)
 }
 
 func TestBackupFlagMistakes(t *testing.T) {
@@ -198,6 +196,7 @@ func TestBackupFlagMistakes(t *testing.T) {
 	for line, want := range map[string]string{
 		"": "<file>", "x --keep 3": "needs --every", "x --every 0s": "at least 1s", "x --every 1h --keep 0": "at least 1", "- --every 1h": "name a directory",
 		"x --all --messages y": "remove --messages", "x --every 1h --stale": "remove --stale", "x --forget-schedule": "without a file",
+		"x --accept-loss": "takes no backup", "- --every 1d": "name a directory", "x --every daily": "2m or 1d",
 	} {
 		wantParts(t, line, exitsWith(t, terminal.ExitUsage, strings.Fields("backup "+line)...), want)
 	}

@@ -85,6 +85,7 @@ func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
 	succeeds(t, "restore", "testdata/backups/0.6.backup", "--data-dir", stopped)
 	for line, want := range map[string]string{
 		"cluster remove n2":                  "removes node fra-n2 (n2) from the cluster, which continues with 1 running node.",
+		"backup --accept-loss":               "gives up the lost usage files",
 		"messages accept-loss":               "discards the damaged messages",
 		"messages delete shop chat:a":        "permanently deletes",
 		"dialects delete shop pusher":        "deletes the pusher settings of app shop",

@@ -163,6 +163,7 @@ func (b *boot) addOperations() error {
 	})
 	b.operator = operator.New(b.env, operator.Config{
 		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.AppsAfter, BeginDrain: n.beginDrain,
+		PastUsage: b.accounting.PastUsage, AwaitOwners: apps.Owners{Catalog: b.catalog}.Await,
 	})
 	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, PastUsage: b.accounting.PastUsage, Transfer: b.operator.Transfer})
 	return nil

@@ -21,7 +21,6 @@ import (
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/coverage"
 )
 
 // Restore makes the data directory of the first node of a new cluster from a backup and, unless messages is "", from a backup of messages.
@@ -138,7 +137,6 @@ func restoredRows(node string, rows func(table string) []raftstore.Row, records 
 	for _, p := range append(applied.Restored(node, has), records...) {
 		puts = append(puts, raftstore.Put(p))
 	}
-	puts = append(puts, raftstore.Put(coverage.RestoreMarker()))
 	for _, r := range rows(replicas.Name) {
 		if value := replicas.Restored(node, r.Value); value != nil {
 			puts = append(puts, raftstore.Put{Table: replicas.Name, Key: r.Key, Value: value})

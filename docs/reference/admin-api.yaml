@@ -582,6 +582,19 @@ paths:
                 type: object
         default:
           $ref: '#/components/responses/Error'
+  /backup/accept-loss:
+    post:
+      operationId: acceptUsageLoss
+      summary: Give up the usage files of which no node has an intact copy
+      responses:
+        '200':
+          description: The field lost has the period and the name of each file.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /audit:
     get:
       operationId: getAudit

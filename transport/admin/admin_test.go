@@ -110,7 +110,8 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			Remove:      func(context.Context, string, bool) error { return nil },
 			Drain:       func(context.Context, string) (string, error) { return "n1", nil },
 			Repartition: func(context.Context, int) error { return nil }, Partitioning: func() Partitioning { return Partitioning{} },
-			Apps: func() []string { return []string{"shop"} }, // demo was deleted, and has messages left
+			AcceptUsageLoss: func(context.Context) ([]string, error) { return nil, nil },
+			Apps:            func() []string { return []string{"shop"} }, // demo was deleted, and has messages left
 			Backup: func(context.Context, bool) (func(io.Writer) error, error) {
 				return func(io.Writer) error { return nil }, nil
 			},

@@ -68,6 +68,7 @@ var endpoints = []Endpoint{
 	{Path: "/cluster/members/{node}/remove", Is: "remove a dead node; parameter force: true if it appears to be running", Method: "POST"},
 	{Path: "/backup/messages", Is: "a backup of stored messages"},
 	{Path: "/backup/schedule", Is: "report scheduled backups; parameters every (0 ends the schedule) and age of the newest backup", Method: "POST"},
+	{Path: "/backup/accept-loss", Is: "give up the usage files of which no node has an intact copy", Method: "POST"},
 	{Path: "/messages", Is: "the size of the stored messages on this node; parameters app, largest, channels, search, limit, after"},
 	{Path: "/messages/delete", Is: "permanently delete messages on all nodes; parameters app, channel, client_id", Method: "POST"},
 	{Path: "/messages/deletions", Is: "message deletions, and the nodes that have not yet erased them; parameters app, limit, after"},
@@ -105,6 +106,7 @@ func New(c Config) http.Handler {
 	mux.HandleFunc("/cluster/repartition", only(h.repartition, http.MethodGet, http.MethodHead, http.MethodPost))
 	mux.HandleFunc("/cluster/leader/transfer", only(h.transfer, http.MethodPost))
 	mux.HandleFunc("/cluster/drain", only(h.drain, http.MethodPost))
+	mux.HandleFunc("/backup/accept-loss", only(h.acceptUsageLoss, http.MethodPost))
 	mux.HandleFunc("/backup/schedule", only(h.recordSchedule, http.MethodPost))
 	mux.HandleFunc("/cluster/members/{node}/drain", only(h.drain, http.MethodPost))
 	mux.HandleFunc("/cluster/members/{node}/remove", only(h.remove, http.MethodPost))

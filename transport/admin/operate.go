@@ -25,6 +25,8 @@ type Operations struct {
 	Backup func(ctx context.Context, stale bool) (write func(io.Writer) error, err error)
 	// RecordSchedule stores what a backup schedule reports.
 	RecordSchedule func(context.Context, ScheduleReport) error
+	// AcceptUsageLoss gives up the usage files of which no member has an intact copy, and describes them.
+	AcceptUsageLoss func(context.Context) ([]string, error)
 	// Apps returns the IDs of some apps, as examples for an error message.
 	Apps func() []string
 }

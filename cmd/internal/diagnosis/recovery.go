@@ -36,7 +36,7 @@ func (a *assessment) recovery() {
 			a.add(usageDamaged, admin.Problem{
 				Node: m.Node, Summary: fmt.Sprintf("%s has no intact copy of %d of its usage files", a.node(m.Node), m.Figures.LostUsageFiles),
 				Detail: "reports and backups lack " + strings.Join(m.Figures.LostUsage, ", "),
-				Remedy: "start the nodes that are down, or take the files from an older backup; see docs/operate/backups.md",
+				Remedy: "start the nodes that are down, or take the files from an older backup (docs/operate/backups.md); if none has them, run: innkeeper backup --accept-loss",
 			})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // restoreOldest restores a backup of the first release.
@@ -181,4 +182,25 @@ func TestDamagedUsageFileIsReportedAndRepaired(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Without the records, a restore would withhold the apps of the file that have stored messages.
+func TestFirstBackupRecordsTheOwnersOfApps(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: nodes, Manual: true}, func(c *nodetest.Cluster) {
+				for _, n := range c.Nodes {
+					n.Start()
+				}
+				var backup string
+				c.Eventually("the first backup", func() (err error) {
+					backup, err = c.Demo().On(nodes-1).Admin("GET", "/backup", "")
+					return err
+				})
+				if !strings.Contains(backup, tenancy.Table) {
+					c.T.Error("the backup has no record of the app")
+				}
+			})
+		})
+	}
 }

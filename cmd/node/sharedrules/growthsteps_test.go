@@ -390,6 +390,7 @@ func (v *visit) operatorAPI() {
 		admin GET /backup
 		admin GET /backup/messages
 		admin POST /backup/schedule?every=24h&age=0s
+		admin POST /backup/accept-loss
 		admin GET /audit?limit=10
 		admin POST /console/publish?app={app}&channel=private:room {"name":"n","data":"x"}
 		admin GET /recent

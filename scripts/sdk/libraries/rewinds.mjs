@@ -138,8 +138,8 @@ export const restarts = (times) => async (scene) => {
  */
 export async function withoutKey(scene) {
   const receivers = await begin(scene, 1, false);
+  await scene.cluster.backUp(); // first, because a node that is suspended for long refuses requests until it has rejoined
   await scene.cluster.copyDisks();
-  await scene.cluster.backUp();
   scene.occupy('stays', 5);
   const expected = new Set();
   for (const way of [undefined, 'revert', 'restore']) {

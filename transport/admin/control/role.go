@@ -88,7 +88,7 @@ func public(r *http.Request) bool {
 // needed is the role for any other request on the admin listener.
 func needed(r *http.Request) Role {
 	switch path := r.URL.Path; {
-	case path == "/backup", path == "/backup/messages", path == "/backup/schedule", isConsole(r):
+	case path == "/backup", strings.HasPrefix(path, "/backup/"), isConsole(r):
 		return Admin
 	case !reads(r), strings.HasPrefix(path, "/debug/"):
 		return Operator

@@ -30,6 +30,9 @@ type BackupCmd struct {
 	Every          *time.Duration `placeholder:"DURATION" help:"Keep running, and write an archive into the directory at this interval, such as 24h."`
 	Keep           *int           `placeholder:"N" help:"With --every, the number of this cluster's archives to keep. Default: 7."`
 	ForgetSchedule bool           `help:"Take no backup, and stop reporting missed backups in the status."`
+
+	AcceptLoss bool `help:"Take no backup, and give up the usage files of which no node has an intact copy."`
+	confirmFlags
 }
 
 func (BackupCmd) Help() string {
@@ -40,7 +43,9 @@ func (c BackupCmd) checkFlags(env terminal.Env) error {
 	switch scheduled := c.Every != nil; {
 	case c.ForgetSchedule && (c.File != "" || scheduled):
 		return errors.New("--forget-schedule takes no backup; use it without a file and without --every")
-	case c.File == "" && !c.ForgetSchedule:
+	case c.AcceptLoss && (c.File != "" || scheduled || c.ForgetSchedule):
+		return errors.New("--accept-loss takes no backup; use it without a file, --every and --forget-schedule")
+	case c.File == "" && !c.ForgetSchedule && !c.AcceptLoss:
 		return errors.New(`expected "<file>"; for example, run: innkeeper backup --all innkeeper.backup`)
 	case c.Messages != "" && (c.All || scheduled):
 		return errors.New("an archive already contains the stored messages; remove --messages")
@@ -66,6 +71,9 @@ func (c BackupCmd) checkFlags(env terminal.Env) error {
 func (c BackupCmd) Run(env terminal.Env) error {
 	if err := c.checkFlags(env); err != nil {
 		return terminal.UsageError(err)
+	}
+	if c.AcceptLoss {
+		return c.acceptLoss(env)
 	}
 	base, err := c.Open(env)
 	if err != nil {
@@ -158,7 +166,7 @@ func missingUsage(c node.BackupContents) error {
 	if len(c.MissingUsage) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the backup can be restored, but lacks past usage of which no running node had an intact copy:\n  %s\nto repair that, see docs/operate/backups.md",
+	return fmt.Errorf("the backup can be restored, but lacks past usage of which no running node had an intact copy:\n  %s\nto repair that or to accept the loss, see docs/operate/backups.md",
 		joinFirst(c.MissingUsage, 10, "\n  "))
 }
 

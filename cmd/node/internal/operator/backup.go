@@ -19,6 +19,9 @@ func (o *Operator) Backup(ctx context.Context, stale bool) (func(io.Writer) erro
 		if err := o.view.Store.ReadIndex(ctx); err != nil {
 			return nil, fmt.Errorf("cannot confirm the latest state with the leader (%w); use consistency=stale or innkeeper backup --stale to back up this node's copy", err)
 		}
+		if err := o.cfg.AwaitOwners(ctx); err != nil {
+			o.env.Logger.Warn("a restore of this backup may withhold an app", "err", err)
+		}
 	}
 	late := o.view.Standing().Known()
 	if o.view.Store.View().ClusterID == "" && late != nil && o.view.Store.Membership().HasState() {
@@ -59,4 +62,24 @@ func (o *Operator) RecordSchedule(ctx context.Context, report admin.ScheduleRepo
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	return recovery.RecordSchedule(ctx, o.view.Log, report, o.view.Clock.Now())
+}
+
+// AcceptUsageLoss gives up the usage files of which no member has an intact copy. After an error, it can be repeated.
+func (o *Operator) AcceptUsageLoss(ctx context.Context) ([]string, error) {
+	bounded, cancel := context.WithTimeout(ctx, operationTimeout)
+	defer cancel()
+	if err := o.view.Store.ReadIndex(bounded); err != nil {
+		return nil, err
+	}
+	var others []string
+	for _, m := range o.view.CoreMembers() {
+		if m.Node != o.env.NodeID {
+			others = append(others, m.Node)
+		}
+	}
+	lost, err := o.cfg.PastUsage.AcceptLoss(ctx, others)
+	if err != nil {
+		return nil, conflict("%w", err)
+	}
+	return lost, nil
 }

@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/dispatch/events"
+	"innkeeper/transport/telemetry/meter/history"
 	"innkeeper/transport/telemetry/meter/recorder"
 )
 
@@ -26,8 +27,11 @@ const operationTimeout = 10 * time.Second
 type Config struct {
 	View       *clusterview.View
 	Meter      *recorder.Recorder
+	PastUsage  *history.Keeper
 	Dispatcher *events.Dispatcher
 	Apps       paging.Source
+	// AwaitOwners returns when the partition log has the account of every app in the configuration.
+	AwaitOwners func(context.Context) error
 	// BeginDrain makes this node stop gracefully. It does not block.
 	BeginDrain func()
 }
@@ -54,7 +58,7 @@ func New(env *component.Env, cfg Config) *Operator {
 func (o *Operator) Operations() admin.Operations {
 	return admin.Operations{
 		Transfer: o.Transfer, Remove: o.Remove, Drain: o.Drain, Backup: o.Backup, RecordSchedule: o.RecordSchedule,
-		Repartition: o.Repartition, Partitioning: o.Partitioning, Apps: o.exampleApps,
+		Repartition: o.Repartition, Partitioning: o.Partitioning, Apps: o.exampleApps, AcceptUsageLoss: o.AcceptUsageLoss,
 	}
 }
 

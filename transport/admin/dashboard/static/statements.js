@@ -44,6 +44,7 @@ const causes = {
   restored: 'is missing, because the service was restored to an earlier state',
   clock: 'may be billed in a later period, because the service’s clock was wrong',
   expired: 'is no longer stored',
+  lost: 'may be missing, because a file was lost',
   unobserved: 'was not measured, because the service was down',
 };
 

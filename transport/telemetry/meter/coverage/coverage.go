@@ -4,6 +4,7 @@
 //   - coverage.go: the entries, and what they mean for a period.
 //   - writer.go: the leader commits each entry before the watermark passes it.
 //   - survey.go: the entries for usage that an older release has stored.
+//   - loss.go: the entries for files that an operator has given up.
 package coverage
 
 import (
@@ -40,6 +41,8 @@ const (
 	Unobserved Kind = "unobserved"
 	// Expired is time whose intervals are no longer kept. It is derived from the lifetimes, and never stored.
 	Expired Kind = "expired"
+	// Lost is time whose intervals were in a file of which no intact copy remained.
+	Lost Kind = "lost"
 )
 
 // Incomplete reports whether usage may be missing or misdated in such a gap.
@@ -81,11 +84,12 @@ func (l lifetime) kept() time.Duration { return time.Duration(l.KeptMs) * time.M
 type Coverage struct {
 	gaps      []Gap // by FromMs
 	lifetimes []lifetime
+	losses    []loss
 }
 
 // Read returns this node's copy. It describes everything before a watermark that was read earlier.
 func Read(log tables.Log) Coverage {
-	return Coverage{gaps: decode[Gap](log, gapPrefix), lifetimes: decode[lifetime](log, lifetimePrefix)}
+	return Coverage{gaps: decode[Gap](log, gapPrefix), lifetimes: decode[lifetime](log, lifetimePrefix), losses: decode[loss](log, lossPrefix)}
 }
 
 func decode[T any](log tables.Log, prefix string) (list []T) {
@@ -177,6 +181,7 @@ func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []G
 	for _, part := range p.Expired(c, w, nowMs) {
 		list = append(list, Gap{Kind: Expired, FromMs: part.FromMs, ToMs: part.ToMs})
 	}
+	list = append(list, c.lostWithin(p, w, nowMs)...)
 	slices.SortStableFunc(list, func(a, b Gap) int { return cmp.Compare(a.FromMs, b.FromMs) })
 	return list
 }

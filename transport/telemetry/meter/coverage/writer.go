@@ -6,16 +6,12 @@ import (
 	"slices"
 	"sync"
 
+	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/telemetry/meter"
 )
 
 const minuteMs = 60_000
-
-// RestoreMarker makes the first leader of a restored cluster record a gap, even if the backup is from a release without Table.
-func RestoreMarker() tables.Put {
-	return tables.Put{Table: Table, Key: clusterKey, Value: []byte("restored")}
-}
 
 // Writer records the coverage during one term of a leader. It is safe for concurrent use, but calls of Record must not overlap.
 type Writer struct {
@@ -82,6 +78,9 @@ func (w *Writer) Record(ctx context.Context) error {
 func (w *Writer) recordInterruption(ctx context.Context, firstMs int64) error {
 	row, known := w.Log.Row(Table, clusterKey)
 	same := known && string(row.Value) == w.ClusterID
+	if !known { // the state may be from a release without Table
+		_, known = w.Log.Row(event.RestoreTable, event.RestoreKey)
+	}
 	gap := Gap{ToMs: firstMs, Term: w.Term}
 	switch {
 	case known && !same && w.FinalMs == 0:

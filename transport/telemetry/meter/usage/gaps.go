@@ -19,6 +19,7 @@ var gapCauses = map[coverage.Kind]string{
 	coverage.Restored:   "is missing, because the cluster was restored to an earlier state",
 	coverage.Clock:      "may be billed in a later period, because the cluster's clock was wrong",
 	coverage.Expired:    "has expired",
+	coverage.Lost:       "may be missing, because a file was lost",
 	coverage.Unobserved: "was not measured, because the cluster was down",
 }
 
