@@ -65,7 +65,7 @@ export async function reconcile(receiver, event) {
       throw error;
     }));
   }
-  return known.get(name);
+  return known.get(name) ?? false;
 }
 
 /** The history of the event log, as of a listing. */
