@@ -20,6 +20,8 @@ const (
 	// checkEvery is how soon a schedule notices a restored cluster, a deleted archive or a step of the clock.
 	checkEvery            = time.Minute
 	firstRetry, lastRetry = 2 * time.Second, 15 * time.Minute
+	// reportEvery is how often an unchanged report is repeated, because nodes that return to copies of their disks lose it.
+	reportEvery = time.Hour
 
 	temporaryPrefix = "innkeeper-partial"
 	// abandonedAfter is when an unchanged temporary file is deleted. Until then, another schedule in the directory may be verifying it.
@@ -49,7 +51,8 @@ type Schedule struct {
 	Cluster Cluster
 	Logger  *slog.Logger
 
-	reported string // identifies the last report that the cluster has accepted
+	reported   string // identifies the last report that the cluster has accepted
+	reportedAt time.Time
 }
 
 // Run takes backups until ctx ends. It retries every failure, except that the directory cannot be created.
@@ -111,11 +114,11 @@ func (s *Schedule) report(ctx context.Context, cluster string, archives []archiv
 	if len(archives) > 0 {
 		id, age = archives[0].name(), new(time.Since(archives[0].taken))
 	}
-	if id == s.reported {
+	if id == s.reported && time.Since(s.reportedAt) < reportEvery {
 		return
 	}
 	if err := s.Cluster.Report(ctx, s.Every, age); err == nil {
-		s.reported = id
+		s.reported, s.reportedAt = id, time.Now()
 	} else if ctx.Err() == nil {
 		s.Logger.Warn("cannot report the schedule, so the cluster's status does not reflect it", "err", err)
 	}

@@ -81,3 +81,19 @@ func TestSchedule(t *testing.T) {
 		runFor("a new cluster", 150*time.Minute, append(kept, "084000Z-b", "094000Z-b")...)
 	})
 }
+
+func TestALostReportIsRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, taken := &fakeCluster{id: "a"}, time.Now()
+		s := &Schedule{Dir: t.TempDir(), Every: 24 * time.Hour, Keep: 1, Cluster: c, Logger: slog.New(slog.DiscardHandler)}
+		for range 2 {
+			c.last = time.Time{}
+			ctx, cancel := context.WithTimeout(t.Context(), reportEvery+2*checkEvery)
+			err := s.Run(ctx)
+			cancel()
+			if err != nil || !c.last.Equal(taken) {
+				t.Fatalf("the cluster knows of a backup at %v (%v), want %v", c.last, err, taken)
+			}
+		}
+	})
+}
