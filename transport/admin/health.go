@@ -85,6 +85,8 @@ type Conditions struct {
 	DiskFree     uint64 `json:"disk_free,omitempty"`
 	UsageAheadMs int64  `json:"usage_ahead_ms,omitempty"` // the future time at which it dates new usage
 
+	StatementsDelayed string `json:"statements_delayed,omitempty"` // why it has not issued the statements that are due
+
 	LostUsageFiles int      `json:"lost_usage_files,omitempty"` // that no running node could supply
 	LostUsage      []string `json:"lost_usage,omitempty"`       // the periods of the first ones
 

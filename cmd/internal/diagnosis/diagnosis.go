@@ -69,6 +69,7 @@ var (
 	diskLow             = kind{"disk_low", admin.Warning, "nodes are low on disk space"}
 	usageFillsDisk      = kind{"usage_fills_disk", admin.Warning, "nodes will run out of disk space for usage statistics"}
 	usageMisdated       = kind{"usage_misdated", admin.Warning, "nodes date usage in the future"}
+	statementsDelayed   = kind{"statements_delayed", admin.Warning, "nodes are late with statements"}
 	clockOffset         = kind{"clock_offset", admin.Warning, "clocks are wrong"}
 	clocksDisagree      = kind{"clocks_disagree", admin.Warning, ""}
 	underReplicated     = kind{"under_replicated", admin.Warning, ""}

@@ -19,6 +19,12 @@ func (a *assessment) usage() {
 				Remedy: "enlarge the volume, or lower meter.minutes and meter.hours",
 			})
 		}
+		if cause := m.Figures.StatementsDelayed; cause != "" {
+			a.add(statementsDelayed, admin.Problem{
+				Node: m.Node, Summary: "billing statements are overdue", Detail: cause,
+				Remedy: "resolve any other problem with usage, and check the log of " + a.node(m.Node) + "; it retries automatically",
+			})
+		}
 		if ms := m.Figures.UsageAheadMs; ms != 0 {
 			a.add(usageMisdated, admin.Problem{
 				Node: m.Node, Summary: "the clock is behind the recorded usage",

@@ -18,6 +18,7 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 const clockDay = 24 * time.Hour
@@ -113,6 +114,19 @@ func (r *clockRun) bill(query string) (report usage.Report, messages uint64) {
 	return report, messages
 }
 
+// stated returns the messages in the only valid statement of a month.
+func (r *clockRun) stated(query string) uint64 {
+	var list statement.List
+	r.Eventually(query+" has one statement", func() error {
+		answer, err := r.Admin("GET", "/v1/accounts/default/statements?"+query, "")
+		if err != nil || json.Unmarshal([]byte(answer), &list) != nil || len(list.Statements) != 1 {
+			return fmt.Errorf("%s: %v", answer, err)
+		}
+		return nil
+	})
+	return list.Statements[0].Rows[0].Messages.Total
+}
+
 // checkPeriod allows only the messages of a wrong clock to be in another period, and only if the report names that time.
 func (r *clockRun) checkPeriod(query string) uint64 {
 	report, billed := r.bill(query)
@@ -151,7 +165,7 @@ func (r *clockRun) finish() (months [3]uint64) {
 		query := fmt.Sprint("month=2000-0", i+1)
 		months[i] = r.checkPeriod(query)
 		billed += months[i]
-		if _, stated := r.bill(query + "&account=default&split=account"); stated != months[i] {
+		if stated := r.stated(query); stated != months[i] {
 			r.violate("the statement of %s has %d messages, and its report %d", query, stated, months[i])
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/telemetry/meter/attribution"
 	"innkeeper/transport/telemetry/meter/history"
 	"innkeeper/transport/telemetry/meter/recorder"
+	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 // Sources are what is measured and limited.
@@ -51,8 +52,9 @@ type Accounting struct {
 	Budget    *budget.Manager
 	Retention meter.Retention
 
-	Customers    *Customers
-	Attributions *attribution.Writer
+	Customers      *Customers
+	Attributions   *attribution.Writer
+	StatementDelay statement.Delay
 
 	view    *clusterview.View
 	sources Sources

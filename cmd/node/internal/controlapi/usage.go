@@ -27,7 +27,10 @@ func (a *API) newUsage() *usage.Service {
 // IssueStatements stores the statements that are due while this node leads, until ctx ends.
 func (a *API) IssueStatements(ctx context.Context) {
 	view := a.cfg.View
-	issuer := &statement.Issuer{Usage: a.usage, Features: view.Log, Leads: view.Leads, Limits: a.cfg.Accounting.Customers.LimitsWithPlan, Logger: a.env.Logger}
+	issuer := &statement.Issuer{
+		Usage: a.usage, Features: view.Log, Leads: view.Leads, Limits: a.cfg.Accounting.Customers.LimitsWithPlan,
+		Delay: &a.cfg.Accounting.StatementDelay, Logger: a.env.Logger,
+	}
 	issuer.Run(ctx)
 }
 

@@ -91,6 +91,7 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.ReloadFailed, c.RestartFor, c.Erasures = reload.Failed, reload.Restart, m.erasures()
 	c.UsageGrowth, c.DiskFree = m.cfg.Accounting.PastUsage.Shortage()
 	c.UsageAheadMs = m.cfg.Accounting.Meter.AheadMs()
+	c.StatementsDelayed = m.cfg.Accounting.StatementDelay.Cause()
 	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()

@@ -34,6 +34,8 @@ type Record struct {
 	Name       string `json:"name,omitempty"`
 	CreatedMs  int64  `json:"created_ms,omitempty"`
 	ModifiedMs int64  `json:"modified_ms,omitempty"`
+	// FirstPlan is the plan that the account was created with. On an implicit account, it marks a creation that has not finished.
+	FirstPlan string `json:"first_plan,omitempty"`
 	// Cycles has the billing cycles by incarnation. A deletion keeps them, because the last statement is issued after it.
 	Cycles map[int]cycle.Schedule `json:"cycles,omitempty"`
 }

@@ -14,7 +14,10 @@ const stepSlackMs = 5 * minuteMs
 // A correction rewrites all usage after the present, so a node that starts in 1970 must not cause one. The step has to undo a leap, which
 // looks like a time without samples. Either the clock has returned into that time, and far enough to leave room for what was observed
 // since, or the step is as long as a leap of at least half an hour in the last week.
-func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64) (gap Gap, ok bool) {
+//
+// If the leader has witnessed the step, its length is the clock's error, and the rest of the leap was ordinary downtime. Otherwise, an
+// unknown downtime has shortened the step, so the gap includes the whole leap.
+func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64, witnessed bool) (gap Gap, ok bool) {
 	stepMs, skippedMs := reachedMs-nowMs, int64(0)
 	for _, leap := range slices.Backward(c.gaps) {
 		for _, correction := range w.Corrections {
@@ -30,10 +33,20 @@ func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64) (gap Ga
 		returned := nowMs < leap.ToMs && stepMs <= skippedMs+stepSlackMs
 		sameLength := lengthMs >= 30*minuteMs && reachedMs-leap.ToMs <= 7*24*60*minuteMs && max(stepMs-lengthMs, lengthMs-stepMs) <= stepSlackMs
 		if stepMs > 0 && nowMs >= fromMs && (returned || sameLength) {
+			if witnessed {
+				fromMs = max(fromMs, meter.Minute.Start(leap.ToMs-stepMs-stepSlackMs))
+			}
 			return Gap{Kind: Clock, FromMs: fromMs, ToMs: meter.Minute.Start(nowMs) + minuteMs, ReachedMs: reachedMs}, true
 		}
 	}
 	return Gap{}, false
+}
+
+// Witnessed reports whether the last sample of this term was taken just before the clock went back from a time.
+func (w *Writer) Witnessed(reachedMs int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return reachedMs-w.lastMs < minuteMs && w.firstMs < w.lastMs // a term that began behind dates all its samples alike
 }
 
 // wasBehind reports whether the clock showed a time after a step that was not corrected. A leap from there only returns to the present.

@@ -29,9 +29,21 @@ func TestOnlyAStepThatUndoesALeapIsCorrected(t *testing.T) {
 			gaps: []Gap{leap(0, 40*day)}, corrections: []meter.Correction{{AtMs: base + hour, Term: 1}}, reachedMs: 41 * day, nowMs: 20 * day,
 		},
 	} {
-		gap, got := Coverage{gaps: c.gaps}.ExplainStep(meter.Watermark{Corrections: c.corrections}, base+c.reachedMs, base+c.nowMs)
+		gap, got := Coverage{gaps: c.gaps}.ExplainStep(meter.Watermark{Corrections: c.corrections}, base+c.reachedMs, base+c.nowMs, false)
 		if got != c.want || got && (gap.FromMs != base || gap.ToMs != base+c.nowMs+minuteMs) {
 			t.Errorf("%s: got %+v, %v", name, gap, got)
 		}
+	}
+}
+
+func TestOnlyARunningClockWitnessesAStep(t *testing.T) {
+	const reachedMs = 1_800_000_000_000
+	var running, restarted, behind Writer
+	for _, ms := range []int64{reachedMs - 1000, reachedMs} {
+		running.Sampled(ms)
+		behind.Sampled(reachedMs)
+	}
+	if got := [...]bool{running.Witnessed(reachedMs), restarted.Witnessed(reachedMs), behind.Witnessed(reachedMs)}; got != [...]bool{true, false, false} {
+		t.Errorf("got %v", got)
 	}
 }

@@ -80,7 +80,7 @@ func (t *term) commitCorrection(reachedMs int64) (corrected bool, err error) {
 		return false, err
 	}
 	nowMs := t.c.Clock.Earliest().UnixMilli()
-	gap, explained := coverage.Read(t.c.Log).ExplainStep(t.watermark, reachedMs, nowMs)
+	gap, explained := coverage.Read(t.c.Log).ExplainStep(t.watermark, reachedMs, nowMs, t.coverage.Witnessed(reachedMs))
 	if !explained {
 		return false, nil
 	}

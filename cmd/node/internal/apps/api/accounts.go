@@ -159,7 +159,7 @@ func (s accountOps) readAccountInput(r *control.Request) (in accountInput, err e
 	if plan != "" && !slices.Contains(s.c.Limits.Plans(), limits.PlanScope(plan)) {
 		return in, invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", plan)
 	}
-	err = s.checkCycle(r.Context(), &in)
+	err = s.checkCycle(&in)
 	return in, err
 }
 
@@ -215,11 +215,12 @@ func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput,
 		}
 		if r.ModifiedMs = s.c.Clock.Now().UnixMilli(); isNew {
 			r.CreatedMs = r.ModifiedMs
+			r.FirstPlan, _ = in.Plan.(string)
 		}
 		in.applyCycle(r, isNew)
 		r.Name = *cmp.Or(in.Name, &r.Name)
 		r.State = cmp.Or(accounts.State(*cmp.Or(in.Status, new(""))), r.State, accounts.Active)
-		return nil
+		return s.requireCycle(ctx, in)
 	})
 	if err == nil && in.hasPlan {
 		err = s.assignPlan(ctx, limits.AccountScope(id), in.Plan)

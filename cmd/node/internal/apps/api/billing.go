@@ -21,7 +21,7 @@ import (
 const cycleRetention = 35 * 24 * time.Hour
 
 // checkCycle validates the billing cycle of an input, and normalizes its time zone.
-func (s accountOps) checkCycle(ctx context.Context, in *accountInput) error {
+func (s accountOps) checkCycle(in *accountInput) error {
 	const tooShort = "needs usage by %s for a whole cycle, but meter.%[1]ss is %v; raise it to at least %.0fh"
 	day := *cmp.Or(in.BillingDay, new(1))
 	zone, bad := cycle.ParseZone(*cmp.Or(in.Timezone, new("")))
@@ -42,6 +42,14 @@ func (s accountOps) checkCycle(ctx context.Context, in *accountInput) error {
 		return invalidField("timezone", tooShort, meter.Hour, s.c.Retention[meter.Hour], cycleRetention.Hours())
 	case s.c.Retention[meter.Day] < cycleRetention:
 		return invalidField("billingDay", tooShort, meter.Day, s.c.Retention[meter.Day], cycleRetention.Hours())
+	}
+	return nil
+}
+
+// requireCycle raises the feature level if the input has its own billing cycle. That rules out a rollback, so it must follow all checks.
+func (s accountOps) requireCycle(ctx context.Context, in accountInput) error {
+	if *cmp.Or(in.Timezone, new("UTC")) == "UTC" && *cmp.Or(in.BillingDay, new(1)) == 1 {
+		return nil
 	}
 	return s.c.Features.Require(ctx, protocol.Statements)
 }
@@ -64,18 +72,23 @@ func (in accountInput) applyCycle(r *accounts.Record, isNew bool) {
 }
 
 // createWithPlan stores the plan before the account. In the other order, the leader could record the account without a plan, and its bill
-// would show a change of the plan.
+// would show a change of the plan. It first notes the plan in the record, so that repeating the request finishes an interrupted one.
 func (s accountOps) createWithPlan(ctx context.Context, id string, in accountInput) (any, error) {
-	before, _, err := accounts.Read(s.c.Log, id)
-	if err := cmp.Or(err, s.checkUnused(id, before)); err != nil {
-		return nil, err
-	}
-	if err := s.c.Features.Require(ctx, protocol.Accounts); err != nil {
+	plan, _ := in.Plan.(string)
+	before, err := s.changeAccount(ctx, id, func(r *accounts.Record) error {
+		resumes := r.State == accounts.Implicit && r.FirstPlan == plan && s.firstApp(id) == ""
+		if err := s.checkUnused(id, *r); err != nil && !resumes {
+			return err
+		}
+		r.FirstPlan = plan
+		return s.requireCycle(ctx, in)
+	})
+	if err != nil {
 		return nil, err
 	}
 	scope := limits.AccountScope(id)
-	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": in.Plan}, func(_ limits.Entry, existed bool) error {
-		if existed {
+	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": plan}, func(_ limits.Entry, existed bool) error {
+		if stored, _, _ := s.c.Limits.Stored(scope); existed && stored != (limits.Entry{Plan: plan}) {
 			return accountTaken(id)
 		}
 		return nil
@@ -84,13 +97,14 @@ func (s accountOps) createWithPlan(ctx context.Context, id string, in accountInp
 	}
 	written, _ := s.c.Log.Row(enforcer.Table, string(scope))
 	in.hasPlan = false
+	taken := func(r accounts.Record) bool { return r.State != accounts.Implicit || r.Deletions != before.Deletions }
 	shown, err := s.saveAccount(ctx, id, in, true, func(r accounts.Record) error {
-		if r.State != accounts.Implicit || r.Deletions != before.Deletions {
+		if taken(r) {
 			return accountTaken(id)
 		}
 		return nil
 	})
-	if _, refused := errors.AsType[*control.Error](err); refused { // a concurrent request has created the account, without this plan
+	if after, _, _ := accounts.Read(s.c.Log, id); err != nil && taken(after) && after.FirstPlan != plan { // a concurrent request has created the account, without this plan
 		if _, err := s.c.Log.Swap(ctx, tables.Put{Table: enforcer.Table, Key: string(scope)}, written.Version, true); err != nil && !errors.Is(err, tables.ErrExists) {
 			return nil, err
 		}

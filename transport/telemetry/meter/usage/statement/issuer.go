@@ -34,7 +34,10 @@ const (
 	cursorKey = "statements"
 )
 
-var errDeposed = errors.New("this node is no longer the leader")
+var (
+	errDeposed  = errors.New("this node is no longer the leader")
+	errNotFinal = errors.New("a billing cycle has ended, but its usage is not final")
+)
 
 // cursor is the progress of all leaders.
 type cursor struct {
@@ -67,6 +70,7 @@ type Issuer struct {
 	// Limits returns the limits of an account with a plan, which need not be its current one, or nil if they are unknown.
 	Limits func(account meter.Account, plan string) *limits.Set
 	Logger *slog.Logger
+	Delay  *Delay
 
 	last examined
 }
@@ -88,12 +92,23 @@ func (is *Issuer) Run(ctx context.Context) {
 			return
 		}
 		delay := stepEvery
-		if err := is.Step(ctx); err != nil && ctx.Err() == nil && is.Leads() {
+		is.Delay.begin()
+		err := is.Step(ctx)
+		is.Delay.settle(cmp.Or(err, is.checkFinal()))
+		if err != nil && ctx.Err() == nil && is.Leads() {
 			is.Logger.Warn("cannot issue all statements; retrying", "err", err)
 			delay = retryAfter
 		}
 		timer.Reset(delay)
 	}
+}
+
+// checkFinal returns an error while the leader waits for the watermark to pass the end of a cycle.
+func (is *Issuer) checkFinal() error {
+	if endMs := is.last.nextEndMs; endMs != 0 && is.Leads() && is.Usage.Clock.Now().UnixMilli() >= endMs {
+		return errNotFinal
+	}
+	return nil
 }
 
 // Step issues the statements that are due. Calls must not overlap.
@@ -115,7 +130,7 @@ func (is *Issuer) Step(ctx context.Context) error {
 	if !known {
 		return nil
 	}
-	p := &pass{Issuer: is, store: store{is.Usage}, corrections: covered.Corrections(), finalMs: now.finalMs}
+	p := &pass{Issuer: is, store: store{is.Usage}, covered: covered, corrections: covered.Corrections(), finalMs: now.finalMs}
 	if err := p.run(ctx, firstMs); err != nil {
 		return err
 	}
@@ -133,6 +148,7 @@ func (e examined) holds(now examined) bool {
 type pass struct {
 	*Issuer
 	store       store
+	covered     coverage.Coverage
 	corrections []coverage.Gap
 	cursor      cursor
 	finalMs     int64
@@ -243,6 +259,7 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 		account := meter.Account{ID: row.Account, Incarnation: row.AccountIncarnation}
 		rows[account] = append(rows[account], row)
 	}
+	late := p.isLate(period)
 	for some := range slices.Chunk(bills, concurrentWrites) {
 		if !p.Leads() {
 			return errDeposed
@@ -253,7 +270,7 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 			r, own := ref{b.account, b.ToMs, revisions[b.account]}, *report
 			own.Rows = rows[b.account]
 			if r.revision > 0 && len(own.Rows) > 0 && own.Rows[0].App == "" {
-				writes.Go(func() { errs[i] = p.store.write(ctx, r, p.compose(r, b.Cycle, own)) })
+				writes.Go(func() { errs[i] = p.store.write(ctx, r, p.compose(r, b.Cycle, own, late)) })
 			}
 		}
 		writes.Wait()
@@ -290,13 +307,26 @@ func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []b
 // backfills reports whether a cycle ended before the cluster issued statements, so that the present says nothing about it.
 func (p *pass) backfills(period meter.Period) bool { return period.ToMs <= p.cursor.SinceMs }
 
-func (p *pass) compose(r ref, c cycle.Cycle, report usage.Report) *stored {
+// isLate reports whether the cluster has run for so long since the end of a cycle that its limits may have been changed.
+func (p *pass) isLate(period meter.Period) bool {
+	runningMs := p.finalMs - period.ToMs
+	for _, g := range p.covered.Gaps(meter.Period{FromMs: period.ToMs, ToMs: p.finalMs}, p.Usage.Archive.Watermark(), p.finalMs) {
+		if g.Kind == coverage.Unobserved || g.Kind == coverage.Restored {
+			runningMs -= g.ToMs - g.FromMs
+		}
+	}
+	return runningMs > tolerableDelay.Milliseconds()
+}
+
+func (p *pass) compose(r ref, c cycle.Cycle, report usage.Report, late bool) *stored {
 	s := &stored{Corrected: p.cursor.Corrected, Statement: Statement{
 		ID: r.id(), Account: r.account.ID, Incarnation: r.account.Incarnation, Month: c.Month, Timezone: c.Zone,
 		Revision: r.revision, Issued: p.Usage.Clock.Now().UTC().Truncate(time.Second), Report: report,
 	}}
 	if !p.backfills(c.Period) {
-		s.Limits = p.Limits(r.account, s.Rows[0].Plan)
+		if !late {
+			s.Limits = p.Limits(r.account, s.Rows[0].Plan)
+		}
 		return s
 	}
 	s.StoredBytesIncomplete = true

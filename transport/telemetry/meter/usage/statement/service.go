@@ -146,7 +146,8 @@ func (s *Service) Report(ctx context.Context, p meter.Period, selection usage.Se
 
 func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error) {
 	corrections, statements := coverage.Read(s.Usage.Log).Corrections(), store{s.Usage}
-	list := &List{Statements: []Statement{}, Pending: s.pending(ids, q, corrections)} // first, so that a cycle is either pending or listed
+	list := &List{Statements: []Statement{}}
+	pending := s.pending(ids, q, corrections) // first, so that a cycle is either pending or listed
 	if !s.Features.Active(protocol.Statements) && q.customer == 0 {
 		list.Warning = fmt.Sprintf("the cluster issues no statements until its upgrade is finished; upgrade all nodes, and set cluster.feature_level: %d", protocol.Statements.Level())
 	}
@@ -170,6 +171,9 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 			return nil, err
 		}
 		found.Superseded = found.supersededBy(corrections)
+		if !found.Superseded { // the cursor stays behind while any earlier cycle fails
+			delete(pending, ref{account: h.account, endMs: h.endMs})
+		}
 		if found.Superseded && !q.superseded || q.month != "" && found.Month != q.month {
 			continue
 		}
@@ -182,6 +186,7 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 		}
 		list.Statements = append(list.Statements, found.Statement)
 	}
+	list.Pending = len(pending)
 	return list, nil
 }
 
@@ -198,19 +203,20 @@ func (s *Service) incarnations(ids []string, q query) (list []meter.Account) {
 	return list
 }
 
-// pending returns the value of List.Pending.
-func (s *Service) pending(ids []string, q query, corrections []coverage.Gap) (n int) {
+// pending returns the selected cycles that end after the cursor, without revisions.
+func (s *Service) pending(ids []string, q query, corrections []coverage.Gap) map[ref]bool {
 	if q.month == "" {
-		return 0
+		return nil
 	}
+	cycles := map[ref]bool{}
 	issued, _ := readCursor(s.Usage.Log, corrections)
 	s.Usage.Book.Sync()
 	for _, id := range ids {
 		for _, b := range billsOf(s.Usage, id, q.ends, 0) {
 			if b.Month == q.month && b.ToMs > issued.ThroughMs && q.shows(b.account.Incarnation) {
-				n++
+				cycles[ref{account: b.account, endMs: b.ToMs}] = true
 			}
 		}
 	}
-	return n
+	return cycles
 }
