@@ -21,6 +21,8 @@ func (c UsageCmd) printStatements(env terminal.Env) error {
 		return terminal.UsageError(errors.New("--statements cannot be combined with --start, --end, --timezone or --app, because a statement covers one account's billing cycle"))
 	case c.Account+c.Month == "":
 		return terminal.UsageError(errors.New("--statements needs --month for all accounts, or --account for all months"))
+	case c.Final && c.Month == "":
+		return terminal.UsageError(errors.New("--statements --final needs --month, which selects the cycles to wait for"))
 	}
 	body, list, err := c.awaitStatements(env)
 	if err != nil {
@@ -52,12 +54,13 @@ func (c UsageCmd) printStatements(env terminal.Env) error {
 
 // awaitStatements returns the statements. With --final, it waits until none is pending.
 func (c UsageCmd) awaitStatements(env terminal.Env) ([]byte, *statement.List, error) {
-	path := []string{"statements"}
-	if c.Account != "" {
-		path = []string{"accounts", c.Account, "statements"}
+	path, query := []string{"accounts", c.Account, "statements"}, nonEmpty(map[string]string{"month": c.Month})
+	if c.Account == "" {
+		path = []string{"statements"}
+		query.Set("progress", "true")
 	}
 	for deadline, first := time.Now().Add(c.Wait), true; ; first = false {
-		body, err := c.export(env, nonEmpty(map[string]string{"month": c.Month}), path...)
+		body, err := c.export(env, query, path...)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -294,6 +294,9 @@ func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []b
 			continue
 		}
 		s, err := p.store.read(ctx, newest)
+		if errors.Is(err, errLost) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -3,10 +3,12 @@ package statement
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/cluster/protocol"
@@ -34,6 +36,7 @@ type query struct {
 	// customer is the only incarnation that may be shown, or 0 for an operator.
 	customer                int
 	superseded, withoutApps bool
+	percent                 *atomic.Int64 // receives the progress, unless it is nil
 }
 
 func parseQuery(r *control.Request) (query, error) {
@@ -82,13 +85,23 @@ func (s *Service) ListAll(r *control.Request) (any, error) {
 		return nil, invalid("month", "is required; give the month in which the cycles began, such as 2026-01, or select one account")
 	}
 	ids, next, _ := paging.Ordered(q.page, s.Usage.Book.Accounts, func(id string) (string, bool, error) { return id, true, nil }) // nothing fails
-	q.page = paging.Query{}
-	list, err := s.list(r.Context(), ids, q)
+	progress, err := r.Choice("progress", "true", "false")
 	if err != nil {
 		return nil, err
 	}
-	list.Next = next
-	return answer(r, q, list, q.month), nil
+	q.page, q.percent = paging.Query{}, new(atomic.Int64)
+	run := func() (any, error) {
+		list, err := s.list(r.Context(), ids, q)
+		if err != nil {
+			return nil, err
+		}
+		list.Next = next
+		return answer(r, q, list, q.month), nil
+	}
+	if progress == "true" && !q.exports() {
+		return control.Slow{Run: run, Percent: func() int { return int(q.percent.Load()) }}, nil
+	}
+	return run()
 }
 
 // ListOfAccount implements GET /v1/accounts/{account}/statements. It includes the deleted accounts that have had the ID.
@@ -162,11 +175,17 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 		}
 		heads = heads[last+1:]
 	}
-	for _, h := range heads {
+	for i, h := range heads {
+		if q.percent != nil {
+			q.percent.Store(int64(100 * i / len(heads)))
+		}
 		if q.id != "" && h.id() != q.id {
 			continue
 		}
 		found, err := statements.read(ctx, h)
+		if errors.Is(err, errLost) { // like a statement whose head is lost
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

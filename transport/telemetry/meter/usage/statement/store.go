@@ -30,7 +30,11 @@ const (
 	maxDecodedBytes = 512 << 20
 )
 
-var errDamaged = errors.New("it is damaged")
+var (
+	errDamaged = errors.New("it is damaged")
+	// errLost means that a part was in a file whose loss an operator has accepted.
+	errLost = errors.New("a part of it is lost")
+)
 
 // compressors are reused, because each one allocates about a megabyte.
 var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
@@ -83,6 +87,9 @@ func (h head) decode(parts map[meter.DocumentKey][]byte) (*stored, error) {
 	}
 	content := slices.Clone(h.value[headerBytes:])
 	for _, key := range h.partKeys() {
+		if parts[key] == nil {
+			return nil, errLost
+		}
 		content = append(content, parts[key]...)
 	}
 	r, err := gzip.NewReader(bytes.NewReader(content))

@@ -48,8 +48,8 @@ func TestLargeStatementIsCommittedWhollyAndOnce(t *testing.T) {
 	if got, err := s.read(t.Context(), heads()[0]); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("the statement differs from the first one that was committed: %v", err)
 	}
-	if _, err := heads()[0].decode(nil); err == nil {
-		t.Error("a statement was decoded without its parts")
+	if _, err := heads()[0].decode(nil); err != errLost {
+		t.Errorf("decoding a statement without its parts returned %v", err)
 	}
 }
 
