@@ -165,7 +165,9 @@ func (b *boot) addOperations() error {
 		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.AppsAfter, BeginDrain: n.beginDrain,
 		PastUsage: b.accounting.PastUsage, AwaitOwners: apps.Owners{Catalog: b.catalog}.Await,
 	})
-	b.shutdown = shutdown.New(b.env, shutdown.Config{View: b.view, Gateway: b.plane.Gateway, PastUsage: b.accounting.PastUsage, Transfer: b.operator.Transfer})
+	b.shutdown = shutdown.New(b.env, shutdown.Config{
+		View: b.view, Gateway: b.plane.Gateway, PastUsage: b.accounting.PastUsage, FlushUsage: b.accounting.Meter.Flusher.Flush, Transfer: b.operator.Transfer,
+	})
 	return nil
 }
 

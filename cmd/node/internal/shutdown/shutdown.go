@@ -21,6 +21,8 @@ const (
 	// exitTimeout is how long a node waits while the others have no quorum without it. With default settings, a whole stop fits into the
 	// 30 s that Kubernetes and our systemd unit allow.
 	exitTimeout = 7 * time.Second
+	// usageTimeout bounds the last commit of usage.
+	usageTimeout = time.Second
 	// snapshotTimeout bounds the final snapshot.
 	snapshotTimeout = 2 * time.Second
 )
@@ -30,6 +32,8 @@ type Config struct {
 	View      *clusterview.View
 	Gateway   *gateway.Gateway
 	PastUsage *history.Keeper
+	// FlushUsage reports and commits the usage of the last seconds.
+	FlushUsage func(context.Context) error
 	// Transfer passes leadership to another node.
 	Transfer func(context.Context) (leader string, err error)
 }
@@ -61,6 +65,7 @@ func (s *Sequence) Run(ctx context.Context) {
 	if err := s.cfg.Gateway.Drain(draining, spread); err != nil {
 		s.env.Logger.Info("some clients were still connected when the node stopped", "reason", err)
 	}
+	s.flushUsage(ctx)
 	s.awaitExit(ctx)
 	s.snapshot(ctx)
 }
@@ -102,6 +107,14 @@ func (s *Sequence) transferLeadership(ctx context.Context) {
 	defer cancel()
 	if _, err := s.cfg.Transfer(ctx); err != nil {
 		s.env.Logger.Info("leadership transfer failed", "reason", err)
+	}
+}
+
+func (s *Sequence) flushUsage(whole context.Context) {
+	ctx, cancel := context.WithTimeout(whole, usageTimeout)
+	defer cancel()
+	if err := s.cfg.FlushUsage(ctx); err != nil && whole.Err() == nil {
+		s.env.Logger.Info("the usage of the last seconds was not committed", "reason", err)
 	}
 }
 

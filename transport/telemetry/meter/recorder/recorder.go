@@ -95,6 +95,8 @@ type Config struct {
 // Recorder is safe for concurrent use. Run has to be called once.
 type Recorder struct {
 	*meter.Archive
+	Flusher Flusher
+
 	c               Config
 	due             chan struct{} // capacity 1: there may be something to write
 	attributionsDue chan struct{} // capacity 1
@@ -117,6 +119,7 @@ type Recorder struct {
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
+	r.Flusher = Flusher{make(chan chan<- error), make(chan chan<- error)}
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
@@ -177,6 +180,13 @@ func (r *Recorder) Run(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
+		case done := <-r.Flusher.sample:
+			r.report()
+			if r.c.Clock.Bounded() {
+				r.sample(r.c.Clock.Earliest().Truncate(time.Second).UnixMilli())
+			}
+			done <- nil
+			continue
 		case <-ctx.Done():
 			return
 		}

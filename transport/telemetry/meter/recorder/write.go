@@ -20,7 +20,9 @@ func (r *Recorder) write(ctx context.Context) {
 		var err error
 		select {
 		case <-r.due:
-			err = r.writeDue(lasting)
+			err = r.writeDue(lasting, false)
+		case done := <-r.Flusher.write:
+			done <- r.writeDue(lasting, true)
 		case <-r.attributionsDue:
 			if t := r.currentTerm(); t != nil && r.Records() {
 				_, err = r.attribute(t, r.c.Features.Active(protocol.UsageShares))
@@ -44,7 +46,8 @@ func (r *Recorder) currentTerm() *term {
 	return r.term
 }
 
-func (r *Recorder) writeDue(ctx context.Context) error {
+// writeDue commits what is due, or with all, everything that has changed.
+func (r *Recorder) writeDue(ctx context.Context, all bool) error {
 	t := r.currentTerm()
 	if t == nil {
 		if number := r.c.Cluster.Term(); r.c.Cluster.IsLeader() {
@@ -54,7 +57,7 @@ func (r *Recorder) writeDue(ctx context.Context) error {
 	}
 	r.configure(t)
 	r.mu.Lock()
-	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), false)
+	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), all)
 	r.mu.Unlock()
 	if err := t.coverage.Record(t.ctx); err != nil {
 		return err
