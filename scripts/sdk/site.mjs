@@ -21,11 +21,11 @@ process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // the proxies' certificate is o
 
 export const patience = 120_000;
 const secret = 'secret';
-const recommended = (setting) => printed('yaml').match(new RegExp(`${setting}: (\\S+)`))[1];
+export const recommended = (setting) => printed('yaml').match(new RegExp(`${setting}: (\\S+)`))[1];
 const answers = (url) => fetch(url, { signal: AbortSignal.timeout(5000) }).then((r) => r.text().then(() => r.ok), () => false);
 
 /** A process that can be started again. */
-class Service {
+export class Service {
   /** @param {() => import('node:child_process').ChildProcess} launch @param {string} [readyURL] */
   constructor(launch, readyURL) {
     this.launch = launch;
@@ -128,7 +128,8 @@ function token(claims) {
 /**
  * The official SDKs with their default timers. Each makes a user a member of the channel "presence:" + id, and passes its changes to note.
  * During a slow handshake, ably-js checks its connectivity at checkPort, so that port sees only attempts to connect.
- * @type {Record<string, (id: string, port: number, note: (change: unknown) => void, checkPort: number) => {subscribed: () => boolean, close: () => void}>}
+ * @type {Record<string, (id: string, port: number, note: (change: unknown) => void, checkPort: number) =>
+ *   {subscribed: () => boolean, listen: (onData: (data: unknown) => void) => void, close: () => void, publish?: (message: object) => Promise<unknown>}>}
  */
 export const sdks = {
   ably(id, port, note, checkPort) {
@@ -136,7 +137,10 @@ export const sdks = {
     const channel = client.channels.get(`presence:${id}`);
     client.connection.on((change) => note([change.current, change.reason?.code]));
     channel.presence.enter().catch(() => {}); // the test waits for member_added
-    return { subscribed: () => client.connection.state === 'connected' && channel.state === 'attached', close: () => client.close() };
+    return {
+      subscribed: () => client.connection.state === 'connected' && channel.state === 'attached', close: () => client.close(),
+      listen: (onData) => channel.subscribe(({ data }) => onData(data)).catch(note), publish: (message) => channel.publish(message),
+    };
   },
   centrifuge(id, port, note) {
     const client = new Centrifuge(`wss://127.0.0.1:${port}/connection/websocket`, { websocket: WebSocket, token: token({ sub: id }) });
@@ -145,7 +149,10 @@ export const sdks = {
     subscription.on('unsubscribed', note);
     subscription.subscribe();
     client.connect();
-    return { subscribed: () => client.state === 'connected' && subscription.state === 'subscribed', close: () => client.disconnect() };
+    return {
+      subscribed: () => client.state === 'connected' && subscription.state === 'subscribed', close: () => client.disconnect(),
+      listen: (onData) => subscription.on('publication', ({ data }) => onData(data)),
+    };
   },
   pusher(id, port, note) {
     const backend = new PusherBackend({ appId: '1', key: 'demo', secret, host: '127.0.0.1' });
@@ -154,6 +161,9 @@ export const sdks = {
     const channel = client.subscribe(`presence-${id}`);
     client.connection.bind('state_change', ({ current }) => note(current)).bind('error', (e) => note(e.data ?? e.type));
     channel.bind_global((event) => note(event));
-    return { subscribed: () => client.connection.state === 'connected' && channel.subscribed, close: () => client.disconnect() };
+    return {
+      subscribed: () => client.connection.state === 'connected' && channel.subscribed, close: () => client.disconnect(),
+      listen: (onData) => channel.bind_global((event, data) => event.startsWith('pusher') || onData(data)),
+    };
   },
 };

@@ -59,6 +59,9 @@ func NewBuild(root, dir string, bugs []Bug) (*Build, error) {
 	return b, os.WriteFile(b.overlay, overlay, 0o600)
 }
 
+// Overlay returns the file for "go build -overlay". In such a program, the variable PLANTED_BUG selects a bug by its index.
+func (b *Build) Overlay() string { return b.overlay }
+
 // Test runs the short tests of pkg that match run, with the bug at that index of the list, and returns their output. An error means that
 // the tests could not be built or started.
 func (b *Build) Test(ctx context.Context, bug int, pkg, run string) (output string, passed bool, err error) {

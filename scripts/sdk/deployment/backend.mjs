@@ -1,0 +1,126 @@
+// The application's side of the deployment: the README's worker, a webhook receiver and REST requests.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
+import { cp, readFile, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { join, relative } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
+import { example, root } from '../libraries/install.mjs';
+import { Program } from '../libraries/programs.mjs';
+import { secret } from '../libraries/webhooks.mjs';
+import { within } from '../server.mjs';
+import { patience } from '../site.mjs';
+
+const observedWork = `
+function observedWork(options, handler) {
+  return work({ ...options, prefix: 'presence:' }, (job) => {
+    console.log('begins ' + job.channel)
+    return handler(job).finally(() => console.log('ends ' + job.channel))
+  })
+}`;
+
+export class Backend {
+  /** Where it reaches the cluster, and with which key. */
+  url = '';
+  key = '';
+  /** Whether it passes that key to receive, which needs upgraded nodes. */
+  reconciles = false;
+  /** @type {{type: string, rule: string, channel?: string, reason?: string}[]} */
+  events = [];
+  /** @type {Set<string>} */
+  occupied = new Set();
+  /** @type {Program[]} */
+  #workers = [];
+
+  /** @param {string} dir */
+  constructor(dir) {
+    this.dir = dir;
+  }
+
+  /**
+   * Starts the receiver, and returns its URL.
+   * @param {string} installation
+   * @param {string} [remove] code to remove from the library, as a planted bug
+   */
+  async listen(installation, remove = '') {
+    const library = join(this.dir, 'library'), file = join(library, 'src/receive.js');
+    await cp(join(installation, 'node_modules/innkeeper'), library, { recursive: true });
+    const source = await readFile(file, 'utf8');
+    assert.ok(source.includes(remove), `receive.js has no "${remove}"; update the planted bug`);
+    await writeFile(file, source.replace(remove, ''));
+    const { receive } = await import(join(library, 'index.js'));
+    this.server = createServer(async (request, response) => {
+      try {
+        const options = { secrets: secret, urls: this.url, key: this.reconciles ? this.key : undefined };
+        const body = await buffer(request);
+        await receive(body, request.headers, options, (event) => this.#handle({ ...event, rule: JSON.parse(body).rule }));
+        response.writeHead(204).end();
+      } catch (error) {
+        this.#log('receiver', error);
+        response.writeHead(500).end();
+      }
+    }).listen(0, '127.0.0.1');
+    await once(this.server, 'listening');
+    return `http://127.0.0.1:${this.server.address().port}`;
+  }
+
+  #handle(event) {
+    this.#log('receiver', JSON.stringify(event));
+    this.events.push(event);
+    if (event.type === 'occupied') this.occupied.add(event.channel);
+    if (event.type === 'vacated') this.occupied.delete(event.channel);
+  }
+
+  #log(name, text) {
+    appendFileSync(join(this.dir, `${name}.log`), `${new Date().toISOString()} ${text}\n`);
+  }
+
+  /** Replaces the worker with the one in a release's README. @param {string} installation */
+  async deploy(installation) {
+    const source = await example(relative(root, join(installation, 'README.md')), 'js', 'await work(');
+    const command = ['env', '-C', installation, process.execPath, '--input-type=module', '-e', source.replace('await work(', 'await observedWork(') + observedWork];
+    const previous = this.#workers.at(-1), worker = new Program(command, { INNKEEPER_URL: this.url, INNKEEPER_KEY: this.key });
+    const name = `worker${this.#workers.push(worker)}`;
+    for (const output of [worker.child.stdout, worker.child.stderr]) output.on('data', (text) => this.#log(name, String(text).trim()));
+    previous?.signal('SIGTERM');
+    await within(patience, 'the previous worker exits', previous?.closed);
+  }
+
+  /** Returns the channel of each handler that is running. */
+  jobs() {
+    const channels = [];
+    for (const line of this.#workers.filter(({ status }) => status === undefined).flatMap(({ lines }) => lines)) {
+      const [verb, channel] = line.split(' ');
+      if (verb === 'begins') channels.push(channel);
+      if (verb === 'ends') channels.splice(channels.indexOf(channel), 1);
+    }
+    return channels.sort();
+  }
+
+  /**
+   * Repeats a request until the cluster answers it.
+   * @param {string} path
+   * @param {{body?: object, url?: string, key?: string}} options
+   */
+  async request(path, { body, url = this.url, key = this.key } = {}) {
+    const headers = { authorization: `Basic ${btoa(key)}`, 'content-type': 'application/json' };
+    for (const end = Date.now() + patience; ; await delay(500)) {
+      try {
+        const response = await fetch(url + path, { method: body ? 'POST' : 'GET', headers, body: JSON.stringify(body), signal: AbortSignal.timeout(5000) });
+        if (response.ok) return await response.json();
+        throw Object.assign(new Error(`${path}: ${response.status} ${await response.text()}`), { status: response.status });
+      } catch (error) {
+        this.#log('requests', `${path}: ${error}`);
+        if (error.status < 500 || Date.now() > end || !this.server.listening) throw error;
+      }
+    }
+  }
+
+  async stop() {
+    this.server?.close();
+    this.server?.closeAllConnections();
+    await Promise.all(this.#workers.map((worker) => worker.kill()));
+  }
+}

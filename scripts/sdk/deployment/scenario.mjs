@@ -1,0 +1,140 @@
+// The steps of the deployment scenario, in order. They share one object, and judge only what users, the backend and the statements show.
+import assert from 'node:assert/strict';
+import { setTimeout as delay } from 'node:timers/promises';
+
+/** A crash or a backup can miss the last five seconds of usage (G8). Users are quiet for longer before either, so the bill must be exact. */
+const usageCommitted = () => delay(8000);
+const hangMs = 60_000, proxyDownMs = 2000;
+
+/**
+ * @typedef {object} Deployment
+ * @property {import('./cluster.mjs').Cluster} cluster
+ * @property {import('./backend.mjs').Backend} backend
+ * @property {import('./people.mjs').People} people
+ * @property {import('./programs.mjs').Programs} programs
+ * @property {string} receiverURL
+ * @property {(text: string) => void} report
+ * @property {Record<string, any>} notes what steps record for later ones
+ */
+
+/** People ask during a fault, and again after it. @param {Deployment} deployment @param {Promise<unknown>} fault */
+async function askThrough({ people }, fault) {
+  const results = await Promise.allSettled([fault, people.ask({ duringFault: true })]); // the fault must not start a process after the cleanup
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  await people.settled();
+  await people.answered();
+  await people.ask();
+}
+
+/** @type {Record<string, (deployment: Deployment) => Promise<void>>} */
+export const steps = {
+  async 'the previous release runs'({ cluster, backend, people, programs, receiverURL, notes }) {
+    await cluster.start(receiverURL);
+    Object.assign(backend, { url: cluster.url, key: cluster.keys[0] });
+    await backend.deploy(programs.oldBackend);
+    for (const [role, count] of Object.entries({ stays: 3, early: 1, midway: 1, late: 1 })) people.arrive(role, count, cluster.port);
+    notes.peak = people.all.length;
+    await people.settled();
+    await people.ask();
+    await usageCommitted();
+    people.leave('early');
+    await people.settled();
+  },
+
+  async 'the nodes are upgraded'(deployment) {
+    const { cluster, notes } = deployment;
+    notes.upgraded = await cluster.leaderLast();
+    for (const node of notes.upgraded) await askThrough(deployment, cluster.upgrade(node));
+  },
+
+  async 'the worker is upgraded'({ cluster, backend, people, programs, notes }) {
+    notes.echoes = people.count().asked; // the old worker's SDK receives its own answers
+    backend.reconciles = true;
+    await backend.deploy(programs.backend);
+    await people.settled();
+    await people.ask();
+    await cluster.scheduleBackups();
+  },
+
+  async 'a key is rotated'(deployment) {
+    const { cluster, backend, people, programs } = deployment, old = backend.key, next = 'demo.second:second-secret';
+    await cluster.setKeys([old, next]);
+    backend.key = next;
+    await askThrough(deployment, backend.deploy(programs.backend));
+    await cluster.setKeys([next]);
+    for (const { client } of cluster.nodes) await assert.rejects(backend.request('/occupied', { url: `http://${client}`, key: old }), { status: 401 });
+    await people.ask();
+  },
+
+  // The copy runs beside the next steps, until it has vacated the channels of people who are still on the original.
+  async 'a scheduled backup is restored as a copy'({ cluster, people, notes }) {
+    notes.copy = await cluster.startCopy(await cluster.nextBackup());
+    await people.answered(`http://${notes.copy.client}`);
+  },
+
+  async 'a node hangs'(deployment) {
+    const { child } = deployment.notes.upgraded[0]; // it has taken over clients from both other nodes
+    await usageCommitted();
+    child.kill('SIGSTOP');
+    await askThrough(deployment, delay(hangMs).then(() => child.kill('SIGCONT')));
+  },
+
+  async 'nginx restarts'(deployment) {
+    const { cluster: { nginx }, people } = deployment;
+    await nginx.stop('SIGTERM');
+    await askThrough(deployment, delay(proxyDownMs).then(() => nginx.start()));
+    people.leave('midway');
+  },
+
+  async 'the copy is removed'({ backend, people, notes: { copy } }) {
+    await people.until('the copy has occupied channels', [], async () => (await backend.request('/occupied', { url: `http://${copy.client}` })).channels);
+    await copy.stop('SIGTERM');
+    assert.deepEqual(backend.events.filter(({ type }) => type === 'gap'), [], 'the backend has received a gap marker');
+  },
+
+  // The backup has people who leave before the loss, and lacks others who arrive after it and leave during the outage.
+  async 'the cluster is lost and restored'({ cluster, backend, people, notes }) {
+    await usageCommitted();
+    const backup = await cluster.nextBackup(), forget = people.checkpoint();
+    await cluster.schedule.stop('SIGTERM');
+    notes.lostFrom = Date.now();
+    people.leave('late');
+    people.arrive('forgotten', 1, cluster.port);
+    await people.settled();
+    await people.ask();
+    await cluster.kill();
+    notes.lostUntil = Date.now();
+    people.leave('forgotten');
+    forget();
+    await cluster.restore(backup);
+    await people.connected();
+    await people.ask();
+    await people.until('the rules have not reported the restore', 2, () => new Set(backend.events.filter(({ reason }) => reason === 'restore').map(({ rule }) => rule)).size);
+    await people.settled();
+    await people.ask();
+    await people.answered();
+  },
+
+  async 'everybody leaves'({ backend, people }) {
+    people.leave('stays');
+    await Promise.all([people.settled(), usageCommitted()]);
+    await backend.stop();
+  },
+
+  async 'the billing cycle closes'({ cluster, people, notes, report }) {
+    const statements = await cluster.closeCycle(), rowOf = ({ rows }) => rows.find(({ scope }) => scope === 'account');
+    const past = statements.filter(({ month }) => month in cluster.past), recent = statements.filter((s) => !past.includes(s)); // two, if a month ends during the run
+    const total = (part) => recent.reduce((sum, s) => sum + rowOf(s).messages[part], 0), peak = (gauge) => Math.max(...recent.map((s) => rowOf(s)[gauge].peak));
+    const billed = { published: total('published'), delivered: total('delivered'), channels: peak('channels'), connections: peak('connections') };
+    const { asked, received } = people.count();
+    // The worker receives each question. In the previous release, each job has a connection.
+    const counted = { published: 2 * asked, delivered: received + asked + notes.echoes, channels: notes.peak, connections: 2 * notes.peak };
+    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}`);
+
+    const gaps = recent.filter(({ complete }) => !complete).flatMap(({ gaps }) => gaps).filter(({ kind }) => kind === 'restored');
+    const covered = (time) => gaps.some(({ start, end }) => Date.parse(start) <= time && time <= Date.parse(end));
+    assert.ok(covered(notes.lostFrom) && covered(notes.lostUntil), 'the statement hides the restore');
+    assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
+    assert.deepEqual(billed, counted, "the bill differs from the clients' count");
+  },
+};
