@@ -27,6 +27,8 @@ export class Backend {
   key = '';
   /** Whether it passes that key to receive, which needs upgraded nodes. */
   reconciles = false;
+  /** How often it has repeated a publish that may have reached a node. */
+  resent = 0;
   /** @type {{type: string, rule: string, channel?: string, reason?: string}[]} */
   events = [];
   /** @type {Set<string>} */
@@ -114,6 +116,7 @@ export class Backend {
       } catch (error) {
         this.#log('requests', `${path}: ${error}`);
         if (error.status < 500 || Date.now() > end || !this.server.listening) throw error;
+        if (body && error.cause?.code !== 'ECONNREFUSED') this.resent++;
       }
     }
   }

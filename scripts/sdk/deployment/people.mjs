@@ -8,6 +8,7 @@ const answersIn = (texts) => texts.filter((text) => text.startsWith(answerTo('')
 
 export class People {
   all = [];
+  #resent = 0;
 
   /** @param {import('./backend.mjs').Backend} backend @param {(text: string) => void} log */
   constructor(backend, log) {
@@ -23,10 +24,13 @@ export class People {
   arrive(role, count, port) {
     for (const [sdk, open] of Object.entries(sdks)) {
       for (let i = 0; i < count; i++) {
-        const id = `${role}-${sdk}${i}`, client = open(id, port, (change) => this.log(`${id} ${JSON.stringify(change)}`), port);
-        const person = { ...client, role, sdk, channel: `presence:${id}`, asked: [], due: [], received: [], left: false };
+        const id = `${role}-${sdk}${i}`, person = { role, sdk, channel: `presence:${id}`, asked: [], due: [], received: [], left: false, unconfirmed: false };
+        const client = open(id, port, (change) => {
+          this.log(`${id} ${JSON.stringify(change)}`);
+          if (sdk === 'ably' && change[0] === 'connected' && person.unconfirmed) this.#resent++;
+        }, port);
         client.listen((data) => person.received.push(String(data)));
-        this.all.push(person);
+        this.all.push(Object.assign(person, client));
       }
     }
   }
@@ -47,15 +51,15 @@ export class People {
    */
   async ask({ duringFault = false } = {}) {
     const errors = [];
-    let waiting = this.present.length;
     for (const person of this.present) {
       const data = `${person.channel} at ${Date.now()}`, message = { name: 'question', data };
       person.asked.push(data);
+      person.unconfirmed = true;
       if (!duringFault || person.sdk === 'ably') person.due.push(answerTo(data));
       const sent = person.publish?.(message) ?? this.backend.request(`/channels/${person.channel}/messages`, { body: { ...message, id: data } });
-      sent.catch((error) => errors.push(`${data}: ${error}`)).then(() => waiting--);
+      sent.catch((error) => errors.push(`${data}: ${error}`)).then(() => (person.unconfirmed = false));
     }
-    await this.until('questions were not confirmed', 0, () => waiting);
+    await this.until('questions were not confirmed', [], () => this.present.filter((p) => p.unconfirmed).map((p) => p.channel));
     assert.deepEqual(errors, [], 'questions were refused');
     await this.until('answers have not arrived', [], () => this.present.flatMap((p) => p.due.filter((answer) => !p.received.includes(answer))));
   }
@@ -108,7 +112,7 @@ export class People {
 
   /** Returns the clients' own count. */
   count() {
-    return { asked: this.all.flatMap((p) => p.asked).length, received: this.all.flatMap((p) => p.received).length };
+    return { asked: this.all.flatMap((p) => p.asked).length, received: this.all.flatMap((p) => p.received).length, resent: this.#resent + this.backend.resent };
   }
 
   /** Returns a function that forgets the questions and deliveries from now until its call, as a restore does. */

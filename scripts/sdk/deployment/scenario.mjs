@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 
-/** A crash or a backup can miss the last five seconds of usage (G8). Users are quiet for longer before either, so the bill must be exact. */
+/** A crash or a backup can miss the last five seconds of usage (G8). Users are quiet for longer before either, so none may be missing. */
 const usageCommitted = () => delay(8000);
 const hangMs = 60_000, proxyDownMs = 2000;
 
@@ -126,15 +126,16 @@ export const steps = {
     const past = statements.filter(({ month }) => month in cluster.past), recent = statements.filter((s) => !past.includes(s)); // two, if a month ends during the run
     const total = (part) => recent.reduce((sum, s) => sum + rowOf(s).messages[part], 0), peak = (gauge) => Math.max(...recent.map((s) => rowOf(s)[gauge].peak));
     const billed = { published: total('published'), delivered: total('delivered'), channels: peak('channels'), connections: peak('connections') };
-    const { asked, received } = people.count();
+    const { asked, received, resent } = people.count();
     // The worker receives each question. In the previous release, each job has a connection.
     const counted = { published: 2 * asked, delivered: received + asked + notes.echoes, channels: notes.peak, connections: 2 * notes.peak };
-    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}`);
+    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}`);
+    const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that for a publish that a client resends
+    assert.deepEqual(billed, { ...counted, published: counted.published + billedTwice }, "the bill differs from the clients' count");
+    assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
 
     const gaps = recent.filter(({ complete }) => !complete).flatMap(({ gaps }) => gaps).filter(({ kind }) => kind === 'restored');
     const covered = (time) => gaps.some(({ start, end }) => Date.parse(start) <= time && time <= Date.parse(end));
     assert.ok(covered(notes.lostFrom) && covered(notes.lostUntil), 'the statement hides the restore');
-    assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
-    assert.deepEqual(billed, counted, "the bill differs from the clients' count");
   },
 };
