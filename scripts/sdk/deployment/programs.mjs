@@ -11,7 +11,7 @@ export const bugs = {
   people: { name: 'the clients of a dead gateway are not awaited', says: /^a node hangs: people who stayed were reported/ },
   jobs: { name: 'a reply does not acknowledge its question', says: /questions were answered twice/ },
   bills: { name: 'a restore is recorded as an outage', says: /the statement hides the restore/ },
-  recovery: { remove: 'for (const event of events) await reconcile(receiver, event);', says: /^the cluster is lost and restored: the receiver's channels/ },
+  recovery: { remove: 'if (await reconcile(receiver, event)) withoutFloor.add(event.id);', says: /^the cluster is lost and restored: the receiver's channels/ },
 };
 
 export const plantedNames = Object.values(bugs).flatMap(({ name }) => name ?? []);
