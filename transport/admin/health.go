@@ -80,7 +80,7 @@ type Conditions struct {
 
 	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
 
-	// UsageGrowth is how many more bytes its usage files will take in 30 days. It is set, with DiskFree, only if the disk has no room for them.
+	// UsageGrowth is how many more bytes its usage files will take in 30 days. It is set, with DiskFree, only if the disk has no space for them.
 	UsageGrowth  uint64 `json:"usage_growth,omitempty"`
 	DiskFree     uint64 `json:"disk_free,omitempty"`
 	UsageAheadMs int64  `json:"usage_ahead_ms,omitempty"` // the future time at which it dates new usage

@@ -42,7 +42,7 @@ func (r *Row) Composition() (c Composition, ok bool) {
 	return c, d.Err == nil && len(c.Parts) > 0
 }
 
-// droppedComposition replaces a composition for which the state had no room. It has no parts, so older releases ignore it.
+// droppedComposition replaces a composition for which the state had no space. It has no parts, so older releases ignore it.
 const droppedComposition = "\x02"
 
 // CompositionDropped reports whether the composition was recorded, but had to be discarded.

@@ -12,7 +12,7 @@ import (
 // documentPrefix begins the names of the series that hold documents.
 const documentPrefix = "b/"
 
-// MaxDocumentBytes bounds the value of a document, so that it fits into the room that a full block has left.
+// MaxDocumentBytes bounds the value of a document, so that it fits into the space that a full block has left.
 const MaxDocumentBytes = 8 << 10
 
 // Document is an opaque value that is stored like the month of a series. It is therefore compacted, repaired and backed up with the usage.

@@ -12,7 +12,7 @@ const stepSlackMs = 5 * minuteMs
 // ExplainStep decides whether a clock that has gone back from reachedMs is now right. If so, it returns the gap during which it was wrong.
 //
 // A correction rewrites all usage after the present, so a node that starts in 1970 must not cause one. The step has to undo a leap, which
-// looks like a time without samples. Either the clock has returned into that time, and far enough to leave room for what was observed
+// looks like a time without samples. Either the clock has returned into that time, and far enough to allow for what was observed
 // since, or the step is as long as a leap of at least half an hour in the last week.
 //
 // If the leader has witnessed the step, its length is the clock's error, and the rest of the leap was ordinary downtime. Otherwise, an

@@ -20,7 +20,7 @@ const (
 type shortage struct{ growth, free uint64 }
 
 // Shortage returns how many more bytes the files will take in 30 days if the activity of the last day continues, and the free space.
-// Both are 0 if the disk has room.
+// Both are 0 if the disk has enough space.
 func (k *Keeper) Shortage() (growth, free uint64) {
 	if s := k.shortage.Load(); s != nil {
 		return s.growth, s.free
