@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/telemetry/meter"
@@ -37,6 +38,8 @@ type Files struct {
 	held map[meter.BlockFile]struct{} // nil until the directory has been listed
 	// damaged has the files that failed their checksum, so that the listing omits those that were read before it.
 	damaged sync.Map
+	// complete is set if the last call of lacking found all files, and no read has failed since. It is written under mu.
+	complete atomic.Bool
 }
 
 // Read returns the content of a file, from another node if this one has no intact copy.
@@ -90,6 +93,7 @@ func (f *Files) readLocal(file meter.BlockFile) ([]byte, error) {
 		f.log.Warn("a file with past usage is damaged; fetching it from another node", "file", filepath.Join(f.dir, file.Name()), "err", err)
 		f.mu.Lock()
 		delete(f.held, file)
+		f.complete.Store(false)
 		f.mu.Unlock()
 	}
 	return content, err
@@ -146,6 +150,7 @@ func (f *Files) lacking(blocks []block) (list []block, err error) {
 			list = append(list, b)
 		}
 	}
+	f.complete.Store(len(list) == 0)
 	return list, nil
 }
 

@@ -36,6 +36,9 @@ func (k *Keeper) AcceptLoss(ctx context.Context, others []string) (described []s
 }
 
 func (k *Keeper) confirmedLosses(ctx context.Context, others []string) (lost []block, _ error) {
+	if k.files.complete.Load() {
+		return nil, nil
+	}
 	for _, row := range k.rows(meter.TableBlocks) {
 		file, inline, err := meter.FileOf(row)
 		if err != nil || inline || k.files.has(file) {
