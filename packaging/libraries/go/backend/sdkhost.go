@@ -2,39 +2,85 @@ package backend
 
 import (
 	"fmt"
-	"runtime/debug"
+	"iter"
+	"runtime"
 	"slices"
 	"strings"
+	"sync"
 )
 
-// Endpoint returns Host for ably.WithEndpoint. It fails for a name without a dot, which that option would turn into
-// NAME.realtime.ably.net, so that Ably would receive the job's token.
-func (j *Job) Endpoint() (string, error) {
-	if err := checkEndpoint(j.Host); err != nil {
-		return "", err
-	}
-	return j.Host, nil
-}
+// ably.WithEndpoint turns a host without a dot into HOST.realtime.ably.net, so Ably would receive the job's token. The SDK's other options
+// accept such a host, and certificates and proxies need it unchanged. Therefore only programs that call WithEndpoint are restricted.
 
-// checkEndpoint follows isEndpointHostname in ably-go 1.4.
-func checkEndpoint(host string) error {
-	if host == "localhost" || strings.Contains(host, ".") || strings.Contains(host, "::") {
-		return nil
-	}
-	return fmt.Errorf("ably.WithEndpoint would take the host %q for a part of Ably's own service, and send the job's token there; "+
-		"use a full name in the URL, or pass Job.Host to ably.WithRealtimeHost and ably.WithRESTHost instead", host)
-}
+// callsWithEndpoint reports whether the program contains the closure that ably.WithEndpoint returns. The linker omits it unless it is used.
+var callsWithEndpoint = sync.OnceValue(func() bool { return linksFunction(".WithEndpoint.", "/ably/options.go") })
 
-// warnOfEndpoints reports the addresses that Endpoint would refuse, if the program contains ably-go. It cannot refuse or replace them,
-// because they work with the SDK's other options, and certificates and proxies need the name as it is.
-func warnOfEndpoints(program *debug.BuildInfo, urls []string, warn func(string)) {
-	if !slices.ContainsFunc(program.Deps, func(m *debug.Module) bool { return strings.HasPrefix(m.Path, "github.com/ably/ably-go") }) {
-		return
-	}
-	for _, url := range urls {
-		host, _, _ := splitURL(url)
-		if err := checkEndpoint(host); err != nil {
-			warn(err.Error())
+// linksFunction reports whether the program has a function with a part of a name, from a file with a suffix.
+func linksFunction(name, fileSuffix string) bool {
+	for f := range linkedFunctions() {
+		if !strings.Contains(f.Name(), name) {
+			continue
+		}
+		if file, _ := f.FileLine(f.Entry()); strings.HasSuffix(file, fileSuffix) {
+			return true
 		}
 	}
+	return false
+}
+
+// linkedFunctions yields the program's functions, from the last to the first. It uses the table for stack traces, which stripping preserves.
+func linkedFunctions() iter.Seq[*runtime.Func] {
+	return func(yield func(*runtime.Func) bool) {
+		last, _, _, _ := runtime.Caller(0)
+		for step := uintptr(1 << 16); step > 0; step /= 2 {
+			for runtime.FuncForPC(last+step) != nil {
+				last += step
+			}
+		}
+		// A large program can have several sections of code, with padding between them.
+		const maxPadding = 1 << 16
+		for pc := last; pc > 0 && last-pc < maxPadding; pc-- {
+			f := runtime.FuncForPC(pc)
+			if f == nil {
+				continue
+			}
+			pc, last = f.Entry(), f.Entry()
+			if !yield(runtime.FuncForPC(pc)) { // f may have been inlined
+				return
+			}
+		}
+	}
+}
+
+// hostGuard reports whether Job.Host must be safe for ably.WithEndpoint. It is called only for a host that is not.
+type hostGuard func() bool
+
+// guardsHosts is the hostGuard of a worker.
+func (c *WorkConfig) guardsHosts() bool { return !c.AllowShortHosts && callsWithEndpoint() }
+
+// allows follows isEndpointHostname in ably-go 1.4.
+func (guarded hostGuard) allows(url string) bool {
+	host, _, _ := splitURL(url)
+	return host == "localhost" || strings.Contains(host, ".") || strings.Contains(host, "::") || !guarded()
+}
+
+// check validates the configured URLs.
+func (guarded hostGuard) check(urls []string) error {
+	for _, url := range urls {
+		if !guarded.allows(url) {
+			host, _, _ := splitURL(url)
+			return fmt.Errorf("the host %q has no dot, so ably.WithEndpoint, which this program calls, would send the tokens of jobs to Ably's own service; "+
+				"use a full name or an IPv4 address in the URL, or set WorkConfig.AllowShortHosts if Job.Host is never passed to that option", host)
+		}
+	}
+	return nil
+}
+
+// choose returns node, or a configured one if the worker has learned an address that is not allowed. That address then becomes a fallback
+// host, which the SDK uses unchanged.
+func (guarded hostGuard) choose(urls []string, node int) int {
+	if guarded.allows(urls[node]) {
+		return node
+	}
+	return slices.IndexFunc(urls, guarded.allows)
 }

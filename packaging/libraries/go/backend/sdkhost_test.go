@@ -1,23 +1,25 @@
 package backend
 
-import (
-	"runtime/debug"
-	"strings"
-	"testing"
-)
+import "testing"
 
+// scripts/sdk/go tests programs that contain the real SDK.
 func TestHostsThatAblyGoWouldReplace(t *testing.T) {
-	withSDK := &debug.BuildInfo{Deps: []*debug.Module{{Path: "github.com/ably/ably-go"}}}
+	guard := hostGuard(func() bool { return true })
 	for host, safe := range map[string]bool{
 		"innkeeper": false, "[fd00:1:2:3:4:5:6:7]": false, "innkeeper.svc": true, "localhost": true, "[::1]": true, "10.0.0.1": true,
 	} {
-		urls, warned := []string{"https://" + host + ":8443"}, false
-		warnOfEndpoints(withSDK, urls, func(string) { warned = true })
-		warnOfEndpoints(&debug.BuildInfo{}, urls, func(text string) { t.Errorf("a program without the SDK is warned: %s", text) })
-		job := newJob(assignment{}, urls, 0)
-		endpoint, err := job.Endpoint()
-		if job.Host != strings.Trim(host, "[]") || (endpoint == job.Host) != safe || (err == nil) != safe || warned == safe {
-			t.Errorf("%s: Host is %q, Endpoint returns %q, %v, and warned is %v", host, job.Host, endpoint, err, warned)
+		urls := []string{"https://first.svc:8443", "https://" + host + ":8443"}
+		if err, node := guard.check(urls), guard.choose(urls, 1); (err == nil) != safe || (node == 1) != safe {
+			t.Errorf("%s: the check returns %v, and jobs get %s", host, err, urls[node])
 		}
+		if err := (&WorkConfig{Group: "g", URLs: urls}).complete(); err != nil {
+			t.Errorf("a program without the SDK is refused: %v", err)
+		}
+	}
+}
+
+func TestLinkedFunctionsCoverTheProgram(t *testing.T) {
+	if !linksFunction("runtime.main", "/proc.go") || !linksFunction("main.main", "_testmain.go") || linksFunction("runtime.main", "/other.go") {
+		t.Error("the search misses the start or the end of the program, or ignores the file")
 	}
 }

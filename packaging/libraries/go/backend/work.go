@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"os"
 	"regexp"
-	"runtime/debug"
 	"strings"
 	"time"
 )
@@ -51,6 +50,9 @@ type WorkConfig struct {
 	// URLs are the client addresses of nodes or load balancers. The default is INNKEEPER_URL, a list separated by commas, or else
 	// http://127.0.0.1:8080. A worker that reaches a node directly learns the other nodes.
 	URLs []string
+	// AllowShortHosts accepts hosts without a dot in a program that calls ably.WithEndpoint. That option takes them for a part of Ably's
+	// own service, so the program must not pass it Job.Host.
+	AllowShortHosts bool
 	// Key is an API key with the operation "work" on the prefix. The default is INNKEEPER_KEY.
 	Key string
 	// HTTPClient replaces the default client, for example to trust a private CA. It must not limit the number of connections.
@@ -118,9 +120,6 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 		return err
 	}
 	defer c.close()
-	if program, ok := debug.ReadBuildInfo(); ok {
-		warnOfEndpoints(program, cfg.URLs, cfg.OnNotice)
-	}
 	err = newWorker(cfg, c, handler).run(ctx)
 	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "final_run"`) {
 		refusal.Message = "this cluster does not support final runs; upgrade all its nodes first, or disable final runs"
@@ -152,7 +151,10 @@ func (c *WorkConfig) complete() (err error) {
 		return fmt.Errorf("the lease is %v; it must be from %v to %v", c.Lease, minLease, maxLease)
 	}
 	c.URLs, err = baseURLs(c.URLs)
-	return err
+	if err != nil {
+		return err
+	}
+	return hostGuard(c.guardsHosts).check(c.URLs)
 }
 
 // newWorkerID returns an ID that tells operators where the worker runs, and that no other process has.

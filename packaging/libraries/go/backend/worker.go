@@ -329,6 +329,7 @@ func (w *worker) learn(base string, nodes []string) {
 }
 
 func (w *worker) startJob(ctx context.Context, a assignment, node int) {
+	node = hostGuard(w.guardsHosts).choose(w.URLs, node)
 	job, c := newJob(a, w.URLs, node), newConversation(ctx, w.messaging, a)
 	job.conversation = c
 	r := &running{job: job, ctx: c.job, cancel: c.stop, conversation: c}
