@@ -98,7 +98,7 @@ func readBody(r *http.Request, limit int, v any) ([]byte, *errcode.Error) {
 		return nil, errcode.Errorf(errcode.TooLarge, "the body has more than %d bytes; send less data", limit).WithStatus(http.StatusRequestEntityTooLarge)
 	}
 	if err != nil {
-		return nil, unavailable(err)
+		return nil, errcode.IncompleteBody()
 	}
 	if _, values := jsonscan.Count(body); values > maxBodyValues {
 		return nil, errTooManyItems
@@ -111,8 +111,13 @@ func readBody(r *http.Request, limit int, v any) ([]byte, *errcode.Error) {
 
 var errTooManyItems = errcode.Errorf(errcode.BadParamValue, "the request is too long; send at most %d entries in each list, with %d names each", maxItems, maxNames)
 
+// unavailable omits the text of other errors than a missing feature, because it can contain internal addresses.
 func unavailable(err error) *errcode.Error {
-	return errcode.Errorf(errcode.Timeout, "%v; retry, or use another node", err).WithStatus(http.StatusServiceUnavailable)
+	reason := "another node of the cluster could not be reached in time"
+	if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok {
+		reason = unsupported.Reason
+	}
+	return errcode.Errorf(errcode.Timeout, "%s; retry, or use another node", reason).WithStatus(http.StatusServiceUnavailable)
 }
 
 // failure is an error within a response of JSON lines.

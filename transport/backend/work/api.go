@@ -74,7 +74,7 @@ func (s *Service) serve(w http.ResponseWriter, r *http.Request) {
 	if answer, err := c.answer(w); err == nil {
 		respond(w, answer)
 	} else if r.Context().Err() == nil {
-		s.cfg.Fail(w, r, explain(err))
+		s.cfg.Fail(w, r, s.explain(err))
 	}
 }
 
@@ -286,10 +286,13 @@ func (c *call) decode(v any) error {
 	if refusal, ok := errors.AsType[*errcode.Error](err); ok {
 		return refusal
 	}
+	if err != nil {
+		return errcode.IncompleteBody()
+	}
 	if _, values := jsonscan.Count(body); values > maxBodyValues {
 		return errcode.Errorf(errcode.BadParamValue, "the body has %d values; send at most %d releases per request", values, MaxChanges)
 	}
-	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); err == nil && len(body) > 0 {
+	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); len(body) > 0 {
 		d := json.NewDecoder(bytes.NewReader(body))
 		d.DisallowUnknownFields()
 		if err = d.Decode(v); err == nil && d.InputOffset() < int64(len(body)) {
@@ -311,7 +314,7 @@ func respond(w http.ResponseWriter, v any) {
 	json.NewEncoder(w).Encode(v)
 }
 
-func explain(err error) *errcode.Error {
+func (s *Service) explain(err error) *errcode.Error {
 	if e, ok := errors.AsType[*errcode.Error](err); ok {
 		return e
 	}
@@ -325,12 +328,15 @@ func explain(err error) *errcode.Error {
 	case errors.Is(err, workers.ErrNoSession):
 		return errcode.New(errcode.WorkerGone)
 	}
-	return unavailable(err)
+	return s.unavailable(err)
 }
 
-func unavailable(err error) *errcode.Error {
-	if errors.Is(err, errNotLeader) {
-		err = errors.New("the cluster is electing a leader, or this node cannot reach a quorum")
+// unavailable logs the cause instead of returning it, because errors of the network and the disk contain internal addresses and paths.
+func (s *Service) unavailable(err error) *errcode.Error {
+	s.cfg.Logger.Debug("request of a worker failed", "err", err)
+	reason := "the cluster is electing a leader, or this node cannot reach the leader or a quorum"
+	if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok {
+		reason = unsupported.Reason
 	}
-	return errcode.Errorf(errcode.Timeout, "worker groups are unavailable: %v; retry, or use another node", err).WithStatus(http.StatusServiceUnavailable)
+	return errcode.Errorf(errcode.Timeout, "worker groups are unavailable: %s; retry, or use another node", reason).WithStatus(http.StatusServiceUnavailable)
 }

@@ -39,7 +39,7 @@ func newTransport(dial func(ctx context.Context, node string) (net.Conn, error))
 // ServeHTTP serves the requests for which Serves is true.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := s.cfg.Features.Check(protocol.WorkerGroups).Err(); err != nil {
-		s.cfg.Fail(w, r, unavailable(err))
+		s.cfg.Fail(w, r, s.unavailable(err))
 		return
 	}
 	leader := s.cfg.Log.Leader()
@@ -55,7 +55,7 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.URL.Scheme, r.Out.URL.Host = "http", leader },
 		ErrorLog:  slog.NewLogLogger(s.cfg.Logger.Handler(), slog.LevelDebug),
 		ErrorHandler: func(w http.ResponseWriter, r *http.Request, err error) {
-			s.cfg.Fail(w, r, unavailable(err))
+			s.cfg.Fail(w, r, s.unavailable(err))
 		},
 	}
 	proxy.ServeHTTP(w, r.WithContext(ctx))
