@@ -48,7 +48,7 @@ func (x *stepper) checkPublish(p *frame.Publish) frame.Refusal {
 		return fenced
 	case x.s.history.OutOfTurn(&x.history, p):
 		return frame.OutOfTurn
-	case len(p.Messages) > 0 && !x.withinRate(len(p.Messages), p.Receipt.Concludes()):
+	case len(p.Messages) > 0 && !x.withinRate(len(p.Messages), p.Receipt.HasPriority()):
 		return frame.TooFast
 	case x.now.Disk != nil && x.now.Disk.Refusal != frame.Accepted:
 		return x.now.Disk.Refusal

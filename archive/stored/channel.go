@@ -37,7 +37,7 @@ func entryOf(one channel.Stored) archive.Entry {
 
 func kindOf(data []byte) archive.Kind {
 	switch receipt, edits := frame.StoredReceipt(data); {
-	case receipt != nil && receipt.Role != frame.RoleLabel && (edits || frame.IsMarker(data)):
+	case receipt != nil && receipt.Role.HasPosition() && (edits || frame.IsMarker(data)):
 		return archive.Change // it must stay for as long as persist_last keeps the message that it acknowledges
 	case frame.IsPresence(data), frame.IsMarker(data):
 		return archive.Aside

@@ -25,14 +25,18 @@ const (
 	RoleDraft                       // creates, restarts or extends a streamed reply
 	RoleClose                       // ends a streamed reply with its whole text
 	RoleAbandon                     // ends a streamed reply that does not answer its question
+	RoleOverdue                     // is RoleLabel for a publish whose handler has been waiting for a rate limit
 )
+
+// HasPosition reports whether a receipt with the role records a position.
+func (r ReceiptRole) HasPosition() bool { return r != RoleLabel && r != RoleOverdue }
 
 // IsFrom reports whether a job of the group has written the delivery.
 func (d *Delivery) IsFrom(group string) bool { return d.Receipt != nil && d.Receipt.Group == group }
 
 // HasPositionOf reports whether the delivery records the position of a group.
 func (d *Delivery) HasPositionOf(group string) bool {
-	return d.IsFrom(group) && d.Receipt.Role != RoleLabel
+	return d.IsFrom(group) && d.Receipt.Role.HasPosition()
 }
 
 // Unfinished reports whether a write belongs to a streamed reply, and does not complete it. r may be nil.
@@ -40,9 +44,9 @@ func (r *Receipt) Unfinished() bool {
 	return r != nil && (r.Role == RoleDraft || r.Role == RoleAbandon)
 }
 
-// Concludes reports whether a write records a position without continuing a draft. A question needs only few such writes, so they take
-// precedence at a rate limit. r may be nil.
-func (r *Receipt) Concludes() bool { return r != nil && r.Role != RoleLabel && r.Role != RoleDraft }
+// HasPriority reports whether a write takes precedence at a rate limit. A job makes few such writes, and cannot finish its question without
+// them. r may be nil.
+func (r *Receipt) HasPriority() bool { return r != nil && r.Role != RoleLabel && r.Role != RoleDraft }
 
 // Standalone reports whether protocols without edits deliver a message that has this receipt. To them, a streamed reply is only its
 // closing update. r may be nil.

@@ -10,6 +10,8 @@ type Budget interface {
 	// Admit decides whether an app may retain more. bytes is the size of the messages, if there are any. Presence is essential: refusing
 	// it would look as if users had left.
 	Admit(app string, bytes int, essential bool) frame.Refusal
+	// AdmitJobWrite is Admit for a publish with a receipt.
+	AdmitJobWrite(app string, p *frame.Publish) frame.Refusal
 	// Postponed reports whether a node has no memory for new replicas. Host.ResumeReplication must be called when that ends.
 	Postponed(node string) bool
 }
@@ -21,6 +23,9 @@ func (h *Host) room(app string, in *channel.Input) frame.Refusal {
 	}
 	switch in.Kind {
 	case channel.InPublish:
+		if in.Publish.Receipt != nil {
+			return h.cfg.Budget.AdmitJobWrite(app, in.Publish)
+		}
 		if !in.Publish.Ephemeral && !in.Publish.RemoveHistory {
 			return h.cfg.Budget.Admit(app, frame.Size(in.Publish.Messages), false)
 		}

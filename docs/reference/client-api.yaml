@@ -1807,6 +1807,7 @@ paths:
                           reply, cancel and fail acknowledge the question.
                       id: {type: string, maxLength: 64, description: 'Random, and the same in a retry.'}
                       token: {type: string, description: That of the assignment.}
+                      overdue: {type: boolean, description: Requests priority after two seconds of retries.}
                       position:
                         type: object
                         properties:

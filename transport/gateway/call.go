@@ -104,7 +104,7 @@ func spendMessageRate(l *limits.Limiter, p *frame.Publish) *limits.Refusal {
 	if p.Receipt != nil && len(p.Messages) == 0 {
 		return nil
 	}
-	return l.SpendAhead(limits.MessageRate, len(p.Messages), p.Receipt.Concludes())
+	return l.SpendAhead(limits.MessageRate, len(p.Messages), p.Receipt.HasPriority())
 }
 
 // giveUp returns a channel that is closed when a publish must no longer wait for flow control.

@@ -112,27 +112,14 @@ func (l *Limiter) SpendAhead(name Name, n int, priority bool) *Refusal {
 	return nil
 }
 
-// Exceeds reports whether the usage of the app or its account has reached the hard threshold of a limit, and counts that as a refusal.
-func (l *Limiter) Exceeds(name Name, usage func(Scope) int64) bool {
-	s := l.usedUp(name, usage)
-	if s != nil {
-		l.all.Refused(Key{s.id, name})
-	}
-	return s != nil
-}
-
-// Reaches is Exceeds without counting a refusal.
+// Reaches reports whether the usage of the app or its account has reached the hard threshold of a limit. It counts no refusal.
 func (l *Limiter) Reaches(name Name, usage func(Scope) int64) bool {
-	return l.usedUp(name, usage) != nil
-}
-
-func (l *Limiter) usedUp(name Name, usage func(Scope) int64) *scope {
 	for _, s := range l.scopes() {
 		if hard := s.limits[name].Hard; hard > 0 && usage(s.id) >= hard {
-			return s
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
 // Single returns the hard threshold of a limit on one channel, connection or publish, or 0.

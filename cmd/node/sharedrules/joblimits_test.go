@@ -3,8 +3,10 @@ package sharedrules
 import (
 	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net/http"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -60,6 +62,50 @@ func (c *chatApp) answerAtRate(rate string, request func() error) {
 	c.expectReplies("complete: a", "complete: b c d", "complete: e")
 }
 
+// eachQuestion returns a handler that gives each question one attempt.
+func eachQuestion(handle func(*backend.Job, *backend.Message) error) backend.Handler {
+	return func(ctx context.Context, job *backend.Job) error {
+		for m, err := range job.Messages(ctx, backend.MessageOptions{Names: []string{"question"}, MaxAttempts: 1}) {
+			if err == nil {
+				err = handle(job, m)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// publishAtRate checks that a handler which publishes its progress shares a rate with users who would take all of it.
+func (c *chatApp) publishAtRate(rate string) {
+	c.agent()()
+	user := c.MustOpen("ably/websocket", nodetest.Ann, chatChannel)
+	c.ask("a")
+	c.limit(`{"` + rate + `":{"hard":1}}`)
+	stop := saturate(c.chatter)
+	defer c.work(backend.WorkConfig{}, eachQuestion(func(job *backend.Job, m *backend.Message) error {
+		return errors.Join(job.Publish("progress", "first"), job.Publish("progress", "second"), job.Publish("progress", "third"), m.Reply("answer", "a"))
+	}))()
+	text, _ := user.Collect(12 * time.Second)
+	stop()
+	if !regexp.MustCompile(`(?s)"first".*"typing".*"third".*"complete"`).MatchString(text) {
+		c.Fatalf("the job and the users did not take turns: %.300s", text)
+	}
+}
+
+// askUntilFull leaves questions for the next worker, in an app that is far above a limit.
+func (c *chatApp) askUntilFull(limit string, questions ...string) {
+	c.agent()()
+	c.visit()
+	c.ask(questions...)
+	c.exhaust(limit)
+	time.Sleep(5 * time.Second)
+	if c.chatter() == nil {
+		c.Fatalf("users can publish beyond %s", limit)
+	}
+}
+
 // openJobStream returns the first line of a new stream.
 func (c *chatApp) openJobStream() (string, io.Closer) {
 	stream, err := c.Request("GET", c.URL("/jobs/stream"), "", "Authorization", "Bearer "+c.workerKey)
@@ -109,6 +155,50 @@ var fullPlanCases = map[string]func(*chatApp){
 			_, err := c.Open("ably/websocket", nodetest.Ann)
 			return err
 		})
+	},
+	"job.publish at messageRate":        func(c *chatApp) { c.publishAtRate("messageRate") },
+	"job.publish at channelMessageRate": func(c *chatApp) { c.publishAtRate("channelMessageRate") },
+	"retainedBytes": func(c *chatApp) {
+		c.askUntilFull("retainedBytes", "a", "b c", "x poison", "ignore")
+		stop := c.agent()
+		defer stop()
+		c.expectReplies("complete: a", "complete: b c", "interrupted: x ", "question.failed")
+		stop()
+		c.work(backend.WorkConfig{}, eachQuestion(func(_ *backend.Job, m *backend.Message) error {
+			c.T.Errorf("G15: %q was not acknowledged", m.Text())
+			return nil
+		}))()
+		c.Refused(c.chatter(), "retainedBytes")
+	},
+	"a reply beyond the overdraft waits, and keeps its attempt": func(c *chatApp) {
+		c.askUntilFull("retainedBytes", "a", "b", "c", "d", "e", "f")
+		long, user := strings.Repeat("x", 60_000), c.MustOpen("ably/websocket", nodetest.Ann, chatChannel)
+		defer c.work(backend.WorkConfig{}, eachQuestion(func(_ *backend.Job, m *backend.Message) error { return m.Reply("answer", long) }))()
+		first, _ := user.Collect(5 * time.Second)
+		c.Expect(c.reported(), "retainedBytes")
+		rest, _ := user.Collect(time.Minute)
+		if prompt, late := strings.Count(first, `"complete"`), strings.Count(rest, `"complete"`); prompt != 4 || late != 2 {
+			c.Fatalf("%d replies were prompt and %d late, want 4 and 2\n%s", prompt, late, c.reported())
+		}
+	},
+	"a question expires while its reply is refused": func(c *chatApp) {
+		c.askUntilFull("monthlyMessages", "a", "b")
+		defer c.agent()()
+		time.Sleep(200 * time.Second)
+		c.Expect(c.reported(), "may have expired")
+	},
+	"an old question that is retained is not reported as expired": func(c *chatApp) {
+		stop := c.work(backend.WorkConfig{FinishTimeout: 12 * time.Second}, answerQuestions(1))
+		question := strings.Repeat("a ", 15) + "z"
+		c.ask(question)
+		c.visit()
+		time.Sleep(time.Second)
+		stop()
+		defer c.agent()()
+		c.expectReplies("complete: " + question)
+		if c.reported() != "" {
+			c.Fatalf("the workers have reported %s", c.reported())
+		}
 	},
 	"a job acknowledges after the monthly quota is used up": func(c *chatApp) {
 		c.agent()()
@@ -192,10 +282,6 @@ func TestJobsKeepAttemptsThroughOutages(t *testing.T) {
 		"monthlyMessages": func(c *chatApp, _ func()) func() {
 			defer time.Sleep(long)
 			return c.exhaust("monthlyMessages")
-		},
-		"retainedBytes": func(c *chatApp, _ func()) func() {
-			defer time.Sleep(long)
-			return c.exhaust("retainedBytes")
 		},
 	}
 	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {

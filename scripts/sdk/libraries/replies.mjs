@@ -208,12 +208,13 @@ async function intercept(scene, answer) {
 
 /**
  * The scenarios share one app, so a proxy stands in for its limits. It refuses drafts until one is sent again as a new write. It also leaves
- * two replies unconfirmed, by refusing their retries.
+ * two replies unconfirmed, by refusing their retries, and refuses a cancellation until it is overdue.
  * @param {Scene} scene
  */
 export const refusedWrites = (scene) => withScripts(scene, 'loop', async (name, command) => {
   const drafts = new Set(), attempts = new Map();
-  const refusalOf = ({ op, id, position }) => {
+  const refusalOf = ({ op, id, position, overdue }) => {
+    if (op === 'cancel') return !overdue && { code: 42917, statusCode: 429 };
     if (op === 'begin') return drafts.add(id).size === 1 && { code: 42917, statusCode: 429 };
     if (op !== 'reply') return undefined;
     const statusCode = attempts.has(id) ? 422 : 503;

@@ -30,7 +30,7 @@ const (
 type result struct {
 	ID       string   `json:"id"`
 	Position position `json:"position"`
-	Gap      bool     `json:"gap,omitempty"` // for opOpen: messages may have expired while the channel had no job
+	Gap      bool     `json:"gap,omitempty"` // for opOpen: messages may have expired before they were acknowledged
 	Error    *failure `json:"error,omitempty"`
 }
 
@@ -154,10 +154,14 @@ func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *er
 		}
 	}
 	r.Position = r.Position.notBefore(job.FloorMs)
-	if a.Keys.Clock.Now().Sub(time.UnixMilli(job.UnservedMs)) < briefWait {
+	waitingMs := job.UnservedMs
+	if asked := serial.PublishOf(r.Position.Question); !asked.IsZero() { // it may have expired while its reply was being refused
+		waitingMs = min(waitingMs, asked.UnixMs()-1)
+	}
+	if a.Keys.Clock.Now().Sub(time.UnixMilli(waitingMs)) < briefWait {
 		return r, nil
 	}
-	since, err := channels.History(ctx, id.App, job.Channel, frame.History{After: serial.Point(job.UnservedMs).Position(), Raw: true, Limit: 1})
+	since, err := channels.History(ctx, id.App, job.Channel, frame.History{After: serial.Point(waitingMs).Position(), Raw: true, Limit: 1})
 	if err != nil {
 		return r, explain(err)
 	}

@@ -62,6 +62,7 @@ type write struct {
 	ID       string   `json:"id"` // random, and the same in a retry
 	Token    string   `json:"token"`
 	Position position `json:"position"`
+	Overdue  bool     `json:"overdue"` // the worker has been retrying it for two seconds
 
 	Name     string  `json:"name"`
 	Data     *string `json:"data"`
@@ -97,6 +98,8 @@ func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 		r.Role = e.editRole
 	}
 	switch {
+	case w.Op == opPublish && w.Overdue && at.Origin != "":
+		r.Role = frame.RoleOverdue
 	case e.acknowledges:
 		r.After = at.Question
 	case r.Role == frame.RoleAbandon:

@@ -86,6 +86,7 @@ type Manager struct {
 	pressed        atomic.Bool          // an app is close to a threshold, so the pause is at most planEvery
 	clientsRefused sync.Map             // app → time.Time of its last refused connection or subscription
 	refused        sync.Map             // app → *atomic.Uint64
+	overdrafts     overdrafts
 
 	mu      sync.Mutex
 	reports map[string]*Report // by boot
@@ -129,7 +130,18 @@ func (m *Manager) OnReport(boot string, encoded []byte) {
 
 // Admit implements host.Budget.
 func (m *Manager) Admit(app string, bytes int, essential bool) frame.Refusal {
-	if refusal := m.checkShare(app, bytes, essential); refusal != frame.Accepted {
+	return m.decide(app, m.checkShare(app, bytes, essential, nil))
+}
+
+// AdmitJobWrite implements host.Budget.
+func (m *Manager) AdmitJobWrite(app string, p *frame.Publish) frame.Refusal {
+	w := jobWriteOf(p)
+	return m.decide(app, m.checkShare(app, w.bytes, w.class == classReceipt, &w))
+}
+
+// decide counts a refusal of checkShare, or else checks the node's own memory.
+func (m *Manager) decide(app string, refusal frame.Refusal) frame.Refusal {
+	if refusal != frame.Accepted {
 		m.stale.Store(true)
 		m.countRefusal(app)
 		return refusal
@@ -149,16 +161,19 @@ func (m *Manager) countRefusal(app string) {
 }
 
 // Exhausted reports whether Admit would refuse an app even what is essential. It counts no refusal.
-func (m *Manager) Exhausted(app string) bool { return m.checkShare(app, 0, true) != frame.Accepted }
+func (m *Manager) Exhausted(app string) bool {
+	return m.checkShare(app, 0, true, nil) != frame.Accepted
+}
 
-func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusal {
+// checkShare applies the app's limit and its share of memory. job is nil unless a job writes.
+func (m *Manager) checkShare(app string, bytes int, essential bool, job *jobWrite) frame.Refusal {
 	v := m.view.Load()
 	if v == nil || v.accounting == nil {
 		return frame.Accepted
 	}
 	added, total := v.accounting.Added(app)
 	grown := added - v.added[app]
-	if !essential && v.limited && m.exceedsLimit(v, app, grown) {
+	if (!essential || job != nil) && v.limited && m.exceedsLimit(v, app, grown, job) {
 		return frame.RetainedLimit
 	}
 	if !v.admits(app, int64(bytes), grown, total-v.addedTotal, essential) {
@@ -167,14 +182,25 @@ func (m *Manager) checkShare(app string, bytes int, essential bool) frame.Refusa
 	return frame.Accepted
 }
 
-// exceedsLimit reports whether an app that has grown since the plan has used up a retainedBytes limit.
-func (m *Manager) exceedsLimit(v *view, app string, grown int64) bool {
+// exceedsLimit reports whether an app that has grown since the plan has used up a retainedBytes limit. The write of a job is charged to
+// the overdraft of such a limit, and exceeds it only if that is used up too.
+func (m *Manager) exceedsLimit(v *view, app string, grown int64, job *jobWrite) bool {
 	l := m.cfg.Limiters.Of(app)
 	if !l.Reaches(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + max(grown, lookahead*grown) }) {
 		return false
 	}
 	m.pressed.Store(true)
-	return l.Exceeds(limits.RetainedBytes, func(s limits.Scope) int64 { return v.retainedBy(s) + grown })
+	for key := range l.Keys(limits.RetainedBytes) {
+		limit := m.cfg.Limiters.Limit(key).Hard
+		if limit == 0 || v.retainedBy(key.Scope)+grown < limit {
+			continue
+		}
+		if job == nil || !m.overdrafts.take(time.Now(), key.Scope, float64(limit)/v.nodes, *job) {
+			m.cfg.Limiters.Refused(key)
+			return true
+		}
+	}
+	return false
 }
 
 // Postponed implements host.Budget.
@@ -279,6 +305,7 @@ func (p *planner) due(now time.Time) bool {
 func (p *planner) renew(now time.Time) {
 	p.outdated.Store(false)
 	p.pressed.Store(false)
+	p.overdrafts.prune(now)
 	v, previous := &view{accounting: p.accounting}, p.view.Load()
 	v.added, v.addedTotal = p.accounting.AllAdded()
 	v.local = p.accounting.Apps()

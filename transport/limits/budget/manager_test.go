@@ -24,7 +24,7 @@ func TestOnlySmallChangesWaitForThePause(t *testing.T) {
 	}
 	grow := func(bytes int64) func() {
 		return func() {
-			if p.exceedsLimit(p.view.Load(), "app00000", bytes) || p.cfg.Limiters.RefusalsOf(limits.Key{Scope: limits.AppScope("app00000"), Name: limits.RetainedBytes}) > 0 {
+			if p.exceedsLimit(p.view.Load(), "app00000", bytes, nil) || p.cfg.Limiters.RefusalsOf(limits.Key{Scope: limits.AppScope("app00000"), Name: limits.RetainedBytes}) > 0 {
 				t.Errorf("an app is refused after growing by %d of %d bytes", bytes, appLimit)
 			}
 		}
@@ -104,7 +104,7 @@ func TestGrowthExceedsALimitByLittle(t *testing.T) {
 					p.stale.Store(false)
 					p.renew(now)
 				}
-				if !p.exceedsLimit(p.view.Load(), app, grown) {
+				if !p.exceedsLimit(p.view.Load(), app, grown, nil) {
 					grown += perSecond / int64(planEvery/checkEvery)
 				}
 			}

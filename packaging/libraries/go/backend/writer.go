@@ -21,6 +21,8 @@ const (
 	retryTime = time.Minute
 	// The pause between them grows with the time that has passed, divided by retrySlowdown.
 	retrySlowdown = 20
+	// overdueAfter is when a write asks for priority at a rate limit.
+	overdueAfter = 2 * time.Second
 )
 
 // jobPosition is the state of a group in a channel. Each write records it, and returns the next one.
@@ -37,6 +39,7 @@ type write struct {
 	ID       string      `json:"id"`
 	Token    string      `json:"token"`
 	Position jobPosition `json:"position"`
+	Overdue  bool        `json:"overdue,omitempty"`
 	payload
 }
 
@@ -82,6 +85,7 @@ func (w *writer) write(ctx context.Context, one *write) (written, error) {
 	one.ID = rand.Text()
 	began := time.Now()
 	for first := true; ctx.Err() == nil; first = false {
+		one.Overdue = time.Since(began) > overdueAfter
 		result, err := w.attempt(ctx, &queuedWrite{write: one, done: make(chan error, 1)})
 		switch {
 		case err == nil || first && isRefusal(err):

@@ -18,6 +18,8 @@ const MAX_BATCH_LENGTH = 256 * 1024;
 const RETRY_TIME = 60_000;
 /** The pause between retries grows with the time that has passed, divided by this. */
 const RETRY_SLOWDOWN = 20;
+/** When a write asks for priority at a rate limit. */
+const OVERDUE_AFTER = 2000;
 const MESSAGE_RATE_CODES = [42913, 42917];
 
 /**
@@ -48,8 +50,9 @@ export class Writer {
    * @returns {Promise<Written>}
    */
   async write(write, job) {
-    const id = randomUUID(), json = JSON.stringify({ ...write, id }), began = performance.now();
+    const id = randomUUID(), began = performance.now();
     for (let first = true; !job.revoked; first = false) {
+      const json = JSON.stringify({ ...write, id, overdue: performance.now() - began > OVERDUE_AFTER });
       try {
         return await new Promise((resolve, reject) => {
           if (this.#queue.push({ id, json, resolve, reject }) === 1) setImmediate(() => this.#flush());

@@ -16,6 +16,8 @@ RETRY_TIME = 60.0
 """Nodes recognize a retry for two minutes by default."""
 RETRY_SLOWDOWN = 20
 """The pause between retries grows with the time that has passed, divided by this."""
+OVERDUE_AFTER = 2
+"""When a write asks for priority at a rate limit."""
 MESSAGE_RATE_CODES = (42913, 42917)
 
 
@@ -43,8 +45,9 @@ class Writer:
     async def write(self, write: Line) -> Line:
         """Raise InnkeeperError only if nothing was written. After any other error, the outcome is unknown."""
         write_id, began, first = secrets.token_urlsafe(12), time.monotonic(), True
-        body = json.dumps({**write, "id": write_id}, ensure_ascii=False).encode(errors="replace")
         while True:
+            overdue = time.monotonic() - began > OVERDUE_AFTER
+            body = json.dumps({**write, "id": write_id, "overdue": overdue}, ensure_ascii=False).encode(errors="replace")
             entry = Entry(write_id, body, asyncio.get_running_loop().create_future())
             self._queue.append(entry)
             self._wake.set()
