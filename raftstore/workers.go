@@ -34,7 +34,7 @@ func (l *WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 	c.TimeMs = l.store.config.Clock.Now().UnixMilli()
 	level5, err := l.usesLevel5(&c)
 	if err == nil {
-		c.Level5, c.Level7 = level5, c.Receipts || l.store.levels.Active(protocol.JobReceipts)
+		c.Level5, c.Level7 = level5, c.Receipts || c.Op == workers.OpErase || l.store.levels.Active(protocol.JobReceipts)
 		_, err = l.store.apply(ctx, fsm.EncodeWorkers(c))
 	}
 	return err

@@ -173,15 +173,19 @@ func (s erasureStatus) erased(row tables.Row) bool {
 func (er *eraser) erasureStatus() erasureStatus {
 	rows, version := er.Log.Rows(TableDeletions)
 	status := erasureStatus{Version: version}
-	if s := er.store.Load(); s != nil {
-		for _, row := range rows {
-			if !isErased(s, row.Key) {
-				status.Pending = append(status.Pending, row.Key)
-			}
+	s := er.store.Load()
+	for _, row := range rows {
+		if s != nil && !isErased(s, row.Key) || er.isQuoted(row) {
+			status.Pending = append(status.Pending, row.Key)
 		}
 	}
 	slices.Sort(status.Pending)
 	return status
+}
+
+func (er *eraser) isQuoted(row tables.Row) bool {
+	var f channel.Forgotten
+	return er.Quoted != nil && json.Unmarshal(row.Value, &f) == nil && !f.Purge && er.Quoted(f.App, row.Version)
 }
 
 // eraseDeleted erases pending deletions until the node stops. Deletions that arrive during one pass share the next.

@@ -74,6 +74,7 @@ var (
 	Copies             = Feature{"copies made by restore --copy", Level7}           // an older node would contact the original's backends
 	PendingCounts      = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
 	JobReceipts        = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
+	JobErrorErasure    = Feature{"erasing the errors of jobs", Level7}              // an older node stops at the command
 	ForwardedEdits     = Feature{"namespaces with forward_edits", Level7}           // an older node leaves the whole namespace out
 	AppendRollup       = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
 	Timelines          = Feature{"timelines of event IDs", Level7}                  // an older node stops at the command

@@ -33,6 +33,7 @@ const (
 	OpExpire Op = "expire" // Sessions
 	OpLimit  Op = "limit"  // Quotas
 	OpRetry  Op = "retry"  // ends the backoffs and pauses that are due
+	OpErase  Op = "erase"  // Erasure; needs Level7
 )
 
 // Outcome is why a worker releases an assignment.
@@ -74,6 +75,7 @@ type Command struct {
 	Quotas   []Quota   `json:"quotas,omitempty"`
 	FinalRun bool      `json:"final_run,omitempty"` // needs Level5
 	Receipts bool      `json:"receipts,omitempty"`  // the worker's jobs record their positions; needs Level7
+	Erasure  Erasure   `json:"erasure,omitzero"`
 
 	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
 	Level5 bool `json:"-"`
@@ -98,7 +100,7 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if err := json.Unmarshal(b, c); err != nil {
 		return nil, err
 	}
-	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpLimit, OpRetry}, c.Op) {
+	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpLimit, OpRetry, OpErase}, c.Op) {
 		return nil, fmt.Errorf("unknown operation %.40q", c.Op)
 	}
 	return c, nil
@@ -162,6 +164,8 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		s.setQuotas(g, c.Quotas)
 	case OpRetry:
 		g.retry(c.TimeMs)
+	case OpErase:
+		g.erase(c.Erasure)
 	}
 	s.assignAmong(peers, c.TimeMs)
 	return err
@@ -293,7 +297,7 @@ func (s *State) update(g *group, c *Command) error {
 			if r.Blocked && c.Level7 {
 				t.Blocked = r.Token
 			}
-			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), r.Error, c.TimeMs)
+			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), c.TimeMs)
 		}
 	}
 	return nil

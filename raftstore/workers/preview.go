@@ -33,12 +33,12 @@ func (s *State) Prepare(c *Command) (Preview, error) {
 		if w == nil || w.Session != c.Session {
 			return Preview{}, ErrNoSession
 		}
-		return s.prepareUpdate(w, c), nil
+		return s.prepareUpdate(g, w, c), nil
 	}
 	return Preview{Changes: true}, nil
 }
 
-func (s *State) prepareUpdate(w *worker, c *Command) (p Preview) {
+func (s *State) prepareUpdate(g *group, w *worker, c *Command) (p Preview) {
 	var kept []Release
 	seen := map[uint64]bool{}
 	for _, r := range c.Releases {
@@ -46,6 +46,7 @@ func (s *State) prepareUpdate(w *worker, c *Command) (p Preview) {
 		if t == nil || t.worker != w || seen[r.Token] {
 			continue
 		}
+		r.Error = g.redact(t, r.Error)
 		if r.Outcome != OutcomeFailed {
 			r.Error = ""
 		} else if t.Phase != Running {

@@ -58,6 +58,8 @@ type Group struct {
 	Held    int     `json:"-"` // assignments that have not been released
 	Quotas  []Quota `json:"-"`
 	RetryMs int64   `json:"-"` // when OpRetry is next due; 0 is never
+
+	ErasedVersion uint64 `json:"-"` // the latest Erasure.Version
 }
 
 func (g *group) summary() Group {
@@ -68,6 +70,7 @@ func (g *group) summary() Group {
 	finalsWaiting := g.counts[FinalWaiting] + g.counts[FinalBackoff]
 	sum.Assigned, sum.Waiting = sum.Assigned+g.counts[FinalRunning], sum.Waiting+finalsWaiting
 	sum.FinalRuns, sum.FailedSaves = g.counts[FinalRunning]+finalsWaiting, g.FailedSaves
+	sum.ErasedVersion = g.ErasedVersion
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
 		if !w.Draining {

@@ -9,7 +9,7 @@
 //
 // A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
 // final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
-// floors (floor.go).
+// floors (floor.go) and erasure (erase.go).
 package workers
 
 import (
@@ -68,6 +68,9 @@ type groupRecord struct {
 	FailedSaves uint64 `json:"failed_saves,omitempty"` // the part of Failed that has a During
 
 	FloorMs int64 `json:"floor_ms,omitempty"` // the lowest floor of a new task; 0 below level 7
+
+	ErasedVersion uint64 `json:"erased_version,omitempty"` // the latest Erasure.Version
+	ErasedMs      int64  `json:"erased_ms,omitempty"`      // the latest Erasure.UntilMs for all channels
 }
 
 type worker struct {
@@ -108,8 +111,9 @@ type taskRecord struct {
 	Session    uint64 `json:"s,omitempty"` // of its worker, or of the worker on which it failed last
 	Failures   int    `json:"f,omitempty"` // in a row
 
-	Tried []uint64 `json:"w,omitempty"` // the sessions on which it has failed, newest last; replaced, never modified
-	Error string   `json:"e,omitempty"` // of its last failure
+	Tried    []uint64 `json:"w,omitempty"`         // the sessions on which it has failed, newest last; replaced, never modified
+	Error    string   `json:"e,omitempty"`         // of its last failure
+	ErasedMs int64    `json:"erased_ms,omitempty"` // the latest Erasure.UntilMs that has named the channel
 	obligation
 	Start
 }

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
+	"innkeeper/raftstore"
 )
 
 func (c *chatApp) askAs(client string, questions ...string) {
@@ -103,5 +105,65 @@ func TestJobRepliesAreErasedWithTheirQuestions(t *testing.T) {
 				})
 			}
 		}
+	})
+}
+
+// expectFailures checks what every running node shows of the group.
+func (c *chatApp) expectFailures(want, unwanted string) {
+	for i, n := range c.Nodes {
+		if !n.Running() {
+			continue
+		}
+		c.Eventually("the failures are as expected", func() error {
+			group, err := c.On(i).Admin("GET", "/workers?group=agents&app="+c.ID, "")
+			if err == nil && (!strings.Contains(group, want) || strings.Contains(group, unwanted)) {
+				err = fmt.Errorf("node %d shows %s, want %q without %q", i, group, want, unwanted)
+			}
+			return err
+		})
+	}
+}
+
+func TestJobErrorsAreErased(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(cluster *nodetest.Cluster) {
+		for _, selection := range []string{"client_id=eve", "channel=" + chatChannel} {
+			cluster.Go(selection, func(a *nodetest.App) {
+				c := newChatApp(a, "")
+				defer c.work(backend.WorkConfig{}, eachQuestion(func(_ *backend.Job, m *backend.Message) error {
+					time.Sleep(10 * time.Second)
+					return fmt.Errorf("the model refuses %s", m.Text())
+				}))()
+				c.visit()
+				c.askAs("eve", "secret", "secret in progress")
+				time.Sleep(14 * time.Second)
+				c.expectFailures("secret", "erased")
+				_, err := c.Admin("POST", "/messages/delete?app="+c.ID+"&"+selection, "")
+				c.Must(err)
+				c.expectFailures("erased", "secret")
+				c.askAs("eve", "kept")
+				time.Sleep(20 * time.Second)
+				c.Expect(c.reported(), "secret in progress")
+				c.expectFailures("refuses kept", "secret")
+			})
+		}
+	})
+}
+
+// The group has no worker by then, and one node is down during the deletion.
+func TestJobErrorsAreErasedAfterAnUpgrade(t *testing.T) {
+	levels := []raftstore.Level{7, 6, 7}
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) { o.Level = levels[i] }}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		c.visit()
+		c.work(backend.WorkConfig{}, func(_ context.Context, job *backend.Job) error { return fmt.Errorf("secret of %s", job.Channel) })()
+		c.expectFailures("secret", "erased")
+		c.Must(cluster.Nodes[1].Stop())
+		time.Sleep(15 * time.Second)
+		_, err := c.Admin("POST", "/messages/delete?app="+c.ID+"&client_id=eve", "")
+		c.Must(err)
+		levels[1] = 7
+		cluster.Start()
+		time.Sleep(time.Minute)
+		c.expectFailures("erased", "secret")
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tick"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
@@ -55,6 +56,8 @@ type Config struct {
 	Limiters *limits.Limiters
 	// Reserved reports whether the groups of an app without keys must be kept. It may be nil.
 	Reserved func(app string) bool
+	// Deletions returns the changes of the table of deleted messages after a version.
+	Deletions func(version uint64) tables.Changes
 	// Mirror is set on gateway nodes, whose log has no worker groups.
 	Mirror bool
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
@@ -80,6 +83,8 @@ type Service struct {
 	toLeader   *http.Transport
 	adding     chan struct{} // a semaphore, held from the check of a limit until the command is applied
 	agenda     agenda
+	deletions  deletions
+	started    time.Time
 	tokensSeen atomic.Bool // a client has presented the token of an assignment
 
 	mu     sync.Mutex
@@ -89,7 +94,7 @@ type Service struct {
 
 // New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1)}
+	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1), started: cfg.Keys.Clock.Now()}
 	cfg.Keys.AssignmentEnded.Store(new(func(app string, token uint64) bool {
 		s.tokensSeen.Store(true)
 		return len(s.ended(context.Background(), app, []uint64{token})) > 0
@@ -186,13 +191,16 @@ func (s *Service) renew(ctx context.Context, term, session uint64) error {
 }
 
 // supervise ends the sessions whose leases have expired, and the backoffs that are due. It also copies changed limits on assignments
-// to the groups. missing records since when each app of a group has not existed.
+// and deletions of messages to the groups. missing records since when each app of a group has not existed.
 func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 	term, err := s.lead(ctx) // first, so that the scan of a new term sees the commands of earlier leaders
 	if err != nil {
 		return err
+	}
+	for _, app := range s.deletions.update(s.cfg.Deletions(s.deletions.version)) {
+		s.agenda.add(app)
 	}
 	var groups []workers.Group
 	var members [][]workers.Worker
@@ -220,6 +228,9 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 			commands = append(commands, workers.Command{Op: workers.OpLimit, App: g.App, Group: g.ID, Quotas: quotas})
 		} else if g.LimitedBy != "" {
 			s.cfg.Limiters.Refused(limits.Key{Scope: limits.Scope(g.LimitedBy), Name: limits.Assignments})
+		}
+		if erasure, due := s.dueErasure(&g); due {
+			commands = append(commands, workers.Command{Op: workers.OpErase, App: g.App, Group: g.ID, Erasure: erasure})
 		}
 		if g.RetryMs != 0 && g.RetryMs <= nowMs {
 			commands = append(commands, workers.Command{Op: workers.OpRetry, App: g.App, Group: g.ID})

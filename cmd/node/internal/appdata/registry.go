@@ -58,7 +58,7 @@ var Registry = []Entry{
 		remove: (*remover).messages, read: (*reader).messages, measure: (*reader).measureMessages,
 		erase: func(e Erasers, c tables.Changes) { e.Messages(c) },
 	},
-	{
+	{ // The leader erases the errors of jobs through the log.
 		Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"},
 		remove: (*remover).workerGroups, read: (*reader).workerGroups,
 	},

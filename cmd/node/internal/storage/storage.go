@@ -22,6 +22,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/raftstore"
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/gateway"
 )
 
@@ -68,7 +69,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		EraseDelay: func() time.Duration { return env.Live.Load().Channels.EraseDelay },
 		AppBytes:   func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
 		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
-		Forget:     s.forget, Recovered: s.recovered, InSync: s.inSyncNodes,
+		Forget:     s.forget, Quoted: s.quoted, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
 		IndexAppends: func() bool { return view.Log.Active(protocol.AppendIndex) },
 		Fail:         env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
@@ -121,6 +122,14 @@ func (s *Storage) WatchDisk(ctx context.Context) {
 }
 
 func (s *Storage) forget(f channel.Forgotten) { s.host.Forget(f) }
+
+// quoted reports whether the errors of jobs are about to be erased.
+func (s *Storage) quoted(app string, version uint64) (pending bool) {
+	if s.view.Log.Active(protocol.JobErrorErasure) {
+		s.view.Store.Workers().Read(func(state *workers.State) { pending = state.AwaitsErasure(app, version) })
+	}
+	return pending
+}
 
 func (s *Storage) recovered(app, name string, upTo channel.Stamp) { s.host.Recovered(app, name, upTo) }
 

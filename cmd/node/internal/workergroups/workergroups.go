@@ -4,6 +4,8 @@ package workergroups
 import (
 	"net/http"
 
+	"innkeeper/archive/stored"
+	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/netaddr"
@@ -44,7 +46,8 @@ func New(env *component.Env, cfg Config) *work.Service {
 		Log:      view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
-		Exchange: cfg.Server.Exchange,
+		Exchange:  cfg.Server.Exchange,
+		Deletions: func(version uint64) tables.Changes { return deletionsAfter(view.Log, version) },
 		PusherSpelling: func(app, prefix string) (string, bool) {
 			if !cfg.ServesPusher(app) {
 				return "", false
@@ -64,6 +67,14 @@ func New(env *component.Env, cfg Config) *work.Service {
 	cfg.Server.HandleAdmin("GET "+admin.WorkersEndpoint.Path, operators, admin.WorkersEndpoint)
 	cfg.Server.Metrics.MustRegisterPerApp(operators.Collector)
 	return s
+}
+
+func deletionsAfter(log tables.Log, version uint64) tables.Changes {
+	if changes, known := log.ChangesAfter(stored.TableDeletions, version); known {
+		return changes
+	}
+	rows, version := log.Rows(stored.TableDeletions)
+	return tables.Changes{Written: rows, Version: version, Complete: true}
 }
 
 func clientAddresses(members []raftstore.Member) (addrs []string) {
