@@ -72,8 +72,9 @@ var layers = []layer{
 		path: "raftstore/internal/fsm", imports: "cluster/ring raftstore/workers", never: "cluster/clock cluster/tick github.com/hashicorp/raft/... os/...",
 		reason: "the state is a pure function of the partition log",
 	},
+	{path: "raftstore/internal/observe", imports: "raftstore/internal/fsm", reason: "it reads states without changing them"},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/raftnet raftstore/journal raftstore/workers",
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/journal raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

@@ -40,6 +40,8 @@ type Config struct {
 	Mirror bool
 	// Unmirrored lists the tables that mirrors do not receive. They can write to them all the same.
 	Unmirrored []string
+	// TableObserver may be nil.
+	TableObserver TableObserver
 
 	Forward   Forwarder // carries proposals to the leader; nil: this node proposes only while it leads
 	ClusterID string    // refuse a disk of another cluster; default: accept any

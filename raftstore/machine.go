@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/observe"
 )
 
 // machine adapts the state machine to Raft, and guards it with a lock. Raft calls it from one goroutine. Readers hold the lock only while
@@ -17,6 +18,7 @@ type machine struct {
 	level     Level             // commands above it are unknown
 	onFatal   func(*FatalError) // an entry cannot be applied; called without mu
 	onApplied func(notes)       // after each batch or restore, from raft's goroutine; must not block
+	observed  *observe.Observation
 
 	view     atomic.Pointer[View]
 	halted   atomic.Bool // applies nothing any more
@@ -83,6 +85,7 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 			if _, tabled := result.(fsm.TableResult); tabled {
 				n.tables = true
 				m.noteLevel()
+				m.observed.Capture(m.state.Tables())
 			}
 			n.entries++
 			n.bytes += uint64(len(l.Data))
@@ -95,6 +98,7 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	n.apps, n.sessions = m.state.TakeChanges()
 	m.publish()
 	m.mu.Unlock()
+	m.observed.Deliver()
 	if fatal != nil {
 		m.onFatal(&FatalError{Kind: FatalCommand, Cause: fatal})
 	}
@@ -129,9 +133,11 @@ func (m *machine) publish() {
 
 func (m *machine) replace(state *fsm.State) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
 	m.state = state
+	m.observed.Capture(state.Tables())
 	m.publish()
+	m.mu.Unlock()
+	m.observed.Deliver()
 }
 
 // locked calls read while the state of a store cannot change. It blocks the state machine, so read must be brief.

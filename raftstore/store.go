@@ -13,13 +13,15 @@ import (
 
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/internal/leadership"
+	"innkeeper/raftstore/internal/observe"
 	"innkeeper/raftstore/internal/raftnet"
 )
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
 var (
-	keyCluster = []byte("innkeeper.cluster") // id of the cluster this log belongs to
-	keyPending = []byte("innkeeper.init")    // init command that this node bootstrapped with, until it is committed
+	keyObserver = []byte("innkeeper.note")    // the note of Config.TableObserver
+	keyCluster  = []byte("innkeeper.cluster") // id of the cluster this log belongs to
+	keyPending  = []byte("innkeeper.init")    // init command that this node bootstrapped with, until it is committed
 )
 
 // stopTimeout bounds the steps of stopping, for a disk that never comes back.
@@ -148,6 +150,11 @@ func (s *Store) start() error {
 		return fmt.Errorf("%s: %w", s.disk.file(), err)
 	}
 	s.levels.stored = Level(known.Level)
+	note, err := s.disk.session.Get(keyObserver)
+	if err != nil {
+		return err
+	}
+	s.machine.observed = observe.New(s.config.TableObserver, note, func(note []byte) { _ = s.disk.Set(keyObserver, note) }) // a failure stops the store
 	discarded, err := s.guardVotes()
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/cluster/ring"
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/observe"
 )
 
 // View is what the log says about members and placement. It is immutable and shared: never write to it.
@@ -48,6 +49,8 @@ type (
 	Put              = fsm.Put
 	Row              = fsm.Row
 	RowValue         = fsm.RowValue
+	TableObserver    = observe.TableObserver
+	TableState       = observe.TableState
 )
 
 // The states of a member.

@@ -79,6 +79,7 @@ var (
 	AppendRollup       = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
 	Timelines          = Feature{"timelines of event IDs", Level7}                  // an older node stops at the command
 	AppendIndex        = Feature{"the index of stored appends", Level7}             // an older node would not erase its copies of the text
+	OrderedTakeovers   = Feature{"deletion of objects that files replace", Level7}  // an older node commits the next file without it
 	EraseDelay         = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
 	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace
 )

@@ -54,6 +54,7 @@ type boot struct {
 	view       *clusterview.View
 	settings   *liveconfig.ChannelSettings
 	storage    *storage.Storage
+	takeovers  *apps.Takeovers
 	catalog    *apps.Catalog
 	accounting *accounting.Accounting
 	delivery   *delivery.Delivery

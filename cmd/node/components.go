@@ -69,6 +69,7 @@ func wrapped[T any](wrap func(T) T, v T) T {
 func (b *boot) openCluster(l *listeners) (err error) {
 	n, env, c := b.node, b.env, b.env.Config
 	b.observer = observer.New(env.Fail)
+	b.takeovers = apps.NewTakeovers()
 	b.regional = routing.NewRegional(env, n.role.sourceRegion)
 	skew := n.opts.ClockSkew
 	if skew == nil {
@@ -91,7 +92,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 			NodeID: env.NodeID, Boot: env.BootID, ClusterID: c.Cluster.ID, Release: env.Release, Level: n.opts.Level,
 			Disk: n.disk, DiskObserver: &n.diskRecord.Writes, Mirror: n.role.mirrorsLog, Unmirrored: gatewaynode.Unmirrored,
 			Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax, RetentionAge: c.StateEvents.RetentionAge,
-			RetentionMaxBytes: clusterview.EventRetentionBytes(env), OnFatal: env.Fail, Logger: env.Logger,
+			RetentionMaxBytes: clusterview.EventRetentionBytes(env), TableObserver: b.takeovers, OnFatal: env.Fail, Logger: env.Logger,
 		},
 		PermissionTables: appdata.PermissionTables, AdjustLog: n.opts.Log, ClockSkew: skew,
 	})
@@ -120,10 +121,11 @@ func (b *boot) openStorage() (err error) {
 }
 
 func (b *boot) addApps() (err error) {
-	b.catalog, err = apps.NewCatalog(b.env, apps.CatalogConfig{View: b.view, AppliesFile: b.node.role.appliesFile})
+	b.catalog, err = apps.NewCatalog(b.env, apps.CatalogConfig{View: b.view, Takeovers: b.takeovers, AppliesFile: b.node.role.appliesFile})
 	if err != nil {
 		return err
 	}
+	b.group.Go(b.catalog.RunTakeovers)
 	b.accounting = accounting.New(b.env, b.view, b.node.opts.MessageFS,
 		&accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)

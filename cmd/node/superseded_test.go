@@ -2,15 +2,13 @@ package node
 
 import (
 	"bytes"
-	"context"
-	"log/slog"
 	"net/http"
-	"strings"
 	"testing"
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
@@ -40,30 +38,11 @@ func TestHiddenKeyOfAnEarlierVersionIsNeverServed(t *testing.T) {
 	})
 }
 
-// pausedLog blocks the goroutine that logs a message, until resume is closed.
-type pausedLog struct {
-	slog.Handler
-	message string
-	resume  <-chan struct{}
-}
-
-func (p pausedLog) WithAttrs([]slog.Attr) slog.Handler { return p }
-
-func (p pausedLog) Handle(ctx context.Context, r slog.Record) error {
-	if strings.Contains(r.Message, p.message) {
-		<-p.resume
-	}
-	return p.Handler.Handle(ctx, r)
-}
-
 // A node of version 0.6 commits the next file without waiting for the deletion of what the previous one took over.
 func TestKeyThatAnOlderNodeMovesAndRemovesDoesNotReturn(t *testing.T) {
 	t.Parallel()
-	paused, resume := context.WithCancel(t.Context())
-	defer resume()
 	log := newLogs()
-	slow := pausedLog{log.logger().Handler(), "this node's configuration file is stale", paused.Done()} // this warning precedes the deletion
-	n, err := New(Options{Config: settings(t.TempDir()), Logger: slog.New(slow), MessageFS: faultfs.Spacious()})
+	n, err := New(Options{Config: settings(t.TempDir()), Logger: log.logger(), MessageFS: faultfs.Spacious(), Level: raftstore.Level6})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -81,7 +60,6 @@ func TestKeyThatAnOlderNodeMovesAndRemovesDoesNotReturn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	resume()
 	r.until("the deletion of the keys that the files took over", func() bool {
 		app := b.catalog.Apps.App("demo")
 		return app.Key("web") == nil && app.Key("mobile") == nil && app.Key("kept") != nil

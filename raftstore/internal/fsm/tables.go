@@ -197,6 +197,14 @@ func (f TableView) all(yield func(Row) bool) {
 	}
 }
 
+// Row returns a row, or the zero value.
+func (f TableView) Row(key string) (row Row) {
+	if f.rows != nil {
+		row, _ = f.rows.Get(Row{Key: key})
+	}
+	return row
+}
+
 // Rows returns the rows, sorted by key.
 func (f TableView) Rows() []Row { return slices.Collect(f.all) }
 

@@ -51,6 +51,7 @@ var Registry = []Entry{
 	// the app loses its connections, and its channels are vacated and closed. The other entries wait until every node has confirmed that.
 	table("definition", authority.TableApps, isApp,
 		"component:catalog", "component:reconciler", "component:settings", "component:dialects", "component:delivery", "component:plane",
+		"component:takeovers",
 		"frame:frameOccupied", "frame:frameOpen", "frame:frameUsers", "frame:frameRegions",
 	).erasing(func(e Erasers, c tables.Changes) { e.Attempts(c) }),
 	{

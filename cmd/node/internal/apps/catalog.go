@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -26,7 +25,8 @@ import (
 
 // CatalogConfig holds the dependencies of a Catalog.
 type CatalogConfig struct {
-	View *clusterview.View
+	View      *clusterview.View
+	Takeovers *Takeovers // the observer of View.Store
 	// AppliesFile is false on a node that never applies its file to the cluster. It uses the file only while no other has been applied.
 	AppliesFile bool
 }
@@ -50,9 +50,6 @@ type Catalog struct {
 	withheld atomic.Pointer[map[string]tenancy.Claim] // by app ID
 	tenancy  *tenancy.Service
 	served   fileInEffect // from which Apps was resolved; only its writer uses it
-
-	planning  sync.Mutex
-	takeovers map[string]*takeover // by app ID; guarded by planning
 }
 
 // NewCatalog returns a Catalog with the apps of the configuration in effect.
@@ -64,7 +61,6 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	}
 	c := &Catalog{Keys: auth.NewKeys(nil), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
 	c.withheld.Store(new(map[string]tenancy.Claim))
-	c.takeovers = map[string]*takeover{}
 	c.Keys.Clock = view.Clock
 	c.loadIssuers(configured)
 	c.Authority = authority.New(authority.Config{Log: view.Log, Keys: c.Keys, Spread: view.Tables.Spread, Logger: env.Logger})
@@ -94,7 +90,7 @@ func (c *Catalog) currentFile() (f fileInEffect) {
 		return nil
 	})
 	if f.replaced != nil {
-		apps, _ := terms.Applied(f.replaced.Apps) // see planTakeovers
+		apps, _ := terms.Applied(f.replaced.Apps) // see Takeovers.servedEntry
 		f.replacedApps = terms.Index(slices.DeleteFunc(apps, c.Withholds))
 	}
 	return f

@@ -8,7 +8,7 @@
 //  1. [Reconciler.Review] resolves each app with the current file and with the new one, and passes each [definition.Change] to
 //     [definition.Validate]. If a stored rule needs the key, the file is refused. Otherwise the command prints the changes.
 //  2. Package applied commits the file's apps to the partition log. Before and after that, Catalog.supersede deletes the stored objects
-//     that the committed file defines. An older copy of the key therefore cannot take its place.
+//     that [Takeovers] has found in a committed file. An older copy of the key therefore cannot take its place.
 //  3. On every node, the follower of the tables calls Reconciler.applyClusterApps. [Catalog.Resolve] selects the file that is in effect,
 //     and withholds the apps whose IDs have another account's data.
 //  4. In the same pass, Reconciler.updateApps calls [definition.Resolve] for each app, and publishes the results in the [Index].

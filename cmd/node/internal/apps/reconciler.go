@@ -150,7 +150,6 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 // applyClusterApps applies the apps of a file that was applied to the whole cluster. Their keys and rules take effect with the handler of
 // the table of apps, which runs next.
 func (r *Reconciler) applyClusterApps() {
-	r.cfg.Catalog.noteTakeovers()
 	if c := r.cfg.Catalog; c.refresh() || c.outdated() { // a reload may not have been applied yet
 		r.applyConfig()
 		r.cfg.View.Tables.Invalidate(authority.TableApps)

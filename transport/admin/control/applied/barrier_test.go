@@ -43,7 +43,7 @@ func TestFileIsJudgedAfterTheLogIsReplayed(t *testing.T) {
 	if err := k.takeUp(t.Context(), file, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, applied := log.Row(Table, keyApps); !applied {
+	if _, applied := log.Row(Table, KeyApps); !applied {
 		t.Error("a file that was edited while the node was down was taken for unchanged")
 	}
 }

@@ -22,7 +22,7 @@ func TestLateWriteDoesNotShortenTheHistory(t *testing.T) {
 		if err := k.write(t.Context(), before, apps); err != nil {
 			t.Fatal(err)
 		}
-		row, _ := log.Row(Table, keyApps)
+		row, _ := log.Row(Table, KeyApps)
 		return func() error { return k.record(t.Context(), before, apps, row.Value) }
 	}
 	late := apply("first")

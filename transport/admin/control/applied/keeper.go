@@ -54,9 +54,8 @@ type Config struct {
 	Logger   *slog.Logger
 	Clock    *clock.Clock // nil: the local clock
 
-	// Supersede deletes what committed apps replace in other tables. It runs after each commit, and must also succeed before the next one.
-	// It calls fence between reading a row and swapping it, and is repeated after tables.ErrExists. It may be nil.
-	Supersede func(ctx context.Context, committed *Apps, fence func() error) error
+	// Supersede deletes what the committed apps replace in other tables. It must succeed before the next commit. It may be nil.
+	Supersede func(context.Context) error
 }
 
 // Keeper takes up the file of this node. It is safe for concurrent use.
@@ -123,7 +122,6 @@ func (k *Keeper) Run(ctx context.Context) {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
 	written, differ := "", []string(nil)
-	var superseded uint64 // the version of the apps for which Supersede has succeeded
 	for {
 		select {
 		case <-ctx.Done():
@@ -153,14 +151,6 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.previous.Store(new(file.entries()))
 		}
 		differ = k.warn(differ)
-		if local.version != superseded { // on every node, because the writer may have crashed or may run an older version
-			if err := k.supersede(ctx); err != nil {
-				k.Logger.Debug("the objects that the applied apps replace have not been deleted yet", "err", err)
-				retry.Reset(again)
-				continue
-			}
-			superseded = local.version
-		}
 	}
 }
 
@@ -284,15 +274,17 @@ func (k *Keeper) State() (State, error) {
 
 // write replaces the row that s was read from. It is ErrExists if that has changed.
 func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
-	if err := k.supersede(ctx); err != nil {
-		return err
+	if k.Supersede != nil && s.Apps != nil {
+		if err := k.Supersede(ctx); err != nil {
+			return err
+		}
 	}
 	apps.TimeMs = k.Clock.Now().UnixMilli()
 	value, err := apps.encode()
 	if err != nil {
 		return err
 	}
-	version, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyApps, Value: value}, s.version, false)
+	version, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: KeyApps, Value: value}, s.version, false)
 	if err != nil {
 		return err
 	}
@@ -318,7 +310,7 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 	for {
 		// In this order, a late write cannot replace the history of later apps, which are written before their history.
 		stored, _ := k.Log.Row(Table, keyHistory)
-		if current, _ := k.Log.Row(Table, keyApps); !bytes.Equal(current.Value, written) {
+		if current, _ := k.Log.Row(Table, KeyApps); !bytes.Equal(current.Value, written) {
 			return nil
 		}
 		if s.Apps != nil { // their revision may have been recorded since s was read

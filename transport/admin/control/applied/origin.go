@@ -2,7 +2,7 @@ package applied
 
 // FromFiles reports whether a row of Table only records the nodes' configuration files, and not apps that an operator has applied.
 func FromFiles(key string, value []byte) bool {
-	if key != keyApps {
+	if key != KeyApps {
 		return true
 	}
 	apps, err := decode(value)

@@ -87,7 +87,7 @@ func (f *fleet) apply(keys string) {
 func (f *fleet) applyAsOlderNode(keys string) {
 	apps, _ := fileWith(keys).Apps()
 	value, _ := (&Apps{Digest: keys, By: byFile + "c", Apps: apps}).encode()
-	if _, err := f.log.Put(f.t.Context(), tables.Put{Table: Table, Key: keyApps, Value: value}); err != nil {
+	if _, err := f.log.Put(f.t.Context(), tables.Put{Table: Table, Key: KeyApps, Value: value}); err != nil {
 		f.t.Fatal(err)
 	}
 	f.settle()

@@ -16,7 +16,7 @@ import (
 // Table is the table of the partition log.
 const (
 	Table       = "configuration"
-	keyApps     = "apps"
+	KeyApps     = "apps"
 	keyFile     = "file/" // and the node id
 	keyHistory  = "history"
 	keyRejected = "rejected/" // and the node id
@@ -33,7 +33,7 @@ const restored = "restored"
 // the backup, and may have keys that were removed since. They stay in force if the file has no apps. has reports whether the backup
 // has a row.
 func Restored(node string, has func(table, key string) bool) []tables.Put {
-	if !has(Table, keyApps) {
+	if !has(Table, KeyApps) {
 		return nil // each node goes by its own file
 	}
 	return []tables.Put{{Table: Table, Key: keyFile + node, Value: []byte(restored)}}
@@ -104,7 +104,7 @@ func read(rows []tables.Row, before *State) (s State, err error) {
 			s.lost = append(s.lost, string(r.Value))
 		} else if r.Key == keyHistory {
 			stored = r
-		} else if r.Key == keyApps {
+		} else if r.Key == KeyApps {
 			if s.version = r.Version; before != nil && before.version == r.Version {
 				s.Apps = before.Apps
 			} else if s.Apps, err = decode(r.Value); err != nil {
@@ -221,4 +221,20 @@ func (s State) HadApps(node string) bool { return s.Files[node] != "" && s.Files
 func (a *Apps) Has(id string) bool {
 	var list []struct{ ID string }
 	return json.Unmarshal(a.Apps, &list) == nil && slices.Contains(list, struct{ ID string }{id})
+}
+
+// ByID returns the JSON of each app in a value of the row KeyApps, or nil if that cannot be read.
+func ByID(value []byte) map[string]json.RawMessage {
+	var list []json.RawMessage
+	if a, err := decode(value); err != nil || json.Unmarshal(a.Apps, &list) != nil {
+		return nil
+	}
+	byID := make(map[string]json.RawMessage, len(list))
+	for _, text := range list {
+		var app struct{ ID string }
+		if json.Unmarshal(text, &app) == nil {
+			byID[app.ID] = text
+		}
+	}
+	return byID
 }

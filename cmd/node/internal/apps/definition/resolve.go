@@ -93,7 +93,7 @@ func (a *App) resolveNamespaces(file *config.App, row *auth.App) {
 		a.byNamespace[n.ID] = &n
 	}
 	for i, stored := range row.Namespaces {
-		if hasNamespace(file, stored.ID) {
+		if (Object{KindNamespace, stored.ID}).DefinedIn(file) {
 			continue
 		}
 		n, err := decodeNamespace(stored)

@@ -3,8 +3,10 @@ package definition
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -39,30 +41,53 @@ func Supersede(row *auth.App, file *config.App) (rest *auth.App, removed []Objec
 	if row == nil || file == nil {
 		return row, nil
 	}
-	remove := func(kind Kind, id string, inFile bool) bool {
-		if inFile {
+	return Without(row, func(o StoredObject) bool { return o.DefinedIn(file) })
+}
+
+// Without returns a copy of a row without the objects that match, and lists those.
+func Without(row *auth.App, matches func(StoredObject) bool) (rest *auth.App, removed []Object) {
+	remove := func(kind Kind, id string, identity ...any) bool {
+		found := matches(StoredObject{Object{kind, id}, identity})
+		if found {
 			removed = append(removed, Object{kind, id})
 		}
-		return inFile
+		return found
 	}
 	rest = cloneRow(row)
-	rest.Keys = slices.DeleteFunc(rest.Keys, func(k auth.AppKey) bool {
-		return remove(KindKey, k.ID, slices.ContainsFunc(file.Keys, func(other config.Key) bool { return keyID(other) == k.ID }))
-	})
-	rest.Namespaces = slices.DeleteFunc(rest.Namespaces, func(n auth.Namespace) bool { return remove(KindNamespace, n.ID, hasNamespace(file, n.ID)) })
-	rest.Rules = slices.DeleteFunc(rest.Rules, func(r auth.Rule) bool {
-		return remove(KindRule, r.ID, slices.ContainsFunc(file.Rules, func(other config.Rule) bool { return other.ID == r.ID }))
-	})
+	rest.Keys = slices.DeleteFunc(rest.Keys, func(k auth.AppKey) bool { return remove(KindKey, k.ID, k.Secret) })
+	rest.Namespaces = slices.DeleteFunc(rest.Namespaces, func(n auth.Namespace) bool { return remove(KindNamespace, n.ID, n.CreatedMs, n.ModifiedMs) })
+	rest.Rules = slices.DeleteFunc(rest.Rules, func(r auth.Rule) bool { return remove(KindRule, r.ID, r.CreatedMs, r.ModifiedMs) })
 	for _, name := range slices.Sorted(maps.Keys(row.Dialects)) {
-		if remove(KindDialect, name, file.HasDialect(name)) {
+		if remove(KindDialect, name, row.CreatedMs, row.Dialects[name]) {
 			delete(rest.Dialects, name)
 		}
 	}
 	return rest, removed
 }
 
-func hasNamespace(file *config.App, id string) bool {
-	return slices.ContainsFunc(file.Namespaces, func(n config.Namespace) bool { return n.ID == id })
+// StoredObject is an object in a row.
+type StoredObject struct {
+	Object
+	identity []any
+}
+
+// Fingerprint distinguishes the object from later ones with its ID. It also changes when any object other than a key is edited.
+func (o StoredObject) Fingerprint() string {
+	text, _ := json.Marshal([]any{o.Kind, o.ID, o.identity}) // it was decoded from JSON
+	return fmt.Sprintf("%x", sha256.Sum256(text))
+}
+
+// DefinedIn reports whether a file's app has an object of the same kind and ID.
+func (o Object) DefinedIn(file *config.App) bool {
+	switch o.Kind {
+	case KindKey:
+		return slices.ContainsFunc(file.Keys, func(k config.Key) bool { return keyID(k) == o.ID })
+	case KindNamespace:
+		return slices.ContainsFunc(file.Namespaces, func(n config.Namespace) bool { return n.ID == o.ID })
+	case KindRule:
+		return slices.ContainsFunc(file.Rules, func(r config.Rule) bool { return r.ID == o.ID })
+	}
+	return file.HasDialect(o.ID)
 }
 
 // Record decodes a stored object, and keeps its integers exact.
