@@ -2,8 +2,11 @@ package archive
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // Usage is how much is kept of a channel.
@@ -102,4 +105,34 @@ func (e *engine) largest(most int) (list []ChannelUsage, err error) {
 		list = append(list, ChannelUsage{c, f.Usage})
 	}
 	return list, nil
+}
+
+// Limits returns the distinct limits with which the channels of each app are stored. It reads two rows of each channel, sequentially.
+func (s *Store) Limits() (map[string]map[Keep]bool, error) {
+	byApp := map[string]map[Keep]bool{}
+	return byApp, s.use(func(e *engine) error {
+		names, err := pebbleDB(e).NewIter(&pebble.IterOptions{LowerBound: []byte{rowName}, UpperBound: []byte{rowName + 1}})
+		if err != nil {
+			return err
+		}
+		err = e.each(rowState, func(key, value []byte) error {
+			if !names.SeekGE(numberKey(rowName, numberOf(key))) || numberOf(names.Key()) != numberOf(key) {
+				return names.Error() // the channel is newer than the iterator
+			}
+			c, err := parseChannel(names.Value())
+			if err != nil {
+				return err
+			}
+			st, err := decodeState(value)
+			if err != nil {
+				return err
+			}
+			if byApp[c.App] == nil {
+				byApp[c.App] = map[Keep]bool{}
+			}
+			byApp[c.App][st.keep] = true
+			return nil
+		})
+		return errors.Join(err, names.Close())
+	})
 }

@@ -18,6 +18,8 @@ type Plan struct {
 	// of it is copied with the bounds that it has there, and nothing is removed, since such a channel may get new bounds.
 	Entry func(archive.Channel, archive.Serial, []byte) (archive.Entry, error)
 	Keep  func(archive.Channel) (archive.Keep, bool)
+	// Found, if set, is called before Keep, with the bounds that the channel has at the source. They are zero if they are unknown.
+	Found func(archive.Channel, archive.Keep)
 	// Admit, if set, is called before anything is copied, with an estimate of how much the archive will grow. An error ends the fetch.
 	Admit func(bytes int64) error
 	Pause func(ctx context.Context, bytes int) error // bounds the bandwidth
@@ -52,6 +54,9 @@ func Fetch(ctx context.Context, into *archive.Store, from Source, p Plan) error 
 	for _, c := range differ {
 		if p.Merge && c.theirs.Count == 0 {
 			continue
+		}
+		if p.Found != nil {
+			p.Found(c.Channel, c.theirs.Keep)
 		}
 		keep, ok := p.Keep(c.Channel)
 		plan := p

@@ -79,6 +79,9 @@ func (bf *boundsFollower) followBounds(s *archive.Store) {
 		if !bf.affectsStored(s) {
 			continue
 		}
+		if s.Corruptions() > 0 { // the records of salvaged channels may be lost
+			bf.adoptStoredLimits(s)
+		}
 		bf.check(s.Regroup(bf.life, func(c archive.Channel) (archive.Keep, bool) {
 			for s.Waiting() > queueBytes/4 && bf.pause(10*time.Millisecond) {
 			}

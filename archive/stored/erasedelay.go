@@ -14,20 +14,41 @@ import (
 )
 
 // When the limits of a namespace are lowered, the disk keeps the previous ones for Config.EraseDelay, so that a mistake can be reverted.
-// Every node records the limits on its own disk. They therefore also cover a change that the node finds when it starts.
+// The previous limits are those with which the channels are stored, on this disk or on the one from which they are fetched. A node therefore
+// need not have seen the configuration that set them.
 
 // retentionMark is followed by APP/NAMESPACE. Its value is a retention as JSON.
 const retentionMark = "retention/"
 
 // retention is the state of one namespace's limits.
 type retention struct {
-	Wanted  channel.Persist // the latest limits that the namespace had
+	Wanted  channel.Persist // the latest limits that the namespace had; zero if there were none since Kept was adopted
 	Kept    channel.Persist // what the disk keeps; at least Wanted
 	Removed bool            // the namespace no longer stores messages
 	SinceMs int64           // of the last change
+
+	Ended   channel.Persist // the limits that were kept until the last delay ended
+	EndedMs int64
 }
 
 func (r retention) waits() bool { return r.Removed || r.Kept != r.Wanted }
+
+// erases reports whether the disk will keep less when the delay ends.
+func (r retention) erases() bool { return r.Wanted != (channel.Persist{}) && r.Kept != r.Wanted }
+
+// endedFor is how long a node ignores limits whose delay it has completed, in addition to one delay. Other nodes may have begun theirs later,
+// and nodes that fetch from each other would otherwise renew the delay indefinitely.
+const endedFor = 24 * time.Hour
+
+// adopt returns the state after a channel has been found with some limits. If the disk would keep less, they are kept, and the namespace is
+// due immediately, so that next compares them with its current limits.
+func (r retention) adopt(found channel.Persist, nowMs int64, delay time.Duration) retention {
+	ended := Widest(r.Ended, found) == r.Ended && nowMs < r.EndedMs+(delay+endedFor).Milliseconds()
+	if found == (channel.Persist{}) || ended || Widest(r.Kept, found) == r.Kept {
+		return r
+	}
+	return retention{Kept: Widest(r.Kept, found)}
+}
 
 // outlived reports whether all messages that were stored before the last change have expired.
 func (r retention) outlived(nowMs int64) bool {
@@ -38,12 +59,13 @@ func (r retention) outlived(nowMs int64) bool {
 // delay, and for as long as it may have messages. After that, the result is the zero value.
 func (r retention) next(limits channel.Persist, nowMs int64, delay time.Duration, mayHaveMessages bool) retention {
 	if removed := limits == (channel.Persist{}); removed != r.Removed || !removed && limits != r.Wanted {
-		wanted := cmp.Or(limits, r.Wanted)
-		r = retention{wanted, Widest(r.Kept, wanted), removed, nowMs}
+		r.Wanted, r.Removed, r.SinceMs = cmp.Or(limits, r.Wanted), removed, nowMs
+		r.Kept = cmp.Or(Widest(r.Kept, r.Wanted), r.Kept)
 	}
 	switch {
 	case !r.waits() || delay > 0 && nowMs < r.SinceMs+delay.Milliseconds():
-	case r.Kept != r.Wanted:
+	case r.erases():
+		r.Ended, r.EndedMs = r.Kept, nowMs
 		r.Kept, r.SinceMs = r.Wanted, nowMs
 	case !mayHaveMessages:
 		return retention{}
@@ -151,17 +173,44 @@ func (en *env) advanceRetention(app string, bounds Bounds) (changed []group) {
 		if after == before {
 			continue
 		}
-		rs.set(group{app, namespace}, after)
-		var value []byte
-		if after != (retention{}) {
-			value, _ = json.Marshal(after) // plain data
-			if after.Kept != before.Kept {
-				changed = append(changed, group{app, namespace})
-			}
+		en.saveRetention(s, group{app, namespace}, after)
+		if after != (retention{}) && after.Kept != before.Kept {
+			changed = append(changed, group{app, namespace})
 		}
-		en.check(s.SetMark(retentionMark+app+"/"+namespace, value, nil))
 	}
 	return changed
+}
+
+// saveRetention needs retentions.mu.
+func (en *env) saveRetention(s *archive.Store, g group, r retention) {
+	en.retentions.set(g, r)
+	var value []byte
+	if r != (retention{}) {
+		value, _ = json.Marshal(r) // plain data
+	}
+	en.check(s.SetMark(retentionMark+g.app+"/"+g.namespace, value, nil))
+}
+
+// adoptLimits protects the messages of a channel that is stored with some limits. Call it before the channel is written with other ones.
+func (en *env) adoptLimits(s *archive.Store, app string, keep archive.Keep) {
+	found := channel.Persist{Age: keep.Age, Count: keep.Count, Bytes: keep.Bytes, Last: keep.Last}
+	en.retentions.mu.Lock()
+	defer en.retentions.mu.Unlock()
+	before := en.retentions.byApp[app][keep.Group]
+	if after := before.adopt(found, en.Clock.Now().UnixMilli(), en.eraseDelay()); after != before {
+		en.saveRetention(s, group{app, keep.Group}, after)
+	}
+}
+
+// adoptStoredLimits covers the channels that an earlier version, a restore or a salvage has written.
+func (en *env) adoptStoredLimits(s *archive.Store) {
+	byApp, err := s.Limits()
+	en.logFailure("reading the limits of stored channels failed; lower limits may apply without channels.erase_delay", err)
+	for app, limits := range byApp {
+		for keep := range limits {
+			en.adoptLimits(s, app, keep)
+		}
+	}
 }
 
 // delayEnds returns when the delay of each waiting namespace ends, if it matches.
@@ -194,7 +243,7 @@ func (bf *boundsFollower) KeptLimits(app, namespace string) channel.Persist {
 
 // PendingErasures calls yield for each namespace that has messages on this disk, and lower limits that take effect at a later time.
 func (bf *boundsFollower) PendingErasures(yield func(app, namespace string, at time.Time)) {
-	for g, end := range bf.delayEnds(func(r retention) bool { return r.Kept != r.Wanted }) {
+	for g, end := range bf.delayEnds(retention.erases) {
 		if s := bf.store.Load(); s != nil && s.HasGroup(g.app, g.namespace) {
 			yield(g.app, g.namespace, end)
 		}

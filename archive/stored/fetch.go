@@ -329,6 +329,7 @@ func (fe *fetcher) plan(s *archive.Store, from *source) remote.Plan {
 		Disputed: func(c archive.Channel, keep archive.Keep, d remote.Dispute) error {
 			return fe.dedup.removeRetried(s, c, keep, d)
 		},
+		Found: func(c archive.Channel, keep archive.Keep) { fe.adoptLimits(s, c.App, keep) },
 		Keep: func(c archive.Channel) (archive.Keep, bool) {
 			keep := fe.Persist(c.App, c.Name)
 			return fe.keepOnDisk(c, keep), keep != (channel.Persist{})
