@@ -35,6 +35,7 @@ func TestHealth(t *testing.T) {
 	}{
 		"configuration file":                 {"INNKEEPER_CONFIG=" + file, nil, terminal.ExitOK, "healthy"},
 		"variable":                           {"INNKEEPER_NODE_ADMIN_LISTEN=:" + port, nil, terminal.ExitOK, "healthy"},
+		"variable of the commands":           {"INNKEEPER_ADMIN=" + ready, nil, terminal.ExitOK, "healthy"},
 		"not ready":                          {"", []string{"--admin", waits}, terminal.ExitRefused, "innkeeper: not ready: no leader is known; it rains"},
 		"alive":                              {"", []string{"--live", "--admin", waits}, terminal.ExitOK, "healthy"},
 		"nobody":                             {"INNKEEPER_NODE_ADMIN_LISTEN=127.0.0.1:1", nil, terminal.ExitRefused, "innkeeper: the node does not answer: "},

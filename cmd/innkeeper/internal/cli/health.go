@@ -23,7 +23,7 @@ const healthTimeout = 4 * time.Second
 
 type HealthCmd struct {
 	apiclient.TrustFlags
-	Admin string `placeholder:"HOST:PORT" help:"Admin address of the node. Default: node.admin_listen from INNKEEPER_CONFIG or the environment, or else 127.0.0.1:8180."`
+	Admin string `placeholder:"HOST:PORT" help:"Admin address of the node. Default: node.admin_listen from INNKEEPER_CONFIG or the environment, or else a loopback INNKEEPER_ADMIN, or 127.0.0.1:8180."`
 	JSON  bool   `name:"json" help:"Print JSON."`
 	Live  bool   `help:"Check only that the process responds, not that it is ready."`
 }
@@ -38,7 +38,7 @@ Use --live if your orchestrator restarts unhealthy containers, as Docker Swarm d
 func (c HealthCmd) Run(env terminal.Env) error {
 	addr, path := c.Admin, "/readyz"
 	if addr == "" {
-		addr = localAdmin(env)
+		addr = checkedAdmin(env)
 	}
 	if c.Live {
 		path = "/healthz"
@@ -86,6 +86,21 @@ func (c HealthCmd) say(env terminal.Env, reasons []string, err error) error {
 		_, failed = fmt.Fprintln(env.Stdout, "healthy")
 	}
 	return cmp.Or(err, failed)
+}
+
+// checkedAdmin returns the default of --admin. Containers often share INNKEEPER_ADMIN, and their health checks must not reach another node.
+// The variable therefore applies only if it is a loopback address, and the environment does not configure a node.
+func checkedAdmin(env terminal.Env) string {
+	local, named := localAdmin(env), env.Variable(config.AdminEnv)
+	if named == "" || named == local {
+		return local
+	}
+	configured := env.Variable(config.FileEnv) != "" || env.Variable("INNKEEPER_NODE_ADMIN_LISTEN") != ""
+	if u, err := apiclient.ParseAddress("admin", named); err == nil && apiclient.OnThisMachine(u) && !configured {
+		return named
+	}
+	fmt.Fprintf(env.Stderr, "checking the local node at %s instead of %s; to check another node, use --admin\n", local, config.AdminEnv)
+	return local
 }
 
 // localAdmin is where the node of this environment has its admin listener. A configuration that cannot be read, as while it is
