@@ -234,10 +234,7 @@ func (c *Catalog) refresh() (changed bool) {
 
 // DifferingFiles returns the nodes whose files have other apps than those in effect.
 func (c *Catalog) DifferingFiles() []string {
-	s, err := c.Applied.State()
-	if err != nil {
-		return nil
-	}
+	s, _ := c.Applied.State() // an unreadable state has no files
 	return slices.Clip(s.Differ(c.cfg.View.LiveCoreNodes()))
 }
 

@@ -80,14 +80,9 @@ func (s tokenOps) createAccountToken(r *control.Request) (any, error) {
 	if token.Name, token.CreatedMs = name, s.c.Clock.Now().UnixMilli(); duration > 0 {
 		token.ExpiresMs = token.CreatedMs + duration.Milliseconds()
 	}
-	value, _ := json.Marshal(token) // plain data
-	version, err := s.c.Log.Put(ctx, tables.Put{Table: accounts.TokenTable, Key: accounts.TokenKey(id, token.ID), Value: value, ExpireMs: token.ExpiresMs})
-	if err != nil {
-		return nil, err
-	}
 	shown := showToken(id, token)
 	shown.Token, shown.Page = text, "/account/#token="+text
-	return control.Created(shown), s.c.Spread(ctx, accounts.TokenTable, version)
+	return control.Created(shown), s.putRow(ctx, accounts.TokenTable, accounts.TokenKey(id, token.ID), token, token.ExpiresMs)
 }
 
 func readTokenInput(r *control.Request) (name string, duration time.Duration, err error) {

@@ -2,12 +2,9 @@ package api
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
@@ -42,27 +39,20 @@ func (b blockOps) set(r *control.Request, app *definition.App) (any, error) {
 	if err := b.c.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
 		return nil, err
 	}
-	value, _ := json.Marshal(block) // plain data
-	version, err := b.c.Log.Put(r.Context(), tables.Put{Table: authority.TableBlocks, Key: key, Value: value, ExpireMs: block.ExpiresMs})
-	if err != nil {
-		return nil, err
-	}
-	return block, b.c.Spread(r.Context(), authority.TableBlocks, version)
+	return block, b.putRow(r.Context(), authority.TableBlocks, key, block, block.ExpiresMs)
 }
 
 func newBlock(app, user, duration string, now time.Time) (auth.Block, error) {
 	block := auth.Block{App: app, User: user, CreatedMs: now.UnixMilli()}
 	if user == auth.Wildcard || auth.CheckClientID(user) != nil {
-		return block, control.Invalid(control.Problem{Field: "user", Message: fmt.Sprintf(
-			"%.60q is not a user ID; it must be UTF-8 text of at most 1024 bytes, and not *", user)})
+		return block, invalidField("user", "%.60q is not a user ID; it must be UTF-8 text of at most 1024 bytes, and not *", user)
 	}
 	if duration == "" {
 		return block, nil
 	}
 	d, err := time.ParseDuration(duration)
 	if err != nil || d < time.Second {
-		return block, control.Invalid(control.Problem{Field: "duration", Message: fmt.Sprintf(
-			"%.60q is not valid; it must be 1s or more, such as 30m or 24h, or left out for a permanent block", duration)})
+		return block, invalidField("duration", "%.60q is not valid; it must be 1s or more, such as 30m or 24h, or left out for a permanent block", duration)
 	}
 	block.ExpiresMs = block.CreatedMs + d.Milliseconds()
 	return block, nil

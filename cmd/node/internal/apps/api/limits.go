@@ -78,10 +78,7 @@ func (s limitOps) updateLimits(r *control.Request, scope limits.Scope) (any, err
 		return nil, err
 	}
 	shown, err := s.showLimits(scope)
-	if err != nil {
-		return nil, err
-	}
-	return shown, enforcer.ForgetLevels(r.Context(), s.c.Log, scope, shown.Limits)
+	return shown, cmp.Or(err, s.forgetLevels(r.Context(), scope))
 }
 
 // patchEntry changes the row of a scope or a plan by compare and swap, and returns when all nodes have applied it. check may refuse the

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"maps"
 	"reflect"
 
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -106,9 +107,7 @@ func (s planOps) planFromResponse(r *control.Request, body map[string]any) (map[
 	if !ok {
 		return nil, nil
 	}
-	for field, value := range without(body, "limits", "usedBy", "usedByCount") {
-		given[field] = value
-	}
+	maps.Copy(given, without(body, "limits", "usedBy", "usedByCount"))
 	if r.Path("plan") == "" {
 		return given, nil
 	}

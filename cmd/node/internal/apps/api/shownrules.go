@@ -43,9 +43,7 @@ func restoreURL(request, stored map[string]any) error {
 			target["password"] = storedTarget["password"] // a request in Ably's shape replaces the whole target
 		}
 	case hasPlaceholder(url):
-		return control.Invalid(control.Problem{
-			Field: "target.url", Message: "contains " + redact.Hidden + ", which stands for a hidden password or query value; write the complete URL",
-		})
+		return invalidField("target.url", "contains %s, which stands for a hidden password or query value; write the complete URL", redact.Hidden)
 	}
 	return nil
 }

@@ -108,6 +108,16 @@ func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) 
 	return version, err
 }
 
+// putRow writes a row that expires at expireMs, or never if that is 0. It returns when all nodes have applied it.
+func (s *store) putRow(ctx context.Context, table, key string, v any, expireMs int64) error {
+	value, _ := json.Marshal(v) // plain data
+	version, err := s.c.Log.Put(ctx, tables.Put{Table: table, Key: key, Value: value, ExpireMs: expireMs})
+	if err != nil {
+		return err
+	}
+	return s.c.Spread(ctx, table, version)
+}
+
 // deleteRow returns when all nodes have applied the deletion.
 func (s *store) deleteRow(ctx context.Context, table, key string) error {
 	version, err := s.c.Log.Delete(ctx, table, key)
