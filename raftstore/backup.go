@@ -105,11 +105,14 @@ func (e *BackupError) Error() string {
 
 func (e *BackupError) Unwrap() error { return e.Cause }
 
-// ReadBackup reads a backup to its end, and returns its rows with the values that value has returned. name identifies it in errors.
-// Errors other than those of value are BackupErrors.
-func ReadBackup(name string, from io.Reader, value RowValue) (_ BackupInfo, rows func(table string) []Row, _ error) {
+// ReadBackup reads a backup to its end, and calls inspect like Additions.Inspect, with the values that value has returned. name identifies
+// it in errors. Errors other than those of value are BackupErrors.
+func ReadBackup(name string, from io.Reader, value RowValue, inspect func(level int, rows func(table string) []Row)) (BackupInfo, error) {
 	info, s, err := readBackup(name, from, value)
-	return info, rowsOf(s), err
+	if err == nil {
+		inspect(supportedLevel(s), rowsOf(s))
+	}
+	return info, err
 }
 
 func rowsOf(s *fsm.State) func(table string) []Row {

@@ -135,9 +135,3 @@ func Load(from io.Reader, into *archive.Store, skip func(archive.Channel, archiv
 		}
 	}
 }
-
-// Check reads a file to its end, and counts its contents.
-func Check(from io.Reader) (Counts, error) {
-	n, err := Load(from, nil, func(archive.Channel, archive.Entry) bool { return true })
-	return Counts{Channels: n.Channels, Publishes: n.Skipped}, err
-}

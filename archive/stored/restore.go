@@ -63,6 +63,18 @@ func (s *Selection) Apps() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.readable)), func(app string) bool { return !s.readable[app] })
 }
 
+// Check decodes a backup of messages, and notes their apps, without writing anything.
+func (s *Selection) Check(from io.Reader) (dump.Counts, error) {
+	var skipped int64
+	n, err := dump.Load(from, nil, func(c archive.Channel, e archive.Entry) bool {
+		if s.skips(c, e) {
+			skipped++
+		}
+		return true
+	})
+	return dump.Counts{Channels: n.Channels, Publishes: n.Skipped - skipped, Skipped: skipped}, err
+}
+
 // Restore fills the directory of a node that was never started with the messages of a backup. A nil selection restores all of them.
 func Restore(from io.Reader, dir string, selection *Selection) (n dump.Counts, err error) {
 	appends := archiveAppends(func() bool { return selection != nil && selection.IndexAppends })

@@ -97,7 +97,7 @@ func TestBackupIsBothFilesOrNone(t *testing.T) {
 			w.WriteHeader(http.StatusConflict)
 			fmt.Fprint(w, `{"error":{"message":"they are still being fetched","statusCode":409}}`)
 		default:
-			fmt.Fprint(w, "messages")
+			http.ServeFile(w, r, "testdata/backups/0.6.messages")
 		}
 	}))
 	defer server.Close()

@@ -5,12 +5,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"time"
 
 	"innkeeper/archive/dump"
+	"innkeeper/archive/stored"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/backupfile"
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin/control/tenancy"
 )
 
 // BackupSource is an archive, or a backup of the partition log with an optional backup of messages. The names appear in errors.
@@ -42,13 +47,13 @@ func VerifyBackup(ctx context.Context, source BackupSource) (BackupContents, err
 	if err != nil {
 		return BackupContents{}, err
 	}
-	info, rows, err := raftstore.ReadBackup(source.Name, r.state, func(table string, row raftstore.Row) ([]byte, error) { return r.usage.Value("", table, row) })
+	value := func(table string, row raftstore.Row) ([]byte, error) { return r.usage.Value("", table, row) }
+	r.contents.Info, err = raftstore.ReadBackup(source.Name, r.state, value, r.inspect)
 	if err != nil {
 		return BackupContents{}, err
 	}
-	r.contents.Info = info
-	r.describe(rows)
-	err = r.readMessages(dump.Check)
+	err = r.readMessages(r.selection.Check)
+	r.findOwners()
 	return r.contents, err
 }
 
@@ -60,6 +65,10 @@ type backupReader struct {
 	state    io.Reader
 	usage    recovery.UsageExtractor
 	contents BackupContents
+
+	rows           func(table string) []tables.Row
+	selection      *stored.Selection
+	recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
 }
 
 func openBackup(ctx context.Context, source BackupSource) (*backupReader, error) {
@@ -75,12 +84,26 @@ func openBackup(ctx context.Context, source BackupSource) (*backupReader, error)
 	return r, nil
 }
 
-// describe is called when the state has been read.
-func (r *backupReader) describe(rows func(table string) []raftstore.Row) {
+// inspect is called when the state has been read.
+func (r *backupReader) inspect(supportedLevel int, rows func(table string) []raftstore.Row) {
+	r.rows = func(table string) []tables.Row { return tableRows(rows(table)) }
+	r.selection = stored.NewSelection(r.rows(stored.TableDeletions), tenancy.BeingRemoved(r.rows(tenancy.Table)))
+	r.recordsAllApps = protocol.AppRemoval.SupportedBy(supportedLevel)
 	c := &r.contents
 	c.CoversMessages = r.archive != nil || r.source.Messages != nil
 	c.MissingUsage, c.OfCopy = r.usage.Missing, recovery.MarksCopy(rows(recovery.Table))
-	c.Destinations = recovery.Destinations(func(table string) []tables.Row { return tableRows(rows(table)) })
+	c.Destinations = recovery.Destinations(r.rows)
+}
+
+// findOwners is called when the messages have been read. It returns the records of the app IDs, and counts those without an owner.
+func (r *backupReader) findOwners() []tables.Put {
+	var withMessages []string
+	if r.recordsAllApps {
+		withMessages = r.selection.Apps()
+	}
+	records, unowned := apps.Restored(r.rows, withMessages, time.Now())
+	r.contents.Messages.Unowned = int64(unowned)
+	return records
 }
 
 // readMessages reads the rest of the source. It calls read only if there are messages.

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"time"
 
 	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
@@ -14,12 +13,10 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/version"
-	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -74,16 +71,8 @@ func RestoreBackup(ctx context.Context, source BackupSource, o RestoreOptions) (
 // restorer has the steps of a restore, which package raftstore calls in this order.
 type restorer struct {
 	*backupReader
-	asCopy         bool
-	selection      *stored.Selection
-	recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
-	level          int
-}
-
-func (r *restorer) inspect(supportedLevel int, rows func(table string) []raftstore.Row) {
-	r.describe(rows)
-	r.selection = stored.NewSelection(tableRows(rows(stored.TableDeletions)), tenancy.BeingRemoved(tableRows(rows(tenancy.Table))))
-	r.recordsAllApps = protocol.AppRemoval.SupportedBy(supportedLevel)
+	asCopy bool
+	level  int
 }
 
 func (r *restorer) setLevel(level int) {
@@ -100,13 +89,7 @@ func (r *restorer) writeFiles(dir string) error {
 }
 
 func (r *restorer) addedRows(node string, rows func(table string) []raftstore.Row) []raftstore.Put {
-	var withMessages []string
-	if r.recordsAllApps {
-		withMessages = r.selection.Apps()
-	}
-	records, unowned := apps.Restored(func(table string) []tables.Row { return tableRows(rows(table)) }, withMessages, time.Now())
-	r.contents.Messages.Unowned = int64(unowned)
-	puts := restoredRows(node, rows, records)
+	puts := restoredRows(node, rows, r.findOwners())
 	if r.asCopy {
 		puts = append(puts, recovery.CopyRows()...)
 	}

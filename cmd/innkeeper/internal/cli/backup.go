@@ -102,23 +102,22 @@ func (c BackupCmd) Run(env terminal.Env) error {
 }
 
 // runOnce names the files only when all are complete, so that the same command can be repeated after a failure.
-func (c BackupCmd) runOnce(ctx context.Context, env terminal.Env, client backupClient) (err error) {
-	var saved node.BackupContents
-	var state string // the temporary file; "" for standard output
-	if c.File == "-" {
-		saved, err = client.stream(ctx, terminal.Raw(env.Stdout))
-		env.Stdout = env.Stderr
-	} else {
-		state, saved, err = client.save(ctx, c.File)
-	}
+func (c BackupCmd) runOnce(ctx context.Context, env terminal.Env, client backupClient) error {
+	taken, err := client.take(ctx, c.File, c.Messages)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(state)
+	defer taken.remove()
+	state, saved := taken.state, taken.contents
+	if c.File == "-" {
+		env.Stdout = env.Stderr
+	}
 	if c.Messages != "" {
-		if err := client.saveMessages(ctx, c.Messages); err != nil {
+		if err := name(taken.messages, c.Messages); err != nil {
 			return err
 		}
+		backupfile.SyncDir(filepath.Dir(c.Messages))
+		saved.CoversMessages = false // they get their own line
 	}
 	if state != "" {
 		if err := name(state, c.File); err != nil {

@@ -148,11 +148,8 @@ func (c RestoreCmd) warnAboutMessages(env terminal.Env, found node.BackupContent
 	}
 	n := found.Messages
 	if n.Skipped > 0 {
-		fmt.Fprintf(env.Stderr, "innkeeper: warning: did not restore %s of apps that were created after %s was taken "+
+		fmt.Fprintf(env.Stderr, "innkeeper: warning: a restore omits %s of apps that were created after %s was taken "+
 			"and that reuse the ID of an earlier app; to restore them, use the two files of one backup\n", plural.Count(n.Skipped, "publish"), c.File)
 	}
-	if n.Unowned > 0 {
-		fmt.Fprintf(env.Stderr, "innkeeper: warning: restored the messages of %s created after %s was taken; such IDs are withheld. "+
-			"After the start, list them with: innkeeper apps removals\n", plural.Count(n.Unowned, "app"), c.File)
-	}
+	warnOfUnowned(env, found)
 }

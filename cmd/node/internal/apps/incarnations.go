@@ -29,6 +29,17 @@ func claimOf(app *config.App) tenancy.Claim {
 	return tenancy.NewClaim(cmp.Or(app.Account, authority.DefaultAccount), keys)
 }
 
+// claimsOf returns the claims of all apps of a file by ID.
+func claimsOf(apps []config.App) map[string]tenancy.Claim {
+	claims, digest := make(map[string]tenancy.Claim, len(apps)), config.AppsDigest(apps)
+	for i := range apps {
+		claim := claimOf(&apps[i])
+		claim.File = digest
+		claims[apps[i].ID] = claim
+	}
+	return claims
+}
+
 // Withholds reports whether an app of a file must not be served, because its ID has the data of another app.
 func (c *Catalog) Withholds(app config.App) bool {
 	return c.Incarnations.Of(app.ID).Withholds(claimOf(&app))
@@ -36,10 +47,10 @@ func (c *Catalog) Withholds(app config.App) bool {
 
 // withoutWithheld returns the apps that may be served, and records the others for Problems.
 func (c *Catalog) withoutWithheld(apps []config.App) []config.App {
-	withheld := map[string]tenancy.Claim{}
+	withheld, claims := map[string]tenancy.Claim{}, claimsOf(apps)
 	for _, app := range apps {
-		if c.Withholds(app) {
-			withheld[app.ID] = claimOf(&app)
+		if c.Incarnations.Of(app.ID).Withholds(claims[app.ID]) {
+			withheld[app.ID] = claims[app.ID]
 			c.env.Logger.Warn("an app of the configuration is not served", "app", app.ID, "reason", c.Incarnations.Of(app.ID).Refusal(app.ID, withheld[app.ID].Account))
 		}
 	}
@@ -81,11 +92,7 @@ func (c *Catalog) Files() (tenancy.Files, error) {
 		claims, err := AppliedClaims(s.Apps)
 		return tenancy.Files{Apps: claims, Applied: true, Agreed: s.Agreed(c.allCoreNodes())}, err
 	}
-	files := tenancy.Files{Apps: map[string]tenancy.Claim{}, Agreed: len(c.NodesWithOtherApps()) == 0}
-	for _, app := range c.env.Live.LastFileApps() {
-		files.Apps[app.ID] = claimOf(&app)
-	}
-	return files, nil
+	return tenancy.Files{Apps: claimsOf(c.env.Live.LastFileApps()), Agreed: len(c.NodesWithOtherApps()) == 0}, nil
 }
 
 // AppliedClaims returns the claims of applied apps by ID. It ignores their other settings, which may be those of a later version.
@@ -103,7 +110,9 @@ func AppliedClaims(apps *applied.Apps) (map[string]tenancy.Claim, error) {
 		for _, k := range entry.Keys {
 			app.Keys = append(app.Keys, config.Key{Key: k.Key})
 		}
-		claims[entry.ID] = claimOf(&app)
+		claim := claimOf(&app)
+		claim.File = apps.Digest
+		claims[entry.ID] = claim
 	}
 	return claims, nil
 }

@@ -23,11 +23,12 @@ func Restored(rows func(table string) []tables.Row, withMessages []string, now t
 			accounts[row.Key] = cmp.Or(app.Account(), authority.DefaultAccount)
 		}
 	}
-	if s, err := applied.Read(rows(applied.Table)); err == nil && s.Apps != nil {
+	s, _ := applied.Read(rows(applied.Table)) // empty after an error
+	if s.Apps != nil {
 		claims, _ := AppliedClaims(s.Apps)
 		for id, claim := range claims {
 			accounts[id] = claim.Account
 		}
 	}
-	return tenancy.Restored(rows(tenancy.Table), accounts, withMessages, now)
+	return tenancy.Restored(rows(tenancy.Table), accounts, withMessages, s.CommonFile(), now)
 }

@@ -180,6 +180,16 @@ func (s State) Differ(members []string) []string {
 	return list
 }
 
+// CommonFile returns the digest of the apps that the nodes serve from their own files, or "" if the files differ or apps were applied.
+func (s State) CommonFile() string {
+	digests := slices.Compact(slices.Sorted(maps.Values(s.Files)))
+	digests = slices.DeleteFunc(digests, func(digest string) bool { return digest == noApps })
+	if s.Apps != nil || len(digests) != 1 {
+		return ""
+	}
+	return digests[0]
+}
+
 // Replaced lists the members that go by apps of their own files which end when apps with digest are applied. Those that have the same
 // apps in their files as node are left out.
 func (s State) Replaced(node, digest string, members []string) (list []string) {

@@ -12,6 +12,8 @@ type Claim struct {
 	Account string
 	// Keys has a fingerprint of each of its keys, in order and separated by spaces.
 	Keys string
+	// File is the digest of all apps in that file, or "" if it is unknown.
+	File string
 }
 
 // NewClaim returns the claim of an app. keys include their secrets.
@@ -22,7 +24,7 @@ func NewClaim(account string, keys []string) Claim {
 		fingerprints[i] = hex.EncodeToString(sum[:6])
 	}
 	slices.Sort(fingerprints)
-	return Claim{account, strings.Join(fingerprints, " ")}
+	return Claim{Account: account, Keys: strings.Join(fingerprints, " ")}
 }
 
 // replacesKeys reports whether both apps have keys, and share none.
@@ -40,7 +42,7 @@ func (r Record) Withholds(c Claim) bool {
 	case Configured: // an app that moves to another account keeps a key
 		return r.Account != c.Account && c.replacesKeys(r.Keys)
 	case Retained:
-		return r.Account != c.Account
+		return r.Account != c.Account && (r.File == "" || r.File != c.File)
 	case Deleted:
 		return r.Account != c.Account || r.Unused
 	case Removing:
@@ -62,7 +64,7 @@ func (r Record) Refusal(app, account string) string {
 			"To start a new app, first remove the old one from the configuration and run: innkeeper apps purge " + app
 	}
 	if r.Account == unknownAccount {
-		return "the ID " + app + " has restored messages of an app that was created after the restored backup; give them to that app's account with: " +
+		return "the ID " + app + " has restored messages of an app that the restored backup does not record; give them to that app's account with: " +
 			"innkeeper apps assign " + app + " " + account + ", or remove them with: innkeeper apps purge " + app
 	}
 	return "the ID " + app + " still has the data of an app of account " + r.Account + "; use that account, give the data to another one with: " +

@@ -52,6 +52,9 @@ type Record struct {
 
 	// Keys is Claim.Keys of an app in the state Configured, if it is known.
 	Keys string `json:"keys,omitempty"`
+	// File is set for restored messages without a recorded owner. It is the digest of the apps in the nodes' files at the time of the backup.
+	// If a file with that digest has the ID, its app is the owner. Older nodes ignore the field, and withhold the app.
+	File string `json:"file,omitempty"`
 	// Unused means, in the state Deleted, that no app had the ID when all members supported removals, and that no older node has been a
 	// member since. Otherwise an older node, which ignores this table, may have served a new app with the ID.
 	Unused bool `json:"unused,omitempty"`

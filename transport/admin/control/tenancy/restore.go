@@ -17,8 +17,8 @@ const unknownAccount = ""
 //
 // An ID may have been given to another account after the backup, so the data of every app is retained for the account that it had. The
 // leader releases the ID when it finds that account's app. Messages can be newer than the backup. If it has no app for them, they are
-// retained for no account, so that only the operator can release the ID. unowned counts those IDs.
-func Restored(rows []tables.Row, accounts map[string]string, withMessages []string, now time.Time) (puts []tables.Put, unowned int) {
+// retained for no account, so that only the operator, or a file with the digest file, can release the ID. unowned counts those IDs.
+func Restored(rows []tables.Row, accounts map[string]string, withMessages []string, file string, now time.Time) (puts []tables.Put, unowned int) {
 	records := make(map[string]Record, len(accounts))
 	for app := range accounts {
 		records[app] = Record{}
@@ -39,7 +39,11 @@ func Restored(rows []tables.Row, accounts map[string]string, withMessages []stri
 		case r.State == Idle && defined:
 			r = r.next(Retained, account, 0)
 		case r.State == Idle && hasMessages[app]:
+			neverRecorded := r == Record{}
 			r = r.next(Retained, unknownAccount, 0)
+			if neverRecorded { // otherwise the file's app may be one that was removed
+				r.File = file
+			}
 			unowned++
 		case r.State == Configured:
 			r = r.next(Retained, r.Account, 0)
