@@ -14,7 +14,8 @@
 //  6. On any core node, the [Archive] reads one series through an index, or sums up many in one pass (scan.go, index.go, sums.go).
 //  7. Package usage labels the sums from package attribution, and adds the gaps from package coverage. Package statement stores the result.
 //
-// correction.go undoes the effect of a clock that was ahead. shape.go and fixture.go have the formats of Ably's statistics.
+// correction.go undoes the effect of a clock that was ahead, and loss.go replaces the intervals of lost files.
+// shape.go and fixture.go have the formats of Ably's statistics.
 //
 // A partition counts once, by its newest epoch, and with its last known count while it moves. The connections of a dead boot stop counting
 // when its death is known. Gauges are absolute and counters last as long as their boot, so a lost or repeated report makes no difference.

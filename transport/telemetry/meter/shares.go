@@ -42,23 +42,31 @@ func (ac *accrual) shareSeries(app *series, account Account) *series {
 	return share
 }
 
-// Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
-// accounts, which must include all to which it has moved.
-func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, p Period, nowMs int64) (initial *Row, later map[Account]*Row, err error) {
-	initial, later = new(Row), map[Account]*Row{}
-	sums := map[string]*Row{shareName(initialShare, app): initial}
-	names := []string{shareName(initialShare, app)}
+// SeriesOfShares returns the series that Archive.Shares reads, and which its plan must therefore cover.
+func SeriesOfShares(app string, accounts []Account) []string {
+	names := []string{app, shareName(initialShare, app)}
 	for _, account := range accounts {
 		if name := shareName(account.key(), app); !slices.Contains(names, name) {
-			later[account] = new(Row)
-			sums[name], names = later[account], append(names, name)
+			names = append(names, name)
 		}
+	}
+	return names
+}
+
+// Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
+// accounts, which must include all to which it has moved.
+func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, plan Plan) (initial *Row, later map[Account]*Row, err error) {
+	initial, later = new(Row), map[Account]*Row{}
+	sums := map[string]*Row{shareName(initialShare, app): initial}
+	for _, account := range accounts {
+		later[account] = new(Row)
+		sums[shareName(account.key(), app)] = later[account]
 	}
 	ctx = WithProgress(ctx, func(float64) {}) // one app is no measure of an export
 	// The app and its shares come from one version of the state, so a concurrent move cannot make later usage appear to be initial.
 	var whole []Entry
 	divided := map[packed]bool{}
-	err = a.eachEntry(ctx, append([]string{app}, names...), p, nowMs, func(name string, e *Entry) {
+	err = a.eachEntry(ctx, SeriesOfShares(app, accounts), plan.spans, func(name string, e *Entry) {
 		if name == app {
 			whole = append(whole, *e)
 			return

@@ -4,16 +4,20 @@ import "context"
 
 // Sums returns the measured usage of distinct series in a period. It reads each block once, and does not rely on the activityIndex.
 func (a *Archive) Sums(ctx context.Context, series []string, p Period, nowMs int64) (map[string]*Row, error) {
+	return a.SumsBy(ctx, series, Planner{Watermark: a.Watermark(), NowMs: nowMs}.Plan(p))
+}
+
+// SumsBy is Sums for the intervals of a plan.
+func (a *Archive) SumsBy(ctx context.Context, series []string, plan Plan) (map[string]*Row, error) {
 	totals := make(map[string]*Row, len(series))
 	for _, name := range series {
 		totals[name] = new(Row)
 	}
-	return totals, a.eachEntry(ctx, series, p, nowMs, func(name string, e *Entry) { totals[name].Merge(&e.Row) })
+	return totals, a.eachEntry(ctx, series, plan.spans, func(name string, e *Entry) { totals[name].Merge(&e.Row) })
 }
 
-// eachEntry calls yield for the active intervals that cover a period.
-func (a *Archive) eachEntry(ctx context.Context, series []string, p Period, nowMs int64, yield func(name string, e *Entry)) error {
-	spans := p.spans(nowMs, a.Watermark().Quarters())
+// eachEntry calls yield for the active intervals in some spans.
+func (a *Archive) eachEntry(ctx context.Context, series []string, spans []span, yield func(name string, e *Entry)) error {
 	for n, span := range spans {
 		names := series
 		if span.quarters {

@@ -8,7 +8,7 @@ import (
 )
 
 func (c BackupCmd) acceptLoss(env terminal.Env) error {
-	if err := c.confirm(env, impactf("This permanently gives up the lost usage files, and any statements in them, even if an older backup has a copy.")); err != nil {
+	if err := c.confirm(env, impactf("This permanently gives up the lost usage files, even if an older backup has a copy.")); err != nil {
 		return err
 	}
 	accepted, err := post[admin.AcceptedUsageLoss](env, c.OperatorFlags, nil, "backup", "accept-loss")
@@ -19,6 +19,6 @@ func (c BackupCmd) acceptLoss(env terminal.Env) error {
 		fmt.Fprintln(env.Stdout, "no usage file is known to be lost")
 		return nil
 	}
-	fmt.Fprintf(env.Stdout, "The cluster continues without:\n  %s\nReports that need this usage are marked as incomplete.\n", joinFirst(accepted.Lost, 10, "\n  "))
+	fmt.Fprintf(env.Stdout, "The cluster continues without:\n  %s\nReports use finer intervals instead, or are marked as incomplete. Lost statements are issued again.\n", joinFirst(accepted.Lost, 10, "\n  "))
 	return nil
 }

@@ -71,7 +71,8 @@ export function gapNotices({ gaps = [] }, zone) {
 export function standingOf(report, row, zone) {
   const plan = (/** @type {string} */ id) => (id ? visible(id) : 'none');
   return note(`${report.id ? 'Statement' : 'Usage'} from ${timeIn(report.start, zone).slice(0, 16)} until ${timeIn(report.end, zone).replace(':00 ', ' ')}. `,
-    report.revision > 1 && `This is revision ${report.revision}. `, report.final ? 'These figures are final.' : 'These figures can still change.',
+    report.revision > 1 && `This is revision ${report.revision}. `, Boolean(report.reissued) && 'It replaces a lost statement. ',
+    report.final ? 'These figures are final.' : 'These figures can still change.',
     (row.planChanges ?? []).slice(-5).map((c) => ` The plan changed from ${plan(c.from)} to ${plan(c.to)} on ${timeIn(c.at, zone).slice(0, 10)}.`),
     report.final && Boolean(row.plan) && !row.planChanges && ` The plan was ${plan(row.plan ?? '')}.`);
 }

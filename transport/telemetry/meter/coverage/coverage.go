@@ -84,12 +84,12 @@ func (l lifetime) kept() time.Duration { return time.Duration(l.KeptMs) * time.M
 type Coverage struct {
 	gaps      []Gap // by FromMs
 	lifetimes []lifetime
-	losses    []loss
+	losses    []meter.Loss
 }
 
 // Read returns this node's copy. It describes everything before a watermark that was read earlier.
 func Read(log tables.Log) Coverage {
-	return Coverage{gaps: decode[Gap](log, gapPrefix), lifetimes: decode[lifetime](log, lifetimePrefix), losses: decode[loss](log, lossPrefix)}
+	return Coverage{gaps: decode[Gap](log, gapPrefix), lifetimes: decode[lifetime](log, lifetimePrefix), losses: decode[meter.Loss](log, lossPrefix)}
 }
 
 func decode[T any](log tables.Log, prefix string) (list []T) {
@@ -165,7 +165,7 @@ func (c Coverage) Longest(windowMs int64, retention meter.Retention) meter.Reten
 	return retention
 }
 
-// Gaps returns the gaps within a period, oldest first.
+// Gaps returns the gaps within a period, oldest first. It omits the kind Lost, which differs between series.
 func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []Gap) {
 	corrections := c.Corrections()
 	for _, g := range c.gaps {
@@ -181,7 +181,6 @@ func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []G
 	for _, part := range p.Expired(c, w, nowMs) {
 		list = append(list, Gap{Kind: Expired, FromMs: part.FromMs, ToMs: part.ToMs})
 	}
-	list = append(list, c.lostWithin(p, w, nowMs)...)
 	slices.SortStableFunc(list, func(a, b Gap) int { return cmp.Compare(a.FromMs, b.FromMs) })
 	return list
 }

@@ -18,17 +18,25 @@ func (k *Keeper) AcceptLoss(ctx context.Context, others []string) (described []s
 	if err != nil || len(lost) == 0 {
 		return nil, err
 	}
+	hasStatements := k.c.Features.Active(protocol.Statements)
 	// Releases without statements do not report gaps either, so they would present the remaining usage as complete.
 	if err := k.c.Features.Require(ctx, protocol.Statements); err != nil {
 		return nil, fmt.Errorf("cannot mark the affected reports as incomplete: %w", err)
 	}
+	var keys []string
 	for _, b := range lost {
-		described = append(described, meter.DescribeBlock(b.key, b.file))
+		keys, described = append(keys, b.key), append(described, meter.DescribeBlock(b.key, b.file))
+	}
+	// The clock may have been set back since the blocks were written.
+	watermark, _ := k.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
+	losses, err := meter.LossesOf(keys, hasStatements, max(k.c.Clock.Now().UnixMilli(), meter.DecodeWatermark(watermark.Value).FinalMs))
+	if err != nil {
+		return nil, err
+	}
+	if err := inParallel(losses, func(l meter.Loss) error { return coverage.RecordLoss(ctx, k.c.Log, l) }); err != nil {
+		return nil, err
 	}
 	return described, inParallel(lost, func(b block) error {
-		if err := coverage.RecordLoss(ctx, k.c.Log, b.key, k.c.Clock.Now().UnixMilli()); err != nil {
-			return err
-		}
 		k.c.Logger.Warn("accepting the loss of a usage file", "contents", meter.DescribeBlock(b.key, b.file))
 		_, err := k.c.Log.Delete(ctx, meter.TableBlocks, b.key)
 		return err

@@ -30,6 +30,10 @@ type builder struct {
 	active    []string // all series of the period's months, or nil if they are not needed
 	regions   []string
 	sums      map[string]*meter.Row // by series
+
+	planner meter.Planner
+	missing map[string][]meter.Period // by series
+	lost    map[meter.Account][]meter.Period
 }
 
 // Report returns the usage in a period.
@@ -37,6 +41,9 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	// The watermark is read first, so that everything it declares final is visible.
 	b := &builder{Service: s, Selection: selection, period: period, watermark: s.Archive.Watermark(), nowMs: s.Clock.Now().UnixMilli()}
 	b.exact, b.histories = b.watermark.Exact(period), map[attribution.Subject]attribution.History{}
+	covered := s.coverage()
+	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
+	b.missing, b.lost = map[string][]meter.Period{}, map[meter.Account][]meter.Period{}
 	s.Book.Sync()
 	records := s.Records()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
@@ -58,9 +65,14 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	if err != nil {
 		return nil, err
 	}
-	report.setGaps(s.coverage().Gaps(period, b.watermark, s.Clock.Now().UnixMilli())) // intervals may have expired while they were read
+	covered = s.coverage()
+	if len(covered.Losses()) != len(b.planner.Losses) { // blocks were given up while they were read
+		return s.Report(ctx, period, selection)
+	}
+	report.setGaps(covered.Gaps(period, b.watermark, s.Clock.Now().UnixMilli())) // intervals may have expired while they were read
 	report.Next, report.StoredBytesIncomplete = next, !complete
 	report.Rows = slices.DeleteFunc(rows, func(row Row) bool { return !b.selects(&row, accounts, next == "") })
+	b.markLost(report, accounts)
 	const last = "\xff" // after every account id
 	slices.SortFunc(report.Rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(cmp.Or(a.Account, last), cmp.Or(b.Account, last)), cmp.Compare(a.AccountIncarnation, b.AccountIncarnation),
@@ -82,6 +94,9 @@ func (b *builder) findSeries(records bool) (err error) {
 		return err
 	}
 	b.regions = nil
+	if len(b.planner.Losses) > 0 { // the list of series may lack a region
+		b.regions = slices.Clone(w.Regions)
+	}
 	for _, name := range b.active { // in order
 		if region, _, ok := meter.SplitRegionSeries(name); ok && !slices.Contains(b.regions, region) {
 			b.regions = append(b.regions, region)
@@ -173,7 +188,7 @@ func (b *builder) measured(series string) bool {
 }
 
 // readSums reads the series of all incarnations of the accounts and apps, with their regions.
-func (b *builder) readSums(ctx context.Context, accounts, apps []string) (err error) {
+func (b *builder) readSums(ctx context.Context, accounts, apps []string) error {
 	names := map[string]struct{}{}
 	add := func(series string) {
 		names[series] = struct{}{}
@@ -191,8 +206,7 @@ func (b *builder) readSums(ctx context.Context, accounts, apps []string) (err er
 			add(meter.IncarnationSeries(id, n+1))
 		}
 	}
-	b.sums, err = b.Archive.Sums(ctx, slices.Collect(maps.Keys(names)), b.period, b.nowMs)
-	return err
+	return b.readSeries(ctx, slices.Collect(maps.Keys(names)))
 }
 
 // selects reports whether a row belongs into the report. The rows of an app that has moved may belong to other accounts.

@@ -4,6 +4,7 @@
 //   - report.go: the format.
 //   - service.go: the operation of the control API.
 //   - build.go, rows.go: which rows a report has, and their labels and figures.
+//   - loss.go: which accounts a lost file affects.
 //   - explain.go: the parts of a peak, and how to lower it.
 package usage
 
@@ -48,6 +49,8 @@ type Row struct {
 	Plan               string       `json:"plan,omitempty"`
 	PlanChanges        []PlanChange `json:"planChanges,omitempty"`
 	Deleted            bool         `json:"deleted,omitempty"` // at the time of the report
+	// Lost has those of the report's gaps of the kind lost that affect the row's account. The other kinds affect all rows.
+	Lost []Gap `json:"lost,omitempty"`
 
 	Channels    Gauge `json:"channels"`
 	Connections Gauge `json:"connections"`

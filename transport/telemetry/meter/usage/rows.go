@@ -74,8 +74,11 @@ func (a *appUsage) lastAccount() meter.Account {
 func (b *builder) divide(ctx context.Context, app *appUsage) (err error) {
 	initialLife, later := app.life.Divide()
 	initial := b.sums[app.series]
+	b.noteLostShares(app, b.missingOf(app.series))
 	if app.shares = map[meter.Account]*meter.Row{}; len(later) > 0 {
-		if initial, app.shares, err = b.Archive.Shares(ctx, app.series, later, b.period, b.nowMs); err != nil {
+		plan := b.planner.Plan(b.period, meter.SeriesOfShares(app.series, later)...)
+		b.noteLostShares(app, plan.Missing)
+		if initial, app.shares, err = b.Archive.Shares(ctx, app.series, later, plan); err != nil {
 			return err
 		}
 	}
@@ -117,6 +120,7 @@ func (b *builder) appendAppRows(rows []Row, app *appUsage) []Row {
 // appendAccountRow takes the peaks from the account's own series. The other figures are the sums of its shares, so that they reconcile.
 func (b *builder) appendAccountRow(rows []Row, account meter.Account, totals *accountTotals) []Row {
 	sum, life := *b.sums[account.Series()], b.history(attribution.Account, account.ID).Life(account.Incarnation)
+	b.noteLost(account, life, b.missingOf(account.Series()))
 	if shares := &totals.shares; b.exact {
 		sum.Counters, sum.Channels.Area, sum.Connections.Area = shares.Counters, shares.Channels.Area, shares.Connections.Area
 	}

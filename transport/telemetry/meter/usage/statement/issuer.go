@@ -47,16 +47,25 @@ type cursor struct {
 	ThroughMs int64 `json:"through_ms"`
 	// Corrected is the term of the last clock correction that the other fields reflect.
 	Corrected uint64 `json:"corrected,omitempty"`
+	// Losses is the number of losses of documents that ThroughMs reflects.
+	Losses int `json:"losses,omitempty"`
 }
 
-// readCursor returns the cursor, moved back to the start of any new clock correction, and the version of its row.
-func readCursor(log tables.Log, corrections []coverage.Gap) (c cursor, version uint64) {
+// readCursor returns the cursor, moved back to the start of any new clock correction or loss, and the version of its row.
+func readCursor(log tables.Log, covered coverage.Coverage) (c cursor, version uint64) {
 	row, _ := log.Row(coverage.Table, cursorKey)
 	_ = json.Unmarshal(row.Value, &c) // without a cursor, all cycles are examined
 	known := c.Corrected
-	for _, g := range corrections {
+	for _, g := range covered.Corrections() {
 		if g.Term > known {
-			c = cursor{min(c.SinceMs, g.FromMs), min(c.ThroughMs, g.FromMs), max(c.Corrected, g.Term)}
+			c = cursor{min(c.SinceMs, g.FromMs), min(c.ThroughMs, g.FromMs), max(c.Corrected, g.Term), c.Losses}
+		}
+	}
+	if losses := documentLosses(covered); len(losses) != c.Losses {
+		c.Losses = len(losses)
+		firstMs, _ := covered.FirstMonth()
+		for _, l := range losses {
+			c.ThroughMs = min(c.ThroughMs, max(firstMs, l.WindowMs-1))
 		}
 	}
 	return c, row.Version
@@ -163,7 +172,7 @@ type bill struct {
 
 func (p *pass) run(ctx context.Context, firstMs int64) (err error) {
 	var version uint64
-	p.cursor, version = readCursor(p.Usage.Log, p.corrections)
+	p.cursor, version = readCursor(p.Usage.Log, p.covered)
 	if version == 0 {
 		p.cursor.SinceMs, p.cursor.ThroughMs = p.finalMs, firstMs
 		version, err = p.saveCursor(ctx, 0)
@@ -198,8 +207,7 @@ func (p *pass) findDue() map[meter.Period][]bill {
 	fromMs := max(p.cursor.ThroughMs, p.finalMs-p.Usage.Retention[meter.Month].Milliseconds())
 	p.Usage.Book.Sync()
 	for id := range p.Usage.Book.Accounts("") {
-		// Usage can be sampled shortly before an account is recorded, and after it is deleted.
-		for _, b := range billsOf(p.Usage, id, meter.Period{FromMs: fromMs, ToMs: p.finalMs + 1}, dayMs) {
+		for _, b := range billsOf(p.Usage, id, meter.Period{FromMs: fromMs, ToMs: p.finalMs + 1}, usage.LifeMarginMs) {
 			if b.ToMs <= p.finalMs {
 				due[b.Period] = append(due[b.Period], b)
 			} else {
@@ -240,7 +248,7 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 	}
 	selection := usage.Selection{ByAccount: true}
 	for _, b := range bills {
-		if revisions[b.account] > 0 {
+		if revisions[b.account].number > 0 {
 			selection.Accounts = append(selection.Accounts, b.account.ID)
 		}
 	}
@@ -267,10 +275,10 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 		errs := make([]error, len(some))
 		var writes sync.WaitGroup
 		for i, b := range some {
-			r, own := ref{b.account, b.ToMs, revisions[b.account]}, *report
-			own.Rows = rows[b.account]
+			next := revisions[b.account]
+			r, own := ref{b.account, b.ToMs, next.number}, report.Only(rows[b.account])
 			if r.revision > 0 && len(own.Rows) > 0 && own.Rows[0].App == "" {
-				writes.Go(func() { errs[i] = p.store.write(ctx, r, p.compose(r, b.Cycle, own, late)) })
+				writes.Go(func() { errs[i] = p.store.write(ctx, r, p.compose(r, b.Cycle, own, late, next.reissued)) })
 			}
 		}
 		writes.Wait()
@@ -279,32 +287,6 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 		}
 	}
 	return nil
-}
-
-// nextRevisions returns the revision to issue for each account that has no valid statement for a period.
-func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []bill) (map[meter.Account]int, error) {
-	next := map[meter.Account]int{}
-	for _, b := range bills {
-		next[b.account] = 1
-	}
-	heads, err := p.store.heads(ctx, slices.Collect(maps.Keys(next)), instant(period.ToMs))
-	for _, newest := range slices.CompactFunc(heads, func(a, b head) bool { return a.account == b.account }) {
-		delete(next, newest.account)
-		if len(p.corrections) == 0 {
-			continue
-		}
-		s, err := p.store.read(ctx, newest)
-		if errors.Is(err, errLost) {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if s.supersededBy(p.corrections) {
-			next[newest.account] = newest.revision + 1
-		}
-	}
-	return next, err
 }
 
 // backfills reports whether a cycle ended before the cluster issued statements, so that the present says nothing about it.
@@ -321,12 +303,12 @@ func (p *pass) isLate(period meter.Period) bool {
 	return runningMs > tolerableDelay.Milliseconds()
 }
 
-func (p *pass) compose(r ref, c cycle.Cycle, report usage.Report, late bool) *stored {
+func (p *pass) compose(r ref, c cycle.Cycle, report usage.Report, late, reissued bool) *stored {
 	s := &stored{Corrected: p.cursor.Corrected, Statement: Statement{
 		ID: r.id(), Account: r.account.ID, Incarnation: r.account.Incarnation, Month: c.Month, Timezone: c.Zone,
-		Revision: r.revision, Issued: p.Usage.Clock.Now().UTC().Truncate(time.Second), Report: report,
+		Revision: r.revision, Reissued: reissued, Issued: p.Usage.Clock.Now().UTC().Truncate(time.Second), Report: report,
 	}}
-	if !p.backfills(c.Period) {
+	if !p.backfills(c.Period) && !reissued {
 		if !late {
 			s.Limits = p.Limits(r.account, s.Rows[0].Plan)
 		}

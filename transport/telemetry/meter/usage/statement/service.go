@@ -152,15 +152,18 @@ func (s *Service) Report(ctx context.Context, p meter.Period, selection usage.Se
 			report = &statement.Report
 		default: // the ID was reused within the cycle
 			report.Rows = append(report.Rows, statement.Rows...)
+			report.Complete = report.Complete && statement.Complete
+			report.Gaps = append(report.Gaps, slices.DeleteFunc(statement.Gaps, func(g usage.Gap) bool { return slices.Contains(report.Gaps, g) })...)
 		}
 	}
 	return report, nil
 }
 
 func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error) {
-	corrections, statements := coverage.Read(s.Usage.Log).Corrections(), store{s.Usage}
+	covered := coverage.Read(s.Usage.Log)
+	corrections, statements := covered.Corrections(), store{s.Usage}
 	list := &List{Statements: []Statement{}}
-	pending := s.pending(ids, q, corrections) // first, so that a cycle is either pending or listed
+	pending := s.pending(ids, q, covered) // first, so that a cycle is either pending or listed
 	if !s.Features.Active(protocol.Statements) && q.customer == 0 {
 		list.Warning = fmt.Sprintf("the cluster issues no statements until its upgrade is finished; upgrade all nodes, and set cluster.feature_level: %d", protocol.Statements.Level())
 	}
@@ -183,7 +186,7 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 			continue
 		}
 		found, err := statements.read(ctx, h)
-		if errors.Is(err, errLost) { // like a statement whose head is lost
+		if errors.Is(err, errLost) { // the leader replaces it
 			continue
 		}
 		if err != nil {
@@ -223,12 +226,12 @@ func (s *Service) incarnations(ids []string, q query) (list []meter.Account) {
 }
 
 // pending returns the selected cycles that end after the cursor, without revisions.
-func (s *Service) pending(ids []string, q query, corrections []coverage.Gap) map[ref]bool {
+func (s *Service) pending(ids []string, q query, covered coverage.Coverage) map[ref]bool {
 	if q.month == "" {
 		return nil
 	}
 	cycles := map[ref]bool{}
-	issued, _ := readCursor(s.Usage.Log, corrections)
+	issued, _ := readCursor(s.Usage.Log, covered)
 	s.Usage.Book.Sync()
 	for _, id := range ids {
 		for _, b := range billsOf(s.Usage, id, q.ends, 0) {

@@ -3,6 +3,7 @@
 //
 //   - statement.go: the format.
 //   - issuer.go: the leader stores the statements that are due.
+//   - revision.go: which statements have to be replaced.
 //   - delay.go: what the status reports if that stalls.
 //   - store.go: statements as documents of the meter.
 //   - service.go: the operations of the control API and of the customers' page.
@@ -27,9 +28,11 @@ type Statement struct {
 	Incarnation int    `json:"incarnation"`
 	Month       string `json:"month"` // in which the cycle began
 	Timezone    string `json:"timezone"`
-	// Revision starts at 1. Only the correction of a wrong clock adds another one.
+	// Revision starts at 1. The correction of a wrong clock, or the loss of a file, adds a higher one.
 	Revision int       `json:"revision"`
 	Issued   time.Time `json:"issued"`
+	// Reissued reports that the statement replaces one that was in a lost file, and which may have been billed.
+	Reissued bool `json:"reissued,omitempty"`
 	// Superseded reports that the statement was issued by a wrong clock, and must not be billed.
 	Superseded bool `json:"superseded,omitempty"`
 	// Limits applied at the end of the cycle. They are nil if that is unknown.
