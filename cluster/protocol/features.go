@@ -66,6 +66,7 @@ var (
 
 	DetailedUsage = Feature{"usage of presence and history, and compact records of peaks", Level7} // an older leader drops their baselines
 	UsageRedating = Feature{"correcting usage that a wrong clock has dated", Level7}               // an older node would read the hidden records
+	SavedUsage    = Feature{"usage that stopping nodes commit or save", Level7}                    // an older leader drops the ticks
 
 	Statements = Feature{"statements and billing cycles", Level7} // an older node drops an account's cycle when it changes the account
 

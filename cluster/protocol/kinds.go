@@ -23,6 +23,7 @@ const (
 	KindMemory      = 69 // message: a budget.Report
 	KindConsole     = 76 // request: entries for a viewer of the debug console (console.Hub)
 	KindAppActivity = 80 // request: what a node still holds of a deleted app (appdata)
+	KindMeterFlush  = 89 // request: a current report, or a commit of all usage (recorder.Flusher)
 )
 
 // Kind describes one kind of frame.
@@ -54,6 +55,7 @@ var kinds = [0xe0]Kind{
 	KindMemory:      {"memory", Level4},
 	KindConsole:     {"console", Level4},
 	KindAppActivity: {"app-activity", Level5},
+	KindMeterFlush:  {"meter-flush", Level7},
 }
 
 // KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.

@@ -22,6 +22,10 @@ type baselines struct {
 	moving     []*series // those with series.movedFrom
 	debts      map[baselineKey]*debt
 	bootSeenMs map[string]int64 // when each boot that has a baseline was last alive
+
+	// These are from the committed watermark. tick is 0 unless Meter.HoldBaselines was called.
+	tick      uint64
+	lastTicks map[string]uint64
 }
 
 // ownAccount is series.account in an account's series. It shows that this version has written the baselines.
@@ -258,7 +262,7 @@ func (bl *baselines) noteAlive(boots []string) {
 // because it may report an idle app again at any time.
 func (bl *baselines) expireBoots() bool {
 	boots := len(bl.bootSeenMs)
-	maps.DeleteFunc(bl.bootSeenMs, func(_ string, seenMs int64) bool { return bl.accrual.nowMs-seenMs > bootsKept })
+	maps.DeleteFunc(bl.bootSeenMs, func(id string, seenMs int64) bool { return bl.accrual.nowMs-seenMs > bootsKept && !bl.held(id) })
 	if len(bl.bootSeenMs) == boots {
 		return false
 	}

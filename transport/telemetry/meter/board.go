@@ -26,7 +26,9 @@ type boot struct {
 	region  string // "" if its node has none
 	goneMs  int64  // when it was found to be no member; 0: live
 
-	startedMs int64 // see Report.StartedMs
+	startedMs int64  // see Report.StartedMs
+	tick      uint64 // see Report.Tick
+	relayed   bool   // the report has no connections, and no further one is expected
 
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did
@@ -53,7 +55,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	}
 	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
-	known.startedMs = r.StartedMs
+	known.startedMs, known.tick, known.relayed = r.StartedMs, r.Tick, r.Of != ""
 	if r.Layout < b.layout {
 		return spare
 	}
@@ -138,7 +140,7 @@ func (b *Board) Live(ids []string, nowMs int64) {
 // others already, so that counting all would count them twice. Nobody is waited for longer than lateMax.
 func (b *Board) Late(nowMs int64) bool {
 	for _, k := range b.boots {
-		if k.goneMs == 0 && k.lateMs != 0 && nowMs-k.lateMs < lateMax {
+		if k.goneMs == 0 && !k.relayed && k.lateMs != 0 && nowMs-k.lateMs < lateMax {
 			return true
 		}
 	}

@@ -29,6 +29,10 @@ type Watermark struct {
 	Regions []string `json:"regions,omitempty"`
 	// Boots were members when FinalMs was reached.
 	Boots []string `json:"boots,omitempty"`
+	// Advances counts the changes of FinalMs, and LastTicks has the last Tick at which each boot with baselines may have been a member.
+	// Both need feature level 7.
+	Advances  uint64            `json:"advances,omitempty"`
+	LastTicks map[string]uint64 `json:"last_ticks,omitempty"`
 	// Corrections are ordered by term. They need feature level 7, because older leaders drop them.
 	Corrections []Correction `json:"corrections,omitempty"`
 	// Term makes the row change with each leader, which fails the compare-and-swap of the previous one.

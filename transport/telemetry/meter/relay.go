@@ -1,18 +1,34 @@
 package meter
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
-// A node that has just restarted may become the leader without having received the last report of a boot that is dead by now. The other nodes
-// relay that report to it. A report has all that a boot has ever counted, so the leader must accept it only while the baselines of that boot
-// cannot have been forgotten.
+// A leader may not have received the last report of a boot that is dead by now. The other nodes relay that report to it, from memory or, if
+// they have stopped meanwhile, from their disks. A report has all that a boot has ever counted, so the leader must accept it only while the
+// baselines of that boot cannot have been forgotten.
+//
+// That time is measured in ticks, which count the advances of the watermark. A tick takes a minute, and none passes while the cluster is down.
+const (
+	// heldTicks is how long the baselines of a boot are kept after it was last a member.
+	heldTicks = bootsKept / minuteMs
+	// acceptedTicks is how old a relayed report may be. It leaves time for the report to stay on a board.
+	acceptedTicks = heldTicks - 2
+)
 
 // Relays returns the counters that each dead boot has reported last.
-func (b *Board) Relays() (reports []*Report) {
+func (b *Board) Relays() []*Report { return b.relays(false) }
+
+// LastReports is Relays for all boots.
+func (b *Board) LastReports() []*Report { return b.relays(true) }
+
+func (b *Board) relays(includeLive bool) (reports []*Report) {
 	for id, k := range b.boots {
-		if k.goneMs == 0 || len(k.apps) == 0 {
+		if k.goneMs == 0 && !includeLive || len(k.apps) == 0 {
 			continue
 		}
-		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Apps: slices.Clone(k.apps)}
+		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Tick: k.tick, Apps: slices.Clone(k.apps)}
 		for i := range r.Apps {
 			r.Apps[i].Connections = 0
 		}
@@ -21,8 +37,16 @@ func (b *Board) Relays() (reports []*Report) {
 	return reports
 }
 
+// Tick returns the current tick, which is at least 1.
+func (w Watermark) Tick() uint64 { return w.Advances + 1 }
+
+func (r *Report) acceptedAt(tick uint64) bool { return r.Tick != 0 && tick <= r.Tick+acceptedTicks }
+
 // Accepts reports whether the meter knows how much of a relayed report has been counted.
 func (m *Meter) Accepts(r *Report, nowMs int64) bool {
+	if r.Tick != 0 {
+		return r.acceptedAt(m.baselines.tick)
+	}
 	return nowMs-max(m.baselines.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
 }
 
@@ -31,4 +55,55 @@ func (m *Meter) RecallBoots(w Watermark) {
 	for _, id := range w.Boots {
 		m.baselines.bootSeenMs[id] = max(m.baselines.bootSeenMs[id], w.FinalMs)
 	}
+}
+
+// HoldBaselines makes the meter keep the baselines of each boot until a committed watermark shows that it has been gone for long enough.
+func (m *Meter) HoldBaselines(committed Watermark) {
+	m.baselines.tick, m.baselines.lastTicks = committed.Tick(), committed.LastTicks
+}
+
+// NextTick returns a watermark, whose Boots must be current, with the next tick.
+func (m *Meter) NextTick(w Watermark) Watermark {
+	w.Advances++
+	last := map[string]uint64{}
+	for id := range m.baselines.bootSeenMs {
+		last[id] = cmp.Or(w.LastTicks[id], w.Tick())
+	}
+	for _, id := range w.Boots {
+		last[id] = w.Tick()
+	}
+	w.LastTicks = last
+	return w
+}
+
+// held reports whether a report of a boot may still be accepted by its tick.
+func (bl *baselines) held(boot string) bool {
+	return bl.tick != 0 && bl.tick < cmp.Or(bl.lastTicks[boot], bl.tick)+heldTicks
+}
+
+// Awaits reports whether a relayed report has counters that are not committed, and that a leader would still accept.
+func (a *Archive) Awaits(r *Report) bool {
+	if !r.acceptedAt(a.Watermark().Tick()) {
+		return false
+	}
+	state, err := a.committedState()
+	return err != nil || slices.ContainsFunc(r.Apps, func(app App) bool {
+		counted := state.baseline(app.ID, a.Incarnations.OfApp(app.ID), r.Of)
+		app.Counters.sub(&counted)
+		return app.Counters != Counters{}
+	})
+}
+
+// baseline returns how much of a boot's counters the incarnations of an app include.
+func (r *stateReader) baseline(app string, incarnations int, boot string) Counters {
+	for n := incarnations; n >= 1; n-- {
+		s, err := r.series(IncarnationSeries(app, n))
+		if err != nil || s == nil {
+			continue
+		}
+		if i := slices.IndexFunc(s.boots, func(b sum) bool { return b.id == boot }); i >= 0 {
+			return s.boots[i].counted
+		}
+	}
+	return Counters{}
 }

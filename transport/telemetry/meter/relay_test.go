@@ -34,3 +34,38 @@ func TestRelayedReportIsAcceptedOnlyWithItsBaselines(t *testing.T) {
 		}
 	}
 }
+
+// However long a tick takes and however often the leader changes, the baselines outlast the acceptance of a report, and are then dropped.
+func TestSavedReportIsCountedAtMostOnce(t *testing.T) {
+	for ticks := range heldTicks + 4 {
+		s := newSite(t)
+		s.send(1000, "x")
+		saved := &Report{N: 9, Of: "boot", Tick: s.watermark.Tick(), Apps: []App{{ID: "x", Counters: Counters{InboundREST: 3}}}}
+		sample := func() {
+			s.nowMs += hourMs
+			s.meter.Sample(s.nowMs, s.board)
+			s.log.write(s.meter, s.nowMs)
+		}
+		for range ticks {
+			s.watermark, s.board = s.meter.NextTick(s.watermark), NewBoard()
+			s.lead()
+			s.meter.HoldBaselines(s.watermark)
+			sample()
+		}
+		want := uint64(1)
+		if ticks <= acceptedTicks {
+			want = 3
+		}
+		awaited := NewArchive(s.log).Awaits(saved)
+		if s.meter.Accepts(saved, s.nowMs) {
+			s.board.Take(saved.Of, saved)
+		}
+		sample()
+		if got := s.meter.Running("a/x", Month).Row.Counters[InboundREST]; got != want || awaited != (want == 3) || NewArchive(s.log).Awaits(saved) {
+			t.Errorf("after %d ticks, %d messages are counted, want %d; the report was awaited: %v", ticks, got, want, awaited)
+		}
+		if kept := len(s.meter.NextTick(s.watermark).LastTicks) > 0; kept != (ticks <= heldTicks) {
+			t.Errorf("after %d ticks, the boot is kept: %v", ticks, kept)
+		}
+	}
+}

@@ -18,6 +18,8 @@ type Report struct {
 	StartedMs int64
 	// Of is the dead boot whose counters another node relays with this report. It is "" in a node's own report.
 	Of string
+	// Tick is the last Watermark.Tick that the boot has seen as a member. It is 0 below feature level 7.
+	Tick uint64
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -39,7 +41,7 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then the tick unless it is 0
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -56,6 +58,9 @@ func (r *Report) Append(dst []byte) []byte {
 	dst = appendString(binary.AppendUvarint(dst, uint64(max(r.StartedMs, 0))), r.Of)
 	for _, p := range r.Partitions {
 		dst = append(binary.AppendUvarint(dst, uint64(len(p.Prefixes))), p.Prefixes...)
+	}
+	if r.Tick != 0 {
+		dst = binary.AppendUvarint(dst, r.Tick)
 	}
 	return dst
 }
@@ -128,6 +133,9 @@ func (r *Report) Decode(b []byte) error {
 		d.Rest = slices.Clone(d.Rest) // all prefixes share this copy
 		for i := range r.Partitions {
 			r.Partitions[i].Prefixes = d.bytes()
+		}
+		if len(d.Rest) > 0 {
+			r.Tick = d.Uvarint()
 		}
 	}
 	return d.end()

@@ -27,7 +27,8 @@ const (
 // NodeIP returns the address of the node with an index.
 func NodeIP(index int) string { return fmt.Sprint("10.0.0.", index+1) }
 
-// Node is one machine. Its disks and its configuration outlive the process. Start, stop and reload it only on the test's goroutine.
+// Node is one machine. Its disks and its configuration outlive the process. Start, stop and reload it only on the test's goroutine,
+// except that several nodes may be stopped concurrently.
 type Node struct {
 	// Node is the latest process, and nil before the first start.
 	*node.Node

@@ -141,6 +141,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
+		DataDir: env.Config.Node.DataDir, Ask: view.Requester(protocol.KindMeterFlush), OtherCoreNodes: view.OtherCoreNodes,
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
@@ -152,6 +153,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
 		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
 	})
+	view.Serve(protocol.KindMeterFlush, a.Meter.Flusher.Answer)
 	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return a.PastUsage.Files().Answer(request) })
 }
 

@@ -11,6 +11,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/telemetry/meter/history"
+	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	// exitTimeout is how long a node waits while the others have no quorum without it. With default settings, a whole stop fits into the
 	// 30 s that Kubernetes and our systemd unit allow.
 	exitTimeout = 7 * time.Second
-	// usageTimeout bounds the last commit of usage.
+	// usageTimeout bounds each of the two commits of usage.
 	usageTimeout = time.Second
 	// snapshotTimeout bounds the final snapshot.
 	snapshotTimeout = 2 * time.Second
@@ -32,8 +33,7 @@ type Config struct {
 	View      *clusterview.View
 	Gateway   *gateway.Gateway
 	PastUsage *history.Keeper
-	// FlushUsage reports and commits the usage of the last seconds.
-	FlushUsage func(context.Context) error
+	Usage     *recorder.Flusher
 	// Transfer passes leadership to another node.
 	Transfer func(context.Context) (leader string, err error)
 }
@@ -59,6 +59,7 @@ func (s *Sequence) Run(ctx context.Context) {
 		spread = 0 // clients have no other node to go to
 	}
 	s.cfg.PastUsage.AwaitCopies(copying)
+	s.flushUsage(ctx) // if other nodes are stopping too, the quorum may not outlast the drain
 	s.transferLeadership(ctx)
 	draining, done := context.WithTimeout(ctx, spread+disconnectTimeout)
 	defer done()
@@ -68,6 +69,14 @@ func (s *Sequence) Run(ctx context.Context) {
 	s.flushUsage(ctx)
 	s.awaitExit(ctx)
 	s.snapshot(ctx)
+	s.cfg.Usage.Exchange(ctx)
+}
+
+// Finish saves the usage that is not committed. Call it after Run, when the node has left the cluster.
+func (s *Sequence) Finish() {
+	if err := s.cfg.Usage.Save(); err != nil {
+		s.env.Logger.Warn("the usage of the last seconds was not saved; it is lost unless another node has it", "err", err)
+	}
 }
 
 // handOver moves all partitions of this node to others. It returns false if no other node can take over.
@@ -113,8 +122,8 @@ func (s *Sequence) transferLeadership(ctx context.Context) {
 func (s *Sequence) flushUsage(whole context.Context) {
 	ctx, cancel := context.WithTimeout(whole, usageTimeout)
 	defer cancel()
-	if err := s.cfg.FlushUsage(ctx); err != nil && whole.Err() == nil {
-		s.env.Logger.Info("the usage of the last seconds was not committed", "reason", err)
+	if err := s.cfg.Usage.Flush(ctx); err != nil && whole.Err() == nil {
+		s.env.Logger.Debug("the usage of the last seconds is not committed yet", "reason", err)
 	}
 }
 

@@ -1,28 +1,201 @@
 package recorder
 
-import "context"
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
 
-// Flusher passes requests to the two goroutines of a Recorder.
-type Flusher struct{ sample, write chan chan<- error }
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/telemetry/meter"
+)
 
-// Flush reports this node's usage immediately. If the node leads, it also takes a sample and commits everything, because no other node
-// may be left to do so. Call it after the last client has gone.
-func (f Flusher) Flush(ctx context.Context) error {
-	for _, requests := range []chan chan<- error{f.sample, f.write} {
-		done := make(chan error, 1)
-		select {
-		case requests <- done:
-		case <-ctx.Done():
-			return ctx.Err()
+// A request of Config.Ask begins with one of these.
+const (
+	requestReport = "r" // answered with a current meter.Report
+	requestCommit = "c" // answered when the leader has committed the usage of all members
+	requestTake   = "t" // followed by the last report of a node that stops
+)
+
+// collectTimeout is how long a member may take to send its report.
+const collectTimeout = 400 * time.Millisecond
+
+// Flusher keeps the usage of the last seconds when nodes stop. It has that usage committed while there is a quorum, and saves the rest.
+type Flusher struct {
+	r *Recorder
+	// sampling and writing pass work to the two goroutines of the Recorder.
+	sampling, writing chan func(context.Context)
+	saved             savedReports
+}
+
+// Flush reports this node's usage immediately. On a core node, it then waits until the leader has committed the usage of all members, so
+// that nodes that stop together keep their quorum until then.
+func (f *Flusher) Flush(ctx context.Context) error {
+	c := &f.r.c
+	if err := f.report(ctx); err != nil {
+		return err
+	}
+	if c.Cluster.IsLeader() {
+		return f.commit(ctx)
+	}
+	leader := c.Cluster.Leader()
+	if leader == "" || !f.saves() {
+		return nil
+	}
+	_, err := c.Ask(ctx, leader, []byte(requestCommit))
+	return err
+}
+
+// Answer answers the request of another node.
+func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
+	if payload, ok := bytes.CutPrefix(request, []byte(requestTake)); ok {
+		report, err := meter.DecodeReport(payload)
+		if err == nil {
+			f.take(report)
 		}
-		select {
-		case err := <-done:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
+		return nil, err
+	}
+	switch string(request) {
+	case requestReport:
+		return f.ownReport().Append(nil), nil
+	case requestCommit:
+		return nil, f.commit(ctx)
+	}
+	return nil, fmt.Errorf("unknown request %.20q for the meter", request)
+}
+
+// Exchange sends this node's report to the core nodes, and fetches those of all members for Save. Gateway nodes have no disk, and a core
+// node may never return.
+func (f *Flusher) Exchange(ctx context.Context) {
+	c := &f.r.c
+	if !c.Features.Active(protocol.SavedUsage) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
+	defer cancel()
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	request := f.ownReport().Append([]byte(requestTake)) // unlike a message, it has arrived before the links close
+	for _, node := range c.OtherCoreNodes() {
+		requests.Go(func() { _, _ = c.Ask(ctx, node, request) }) // that node may have stopped
+	}
+	if f.saves() {
+		f.saved.add(f.fetchReports(ctx))
+	}
+}
+
+func (f *Flusher) report(ctx context.Context) error {
+	return runOn(ctx, f.sampling, func(context.Context) error {
+		f.r.report()
+		return nil
+	})
+}
+
+// Save writes the reports that are not committed to the data directory. Call it when the node no longer serves clients.
+func (f *Flusher) Save() error {
+	if !f.saves() {
+		return nil
+	}
+	f.r.mu.Lock()
+	reports := f.r.board.LastReports()
+	f.r.mu.Unlock()
+	f.saved.add(append(reports, f.ownReport()))
+	return f.saved.write()
+}
+
+func (f *Flusher) saves() bool {
+	return f.r.c.DataDir != "" && f.r.c.Features.Active(protocol.SavedUsage)
+}
+
+// commit samples current reports of all members, and commits everything that has changed.
+func (f *Flusher) commit(ctx context.Context) error {
+	r := f.r
+	write := func(lasting context.Context) error { return r.writeDue(lasting, true) }
+	if r.currentTerm() == nil && r.c.Clock.Bounded() { // a new leader has yet to take over
+		if err := runOn(ctx, f.writing, write); err != nil {
+			return err
 		}
 	}
+	var reports []*meter.Report
+	if f.saves() {
+		own := f.ownReport() // at the same time as the others, so that a connection that moves is counted once
+		reports = append(f.fetchReports(ctx), own)
+	}
+	if err := runOn(ctx, f.sampling, func(context.Context) error { return f.sample(reports) }); err != nil {
+		return err
+	}
+	return runOn(ctx, f.writing, write)
+}
+
+// take puts reports on the board that name their own boots.
+func (f *Flusher) take(reports ...*meter.Report) {
+	r := f.r
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, report := range reports {
+		boot := report.Of
+		report.Of = "" // it is not relayed
+		r.board.Take(boot, report)
+	}
+}
+
+func (f *Flusher) sample(reports []*meter.Report) error {
+	r := f.r
+	f.take(reports...)
+	if r.c.Clock.Bounded() {
+		r.sample(r.c.Clock.Earliest().Truncate(time.Second).UnixMilli())
+	}
+	if r.currentTerm() == nil {
+		return errDeposed
+	}
 	return nil
+}
+
+// fetchReports returns the reports of the other members that answer in time. Each names its boot.
+func (f *Flusher) fetchReports(ctx context.Context) (reports []*meter.Report) {
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
+	defer cancel()
+	c := &f.r.c
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	for _, m := range c.Cluster.Members() {
+		if m.Node == c.Cluster.Self().Node {
+			continue
+		}
+		requests.Go(func() {
+			report := new(meter.Report)
+			answer, err := c.Ask(ctx, m.Node, []byte(requestReport))
+			if err == nil && report.Decode(answer) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				reports = append(reports, report)
+			}
+		})
+	}
+	requests.Wait()
+	return reports
+}
+
+// ownReport returns a current report that names this boot.
+func (f *Flusher) ownReport() *meter.Report {
+	report := f.r.measure()
+	report.Of = f.r.c.Cluster.Self().Boot
+	return report
+}
+
+// runOn passes work to a goroutine of the Recorder, and waits for its result.
+func runOn(ctx context.Context, goroutine chan<- func(context.Context), work func(context.Context) error) error {
+	done := make(chan error, 1)
+	select {
+	case goroutine <- func(own context.Context) { done <- work(own) }:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

@@ -8,6 +8,7 @@
 //   - announce.go: publishing committed minutes.
 //   - term.go: taking over from the last leader, the attributions and the watermark.
 //   - clock.go: a clock that has gone back.
+//   - flush.go, saved.go: the usage of the last seconds before a stop.
 package recorder
 
 import (
@@ -63,6 +64,12 @@ type Config struct {
 	Cluster Cluster
 	// ClusterID changes when the cluster is restored or recovered. It may be nil.
 	ClusterID func() string
+	// DataDir is "" on a gateway node. Otherwise, ClusterID is required.
+	DataDir string
+	// Ask sends a request to another node's Flusher.Answer.
+	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
+	// OtherCoreNodes returns the other members that can become the leader.
+	OtherCoreNodes func() []string
 	// Host and Gateway are called once Run was.
 	Host    func() Host
 	Gateway func() Gateway
@@ -95,7 +102,7 @@ type Config struct {
 // Recorder is safe for concurrent use. Run has to be called once.
 type Recorder struct {
 	*meter.Archive
-	Flusher Flusher
+	Flusher *Flusher
 
 	c               Config
 	due             chan struct{} // capacity 1: there may be something to write
@@ -119,7 +126,8 @@ type Recorder struct {
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
-	r.Flusher = Flusher{make(chan chan<- error), make(chan chan<- error)}
+	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context)), saved: savedReports{r: r}}
+	r.Flusher.saved.load()
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
@@ -180,12 +188,8 @@ func (r *Recorder) Run(ctx context.Context) {
 	for {
 		select {
 		case <-timer.C:
-		case done := <-r.Flusher.sample:
-			r.report()
-			if r.c.Clock.Bounded() {
-				r.sample(r.c.Clock.Earliest().Truncate(time.Second).UnixMilli())
-			}
-			done <- nil
+		case work := <-r.Flusher.sampling:
+			work(ctx)
 			continue
 		case <-ctx.Done():
 			return
@@ -224,6 +228,7 @@ func (r *Recorder) report() {
 	r.reports.recycle(r.board.Take(self.Boot, report))
 	r.mu.Unlock()
 	r.relay()
+	r.Flusher.saved.deliver()
 	r.settle()
 }
 

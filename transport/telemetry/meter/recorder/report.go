@@ -3,6 +3,7 @@ package recorder
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"innkeeper/channel/host"
 	"innkeeper/cluster/activeset"
@@ -14,11 +15,13 @@ import (
 // countedAfterMs is how long a change of a counter may take to reach a sample.
 const countedAfterMs = 10_000
 
-// localApps holds the counters of this boot. Its sources yield only the apps that are active. Only Run's goroutine uses it.
+// localApps holds the counters of this boot. Its sources yield only the apps that are active.
 type localApps struct {
+	mu       sync.Mutex // held during a measurement
 	byID     map[string]*localApp
 	reported []*localApp // ordered by ID
 	omitted  meter.Flow  // the messages of the others
+	tick     uint64      // see meter.Report.Tick
 }
 
 type localApp struct {
@@ -74,6 +77,8 @@ func (l *localApps) omitIdle(sinceMs int64) {
 
 // measure is what this boot has now.
 func (r *Recorder) measure() *meter.Report {
+	r.local.mu.Lock()
+	defer r.local.mu.Unlock()
 	channels, nowMs := r.c.Host().Meter(), r.c.Clock.Earliest().UnixMilli()
 	r.mu.Lock()
 	if r.n++; r.n == 1 || nowMs < r.startedMs { // the clock may have been ahead before it was synchronized
@@ -82,6 +87,11 @@ func (r *Recorder) measure() *meter.Report {
 	report := r.reports.get()
 	report.N, report.StartedMs = r.n, r.startedMs
 	r.mu.Unlock()
+	// The tick is read first, so that this boot was a member at that tick or later.
+	if tick := r.Watermark().Tick(); r.c.Features.Active(protocol.SavedUsage) && slices.Contains(r.c.liveBoots(), r.c.Cluster.Self().Boot) {
+		r.local.tick = tick
+	}
+	report.Tick = r.local.tick
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
 	for i, p := range channels.Partitions {
 		report.Partitions[i] = partitionOf(p)

@@ -138,6 +138,9 @@ func (r *Recorder) configure(t *term) {
 	if r.c.Features.Active(protocol.DetailedUsage) {
 		t.meter.WriteExplainedChanges()
 	}
+	if r.c.Features.Active(protocol.SavedUsage) {
+		t.meter.HoldBaselines(t.watermark)
+	}
 	if blocks {
 		t.meter.PackAll()
 	}
@@ -207,6 +210,11 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	}
 	if next.FinalMs, next.Boots = finalMs, r.c.liveBoots(); next.SinceMs == 0 {
 		next.SinceMs = finalMs
+	}
+	if r.c.Features.Active(protocol.SavedUsage) {
+		r.mu.Lock()
+		next = t.meter.NextTick(next)
+		r.mu.Unlock()
 	}
 	return t.writeWatermark(t.withExactness(next, shares))
 }

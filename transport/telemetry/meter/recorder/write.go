@@ -21,8 +21,8 @@ func (r *Recorder) write(ctx context.Context) {
 		select {
 		case <-r.due:
 			err = r.writeDue(lasting, false)
-		case done := <-r.Flusher.write:
-			done <- r.writeDue(lasting, true)
+		case work := <-r.Flusher.writing:
+			work(lasting)
 		case <-r.attributionsDue:
 			if t := r.currentTerm(); t != nil && r.Records() {
 				_, err = r.attribute(t, r.c.Features.Active(protocol.UsageShares))
