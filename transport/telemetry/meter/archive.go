@@ -22,6 +22,8 @@ type Archive struct {
 	log Log
 	// ReadFile returns the content of a block's file. It may be nil if no block is ever moved to a file.
 	ReadFile func(BlockFile) ([]byte, error)
+	// OpenFile opens this node's copy of such a file. It may be nil.
+	OpenFile func(BlockFile) (OpenedFile, error)
 	// Incarnations makes Find read the current incarnation of an app or account.
 	Incarnations Incarnations
 
@@ -92,7 +94,7 @@ type block struct {
 // Find returns the intervals in which a series was active. more reports that there are further ones.
 func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
 	name := a.Incarnations.Current(q.Series)
-	s, err := a.scan(selection{names: []string{name}, unit: q.Unit, starts: Period{q.FromMs, min(q.ToMs, maxMs) + 1}, backwards: !q.Forwards, fixtures: true})
+	s, err := a.scan(selection{names: []string{name}, unit: q.Unit, starts: Period{q.FromMs, min(q.ToMs, maxMs) + 1}, backwards: !q.Forwards, fixtures: true, partial: true})
 	if err != nil {
 		return nil, false, err
 	}

@@ -162,10 +162,6 @@ func newCodecs() (*zstd.Encoder, *zstd.Decoder) {
 	return e, d
 }
 
-func compressBlock(records []byte) []byte {
-	return compressor.EncodeAll(records, []byte{inlineBlock})
-}
-
 // blockBuffers holds buffers for uncompressed records.
 var blockBuffers = sync.Pool{New: func() any { return new([]byte) }}
 

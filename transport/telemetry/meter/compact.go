@@ -161,7 +161,7 @@ func encodeBlocks(key blockKey, all []record, serial func() uint64) []Put {
 	finish := func() {
 		if len(encoded) > 0 {
 			key.serial = serial()
-			puts = append(puts, Put{Table: TableBlocks, Key: key.String(), Value: compressBlock(encoded), ExpireMs: key.expireMs})
+			puts = append(puts, Put{Table: TableBlocks, Key: key.String(), Value: CompressBlock(encoded), ExpireMs: key.expireMs})
 			encoded = encoded[:0]
 		}
 	}

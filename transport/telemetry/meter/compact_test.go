@@ -158,7 +158,7 @@ func FuzzBlock(f *testing.F) {
 	f.Add(blockKey{buckets: 1}.String(), records)
 	f.Fuzz(func(t *testing.T, key string, records []byte) {
 		log := newTableLog()
-		log.put(Put{Table: TableBlocks, Key: key, Value: compressBlock(records)})
+		log.put(Put{Table: TableBlocks, Key: key, Value: CompressBlock(records)})
 		list, _, err := NewArchive(log).Find(Query{Series: "a/shop", ToMs: maxMs, Limit: 10})
 		if len(list) > 10 || err != nil && list != nil {
 			t.Fatalf("%d entries, %v", len(list), err)

@@ -17,6 +17,8 @@ type selection struct {
 	starts    Period
 	backwards bool
 	fixtures  bool
+	// partial reads only the frames of the one selected series. Bills instead verify each file against the partition log.
+	partial bool
 
 	// undoing, if not nil, selects the records as they were before that correction.
 	undoing *Correction
@@ -226,11 +228,18 @@ func (s *scan) collect(ctx context.Context, w scanWindow) ([][]candidate, error)
 		if b.serial&otherKind != 0 || !s.needsBucket(uint64(b.buckets), uint64(b.bucket)) {
 			continue
 		}
-		if err := cmp.Or(s.archive.walkBlock(b, add), ctx.Err()); err != nil {
+		if err := cmp.Or(s.walk(b, add), ctx.Err()); err != nil {
 			return nil, err
 		}
 	}
 	return found, nil
+}
+
+func (s *scan) walk(b block, yield func(record)) error {
+	if s.partial {
+		return s.archive.walkSeries(b, s.names[0], yield)
+	}
+	return s.archive.walkBlock(b, yield)
 }
 
 func (s *scan) needsBucket(buckets, bucket uint64) bool {

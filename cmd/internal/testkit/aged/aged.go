@@ -51,6 +51,8 @@ type Options struct {
 	Minutes, Hours time.Duration
 	// NoBackfill keeps the cluster from issuing the statements of the past, which would disturb a measurement.
 	NoBackfill bool
+	// Frames compresses blocks as the current version does. Release 0.6 can read those too.
+	Frames bool
 }
 
 // History is generated usage.

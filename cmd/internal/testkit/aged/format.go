@@ -104,6 +104,7 @@ type blockWriter struct {
 	dir        string
 	nowMs      int64
 	compressor *zstd.Encoder
+	frames     bool // see Options.Frames
 	windows    [numUnits]window
 	value      []byte
 	err        error
@@ -169,11 +170,18 @@ func (b *blockWriter) write(u meter.Unit, buckets [][]byte, i int) {
 	if len(records) == 0 || file.ExpireMs <= b.nowMs {
 		return
 	}
-	content := b.compressor.EncodeAll(records, []byte{'b'})
+	content := b.compress(records)
 	file.Sum = sha256.Sum256(content)
 	h.Files, h.FileBytes = h.Files+1, h.FileBytes+int64(len(content))
 	h.UnitBytes[u] += int64(len(content))
 	key := fmt.Sprintf("%d/%013d/%016x/%x/%x/%x/%d", int(u), w.start, Term, len(buckets), i, h.Files, file.ExpireMs)
 	h.Rows = append(h.Rows, raftstore.Put{Table: meter.TableBlocks, Key: key, Value: file.Reference(), ExpireMs: file.ExpireMs})
 	b.err = cmp.Or(b.err, os.WriteFile(filepath.Join(b.dir, file.Name()), content, 0o600))
+}
+
+func (b *blockWriter) compress(records []byte) []byte {
+	if b.frames {
+		return meter.CompressBlock(records)
+	}
+	return b.compressor.EncodeAll(records, []byte{'b'})
 }

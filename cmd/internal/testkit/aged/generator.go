@@ -44,6 +44,7 @@ func newGenerator(o Options, dir string) *generator {
 		minutesFromMs: meter.Hour.Start(before(o.Minutes)), untilMs: meter.Minute.Start(before(0)),
 	}
 	g.blocks = newBlockWriter(g.history, dir, g.untilMs)
+	g.blocks.frames = o.Frames
 	if o.NoBackfill {
 		g.put(coverage.Table, "statements", `{"since_ms":%d,"through_ms":%[1]d}`, g.untilMs)
 	}

@@ -26,7 +26,7 @@ func (c *cluster) age(ctx context.Context, o aged.Options) (*aged.History, error
 		dirs = append(dirs, filepath.Join(n.Dir, "data"))
 	}
 	process.Kill(c.nodes...)
-	o.NoBackfill = true
+	o.NoBackfill, o.Frames = true, true
 	history, err := aged.InstallInDirs(o, dirs...)
 	for _, n := range c.nodes {
 		if err == nil {
@@ -45,20 +45,22 @@ func (b *bench) usage(ctx context.Context) error {
 	if b.Quick {
 		neighbors, customers = 5, 100
 	}
-	if err := b.quietStats(ctx, neighbors); err != nil {
-		return err
+	for _, every := range []time.Duration{7 * 24 * time.Hour, time.Hour} {
+		if err := b.quietStats(ctx, neighbors, every); err != nil {
+			return err
+		}
 	}
 	return b.localExport(ctx, customers)
 }
 
-// quietStats reads the statistics of an app that is active once per week.
-func (b *bench) quietStats(ctx context.Context, neighbors int) error {
+// quietStats reads the statistics of an app that is active for one minute at a regular interval.
+func (b *bench) quietStats(ctx context.Context, neighbors int, every time.Duration) error {
 	c, err := b.start(ctx, 1, tuning{idleClose: time.Minute})
 	if err != nil {
 		return err
 	}
 	defer c.stop()
-	_, err = c.age(ctx, aged.Options{Customers: append(aged.Busy("app%d", neighbors), aged.Customer{App: "demo", Account: "default", Every: 7 * 24 * time.Hour})})
+	_, err = c.age(ctx, aged.Options{Customers: append(aged.Busy("app%d", neighbors), aged.Customer{App: "demo", Account: "default", Every: every})})
 	if err != nil {
 		return err
 	}
@@ -76,7 +78,7 @@ func (b *bench) quietStats(ctx context.Context, neighbors int) error {
 		}
 	}
 	slices.Sort(costs)
-	b.atMost(fmt.Sprintf("CPU for GET /stats of a quiet app beside %d busy ones", neighbors), millis(costs[rounds/2])/requests, "ms", 30)
+	b.atMost(fmt.Sprintf("CPU for GET /stats of an app active every %.0f h beside %d busy ones", every.Hours(), neighbors), millis(costs[rounds/2])/requests, "ms", 30)
 	return nil
 }
 

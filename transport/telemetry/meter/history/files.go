@@ -50,6 +50,14 @@ func (f *Files) Read(file meter.BlockFile) ([]byte, error) {
 	return f.fetch(context.Background(), file)
 }
 
+// OpenLocal implements meter.Archive.OpenFile. It refuses a file that has ever failed its checksum.
+func (f *Files) OpenLocal(file meter.BlockFile) (meter.OpenedFile, error) {
+	if _, damaged := f.damaged.Load(file); damaged || f.dir == "" {
+		return nil, fs.ErrNotExist
+	}
+	return os.Open(filepath.Join(f.dir, file.Name()))
+}
+
 // Answer answers the request of another node.
 func (f *Files) Answer(request []byte) ([]byte, error) {
 	if len(request) == 0 {

@@ -131,7 +131,7 @@ func New(c Config) *Recorder {
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
-		r.ReadFile = c.History.Files().Read
+		r.ReadFile, r.OpenFile = c.History.Files().Read, c.History.Files().OpenLocal
 	}
 	return r
 }
