@@ -55,7 +55,12 @@ func ReadDocuments(ctx context.Context, a *Archive, names []string, p Period) (m
 	}
 	// The blocks come last, because they are committed before the rows that they replace are deleted.
 	_, blocks := a.stored(Month)
-	for _, b := range startingIn(blocks, Period{p.FromMs - windowMs[Month] + 1, p.ToMs}) {
+	blocks = startingIn(blocks, Period{p.FromMs - windowMs[Month] + 1, p.ToMs})
+	passed := countProgress(ctx, 0, 1, len(blocks))
+	for _, b := range blocks {
+		if passed != nil {
+			passed()
+		}
 		inBucket := func(hash uint64) bool { return hash%uint64(b.buckets) == uint64(b.bucket) }
 		if !slices.ContainsFunc(hashes, inBucket) {
 			continue

@@ -4,7 +4,7 @@ import "context"
 
 type progressKey struct{}
 
-// WithProgress returns a context with which Archive.Sums reports the fraction of its work that is done.
+// WithProgress returns a context with which Archive.Sums and ReadDocuments report the fraction of their work that is done.
 func WithProgress(ctx context.Context, report func(fraction float64)) context.Context {
 	return context.WithValue(ctx, progressKey{}, report)
 }

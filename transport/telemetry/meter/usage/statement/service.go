@@ -73,6 +73,12 @@ func invalid(field, format string, args ...any) error {
 	return control.Invalid(control.Problem{Field: field, Message: fmt.Sprintf(format, args...)})
 }
 
+func (q query) setProgress(percent int) {
+	if q.percent != nil {
+		q.percent.Store(int64(percent))
+	}
+}
+
 func (q query) exports() bool { return q.format == "csv" || q.format == "xlsx" }
 
 // ListAll implements GET /v1/statements. Its pages are of accounts.
@@ -167,7 +173,9 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 	if !s.Features.Active(protocol.Statements) && q.customer == 0 {
 		list.Warning = fmt.Sprintf("the cluster issues no statements until its upgrade is finished; upgrade all nodes, and set cluster.feature_level: %d", protocol.Statements.Level())
 	}
-	heads, err := statements.heads(ctx, s.incarnations(ids, q), q.ends)
+	// Reading the files and decoding the statements each count as half of the work.
+	reading := meter.WithProgress(ctx, func(fraction float64) { q.setProgress(int(50 * fraction)) })
+	heads, err := statements.heads(reading, s.incarnations(ids, q), q.ends)
 	if err != nil {
 		return nil, err
 	}
@@ -179,9 +187,7 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 		heads = heads[last+1:]
 	}
 	for i, h := range heads {
-		if q.percent != nil {
-			q.percent.Store(int64(100 * i / len(heads)))
-		}
+		q.setProgress(50 + 50*i/len(heads))
 		if q.id != "" && h.id() != q.id {
 			continue
 		}
