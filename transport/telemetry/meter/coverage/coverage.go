@@ -3,6 +3,7 @@
 //
 //   - coverage.go: the entries, and what they mean for a period.
 //   - writer.go: the leader commits each entry before the watermark passes it.
+//   - affected.go: the accounts to which the gap of a wrong clock applies.
 //   - survey.go: the entries for usage that an older release has stored.
 //   - loss.go: the entries for files that an operator has given up.
 package coverage
@@ -56,6 +57,10 @@ type Gap struct {
 	Term   uint64 `json:"term"` // of the leader that noticed it
 	// ReachedMs is the latest time that a wrong clock has shown. Only a correction has it.
 	ReachedMs int64 `json:"reached_ms,omitempty"`
+	// Scope limits the gap of a correction to some accounts.
+	Scope Scope `json:"scope,omitzero"`
+
+	leapedToMs int64 // the first time that the wrong clock has shown; only ExplainStep sets it
 }
 
 // key is the same for all leaders that notice the gap.
@@ -175,7 +180,7 @@ func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []G
 			}
 		}
 		if part := p.Intersect(meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}); !part.Empty() {
-			list = append(list, Gap{Kind: g.Kind, FromMs: part.FromMs, ToMs: part.ToMs})
+			list = append(list, Gap{Kind: g.Kind, FromMs: part.FromMs, ToMs: part.ToMs, Scope: g.Scope})
 		}
 	}
 	for _, part := range p.Expired(c, w, nowMs) {

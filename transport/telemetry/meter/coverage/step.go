@@ -16,7 +16,7 @@ const stepSlackMs = 5 * minuteMs
 // since, or the step is as long as a leap of at least half an hour in the last week.
 //
 // If the leader has witnessed the step, its length is the clock's error, and the rest of the leap was ordinary downtime. Otherwise, an
-// unknown downtime has shortened the step, so the gap includes the whole leap.
+// unknown downtime has shortened the step, so the run under the wrong clock can lie anywhere in the gap.
 func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64, witnessed bool) (gap Gap, ok bool) {
 	stepMs, skippedMs := reachedMs-nowMs, int64(0)
 	for _, leap := range slices.Backward(c.gaps) {
@@ -36,7 +36,7 @@ func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64, witness
 			if witnessed {
 				fromMs = max(fromMs, meter.Minute.Start(leap.ToMs-stepMs-stepSlackMs))
 			}
-			return Gap{Kind: Clock, FromMs: fromMs, ToMs: meter.Minute.Start(nowMs) + minuteMs, ReachedMs: reachedMs}, true
+			return Gap{Kind: Clock, FromMs: fromMs, ToMs: meter.Minute.Start(nowMs) + minuteMs, ReachedMs: reachedMs, leapedToMs: leap.ToMs}, true
 		}
 	}
 	return Gap{}, false

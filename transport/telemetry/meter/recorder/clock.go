@@ -43,10 +43,8 @@ func (t *term) markMisdated(p meter.Period) {
 }
 
 // correctClock decides about a step of the clock, if there is one. A correction ends the term, and this node takes over again.
-func (r *Recorder) correctClock(t *term) (handled bool, err error) {
-	r.mu.Lock()
-	clock := t.clock
-	r.mu.Unlock()
+// All usage from before the step must be committed.
+func (r *Recorder) correctClock(t *term, clock clockState) (handled bool, err error) {
 	if !clock.undecided {
 		return false, nil
 	}
@@ -93,6 +91,12 @@ func (t *term) commitCorrection(reachedMs int64) (corrected bool, err error) {
 	}
 	next := t.watermark.Corrected(t.number, nowMs)
 	gap.Term = next.MeterTerm(t.number)
+	if t.c.Attributions != nil {
+		gap.Scope, err = t.coverage.RecordScope(t.ctx, gap, t.c.Attributions.Book)
+		if err != nil {
+			return false, err
+		}
+	}
 	t.coverage.Note(gap)
 	if err := t.coverage.Record(t.ctx); err != nil {
 		return false, err

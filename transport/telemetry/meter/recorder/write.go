@@ -57,7 +57,8 @@ func (r *Recorder) writeDue(ctx context.Context, all bool) error {
 	}
 	r.configure(t)
 	r.mu.Lock()
-	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), all)
+	clock := t.clock
+	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), all || clock.undecided)
 	r.mu.Unlock()
 	if err := t.coverage.Record(t.ctx); err != nil {
 		return err
@@ -77,7 +78,7 @@ func (r *Recorder) writeDue(ctx context.Context, all bool) error {
 			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
 		}
 	}
-	if handled, err := r.correctClock(t); handled {
+	if handled, err := r.correctClock(t, clock); handled {
 		return err
 	}
 	if !r.Records() {

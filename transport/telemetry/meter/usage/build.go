@@ -69,9 +69,10 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	if len(covered.Losses()) != len(b.planner.Losses) { // blocks were given up while they were read
 		return s.Report(ctx, period, selection)
 	}
-	report.setGaps(covered.Gaps(period, b.watermark, s.Clock.Now().UnixMilli())) // intervals may have expired while they were read
+	gaps := covered.Gaps(period, b.watermark, s.Clock.Now().UnixMilli()) // intervals may have expired while they were read
 	report.Next, report.StoredBytesIncomplete = next, !complete
 	report.Rows = slices.DeleteFunc(rows, func(row Row) bool { return !b.selects(&row, accounts, next == "") })
+	report.setGaps(s.applyScopes(gaps, accounts, report.Rows))
 	b.markLost(report, accounts)
 	const last = "\xff" // after every account id
 	slices.SortFunc(report.Rows, func(a, b Row) int {

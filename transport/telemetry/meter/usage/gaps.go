@@ -45,4 +45,37 @@ func (r *Report) setGaps(gaps []coverage.Gap) {
 	}
 }
 
+// applyScopes returns the gaps that apply to any of some accounts or rows, and sets Row.ClockUnaffected. An account that was created under a
+// wrong clock may lack its row.
+func (s *Service) applyScopes(gaps []coverage.Gap, accounts []string, rows []Row) (applicable []coverage.Gap) {
+	var scopes []func(account string) bool
+	for _, g := range gaps {
+		if g.Kind == coverage.Clock && len(accounts)+len(rows) > 0 {
+			includes := g.Scope.Includes(s.Log)
+			if !slices.ContainsFunc(accounts, includes) && !slices.ContainsFunc(rows, func(row Row) bool { return includes(row.Account) }) {
+				continue
+			}
+			scopes = append(scopes, includes)
+		}
+		applicable = append(applicable, g)
+	}
+	for i := range rows {
+		rows[i].ClockUnaffected = len(scopes) > 0 && !slices.ContainsFunc(scopes, func(includes func(string) bool) bool { return includes(rows[i].Account) })
+	}
+	return applicable
+}
+
+// OmitForeignClockGaps adjusts a report that has only one account's rows of a larger report.
+func (r *Report) OmitForeignClockGaps() {
+	if len(r.Rows) == 0 || !r.Rows[0].ClockUnaffected {
+		return
+	}
+	r.Gaps = slices.DeleteFunc(slices.Clone(r.Gaps), func(g Gap) bool { return g.Kind == coverage.Clock })
+	r.Complete = !slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Kind.Incomplete() })
+	r.Rows = slices.Clone(r.Rows)
+	for i := range r.Rows {
+		r.Rows[i].ClockUnaffected = false
+	}
+}
+
 func (s *Service) coverage() coverage.Coverage { return coverage.Read(s.Log).Assuming(s.Retention) }

@@ -49,8 +49,10 @@ type Row struct {
 	Plan               string       `json:"plan,omitempty"`
 	PlanChanges        []PlanChange `json:"planChanges,omitempty"`
 	Deleted            bool         `json:"deleted,omitempty"` // at the time of the report
-	// Lost has those of the report's gaps of the kind lost that affect the row's account. The other kinds affect all rows.
+	// Lost has those of the report's gaps of the kind lost that affect the row's account.
 	Lost []Gap `json:"lost,omitempty"`
+	// ClockUnaffected reports that the gaps of a wrong clock apply only to other accounts in the report.
+	ClockUnaffected bool `json:"clockUnaffected,omitempty"`
 
 	Channels    Gauge `json:"channels"`
 	Connections Gauge `json:"connections"`
