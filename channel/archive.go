@@ -35,6 +35,8 @@ type Archive interface {
 	Flush(done func())
 	// Refusal returns why an app's publishes cannot be stored now, or frame.Accepted. It is called once per batch of a channel.
 	Refusal(app string) frame.Refusal
+	// Overdraft returns the size below which the messages of a job's write are stored although Refusal returns frame.StorageLimit.
+	Overdraft(app string) int
 	// FullAt reports whether another node's disk is full. It is asked for each replica.
 	FullAt(node string) bool
 }

@@ -50,7 +50,7 @@ func (x *stepper) checkPublish(p *frame.Publish) frame.Refusal {
 		return frame.OutOfTurn
 	case len(p.Messages) > 0 && !x.withinRate(len(p.Messages), p.Receipt.HasPriority()):
 		return frame.TooFast
-	case x.now.Disk != nil && x.now.Disk.Refusal != frame.Accepted:
+	case x.now.Disk != nil && x.now.Disk.Refuses(p):
 		return x.now.Disk.Refusal
 	case frame.Edits(p.Messages):
 		return x.s.history.CheckEdits(&x.history, p)

@@ -34,7 +34,7 @@ const queueBytes = 64 << 20
 // room says for whom there is none.
 type room struct {
 	none  atomic.Bool                     // the disk is almost full
-	apps  atomic.Pointer[map[string]bool] // that have as much on disk as they may
+	apps  atomic.Pointer[fullApps]        // that have as much on disk as they may
 	nodes atomic.Pointer[map[string]bool] // whose disks are almost full
 
 	free, total atomic.Uint64 // bytes, as last measured
@@ -72,10 +72,10 @@ func (sm *spaceMonitor) Full(app string) bool { return sm.Refusal(app) != frame.
 
 // Refusal implements channel.Archive.
 func (sm *spaceMonitor) Refusal(app string) frame.Refusal {
-	switch s, apps := sm.store.Load(), sm.room.apps.Load(); {
+	switch s := sm.store.Load(); {
 	case sm.room.none.Load():
 		return frame.DiskFull
-	case apps != nil && (*apps)[app]:
+	case sm.room.apps.Load().of(app) != nil:
 		return frame.StorageLimit
 	case s == nil || s.Waiting() > queueBytes:
 		return frame.DiskBehind
@@ -165,7 +165,7 @@ func (sm *spaceMonitor) watchApps(s *archive.Store) {
 		sm.room.apps.Store(nil)
 		return
 	}
-	bytes, full := map[string]int64{}, map[string]bool{}
+	bytes, full := map[string]int64{}, fullApps{}
 	for _, sum := range s.Sums() {
 		bytes[sum.App] += sum.Bytes
 	}
@@ -174,7 +174,8 @@ func (sm *spaceMonitor) watchApps(s *archive.Store) {
 		if n < limit {
 			continue
 		}
-		if full[app] = true; was == nil || !(*was)[app] {
+		full[app] = was.of(app).next(n, limit)
+		if was.of(app) == nil {
 			sm.Logger.Warn("stored messages of an app reached channels.persist_app_bytes: new ones are rejected; delete messages, shorten persist or raise the limit",
 				"app", app, "bytes", n, "limit", limit)
 		}

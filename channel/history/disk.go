@@ -21,8 +21,15 @@ const loadedLifetime = 10 * time.Second
 type Disk struct {
 	Since   serial.Stamp  // it has all publishes after this one; zero if that is unknown
 	Refusal frame.Refusal // why it accepts no publishes, or frame.Accepted
+	// Overdraft exempts the writes of jobs from Refusal if their messages are smaller than this.
+	Overdraft int
 	// Recovered is the latest publish that the disk has and memory skips, because it was merged from another node.
 	Recovered serial.Stamp
+}
+
+// Refuses reports whether Refusal applies to a publish.
+func (d *Disk) Refuses(p *frame.Publish) bool {
+	return d.Refusal != frame.Accepted && (p.Receipt == nil || frame.Size(p.Messages) >= d.Overdraft)
 }
 
 // readable returns up to where publishes on disk are visible. If none is pending, that is all of them, even above the high watermark.

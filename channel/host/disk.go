@@ -302,6 +302,8 @@ func (a *activation) withDisk(now *channel.Moment, to *routes, effects []channel
 	now.Disk = &history.Disk{Recovered: d.recovered, Since: archive.Since(t.partition.of.began, t.partition.id), Refusal: archive.Refusal(a.state.App())}
 	if to.full(archive) {
 		now.Disk.Refusal = frame.DiskFull
+	} else if now.Disk.Refusal == frame.StorageLimit {
+		now.Disk.Overdraft = archive.Overdraft(a.state.App())
 	}
 	if since := now.Disk.Since; !since.IsZero() {
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.UnixMs())*time.Millisecond)

@@ -77,6 +77,9 @@ func (m *MemoryArchive) SetFullAt(node string) {
 	m.fullAt = node
 }
 
+// Overdraft implements Archive.
+func (m *MemoryArchive) Overdraft(string) int { return 0 }
+
 // FullAt implements Archive.
 func (m *MemoryArchive) FullAt(node string) bool {
 	m.mu.Lock()

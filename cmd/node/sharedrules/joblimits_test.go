@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
 )
 
@@ -310,5 +311,53 @@ func TestJobsKeepAttemptsThroughOutages(t *testing.T) {
 			c.ask("rude.", "polite")
 			c.expectReplies("question.failed", "complete: polite")
 		})
+	})
+}
+
+func TestJobsAtTheLimitOfStoredBytes(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"persist":"1h"`)
+		c.agent()()
+		c.visit()
+		c.ask("a", "b c", "x poison")
+		c.Must(cluster.Nodes[0].Reload(func(cfg *config.Config) { cfg.Channels.PersistAppBytes = 1 }))
+		time.Sleep(nodetest.Spread)
+		c.Refused(c.chatter(), "persist_app_bytes")
+		stop := c.agent()
+		defer stop()
+		c.expectReplies("complete: a", "complete: b c", "interrupted: x ", "question.failed")
+		c.Refused(c.chatter(), "persist_app_bytes")
+		stop()
+
+		var stored atomic.Int32
+		defer c.work(backend.WorkConfig{}, func(ctx context.Context, job *backend.Job) error {
+			for ctx.Err() == nil && job.Publish("progress", strings.Repeat("x", 60_000)) == nil {
+				stored.Add(1)
+				time.Sleep(time.Second)
+			}
+			return nil
+		})()
+		time.Sleep(40 * time.Second)
+		c.Expect(c.reported(), "persist_app_bytes")
+		if n := stored.Load(); n < 16 || n > 21 {
+			t.Errorf("a job has stored %d messages of 60 KB above the limit, want about 1 MiB", n)
+		}
+	})
+}
+
+func TestJobKeepsItsAttemptOnAFullDisk(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		const question = "a b c d e f g h i j"
+		c, disk := newChatApp(cluster.App(), `,"persist":"1h"`), cluster.Nodes[0].Files
+		defer c.work(backend.WorkConfig{}, answerQuestions(1))()
+		c.visit()
+		c.ask(question)
+		time.Sleep(time.Second)
+		disk.SetSize(8e9)
+		disk.SetFree(1e8)
+		time.Sleep(150 * time.Second)
+		c.Expect(c.reported(), "is full")
+		disk.SetFree(4e9)
+		c.expectReplies("complete: " + question)
 	})
 }

@@ -230,6 +230,7 @@ func (w *hostWorld) Opened(uint32, func(host.Held) bool)                   {}
 func (w *hostWorld) Propose(uint32, uint64, event.Transition, func(error)) {}
 func (w *hostWorld) Trimmed(frame.Position) channel.Stamp                  { return channel.Stamp{} }
 func (w *hostWorld) Refusal(string) frame.Refusal                          { return frame.Accepted }
+func (w *hostWorld) Overdraft(string) int                                  { return 0 }
 func (w *hostWorld) FullAt(string) bool                                    { return false }
 func (w *hostWorld) Flush(done func())                                     { go done() }
 func (w *hostWorld) Since(uint64, uint32) channel.Stamp {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/channel/host"
 )
 
 func TestOverdraftsAreBoundedAndSeparate(t *testing.T) {
@@ -40,4 +41,23 @@ func TestOverdraftsAreBoundedAndSeparate(t *testing.T) {
 	if len(o.buckets) != 0 {
 		t.Errorf("%d full buckets are kept", len(o.buckets))
 	}
+}
+
+func TestAcknowledgmentsCanExceedTheMemoryShare(t *testing.T) {
+	cluster := &model{nodes: 1, peak: 1, capacity: 50 * mb, retained: map[string]int64{}}
+	cluster.fill(100*mb, "app")
+	m := New(Config{})
+	expect := func(role frame.ReceiptRole, bytes int, want frame.Refusal) {
+		t.Helper()
+		m.view.Store(&view{plan: cluster.plan(), accounting: &host.Accounting{}})
+		p := &frame.Publish{Receipt: &frame.Receipt{Role: role}, Messages: []frame.Message{{Kind: frame.StringData, Data: make([]byte, bytes)}}}
+		if got := m.AdmitJobWrite("app", p); got != want {
+			t.Errorf("a write with role %d and %d bytes gets %v, want %v", role, bytes, got, want)
+		}
+	}
+	expect(frame.RolePosition, 100, frame.Accepted)
+	expect(frame.RolePosition, 5000, frame.MemoryShare)
+	expect(frame.RoleDraft, 100, frame.MemoryShare)
+	cluster.retained["app"] *= 2
+	expect(frame.RolePosition, 100, frame.MemoryShare)
 }
