@@ -1,8 +1,11 @@
 package sharedrules
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"slices"
 	"testing"
@@ -41,6 +44,24 @@ func TestWorkerErrorsHaveNoInternalAddresses(t *testing.T) {
 				t.Errorf("a worker has received %s", answer)
 			}
 			c.Expect(answer, "50003", "retry, or use another node")
+		}
+	})
+}
+
+func TestWorkerCanRetryABodyThatWasCutOff(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		for _, path := range []string{"/worker-groups/agents/workers/w", "/jobs/attach"} {
+			conn, err := c.HTTP.Transport.(*http.Transport).DialContext(t.Context(), "tcp", nodetest.NodeIP(0)+nodetest.ClientPort)
+			c.Must(err)
+			defer conn.Close()
+			// The first chunk is valid JSON, and the second has no header.
+			fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: node\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n\r\n", path, c.workerKey)
+			response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			c.Must(err)
+			body, err := io.ReadAll(response.Body)
+			c.Must(err)
+			c.Expect(response.Status+string(body), "503 ", "did not arrive completely")
 		}
 	})
 }
