@@ -66,6 +66,7 @@ var layers = []layer{
 
 	{path: "raftstore/workers", reason: "assignments are a pure function of the partition log"},
 	{path: "raftstore/journal", reason: "it stores bytes, independently of Raft"},
+	{path: "raftstore/internal/boltfile", reason: "it knows pages, but not their content"},
 	{path: "raftstore/internal/raftnet", reason: "it carries Raft's requests without reading the log"},
 	{path: "raftstore/internal/leadership", imports: "raftstore/internal/raftnet", reason: "it moves leadership without reading the log"},
 	{
@@ -74,7 +75,7 @@ var layers = []layer{
 	},
 	{path: "raftstore/internal/observe", imports: "raftstore/internal/fsm", reason: "it reads states without changing them"},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/journal raftstore/workers",
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/boltfile raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/journal raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

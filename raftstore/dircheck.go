@@ -7,6 +7,8 @@ import (
 	"hash/fnv"
 	"os"
 	"runtime/debug"
+
+	"innkeeper/raftstore/internal/boltfile"
 )
 
 // bbolt maps its file into memory: a file that ends early is not an error to it but a fault at some later read, which
@@ -74,8 +76,7 @@ func checkLogFile(path string, known bool) error {
 	if needed := int64(meta.pages) * int64(meta.pageSize); size < needed {
 		return &TruncatedError{File: path, Size: size, Needed: needed}
 	}
-	tree := pageTree{file: f, meta: meta, seen: make([]bool, meta.pages)}
-	if err := tree.walk(meta.root, nil, nil); err != nil {
+	if err := boltfile.CheckTree(f, meta.pageSize, meta.pages, meta.root); err != nil {
 		return &CorruptError{File: path, Cause: err}
 	}
 	return nil

@@ -34,6 +34,7 @@ type dirSession struct {
 
 	writing sync.Mutex // held for a whole change of the log, disk included
 	journal dirJournal
+	reading sync.RWMutex // shared by read transactions, which may use pages that have become free
 
 	mu          sync.Mutex // held for moments, inside writing
 	first, last uint64     // guarded by mu, changed with writing held; 0, 0: no entries
@@ -293,6 +294,8 @@ func (s *dirSession) GetUint64(key []byte) (uint64, error) {
 }
 
 func (s *dirSession) view(fn func(*bbolt.Tx) error) error {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
 	return guard(s.file(), func() error { return s.db.View(fn) })
 }
 

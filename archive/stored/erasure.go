@@ -185,7 +185,7 @@ func (er *eraser) erasureStatus() erasureStatus {
 
 func (er *eraser) isQuoted(row tables.Row) bool {
 	var f channel.Forgotten
-	return er.Quoted != nil && json.Unmarshal(row.Value, &f) == nil && !f.Purge && er.Quoted(f.App, row.Version)
+	return er.Quoted != nil && er.Quoted(row.Version) && json.Unmarshal(row.Value, &f) == nil && !f.Purge
 }
 
 // eraseDeleted erases pending deletions until the node stops. Deletions that arrive during one pass share the next.

@@ -73,8 +73,8 @@ type Config struct {
 	AppBytes func() int64
 	// Patience is for how long messages are looked for that only nodes have which are down; 0: until they are back or removed.
 	Patience func() time.Duration
-	// Quoted reports whether this node may still hold quotations of what an app's row of TableDeletions has deleted. It may be nil.
-	Quoted func(app string, version uint64) bool
+	// Quoted reports whether this node may still hold quotations of what a version of TableDeletions has deleted. It may be nil.
+	Quoted func(version uint64) bool
 	// Forget deletes messages in this node's memory, which keeps them for Retention.
 	Forget    func(channel.Forgotten)
 	Retention time.Duration

@@ -104,6 +104,17 @@ func (w *Writer) Key() Key { return w.key }
 // Rewind starts again at the beginning of the file. The caller must have stored Key().Next().
 func (w *Writer) Rewind() { w.key, w.offset = w.key.Next(), PageSize }
 
+// ClearObsolete writes zeros over the records from before the last Rewind.
+func (w *Writer) ClearObsolete() error {
+	page := make([]byte, PageSize)
+	for offset := w.offset; offset < Size; offset += PageSize {
+		if _, err := w.file.WriteAt(page, int64(offset)); err != nil {
+			return err
+		}
+	}
+	return w.file.Sync()
+}
+
 // Close closes the file.
 func (w *Writer) Close() error { return w.file.Close() }
 

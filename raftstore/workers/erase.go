@@ -57,3 +57,6 @@ func (g *group) redact(t *task, text string) string {
 func (s *State) AwaitsErasure(app string, version uint64) bool {
 	return slices.ContainsFunc(s.groups[app], func(g *group) bool { return g.Failed > 0 && g.ErasedVersion < version })
 }
+
+// HasHadGroups reports whether a group has ever existed. The log may then have errors of jobs, even if the state has none.
+func (s *State) HasHadGroups() bool { return s.last > 0 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/raftstore"
+	"innkeeper/raftstore/raftstoretest"
 )
 
 func (c *chatApp) askAs(client string, questions ...string) {
@@ -163,7 +165,49 @@ func TestJobErrorsAreErasedAfterAnUpgrade(t *testing.T) {
 		c.Must(err)
 		levels[1] = 7
 		cluster.Start()
+		time.Sleep(2 * time.Minute)
+		c.Must(cluster.Nodes[1].Stop())
+		levels[1] = 6 // the deletion has not ruled out a rollback
+		cluster.Start()
+		c.Must(cluster.Nodes[1].Stop())
+		levels[1], cluster.Nodes[1].Config.Cluster.FeatureLevel = 7, 7
+		cluster.Start()
 		time.Sleep(time.Minute)
 		c.expectFailures("erased", "secret")
+	})
+}
+
+// The cluster is quiet, so Raft itself would not compact its log. Package raftstore checks the content of real files.
+func TestDeletionIsPendingWhileTheLogHasJobErrors(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), "")
+		c.visit()
+		for _, deleteGroup := range []bool{false, true} {
+			time.Sleep(10 * time.Second) // the errors of jobs that start just after a deletion are never recorded
+			c.work(backend.WorkConfig{}, func(_ context.Context, job *backend.Job) error { return fmt.Errorf("prompt of %s", job.Channel) })()
+			if deleteGroup {
+				_, err := c.Call("DELETE", c.URL("/worker-groups/agents"), "", "Authorization", "Bearer "+c.workerKey)
+				c.Must(err)
+			}
+			quotes := func(n *nodetest.Node) bool { return raftstoretest.LogContains(t, n.Disk.Clone(), "prompt of") }
+			if !slices.ContainsFunc(cluster.Nodes, quotes) {
+				t.Fatal("no log has the error before the deletion")
+			}
+			_, err := c.Admin("POST", "/messages/delete?app="+c.ID+"&client_id=eve", "")
+			c.Must(err)
+			for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+				list, err := c.Admin("GET", "/messages/deletions", "")
+				c.Must(err)
+				if !strings.Contains(list, `"reason"`) {
+					break
+				}
+				if time.Now().After(deadline) {
+					t.Fatalf("the deletion is pending after a minute: %s", list)
+				}
+			}
+			if slices.ContainsFunc(cluster.Nodes, quotes) {
+				t.Fatal("the deletion is confirmed, but a log still has the error")
+			}
+		}
 	})
 }

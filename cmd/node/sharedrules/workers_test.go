@@ -83,7 +83,10 @@ func TestFailedSaveIsReportedAndGetsAFinalRun(t *testing.T) {
 
 		w.poll(`,"draining":true`)
 		w.release(job, "failed")
-		a.Expect(c.Log(), "job failed while saving", "channel=private:doc", "exit status 3")
+		a.Expect(c.Log(), "job failed while saving", "channel=private:doc")
+		if strings.Contains(c.Log(), "exit status 3") {
+			t.Error("the log, which cannot be erased, quotes the job's error")
+		}
 		c.Leader().Kill() // the obligation is in the log
 		w = &apiWorker{App: a.On(c.Leader().Index), id: "two", settings: w.settings}
 		final := w.next().Start[0]
@@ -97,7 +100,7 @@ func TestFailedSaveIsReportedAndGetsAFinalRun(t *testing.T) {
 		a.Refused(w.publish(final), "40901")
 		details, err := w.Call("GET", groupsURL(w.App, "/g/details"), "")
 		a.Must(err)
-		a.Expect(details, `"total":0`, `"during":"stop"`)
+		a.Expect(details, `"total":0`, `"during":"stop"`, "exit status 3")
 	})
 }
 

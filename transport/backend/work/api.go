@@ -152,9 +152,11 @@ func (c *call) apply(command workers.Command) (err error) {
 // loggedFailures limits the log lines that one request causes.
 const loggedFailures = 20
 
+// logFailedSaves omits the errors, because they can quote messages and a log cannot be erased.
 func (c *call) logFailedSaves(failures []workers.Failure) {
 	for _, f := range failures[:min(len(failures), loggedFailures)] {
-		c.cfg.Logger.Warn("job failed while saving", "app", c.id.App, "group", c.group, "worker", f.Worker, "channel", f.Channel, "during", f.During, "err", f.Error)
+		c.cfg.Logger.Warn("job failed while saving", "app", c.id.App, "group", c.group, "worker", f.Worker, "channel", f.Channel, "during", f.During,
+			"see", "innkeeper workers "+c.group)
 	}
 	if more := len(failures) - loggedFailures; more > 0 {
 		c.cfg.Logger.Warn("more jobs failed while saving", "app", c.id.App, "group", c.group, "worker", c.worker, "jobs", more)

@@ -67,13 +67,8 @@ func (d *deletions) after(app string, version uint64) (e workers.Erasure) {
 	return e
 }
 
-// dueErasure returns the erasure that a group has yet to apply. The command raises the feature level, which prevents a rollback. It may do
-// so only for a group that has failures, and not for a deletion that may be from before this node's upgrade.
+// dueErasure returns the erasure that a group has yet to apply. It waits for the feature level, because a deletion must not rule out a rollback.
 func (s *Service) dueErasure(g *workers.Group) (e workers.Erasure, due bool) {
 	e = s.deletions.after(g.App, g.ErasedVersion)
-	if e.Version == 0 {
-		return e, false
-	}
-	mayRaise := g.Failed > 0 && e.UntilMs > s.started.Add(erasureSlack).UnixMilli()
-	return e, s.cfg.Features.Active(protocol.JobErrorErasure) || mayRaise && s.cfg.Features.Check(protocol.JobErrorErasure).Usable()
+	return e, e.Version != 0 && s.cfg.Features.Active(protocol.JobErrorErasure)
 }

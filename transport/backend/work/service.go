@@ -84,7 +84,6 @@ type Service struct {
 	adding     chan struct{} // a semaphore, held from the check of a limit until the command is applied
 	agenda     agenda
 	deletions  deletions
-	started    time.Time
 	tokensSeen atomic.Bool // a client has presented the token of an assignment
 
 	mu     sync.Mutex
@@ -94,7 +93,7 @@ type Service struct {
 
 // New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1), started: cfg.Keys.Clock.Now()}
+	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1)}
 	cfg.Keys.AssignmentEnded.Store(new(func(app string, token uint64) bool {
 		s.tokensSeen.Store(true)
 		return len(s.ended(context.Background(), app, []uint64{token})) > 0

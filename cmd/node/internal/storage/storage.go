@@ -22,7 +22,6 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/raftstore"
-	"innkeeper/raftstore/workers"
 	"innkeeper/transport/gateway"
 )
 
@@ -50,9 +49,10 @@ type Config struct {
 
 // Storage calls the host when messages are deleted or recovered, so Bind must be called before the cluster starts.
 type Storage struct {
-	Messages *stored.Messages
-	Replicas *replicas.Table
-	Disk     *diskhealth.Monitor
+	Messages  *stored.Messages
+	Replicas  *replicas.Table
+	Disk      *diskhealth.Monitor
+	JobErrors *JobErrorEraser
 
 	env  *component.Env
 	view *clusterview.View
@@ -62,14 +62,14 @@ type Storage struct {
 // Open opens the messages on this node's disk. A node without a data directory stores none.
 func Open(env *component.Env, cfg Config) (*Storage, error) {
 	view := cfg.View
-	s := &Storage{env: env, view: view, Replicas: replicas.New(view.Log, view.Table)}
+	s := &Storage{env: env, view: view, Replicas: replicas.New(view.Log, view.Table), JobErrors: &JobErrorEraser{view: view, logger: env.Logger}}
 	c := stored.Config{
 		Node: env.NodeID, Cluster: holders{view}, Log: view.Log, Spread: view.Tables.Spread, Known: view.Lease.Held,
 		Persist:    func(app, name string) channel.Persist { return cfg.Settings.Of(app, name).Persist },
 		EraseDelay: func() time.Duration { return env.Live.Load().Channels.EraseDelay },
 		AppBytes:   func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
 		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
-		Forget:     s.forget, Quoted: s.quoted, Recovered: s.recovered, InSync: s.inSyncNodes,
+		Forget:     s.forget, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
 		IndexAppends: func() bool { return view.Log.Active(protocol.AppendIndex) },
 		Fail:         env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
@@ -122,14 +122,6 @@ func (s *Storage) WatchDisk(ctx context.Context) {
 }
 
 func (s *Storage) forget(f channel.Forgotten) { s.host.Forget(f) }
-
-// quoted reports whether the errors of jobs are about to be erased.
-func (s *Storage) quoted(app string, version uint64) (pending bool) {
-	if s.view.Log.Active(protocol.JobErrorErasure) {
-		s.view.Store.Workers().Read(func(state *workers.State) { pending = state.AwaitsErasure(app, version) })
-	}
-	return pending
-}
 
 func (s *Storage) recovered(app, name string, upTo channel.Stamp) { s.host.Recovered(app, name, upTo) }
 

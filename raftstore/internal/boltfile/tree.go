@@ -1,4 +1,5 @@
-package raftstore
+// Package boltfile checks and clears the pages of a bbolt file, which bbolt has no safe way to do.
+package boltfile
 
 import (
 	"bytes"
@@ -6,6 +7,12 @@ import (
 	"fmt"
 	"os"
 )
+
+// CheckTree checks the pages below the root of a file that is not open in bbolt.
+func CheckTree(file *os.File, pageSize uint32, pages, root uint64) error {
+	tree := pageTree{file: file, pageSize: pageSize, pages: pages, seen: make([]bool, pages)}
+	return tree.walk(root, nil, nil)
+}
 
 // pageTree walks the tree of a bbolt file without bbolt. When bbolt opens a file it looks for free pages on a goroutine
 // of its own, where a damaged page is a panic that nobody can catch; so what it relies on there is made sure of before.
@@ -16,9 +23,10 @@ import (
 // sequence 8, and when the root page is 0 a leaf page of its own. Keys go up; those below a branch's element are from its
 // key up to, not including, the next element's.
 type pageTree struct {
-	file *os.File
-	meta boltMeta
-	seen []bool // by page
+	file     *os.File
+	pageSize uint32
+	pages    uint64
+	seen     []bool // by page
 }
 
 const (
@@ -71,10 +79,10 @@ func (t *pageTree) walk(id uint64, low, high []byte) error {
 
 // page reads the head and the elements of a page and marks it as seen.
 func (t *pageTree) page(id uint64) (*treePage, error) {
-	if id < 2 || id >= t.meta.pages {
+	if id < 2 || id >= t.pages {
 		return nil, fmt.Errorf("page %d is out of bounds", id)
 	}
-	p := &treePage{id: id, start: int64(id) * int64(t.meta.pageSize)}
+	p := &treePage{id: id, start: int64(id) * int64(t.pageSize)}
 	head, err := t.read(p.start, pageHeadBytes)
 	if err != nil {
 		return nil, err
@@ -82,13 +90,13 @@ func (t *pageTree) page(id uint64) (*treePage, error) {
 	o := binary.NativeEndian
 	flags, more := o.Uint16(head[8:]), uint64(o.Uint32(head[12:]))
 	p.leaf, p.count = flags == leafPage, int(o.Uint16(head[10:]))
-	p.size = (int64(more) + 1) * int64(t.meta.pageSize)
+	p.size = (int64(more) + 1) * int64(t.pageSize)
 	switch got := o.Uint64(head); {
 	case got != id:
 		return nil, fmt.Errorf("page %d says that it is page %d", id, got)
 	case flags != branchPage && flags != leafPage || !p.leaf && p.count == 0:
 		return nil, fmt.Errorf("page %d has flags %#x and %d elements", id, flags, p.count)
-	case more >= t.meta.pages-id:
+	case more >= t.pages-id:
 		return nil, fmt.Errorf("page %d is out of bounds with %d more", id, more)
 	case pageHeadBytes+int64(p.count)*elementBytes > p.size:
 		return nil, fmt.Errorf("page %d is too small for %d elements", id, p.count)

@@ -1,0 +1,95 @@
+package storage
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/archive/stored"
+	"innkeeper/channel"
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/clusterview"
+	"innkeeper/raftstore/workers"
+)
+
+const (
+	// deletionsEvery is how often a JobErrorEraser looks for deletions. It also gives the leader that long to apply them to the groups.
+	deletionsEvery = 2 * time.Second
+	// compactionPause follows a compaction, so that a series of deletions shares the next one.
+	compactionPause = 40 * time.Second
+)
+
+// JobErrorEraser compacts this node's partition log after deletions of messages, which the errors of jobs in it can quote. It stores no
+// progress, so it also does that once after each start.
+type JobErrorEraser struct {
+	view   *clusterview.View
+	logger *slog.Logger
+	done   atomic.Uint64 // a version of the table of deletions
+}
+
+// pending implements stored.Config.Quoted.
+func (e *JobErrorEraser) pending(version uint64) (pending bool) {
+	if version > e.done.Load() && e.view.Log.Active(protocol.JobErrorErasure) {
+		e.view.Store.Workers().Read(func(state *workers.State) { pending = state.HasHadGroups() })
+	}
+	return pending
+}
+
+// Run erases until ctx ends.
+func (e *JobErrorEraser) Run(ctx context.Context) {
+	for {
+		version := e.view.Log.TableVersion(stored.TableDeletions)
+		if !sleep(ctx, deletionsEvery) {
+			return
+		}
+		if e.erase(ctx, version) {
+			sleep(ctx, compactionPause)
+		}
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// erase handles the deletions up to a version, and reports whether it has attempted a compaction.
+func (e *JobErrorEraser) erase(ctx context.Context, version uint64) bool {
+	if version <= e.done.Load() || !e.view.Log.Active(protocol.JobErrorErasure) {
+		return false
+	}
+	needed, ready := e.assess(version)
+	if !needed {
+		e.done.Store(version)
+	}
+	if !needed || !ready {
+		return false
+	}
+	if err := e.view.Store.EraseHistory(ctx); err == nil {
+		e.done.Store(version)
+	} else if ctx.Err() == nil {
+		e.logger.Warn("erasing the errors of jobs from the partition log failed and will be retried", "err", err)
+	}
+	return true
+}
+
+// assess reports whether the deletions up to a version need a compaction, and whether the groups have applied them.
+func (e *JobErrorEraser) assess(version uint64) (needed, ready bool) {
+	rows, _ := e.view.Log.Rows(stored.TableDeletions)
+	ready = true
+	for _, row := range rows {
+		var f channel.Forgotten
+		if row.Version <= version && e.pending(row.Version) && json.Unmarshal(row.Value, &f) == nil && !f.Purge {
+			needed = true
+			e.view.Store.Workers().Read(func(state *workers.State) { ready = ready && !state.AwaitsErasure(f.App, row.Version) })
+		}
+	}
+	return needed, ready
+}
