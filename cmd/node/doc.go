@@ -17,4 +17,27 @@
 //
 // A failed write to the partition log ends Run with an error. A node that was declared dead disconnects its clients, drops its channels
 // and starts a new boot. When the context of Run ends, the node hands over its work and stops gracefully.
+//
+// # Adding a component
+//
+//  1. Write the feature as a package that declares the interfaces it needs. Its constructor takes them as arguments.
+//  2. Build it in a step in cmd/node/components.go, and list the step in Node.start after the steps that it depends on. If only core
+//     nodes or only gateway nodes have it, build it in cmd/node/role.go instead. Adapters that take more than a few lines go into a
+//     package in cmd/node/internal.
+//  3. Connect it with the calls below. All of them must happen before the cluster starts, which is the last step.
+//
+// The calls are:
+//
+//   - Run a goroutine until the boot ends: b.group.Go(c.Run)
+//   - Release resources after all goroutines have returned: b.group.Defer(c.Close)
+//   - Send and answer requests between nodes: b.view.Requester(kind), b.view.Serve(kind, c.Answer)
+//   - Store rows, and read those of one app: b.view.Log, with Scan
+//   - Keep an index of a table: b.view.Follow(tables.Handler{...}), with a tables.Copy
+//   - React to members, the lease, leadership or the configuration: b.observer.OnMembers, b.observer.OnLease, b.view.OnLeadership,
+//     b.reconciler.OnConfig
+//   - Serve HTTP: b.server.HandleClient, b.server.HandleAdmin, b.server.ExtendControl
+//   - Export metrics: b.server.Metrics.MustRegister
+//
+// Never pass a component *boot, or a closure that reads a field which a later step assigns. If an earlier component needs a later one,
+// give it a Bind method. go test ./cmd limits boot to 30 methods, and every other type in cmd/node and cluster to 50.
 package node

@@ -37,4 +37,13 @@
 //
 // [Load] reads a snapshot. [State.StartNewCluster] adapts a state for a restore or a recovery. A gateway node applies no commands, and
 // keeps an [Image] of the placement and the tables instead.
+//
+// # Adding a command
+//
+// Data that fits in a row of an existing table needs no new command. Protect a value that may only grow (decision 0102).
+//
+//  1. Take the next free number in raftstore/internal/fsm/command.go. Never reuse a number, and keep every released layout readable.
+//  2. Write the golden file with go test ./raftstore/internal/fsm -run Golden -update.
+//  3. Assign the current feature level in sinceLevel in level.go beside it. The command is rejected until all members support it, so keep
+//     the old behavior until then (decision 0020). scripts/chaos upgrade tests both paths.
 package fsm

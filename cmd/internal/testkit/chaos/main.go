@@ -39,6 +39,63 @@
 //
 // Node faults are defined in nodefault.go and applied by injector.go, with volume.go and package damage. storedload.go runs the workload
 // that checks G10, and faults.go and upkeep.go contain the scenarios.
+//
+// # Campaigns
+//
+// A campaign runs a seeded schedule of the faults in schedule.go, while clients attach, crash and reconnect, and consumers pull events.
+// Each node has its own network namespace, so it can be partitioned from the other nodes while its clients still reach it. About every
+// third fault hits the leader. At most a minority of the nodes is affected at a time, except when all are killed together. After the last
+// fault, the cluster must converge.
+//
+// # Node faults
+//
+// Neither tool touches the machine's clock or file systems. Real nodes use a binary with the build tag skewed, and each gets an ext4 file
+// system on a loop device, which a guard process unmounts even after SIGKILL.
+//
+// One client per node publishes stored messages. Each fault starts on a healthy cluster and runs alone, so that the checker can attribute
+// every disconnect and refused publish to it. All faults that destroy data hit the same node, because two copies cannot survive damage to
+// two disks. At the end, every channel's history is read three times: from the running cluster, after all nodes were killed, and with a
+// node down.
+//
+// The scenario file-kinds fails if a data directory has a kind of file that no fault damages.
+//
+// # Upgrade and rollback
+//
+// scripts/chaos upgrade -from COMMIT replaces three nodes of a release one at a time under load, and then rolls them back. After each
+// replacement, every node must show the same apps, keys, rules, limits and messages as before. Each version must also open the data
+// directories and backups of the other.
+//
+// With -fallen-level, the cluster starts with a build of 0.6 that always lowers its feature level. The first upgraded node must restore
+// it.
+//
+// With -backlog, the backend is down during the upgrade. The waiting events must then arrive in order, and the release's cursors must
+// return the same pages. With -usage, every node must export a period that the release has measured with the same rows, fields, columns
+// and figures.
+//
+// A second cluster is upgraded to a build with a feature that no release knows (build tag planted). It must stay inactive until the last
+// node has been replaced, and the release must be refused afterwards.
+//
+// # Kubernetes pods
+//
+// scripts/chaos pods runs the nodes as the pods of a StatefulSet, without Kubernetes. Each pod has its own network namespace, a new
+// address at every start, and the configuration of the Helm chart. Probes, grace periods, the PodDisruptionBudget, DNS caches, Services
+// and volumes behave as in Kubernetes. -steps 5,3,update selects steps from podplan.go.
+//
+// # Regions
+//
+// scripts/chaos regions runs two core nodes and a gateway node in each of three regions. A router in the test process delays the packets
+// between regions, but not those of clients. The scenario cuts single links, which relays must repair, and then kills the preferred
+// region. The other regions must serve every partition within 10 s, with all acknowledged messages and no lower usage figures. The
+// statistics may miss only the publishes that the killed nodes acknowledged in their last 1.5 s.
+//
+// # Requirements of other scenarios
+//
+//   - freeze: Nodes with 5% of a CPU each are paused together for longer than a lease, and no channel is vacated.
+//   - status: The status names each fault within 30 s, and is healthy afterward.
+//   - memory -only tenants: 20 small apps are never refused beside 200 large apps and one that only subscribes.
+//   - memory -capacity: A single app retains at least 60% of what it does on a baseline without a reserve for a failover.
+//   - workers: Node faults restart no job, the README's clock resumes within 10 s, and the document example saves every acknowledged
+//     edit.
 package main
 
 import (

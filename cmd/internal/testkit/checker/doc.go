@@ -12,4 +12,24 @@
 // explains what everybody saw. What a client may be wrong about is told apart by [History.Sure]: a client of a
 // process that was killed or stopped cannot be told that it holds nothing any more, that of a node that was merely cut off
 // from the others can.
+//
+// A client counts as certainly attached until its node is killed, is paused for more than 2 s, or becomes unreachable for that client. A
+// node that is only partitioned from the other nodes gets no such allowance: it must disconnect its clients before the majority takes
+// over.
+//
+// # Checks outside this package
+//
+// The simulator and the chaos scenarios also report these violations:
+//
+//   - G5: A pull consumer's table differs from the event log as of the consumer's seq.
+//   - G7: A message is lost, duplicated or reordered, clients and nodes disagree about presence, recovered: true hides a gap or a
+//     duplicate from a Centrifugo client, or an offset is reused within an epoch.
+//   - G10: An acknowledged message is not in history exactly once, a healthy node disconnects a client during another node's fault, or a
+//     channel accepts no publish for more than 5 s while one disk is hung or full.
+//   - G11: The member events of a user on a channel violate G1 to G5.
+//   - G12: During another app's load, a lease, a link, an in-sync replica or a message is lost, a quiet client is disconnected or waits
+//     too long, or the loud app misses messages without a notice (package overload).
+//
+// The simulator's random schedules, campaigns and continuity include Ably, Pusher and Centrifugo clients (cmd/internal/testkit/dialects).
+// No fault may produce an error after which an official SDK would give up. continuity does not check member events.
 package checker

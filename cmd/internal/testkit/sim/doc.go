@@ -40,6 +40,27 @@
 // run on goroutines of their own and are undone by them. Sim.Close ends all and waits. Nothing waits while it holds a
 // mutex: in a bubble that would stop time.
 //
+// # Node faults
+//
+// The flag --node-faults accepts these names, among others:
+//
+//   - clock-offset, clock-step: A clock is wrong by 3 seconds to 400 days, from the start or suddenly.
+//   - slow, hang: Each sync takes up to 2 seconds, or no write returns.
+//   - low-space, full: The disk is almost or completely full.
+//   - flip, truncate: A file of the message store or the partition log is damaged.
+//   - restore, restore-all: One node or all nodes lose power, and one returns with an older copy of its disk.
+//   - downgrade: A node returns at feature level 1, and then all nodes are killed.
+//   - power-loss: All nodes fail during a publish. Only the simulator loses unsynced data.
+//   - stall: A node repeatedly stops for 1 to 2.5 seconds. It runs only if named.
+//   - resync-hang, resync-crash, resync-power-loss: The fault strikes while replicas catch up. These run only if named, and only in the
+//     simulator.
+//
+// To simulate overload, pass --gateways 1 --node-faults burst,read-storm,slow-subscriber.
+//
+// A run counts as hung when it has used 30 s of CPU time per simulated minute plus one minute, or when all its threads have been blocked
+// for 30 s. Runs that damage the partition log keep it in a temporary directory, so slow, hung and full disks then affect only the
+// message store.
+//
 // # Planted bugs
 //
 // TestPlantedViolations plants flaws into a clean history. TestPlantedBugs builds the node anew with one place of its
