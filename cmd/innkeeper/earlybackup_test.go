@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -21,13 +22,18 @@ func TestEarlyBackupIsServedOnlyWithItsOwnApps(t *testing.T) {
 	for _, same := range []bool{true, false} {
 		s := storingSite(t)
 		succeeds(t, "restore", earlyBackup+".backup", "--messages", earlyBackup+".messages", "--data-dir", s.dir)
+		original := read(t, s.file)
 		if !same {
-			writeText(t, s.file, strings.Replace(read(t, s.file), "id: demo,", "id: demo, account: other,", 1))
-			s.serve(t).ready(s)
-			s.awaitStatus(t, "innkeeper apps assign demo other")
-			continue
+			writeText(t, s.file, strings.Replace(original, "id: demo,", "id: demo, account: other,", 1))
 		}
-		s.serve(t).ready(s)
+		p := s.serve(t)
+		p.ready(s)
+		if !same {
+			s.awaitStatus(t, "innkeeper apps assign demo other")
+			writeText(t, s.file, original)
+			p.cmd.Process.Signal(syscall.SIGHUP)
+			until(t, "acknowledged publish", func() bool { return s.publish("chat:b", "served") })
+		}
 		var messages []struct{ ID string }
 		s.get(t, "/channels/chat:a/messages?end=9000000000000", &messages)
 		if len(messages) != 1 {
