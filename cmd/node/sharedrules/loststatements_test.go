@@ -34,15 +34,55 @@ func (a billedApp) backedUpRows(table string) (found []raftstore.Row) {
 
 // loseFiles deletes the usage files of a unit, and accepts the loss.
 func (a billedApp) loseFiles(unit meter.Unit) {
+	a.deleteFiles(unit)
+	a.acceptLoss(unit)
+}
+
+func (a billedApp) deleteFiles(unit meter.Unit) {
 	time.Sleep(80 * time.Second) // the next compaction
 	for _, row := range a.backedUpRows(meter.TableBlocks) {
 		file, _, err := meter.FileOf(meter.Stored{Key: row.Key, Value: row.Value})
 		a.Must(err)
 		if u, _, _ := meter.StartsOf(meter.TableBlocks, row.Key); u == unit {
-			a.Must(os.Remove(filepath.Join(a.Nodes[0].Config.Node.DataDir, "usage", file.Name())))
+			a.Must(os.RemoveAll(filepath.Join(a.Nodes[0].Config.Node.DataDir, "usage", file.Name())))
 		}
 	}
-	a.acceptLoss(unit)
+}
+
+func (a billedApp) restartWithRow(put raftstore.Put, term uint64) {
+	a.Nodes[0].Kill()
+	a.Must(raftstoretest.AppendRows([]raftstore.Disk{a.Nodes[0].Disk}, term, []raftstore.Put{put}))
+	a.Start()
+}
+
+// removeRow removes the row of meter.TableRows whose key contains a text.
+func (a billedApp) removeRow(text string) meter.Stored {
+	matches := func(r raftstore.Row) bool { return strings.Contains(r.Key, text) }
+	rows := a.backedUpRows(meter.TableRows)
+	i := slices.IndexFunc(rows, matches)
+	if i < 0 {
+		a.Fatalf("no key contains %s", text)
+	}
+	a.restartWithRow(raftstore.Put{Table: meter.TableRows, Key: rows[i].Key, Value: rows[i].Value, ExpireMs: 1}, aged.Term)
+	a.Eventually("the row expires", func() error {
+		if slices.ContainsFunc(a.backedUpRows(meter.TableRows), matches) {
+			time.Sleep(time.Second)
+			return errors.New("it is still stored")
+		}
+		return nil
+	})
+	return meter.Stored{Key: rows[i].Key, Value: rows[i].Value}
+}
+
+// addMissingFile compacts a removed row into a block whose file does not exist.
+func (a billedApp) addMissingFile(row meter.Stored) meter.BlockFile {
+	windows, _ := meter.ClosedWindows([]meter.Stored{row}, nil, time.Now().UnixMilli())
+	blocks, err := windows[0].Blocks(1, meter.DefaultRetention, func() uint64 { return 1 })
+	a.Must(err)
+	file, _, err := meter.FileOf(meter.Stored{Key: blocks[0].Key, Value: blocks[0].Value})
+	a.Must(err)
+	a.restartWithRow(raftstore.Put{Table: meter.TableBlocks, Key: blocks[0].Key, Value: file.Reference()}, 2*aged.Term)
+	return file
 }
 
 func (a billedApp) acceptLoss(unit meter.Unit) {
@@ -126,32 +166,10 @@ func TestPartlyLostStatementIsSkippedAndReplaced(t *testing.T) {
 		const path, later = "/accounts/acme/statements?revisions=all", "20000401T0000Z-1-1=0 20000301T0000Z-1-1=0 "
 		end := a.expectStatements(path, later+"20000201T0000Z-1-1=7").Statements[2].End
 
-		rows := a.backedUpRows(meter.TableRows)
-		i := slices.IndexFunc(rows, func(r raftstore.Row) bool { return strings.Contains(r.Key, fmt.Sprintf("#0/%013d/", end.UnixMilli())) })
-		if i < 0 {
-			a.Fatalf("the statement has only one part")
-		}
-		windows, _ := meter.ClosedWindows([]meter.Stored{{Key: rows[i].Key, Value: rows[i].Value}}, nil, time.Now().UnixMilli())
-		blocks, err := windows[0].Blocks(1, meter.DefaultRetention, func() uint64 { return 1 })
-		a.Must(err)
-		file, _, err := meter.FileOf(meter.Stored{Key: blocks[0].Key, Value: blocks[0].Value})
-		a.Must(err)
-		replace := func(put raftstore.Put, term uint64) {
-			c.Nodes[0].Kill()
-			a.Must(raftstoretest.AppendRows([]raftstore.Disk{c.Nodes[0].Disk}, term, []raftstore.Put{put}))
-			c.Start()
-		}
-		replace(raftstore.Put{Table: meter.TableRows, Key: rows[i].Key, Value: rows[i].Value, ExpireMs: 1}, aged.Term)
-		a.Eventually("the part expires", func() error {
-			if slices.ContainsFunc(a.backedUpRows(meter.TableRows), func(r raftstore.Row) bool { return r.Key == rows[i].Key }) {
-				time.Sleep(time.Second)
-				return errors.New("it is still stored")
-			}
-			return nil
-		})
+		part := a.removeRow(fmt.Sprintf("#0/%013d/", end.UnixMilli()))
 		a.expectStatements(path, strings.TrimSpace(later))
-		replace(raftstore.Put{Table: meter.TableBlocks, Key: blocks[0].Key, Value: file.Reference()}, 2*aged.Term)
-		_, err = a.Admin("GET", "/v1"+path, "")
+		file := a.addMissingFile(part)
+		_, err := a.Admin("GET", "/v1"+path, "")
 		a.Refused(err, file.Name())
 
 		a.acceptLoss(meter.Month)

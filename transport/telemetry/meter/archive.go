@@ -74,6 +74,7 @@ type Entry struct {
 	StartMs int64
 	AsOfMs  int64 // when it was measured last, while the interval is not over; else 0
 	Row     Row
+	Lost    bool // Row is empty, because the interval may have been in a lost file
 }
 
 // Query is a question: the intervals of a series that begin from FromMs to ToMs.
@@ -83,6 +84,8 @@ type Query struct {
 	FromMs, ToMs int64
 	Forwards     bool
 	Limit        int
+	// Losses says where a missing interval does not prove that the series was idle.
+	Losses []Loss
 }
 
 // block is a row of TableBlocks.
@@ -98,7 +101,7 @@ func (a *Archive) Find(q Query) (list []Entry, more bool, err error) {
 	if err != nil {
 		return nil, false, err
 	}
-	index := activityIndex{archive: a, name: name}
+	index := activityIndex{archive: a, name: name, losses: q.Losses}
 	for w := range s.windows {
 		if len(w.blocks) > 0 && index.excludes(q.Unit, s.starts.Intersect(Period{w.start, w.start + windowMs[q.Unit]})) {
 			w.blocks = nil

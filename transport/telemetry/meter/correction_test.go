@@ -54,7 +54,7 @@ func TestCorrectionCountsEveryMessageOnce(t *testing.T) {
 			}
 		}
 		buyer := Account{"buyer", 1}
-		initial, later, err := NewArchive(s.log).Shares(t.Context(), "a/sold", []Account{buyer}, Planner{NowMs: s.nowMs}.Plan(Period{march.UnixMilli(), Month.End(march.UnixMilli())}))
+		initial, later, err := NewArchive(s.log).Shares(t.Context(), "a/sold", []Account{buyer}, 0, Planner{NowMs: s.nowMs}.Plan(Period{march.UnixMilli(), Month.End(march.UnixMilli())}))
 		if before, after := initial.Counters[InboundREST], later[buyer].Counters[InboundREST]; err != nil || before+after != s.sent["sold"] ||
 			before != s.log.counted(t, "t/sold", InboundREST) {
 			t.Errorf("seed %d: the shares have %d and %d of %d messages: %v", seed, before, after, s.sent["sold"], err)

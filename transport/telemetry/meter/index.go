@@ -14,6 +14,7 @@ import (
 type activityIndex struct {
 	archive *Archive
 	name    string
+	losses  []Loss
 	windows [numUnits]indexWindow // the last one of each unit
 }
 
@@ -53,6 +54,9 @@ func (x *activityIndex) window(u Unit, ms int64) *indexWindow {
 	}
 	start := ms - ms%windowMs[u]
 	*w = indexWindow{starts: Period{start, start + windowMs[u]}}
+	if slices.ContainsFunc(LostPeriods(x.losses, u, x.name), func(p Period) bool { return !p.Intersect(w.starts).Empty() }) {
+		return w
+	}
 	s, err := x.archive.scan(selection{names: []string{x.name}, unit: u, starts: w.starts, witness: w.noteKept})
 	if err == nil && s.each(context.Background(), func(_ int, e *Entry) { w.active = append(w.active, e.StartMs) }) == nil {
 		w.watermark = s.watermark

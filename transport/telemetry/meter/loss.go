@@ -65,6 +65,11 @@ func (l Loss) CoversDocument(key DocumentKey) bool {
 	return l.CoversDocuments(key.AtMs) && l.hasBucketOf(documentPrefix+key.Name)
 }
 
+// LostPeriods returns the times whose intervals of a unit a series may have lost, oldest first.
+func LostPeriods(losses []Loss, u Unit, series string) []Period {
+	return Union(Planner{Losses: losses}.holes(span{unit: u, Period: Period{0, maxMs}}, []string{series}))
+}
+
 // Plan has the intervals from which a period is summed.
 type Plan struct {
 	spans []span

@@ -11,6 +11,7 @@ type Flat struct {
 	IntervalID string             `json:"intervalId"`
 	Unit       string             `json:"unit"`
 	InProgress string             `json:"inProgress,omitempty"`
+	Lost       bool               `json:"lost,omitempty"`
 	Schema     string             `json:"schema"`
 	Entries    map[string]float64 `json:"entries"`
 }
@@ -95,7 +96,7 @@ func presenceOf(c *Counters) (published, delivered, all Amount) {
 
 // Flat is the entry in the flat shape. app may be "".
 func (e *Entry) Flat(app string) Flat {
-	f := Flat{AppID: app, IntervalID: e.Unit.ID(e.StartMs), Unit: e.Unit.String(), InProgress: e.inProgress(), Schema: Schema, Entries: map[string]float64{}}
+	f := Flat{AppID: app, IntervalID: e.Unit.ID(e.StartMs), Unit: e.Unit.String(), InProgress: e.inProgress(), Lost: e.Lost, Schema: Schema, Entries: map[string]float64{}}
 	for _, l := range leaves(&e.Row) {
 		if l.value != 0 {
 			f.Entries[l.name] = l.value
@@ -116,6 +117,7 @@ type Nested struct {
 	IntervalID    string      `json:"intervalId"`
 	Unit          string      `json:"unit"`
 	InProgress    string      `json:"inProgress,omitempty"`
+	Lost          bool        `json:"lost,omitempty"`
 	All           Traffic     `json:"all"`
 	Inbound       Directions  `json:"inbound"`
 	Outbound      Directions  `json:"outbound"`
@@ -192,7 +194,7 @@ func (e *Entry) Nested() Nested {
 	connections := resource(&r.Connections, ConnectionsOpened, ConnectionsRefused)
 	connections.Failed = c[ConnectionsFailed]
 	n := Nested{
-		IntervalID: e.Unit.ID(e.StartMs), Unit: e.Unit.String(), InProgress: e.inProgress(),
+		IntervalID: e.Unit.ID(e.StartMs), Unit: e.Unit.String(), InProgress: e.inProgress(), Lost: e.Lost,
 		All:           traffic(in+c[OutboundRealtime], inBytes+c[OutboundRealtimeBytes], failed, refused),
 		Inbound:       Directions{All: traffic(in, inBytes, failed, refused), Realtime: realtime, REST: &rest},
 		Outbound:      Directions{All: out, Realtime: out},

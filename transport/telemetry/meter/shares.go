@@ -53,9 +53,9 @@ func SeriesOfShares(app string, accounts []Account) []string {
 	return names
 }
 
-// Shares divides the usage of an app's series in a period. initial is the usage before its first move, and later has that of each of the
-// accounts, which must include all to which it has moved.
-func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, plan Plan) (initial *Row, later map[Account]*Row, err error) {
+// Shares divides the usage of an app's series in a period. initial is the usage before its first move at movedMs, and later has that of
+// each of the accounts, which must include all to which it has moved.
+func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, movedMs int64, plan Plan) (initial *Row, later map[Account]*Row, err error) {
 	initial, later = new(Row), map[Account]*Row{}
 	sums := map[string]*Row{shareName(initialShare, app): initial}
 	for _, account := range accounts {
@@ -75,7 +75,10 @@ func (a *Archive) Shares(ctx context.Context, app string, accounts []Account, pl
 		sums[name].Merge(&e.Row)
 	})
 	for i := range whole {
-		if e := &whole[i]; !divided[packed{e.Unit, e.StartMs}] {
+		e := &whole[i]
+		// After the move, an interval can also lack shares because they were lost. Its account is then unknown.
+		unknown := e.Unit.End(e.StartMs) > movedMs && slices.ContainsFunc(plan.Missing, func(p Period) bool { return p.contains(e.StartMs) })
+		if !divided[packed{e.Unit, e.StartMs}] && !unknown {
 			initial.Merge(&e.Row)
 		}
 	}

@@ -123,6 +123,10 @@ func showStats(env terminal.Env, list []meter.Flat) error {
 	}
 	fmt.Fprintln(out)
 	for i := range list {
+		if list[i].Lost {
+			fmt.Fprintln(out, list[i].IntervalID+" (lost)"+strings.Repeat("\t-", len(statsColumns)))
+			continue
+		}
 		mark := ""
 		if list[i].InProgress != "" {
 			mark = "*"

@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/telemetry/meter/attribution"
 	"innkeeper/transport/telemetry/meter/history"
 	"innkeeper/transport/telemetry/meter/recorder"
+	"innkeeper/transport/telemetry/meter/usage"
 	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
@@ -85,6 +86,11 @@ func (a *Accounting) Bind(sources Sources) {
 		tables.Handler{Table: enforcer.TableLevels, Update: a.Limits.UpdateLevels},
 		tables.Handler{Table: attribution.Table, Update: func(tables.Changes) { a.Attributions.Book.Sync() }},
 	)
+}
+
+// Statistics returns the source of the routes for usage by interval.
+func (a *Accounting) Statistics() usage.Statistics {
+	return usage.Statistics{Log: a.view.Log, Archive: a.Meter.Archive, Book: a.Attributions.Book, Clock: a.view.Clock}
 }
 
 func (a *Accounting) newEnforcer(env *component.Env, index *apps.Index) {

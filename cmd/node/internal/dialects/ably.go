@@ -33,7 +33,7 @@ func newAbly(env *component.Env, cfg Config) *Ably {
 		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
 		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Apps: appsAPI, Fixtures: fixtures,
 		Authority: apps.Sandbox{Authority: cfg.Catalog.Authority, Catalog: cfg.Catalog, Limits: cfg.Accounting.Limits, Gateway: cfg.Gateway},
-		Stats:     cfg.Accounting.Meter.Archive, Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
+		Stats:     cfg.Accounting.Statistics(), Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
 		ForeignConnection: pusherwire.ConnectionID, Explain: cfg.Overview.Explain,
 	})

@@ -363,6 +363,7 @@ export function usageReport(params, source, more, refused) {
       charts = [...made.charts, ...regional.charts];
       made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
       if (+whole.start !== +period.start || +whole.end !== +period.end) made.detail.append(note(`The ${period.unit}s that are partly in another billing cycle are not charted.`));
+      if ([stats, ...regionStats].flat().some((s) => s.lost)) made.detail.append(note(`Some ${period.unit}s may be missing from the charts, because a file was lost.`));
       shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals,
         ...(applied ? [limitBars(applied, row, current)] : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
     } catch (e) {

@@ -21,5 +21,8 @@ func RecordLoss(ctx context.Context, log tables.Log, l meter.Loss) error {
 	return err
 }
 
+// ReadLosses returns the accepted losses without decoding the rest of the coverage.
+func ReadLosses(log tables.Log) []meter.Loss { return decode[meter.Loss](log, lossPrefix) }
+
 // Losses returns the accepted losses. None is ever changed or removed, so their number identifies them. The result must not be modified.
 func (c Coverage) Losses() []meter.Loss { return c.losses }

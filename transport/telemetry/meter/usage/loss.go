@@ -70,13 +70,17 @@ func (b *builder) missingOf(series string) []meter.Period {
 // noteLost gives an account the missing parts in which a subject with a life can have had usage.
 func (b *builder) noteLost(account meter.Account, life attribution.Life, missing []meter.Period) {
 	for _, part := range missing {
-		near := meter.Period{FromMs: part.FromMs - LifeMarginMs, ToMs: part.ToMs + LifeMarginMs}
-		// If a life begins with its end, its start was not recorded.
-		unknown := len(life) == 0 || !b.watermark.Exact(part) || life[0].Ended && life[0].AtMs >= near.FromMs
-		if unknown || life.Overlaps(near) {
+		if mayHaveUsage(life, part, b.watermark) {
 			b.lost[account] = append(b.lost[account], part)
 		}
 	}
+}
+
+func mayHaveUsage(life attribution.Life, p meter.Period, w meter.Watermark) bool {
+	near := meter.Period{FromMs: p.FromMs - LifeMarginMs, ToMs: p.ToMs + LifeMarginMs}
+	// If a life begins with its end, its start was not recorded.
+	unknown := len(life) == 0 || !w.Exact(p) || life[0].Ended && life[0].AtMs >= near.FromMs
+	return unknown || life.Overlaps(near)
 }
 
 // noteLostShares gives the missing parts of an app to the accounts that had it at those times, and to the one whose row shows all of it.

@@ -5,6 +5,7 @@
 //   - service.go: the operation of the control API.
 //   - build.go, rows.go: which rows a report has, and their labels and figures.
 //   - loss.go: which accounts a lost file affects.
+//   - statistics.go: usage by interval.
 //   - explain.go: the parts of a peak, and how to lower it.
 package usage
 

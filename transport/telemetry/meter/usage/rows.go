@@ -78,7 +78,7 @@ func (b *builder) divide(ctx context.Context, app *appUsage) (err error) {
 	if app.shares = map[meter.Account]*meter.Row{}; len(later) > 0 {
 		plan := b.planner.Plan(b.period, meter.SeriesOfShares(app.series, later)...)
 		b.noteLostShares(app, plan.Missing)
-		if initial, app.shares, err = b.Archive.Shares(ctx, app.series, later, plan); err != nil {
+		if initial, app.shares, err = b.Archive.Shares(ctx, app.series, later, app.life[len(initialLife)].AtMs, plan); err != nil {
 			return err
 		}
 	}

@@ -49,20 +49,24 @@ type cursor struct {
 	Corrected uint64 `json:"corrected,omitempty"`
 	// Losses is the number of losses of documents that ThroughMs reflects.
 	Losses int `json:"losses,omitempty"`
+	// Attempts never shrinks. BeforeLoss is its value when Losses last changed.
+	Attempts   attempts `json:"attempts,omitzero"`
+	BeforeLoss attempts `json:"before_loss,omitzero"`
 }
 
 // readCursor returns the cursor, moved back to the start of any new clock correction or loss, and the version of its row.
 func readCursor(log tables.Log, covered coverage.Coverage) (c cursor, version uint64) {
 	row, _ := log.Row(coverage.Table, cursorKey)
 	_ = json.Unmarshal(row.Value, &c) // without a cursor, all cycles are examined
+	c.Attempts = c.Attempts.through(c.ThroughMs)
 	known := c.Corrected
 	for _, g := range covered.Corrections() {
 		if g.Term > known {
-			c = cursor{min(c.SinceMs, g.FromMs), min(c.ThroughMs, g.FromMs), max(c.Corrected, g.Term), c.Losses}
+			c.SinceMs, c.ThroughMs, c.Corrected = min(c.SinceMs, g.FromMs), min(c.ThroughMs, g.FromMs), max(c.Corrected, g.Term)
 		}
 	}
 	if losses := documentLosses(covered); len(losses) != c.Losses {
-		c.Losses = len(losses)
+		c.Losses, c.BeforeLoss = len(losses), c.Attempts
 		firstMs, _ := covered.FirstMonth()
 		for _, l := range losses {
 			c.ThroughMs = min(c.ThroughMs, max(firstMs, l.WindowMs-1))
@@ -160,6 +164,7 @@ type pass struct {
 	covered     coverage.Coverage
 	corrections []coverage.Gap
 	cursor      cursor
+	version     uint64 // of the cursor's row
 	finalMs     int64
 	nextEndMs   int64 // the first end of a cycle after finalMs
 }
@@ -171,12 +176,10 @@ type bill struct {
 }
 
 func (p *pass) run(ctx context.Context, firstMs int64) (err error) {
-	var version uint64
-	p.cursor, version = readCursor(p.Usage.Log, p.covered)
-	if version == 0 {
+	p.cursor, p.version = readCursor(p.Usage.Log, p.covered)
+	if p.version == 0 {
 		p.cursor.SinceMs, p.cursor.ThroughMs = p.finalMs, firstMs
-		version, err = p.saveCursor(ctx, 0)
-		if err != nil {
+		if err := p.saveCursor(ctx, p.cursor); err != nil {
 			return err
 		}
 	}
@@ -190,14 +193,17 @@ func (p *pass) run(ctx context.Context, firstMs int64) (err error) {
 	if err != nil || len(due) == 0 {
 		return err
 	}
-	p.cursor.ThroughMs = p.finalMs
-	_, err = p.saveCursor(ctx, version)
-	return err
+	p.cursor.ThroughMs, p.cursor.Attempts = p.finalMs, p.cursor.Attempts.through(p.finalMs)
+	return p.saveCursor(ctx, p.cursor)
 }
 
-func (p *pass) saveCursor(ctx context.Context, was uint64) (uint64, error) {
-	value, _ := json.Marshal(p.cursor) // plain data
-	return p.Usage.Log.Swap(ctx, tables.Put{Table: coverage.Table, Key: cursorKey, Value: value}, was, false)
+func (p *pass) saveCursor(ctx context.Context, next cursor) error {
+	value, _ := json.Marshal(next) // plain data
+	version, err := p.Usage.Log.Swap(ctx, tables.Put{Table: coverage.Table, Key: cursorKey, Value: value}, p.version, false)
+	if err == nil {
+		p.cursor, p.version = next, version
+	}
+	return err
 }
 
 // findDue visits all accounts, including deleted ones, and sets nextEndMs.
@@ -266,6 +272,9 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 	for _, row := range report.Rows {
 		account := meter.Account{ID: row.Account, Incarnation: row.AccountIncarnation}
 		rows[account] = append(rows[account], row)
+	}
+	if err := p.recordAttempt(ctx, period.ToMs); err != nil {
+		return err
 	}
 	late := p.isLate(period)
 	for some := range slices.Chunk(bills, concurrentWrites) {

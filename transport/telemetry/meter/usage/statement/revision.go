@@ -31,7 +31,9 @@ func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []b
 		return nil, err
 	}
 	// A loss is recorded before its blocks are deleted, so in this order it explains every head that has disappeared.
-	losses := slices.DeleteFunc(documentLosses(coverage.Read(p.Usage.Log)), func(l meter.Loss) bool { return !l.CoversDocuments(period.ToMs) })
+	losses := documentLosses(coverage.Read(p.Usage.Log))
+	attempted := p.cursor.attemptsBefore(len(losses)).has(period.ToMs)
+	losses = slices.DeleteFunc(losses, func(l meter.Loss) bool { return !attempted || !l.CoversDocuments(period.ToMs) })
 	for _, newest := range slices.CompactFunc(heads, func(a, b head) bool { return a.account == b.account }) {
 		delete(next, newest.account)
 		if len(p.corrections)+len(losses) == 0 {

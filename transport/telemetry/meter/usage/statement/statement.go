@@ -3,7 +3,7 @@
 //
 //   - statement.go: the format.
 //   - issuer.go: the leader stores the statements that are due.
-//   - revision.go: which statements have to be replaced.
+//   - revision.go, attempts.go: which statements have to be replaced.
 //   - delay.go: what the status reports if that stalls.
 //   - store.go: statements as documents of the meter.
 //   - service.go: the operations of the control API and of the customers' page.
