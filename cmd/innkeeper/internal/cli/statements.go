@@ -86,7 +86,7 @@ func (c UsageCmd) awaitStatements(env terminal.Env) ([]byte, *statement.List, er
 func drawStatements(env terminal.Env, list *statement.List) error {
 	const minutes = "2006-01-02 15:04"
 	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "ACCOUNT\tFROM\tUNTIL\tTIME ZONE\tPLAN\tPEAK CHANNELS\tPEAK CONNECTIONS\tMESSAGES\tBYTES\tREVISION\tCOMPLETE")
+	fmt.Fprintln(out, "ACCOUNT\tFROM\tUNTIL\tTIME ZONE\tPLAN\tPEAK CHANNELS\tPEAK CONNECTIONS\tMESSAGES\tBYTES\tREVISION\tREISSUED\tCOMPLETE")
 	for _, s := range list.Statements {
 		zone, bad := cycle.ParseZone(s.Timezone)
 		if bad != nil {
@@ -94,8 +94,8 @@ func drawStatements(env terminal.Env, list *statement.List) error {
 		}
 		for _, row := range s.Rows {
 			if row.App == "" {
-				fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%t\n", terminal.Printable(s.Account), s.Start.In(zone).Format(minutes), s.End.In(zone).Format(minutes), zone,
-					terminal.OrDash(terminal.Printable(row.Plan)), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Complete)
+				fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%t\t%t\n", terminal.Printable(s.Account), s.Start.In(zone).Format(minutes), s.End.In(zone).Format(minutes), zone,
+					terminal.OrDash(terminal.Printable(row.Plan)), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Reissued, s.Complete)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ package statement
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"innkeeper/transport/limits"
@@ -88,12 +89,12 @@ type Running struct {
 
 // Table returns the rows of all statements for an export.
 func (l *List) Table() usage.Table {
-	reports, labels := make([]*usage.Report, len(l.Statements)), [][]any{{"statement", "timezone"}}
+	reports, labels := make([]*usage.Report, len(l.Statements)), [][]any{{"statement", "reissued", "timezone"}}
 	for i := range l.Statements {
 		s := &l.Statements[i]
 		reports[i] = &s.Report
 		for range s.Rows {
-			labels = append(labels, []any{s.ID, s.Timezone})
+			labels = append(labels, []any{s.ID, strconv.FormatBool(s.Reissued), s.Timezone})
 		}
 	}
 	table := usage.TableOf(reports...)
