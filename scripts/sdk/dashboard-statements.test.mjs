@@ -82,6 +82,18 @@ test('a statement names the time that it does not cover', async () => {
   await checkLayouts('incomplete');
 });
 
+test('the page marks a reissued statement and lost days', async (t) => {
+  t.after(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
+  await page.route(/\/stats\?/, (route) => route.fulfill({ json: [{ intervalId: '2025-01-17', lost: true, entries: {} }] }));
+  await page.route(/\/statements\?/, async (route) => {
+    const list = await (await route.fetch()).json();
+    await route.fulfill({ json: { ...list, statements: list.statements.map((s) => ({ ...s, reissued: true })) } });
+  });
+  await openAsCustomer(january);
+  await page.getByText('It replaces a lost statement.').waitFor();
+  await page.getByText('Some days may be missing from the charts').waitFor();
+});
+
 test('Usage opens a customer if the account default has no app', async () => {
   await open('usage');
   await page.getByRole('heading', { name: 'Limits of plan free' }).waitFor();
