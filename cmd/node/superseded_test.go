@@ -53,6 +53,9 @@ func TestKeyThatAnOlderNodeMovesAndRemovesDoesNotReturn(t *testing.T) {
 		r.steer("POST", "/apps/demo/keys", `{"id":"`+id+`"}`, http.StatusCreated, nil)
 	}
 	older := b.catalog.Applied.Config
+	if err := older.Supersede(t.Context()); err != nil { // the node now knows that its replay has ended
+		t.Fatal(err)
+	}
 	older.Supersede = nil
 	for _, key := range []string{"demo.web:file", "demo.mobile:file", "demo.other:file"} {
 		apps := withKey(r.cfg, key).Apps

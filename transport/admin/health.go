@@ -93,6 +93,16 @@ type Conditions struct {
 	ReloadFailed bool      `json:"reload_failed,omitempty"`
 	RestartFor   []string  `json:"restart_for,omitempty"` // changed settings that wait for a restart
 	Erasures     []Erasure `json:"erasures,omitempty"`    // the earliest ones
+
+	// Returned has the first objects of the control API that are in effect again, because an older node removed them only from the file.
+	Returned []AppObject `json:"returned_objects,omitempty"`
+}
+
+// AppObject identifies a key, a namespace, a rule or a dialect's settings.
+type AppObject struct {
+	App  string `json:"app"`
+	Kind string `json:"kind"`
+	ID   string `json:"id"`
 }
 
 // Erasure announces that data will be erased: the messages beyond the lowered limits of a namespace or, without one, all data of a former app.

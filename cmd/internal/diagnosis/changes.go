@@ -88,6 +88,26 @@ func (a *assessment) erasures() {
 	}
 }
 
+// returnedObjects reports each object once. Not every node knows it, because they compact their logs at different times.
+func (a *assessment) returnedObjects() {
+	seen := map[admin.AppObject]bool{}
+	for _, m := range a.Summary.Members {
+		if m.Figures == nil {
+			continue
+		}
+		for _, o := range m.Figures.Returned {
+			if seen[o] {
+				continue
+			}
+			seen[o] = true
+			a.add(objectReturned, admin.Problem{
+				App: o.App, Summary: fmt.Sprintf("%s %s of app %s was removed from the file, but the control API's copy is in effect again", o.Kind, o.ID, o.App),
+				Remedy: fmt.Sprintf("to keep it and clear this notice, change any of its settings; otherwise run: innkeeper %ss delete %s %s", o.Kind, o.App, o.ID),
+			})
+		}
+	}
+}
+
 // membership reports clusters that work, but should not stay as they are.
 func (a *assessment) membership() {
 	if older := a.Cluster.Older; len(older) > 0 {

@@ -95,6 +95,7 @@ var (
 	configStale      = kind{"config_stale", admin.Info, "configuration files are stale"}
 	restartPending   = kind{"restart_pending", admin.Info, "nodes need a restart"}
 	erasurePending   = kind{"erasure_pending", admin.Info, "erasures are pending"}
+	objectReturned   = kind{"object_returned", admin.Info, "objects that were removed from the file are in effect again"}
 	mixedVersions    = kind{"upgrade_unfinished", admin.Info, ""}
 	twoNodes         = kind{"two_nodes", admin.Info, ""}
 	restoredCopy     = kind{"copy", admin.Info, ""}
@@ -123,6 +124,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	a.reloads()
 	a.usage()
 	a.erasures()
+	a.returnedObjects()
 	a.membership()
 	a.recovery()
 	a.rules()

@@ -10,8 +10,9 @@ import (
 	"innkeeper/raftstore"
 )
 
-// Like version 0.6, the older nodes keep the stored copies of a file's objects. Only the last node is upgraded.
-func TestObjectsThatOlderNodesMoveAndRemoveDoNotReturn(t *testing.T) {
+// Like version 0.6, the older nodes keep the stored copies of a file's objects. Only the last node is upgraded. While it is not running, the
+// copies return and can come into use, so it must report them instead of deleting them.
+func TestObjectsThatOlderNodesMoveAndRemove(t *testing.T) {
 	const (
 		namespace = `{"id":"moved"}`
 		rule      = `{"id":"moved","source":"channel.message","target":{"url":"http://` + nodetest.BackendAddr + `"}}`
@@ -22,7 +23,8 @@ func TestObjectsThatOlderNodesMoveAndRemoveDoNotReturn(t *testing.T) {
 		gateways                int
 		stopsBefore, stopsAfter bool
 	}{
-		"the node is down for both files":                  {stopsBefore: true},
+		"the node runs":                                    {},
+		"it starts after both files":                       {stopsBefore: true},
 		"it stops before the deletion and gets a snapshot": {stopsAfter: true},
 		"it is a gateway":                                  {gateways: 1},
 	} {
@@ -61,8 +63,8 @@ func TestObjectsThatOlderNodesMoveAndRemoveDoNotReturn(t *testing.T) {
 				a.must(a.apply(file))
 				stopIf(test.stopsAfter)
 				a.must(a.apply(demoFile("", "")))
-				if test.gateways == 0 {
-					a.Change("PATCH", "/keys/moved", `{"name":"renamed"}`)
+				returned := test.stopsBefore || test.stopsAfter
+				if returned {
 					a.Change("DELETE", "/keys/reused", "")
 				}
 				a.awaitAdmin("/v1/apps/demo/keys", "reused", false)
@@ -71,6 +73,17 @@ func TestObjectsThatOlderNodesMoveAndRemoveDoNotReturn(t *testing.T) {
 
 				stalled = false
 				c.Start()
+				if returned {
+					stopIf(true) // the report survives a restart
+					c.Start()
+					time.Sleep(nodetest.Spread)
+					for list, id := range map[string]string{"keys": "moved", "namespaces": "moved", "rules": "moved", "dialects": "centrifugo"} {
+						a.must(a.get("/v1/apps/demo/" + list + "/" + id))
+						a.AwaitStatus("innkeeper "+list+" delete demo "+id, true)
+						a.Change("DELETE", "/"+list+"/"+id, "")
+					}
+				}
+				a.AwaitStatus("object_returned", false)
 				for _, list := range []string{"keys", "namespaces", "rules", "dialects"} {
 					a.awaitAdmin("/v1/apps/demo/"+list, "moved", false)
 				}
@@ -82,6 +95,7 @@ func TestObjectsThatOlderNodesMoveAndRemoveDoNotReturn(t *testing.T) {
 				time.Sleep(nodetest.Spread)
 				a.must(a.get("/v1/apps/demo/keys/reused"))
 				a.must(a.get("/v1/apps/demo/dialects/centrifugo"))
+				a.AwaitStatus("object_returned", false)
 			})
 		})
 	}

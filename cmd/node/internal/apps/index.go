@@ -161,10 +161,7 @@ func (x *Index) moveClaims(before, after *definition.App, affected map[string]bo
 		if slices.Contains(wanted, claim) {
 			holders = append(holders, after)
 		}
-		x.claims[claim] = holders
-		if len(holders) == 0 {
-			delete(x.claims, claim)
-		}
+		setOrDelete(x.claims, claim, holders)
 	}
 }
 
@@ -178,8 +175,13 @@ func (x *Index) recordProblems(id string) {
 			x.logger.Error("a part of an app cannot be served as it is defined", "app", id, "problem", p.String())
 		}
 	}
-	x.problems[id] = problems
-	if len(problems) == 0 {
-		delete(x.problems, id)
+	setOrDelete(x.problems, id, problems)
+}
+
+// setOrDelete keeps empty lists out of a map.
+func setOrDelete[T any](m map[string][]T, key string, list []T) {
+	m[key] = list
+	if len(list) == 0 {
+		delete(m, key)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
@@ -24,32 +25,33 @@ import (
 
 // Takeovers finds the stored objects that a committed file has defined, and plans their deletion. It implements raftstore.TableObserver,
 // because an older node can replace that file in the next entry of the log. See decision 0122.
+//
+// If the file was replaced before this node was running, the stored object has returned, and may be in use. It is then only reported.
 type Takeovers struct {
 	planned component.Signal
 
 	mu          sync.Mutex
+	caughtUp    bool // later states were committed while this node was running
 	fileVersion uint64
+	appsVersion uint64
 	file        map[string]json.RawMessage // this map and the following ones are by app ID
-	tombstones  map[string]tombstones      // the note on this node's disk
-	deletions   map[string]deletion
+	byApp       map[string]takeover
+	noted       map[string][]string // the fingerprints of the objects in byApp, for this node's disk
+	restored    map[string][]string // noted as it was at startup; it is kept during the replay, which can begin before the objects exist
 }
 
-// tombstones lists objects that must be deleted even if the file no longer defines them.
-type tombstones struct {
-	Version      uint64 // of the table of apps
-	Fingerprints []string
-}
-
-// deletion replaces one version of a row.
-type deletion struct {
-	version uint64
-	rest    *auth.App
-	objects []definition.Object
+// takeover describes one version of an app's row.
+type takeover struct {
+	version      uint64
+	rest         *auth.App // the row without the deleted objects
+	deleted      []definition.Object
+	fingerprints []string // of the deleted objects
+	returned     []admin.AppObject
 }
 
 // NewTakeovers returns Takeovers that have observed nothing.
 func NewTakeovers() *Takeovers {
-	return &Takeovers{planned: component.NewSignal(), tombstones: map[string]tombstones{}, deletions: map[string]deletion{}}
+	return &Takeovers{planned: component.NewSignal(), byApp: map[string]takeover{}, noted: map[string][]string{}}
 }
 
 // Tables implements raftstore.TableObserver.
@@ -59,7 +61,8 @@ func (*Takeovers) Tables() []string {
 
 // Restore implements raftstore.TableObserver.
 func (t *Takeovers) Restore(note []byte) {
-	_ = json.Unmarshal(note, &t.tombstones) // most nodes have no note
+	_ = json.Unmarshal(note, &t.restored) // most nodes have no note
+	maps.Copy(t.noted, t.restored)
 }
 
 // Observe implements raftstore.TableObserver.
@@ -68,53 +71,55 @@ func (t *Takeovers) Observe(states []raftstore.TableState) (note []byte) {
 	defer t.mu.Unlock()
 	unsaved := false
 	for _, s := range states {
-		ids := s.Changed
+		ids, rows := s.Changed, s.Tables[authority.TableApps]
 		if file := s.Tables[applied.Table].Row(applied.KeyApps); s.Replaced || file.Version != t.fileVersion {
 			t.fileVersion, t.file = file.Version, applied.ByID(file.Value)
-			ids = slices.AppendSeq(slices.Collect(maps.Keys(t.file)), maps.Keys(t.tombstones))
-			clear(t.deletions)
+			ids = distinct(slices.AppendSeq(slices.AppendSeq(slices.Collect(maps.Keys(t.file)), maps.Keys(t.noted)), maps.Keys(t.byApp)))
 		}
 		for _, id := range ids {
-			before := t.tombstones[id]
-			t.plan(s, id)
-			unsaved = unsaved || !slices.Equal(before.Fingerprints, t.tombstones[id].Fingerprints)
+			found := t.plan(id, rows.Row(id), func() *config.App { return t.servedEntry(s, id) })
+			if t.noted[id] != nil || !protocol.OrderedTakeovers.SupportedBy(s.Level) {
+				found = distinct(slices.Concat(t.restored[id], found))
+				unsaved = unsaved || !slices.Equal(t.noted[id], found)
+				setOrDelete(t.noted, id, found)
+			}
 		}
+		t.appsVersion = rows.Version()
 	}
 	if unsaved {
-		note, _ = json.Marshal(t.tombstones) // plain data
+		note, _ = json.Marshal(t.noted) // plain data
 	}
 	return note
 }
 
-// plan updates the deletion and the tombstones of one app.
-func (t *Takeovers) plan(s raftstore.TableState, id string) {
-	table, known := s.Tables[authority.TableApps], t.tombstones[id]
-	row := table.Row(id)
-	if table.Version() < known.Version { // the node is replaying entries that precede its note
-		return
-	}
-	delete(t.deletions, id)
-	delete(t.tombstones, id)
+// plan updates the takeover of one app, and returns the fingerprints of its objects. entry decodes the app in the file.
+func (t *Takeovers) plan(id string, row raftstore.Row, entry func() *config.App) (found []string) {
+	before := t.byApp[id]
+	delete(t.byApp, id)
 	var stored auth.App
-	if t.file[id] == nil && known.Version == 0 || json.Unmarshal(row.Value, &stored) != nil {
-		return
+	if t.file[id] == nil && t.noted[id] == nil || json.Unmarshal(row.Value, &stored) != nil {
+		return nil
 	}
-	file, found := t.servedEntry(s, id), tombstones{Version: row.Version}
-	rest, removed := definition.Without(&stored, func(o definition.StoredObject) bool {
-		taken := o.DefinedIn(file) || slices.Contains(known.Fingerprints, o.Fingerprint())
-		if taken {
-			found.Fingerprints = append(found.Fingerprints, o.Fingerprint())
+	// A dialect section has no creation time, so the changes that a snapshot skips may have replaced it with an identical one.
+	skipped := row.Version > t.appsVersion+1
+	file, next := entry(), takeover{version: row.Version}
+	next.rest, next.deleted = definition.Without(&stored, func(o definition.StoredObject) bool {
+		fingerprint := o.Fingerprint()
+		witnessed := t.caughtUp && slices.Contains(before.fingerprints, fingerprint) && (!skipped || o.Kind != definition.KindDialect)
+		if witnessed || o.DefinedIn(file) {
+			found, next.fingerprints = append(found, fingerprint), append(next.fingerprints, fingerprint)
+			t.planned.Raise()
+			return true
 		}
-		return taken
+		if slices.Contains(t.noted[id], fingerprint) {
+			found, next.returned = append(found, fingerprint), append(next.returned, admin.AppObject{App: id, Kind: string(o.Kind), ID: o.ID})
+		}
+		return false
 	})
-	if len(removed) == 0 {
-		return
+	if len(found) > 0 {
+		t.byApp[id] = next
 	}
-	if known.Version > 0 || !protocol.OrderedTakeovers.SupportedBy(s.Level) {
-		t.tombstones[id] = found
-	}
-	t.deletions[id] = deletion{row.Version, rest, removed}
-	t.planned.Raise()
+	return found
 }
 
 // servedEntry returns an app of the committed file. It is empty if the app is withheld, because the row is then another customer's.
@@ -129,15 +134,32 @@ func (t *Takeovers) servedEntry(s raftstore.TableState, id string) *config.App {
 	return &apps[0]
 }
 
-func (t *Takeovers) pending() map[string]deletion {
+// pending returns the takeovers that delete objects. The node must have caught up with the log, and observed it.
+func (t *Takeovers) pending() map[string]takeover {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return maps.Clone(t.deletions)
+	t.caughtUp, t.restored = true, nil
+	pending := maps.Clone(t.byApp)
+	maps.DeleteFunc(pending, func(_ string, one takeover) bool { return len(one.deleted) == 0 })
+	return pending
+}
+
+// Returned lists the stored objects that are in effect again since an older node removed them from the file, ordered by app.
+func (c *Catalog) Returned() (list []admin.AppObject) {
+	t := c.cfg.Takeovers
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(t.byApp)) {
+		if c.Apps.App(id).Stored {
+			list = append(list, t.byApp[id].returned...)
+		}
+	}
+	return list
 }
 
 // RunTakeovers commits the planned deletions until ctx ends. Every node runs it, because the file's writer may have crashed or may be older.
 func (c *Catalog) RunTakeovers(ctx context.Context) {
-	var retry <-chan time.Time
+	retry := time.After(0) // the first attempt also finds the end of the replay
 	for {
 		select {
 		case <-c.cfg.Takeovers.planned:
@@ -180,7 +202,7 @@ func (c *Catalog) commitDeletions(ctx context.Context) error {
 		if _, err := view.Log.Swap(ctx, tables.Put{Table: authority.TableApps, Key: id, Value: value}, d.version, false); err != nil {
 			return err
 		}
-		c.env.Logger.Info("objects of the control API were deleted, because a configuration file took them over", "app", id, "objects", d.objects)
+		c.env.Logger.Info("objects of the control API were deleted, because a configuration file took them over", "app", id, "objects", d.deleted)
 	}
 	return view.Tables.Spread(ctx, authority.TableApps, view.Log.TableVersion(authority.TableApps))
 }

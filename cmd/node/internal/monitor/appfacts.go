@@ -13,6 +13,9 @@ import (
 // erasuresReported limits the pending erasures in the figures of a node.
 const erasuresReported = 100
 
+// returnedReported limits the returned objects in the figures of a node.
+const returnedReported = 100
+
 func (m *Monitor) appFacts() diagnosis.AppFacts {
 	catalog := m.cfg.Catalog
 	facts := diagnosis.AppFacts{WithheldFor: catalog.WithheldFor}

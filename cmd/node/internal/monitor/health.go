@@ -89,6 +89,8 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.Overloaded = m.shed.within(overloadShown) || m.deferred.lasted(deferralSamples)
 	reload := m.env.Live.LastReload()
 	c.ReloadFailed, c.RestartFor, c.Erasures = reload.Failed, reload.Restart, m.erasures()
+	returned := m.cfg.Catalog.Returned()
+	c.Returned = returned[:min(len(returned), returnedReported)]
 	c.UsageGrowth, c.DiskFree = m.cfg.Accounting.PastUsage.Shortage()
 	c.UsageAheadMs = m.cfg.Accounting.Meter.AheadMs()
 	c.StatementsDelayed = m.cfg.Accounting.StatementDelay.Cause()

@@ -54,7 +54,7 @@ func Without(row *auth.App, matches func(StoredObject) bool) (rest *auth.App, re
 		return found
 	}
 	rest = cloneRow(row)
-	rest.Keys = slices.DeleteFunc(rest.Keys, func(k auth.AppKey) bool { return remove(KindKey, k.ID, k.Secret) })
+	rest.Keys = slices.DeleteFunc(rest.Keys, func(k auth.AppKey) bool { return remove(KindKey, k.ID, k.Secret, k.ModifiedMs) })
 	rest.Namespaces = slices.DeleteFunc(rest.Namespaces, func(n auth.Namespace) bool { return remove(KindNamespace, n.ID, n.CreatedMs, n.ModifiedMs) })
 	rest.Rules = slices.DeleteFunc(rest.Rules, func(r auth.Rule) bool { return remove(KindRule, r.ID, r.CreatedMs, r.ModifiedMs) })
 	for _, name := range slices.Sorted(maps.Keys(row.Dialects)) {
@@ -71,7 +71,7 @@ type StoredObject struct {
 	identity []any
 }
 
-// Fingerprint distinguishes the object from later ones with its ID. It also changes when any object other than a key is edited.
+// Fingerprint distinguishes the object from later ones with its ID. It also changes when the object is edited.
 func (o StoredObject) Fingerprint() string {
 	text, _ := json.Marshal([]any{o.Kind, o.ID, o.identity}) // it was decoded from JSON
 	return fmt.Sprintf("%x", sha256.Sum256(text))
