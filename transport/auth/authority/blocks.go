@@ -11,10 +11,13 @@ import (
 // TableBlocks has one row for each blocked user. Its key is BlockKey, and its value an auth.Block as JSON.
 const TableBlocks = "blocked-users"
 
+// BlockPrefix begins the keys of an app's rows in TableBlocks.
+func BlockPrefix(app string) string { return app + " " }
+
 // BlockKey returns the key of a user's row in TableBlocks.
 func BlockKey(app, user string) string {
 	digest := sha256.Sum256([]byte(user))
-	return fmt.Sprintf("%s %x", app, digest[:16])
+	return fmt.Sprintf("%s%x", BlockPrefix(app), digest[:16])
 }
 
 // UpdateBlocks applies changes of TableBlocks.

@@ -63,11 +63,11 @@ type ReconcilerConfig struct {
 type Reconciler struct {
 	MemberEvents *memberevents.Switch
 
-	env      *component.Env
-	cfg      ReconcilerConfig
-	gate     *compat.Gate
-	reloaded component.Signal
-	onConfig []func()
+	env          *component.Env
+	cfg          ReconcilerConfig
+	usageChanged component.Signal
+	reloaded     component.Signal
+	onConfig     []func()
 
 	configuring sync.Mutex // held while the configuration is applied
 
@@ -77,7 +77,7 @@ type Reconciler struct {
 
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
-	r := &Reconciler{env: env, cfg: cfg, gate: compat.NewGate(), reloaded: component.NewSignal()}
+	r := &Reconciler{env: env, cfg: cfg, usageChanged: component.NewSignal(), reloaded: component.NewSignal()}
 	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Activated: r.reconfigureChannels, Wants: func(app string) bool {
 		return cfg.Catalog.Apps.App(app).MemberEvents || cfg.Rules.HasMemberRule(app)
 	}}
@@ -111,7 +111,7 @@ func (r *Reconciler) Reloaded() { r.reloaded.Raise() }
 func (r *Reconciler) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	tasks.Go(func() { r.gate.Run(ctx, r.cfg.View.Log, r.Usage, r.env.Logger) })
+	tasks.Go(func() { compat.KeepLevel(ctx, r.cfg.View.Log, r.Usage, r.usageChanged, r.env.Logger) })
 	tasks.Go(func() { r.MemberEvents.Run(ctx) })
 	tasks.Go(func() {
 		if r.cfg.View.Log.WaitActive(ctx, protocol.RegionEvents) == nil {
@@ -156,7 +156,7 @@ func (r *Reconciler) applyClusterApps() {
 		r.Reloaded() // followConfig does the rest
 	}
 	r.cfg.Catalog.Applied.Look()
-	r.gate.Changed()
+	r.usageChanged.Raise()
 }
 
 // applyConfig applies what depends on the configuration alone. Apps take effect when the table of apps is applied next.

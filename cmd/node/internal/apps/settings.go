@@ -35,7 +35,7 @@ func (r *Reconciler) SettingsChanged() {
 }
 
 func (r *Reconciler) reconfigureChannels() {
-	r.gate.Changed()
+	r.usageChanged.Raise()
 	r.cfg.Host.Reconfigure()
 }
 

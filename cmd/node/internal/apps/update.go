@@ -51,7 +51,7 @@ func (r *Reconciler) apply(changes []definition.Change, all bool) {
 	}
 	r.trimMessages(reconfigured)
 	if all || compat.UsesInactive(r.usageOf(versions), r.cfg.View.Log) {
-		r.gate.Changed()
+		r.usageChanged.Raise()
 	}
 }
 

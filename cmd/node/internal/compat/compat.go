@@ -14,7 +14,6 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/control/applied"
 )
@@ -84,38 +83,23 @@ const (
 	warnInterval  = 10 * time.Minute
 )
 
-// Gate keeps the feature level at or above what the configuration in effect requires. It looks at the current state and not at changes,
-// so it also covers features that an earlier release began to use without raising the level.
-type Gate struct {
-	changed component.Signal
-}
-
-// NewGate returns a Gate that does nothing until Run is called.
-func NewGate() *Gate { return &Gate{changed: component.NewSignal()} }
-
-// Changed tells the gate that the usage may have changed. It never blocks.
-func (g *Gate) Changed() { g.changed.Raise() }
-
-// Run raises the level whenever usage requires it, until ctx ends.
-func (g *Gate) Run(ctx context.Context, log protocol.Gate, usage func() Usage, logger *slog.Logger) {
-	for newest := protocol.AtLevel("", protocol.LevelNewest); !log.Active(newest); {
+// KeepLevel keeps the feature level at or above what usage requires, until ctx ends. changed signals that the usage may differ. It looks at
+// the current state and not at changes, so it also covers features that an earlier release began to use without raising the level.
+func KeepLevel(ctx context.Context, log protocol.Gate, usage func() Usage, changed <-chan struct{}, logger *slog.Logger) {
+	for newest := protocol.AtLevel("", protocol.LevelNewest); !log.Active(newest) && ctx.Err() == nil; {
 		if f, ok := next(usage(), log); ok {
-			g.raise(ctx, log, f, logger)
-			if ctx.Err() != nil {
-				return
-			}
+			raise(ctx, log, f, changed, logger)
 			continue
 		}
 		select {
-		case <-g.changed:
+		case <-changed:
 		case <-ctx.Done():
-			return
 		}
 	}
 }
 
 // raise retries until the level is high enough for f, the usage changes or ctx ends.
-func (g *Gate) raise(ctx context.Context, log protocol.Gate, f protocol.Feature, logger *slog.Logger) {
+func raise(ctx context.Context, log protocol.Gate, f protocol.Feature, changed <-chan struct{}, logger *slog.Logger) {
 	retry := time.NewTicker(retryInterval)
 	defer retry.Stop()
 	for warnAt := time.Now().Add(warnAfter); ; {
@@ -129,7 +113,7 @@ func (g *Gate) raise(ctx context.Context, log protocol.Gate, f protocol.Feature,
 		}
 		select {
 		case <-retry.C:
-		case <-g.changed:
+		case <-changed:
 			return
 		case <-ctx.Done():
 			return

@@ -1,8 +1,6 @@
 package terms
 
 import (
-	"crypto/tls"
-	"fmt"
 	"regexp"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/pusher/webhook"
-	"innkeeper/transport/web/redact"
 )
 
 // PusherApps returns the apps that serve Pusher's protocol.
@@ -75,19 +72,6 @@ var pusherSources = []struct {
 	{"client-events", dispatch.SourceChannelMessage, "", webhook.KindsOf("client_event")},
 	{"cache-misses", dispatch.SourceChannelMessage, "^" + regexp.QuoteMeta(names.CacheMisses) + "$", webhook.KindsOf("cache_miss")},
 	{"counts", dispatch.SourceChannelOccupancy, "", webhook.KindsOf("subscription_count")},
-}
-
-// pusherRules returns the rules that serve an app's Pusher webhooks. read and unread are as in Rules.
-func pusherRules(app string, p *config.Pusher, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	for _, r := range WebhookRules(p) {
-		list, err := Rules([]config.App{{ID: app, Rules: []config.Rule{r.Rule}}}, read)
-		if err != nil {
-			unread = fmt.Errorf("pusher webhook %s of app %s: %w", redact.URL(r.Target.URL), app, err)
-		}
-		list[0].Format, list[0].Pusher = dispatch.Pusher, r.endpoint
-		rules = append(rules, list[0])
-	}
-	return rules, unread
 }
 
 // WebhookRule is one of the rules that serve a Pusher webhook.

@@ -12,6 +12,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target/kinds"
+	"innkeeper/transport/web/redact"
 )
 
 // Rules are the dispatcher's rules. The configuration was validated: patterns compile. Files may have changed since, and apps that were
@@ -19,43 +20,42 @@ import (
 // requests of those that lack a file fail with its reason. read is config.TLS.Config, or knows what that read before.
 func Rules(apps []config.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
 	for a := range apps {
-		list, err := appRules(&apps[a], fmt.Sprintf("apps[%d]", a), read)
-		rules, unread = append(rules, list...), errors.Join(unread, err)
+		for i, r := range apps[a].Rules {
+			out, err := dispatchRule(&apps[a], r, fmt.Sprintf("apps[%d].rules[%d].target.", a, i), read)
+			rules, unread = append(rules, out), errors.Join(unread, err)
+		}
 	}
 	return rules, unread
 }
 
-// appRules is Rules for one app, which errors call name.
-func appRules(app *config.App, name string, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	for i, r := range app.Rules {
-		t := r.Target
-		secure, err := read(t.TLS)
-		if err != nil {
-			err = fmt.Errorf("%s.rules[%d].target.tls.%w", name, i, err)
-			secure, unread = closed(err), errors.Join(unread, err)
-		}
-		out := dispatch.Rule{
-			ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
-			Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
-			ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(), Hook: r.BeforePublish.Policy(),
-		}
-		if out.Format == dispatch.Ably {
-			out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
-			out.Ably.Encoding, _ = wire.ParseFormat(t.Encoding)
-			out.Ably.KeyName, out.Ably.KeySecret = app.SigningKey(&t)
-		}
-		if r.Channels != "" {
-			out.Channels = regexp.MustCompile(r.Channels)
-		}
-		if t.Linger != nil {
-			// Stored rules have their defaults filled in, so only the value can tell the default from a choice.
-			if out.Linger = *t.Linger; out.Linger == 0 || out.Linger == config.DefaultLinger && !dispatch.OnEveryNode(r.Source) {
-				out.Linger = -1 // none, where zero is the dispatcher's default
-			}
-		}
-		rules = append(rules, out)
+// dispatchRule is Rules for one rule. Its error begins with where.
+func dispatchRule(app *config.App, r config.Rule, where string, read func(config.TLS) (*tls.Config, error)) (dispatch.Rule, error) {
+	t := r.Target
+	secure, err := read(t.TLS)
+	if err != nil {
+		err = fmt.Errorf("%stls.%w", where, err)
+		secure = closed(err)
 	}
-	return rules, unread
+	out := dispatch.Rule{
+		ID: r.ID, App: app.ID, Source: r.Source, URL: t.URL, Format: dispatch.Format(t.Format),
+		Headers: t.Headers, Secrets: t.Secrets, TLS: secure, Timeout: orZero(t.Timeout), Lanes: orZero(t.Lanes), Batch: orZero(t.BatchSize),
+		ClientCert: [2]string{t.TLS.CertFile, t.TLS.KeyFile}, Kind: kinds.Of(t.URL), Settings: t.Settings(), Hook: r.BeforePublish.Policy(),
+	}
+	if out.Format == dispatch.Ably {
+		out.Ably = dispatch.AblyForm{Single: t.Mode == "single" || t.Mode == "plain", Plain: t.Mode == "plain"}
+		out.Ably.Encoding, _ = wire.ParseFormat(t.Encoding)
+		out.Ably.KeyName, out.Ably.KeySecret = app.SigningKey(&t)
+	}
+	if r.Channels != "" {
+		out.Channels = regexp.MustCompile(r.Channels)
+	}
+	if t.Linger != nil {
+		// Stored rules have their defaults filled in, so only the value can tell the default from a choice.
+		if out.Linger = *t.Linger; out.Linger == 0 || out.Linger == config.DefaultLinger && !dispatch.OnEveryNode(r.Source) {
+			out.Linger = -1 // none, where zero is the dispatcher's default
+		}
+	}
+	return out, err
 }
 
 // closed lets no connection through.
@@ -76,31 +76,31 @@ func orZero[T any](p *T) (v T) {
 //
 // A rule that cannot run is omitted if it has a cursor, which keeps its position. Any other gets a stand-in whose requests all fail.
 func ServedRules(app *definition.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
-	served := app.Signers()
+	signers := app.Signers()
 	for _, r := range app.Rules {
-		switch {
-		case !r.Enabled():
-		case r.Err == nil:
-			served.Rules = append(served.Rules, r.Rule)
-		case dispatch.OnEveryNode(r.Source):
-			served.Rules = append(served.Rules, standIn(r.Rule))
+		if !r.Enabled() || r.Err != nil && !dispatch.OnEveryNode(r.Source) {
+			continue
 		}
-	}
-	rules, unread = appRules(&served, "apps["+app.ID+"]", read)
-	for i := range rules {
-		out, r := &rules[i], app.Rule(rules[i].ID)
+		if r.Err != nil {
+			r.Rule = standIn(r.Rule)
+		}
+		out, err := dispatchRule(&signers, r.Rule, fmt.Sprintf("apps[%s].rules[%d].target.", app.ID, len(rules)), read)
 		if row := r.Row; row != nil {
 			out.After, out.GapFrom, out.Since, out.Resumed = row.After, row.GapFrom, row.CreatedMs, row.ResumedMs
 		}
 		if r.Err != nil {
 			out.Unusable = r.Err.Error()
 		}
+		rules, unread = append(rules, out), errors.Join(unread, err)
 	}
-	webhooks, err := pusherRules(app.ID, app.Dialects.Pusher, read)
-	webhooks = slices.DeleteFunc(webhooks, func(w dispatch.Rule) bool {
-		return slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.ID })
-	})
-	return append(rules, webhooks...), errors.Join(unread, err)
+	for _, w := range WebhookRules(app.Dialects.Pusher) {
+		if !slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.ID }) {
+			out, err := dispatchRule(&signers, w.Rule, fmt.Sprintf("pusher webhook %s of app %s: ", redact.URL(w.Target.URL), app.ID), read)
+			out.Format, out.Pusher = dispatch.Pusher, w.endpoint
+			rules, unread = append(rules, out), errors.Join(unread, err)
+		}
+	}
+	return rules, unread
 }
 
 // standIn returns a valid rule that selects at least the messages of an invalid one. Its URL is never contacted.

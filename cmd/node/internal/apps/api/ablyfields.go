@@ -26,14 +26,6 @@ var ablyNamespaceSwitches = []struct {
 	on             any
 }{{"persisted", "persist", "72h"}, {"persistLast", "persist_last", "8760h"}, {"mutableMessages", "mutable_messages", true}}
 
-func acceptAblyFields(ops map[string]control.Op) {
-	for id, convert := range map[string]fromResponse{
-		"createApp": appFromAbly, "updateApp": appFromAbly, "createNamespace": namespaceFromAbly, "updateNamespace": namespaceFromAbly,
-	} {
-		ops[id] = acceptingResponses(ops[id], convert)
-	}
-}
-
 func appFromAbly(_ *control.Request, body map[string]any) (map[string]any, error) {
 	return withoutUnsupported(body, unsupportedAppFields)
 }

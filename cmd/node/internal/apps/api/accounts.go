@@ -37,13 +37,6 @@ type Accounts interface {
 	AwaitRecorded(context.Context, limits.Scope)
 }
 
-func accountOpsOf(s *store) map[string]control.Op {
-	return map[string]control.Op{
-		"createAccount": accountOps{s}.createAccount, "getAccount": accountOps{s}.getAccount, "updateAccount": accountOps{s}.updateAccount, "deleteAccount": accountOps{s}.deleteAccount,
-		"listAccountTokens": tokenOps{s}.listAccountTokens, "createAccountToken": tokenOps{s}.createAccountToken, "deleteAccountToken": tokenOps{s}.deleteAccountToken,
-	}
-}
-
 // accountLabels are the fields of an account besides its ID and its apps.
 type accountLabels struct {
 	Name        string         `json:"name,omitempty"`
@@ -63,11 +56,6 @@ func (s accountOps) labelsOf(id string) accountLabels {
 	entry, _, _ := s.c.Limits.Entry(limits.AccountScope(id))
 	rule := r.Schedule().Latest()
 	return accountLabels{r.Name, cmp.Or(r.State, accounts.Active), entry.Plan, r.State == accounts.Implicit, r.Incarnation(), r.CreatedMs, r.ModifiedMs, rule.Zone, rule.Day}
-}
-
-// explicitAccounts is the paging.Source of the accounts that were created through the API. They need not have apps.
-func (s accountOps) explicitAccounts(after string) iter.Seq[string] {
-	return accounts.Explicit(s.c.Log, after)
 }
 
 type shownAccount struct {
@@ -153,21 +141,11 @@ func (s accountOps) readAccountInput(r *control.Request) (in accountInput, err e
 		return in, invalidField("plan", "must be the name of a plan as a string, or null for none")
 	}
 	in.hasPlan = in.hasPlan || in.Plan != nil
-	if err := s.catchUp(r.Context()); err != nil {
-		return in, err
-	}
-	if plan != "" && !slices.Contains(s.c.Limits.Plans(), limits.PlanScope(plan)) {
-		return in, invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", plan)
-	}
-	err = s.checkCycle(&in)
+	err = cmp.Or(limitOps(s).checkPlan(plan), s.checkCycle(&in))
 	return in, err
 }
 
-func (s accountOps) createAccount(r *control.Request) (any, error) {
-	in, err := s.readAccountInput(r)
-	if err != nil {
-		return nil, err
-	}
+func (s accountOps) createAccount(r *control.Request, in accountInput) (any, error) {
 	id := *cmp.Or(in.ID, new(auth.RandomText(6)))
 	if text := config.CheckID(id); text != "" {
 		return nil, invalidField("id", "%.80q is not a valid account id; %s", id, text)
@@ -187,12 +165,8 @@ func (s accountOps) getAccount(r *control.Request) (any, error) {
 	return s.showAccount(r.Path("account")), nil
 }
 
-func (s accountOps) updateAccount(r *control.Request) (any, error) {
+func (s accountOps) updateAccount(r *control.Request, in accountInput) (any, error) {
 	id := r.Path("account")
-	in, err := s.readAccountInput(r)
-	if err != nil {
-		return nil, err
-	}
 	if in.ID != nil && *in.ID != id {
 		return nil, invalidField("id", "cannot be changed; create another account, and move the apps to it")
 	}
@@ -223,16 +197,9 @@ func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput,
 		return s.requireCycle(ctx, in)
 	})
 	if err == nil && in.hasPlan {
-		err = s.assignPlan(ctx, limits.AccountScope(id), in.Plan)
+		err = limitOps(s).changeLimits(ctx, limits.AccountScope(id), map[string]any{"plan": in.Plan})
 	}
 	return s.showAccount(id), err
-}
-
-func (s accountOps) assignPlan(ctx context.Context, scope limits.Scope, plan any) error {
-	if err := limitOps(s).patchEntry(ctx, scope, map[string]any{"plan": plan}, func(limits.Entry, bool) error { return nil }); err != nil {
-		return err
-	}
-	return limitOps(s).forgetLevels(ctx, scope)
 }
 
 // changeAccount applies do to an account's record by compare and swap, and returns when all nodes have applied it. It returns the previous record.
@@ -256,9 +223,6 @@ func (s accountOps) deleteAccount(r *control.Request) (any, error) {
 	ctx, id := r.Context(), r.Path("account")
 	if id == authority.DefaultAccount {
 		return nil, control.Conflict("account %q cannot be deleted, because apps without an account belong to it", id)
-	}
-	if err := s.catchUp(ctx); err != nil {
-		return nil, err
 	}
 	record, _, err := s.findAccount(id)
 	if err == nil && record.State != accounts.Deleting {
@@ -296,7 +260,7 @@ func (s accountOps) deleteAccount(r *control.Request) (any, error) {
 	if _, err := limitOps(s).deleteLimits(r, limits.AccountScope(id)); err != nil {
 		return nil, err
 	}
-	if err := tokenOps(s).deleteAllTokens(ctx, id); err != nil {
+	if err := s.deleteRows(ctx, accounts.TokenTable, accounts.TokenKey(id, "")); err != nil {
 		return nil, err
 	}
 	_, err = setState(accounts.Implicit, 1)

@@ -1,9 +1,7 @@
 package api
 
 import (
-	"context"
 	"encoding/json"
-	"time"
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -51,12 +49,12 @@ func (s tokenOps) listAccountTokens(r *control.Request) (any, error) {
 	return control.Page(r, list, func(t shownToken) string { return t.ID })
 }
 
-func (s tokenOps) createAccountToken(r *control.Request) (any, error) {
-	ctx, id := r.Context(), r.Path("account")
-	name, duration, err := readTokenInput(r)
-	if err == nil {
-		err = s.catchUp(ctx)
+func (s tokenOps) createAccountToken(r *control.Request, in struct{ Name, Duration string }) (any, error) {
+	ctx, id, nowMs := r.Context(), r.Path("account"), s.c.Clock.Now().UnixMilli()
+	if len(in.Name) > 200 {
+		return nil, invalidField("name", "%.40q has %d bytes; it must have at most 200", in.Name, len(in.Name))
 	}
+	expiresMs, err := expiry(nowMs, in.Duration, "such as 30m or 720h, or left out for a token that does not expire")
 	if err != nil {
 		return nil, err
 	}
@@ -77,51 +75,18 @@ func (s tokenOps) createAccountToken(r *control.Request) (any, error) {
 		return nil, err
 	}
 	token, text := accounts.NewToken(id, record.Incarnation())
-	if token.Name, token.CreatedMs = name, s.c.Clock.Now().UnixMilli(); duration > 0 {
-		token.ExpiresMs = token.CreatedMs + duration.Milliseconds()
-	}
+	token.Name, token.CreatedMs, token.ExpiresMs = in.Name, nowMs, expiresMs
 	shown := showToken(id, token)
 	shown.Token, shown.Page = text, "/account/#token="+text
 	return control.Created(shown), s.putRow(ctx, accounts.TokenTable, accounts.TokenKey(id, token.ID), token, token.ExpiresMs)
 }
 
-func readTokenInput(r *control.Request) (name string, duration time.Duration, err error) {
-	var in struct{ Name, Duration string }
-	if r.ContentLength != 0 {
-		if err := r.Decode(&in); err != nil {
-			return "", 0, err
-		}
-	}
-	if len(in.Name) > 200 {
-		return "", 0, invalidField("name", "%.40q has %d bytes; it must have at most 200", in.Name, len(in.Name))
-	}
-	if in.Duration == "" {
-		return in.Name, 0, nil
-	}
-	if duration, err = time.ParseDuration(in.Duration); err != nil || duration < time.Second {
-		return "", 0, invalidField("duration", "%.60q is not valid; it must be 1s or more, such as 30m or 720h, or left out for a token that does not expire", in.Duration)
-	}
-	return in.Name, duration, nil
-}
-
 func (s tokenOps) deleteAccountToken(r *control.Request) (any, error) {
-	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
-		return nil, err
-	}
 	key := accounts.TokenKey(r.Path("account"), r.Path("token"))
 	if _, found := s.c.Log.Row(accounts.TokenTable, key); !found {
 		return nil, control.NotFound("token with the ID", r.Path("token")[:min(len(r.Path("token")), 10)]) // it may be a whole token
 	}
 	return control.NoContent, s.deleteRow(r.Context(), accounts.TokenTable, key)
-}
-
-func (s tokenOps) deleteAllTokens(ctx context.Context, account string) error {
-	for _, row := range s.tokenRows(account) {
-		if _, err := s.c.Log.Delete(ctx, accounts.TokenTable, row.Key); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // ownLimits is what a customer sees of its account.

@@ -4,6 +4,7 @@
 //
 //   - api.go: the dependencies, and one handler type for each resource.
 //   - store.go: how an app is read, and how its row is edited, validated and swapped.
+//   - objects.go: what the objects within a row have in common.
 //   - apps.go, keys.go, namespaces.go, rules.go, limits.go: the operations of each resource.
 //   - lists.go: the lists of the whole cluster, with their pages and filters.
 package api
@@ -12,7 +13,6 @@ import (
 	"context"
 	"iter"
 	"log/slog"
-	"maps"
 
 	"innkeeper/channel"
 	"innkeeper/cluster/clock"
@@ -102,10 +102,10 @@ type (
 	tokenOps     struct{ *store }
 	appOps       struct{ *store }
 	removalOps   struct{ *store }
-	keyOps       struct{ *store }
-	namespaceOps struct{ *store }
-	ruleOps      struct{ *store }
-	dialectOps   struct{ *store }
+	keyOps       struct{ objects[shownKey] }
+	namespaceOps struct{ objects[map[string]any] }
+	ruleOps      struct{ objects[map[string]any] }
+	dialectOps   struct{ objects[shownDialect] }
 	blockOps     struct{ *store }
 	limitOps     struct{ *store }
 	planOps      struct{ *store }
@@ -121,63 +121,93 @@ func NewCustomer(c Config) Customer { return Customer{&store{c}} }
 func Ops(c Config) map[string]control.Op {
 	s := &store{c}
 	body, page := (*control.Request).Map, (*control.Request).Paging
-	ops := map[string]control.Op{
+	keys := keyOps{objects[shownKey]{s, definition.KindKey, showKey}}
+	namespaces := namespaceOps{objects[map[string]any]{s, definition.KindNamespace, showNamespace}}
+	rules := ruleOps{objects[map[string]any]{s, definition.KindRule, showRule}}
+	dialects := dialectOps{objects[shownDialect]{s, definition.KindDialect, showDialect}}
+	return map[string]control.Op{
 		"me":                  appOps{s}.me,
 		"listAccounts":        with(page, listOps{s}.listAccounts),
-		"listAccountApps":     with(page, listOps{s}.listAccountApps),
+		"listAccountApps":     with(page, listOps{s}.listApps),
 		"accountStats":        appOps{s}.accountStats,
 		"listApps":            with(page, listOps{s}.listApps),
-		"createApp":           appOps{s}.createApp,
+		"createApp":           converted(appFromAbly, converted(appToCreate, with(decoded, appOps{s}.createApp))),
 		"getApp":              with(s.appInPath, appOps{s}.getApp),
-		"updateApp":           appOps{s}.updateApp,
-		"deleteApp":           removalOps{s}.deleteApp,
+		"updateApp":           converted(appFromAbly, converted(appOps{s}.appToUpdate, appOps{s}.updateApp)),
+		"deleteApp":           s.current(removalOps{s}.deleteApp),
 		"purgeApp":            removalOps{s}.purgeApp,
-		"assignApp":           removalOps{s}.assignApp,
+		"assignApp":           s.current(removalOps{s}.assignApp),
 		"measureApp":          removalOps{s}.measureApp,
 		"exportApp":           removalOps{s}.exportApp,
 		"listRemovals":        listOps{s}.listRemovals,
 		"appStats":            with(s.appInPath, appOps{s}.appStats),
-		"listKeys":            with(s.appInPath, keyOps{s}.listKeys),
-		"createKey":           keyOps{s}.createKey,
-		"getKey":              with(s.appInPath, keyOps{s}.getKey),
-		"updateKey":           keyOps{s}.updateKey,
-		"revokeKey":           keyOps{s}.revokeKey,
-		"deleteKey":           keyOps{s}.deleteKey,
-		"listNamespaces":      with(s.appInPath, namespaceOps{s}.listNamespaces),
-		"createNamespace":     with(body, namespaceOps{s}.createNamespace),
-		"getNamespace":        with(s.appInPath, namespaceOps{s}.getNamespace),
-		"updateNamespace":     with(body, namespaceOps{s}.updateNamespace),
-		"deleteNamespace":     namespaceOps{s}.deleteNamespace,
-		"listRules":           with(s.appInPath, ruleOps{s}.listRules),
-		"createRule":          with(body, ruleOps{s}.createRule),
-		"getRule":             with(s.appInPath, ruleOps{s}.getRule),
-		"updateRule":          with(body, ruleOps{s}.updateRule),
-		"deleteRule":          ruleOps{s}.deleteRule,
-		"listDialects":        with(s.appInPath, dialectOps{s}.list),
-		"getDialect":          with(s.appInPath, dialectOps{s}.get),
-		"setDialect":          dialectOps{s}.set,
-		"updateDialect":       dialectOps{s}.update,
-		"deleteDialect":       dialectOps{s}.remove,
+		"listKeys":            with(s.appInPath, keys.listKeys),
+		"createKey":           converted(keyFromResponse, with(decoded, keys.createKey)),
+		"getKey":              with(s.appInPath, keys.getKey),
+		"updateKey":           converted(keyFromResponse, with(decoded, keys.updateKey)),
+		"revokeKey":           keys.revokeKey,
+		"deleteKey":           keys.remove,
+		"listNamespaces":      with(s.appInPath, namespaces.listNamespaces),
+		"createNamespace":     converted(namespaceFromAbly, with(body, namespaces.createNamespace)),
+		"getNamespace":        with(s.appInPath, namespaces.getNamespace),
+		"updateNamespace":     converted(namespaceFromAbly, with(body, namespaces.updateNamespace)),
+		"deleteNamespace":     namespaces.remove,
+		"listRules":           with(s.appInPath, rules.listRules),
+		"createRule":          with(body, rules.createRule),
+		"getRule":             with(s.appInPath, rules.getRule),
+		"updateRule":          with(body, rules.updateRule),
+		"deleteRule":          rules.remove,
+		"listDialects":        with(s.appInPath, dialects.list),
+		"getDialect":          with(s.appInPath, dialects.get),
+		"setDialect":          converted(dialects.fromResponse, with(body, dialects.set)),
+		"updateDialect":       converted(dialects.fromResponse, with(body, dialects.update)),
+		"deleteDialect":       dialects.remove,
 		"listBlocks":          with(s.appInPath, blockOps{s}.list),
 		"setBlock":            with(s.appInPath, blockOps{s}.set),
-		"deleteBlock":         with(s.appInPath, blockOps{s}.remove),
+		"deleteBlock":         s.current(with(s.appInPath, blockOps{s}.remove)),
 		"listPlans":           with(page, planOps{s}.listPlans),
-		"createPlan":          with(body, planOps{s}.createPlan),
+		"createPlan":          converted(planOps{s}.planFromResponse, with(body, planOps{s}.createPlan)),
 		"getPlan":             with(page, planOps{s}.getPlan),
-		"updatePlan":          with(body, planOps{s}.updatePlan),
-		"deletePlan":          planOps{s}.deletePlan,
+		"updatePlan":          converted(planOps{s}.planFromResponse, with(body, planOps{s}.updatePlan)),
+		"deletePlan":          s.current(planOps{s}.deletePlan),
 		"listLimits":          with(page, listOps{s}.listLimits),
 		"getAppLimits":        with(limitOps{s}.appScope, limitOps{s}.getLimits),
-		"updateAppLimits":     with(limitOps{s}.appScope, limitOps{s}.updateLimits),
+		"updateAppLimits":     converted(limitOps{s}.limitsFromResponse, with(limitOps{s}.appScope, limitOps{s}.updateLimits)),
 		"deleteAppLimits":     with(limitOps{s}.appScope, limitOps{s}.deleteLimits),
 		"getAccountLimits":    with(limitOps{s}.accountScope, limitOps{s}.getLimits),
-		"updateAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.updateLimits),
+		"updateAccountLimits": converted(limitOps{s}.limitsFromResponse, with(limitOps{s}.accountScope, limitOps{s}.updateLimits)),
 		"deleteAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.deleteLimits),
+		"createAccount":       converted(accountFromResponse, s.current(with(accountOps{s}.readAccountInput, accountOps{s}.createAccount))),
+		"getAccount":          accountOps{s}.getAccount,
+		"updateAccount":       converted(accountFromResponse, s.current(with(accountOps{s}.readAccountInput, accountOps{s}.updateAccount))),
+		"deleteAccount":       s.current(accountOps{s}.deleteAccount),
+		"listAccountTokens":   tokenOps{s}.listAccountTokens,
+		"createAccountToken":  s.current(with(optional, tokenOps{s}.createAccountToken)),
+		"deleteAccountToken":  s.current(tokenOps{s}.deleteAccountToken),
 	}
-	maps.Copy(ops, accountOpsOf(s))
-	acceptResponses(s, ops)
-	acceptAblyFields(ops)
-	return ops
+}
+
+// current makes an operation see everything that was committed before its request.
+func (s *store) current(op control.Op) control.Op {
+	return func(r *control.Request) (any, error) {
+		if err := s.catchUp(r.Context()); err != nil {
+			return nil, err
+		}
+		return op(r)
+	}
+}
+
+func decoded[T any](r *control.Request) (in T, err error) {
+	err = r.Decode(&in)
+	return in, err
+}
+
+// optional decodes a body that may be empty.
+func optional[T any](r *control.Request) (in T, err error) {
+	if r.ContentLength == 0 {
+		return in, nil
+	}
+	return decoded[T](r)
 }
 
 // with returns an operation that reads an argument from the request, and passes it to a handler.

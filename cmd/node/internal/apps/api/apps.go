@@ -61,26 +61,16 @@ func (s appOps) showApp(app *definition.App) shownApp {
 	return out
 }
 
-func (s appOps) createApp(r *control.Request) (any, error) {
-	in := struct {
-		ID, Name *string
-		Status   *string
-	}{}
-	if err := r.Decode(&in); err != nil {
-		return nil, err
-	}
+func (s appOps) createApp(r *control.Request, in struct{ ID, Name, Status *string }) (any, error) {
 	account := r.Path("account")
 	if text := config.CheckID(account); text != "" {
 		return nil, invalidField("account", "%q is not a valid account id; %s", account, text)
 	}
 	now := s.c.Clock.Now().UnixMilli()
 	app := auth.App{AccountID: account, Managed: true, CreatedMs: now, ModifiedMs: now, Keys: []auth.AppKey{}, Namespaces: []auth.Namespace{}}
-	app.ID = auth.RandomText(6)
-	if in.ID != nil {
-		if text := config.CheckID(*in.ID); text != "" {
-			return nil, invalidField("id", "%q is not a valid id; %s", *in.ID, text)
-		}
-		app.ID = *in.ID
+	app.ID = *cmp.Or(in.ID, new(auth.RandomText(6)))
+	if text := config.CheckID(app.ID); text != "" {
+		return nil, invalidField("id", "%q is not a valid id; %s", app.ID, text)
 	}
 	if err := setApp(&app, in.Name, in.Status); err != nil {
 		return nil, err
@@ -158,7 +148,7 @@ func (s appOps) updateApp(r *control.Request) (any, error) {
 	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
+	app, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
 		if app.File != nil && (in.Name != nil || in.Account != nil || in.Status == nil) {
 			return readOnly("app", app.ID)
 		}
@@ -172,7 +162,7 @@ func (s appOps) updateApp(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.showApp(c.After), nil
+	return s.showApp(app), nil
 }
 
 // moveApp changes the account of an app. The meter leaves past usage with the previous account.
@@ -197,12 +187,9 @@ func readOnly(kind, id string) error {
 
 func (s removalOps) deleteApp(r *control.Request) (any, error) {
 	id := r.Path("app")
-	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
-		return nil, err
-	}
 	app, was, err := s.look(id)
 	var left []undelivered
-	if err == nil && app.File == nil && s.needsRetiring(app) {
+	if inLog, onOwners := deliveringRules(app); err == nil && app.File == nil && len(inLog)+len(onOwners) > 0 {
 		left, err = s.retire(r.Context(), id)
 		if err != nil {
 			return nil, err
@@ -235,7 +222,7 @@ func (s removalOps) deleteApp(r *control.Request) (any, error) {
 		err = s.c.Spread(r.Context(), authority.TableApps, version)
 	}
 	if err == nil {
-		err = blockOps(s).removeAll(r.Context(), id)
+		err = s.deleteRows(r.Context(), authority.TableBlocks, authority.BlockPrefix(id)) // they must not apply to a new app with this ID
 	}
 	if len(left) > 0 && r.Query().Get("report") == "true" {
 		return map[string]any{"undelivered": left}, err

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"time"
 
 	"innkeeper/cluster/protocol"
@@ -20,15 +19,17 @@ func (b blockOps) list(r *control.Request, app *definition.App) (any, error) {
 
 // set returns when all nodes have closed the user's connections.
 func (b blockOps) set(r *control.Request, app *definition.App) (any, error) {
-	var in struct {
+	in, err := optional[struct {
 		Duration string `json:"duration"`
+	}](r)
+	if err != nil {
+		return nil, err
 	}
-	if r.ContentLength != 0 {
-		if err := r.Decode(&in); err != nil {
-			return nil, err
-		}
+	block := auth.Block{App: app.ID, User: r.Path("user"), CreatedMs: b.c.Clock.Now().UnixMilli()}
+	if block.User == auth.Wildcard || auth.CheckClientID(block.User) != nil {
+		return nil, invalidField("user", "%.60q is not a user ID; it must be UTF-8 text of at most 1024 bytes, and not *", block.User)
 	}
-	block, err := newBlock(app.ID, r.Path("user"), in.Duration, b.c.Clock.Now())
+	block.ExpiresMs, err = expiry(block.CreatedMs, in.Duration, "such as 30m or 24h, or left out for a permanent block")
 	if err != nil {
 		return nil, err
 	}
@@ -42,39 +43,22 @@ func (b blockOps) set(r *control.Request, app *definition.App) (any, error) {
 	return block, b.putRow(r.Context(), authority.TableBlocks, key, block, block.ExpiresMs)
 }
 
-func newBlock(app, user, duration string, now time.Time) (auth.Block, error) {
-	block := auth.Block{App: app, User: user, CreatedMs: now.UnixMilli()}
-	if user == auth.Wildcard || auth.CheckClientID(user) != nil {
-		return block, invalidField("user", "%.60q is not a user ID; it must be UTF-8 text of at most 1024 bytes, and not *", user)
-	}
+// expiry returns the end of a duration that begins at nowMs, or 0 if the duration is empty. advice completes the error.
+func expiry(nowMs int64, duration, advice string) (int64, error) {
 	if duration == "" {
-		return block, nil
+		return 0, nil
 	}
 	d, err := time.ParseDuration(duration)
 	if err != nil || d < time.Second {
-		return block, invalidField("duration", "%.60q is not valid; it must be 1s or more, such as 30m or 24h, or left out for a permanent block", duration)
+		return 0, invalidField("duration", "%.60q is not valid; it must be 1s or more, %s", duration, advice)
 	}
-	block.ExpiresMs = block.CreatedMs + d.Milliseconds()
-	return block, nil
+	return nowMs + d.Milliseconds(), nil
 }
 
 func (b blockOps) remove(r *control.Request, app *definition.App) (any, error) {
-	if err := b.c.Log.ReadIndex(r.Context()); err != nil {
-		return nil, err
-	}
 	key := authority.BlockKey(app.ID, r.Path("user"))
 	if _, found := b.c.Log.Row(authority.TableBlocks, key); !found {
 		return nil, control.NotFound("block", r.Path("user"))
 	}
 	return control.NoContent, b.deleteRow(r.Context(), authority.TableBlocks, key)
-}
-
-// removeAll removes the blocks of a deleted app, so that they do not apply to a new app with its ID.
-func (b blockOps) removeAll(ctx context.Context, app string) error {
-	for _, block := range b.c.Blocks(app) {
-		if _, err := b.c.Log.Delete(ctx, authority.TableBlocks, authority.BlockKey(app, block.User)); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -3,9 +3,6 @@ package api
 import (
 	"cmp"
 	"encoding/json"
-	"net/http"
-	"slices"
-	"strings"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -31,8 +28,8 @@ type shownKey struct {
 	Modified   int64               `json:"modified,omitempty"`
 }
 
-// showKey never shows the secret of a key in the file.
-func showKey(app *definition.App, id string, secret bool) shownKey {
+// showKey omits the secret.
+func showKey(app *definition.App, id string) shownKey {
 	k := app.Key(id)
 	out := shownKey{ID: id, App: app.ID, Name: id, Capability: k.Capability, Revocable: k.RevocableTokens, Passive: k.Passive, Status: "enabled", Source: definition.FromFile}
 	if k.Row == nil {
@@ -42,16 +39,13 @@ func showKey(app *definition.App, id string, secret bool) shownKey {
 	if k.Revoked() {
 		out.Status = "revoked"
 	}
-	if secret {
-		out.Key = k.Key.Key
-	}
 	return out
 }
 
 func (s keyOps) listKeys(r *control.Request, app *definition.App) (any, error) {
 	list := []shownKey{}
 	for _, k := range app.Keys {
-		list = append(list, showKey(app, k.ID, false))
+		list = append(list, showKey(app, k.ID))
 	}
 	return control.Page(r, list, func(k shownKey) string { return k.ID })
 }
@@ -64,16 +58,12 @@ type keyInput struct {
 	Passive    *bool
 }
 
-func (s keyOps) applyKey(in *keyInput, k *auth.AppKey) error {
+func (in keyInput) apply(k *auth.AppKey) error {
 	if err := setName(&k.Name, in.Name); err != nil {
 		return err
 	}
-	if in.Revocable != nil {
-		k.Revocable = *in.Revocable
-	}
-	if in.Passive != nil {
-		k.Passive = *in.Passive
-	}
+	k.Revocable = *cmp.Or(in.Revocable, &k.Revocable)
+	k.Passive = *cmp.Or(in.Passive, &k.Passive)
 	if in.Capability == nil {
 		return nil
 	}
@@ -88,88 +78,51 @@ func (s keyOps) applyKey(in *keyInput, k *auth.AppKey) error {
 	return err
 }
 
-func (s keyOps) createKey(r *control.Request) (any, error) {
-	var in keyInput
-	if err := r.Decode(&in); err != nil {
+func (s keyOps) createKey(r *control.Request, in keyInput) (any, error) {
+	id := *cmp.Or(in.ID, new(auth.RandomText(6)))
+	if text := config.CheckID(id); text != "" {
+		return nil, invalidField("id", "%q is not a valid id; %s", redact.KeyName(id), text)
+	}
+	k := auth.AppKey{ID: id, Secret: auth.RandomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
+	if err := in.apply(&k); err != nil {
 		return nil, err
 	}
-	k := auth.AppKey{ID: auth.RandomText(6), Secret: auth.RandomText(24), Capability: `{"*":["*"]}`, CreatedMs: s.c.Clock.Now().UnixMilli()}
-	if in.ID != nil {
-		if text := config.CheckID(*in.ID); text != "" {
-			return nil, invalidField("id", "%q is not a valid id; %s", redact.KeyName(*in.ID), text)
-		}
-		k.ID = *in.ID
-	}
-	if err := s.applyKey(&in, &k); err != nil {
-		return nil, err
-	}
-	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
-		if app.Key(k.ID) != nil {
-			return control.Conflict("key %q already exists; choose another id", k.ID)
-		}
-		if len(app.Row.Keys) >= keysMax {
-			return control.Conflict("the app has %d keys, which is the maximum; delete one", len(app.Row.Keys))
-		}
+	shown, err := s.save(r, id, func(app *definition.App) error {
 		app.Row.Keys = append(app.Row.Keys, k)
-		return nil
+		return s.checkNew(app, id, len(app.Row.Keys), keysMax, "choose another id")
 	})
-	if err != nil {
-		return nil, err
-	}
-	return control.Created(showKey(c.After, k.ID, true)), nil
+	shown.Key = shown.App + "." + id + ":" + k.Secret
+	return control.Created(shown), err
 }
 
+// getKey never shows the secret of a key in the file.
 func (s keyOps) getKey(r *control.Request, app *definition.App) (any, error) {
-	if app.Key(r.Path("key")) == nil {
+	k := app.Key(r.Path("key"))
+	if k == nil {
 		return nil, control.NotFound("key", redact.KeyName(r.Path("key")))
 	}
-	return showKey(app, r.Path("key"), true), nil
+	shown := showKey(app, k.ID)
+	if k.Row != nil {
+		shown.Key = k.Key.Key
+	}
+	return shown, nil
 }
 
-// changeKey edits a stored key, and returns the response.
-func (s keyOps) changeKey(r *control.Request, edit func(*definition.App, *auth.AppKey) error) (any, error) {
-	id := r.Path("key")
-	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
-		k := app.Key(id)
-		if k == nil {
-			return control.NotFound("key", redact.KeyName(id))
-		}
-		if k.Row == nil {
-			return readOnly("key", id)
-		}
-		k.Row.ModifiedMs = s.c.Clock.Now().UnixMilli()
-		return edit(app, k.Row)
-	})
-	if err != nil || r.Method == http.MethodDelete {
-		return control.NoContent, err
-	}
-	return showKey(c.After, id, false), nil
-}
-
-func (s keyOps) updateKey(r *control.Request) (any, error) {
-	var in keyInput
-	if err := r.Decode(&in); err != nil {
-		return nil, err
-	}
+func (s keyOps) updateKey(r *control.Request, in keyInput) (any, error) {
 	if in.ID != nil {
 		return nil, invalidField("id", "cannot be changed; create another key")
 	}
-	return s.changeKey(r, func(_ *definition.App, k *auth.AppKey) error { return s.applyKey(&in, k) })
-}
-
-func (s keyOps) revokeKey(r *control.Request) (any, error) {
-	return s.changeKey(r, func(_ *definition.App, k *auth.AppKey) error {
-		k.Revoked = true
-		return nil
+	return s.edit(r, func(app *definition.App) error {
+		k := app.Key(r.Path("key")).Row
+		k.ModifiedMs = s.c.Clock.Now().UnixMilli()
+		return in.apply(k)
 	})
 }
 
-func (s keyOps) deleteKey(r *control.Request) (any, error) {
-	return s.changeKey(r, func(app *definition.App, k *auth.AppKey) error {
-		if rules := signedWith(app, k.ID); len(rules) > 0 {
-			return control.Conflict("key %q signs the requests of these rules: %s; change their target.signing_key or delete them, then delete the key", k.ID, strings.Join(rules, ", "))
-		}
-		app.Row.Keys = slices.DeleteFunc(app.Row.Keys, func(one auth.AppKey) bool { return one.ID == r.Path("key") })
+func (s keyOps) revokeKey(r *control.Request) (any, error) {
+	return s.edit(r, func(app *definition.App) error {
+		k := app.Key(r.Path("key")).Row
+		k.Revoked, k.ModifiedMs = true, s.c.Clock.Now().UnixMilli()
 		return nil
 	})
 }

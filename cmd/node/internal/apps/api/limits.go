@@ -69,16 +69,26 @@ func (s limitOps) updateLimits(r *control.Request, scope limits.Scope) (any, err
 	if err != nil {
 		return nil, err
 	}
-	if err := s.patchEntry(r.Context(), scope, change, func(entry limits.Entry, _ bool) error {
-		if _, named := change["plan"]; !named || entry.Plan == "" || slices.Contains(s.c.Limits.Plans(), limits.PlanScope(entry.Plan)) {
-			return nil
-		}
-		return invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", entry.Plan)
-	}); err != nil {
+	if err := s.changeLimits(r.Context(), scope, change); err != nil {
 		return nil, err
 	}
-	shown, err := s.showLimits(scope)
-	return shown, cmp.Or(err, s.forgetLevels(r.Context(), scope))
+	return s.showLimits(scope)
+}
+
+// changeLimits patches the limits or the plan of an app or an account.
+func (s limitOps) changeLimits(ctx context.Context, scope limits.Scope, change map[string]any) error {
+	plan, _ := change["plan"].(string)
+	if err := s.patchEntry(ctx, scope, change, func(limits.Entry, bool) error { return s.checkPlan(plan) }); err != nil {
+		return err
+	}
+	return s.forgetLevels(ctx, scope)
+}
+
+func (s limitOps) checkPlan(plan string) error {
+	if plan != "" && !slices.Contains(s.c.Limits.Plans(), limits.PlanScope(plan)) {
+		return invalidField("plan", "%.60q does not exist; create it with: innkeeper plans create", plan)
+	}
+	return nil
 }
 
 // patchEntry changes the row of a scope or a plan by compare and swap, and returns when all nodes have applied it. check may refuse the

@@ -7,6 +7,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin/control"
+	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth/authority"
@@ -23,19 +24,16 @@ type Directory interface {
 	Accounts(after string) iter.Seq[string]
 }
 
-func (s listOps) listApps(r *control.Request, q paging.Query) (any, error) {
-	return s.pageOfApps(r, s.c.Directory().Apps, q)
-}
-
-func (s listOps) listAccountApps(r *control.Request, q paging.Query) (any, error) {
-	return s.pageOfApps(r, s.appsOf(r.Path("account")), q)
-}
-
 func (s listOps) appsOf(account string) paging.Source {
 	return func(after string) iter.Seq[string] { return s.c.Directory().AppsOf(account, after) }
 }
 
-func (s listOps) pageOfApps(r *control.Request, source paging.Source, q paging.Query) ([]shownApp, error) {
+// listApps lists all apps, or those of the account in the path.
+func (s listOps) listApps(r *control.Request, q paging.Query) (any, error) {
+	source := s.c.Directory().Apps
+	if account := r.Path("account"); account != "" {
+		source = s.appsOf(account)
+	}
 	status, err := r.Choice("status", "enabled", "disabled")
 	if err != nil {
 		return nil, err
@@ -69,7 +67,8 @@ func (s listOps) listAccounts(r *control.Request, q paging.Query) (any, error) {
 	if q.Limit > 0 {
 		apps.Limit = appsPerAccount
 	}
-	ids := paging.Merge(s.c.Directory().Accounts, accountOps(s).explicitAccounts, paging.One(authority.DefaultAccount))
+	explicit := func(after string) iter.Seq[string] { return accounts.Explicit(s.c.Log, after) } // these need not have apps
+	ids := paging.Merge(s.c.Directory().Accounts, explicit, paging.One(authority.DefaultAccount))
 	text := strings.ToLower(strings.TrimSpace(r.Query().Get("contains")))
 	has := func(field string) bool { return strings.Contains(strings.ToLower(field), text) }
 	page, next, err := paging.Ordered(q, ids, func(id string) (listedAccount, bool, error) {
@@ -167,14 +166,14 @@ func (s planOps) listPlans(r *control.Request, q paging.Query) (any, error) {
 	var err error
 	list := make([]shownPlan, len(plans))
 	for i := 0; i < len(plans) && err == nil; i++ {
-		list[i], _, err = s.showPlanPage(plans[i].ID(), users)
+		list[i], _, err = s.showPlan(plans[i].ID(), users)
 	}
 	return list, err
 }
 
 // getPlan pages the users of the plan.
 func (s planOps) getPlan(r *control.Request, q paging.Query) (any, error) {
-	plan, next, err := s.showPlanPage(r.Path("plan"), q)
+	plan, next, err := s.showPlan(r.Path("plan"), q)
 	r.SetNext(next)
 	return plan, err
 }

@@ -3,9 +3,7 @@ package api
 import (
 	"cmp"
 	"encoding/json"
-	"slices"
 
-	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin/control"
@@ -53,12 +51,13 @@ func patch(doc, change map[string]any) map[string]any {
 func (s namespaceOps) listNamespaces(r *control.Request, app *definition.App) (any, error) {
 	list := []map[string]any{}
 	for _, n := range app.Namespaces {
-		list = append(list, showNamespace(&n))
+		list = append(list, showNamespace(app, n.ID))
 	}
 	return control.Page(r, list, partID)
 }
 
-func showNamespace(n *definition.Namespace) map[string]any {
+func showNamespace(app *definition.App, id string) map[string]any {
+	n := app.Namespace(id)
 	about := config.Document(n.Namespace)
 	if n.Row == nil {
 		return shownPart(n.ID, about, definition.FromFile, 0, 0)
@@ -67,20 +66,6 @@ func showNamespace(n *definition.Namespace) map[string]any {
 		about["problem"] = n.Err.Error()
 	}
 	return shownPart(n.ID, about, definition.FromAPI, n.Row.CreatedMs, n.Row.ModifiedMs)
-}
-
-// changeNamespace edits a stored namespace.
-func (s namespaceOps) changeNamespace(r *control.Request, edit func(*auth.App, *definition.Namespace) error) (definition.Change, error) {
-	return s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
-		n := app.Namespace(r.Path("namespace"))
-		if n == nil {
-			return control.NotFound("namespace", r.Path("namespace"))
-		}
-		if n.Row == nil {
-			return readOnly("namespace", n.ID)
-		}
-		return edit(app.Row, n)
-	})
 }
 
 // readNamespace validates a namespace and returns its record for the log.
@@ -99,26 +84,16 @@ func (s namespaceOps) createNamespace(r *control.Request, in map[string]any) (an
 		return nil, err
 	}
 	n.CreatedMs = s.c.Clock.Now().UnixMilli()
-	kept := s.c.KeptLimits(r.Path("app"), n.ID)
-	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
-		if app.Namespace(n.ID) != nil {
-			return control.Conflict("namespace %q already exists; update it instead", n.ID)
-		}
-		if len(app.Row.Namespaces) >= namespacesMax {
-			return control.Conflict("the app has %d namespaces, which is the maximum; delete one", len(app.Row.Namespaces))
-		}
+	shown, err := s.saveNamespace(r, n.ID, func(app *definition.App) error {
 		app.Row.Namespaces = append(app.Row.Namespaces, n)
-		return nil
+		return s.checkNew(app, n.ID, len(app.Row.Namespaces), namespacesMax, "update it instead")
 	})
-	if err != nil {
-		return nil, err
-	}
-	return control.Created(s.showChanged(c, n.ID, kept)), nil
+	return control.Created(shown), err
 }
 
 func (s namespaceOps) getNamespace(r *control.Request, app *definition.App) (any, error) {
 	if n := app.Namespace(r.Path("namespace")); n != nil {
-		return showNamespace(n), nil
+		return showNamespace(app, n.ID), nil
 	}
 	return nil, control.NotFound("namespace", r.Path("namespace"))
 }
@@ -128,32 +103,28 @@ func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any)
 	if given, ok := change["id"]; ok && given != id {
 		return nil, invalidField("id", "cannot be changed; create another namespace")
 	}
-	kept := s.c.KeptLimits(r.Path("app"), id)
-	c, err := s.changeNamespace(r, func(row *auth.App, n *definition.Namespace) error {
-		next, err := s.readNamespace(row.ID, patch(config.Record(n.Namespace), change))
+	return s.saveNamespace(r, id, func(app *definition.App) error {
+		if err := s.checkStored(app, id); err != nil {
+			return err
+		}
+		n := app.Namespace(id)
+		next, err := s.readNamespace(app.ID, patch(config.Record(n.Namespace), change))
 		next.CreatedMs, next.ModifiedMs = n.Row.CreatedMs, s.c.Clock.Now().UnixMilli()
 		*n.Row = next
 		return cmp.Or(n.Err, err)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return s.showChanged(c, id, kept), nil
 }
 
-// showChanged shows a namespace after a change, with a warning if that erases messages.
-func (s namespaceOps) showChanged(c definition.Change, id string, kept channel.Persist) map[string]any {
-	out := showNamespace(c.After.Namespace(id))
-	if c.ShortensRetention(id, kept) {
-		out["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
-	}
-	return out
-}
-
-func (s namespaceOps) deleteNamespace(r *control.Request) (any, error) {
-	_, err := s.changeNamespace(r, func(row *auth.App, n *definition.Namespace) error {
-		row.Namespaces = slices.DeleteFunc(row.Namespaces, func(one auth.Namespace) bool { return one.ID == n.ID })
-		return nil
+// saveNamespace is save with a warning if the change erases messages.
+func (s namespaceOps) saveNamespace(r *control.Request, id string, edit func(draft *definition.App) error) (any, error) {
+	kept, erases := s.c.KeptLimits(r.Path("app"), id), false
+	shown, err := s.save(r, id, func(app *definition.App) error {
+		err := edit(app)
+		erases = err == nil && definition.Change{Before: app, After: definition.Resolve(app.Sources)}.ShortensRetention(id, kept)
+		return err
 	})
-	return control.NoContent, err
+	if err == nil && erases {
+		shown["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
+	}
+	return shown, err
 }

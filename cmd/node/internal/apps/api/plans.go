@@ -19,13 +19,8 @@ type shownPlan struct {
 	UsedByCount int `json:"usedByCount"`
 }
 
-func (s planOps) showPlan(id string) (shownPlan, error) {
-	plan, _, err := s.showPlanPage(id, paging.Query{})
-	return plan, err
-}
-
-// showPlanPage shows a plan with one page of its users.
-func (s planOps) showPlanPage(id string, users paging.Query) (plan shownPlan, next string, err error) {
+// showPlan shows a plan with one page of its users.
+func (s planOps) showPlan(id string, users paging.Query) (plan shownPlan, next string, err error) {
 	entry, version, err := s.c.Limits.Entry(limits.PlanScope(id))
 	if _, declared := s.c.Limits.InFile(limits.PlanScope(id)); version == 0 && !declared {
 		err = control.NotFound("plan", id)
@@ -63,7 +58,7 @@ func (s planOps) patchPlan(r *control.Request, id string, change map[string]any,
 	}); err != nil {
 		return shownPlan{}, err
 	}
-	shown, err := s.showPlan(id)
+	shown, _, err := s.showPlan(id, paging.Query{})
 	if err != nil {
 		return shown, err
 	}
@@ -71,10 +66,7 @@ func (s planOps) patchPlan(r *control.Request, id string, change map[string]any,
 }
 
 func (s planOps) deletePlan(r *control.Request) (any, error) {
-	if err := s.c.Log.ReadIndex(r.Context()); err != nil {
-		return nil, err
-	}
-	plan, err := s.showPlan(r.Path("plan"))
+	plan, _, err := s.showPlan(r.Path("plan"), paging.Query{})
 	if err != nil {
 		return nil, err
 	}

@@ -92,9 +92,6 @@ func (s removalOps) assignApp(r *control.Request) (any, error) {
 
 // checkAssignee refuses an account that is probably mistyped: one that would leave a withheld app unserved, or that does not exist.
 func (s removalOps) checkAssignee(ctx context.Context, app, account string) error {
-	if err := s.catchUp(ctx); err != nil {
-		return err
-	}
 	if named := s.c.WithheldFor(app); named == account {
 		return nil
 	} else if named != "" {

@@ -37,12 +37,6 @@ func deliveringRules(app *definition.App) (inLog, onOwners []string) {
 	return inLog, onOwners
 }
 
-// needsRetiring reports whether the deletion of an app must wait for its rules.
-func (s removalOps) needsRetiring(app *definition.App) bool {
-	inLog, onOwners := deliveringRules(app)
-	return len(inLog)+len(onOwners) > 0
-}
-
 // retire prepares the deletion of an app: it disconnects the clients, has the channels vacated and closed immediately, and waits until the rules
 // have delivered those events or retireTimeout has passed. If the request is interrupted, the app remains disabled. It returns what
 // the rules have not delivered.
@@ -51,15 +45,13 @@ func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error
 	if _, err := s.change(ctx, id, func(app *definition.App) error { app.Row.Deleting = true; return nil }); err != nil {
 		return nil, err
 	}
-	c, err := s.change(ctx, id, func(app *definition.App) error { app.Row.Disabled = true; return nil })
+	app, err := s.change(ctx, id, func(app *definition.App) error { app.Row.Disabled = true; return nil })
 	if err != nil {
 		return nil, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
-	poll := time.NewTicker(retirePoll)
-	defer poll.Stop()
-	inLog, onOwners := deliveringRules(c.After)
+	inLog, onOwners := deliveringRules(app)
 	var last uint64 // no event of the app follows it
 	for vacant := false; ; {
 		// The last presence leave is not in the log, and may follow the last vacated. The owners are therefore asked one poll later.
@@ -77,15 +69,15 @@ func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error
 			return vacant && done >= last
 		})
 		if len(inLog)+len(onOwners) == 0 {
-			return s.leftUndelivered(ctx, c.After, nil), nil
+			return s.leftUndelivered(ctx, app, nil), nil
 		}
 		select {
-		case <-poll.C:
+		case <-time.After(retirePoll):
 		case <-waiting.Done():
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			return s.leftUndelivered(ctx, c.After, append(inLog, onOwners...)), nil
+			return s.leftUndelivered(ctx, app, append(inLog, onOwners...)), nil
 		}
 	}
 }

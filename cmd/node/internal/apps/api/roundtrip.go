@@ -15,8 +15,8 @@ import (
 // fromResponse converts a body, or returns nil if that is not a response.
 type fromResponse func(r *control.Request, body map[string]any) (map[string]any, error)
 
-// acceptingResponses makes an operation accept a response as its body.
-func acceptingResponses(op control.Op, convert fromResponse) control.Op {
+// converted makes an operation accept a body in another form.
+func converted(convert fromResponse, op control.Op) control.Op {
 	return func(r *control.Request) (any, error) {
 		body, err := r.Map()
 		if err != nil {
@@ -29,19 +29,6 @@ func acceptingResponses(op control.Op, convert fromResponse) control.Op {
 			return nil, err
 		}
 		return op(r)
-	}
-}
-
-func acceptResponses(s *store, ops map[string]control.Op) {
-	for id, convert := range map[string]fromResponse{
-		"createApp": appToCreate, "updateApp": appOps{s}.appToUpdate,
-		"createKey": keyFromResponse, "updateKey": keyFromResponse,
-		"setDialect": dialectOps{s}.fromResponse, "updateDialect": dialectOps{s}.fromResponse,
-		"createPlan": planOps{s}.planFromResponse, "updatePlan": planOps{s}.planFromResponse,
-		"updateAppLimits": limitOps{s}.limitsFromResponse, "updateAccountLimits": limitOps{s}.limitsFromResponse,
-		"createAccount": accountFromResponse, "updateAccount": accountFromResponse,
-	} {
-		ops[id] = acceptingResponses(ops[id], convert)
 	}
 }
 
@@ -146,7 +133,7 @@ func (d dialectOps) fromResponse(r *control.Request, body map[string]any) (map[s
 	}
 	name := r.Path("dialect")
 	app, _, err := d.look(r.Path("app"))
-	if err != nil || app.DialectOrigin(name) != definition.FromAPI {
+	if err != nil || app.Origin(d.kind, name) != definition.FromAPI {
 		return settings, err
 	}
 	stored, err := definition.Record(app.Row.Dialects[name])

@@ -17,7 +17,8 @@ import (
 )
 
 // showRule shows a rule without its secrets. One that cannot run on this node is shown as it was stored, with the reason.
-func showRule(app *definition.App, r *definition.Rule) map[string]any {
+func showRule(app *definition.App, id string) map[string]any {
+	r := app.Rule(id)
 	if r.Row == nil {
 		return showReadOnlyRule(r.Rule, definition.FromFile)
 	}
@@ -71,37 +72,23 @@ func showReadOnlyRule(r config.Rule, origin definition.Origin) map[string]any {
 	return shownPart(r.ID, about, origin, 0, 0)
 }
 
-// changeRule edits a stored rule.
-func (s ruleOps) changeRule(r *control.Request, edit func(*definition.App, *auth.Rule) error) (definition.Change, error) {
-	return s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
-		rule := app.Rule(r.Path("rule"))
-		if rule == nil {
-			return s.missingRule(app, r.Path("rule"))
-		}
-		if rule.Row == nil {
-			return readOnly("rule", rule.ID)
-		}
-		return edit(app, rule.Row)
-	})
-}
-
 func (s ruleOps) listRules(r *control.Request, app *definition.App) (any, error) {
 	list := []map[string]any{}
 	for i := range app.Rules {
-		list = append(list, showRule(app, &app.Rules[i]))
+		list = append(list, showRule(app, app.Rules[i].ID))
 	}
 	if r.Query().Get("dialects") == "true" {
-		list = append(list, s.dialectRules(app)...)
+		list = append(list, dialectRules(app)...)
 	}
 	return control.Page(r, list, partID)
 }
 
 func (s ruleOps) getRule(r *control.Request, app *definition.App) (any, error) {
 	id := r.Path("rule")
-	if one := app.Rule(id); one != nil {
-		return showRule(app, one), nil
+	if app.Rule(id) != nil {
+		return showRule(app, id), nil
 	}
-	if one := s.dialectRule(app, id); one != nil {
+	if one := dialectRule(app, id); one != nil {
 		return one, nil
 	}
 	return nil, control.NotFound("rule", id)
@@ -137,26 +124,20 @@ func (s ruleOps) createRule(r *control.Request, in map[string]any) (any, error) 
 		in["id"] = auth.RandomText(6)
 	}
 	var id string
-	c, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
+	app, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
 		next, err := s.readRule(app, patch(nil, in))
 		if err != nil {
 			return err
 		}
-		if app.Rule(next.ID) != nil {
-			return control.Conflict("rule %q already exists; update it, or choose another id", next.ID)
-		}
-		if len(app.Row.Rules) >= rulesMax {
-			return control.Conflict("the app has %d rules, which is the maximum; delete one", len(app.Row.Rules))
-		}
 		next.CreatedMs, next.After = s.c.Clock.Now().UnixMilli(), s.c.Log.LastSeq()
 		app.Row.Rules = append(app.Row.Rules, next)
 		id = next.ID
-		return nil
+		return s.checkNew(app, id, len(app.Row.Rules), rulesMax, "update it, or choose another id")
 	})
 	if err != nil {
 		return nil, err
 	}
-	return control.Created(showRule(c.After, c.After.Rule(id))), nil
+	return control.Created(showRule(app, id)), nil
 }
 
 func (s ruleOps) updateRule(r *control.Request, change map[string]any) (any, error) {
@@ -169,7 +150,8 @@ func (s ruleOps) updateRule(r *control.Request, change map[string]any) (any, err
 	if given, ok := change["id"]; ok && given != id {
 		return nil, invalidField("id", "cannot be changed, because it identifies the rule's cursor; create another rule")
 	}
-	c, err := s.changeRule(r, func(app *definition.App, one *auth.Rule) error {
+	return s.edit(r, func(app *definition.App) error {
+		one := app.Rule(id).Row
 		doc, err := definition.Record(one.Config) // need not be a rule that can be served: the change may be what repairs it
 		if err != nil {
 			return err
@@ -191,10 +173,6 @@ func (s ruleOps) updateRule(r *control.Request, change map[string]any) (any, err
 		*one = next
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return showRule(c.After, c.After.Rule(id)), nil
 }
 
 // followOn sets where a changed rule continues in the events. A disabled rule loses its cursor; enabled again, it starts with
@@ -244,12 +222,4 @@ func followsEvents(r *auth.Rule) bool {
 		Source string `json:"source"`
 	}
 	return !r.Disabled && json.Unmarshal(r.Config, &kept) == nil && !dispatch.OnEveryNode(kept.Source)
-}
-
-func (s ruleOps) deleteRule(r *control.Request) (any, error) {
-	_, err := s.changeRule(r, func(app *definition.App, _ *auth.Rule) error {
-		app.Row.Rules = slices.DeleteFunc(app.Row.Rules, func(one auth.Rule) bool { return one.ID == r.Path("rule") })
-		return nil
-	})
-	return control.NoContent, err
 }

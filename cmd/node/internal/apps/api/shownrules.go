@@ -5,7 +5,6 @@ import (
 
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/web/redact"
 )
 
@@ -54,7 +53,7 @@ func hasPlaceholder(url string) bool {
 }
 
 // dialectRules shows the rules that an app's dialect settings generate.
-func (s ruleOps) dialectRules(app *definition.App) (list []map[string]any) {
+func dialectRules(app *definition.App) (list []map[string]any) {
 	for _, r := range terms.WebhookRules(app.Dialects.Pusher) {
 		list = append(list, showReadOnlyRule(r.Rule, inDialect))
 	}
@@ -62,19 +61,11 @@ func (s ruleOps) dialectRules(app *definition.App) (list []map[string]any) {
 }
 
 // dialectRule returns one of dialectRules, or nil.
-func (s ruleOps) dialectRule(app *definition.App, id string) map[string]any {
-	for _, rule := range s.dialectRules(app) {
+func dialectRule(app *definition.App, id string) map[string]any {
+	for _, rule := range dialectRules(app) {
 		if rule["id"] == id {
 			return rule
 		}
 	}
 	return nil
-}
-
-// missingRule is the error for a change to a rule that is not stored.
-func (s ruleOps) missingRule(app *definition.App, id string) error {
-	if s.dialectRule(app, id) != nil {
-		return control.Conflict("rule %q serves a Pusher webhook; change pusher.webhooks in the app's settings instead", id)
-	}
-	return control.NotFound("rule", id)
 }

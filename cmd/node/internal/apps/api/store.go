@@ -66,7 +66,7 @@ func (s *store) update(ctx context.Context, table, key, what string, next func()
 
 // change edits an app's row, validates the result and stores it by compare and swap. It returns when all nodes have applied it.
 // edit receives a private draft, and may modify its Row, also through the Row of one of its objects.
-func (s *store) change(ctx context.Context, id string, edit func(draft *definition.App) error) (c definition.Change, err error) {
+func (s *store) change(ctx context.Context, id string, edit func(draft *definition.App) error) (after *definition.App, err error) {
 	err = s.update(ctx, authority.TableApps, id, fmt.Sprintf("app %q", id), func() (any, uint64, error) {
 		current, was, err := s.look(id)
 		if err != nil {
@@ -80,9 +80,9 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 			return nil, 0, err
 		}
 		draft.Row.ModifiedMs = s.c.Clock.Now().UnixMilli()
-		c = definition.Change{Before: current, After: definition.Resolve(draft.Sources)}
+		after = definition.Resolve(draft.Sources)
 		var problems []control.Problem
-		for _, p := range definition.Validate(c, s.c.Apps.Claims, s.c.Features) {
+		for _, p := range definition.Validate(definition.Change{Before: current, After: after}, s.c.Apps.Claims, s.c.Features) {
 			problems = append(problems, control.Problem{Field: p.Field, Message: p.Text})
 		}
 		if len(problems) > 0 {
@@ -93,7 +93,7 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 		}
 		return draft.Row, was, err
 	})
-	return c, err
+	return after, err
 }
 
 func (s *store) swap(ctx context.Context, table, key string, v any, was uint64) (uint64, error) {
@@ -125,6 +125,16 @@ func (s *store) deleteRow(ctx context.Context, table, key string) error {
 		return err
 	}
 	return s.c.Spread(ctx, table, version)
+}
+
+// deleteRows deletes the rows whose keys have a prefix.
+func (s *store) deleteRows(ctx context.Context, table, prefix string) error {
+	for _, row := range s.c.Log.Scan(table, tables.Range{Prefix: prefix}) {
+		if _, err := s.c.Log.Delete(ctx, table, row.Key); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // catchUp applies everything that was committed before the call, because consecutive requests may reach different nodes.

@@ -114,13 +114,17 @@ func find[T any](list []T, matches func(*T) bool) *T {
 	return nil
 }
 
-// DialectOrigin returns the source of a dialect's section, or "" if the app has none.
-func (a *App) DialectOrigin(name string) Origin {
+// Origin returns the source of an object, or "" if the app does not have it.
+func (a *App) Origin(kind Kind, id string) Origin {
+	inFile := a.File != nil && Object{kind, id}.DefinedIn(a.File)
 	switch {
-	case a.File != nil && a.File.HasDialect(name):
-		return FromFile
-	case a.Stored && a.Row.Dialects[name] != nil:
+	case kind == KindKey && orZero(a.Key(id)).Row != nil,
+		kind == KindNamespace && orZero(a.Namespace(id)).Row != nil,
+		kind == KindRule && orZero(a.Rule(id)).Row != nil,
+		kind == KindDialect && !inFile && a.Stored && a.Row.Dialects[id] != nil:
 		return FromAPI
+	case inFile:
+		return FromFile
 	}
 	return ""
 }
