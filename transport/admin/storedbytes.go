@@ -18,9 +18,15 @@ const singleApps = 32
 
 // StoredBytes adds up the stored messages of at least some apps, on this node and the given other nodes. complete is false if a node did not answer.
 func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp map[string]int64, complete bool) {
+	byApp = map[string]int64{}
+	return byApp, rl.EachStoredSum(ctx, others, apps, func(sum StoredSum) { byApp[sum.App] += sum.Bytes })
+}
+
+// EachStoredSum passes the sums that StoredBytes adds up to visit, one at a time. The app "" stands for all apps.
+func (rl *Relay) EachStoredSum(ctx context.Context, others, apps []string, visit func(StoredSum)) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, storedBytesTimeout)
 	defer cancel()
-	byApp, complete = map[string]int64{}, true
+	complete = true
 	if len(apps) > singleApps {
 		apps = []string{""}
 	}
@@ -33,7 +39,7 @@ func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp 
 		complete = complete && ok
 		for _, sum := range page.Messages {
 			if app == "" || sum.App == app { // an older node ignores the parameter
-				byApp[sum.App] += sum.Bytes
+				visit(sum)
 			}
 		}
 	}
@@ -50,5 +56,5 @@ func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp 
 		add(app, answer, err)
 	}
 	asking.Wait()
-	return byApp, complete
+	return complete
 }

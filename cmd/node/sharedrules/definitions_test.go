@@ -3,6 +3,7 @@ package sharedrules
 import (
 	"encoding/json"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -193,6 +194,33 @@ func TestRetentionThatReturnsLowerCanBeReverted(t *testing.T) {
 		a.Expect(printed, "stored messages of namespace private")
 		a.Expect(created, "erased after")
 		a.Expect(status, "erasure_pending")
+	})
+}
+
+// The node that answers has never seen the namespaces, and has the messages of only some of them.
+func TestLossIsStatedByANodeWithoutTheMessages(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 4}, func(c *nodetest.Cluster) {
+		a := tenant{c.Demo()}
+		used := strings.Fields("a b c d e f g h i j")
+		a.Must(c.Nodes[0].Stop())
+		a = tenant{a.On(1)}
+		for _, id := range used {
+			a.Change("POST", "/namespaces", `{"id":"`+id+`","persist":"72h"}`)
+			a.Eventually("a publish", func() error { return a.publishWith(a.Key, id+":room") })
+			a.Change("DELETE", "/namespaces/"+id, "")
+		}
+		c.Start()
+		time.Sleep(nodetest.Spread)
+		a = tenant{a.On(0)}
+		for _, id := range append(used, "unused") {
+			lower := `{"id":"` + id + `","persist":"1m"}`
+			printed := a.must(a.Admin("POST", "/v1/configuration/changes", `{"apps":`+demoFile("", `,"namespaces":[`+lower+`]`)+`}`))
+			for _, response := range []string{printed, a.Change("POST", "/namespaces", lower)} {
+				if strings.Contains(response, "erased after") != (id != "unused") {
+					t.Errorf("namespace %s: %s", id, response)
+				}
+			}
+		}
 	})
 }
 

@@ -72,7 +72,7 @@ func (a *API) resources() api.Config {
 		Log: view.Log, Apps: a.cfg.Catalog.Apps, Sources: a.cfg.Catalog.Sources, WithheldFor: a.cfg.Catalog.WithheldFor,
 		Limits: a.cfg.Accounting.Limits, Stats: a.cfg.Accounting.Statistics(), Spread: view.Tables.Spread, Clock: view.Clock,
 		Node: a.env.NodeID, Logger: a.env.Logger, Tenancy: a.cfg.Tenancy, Accounts: a.cfg.Accounting.Customers,
-		Features: view.Log, KeptLimits: a.cfg.Messages.KeptLimits, Retention: a.cfg.Accounting.Retention,
+		Features: view.Log, KeptLimits: a.keptLimits, Retention: a.cfg.Accounting.Retention,
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
 		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,

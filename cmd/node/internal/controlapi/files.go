@@ -5,15 +5,19 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"sync"
 
+	"innkeeper/channel"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/api"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/control/applied"
 )
@@ -96,8 +100,9 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		out.Changes = append(out.Changes, config.AppChange{Op: "change", Text: text})
 	}
 	erasure := definition.DescribeErasure(a.env.Live.Load().Channels.EraseDelay.String(), features)
+	kept := a.keptLimits(r.Context(), "")
 	for _, c := range changes {
-		out.Changes = append(out.Changes, c.Diff(erasure, a.cfg.Messages.KeptLimits)...)
+		out.Changes = append(out.Changes, c.Diff(erasure, kept)...)
 	}
 	for _, w := range warnings {
 		out.Warnings = append(out.Warnings, w.String())
@@ -144,4 +149,21 @@ func (a *API) review(ctx context.Context, file []config.App, skipped []config.Un
 		err = fmt.Errorf("this command does not apply the file's limits.plans; copy them to the file of every node, and run innkeeper reload there first. Without them: %w", err)
 	}
 	return nil, control.Invalid(control.Problem{Field: "apps", Message: err.Error()})
+}
+
+// keptLimits covers one app, or all if that is empty. If this node has no limits for a namespace, it asks the others once. They report only
+// whether they have messages, so those count as unlimited.
+func (a *API) keptLimits(ctx context.Context, app string) definition.KeptLimits {
+	elsewhere := sync.OnceValue(func() map[string]bool {
+		found := map[string]bool{}
+		a.cfg.Monitor.Relay.EachStoredSum(ctx, a.cfg.View.OtherCoreNodes(), []string{app}, func(s admin.StoredSum) { found[s.App+"/"+s.Namespace] = true })
+		return found
+	})
+	return func(app, namespace string) channel.Persist {
+		kept := a.cfg.Messages.KeptLimits(app, namespace)
+		if kept == (channel.Persist{}) && elsewhere()[app+"/"+namespace] {
+			kept.Age = math.MaxInt64
+		}
+		return kept
+	}
 }

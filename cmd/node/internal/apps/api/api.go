@@ -14,7 +14,6 @@ import (
 	"iter"
 	"log/slog"
 
-	"innkeeper/channel"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -79,8 +78,8 @@ type Config struct {
 	Accounts Accounts
 	// Sources returns the latest sources of an app, and the version of its row, or 0.
 	Sources func(id string) (s definition.Sources, version uint64, err error)
-	// KeptLimits is stored.Messages.KeptLimits.
-	KeptLimits func(app, namespace string) channel.Persist
+	// KeptLimits returns the lookup for one request about an app.
+	KeptLimits func(ctx context.Context, app string) definition.KeptLimits
 	// WithheldFor returns the account that the configuration names for an app which is withheld, or "".
 	WithheldFor func(app string) string
 	Features    protocol.Gate

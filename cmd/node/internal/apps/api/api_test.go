@@ -142,9 +142,11 @@ func newWorld(t *testing.T) *world {
 			}
 			return s, row.Version, err
 		},
-		KeptLimits: func(string, string) channel.Persist { return channel.Persist{} },
-		Spread:     func(context.Context, string, uint64) error { return nil },
-		Node:       "a", Cluster: func() string { return "c" },
+		KeptLimits: func(context.Context, string) definition.KeptLimits {
+			return func(string, string) channel.Persist { return channel.Persist{} }
+		},
+		Spread: func(context.Context, string, uint64) error { return nil },
+		Node:   "a", Cluster: func() string { return "c" },
 	})
 	for _, match := range regexp.MustCompile(`"operationId": "(\w+)"`).FindAllSubmatch(control.OpenAPI, -1) {
 		if id := string(match[1]); ops[id] == nil { // another package implements it

@@ -117,7 +117,7 @@ func (s namespaceOps) updateNamespace(r *control.Request, change map[string]any)
 
 // saveNamespace is save with a warning if the change erases messages.
 func (s namespaceOps) saveNamespace(r *control.Request, id string, edit func(draft *definition.App) error) (any, error) {
-	kept, erases := s.c.KeptLimits(r.Path("app"), id), false
+	kept, erases := s.c.KeptLimits(r.Context(), r.Path("app")), false
 	shown, err := s.save(r, id, func(app *definition.App) error {
 		err := edit(app)
 		erases = err == nil && definition.Change{Before: app, After: definition.Resolve(app.Sources)}.ShortensRetention(id, kept)

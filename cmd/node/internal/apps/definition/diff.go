@@ -1,7 +1,6 @@
 package definition
 
 import (
-	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -23,8 +22,11 @@ func (c Change) AffectsChannels() bool {
 	return c.Before.Deleting != c.After.Deleting || c.Before.Lifecycle != c.After.Lifecycle || len(before)+len(after) > 0 && !reflect.DeepEqual(before, after)
 }
 
-// Diff describes a change of the file, without secrets. erasure is the result of DescribeErasure, and kept is stored.Messages.KeptLimits.
-func (c Change) Diff(erasure string, kept func(app, namespace string) channel.Persist) []config.AppChange {
+// KeptLimits returns the limits that the stored messages of a namespace have. It may wait for other nodes.
+type KeptLimits func(app, namespace string) channel.Persist
+
+// Diff describes a change of the file, without secrets. erasure is the result of DescribeErasure.
+func (c Change) Diff(erasure string, kept KeptLimits) []config.AppChange {
 	before, after := c.Before, c.After
 	list := config.AppChanges(before.asList(), after.asList())
 	add := func(op, format string, args ...any) {
@@ -42,7 +44,7 @@ func (c Change) Diff(erasure string, kept func(app, namespace string) channel.Pe
 		add("change", "the file takes over %s %s  (the one that was created with the control API is deleted)", o.Kind, o.ID)
 	}
 	for _, n := range after.Namespaces {
-		if c.ShortensRetention(n.ID, kept(after.ID, n.ID)) {
+		if c.ShortensRetention(n.ID, kept) {
 			add("remove", "stored messages of namespace %s that exceed its lower limits  (%s)", n.ID, erasure)
 		}
 	}
@@ -59,9 +61,12 @@ func DescribeErasure(delay string, cluster protocol.Gate) string {
 
 // ShortensRetention reports whether the change erases stored messages of a namespace. Removing all limits does not: the messages
 // then have the limits kept, with which any later ones are compared.
-func (c Change) ShortensRetention(namespace string, kept channel.Persist) bool {
-	before, after := cmp.Or(Persist(c.Before.Overrides(namespace)), kept), Persist(c.After.Overrides(namespace))
-	return after != channel.Persist{} && stored.Widest(before, after) != after
+func (c Change) ShortensRetention(namespace string, kept KeptLimits) bool {
+	before, after := Persist(c.Before.Overrides(namespace)), Persist(c.After.Overrides(namespace))
+	if before == (channel.Persist{}) && after != before {
+		before = kept(c.After.ID, namespace)
+	}
+	return stored.Widest(before, after) != after
 }
 
 func (a *App) asList() []config.App {
