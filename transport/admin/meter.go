@@ -6,6 +6,7 @@ import "net/http"
 type MeterRow struct {
 	StartMs     int64      `json:"start_ms"`
 	AsOfMs      int64      `json:"as_of_ms,omitempty"` // while the interval is not over: until when it is told
+	Lost        bool       `json:"lost,omitempty"`     // the figures are unknown, because a file was lost
 	Channels    MeterGauge `json:"channels"`
 	Connections MeterGauge `json:"connections"`
 }

@@ -1,6 +1,7 @@
 package sharedrules
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin"
 	"innkeeper/transport/telemetry/meter"
 )
 
@@ -94,6 +96,13 @@ func TestStatisticsMarkLostIntervals(t *testing.T) {
 			answer, err := a.Call("GET", a.URL(months+"&v="+version+"&key="+a.Key), "")
 			a.Must(err)
 			a.expectIntervals(answer, "2000-02", "2000-01?")
+		}
+		chart, err := a.Admin("GET", "/meter?unit=month&app=shop", "")
+		a.Must(err)
+		var read struct{ Intervals []admin.MeterRow }
+		a.Must(json.Unmarshal([]byte(chart), &read))
+		if len(read.Intervals) < 2 || !read.Intervals[0].Lost || read.Intervals[1].Lost {
+			a.Fatalf("the dashboard's chart must mark only January: %s", chart)
 		}
 	})
 }

@@ -112,8 +112,9 @@ type Config struct {
 	AccountOf  func(app string) string
 	// OwnAccounts lists the accounts that do not belong to customers.
 	OwnAccounts func() []string
-	Meter       interface {
-		Find(meter.Query) ([]meter.Entry, bool, error)
+	// Statistics reads usage by interval.
+	Statistics func(meter.Query) ([]meter.Entry, bool, error)
+	Meter      interface {
 		Totals() (channels int64, boots map[string]meter.Flow, whole bool)
 	}
 	// Log returns events as dispatch.EventLog does. It fails when some of those asked for are gone.

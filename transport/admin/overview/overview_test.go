@@ -216,8 +216,6 @@ func (m noMeter) Totals() (channels int64, boots map[string]meter.Flow, whole bo
 	return 2, map[string]meter.Flow{"a-boot": {Connections: 1, In: n, Out: 3 * n}, "b-boot": {Connections: 1}}, true
 }
 
-func (noMeter) Find(meter.Query) ([]meter.Entry, bool, error) { return nil, false, nil }
-
 // Events implements dispatch.EventLog's method.
 func (all *nodes) Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error) {
 	first, last = all.events[0].Seq, all.events[len(all.events)-1].Seq

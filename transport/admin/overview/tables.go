@@ -54,7 +54,7 @@ func (s *Service) MeterRows(of admin.MeterScope, unit string, limit int) ([]admi
 	if q.Unit, err = meter.ParseUnit(unit); err != nil {
 		return nil, err
 	}
-	entries, _, err := s.c.Meter.Find(q)
+	entries, _, err := s.c.Statistics(q)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (s *Service) MeterRows(of admin.MeterScope, unit string, limit int) ([]admi
 		gauge := func(g *meter.Gauge) admin.MeterGauge {
 			return admin.MeterGauge{Min: g.Min, Mean: e.Row.Mean(g), Peak: g.Peak}
 		}
-		rows[i] = admin.MeterRow{StartMs: e.StartMs, AsOfMs: e.AsOfMs, Channels: gauge(&e.Row.Channels), Connections: gauge(&e.Row.Connections)}
+		rows[i] = admin.MeterRow{StartMs: e.StartMs, AsOfMs: e.AsOfMs, Lost: e.Lost, Channels: gauge(&e.Row.Channels), Connections: gauge(&e.Row.Connections)}
 	}
 	return rows, nil
 }

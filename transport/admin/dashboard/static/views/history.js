@@ -46,7 +46,8 @@ export function history() {
     const { unit, intervals } = answer, at = new Map(intervals.map((r) => [r.start_ms, r]));
     const ranges = slots().map((t) => {
       const r = at.get(t), running = Boolean(r?.as_of_ms);
-      const text = `${from(unit, t)}: ${r ? rangeText(r.channels) + (running ? ' so far' : '') : 'no open channels'}`;
+      const figures = r ? rangeText(r.channels) + (running ? ' so far' : '') : 'no open channels';
+      const text = `${from(unit, t)}: ${r?.lost ? 'unknown, because a file was lost' : figures}`;
       return { min: 0, mean: 0, peak: 0, ...r?.channels, label: labels[unit](new Date(t)), text, running };
     });
     const peak = intervals.reduce((a, r) => (!a || r.channels.peak >= a.channels.peak ? r : a), null);
@@ -54,9 +55,10 @@ export function history() {
   }
 
   function fill() {
+    const figuresOf = (r) => (r.lost ? Array(4).fill('lost') : [count(r.channels.min), average(r.channels.mean), count(r.channels.peak), count(r.connections.peak)]);
     rows(list.body, answer.intervals.toReversed(), 'No channels were open.', (r) => `${answer.unit} ${r.start_ms}`,
       (r) => el('tr', {}, el('th', { scope: 'row' }), ...Array.from({ length: 4 }, () => el('td', { class: 'number' }))),
-      (row, r) => cells(row, 0, [from(answer.unit, r.start_ms), count(r.channels.min), average(r.channels.mean), count(r.channels.peak), count(r.connections.peak)]));
+      (row, r) => cells(row, 0, [from(answer.unit, r.start_ms), ...figuresOf(r)]));
   }
 
   const polling = repeat(async (signal) => {
