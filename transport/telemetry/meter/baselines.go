@@ -216,14 +216,8 @@ func (bl *baselines) repayDebt(l *appLink, boot string, increase *Counters) {
 	}
 }
 
-// settleAccounts ends the first sample of a term: it adds the credits, and writes off the doubtful debts.
-func (bl *baselines) settleAccounts(credits []credit) {
-	if bl.accrual.round > 1 {
-		return
-	}
-	for i := range credits {
-		credits[i].series.add(&credits[i].missed)
-	}
+// writeOffDebts drops the doubtful debts at the end of the first sample of a term.
+func (bl *baselines) writeOffDebts() {
 	for key, d := range bl.debts {
 		if d.doubtful {
 			key.series.boot(key.boot, bl.accrual.nowMs).counted.sub(&d.Counters)

@@ -28,6 +28,7 @@ type boot struct {
 
 	startedMs int64  // see Report.StartedMs
 	tick      uint64 // see Report.Tick
+	savedMs   int64  // see Report.SavedMs
 	relayed   bool   // the report has no connections, and no further one is expected
 
 	seen   uint64 // report at the last call of Live
@@ -55,7 +56,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	}
 	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
-	known.startedMs, known.tick, known.relayed = r.StartedMs, r.Tick, r.Of != ""
+	known.startedMs, known.tick, known.savedMs, known.relayed = r.StartedMs, r.Tick, r.SavedMs, r.Of != ""
 	if r.Layout < b.layout {
 		return spare
 	}

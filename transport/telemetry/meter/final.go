@@ -72,7 +72,7 @@ func (m *Meter) Final() int64 {
 	return m.accrual.floorMs
 }
 
-// Sampled reports whether Sample has been called.
+// Sampled reports whether Sample or Backdate has recorded anything.
 func (m *Meter) Sampled() bool { return m.accrual.round > 0 }
 
 // Floor returns the start of the minute of the last sample.

@@ -69,6 +69,7 @@ type Meter struct {
 	intervals *intervalWriter
 	state     *stateWriter
 
+	started              bool  // Sample has been called
 	finalMs              int64 // see SetWatermark
 	forgotMs, sweptMonth int64
 }
@@ -100,6 +101,21 @@ func Resume(term uint64, rows []Stored, retention Retention, account func(app st
 
 // Sample records the state of the board. If the clock goes back, time stands still until it has caught up.
 func (m *Meter) Sample(nowMs int64, b *Board) {
+	if m.started { // the first sample includes the apps of Backdate
+		m.sampler.counted = m.sampler.counted[:0]
+	}
+	m.count(nowMs, b)
+	if !m.started {
+		m.started = true
+		m.baselines.writeOffDebts()
+	}
+	m.voidOrphans()
+	m.forget(b)
+	m.intervals.pack()
+}
+
+// count is one round of the series.
+func (m *Meter) count(nowMs int64, b *Board) {
 	m.accrual.begin(nowMs)
 	var credits []credit
 	if m.accrual.round == 1 {
@@ -110,11 +126,10 @@ func (m *Meter) Sample(nowMs int64, b *Board) {
 	}
 	m.accrual.closeDormant()
 	m.sampler.sample(b, m.Totals)
-	m.baselines.settleAccounts(credits)
+	for i := range credits {
+		credits[i].series.add(&credits[i].missed)
+	}
 	m.accrual.retireIdle()
-	m.voidOrphans()
-	m.forget(b)
-	m.intervals.pack()
 }
 
 func (m *Meter) assign(app string) Assignment {

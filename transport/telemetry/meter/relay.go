@@ -28,7 +28,7 @@ func (b *Board) relays(includeLive bool) (reports []*Report) {
 		if k.goneMs == 0 && !includeLive || len(k.apps) == 0 {
 			continue
 		}
-		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Tick: k.tick, Apps: slices.Clone(k.apps)}
+		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Tick: k.tick, SavedMs: k.savedMs, Apps: slices.Clone(k.apps)}
 		for i := range r.Apps {
 			r.Apps[i].Connections = 0
 		}
@@ -48,6 +48,23 @@ func (m *Meter) Accepts(r *Report, nowMs int64) bool {
 		return r.acceptedAt(m.baselines.tick)
 	}
 	return nowMs-max(m.baselines.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
+}
+
+// Backdate counts accepted reports at the time when they were saved, or at the earliest later time that is still open. It skips those
+// that no downtime separates from nowMs. Call it immediately before the first sample.
+func (m *Meter) Backdate(saved []*Report, nowMs int64) {
+	slices.SortFunc(saved, func(a, b *Report) int { return cmp.Compare(a.SavedMs, b.SavedMs) })
+	b := NewBoard()
+	for i, r := range saved {
+		atMs := max(r.SavedMs, m.accrual.latestMs, m.accrual.floorMs)
+		if nowMs-atMs <= gapMax {
+			return
+		}
+		b.Take(r.Of, r)
+		if i+1 == len(saved) || saved[i+1].SavedMs > atMs {
+			m.count(atMs, b)
+		}
+	}
 }
 
 // RecallBoots passes on which boots were alive at the watermark. The baselines of an idle boot do not show that, because they are not written.

@@ -69,3 +69,34 @@ func TestSavedReportIsCountedAtMostOnce(t *testing.T) {
 		}
 	}
 }
+
+// Three boots have saved one message each: in a period that is final, during the downtime, and just before the first sample.
+func TestSavedReportsAreDatedAtTheirStops(t *testing.T) {
+	s := newSite(t)
+	s.send(dayMs, "x")
+	stopMs := s.nowMs
+	s.nowMs, s.board = stopMs+5*dayMs, NewBoard()
+	s.lead()
+	s.meter.SetWatermark(s.watermark.FinalMs)
+	var saved []*Report
+	for boot, ms := range map[string]int64{"final": stopMs - dayMs, "down": stopMs + 2*dayMs, "recent": s.nowMs - 1000} {
+		report := &Report{N: 1, Of: boot, SavedMs: ms, Apps: []App{{ID: "x", Counters: Counters{InboundREST: 1}}}}
+		s.board.Take(boot, report)
+		saved = append(saved, report)
+	}
+	s.meter.Backdate(saved, s.nowMs)
+	s.send(0)
+	if counted := s.meter.Counted(); len(counted) != len(saved) {
+		t.Errorf("quotas are checked for the increases %v", counted)
+	}
+	for _, series := range []string{"a/x", "t/x"} {
+		days, _, err := NewArchive(s.log).Find(Query{Series: series, Unit: Day, ToMs: maxMs, Limit: 10})
+		got := map[int64]uint64{}
+		for _, day := range days {
+			got[(day.StartMs-Day.Start(stopMs))/dayMs] = day.Row.Counters[InboundREST]
+		}
+		if err != nil || len(got) != 3 || got[0] != 2 || got[2] != 1 || got[5] != 1 {
+			t.Errorf("%s has these messages by day: %v, %v", series, got, err)
+		}
+	}
+}

@@ -20,6 +20,8 @@ type Report struct {
 	Of string
 	// Tick is the last Watermark.Tick that the boot has seen as a member. It is 0 below feature level 7.
 	Tick uint64
+	// SavedMs is when a stopping node wrote the report to its disk, or 0. Such a report has a Tick.
+	SavedMs int64
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -41,7 +43,7 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then the tick unless it is 0
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then Tick and SavedMs if it has a tick
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -60,7 +62,7 @@ func (r *Report) Append(dst []byte) []byte {
 		dst = append(binary.AppendUvarint(dst, uint64(len(p.Prefixes))), p.Prefixes...)
 	}
 	if r.Tick != 0 {
-		dst = binary.AppendUvarint(dst, r.Tick)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Tick), uint64(max(r.SavedMs, 0)))
 	}
 	return dst
 }
@@ -136,6 +138,9 @@ func (r *Report) Decode(b []byte) error {
 		}
 		if len(d.Rest) > 0 {
 			r.Tick = d.Uvarint()
+		}
+		if r.Tick != 0 {
+			r.SavedMs = d.int()
 		}
 	}
 	return d.end()

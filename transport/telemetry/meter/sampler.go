@@ -50,7 +50,7 @@ type Assignment struct {
 
 // sample adds one sample to every series that is awake. totals includes ClusterSeries.
 func (k *sampler) sample(b *Board, totals bool) {
-	k.linked, k.counted, k.deferred, k.cluster = k.linked[:0], k.counted[:0], nil, Now{}
+	k.linked, k.deferred, k.cluster = k.linked[:0], nil, Now{}
 	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
 	k.linkApps(b)
 	k.collectRegions(b)

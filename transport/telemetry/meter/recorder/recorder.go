@@ -8,7 +8,7 @@
 //   - announce.go: publishing committed minutes.
 //   - term.go: taking over from the last leader, the attributions and the watermark.
 //   - clock.go: a clock that has gone back.
-//   - flush.go, saved.go: the usage of the last seconds before a stop.
+//   - flush.go, saved.go, inbox.go: the usage of the last seconds before a stop.
 package recorder
 
 import (
@@ -115,6 +115,7 @@ type Recorder struct {
 	n              uint64 // of the last report
 	startedMs      int64  // see meter.Report.StartedMs
 	board          *meter.Board
+	inbox          *meter.Board        // the saved reports that have arrived since the last sample
 	seen           map[string]struct{} // the apps that have been reported
 	counted        map[string]struct{} // see TakeCounted
 	term           *term               // nil unless this node leads
@@ -124,7 +125,7 @@ type Recorder struct {
 
 // New makes a Recorder that has heard of nothing.
 func New(c Config) *Recorder {
-	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard()}
+	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard(), inbox: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
 	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context)), saved: savedReports{r: r}}
 	r.Flusher.saved.load()
@@ -278,6 +279,8 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 	switch {
 	case report.Of == "":
 		r.reports.recycle(r.board.Take(from.Boot, report))
+	case report.SavedMs != 0:
+		r.reports.recycle(r.inbox.Take(report.Of, report))
 	case r.term != nil && r.term.meter.Accepts(report, r.c.Clock.Earliest().UnixMilli()):
 		r.reports.recycle(r.board.Take(report.Of, report))
 	}
@@ -307,6 +310,7 @@ func (r *Recorder) sample(nowMs int64) {
 	}
 	if !r.c.Cluster.IsLeader() || r.term != nil && !r.term.leads() {
 		r.endTerm()
+		r.inbox = meter.NewBoard()
 	}
 	if !r.c.Cluster.Leads() {
 		return
@@ -314,6 +318,8 @@ func (r *Recorder) sample(nowMs int64) {
 	// A new leader that started just now waits until it has heard of every partition, but not forever.
 	if t := r.term; t != nil && t.checkClock(nowMs) && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
 		t.meter.Totals = totals
+		t.takeSaved(r.inbox, r.board, nowMs)
+		r.inbox = meter.NewBoard()
 		t.meter.Sample(nowMs, r.board)
 		if r.followsRecords {
 			t.coverage.Sampled(max(nowMs, t.meter.Floor()))

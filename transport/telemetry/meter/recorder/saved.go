@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -135,8 +136,9 @@ func (s *savedReports) write() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropForeign()
-	latest := meter.NewBoard()
+	latest, nowMs := meter.NewBoard(), s.r.c.Clock.Earliest().UnixMilli()
 	for _, report := range slices.Concat(s.loaded, s.added) {
+		report.SavedMs = cmp.Or(report.SavedMs, nowMs)
 		latest.Take(report.Of, report)
 	}
 	reports := s.uncommitted(latest.LastReports())

@@ -9,7 +9,7 @@ import (
 )
 
 func savedExample() []*meter.Report {
-	return []*meter.Report{{N: 3, Of: "boot", Tick: 7, Apps: []meter.App{{ID: "shop", Counters: meter.Counters{meter.InboundREST: 5}}}}}
+	return []*meter.Report{{N: 3, Of: "boot", Tick: 7, SavedMs: 9, Apps: []meter.App{{ID: "shop", Counters: meter.Counters{meter.InboundREST: 5}}}}}
 }
 
 func TestDamagedFileGivesNoWrongUsage(t *testing.T) {
