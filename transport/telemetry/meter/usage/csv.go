@@ -52,14 +52,12 @@ func TableOf(reports ...*Report) (table Table) {
 
 func (r *Report) appendRows(table Table, regions []string) Table {
 	for i, row := range r.Rows {
-		own := r.Only(r.Rows[i : i+1])
-		own.OmitForeignClockGaps()
 		table = append(table, slices.Concat([]any{
 			row.Scope, row.Account, row.App, row.Name, row.Plan, r.Start, r.End,
 			row.Channels.Peak, row.Channels.PeakAt, row.Connections.Peak, row.Connections.PeakAt, row.Channels.Minutes, row.Connections.Minutes,
 			row.Messages.Total, row.Messages.Published, row.Messages.Delivered, row.Bytes.Total, row.Bytes.Published, row.Bytes.Delivered, row.StoredBytes,
 		}, row.regionCells(regions), []any{
-			row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final), strconv.FormatBool(own.Complete),
+			row.Incarnation, row.AccountIncarnation, strconv.FormatBool(r.Final), strconv.FormatBool(r.Only(r.Rows[i : i+1]).Complete),
 			row.Presence.Published, row.Presence.Delivered, row.PresenceBytes.Published, row.PresenceBytes.Delivered, row.HistoryMessages, row.HistoryBytes,
 		}))
 	}

@@ -65,8 +65,8 @@ func (s *Service) applyScopes(gaps []coverage.Gap, accounts []string, rows []Row
 	return applicable
 }
 
-// OmitForeignClockGaps adjusts a report that has only one account's rows of a larger report.
-func (r *Report) OmitForeignClockGaps() {
+// omitForeignClockGaps adjusts a report that has only one account's rows of a larger report.
+func (r *Report) omitForeignClockGaps() {
 	if len(r.Rows) == 0 || !r.Rows[0].ClockUnaffected {
 		return
 	}

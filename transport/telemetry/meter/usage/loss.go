@@ -144,12 +144,13 @@ func (r *Report) setLost(lost []Gap) {
 	r.Complete = !slices.ContainsFunc(r.Gaps, func(g Gap) bool { return g.Kind.Incomplete() })
 }
 
-// Only returns a report with some rows of one account, and without the losses of other accounts.
+// Only returns a report with some rows of one account, and without the gaps of other accounts.
 func (r *Report) Only(rows []Row) Report {
 	own := *r
 	own.Rows = rows
 	if len(rows) > 0 && slices.ContainsFunc(r.Gaps, Gap.isLost) {
 		own.setLost(rows[0].Lost)
 	}
+	own.omitForeignClockGaps()
 	return own
 }

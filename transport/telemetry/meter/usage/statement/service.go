@@ -209,7 +209,6 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 			list.Next = list.Statements[n-1].ID
 			break
 		}
-		found.OmitForeignClockGaps()
 		if q.withoutApps || q.customer != 0 && found.Assumed { // without shares, an app's row may include the usage of its previous account
 			found.Rows = slices.Clone(found.Rows[:1])
 		}
