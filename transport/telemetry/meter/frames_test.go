@@ -3,7 +3,10 @@ package meter
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"testing"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // minutesOfApp makes every other app dense.
@@ -64,6 +67,27 @@ func TestQueryReadsOneFrame(t *testing.T) {
 				t.Fatalf("%s has read %d bytes", series, file.read)
 			}
 		}
+	}
+}
+
+// Frames have no feature level. Releases 0.4 to 0.6 decode a whole block with these options, and accept its series in any order.
+func TestReleasedDecoderReadsFrames(t *testing.T) {
+	released, err := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(4*rowMax))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer released.Close()
+	count := func(records []byte) map[string]int {
+		counts := map[string]int{}
+		if err := eachRecord(records, 0, func(r record) { counts[fmt.Sprint(r)]++ }); err != nil {
+			t.Fatal(err)
+		}
+		return counts
+	}
+	records := recordsOfApps(1000)
+	decoded, err := released.DecodeAll(CompressBlock(records)[1:], nil)
+	if err != nil || !maps.Equal(count(decoded), count(records)) {
+		t.Errorf("the block has other records: %v", err)
 	}
 }
 
