@@ -133,11 +133,11 @@ func (b *boot) stop(graceful bool) (err error) {
 		graceful, err = b.leave()
 	}
 	b.view.Cluster.Stop(graceful)
-	if graceful {
-		b.shutdown.Finish()
-	}
 	closed := make(chan error, 1)
 	go func() {
+		if graceful {
+			b.shutdown.Finish()
+		}
 		b.plane.Gateway.Refuse() // clients that are within their grace period are disconnected now
 		closed <- b.group.Close()
 	}()

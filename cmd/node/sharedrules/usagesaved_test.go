@@ -64,5 +64,7 @@ func TestSavedUsageIsNotBilledToTheNextAppWithItsID(t *testing.T) {
 		c.Nodes[0].AwaitReady()
 		time.Sleep(3 * usageCommitted)
 		a.expectMessages("account=next", "next/=0 next/shop=0")
+		time.Sleep(10 * time.Minute)
+		a.Expect(c.Log(), "saved usage has expired")
 	})
 }

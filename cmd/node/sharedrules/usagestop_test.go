@@ -140,6 +140,9 @@ func TestSavedUsageIsBilledOnce(t *testing.T) {
 			last.Start()
 			last.AwaitReady()
 			a.expectPublished("", 110, 110)
+			if absence <= time.Minute && strings.Contains(c.Log(), "saved usage has expired") {
+				a.Fatalf("after an absence of %v, the node warns of usage that was billed", absence)
+			}
 			if _, err := os.Stat(path); err == nil {
 				a.Fatalf("the file remains after an absence of %v", absence)
 			}

@@ -42,6 +42,9 @@ func (w Watermark) Tick() uint64 { return w.Advances + 1 }
 
 func (r *Report) acceptedAt(tick uint64) bool { return r.Tick != 0 && tick <= r.Tick+acceptedTicks }
 
+// Expired reports whether a saved report is too old for a leader to accept.
+func (r *Report) Expired(w Watermark) bool { return r.Tick != 0 && !r.acceptedAt(w.Tick()) }
+
 // Accepts reports whether the meter knows how much of a relayed report has been counted.
 func (m *Meter) Accepts(r *Report, nowMs int64) bool {
 	if r.Tick != 0 {

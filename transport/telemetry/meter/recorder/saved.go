@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"innkeeper/transport/telemetry/meter"
 	"innkeeper/transport/telemetry/meter/history"
@@ -100,6 +101,7 @@ func (s *savedReports) deliver() {
 		return
 	}
 	s.dropForeign()
+	s.warnOfExpiry()
 	s.loaded = s.uncommitted(s.loaded)
 	for _, report := range s.loaded {
 		if self := c.Cluster.Self(); leader == self.Node {
@@ -110,6 +112,14 @@ func (s *savedReports) deliver() {
 	}
 	if len(s.loaded) == 0 {
 		_ = os.Remove(s.path()) // if it remains, the next boot reaches the same result
+	}
+}
+
+func (s *savedReports) warnOfExpiry() {
+	watermark := s.r.Watermark()
+	if i := slices.IndexFunc(s.loaded, func(report *meter.Report) bool { return report.Expired(watermark) }); i >= 0 {
+		s.r.c.Logger.Warn("saved usage has expired; the last seconds before this node stopped are billed only if another node had them",
+			"stopped", time.UnixMilli(s.loaded[i].SavedMs).UTC())
 	}
 }
 
