@@ -13,6 +13,8 @@ import { secret } from '../libraries/webhooks.mjs';
 import { within } from '../server.mjs';
 import { patience } from '../site.mjs';
 
+const proxyErrors = [502, 504];
+
 const observedWork = `
 function observedWork(options, handler) {
   return work({ ...options, prefix: 'presence:' }, (job) => {
@@ -27,8 +29,6 @@ export class Backend {
   key = '';
   /** Whether it passes that key to receive, which needs upgraded nodes. */
   reconciles = false;
-  /** How often it has repeated a publish that may have reached a node. */
-  resent = 0;
   /** @type {{type: string, rule: string, channel?: string, reason?: string}[]} */
   events = [];
   /** @type {Set<string>} */
@@ -104,9 +104,9 @@ export class Backend {
   /**
    * Repeats a request until the cluster answers it.
    * @param {string} path
-   * @param {{body?: object, url?: string, key?: string}} options
+   * @param {{body?: object, url?: string, key?: string, onLost?: () => void}} options onLost is called if a node's answer may have been lost
    */
-  async request(path, { body, url = this.url, key = this.key } = {}) {
+  async request(path, { body, url = this.url, key = this.key, onLost } = {}) {
     const headers = { authorization: `Basic ${btoa(key)}`, 'content-type': 'application/json' };
     for (const end = Date.now() + patience; ; await delay(500)) {
       try {
@@ -116,7 +116,7 @@ export class Backend {
       } catch (error) {
         this.#log('requests', `${path}: ${error}`);
         if (error.status < 500 || Date.now() > end || !this.server.listening) throw error;
-        if (body && error.cause?.code !== 'ECONNREFUSED') this.resent++;
+        if (error.status ? proxyErrors.includes(error.status) : error.cause?.code !== 'ECONNREFUSED') onLost?.();
       }
     }
   }

@@ -8,7 +8,8 @@ const answersIn = (texts) => texts.filter((text) => text.startsWith(answerTo('')
 
 export class People {
   all = [];
-  #resent = 0;
+  /** @type {Set<string>} the questions whose connection ended before they were confirmed */
+  #resent = new Set();
 
   /** @param {import('./backend.mjs').Backend} backend @param {(text: string) => void} log */
   constructor(backend, log) {
@@ -25,9 +26,12 @@ export class People {
     for (const [sdk, open] of Object.entries(sdks)) {
       for (let i = 0; i < count; i++) {
         const id = `${role}-${sdk}${i}`, person = { role, sdk, channel: `presence:${id}`, asked: [], due: [], received: [], left: false, unconfirmed: false };
+        let state;
         const client = open(id, port, (change) => {
           this.log(`${id} ${JSON.stringify(change)}`);
-          if (sdk === 'ably' && change[0] === 'connected' && person.unconfirmed) this.#resent++;
+          if (sdk !== 'ably' || change[0] === state) return;
+          if (state === 'connected' && person.unconfirmed) this.#resent.add(person.asked.at(-1));
+          state = change[0];
         }, port);
         client.listen((data) => person.received.push(String(data)));
         this.all.push(Object.assign(person, client));
@@ -52,11 +56,11 @@ export class People {
   async ask({ duringFault = false } = {}) {
     const errors = [];
     for (const person of this.present) {
-      const data = `${person.channel} at ${Date.now()}`, message = { name: 'question', data };
+      const data = `${person.channel} at ${Date.now()}`, message = { name: 'question', data }, onLost = () => this.#resent.add(data);
       person.asked.push(data);
       person.unconfirmed = true;
       if (!duringFault || person.sdk === 'ably') person.due.push(answerTo(data));
-      const sent = person.publish?.(message) ?? this.backend.request(`/channels/${person.channel}/messages`, { body: { ...message, id: data } });
+      const sent = person.publish?.(message) ?? this.backend.request(`/channels/${person.channel}/messages`, { body: { ...message, id: data }, onLost });
       sent.catch((error) => errors.push(`${data}: ${error}`)).then(() => (person.unconfirmed = false));
     }
     await this.until('questions were not confirmed', [], () => this.present.filter((p) => p.unconfirmed).map((p) => p.channel));
@@ -112,7 +116,8 @@ export class People {
 
   /** Returns the clients' own count. */
   count() {
-    return { asked: this.all.flatMap((p) => p.asked).length, received: this.all.flatMap((p) => p.received).length, resent: this.#resent + this.backend.resent };
+    const asked = this.all.flatMap((p) => p.asked);
+    return { asked: asked.length, received: this.all.flatMap((p) => p.received).length, resent: asked.filter((question) => this.#resent.has(question)).length };
   }
 
   /** Returns a function that forgets the questions and deliveries from now until its call, as a restore does. */

@@ -26,9 +26,22 @@ async function askThrough({ people }, fault) {
   await people.ask();
 }
 
+/** Counts what people have received, and each question for the worker. @param {Deployment} deployment */
+function deliveries({ people, notes }) {
+  const { asked, received } = people.count();
+  return received + asked + notes.echoes;
+}
+
+/** Returns how many more deliveries the app's statistics have. @param {Deployment} deployment */
+async function unreceived(deployment) {
+  const hours = await deployment.backend.request(`/stats?v=3&unit=hour&start=${deployment.notes.firstHour}`);
+  return hours.reduce((sum, { entries }) => sum + (entries['messages.outbound.realtime.messages.count'] ?? 0), 0) - deliveries(deployment);
+}
+
 /** @type {Record<string, (deployment: Deployment) => Promise<void>>} */
 export const steps = {
   async 'the previous release runs'({ cluster, backend, people, programs, receiverURL, notes }) {
+    notes.firstHour = new Date().setUTCMinutes(0, 0, 0);
     await cluster.start(receiverURL);
     Object.assign(backend, { url: cluster.url, key: cluster.keys[0] });
     await backend.deploy(programs.oldBackend);
@@ -72,11 +85,21 @@ export const steps = {
     await people.answered(`http://${notes.copy.client}`);
   },
 
+  // When the node continues, it can send what it received during the hang to connections that their clients have abandoned.
   async 'a node hangs'(deployment) {
-    const { child } = deployment.notes.upgraded[0]; // it has taken over clients from both other nodes
+    const { backend, people, notes } = deployment, [node] = notes.upgraded; // it has taken over clients from both other nodes
     await usageCommitted();
-    child.kill('SIGSTOP');
-    await askThrough(deployment, delay(hangMs).then(() => child.kill('SIGCONT')));
+    node.child.kill('SIGSTOP');
+    await Promise.all([delay(hangMs), people.ask({ duringFault: true })]);
+    await people.until("the statistics differ from the clients' count of deliveries", 0, () => unreceived(deployment));
+    node.child.kill('SIGCONT');
+    await people.settled();
+    await people.answered(`http://${node.client}`);
+    await usageCommitted();
+    notes.unreceived = await unreceived(deployment);
+    const inFlight = people.present.length * 2 + backend.jobs().length; // each question and its answer
+    assert.ok(notes.unreceived >= 0 && notes.unreceived <= inFlight, `the node's return has added ${notes.unreceived} deliveries`);
+    await people.ask();
   },
 
   async 'nginx restarts'(deployment) {
@@ -121,16 +144,17 @@ export const steps = {
     await backend.stop();
   },
 
-  async 'the billing cycle closes'({ cluster, people, notes, report }) {
+  async 'the billing cycle closes'(deployment) {
+    const { cluster, people, notes, report } = deployment;
     const statements = await cluster.closeCycle(), rowOf = ({ rows }) => rows.find(({ scope }) => scope === 'account');
     const past = statements.filter(({ month }) => month in cluster.past), recent = statements.filter((s) => !past.includes(s)); // two, if a month ends during the run
     const total = (part) => recent.reduce((sum, s) => sum + rowOf(s).messages[part], 0), peak = (gauge) => Math.max(...recent.map((s) => rowOf(s)[gauge].peak));
     const billed = { published: total('published'), delivered: total('delivered'), channels: peak('channels'), connections: peak('connections') };
-    const { asked, received, resent } = people.count();
-    // The worker receives each question. In the previous release, each job has a connection.
-    const counted = { published: 2 * asked, delivered: received + asked + notes.echoes, channels: notes.peak, connections: 2 * notes.peak };
-    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}`);
-    const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that for a publish that a client resends
+    const { asked, resent } = people.count();
+    // In the previous release, each job has a connection.
+    const counted = { published: 2 * asked, delivered: deliveries(deployment) + notes.unreceived, channels: notes.peak, connections: 2 * notes.peak };
+    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}, sent to abandoned connections ${notes.unreceived}`);
+    const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that once for each resent question
     assert.deepEqual(billed, { ...counted, published: counted.published + billedTwice }, "the bill differs from the clients' count");
     assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
 
