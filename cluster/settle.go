@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/link"
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/protocol"
 )
 
@@ -59,7 +60,7 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 		return fmt.Sprintf("the Raft configuration is changing to the running nodes (next: %v)", step)
 	}
 	if list, _ := moves(view); len(list) > 0 {
-		return fmt.Sprintf("%d partitions have not moved to their new owner yet", len(list))
+		return plural.Count(len(list), "partition") + " must still move to a new owner"
 	}
 	questions := map[string]*question{}
 	for part, slot := range view.Table.Slots {

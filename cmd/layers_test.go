@@ -36,12 +36,12 @@ var layers = []layer{
 	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
 	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
 	{path: "cluster/memnet", shared: true, standardOnly: true, reason: "every package's tests may import it"},
+	{path: "cluster/plural", shared: true, standardOnly: true, reason: "commands and components both print counts"},
 	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
 	{path: "cluster/protocol/protocoltest", shared: true, reason: "every package's tests may import it"},
 	{path: "cluster/tick", shared: true, reason: "every package may import it"},
 	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
 	{path: "cluster/wire", shared: true, reason: "every package may import it"},
-	{path: "cmd/internal/plural", shared: true, standardOnly: true, reason: "commands and components both print counts"},
 
 	{path: "actor/turn", reason: "clients, links and actors share turns without depending on each other"},
 	{path: "actor", imports: "actor/turn", standardOnly: true, reason: "mailboxes are independent of channels and the network"},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/transport/ably/wire"
 )
 
@@ -113,7 +114,7 @@ func (c *Conn) Attach(ctx context.Context, names ...string) error {
 		pm, err := c.Receive(ctx)
 		switch {
 		case err != nil:
-			return fmt.Errorf("%d channels are not attached: %w", len(waiting), err)
+			return fmt.Errorf("%s did not attach: %w", plural.Count(len(waiting), "channel"), err)
 		case pm.Action == wire.ActionAttached:
 			delete(waiting, pm.Channel)
 		case pm.Action == wire.ActionError, pm.Action == wire.ActionDisconnected, pm.Action == wire.ActionDetached && waiting[pm.Channel]:

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"innkeeper/cmd/internal/plural"
+	"innkeeper/cluster/plural"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 )

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/internal/socket"
 )
 
@@ -279,7 +280,7 @@ func (c *Client) AwaitAcks(ctx context.Context, pending int64) error {
 		case <-c.done:
 			return fmt.Errorf("connection ended: %w", c.err)
 		case <-ctx.Done():
-			return fmt.Errorf("%d publishes not acknowledged: %w", sent-c.acked.Load(), ctx.Err())
+			return fmt.Errorf("%s not acknowledged: %w", plural.Count(sent-c.acked.Load(), "publish"), ctx.Err())
 		}
 	}
 }

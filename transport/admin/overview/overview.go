@@ -23,6 +23,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/channel/occupancy"
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/topology"
 	"innkeeper/transport/admin"
@@ -301,9 +302,9 @@ func (s *Service) Whole(ctx context.Context) error {
 		case f == nil:
 			return fmt.Errorf("node %s does not answer", m.Node)
 		case f.Counts.Rebuilding > 0:
-			return fmt.Errorf("node %s rebuilds %d partitions", m.Node, f.Counts.Rebuilding)
+			return fmt.Errorf("node %s rebuilds %s", m.Node, plural.Count(f.Counts.Rebuilding, "partition"))
 		case f.Fetching > 0:
-			return fmt.Errorf("node %s lacks stored messages of %d partitions", m.Node, f.Fetching)
+			return fmt.Errorf("node %s lacks stored messages of %s", m.Node, plural.Count(f.Fetching, "partition"))
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/backoff"
+	"innkeeper/cluster/plural"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/dispatch"
@@ -119,7 +120,7 @@ func (h *hook) decide(publisher context.Context, channel string, q *request) (ve
 	case h.slots <- struct{}{}:
 		defer func() { <-h.slots }()
 	case <-ctx.Done():
-		err := fmt.Errorf("%d requests are in flight and none finished in time; raise target.lanes or speed up the backend", h.rule.Lanes)
+		err := fmt.Errorf("%s in flight did not finish in time; raise target.lanes or speed up the backend", plural.Count(h.rule.Lanes, "request"))
 		if publisher.Err() == nil {
 			h.monitor.record(dispatch.NewAttempt(h.config.Clock.Now(), 0, dispatch.Response{}, err), err)
 		}

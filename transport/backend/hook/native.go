@@ -86,7 +86,7 @@ func decodeNative(response []byte, original []frame.Message) (verdict, error) {
 	}
 	var changes []object
 	if json.Unmarshal(fields["messages"], &changes) != nil || len(changes) != len(original) {
-		return v, fmt.Errorf("messages must have one object or null for each of the %d messages in the request", len(original))
+		return v, fmt.Errorf("messages must have one object or null for each message in the request, which has %d", len(original))
 	}
 	v.messages = slices.Clone(original)
 	for i, change := range changes {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/centrifugal/protocol"
+
+	"innkeeper/cluster/plural"
 )
 
 // MaxNodes bounds the size of a filter, because a shard evaluates it for every publication.
@@ -55,7 +57,7 @@ func compile(n *protocol.FilterNode, budget *int) (Filter, error) {
 			return !decisive
 		}, nil
 	}
-	return nil, fmt.Errorf("operator %q cannot have %d nodes", n.Op, len(children))
+	return nil, fmt.Errorf("operator %q cannot have %s", n.Op, plural.Count(len(children), "node"))
 }
 
 var textComparisons = map[string]func(tag, operand string) bool{

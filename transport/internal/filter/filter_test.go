@@ -86,7 +86,7 @@ func TestFaultsAreNamed(t *testing.T) {
 		{"[name, name]", "selections"},
 		{"join(',', `[]`)", "contains"},
 		{"contains(name)", "2 arguments"},
-		{"not_null()", "1 arguments"},
+		{"not_null()", "1 argument, not 0"},
 		{"name == `{\"a\":1}`", "literal"},
 		{strings.Repeat("(", 600) + "name" + strings.Repeat(")", 600) + strings.Repeat(" ", 600), "limit is 1536"},
 	} {

@@ -10,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/jmespath-community/go-jmespath/pkg/parsing"
+
+	"innkeeper/cluster/plural"
 )
 
 // function is one of JMESPath's functions that make no value larger than what they are given. It gets nil for what is
@@ -40,7 +42,7 @@ func call(n *parsing.ASTNode) (eval, error) {
 	case !ok:
 		return nil, fmt.Errorf("there is no function %q in filters; there are %s", name, strings.Join(slices.Sorted(maps.Keys(functions)), ", "))
 	case f.args > 0 && len(n.Children) != f.args, len(n.Children) == 0:
-		return nil, fmt.Errorf("%s takes %d arguments, not %d", name, max(f.args, 1), len(n.Children))
+		return nil, fmt.Errorf("%s takes %s, not %d", name, plural.Count(max(f.args, 1), "argument"), len(n.Children))
 	}
 	args := make([]eval, len(n.Children))
 	for i := range n.Children {

@@ -1,8 +1,8 @@
 package cli
 
 import (
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/admin"
 )
 

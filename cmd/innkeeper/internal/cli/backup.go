@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/backupfile"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 )
 

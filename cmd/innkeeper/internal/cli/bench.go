@@ -14,6 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/load"
@@ -112,7 +113,7 @@ func (c BenchCmd) Run(env terminal.Env) error {
 		err = errors.Join(err, result.print(env))
 	}
 	if err == nil && result.Missing > 0 {
-		err = fmt.Errorf("%d messages did not arrive within %v of the end", result.Missing, benchDrain)
+		err = fmt.Errorf("%s did not arrive within %v of the end", plural.Count(result.Missing, "message"), benchDrain)
 	}
 	return err
 }

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/secure"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/diagnosis"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"

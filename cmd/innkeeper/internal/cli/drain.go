@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 )
 
 type DrainCmd struct {

@@ -12,9 +12,9 @@ import (
 	"text/tabwriter"
 
 	"innkeeper/cluster"
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/admin"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )

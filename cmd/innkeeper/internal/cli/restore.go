@@ -9,8 +9,8 @@ import (
 	"os"
 	"slices"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 )

@@ -6,8 +6,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/transport/telemetry/meter/usage"
 )
 

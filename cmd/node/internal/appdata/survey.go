@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/protocol"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/transport/admin/control"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/secure"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/storage"

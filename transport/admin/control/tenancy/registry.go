@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/tables"
 )
 
@@ -51,7 +52,7 @@ func (r Removal) DeleteRows(ctx context.Context, log tables.Log, table string, r
 		}
 		deleting.Wait()
 		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-			return fmt.Errorf("%d rows remain: %w", left, errs[i])
+			return fmt.Errorf("%s left: %w", plural.Count(left, "row"), errs[i])
 		}
 		left -= len(batch)
 	}

@@ -8,8 +8,8 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
+	"innkeeper/cluster/plural"
 	"innkeeper/cluster/protocol"
-	"innkeeper/cmd/internal/plural"
 	"innkeeper/cmd/node/config"
 )
 
