@@ -9,7 +9,7 @@ const previous = { commit: 'bdec04a7', version: '0.6.0' }, version = '1.2.3';
 /** Each reverts one fix, and must cause a certain failure. It names an entry of a testdata/bugs.yaml, or removes code from receive.js. */
 export const bugs = {
   people: { name: 'the clients of a dead gateway are not awaited', says: /^a node hangs: people who stayed were reported/ },
-  jobs: { name: 'a reply does not acknowledge its question', says: /questions were answered twice/ },
+  jobs: { name: 'a reply does not acknowledge its question', says: /^(the worker is upgraded|a key is rotated): questions were answered twice/ },
   bills: { name: 'a restore is recorded as an outage', says: /the statement hides the restore/ },
   recovery: { remove: 'if (await reconcile(receiver, event)) withoutFloor.add(event.id);', says: /^the cluster is lost and restored: the receiver's channels/ },
 };

@@ -1,6 +1,6 @@
 // One deployment, from an upgrade to the invoice; see docs/internals/chaos.md. A failed run keeps its directory, which has all logs.
 //
-//   node deployment/run.mjs [RUN...]   each RUN is "release" or a key of bugs in programs.mjs; by default, all run side by side
+//   node deployment/run.mjs [RUN...]   each RUN is "release" or a key of bugs in programs.mjs; the default is all, two at a time
 //   DEPLOYMENT_PROGRAMS=DIR            keeps the programs in DIR, and uses those that it already has, such as "old" and "current"
 import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
@@ -39,7 +39,8 @@ async function play(dir, report, bug = {}) {
   }
 }
 
-describe('a deployment, from an upgrade to the invoice', { concurrency: true }, () => {
+// The previous release's worker repeats its answers if it loses its lease, so the runs must not starve it of CPU time.
+describe('a deployment, from an upgrade to the invoice', { concurrency: 2 }, () => {
   after(() => kept || rm(programsDir, { recursive: true }));
   for (const name of runs) {
     test(bugs[name] ? `fails without a fix for ${name}` : 'passes', async (t) => {
