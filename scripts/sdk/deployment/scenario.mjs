@@ -154,7 +154,7 @@ export const steps = {
     // In the previous release, each job has a connection.
     const counted = { published: 2 * asked, delivered: deliveries(deployment) + notes.unreceived, channels: notes.peak, connections: 2 * notes.peak };
     report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}, sent to abandoned connections ${notes.unreceived}`);
-    const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that once for each resent question
+    const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that for a resent question
     assert.deepEqual(billed, { ...counted, published: counted.published + billedTwice }, "the bill differs from the clients' count");
     assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
 
