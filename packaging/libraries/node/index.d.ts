@@ -192,7 +192,7 @@ export interface Positions<Transaction = void> {
    * reaches the event handler.
    */
   update(key: string, handle: (position: string | null | undefined, transaction: Transaction) => Promise<string>): Promise<unknown>;
-  /** Returns each key that starts with the prefix, with its position. The option `key` of `receive` needs it. */
+  /** Returns each key that starts with the prefix, with its position. The option `reconcileKey` of `receive` needs it. */
   scan?(prefix: string): StoredPositions | PromiseLike<StoredPositions>;
 }
 
@@ -216,7 +216,7 @@ export interface ReceiveOptions<Transaction = void> {
    * An API key of the rule's app, with channel-metadata on all channels. With it, the handler receives the occupied and vacated events that
    * correct its state after a gap or a restore. It has no default.
    */
-  key?: string | undefined;
+  reconcileKey?: string | undefined;
   /** Where to use that key. Default: INNKEEPER_URL, or http://127.0.0.1:8080. */
   urls?: string | readonly string[] | undefined;
 }

@@ -55,7 +55,7 @@ export class Backend {
     const { receive } = await import(join(library, 'index.js'));
     this.server = createServer(async (request, response) => {
       try {
-        const options = { secrets: secret, urls: this.url, key: this.reconciles ? this.key : undefined };
+        const options = { secrets: secret, urls: this.url, reconcileKey: this.reconciles ? this.key : undefined };
         const body = await buffer(request);
         await receive(body, request.headers, options, (event) => this.#handle({ ...event, rule: JSON.parse(body).rule }));
         response.writeHead(204).end();

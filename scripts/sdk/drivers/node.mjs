@@ -52,7 +52,7 @@ try {
   if (mode === 'receive') {
     const server = createServer(async (request, response) => {
       const body = Buffer.concat(await request.toArray());
-      response.statusCode = await receive(body, request.headers, { ...config, key: config.reconcileKey }, handleEvent).then(() => 204, (error) => (error instanceof SignatureError ? 401 : 500));
+      response.statusCode = await receive(body, request.headers, config, handleEvent).then(() => 204, (error) => (error instanceof SignatureError ? 401 : 500));
       response.end();
     }).listen(0, '127.0.0.1', () => print('listening', { port: server.address().port }));
   }

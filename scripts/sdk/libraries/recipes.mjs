@@ -113,7 +113,7 @@ export async function postgresStore(scene) {
       after: `await sql.unsafe('CREATE TABLE positions (key text PRIMARY KEY, position text)')
 await sql.unsafe('CREATE TABLE events (id text)')
 const { body, headers } = ${JSON.stringify(signed([...occupiedEvents(100), { id: 'gap', type: 'gap' }]))}
-const options = { secrets, positions, key: 'demo.root:secret', urls: '${node.url}' }
+const options = { secrets, positions, reconcileKey: 'demo.root:secret', urls: '${node.url}' }
 await Promise.all([1, 2].map(() => receive(body, headers, options, handler)))
 console.log(String((await sql.unsafe('SELECT * FROM events')).length))
 const marker = ${JSON.stringify(signed([{ id: 'bbbbbbbb-gap-41-40', type: 'gap' }]))}

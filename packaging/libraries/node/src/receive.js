@@ -16,7 +16,7 @@ export class SignatureError extends Error {
 const defaultPositions = new MemoryPositions();
 
 /** @type {typeof import('../index.js').receive} */
-export async function receive(body, headers, { secrets, positions, urls, key: apiKey }, handler) {
+export async function receive(body, headers, { secrets, positions, urls, reconcileKey }, handler) {
   if (typeof body !== 'string' && !(body instanceof Uint8Array) && !(body instanceof ArrayBuffer)) {
     throw new TypeError('the signature covers the raw body, so pass a string or bytes instead of parsed JSON; in Express, put express.raw() before express.json()');
   }
@@ -26,11 +26,11 @@ export async function receive(body, headers, { secrets, positions, urls, key: ap
   const { app = '', rule, events } = JSON.parse(bytes.toString());
   if (!rule || !Array.isArray(events)) throw new TypeError('the request is not in the innkeeper format; remove target.format from the rule');
 
-  const receiver = { app, rule, handler, connection: { urls, key: apiKey }, positions: /** @type {Positions<any>} */ (positions ?? defaultPositions) };
+  const receiver = { app, rule, handler, connection: { urls, key: reconcileKey }, positions: /** @type {Positions<any>} */ (positions ?? defaultPositions) };
   /** @type {Set<string>} */
   const withoutFloor = new Set();
-  if (apiKey) {
-    if (!receiver.positions.scan) throw new TypeError('the option key needs positions with the method scan; implement it, or remove the key');
+  if (reconcileKey) {
+    if (!receiver.positions.scan) throw new TypeError('the option reconcileKey needs positions with the method scan; implement it, or remove the key');
     for (const event of events) {
       if (await reconcile(receiver, event)) withoutFloor.add(event.id);
     }

@@ -30,7 +30,7 @@ class OlderNodeError extends Error {
    * @param {string} cluster
    */
   constructor(url, cluster = '') {
-    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option key`);
+    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option reconcileKey`);
     this.cluster = cluster;
   }
 }
@@ -125,7 +125,7 @@ class Run {
   constructor(receiver, timeline, everything) {
     const { app, rule, connection } = receiver;
     this.#client = new Client(connection);
-    if (!connection.key?.trim().startsWith(`${app}.`)) throw new TypeError(`the option key does not belong to the app ${app}, which has sent the request; pass a key of that app`);
+    if (!connection.key?.trim().startsWith(`${app}.`)) throw new TypeError(`the option reconcileKey does not belong to the app ${app}, which has sent the request; pass a key of that app`);
     this.#receiver = receiver;
     this.#timeline = timeline;
     this.#everything = everything;
