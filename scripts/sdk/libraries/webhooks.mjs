@@ -14,7 +14,7 @@ const otherSecret = `whsec_${btoa('a secret that is being rotated')}`;
 export async function webhookTarget() {
   const target = await listen(async (request, body, response) => {
     const headers = Object.fromEntries(Object.entries(request.headers).filter(([name]) => name.startsWith('webhook-')));
-    response.writeHead(await target.deliver?.({ headers, body }) ?? 503).end();
+    response.writeHead(await target.deliver?.({ headers, body }) ?? 204).end();
   });
   target.rule = { id: 'state', source: 'channel.state', channels: { glob: 'webhooks:*' }, target: { url: target.url, secrets: [secret], batch_size: 5 } };
   return target;
@@ -48,6 +48,7 @@ export const repeatedWebhooks = (target) => async (scene) => {
     for (const event of JSON.parse(request.body).events) accepted.set(event.id, event);
     return 204;
   };
+  scene.defer(() => delete target.deliver); // a rule that is behind would keep the events that the gap scenario waits to see discarded
   const inOrder = () => [...accepted.values()].sort((a, b) => a.seq - b.seq);
   const allAre = (state) => scene.until(() => {
     assert.deepEqual([...new Map(inOrder().map(({ channel, type }) => [channel, type])).values()], Array(62).fill(state));
