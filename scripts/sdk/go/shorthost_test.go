@@ -9,13 +9,13 @@ import (
 	"testing"
 )
 
-// buildWorker builds testdata/worker.go as a stripped program that passes Job.Host to an option of the SDK.
+// buildWorker builds testdata/worker.go.tmpl as a stripped program that passes Job.Host to an option of the SDK.
 func buildWorker(t *testing.T, option string, flags ...string) string {
 	dir := t.TempDir()
 	must(t, os.CopyFS(filepath.Join(dir, "backend"), os.DirFS("../../../packaging/libraries/go/backend")))
-	for _, path := range []string{"go.mod", "go.sum", "testdata/worker.go"} {
+	for _, path := range []string{"go.mod", "go.sum", "testdata/worker.go.tmpl"} {
 		text := strings.ReplaceAll(string(try(os.ReadFile(path))(t)), "WithEndpoint", option)
-		must(t, os.WriteFile(filepath.Join(dir, filepath.Base(path)), []byte(text), 0o600))
+		must(t, os.WriteFile(filepath.Join(dir, strings.TrimSuffix(filepath.Base(path), ".tmpl")), []byte(text), 0o600))
 	}
 	build := exec.Command("go", append([]string{"build", "-C", dir, "-o", "worker", "-ldflags=-s -w"}, flags...)...)
 	if output, err := build.CombinedOutput(); err != nil {
