@@ -13,6 +13,8 @@ type Board struct {
 	size    int    // its partitions; 0: not known yet
 	parts   map[uint32]Partition
 	former  map[uint32]Partition // of the layout before; nil when it is not needed, or not known
+	owners  map[uint32]string    // the boot that has reported each of parts
+	ceiling ceiling
 	boots   map[string]*boot
 	members []string // the live boots, including those that have not reported
 
@@ -38,9 +40,11 @@ type boot struct {
 // lateMax is for how long a member that says nothing is waited for, in ms: longer than its death takes to be committed.
 const lateMax = 8000
 
+func (k *boot) isLate(nowMs int64) bool { return k.lateMs != 0 && nowMs-k.lateMs < lateMax }
+
 // NewBoard makes an empty one.
 func NewBoard() *Board {
-	return &Board{parts: map[uint32]Partition{}, boots: map[string]*boot{}}
+	return &Board{parts: map[uint32]Partition{}, owners: map[uint32]string{}, boots: map[string]*boot{}}
 }
 
 // Take notes a report. One that is older than what is known changes nothing. The board owns r from now on.
@@ -63,7 +67,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	b.recut(r.Layout)
 	for _, p := range r.Partitions {
 		if p.Epoch >= b.parts[p.Part].Epoch {
-			b.parts[p.Part] = p
+			b.parts[p.Part], b.owners[p.Part] = p, id
 		}
 	}
 	b.settle()
@@ -89,6 +93,7 @@ func (b *Board) recut(began uint64) {
 		b.former = b.parts
 	}
 	b.layout, b.size, b.parts = began, 0, map[uint32]Partition{}
+	clear(b.owners)
 }
 
 // settle drops the layout before when nothing stands for it any more.
@@ -135,13 +140,14 @@ func (b *Board) Live(ids []string, nowMs int64) {
 			delete(b.boots, id)
 		}
 	}
+	b.ceiling.update(b, nowMs)
 }
 
 // Late says whether a member has said nothing between the last two calls of Live. If it is dead its connections may be at
 // others already, so that counting all would count them twice. Nobody is waited for longer than lateMax.
 func (b *Board) Late(nowMs int64) bool {
 	for _, k := range b.boots {
-		if k.goneMs == 0 && !k.relayed && k.lateMs != 0 && nowMs-k.lateMs < lateMax {
+		if k.goneMs == 0 && !k.relayed && k.isLate(nowMs) {
 			return true
 		}
 	}

@@ -86,16 +86,26 @@ func explainPeaks(peaked []*series, b *Board) {
 	if len(peaked) == 0 {
 		return
 	}
-	apps := map[string]*breakdown{}
+	apps, capped := map[string]*breakdown{}, map[string]*breakdown{}
 	for _, s := range peaked {
 		for l := range s.eachApp {
-			if apps[l.name] == nil {
-				apps[l.name] = &breakdown{byPrefix: map[string]*Part{}}
+			group := apps
+			if l.capped {
+				group = capped
+			}
+			if group[l.name] == nil {
+				group[l.name] = &breakdown{byPrefix: map[string]*Part{}}
 			}
 		}
 	}
 	for _, p := range b.counted() {
 		addPrefixes(apps, p.Prefixes)
+	}
+	if len(capped) > 0 {
+		for _, p := range b.ceiling.parts {
+			addPrefixes(capped, p.Prefixes)
+		}
+		maps.Copy(apps, capped)
 	}
 	for _, s := range peaked {
 		own, total := map[string]*breakdown{}, int64(0)

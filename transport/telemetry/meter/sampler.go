@@ -29,6 +29,7 @@ type appLink struct {
 	round      uint64 // of the last sample that had the app
 	name       string
 	now        Now
+	capped     bool        // now has the channels of the board's ceiling
 	counters   []*Counters // by position in sampler.boots; nil for a boot without the app
 	assignment Assignment
 
@@ -53,6 +54,7 @@ func (k *sampler) sample(b *Board, totals bool) {
 	k.linked, k.deferred, k.cluster = k.linked[:0], nil, Now{}
 	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
 	k.linkApps(b)
+	b.ceiling.apply(k.linked)
 	k.collectRegions(b)
 	if totals {
 		k.collectCluster()
@@ -125,7 +127,7 @@ func (k *sampler) link(app string, l *appLink) *appLink {
 	if l.former = nil; l.own == nil || l.assignment != assignment {
 		k.connect(l, assignment)
 	}
-	l.round, l.now = k.accrual.round, Now{}
+	l.round, l.now, l.capped = k.accrual.round, Now{}, false
 	l.counters = append(l.counters[:0], make([]*Counters, len(k.boots))...)
 	k.linked = append(k.linked, l)
 	l.own.apps, l.sibling, l.account.apps = l, l.account.apps, l

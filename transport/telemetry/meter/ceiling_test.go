@@ -1,0 +1,50 @@
+package meter
+
+import (
+	"testing"
+	"time"
+)
+
+// Each second, one channel closes at an owner that has just hung, and another opens at a healthy one.
+func TestASilentOwnerRaisesNoPeak(t *testing.T) {
+	for name, takenOver := range map[string]bool{"its partition is taken over": true, "it stays silent": false} {
+		t.Run(name, func(t *testing.T) {
+			m, board := newTableLog().resume(t, 1), NewBoard()
+			board.Layout(0, 2)
+			partition := func(part uint32, epoch uint64, open int64) Partition {
+				p := Partition{Part: part, Epoch: epoch, Open: map[string]int64{}}
+				p.AddApp("app", open, 0, 1)
+				p.AddPrefix("chat", open, 0)
+				return p
+			}
+			at, reports, members := march.Add(time.Hour-3*time.Second), uint64(0), []string{"healthy", "hung"}
+			expectPeak := func(want int64, healthy ...Partition) {
+				t.Helper()
+				at, reports = at.Add(time.Second), reports+1
+				board.Take("healthy", &Report{N: reports, Partitions: healthy})
+				board.Live(members, at.UnixMilli())
+				m.Sample(at.UnixMilli(), board)
+				for _, series := range []string{AppSeries("app"), AccountSeries("acme")} {
+					row := m.Running(series, Hour).Row
+					c, _ := row.Composition()
+					if row.Channels.Peak != want || len(c.Parts) != 1 || c.Parts[0].Channels != want {
+						t.Fatalf("second %d: %s has a peak of %d with the parts %v, want %d", reports, series, row.Channels.Peak, c.Parts, want)
+					}
+				}
+			}
+			board.Take("hung", &Report{N: 1, Partitions: []Partition{partition(1, 1, 10)}})
+			for second := range int64(6) { // a new hour begins meanwhile
+				expectPeak(20, partition(0, 1, 10+second))
+			}
+			members = members[:1]
+			expectPeak(20, partition(0, 1, 16))
+			if takenOver {
+				expectPeak(21, partition(0, 1, 17), partition(1, 2, 4))
+				return
+			}
+			expectPeak(20, partition(0, 1, 17))
+			expectPeak(20, partition(0, 1, 18))
+			expectPeak(29, partition(0, 1, 19))
+		})
+	}
+}
