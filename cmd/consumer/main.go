@@ -53,7 +53,11 @@ func run(ctx context.Context, nodes []string, keyFile, state string) error {
 		}
 	}
 	listed := func() {
-		fmt.Printf("%8d  = %d channels are occupied\n", table.Seq, len(table.Channels))
+		subject := "channels are"
+		if len(table.Channels) == 1 {
+			subject = "channel is"
+		}
+		fmt.Printf("%8d  = %d %s occupied\n", table.Seq, len(table.Channels), subject)
 		checkpoint()
 	}
 	err = backend.Watch(ctx, backend.WatchConfig{URLs: nodes, Key: string(key), Set: &table, OnSync: listed}, func(c backend.Change) {

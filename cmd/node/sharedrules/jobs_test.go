@@ -219,7 +219,7 @@ var jobCases = map[string]func(*chatApp){
 		c.visit()
 		c.ask("a poison", "b poison", "c poison", "good")
 		c.expectReplies("interrupted: a ", "question.failed", "interrupted: b ", "question.failed", "interrupted: c ", "question.failed", "complete: good")
-		c.Expect(c.reported(), "the model refuses", "skipped after 3 attempts")
+		c.Expect(c.reported(), "the model refuses", "skipped after attempt 3")
 	},
 	"a cancellation ends all earlier questions": func(c *chatApp) {
 		defer c.agent()()

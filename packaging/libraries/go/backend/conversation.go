@@ -254,7 +254,7 @@ func (c *conversation) giveUp() error {
 	if err := c.tolerate(c.conclude("fail", notice)); err != nil {
 		return err
 	}
-	c.report(fmt.Errorf("the message %s was skipped after %d attempts", serial, c.maxAttempts))
+	c.report(fmt.Errorf("the message %s was skipped after attempt %d", serial, c.maxAttempts))
 	return c.acknowledge()
 }
 

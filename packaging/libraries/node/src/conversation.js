@@ -197,7 +197,7 @@ export class Conversation {
     await this.#closeDraft('interrupt');
     await this.#conclude(turn, { op: 'fail', name: `${name}.failed`, ...encode({ question: serial }) }).catch((error) => this.#tolerate(error));
     await this.#acknowledge(turn);
-    this.#report(`the message ${serial} was skipped after ${this.#maxAttempts} attempts`);
+    this.#report(`the message ${serial} was skipped after attempt ${this.#maxAttempts}`);
   }
 
   /** Drops the state of a message that is no longer retained or selected. */

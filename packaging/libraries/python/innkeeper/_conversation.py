@@ -144,7 +144,7 @@ class Conversation:
         await self._close_draft("interrupt")
         await self._notify("fail", encode(f"{message.name or 'message'}.failed", {"question": message.serial}))
         await self._acknowledge()
-        self._report(f"the message {message.serial} was skipped after {self._max_attempts} attempts")
+        self._report(f"the message {message.serial} was skipped after attempt {self._max_attempts}")
 
     async def _forget_question(self) -> None:
         """Drop the state of a message that is no longer retained or selected."""
