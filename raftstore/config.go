@@ -40,8 +40,6 @@ type Config struct {
 	Mirror bool
 	// Unmirrored lists the tables that mirrors do not receive. They can write to them all the same.
 	Unmirrored []string
-	// TableObserver may be nil.
-	TableObserver TableObserver
 
 	Forward   Forwarder // carries proposals to the leader; nil: this node proposes only while it leads
 	ClusterID string    // refuse a disk of another cluster; default: accept any
@@ -79,6 +77,14 @@ type Config struct {
 	TrailingEntries  uint64
 
 	Logger *slog.Logger // default: discard
+
+	tableObserver TableObserver
+}
+
+// WithTableObserver returns c with an observer, which may be nil. It is a function because the fields and methods of Config are public API.
+func WithTableObserver(c Config, observer TableObserver) Config {
+	c.tableObserver = observer
+	return c
 }
 
 func setDefault[T comparable](v *T, d T) {

@@ -19,7 +19,7 @@ import (
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
 var (
-	keyObserver = []byte("innkeeper.note")    // the note of Config.TableObserver
+	keyObserver = []byte("innkeeper.note")    // the note of the TableObserver
 	keyCluster  = []byte("innkeeper.cluster") // id of the cluster this log belongs to
 	keyPending  = []byte("innkeeper.init")    // init command that this node bootstrapped with, until it is committed
 )
@@ -154,7 +154,7 @@ func (s *Store) start() error {
 	if err != nil {
 		return err
 	}
-	s.machine.observed = observe.New(s.config.TableObserver, note, func(note []byte) { _ = s.disk.Set(keyObserver, note) }) // a failure stops the store
+	s.machine.observed = observe.New(s.config.tableObserver, note, func(note []byte) { _ = s.disk.Set(keyObserver, note) }) // a failure stops the store
 	discarded, err := s.guardVotes()
 	if err != nil {
 		return err

@@ -126,7 +126,7 @@ func (t *Tables) clockMs() int64 {
 	return locked(t.store, func(s *fsm.State) int64 { return s.Tables().ClockMs() })
 }
 
-// AwaitObserver returns when Config.TableObserver has seen what this node had applied before the call.
+// AwaitObserver returns when the TableObserver has seen what this node had applied before the call.
 func (t *Tables) AwaitObserver() { t.store.machine.observed.Deliver() }
 
 // Changed receives a value when a row of any table may have changed. It has one reader.

@@ -88,12 +88,12 @@ func (b *boot) openCluster(l *listeners) (err error) {
 			Relay:        c.Cluster.Relay == nil || *c.Cluster.Relay,
 			Boottime:     n.opts.Boottime, Stalled: env.Stalled, Turns: env.Turns, Logger: env.Logger,
 		},
-		Log: raftstore.Config{
+		Log: raftstore.WithTableObserver(raftstore.Config{
 			NodeID: env.NodeID, Boot: env.BootID, ClusterID: c.Cluster.ID, Release: env.Release, Level: n.opts.Level,
 			Disk: n.disk, DiskObserver: &n.diskRecord.Writes, Mirror: n.role.mirrorsLog, Unmirrored: gatewaynode.Unmirrored,
 			Retention: c.StateEvents.Retention, RetentionMax: c.StateEvents.RetentionMax, RetentionAge: c.StateEvents.RetentionAge,
-			RetentionMaxBytes: clusterview.EventRetentionBytes(env), TableObserver: b.takeovers, OnFatal: env.Fail, Logger: env.Logger,
-		},
+			RetentionMaxBytes: clusterview.EventRetentionBytes(env), OnFatal: env.Fail, Logger: env.Logger,
+		}, b.takeovers),
 		PermissionTables: appdata.PermissionTables, AdjustLog: n.opts.Log, ClockSkew: skew,
 	})
 	if err != nil {

@@ -37,9 +37,9 @@ func TestObjectsThatOlderNodesMoveAndRemove(t *testing.T) {
 				}
 				o.Log = func(log *raftstore.Config) {
 					if older {
-						log.TableObserver = nil
+						*log = raftstore.WithTableObserver(*log, nil)
 					} else if stalled {
-						log.TableObserver = apps.NewTakeovers() // nothing commits its deletions
+						*log = raftstore.WithTableObserver(*log, apps.NewTakeovers()) // nothing commits its deletions
 					}
 					if older && test.stopsAfter {
 						log.SnapshotEntries, log.TrailingEntries, log.SnapshotInterval = 1, 1, time.Second
