@@ -101,6 +101,28 @@ func TestSlowDiskIsNoHungDisk(t *testing.T) {
 	})
 }
 
+// Close gives up on a slow disk. Raft must still shut down and release the disk when the writes have ended.
+func TestStopContinuesAfterItsTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, nil)
+		defer c.close()
+		id, s := c.leader()
+		must(t, s.Membership().Commit(context.Background(), MembershipChange{IfVersion: s.View().Table.Version}))
+		c.hang(id, 9*time.Second)
+		for range 3 {
+			_, _ = s.Tables().Put(context.Background(), Put{Table: "t", Key: "k", Value: []byte("v")}) // it times out
+		}
+		if s.Close() == nil {
+			t.Fatal("Close has waited for all writes")
+		}
+		delete(c.stores, id)
+		time.Sleep(time.Minute)
+		session, err := c.disks[id].start()
+		must(t, err)
+		must(t, session.close())
+	})
+}
+
 // TestStorageStallKeepsFollowers: when the disks of all nodes hang, the leader stops. The others wait for their disks, since they
 // hold no leases, and have what is in memory only.
 func TestStorageStallKeepsFollowers(t *testing.T) {

@@ -309,11 +309,9 @@ func (s *Store) stop(graceful bool) {
 	}
 	// Futures are answered while raft runs: by a commit, or by a leader that steps down without a majority. After its
 	// shutdown some never are.
-	ok := waitFor(s.futures.Wait)
-	s.cutOff()
-	ok = ok && waitFor(func() { s.raft.Shutdown().Error() }) && waitFor(s.loops.Wait)
 	var err error
-	if !ok || !waitFor(func() { err = s.disk.close() }) {
+	if !runSteps(s.futures.Wait, s.cutOff, func() { s.raft.Shutdown().Error() }, s.loops.Wait, func() { err = s.disk.close() }) {
+		s.cutOff()
 		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.file())
 		return
 	}
@@ -332,21 +330,23 @@ func (s *Store) handOver() {
 	}
 }
 
-// waitFor runs wait and reports whether it came back within stopTimeout.
-func waitFor(wait func()) bool {
-	done := make(chan struct{})
-	go func() { // ends with wait; only a disk that hangs makes it outlive the store
-		defer close(done)
-		wait()
+// runSteps runs steps in order, and returns false as soon as one has taken stopTimeout. The remaining steps still run when it ends.
+func runSteps(steps ...func()) bool {
+	done := make(chan struct{}, len(steps))
+	go func() { // only a disk that hangs makes it outlive the store
+		for _, step := range steps {
+			step()
+			done <- struct{}{}
+		}
 	}()
-	t := time.NewTimer(stopTimeout)
-	defer t.Stop()
-	select {
-	case <-done:
-		return true
-	case <-t.C:
-		return false
+	for range steps {
+		select {
+		case <-done:
+		case <-time.After(stopTimeout):
+			return false
+		}
 	}
+	return true
 }
 
 // spawn is future for the collector, which spawns nothing any more once it is closed.
