@@ -184,11 +184,22 @@ func (p *pass) run(ctx context.Context, firstMs int64) (err error) {
 		}
 	}
 	due := p.findDue()
+	byEnd := map[int64][]meter.Period{}
+	for period := range due {
+		byEnd[period.ToMs] = append(byEnd[period.ToMs], period)
+	}
 	// A period that cannot be read, for example because a file is lost, does not hold up the others.
-	for _, period := range slices.SortedFunc(maps.Keys(due), func(a, b meter.Period) int { return cmp.Compare(b.ToMs, a.ToMs) }) {
-		for batch := range slices.Chunk(due[period], batchAccounts) {
-			err = cmp.Or(err, p.issue(ctx, period, batch))
+	for _, endMs := range slices.Backward(slices.Sorted(maps.Keys(byEnd))) {
+		var failure error
+		for _, period := range byEnd[endMs] {
+			for batch := range slices.Chunk(due[period], batchAccounts) {
+				failure = cmp.Or(failure, p.issue(ctx, period, batch))
+			}
 		}
+		if failure == nil {
+			p.cursor.Attempts = p.cursor.Attempts.finish(endMs)
+		}
+		err = cmp.Or(err, failure)
 	}
 	if err != nil || len(due) == 0 {
 		return err
@@ -273,13 +284,13 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 		account := meter.Account{ID: row.Account, Incarnation: row.AccountIncarnation}
 		rows[account] = append(rows[account], row)
 	}
-	if err := p.recordAttempt(ctx, period.ToMs); err != nil {
-		return err
-	}
 	late := p.isLate(period)
 	for some := range slices.Chunk(bills, concurrentWrites) {
 		if !p.Leads() {
 			return errDeposed
+		}
+		if err := p.recordAttempt(ctx, accountRange{period, bills[0].account.ID, some[len(some)-1].account.ID}); err != nil {
+			return err
 		}
 		errs := make([]error, len(some))
 		var writes sync.WaitGroup

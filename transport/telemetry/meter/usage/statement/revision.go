@@ -32,8 +32,8 @@ func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []b
 	}
 	// A loss is recorded before its blocks are deleted, so in this order it explains every head that has disappeared.
 	losses := documentLosses(coverage.Read(p.Usage.Log))
-	attempted := p.cursor.attemptsBefore(len(losses)).has(period.ToMs)
-	losses = slices.DeleteFunc(losses, func(l meter.Loss) bool { return !attempted || !l.CoversDocuments(period.ToMs) })
+	attempted := p.cursor.attemptsBefore(len(losses))
+	losses = slices.DeleteFunc(losses, func(l meter.Loss) bool { return !l.CoversDocuments(period.ToMs) })
 	for _, newest := range slices.CompactFunc(heads, func(a, b head) bool { return a.account == b.account }) {
 		delete(next, newest.account)
 		if len(p.corrections)+len(losses) == 0 {
@@ -51,7 +51,8 @@ func (p *pass) nextRevisions(ctx context.Context, period meter.Period, bills []b
 	unused := unusedRevision(period.ToMs, p.corrections, losses)
 	for account, r := range next {
 		key := ref{account: account, endMs: period.ToMs}.key()
-		if slices.ContainsFunc(losses, func(l meter.Loss) bool { return l.CoversDocument(key) }) {
+		covered := slices.ContainsFunc(losses, func(l meter.Loss) bool { return l.CoversDocument(key) })
+		if covered && attempted.has(accountRange{period, account.ID, account.ID}) {
 			next[account] = revision{max(r.number, unused), true}
 		}
 	}
