@@ -1,9 +1,11 @@
 package meter
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -87,10 +89,52 @@ func StartsOf(table, key string) (u Unit, starts Period, ok bool) {
 	return u, Period{start, start + 1}, u >= 0
 }
 
-// FirstInBlock returns the start of the oldest interval in a row of TableBlocks.
-func FirstInBlock(a *Archive, row Stored) (startMs int64, err error) {
-	startMs = math.MaxInt64
+// StartsInBlock returns the starts of the oldest and the newest interval in a row of TableBlocks.
+func StartsInBlock(a *Archive, row Stored) (firstMs, lastMs int64, err error) {
+	firstMs = math.MaxInt64
 	key, _ := parseBlockKey(row.Key)
-	err = a.walkBlock(block{key, row}, func(r record) { startMs = min(startMs, r.start) })
-	return startMs, err
+	err = a.walkBlock(block{key, row}, func(r record) { firstMs, lastMs = min(firstMs, r.start), max(lastMs, r.start) })
+	return firstMs, lastMs, err
+}
+
+// MissingUntil compares the intervals of a unit with the next coarser ones that overlap a period. If those have more usage, it returns
+// the time before which the finer ones may have expired. Otherwise it returns 0.
+func MissingUntil(ctx context.Context, a *Archive, u Unit, p Period) (untilMs int64, err error) {
+	coarser := u + 1
+	p = Period{coarser.Start(p.FromMs), coarser.End(coarser.Start(p.ToMs - 1))}
+	names, err := a.SeriesOf(p)
+	if err != nil {
+		return 0, err
+	}
+	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, AppSeries("")) })
+	excess, firstMs := map[int64]int64{}, p.ToMs // by the start of the coarser interval
+	for unit, sign := range map[Unit]int64{coarser: 1, u: -1} {
+		s, err := a.scan(selection{names: names, unit: unit, starts: p})
+		if err != nil {
+			return 0, err
+		}
+		if err := s.each(ctx, func(_ int, e *Entry) {
+			excess[coarser.Start(e.StartMs)] += sign * additiveTotal(&e.Row)
+			if unit == u {
+				firstMs = min(firstMs, e.StartMs)
+			}
+		}); err != nil {
+			return 0, err
+		}
+	}
+	for start, amount := range excess {
+		if amount > 0 && start < firstMs {
+			untilMs = max(untilMs, min(coarser.End(start), firstMs))
+		}
+	}
+	return untilMs, nil
+}
+
+// additiveTotal adds up the figures of a row that are the sums of those of its finer intervals.
+func additiveTotal(r *Row) int64 {
+	total := r.Channels.Area + r.Connections.Area
+	for _, n := range r.Counters {
+		total += int64(n)
+	}
+	return total
 }

@@ -33,7 +33,7 @@ func keepingHours(kept time.Duration) meter.Retention {
 // lead begins a term.
 func lead(t *testing.T, log tables.Log, cluster string, r meter.Retention, finalMs, nowMs int64) *Writer {
 	t.Helper()
-	w := &Writer{Log: log, ClusterID: cluster, Retention: r, FinalMs: finalMs}
+	w := &Writer{Log: log, Archive: meter.NewArchive(archiveLog{log}), ClusterID: cluster, Retention: r, FinalMs: finalMs}
 	w.Sampled(nowMs)
 	if err := w.Record(t.Context()); err != nil {
 		t.Fatal(err)

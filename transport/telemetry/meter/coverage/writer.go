@@ -109,7 +109,10 @@ func (w *Writer) recordRetention(ctx context.Context, firstMs int64) error {
 		next, current := lifetime{Unit: u, FromMs: u.Start(w.FinalMs), KeptMs: w.Retention[u].Milliseconds()}, recorded.current(u)
 		var changes []lifetime
 		if len(current) == 0 {
-			changes = stored().lifetimes(u, firstMs)
+			changes = stored().lifetimes(ctx, u, firstMs)
+			if err := ctx.Err(); err != nil { // the survey is incomplete
+				return err
+			}
 		} else {
 			changes = replace(current, next, max(firstMs, w.FinalMs))
 		}
