@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/transport/telemetry/meter/coverage"
 )
 
 // stopWithoutQuorum leaves 100 committed messages, and 7 that only the file of the first node has.
@@ -51,11 +52,8 @@ func TestSavedUsageIsNotBilledToTheNextAppWithItsID(t *testing.T) {
 		a := billedApp{c.App()}
 		a.signUp(`"name":"Acme"`, "shop")
 		a.stopWithoutQuorum()
-		c.Nodes[1].Start()
-		c.Nodes[2].Start()
-		c.Nodes[1].AwaitReady()
+		a.continueWithoutSavedUsage()
 		other := billedApp{a.On(1)}
-		time.Sleep(usageCommitted)
 		other.control("DELETE", "/apps/shop", "")
 		other.control("POST", "/accounts", `{"id":"next"}`)
 		time.Sleep(2 * time.Minute) // the ID is free once the app's data is removed
@@ -66,5 +64,58 @@ func TestSavedUsageIsNotBilledToTheNextAppWithItsID(t *testing.T) {
 		a.expectMessages("account=next", "next/=0 next/shop=0")
 		time.Sleep(10 * time.Minute)
 		a.Expect(c.Log(), "saved usage has expired")
+		a.expectDropped()
+	})
+}
+
+// expectDropped checks that the report names the first minute, in which stopWithoutQuorum has sent its messages.
+func (a billedApp) expectDropped() {
+	a.T.Helper()
+	r := a.report("account=acme")
+	if r.Complete || len(r.Gaps) == 0 || r.Gaps[0].Kind != coverage.Dropped || !r.Gaps[0].Start.Equal(r.Start) || r.Gaps[0].End.Sub(r.Start) > 2*time.Minute {
+		a.Fatalf("the report has complete=%t and the gaps %v", r.Complete, r.Gaps)
+	}
+}
+
+// continueWithoutSavedUsage starts the two nodes that stopWithoutQuorum has killed.
+func (a billedApp) continueWithoutSavedUsage() {
+	a.Nodes[1].Start()
+	a.Nodes[2].Start()
+	a.Nodes[1].AwaitReady()
+	time.Sleep(usageCommitted)
+}
+
+func TestSavedUsageWaitsForItsNode(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.signUp(`"name":"Acme"`, "shop")
+		a.stopWithoutQuorum()
+		a.continueWithoutSavedUsage()
+		time.Sleep(10 * time.Minute)
+		c.Start()
+		a.expectPublished("", 107, 107)
+		if r := a.report("account=acme"); !r.Complete {
+			a.Fatalf("the report has the gaps %v", r.Gaps)
+		}
+	})
+}
+
+func TestLateUsageOfAMovedAppBecomesAGap(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.signUp(`"name":"Acme"`, "shop")
+		a.stopWithoutQuorum()
+		time.Sleep(time.Hour)
+		a.continueWithoutSavedUsage()
+		other := billedApp{a.On(1)}
+		other.control("POST", "/accounts", `{"id":"buyer"}`)
+		other.control("PATCH", "/apps/shop", `{"accountId":"buyer"}`)
+		time.Sleep(usageCommitted)
+		c.Start()
+		a.Must(c.Nodes[0].Stop()) // it writes the file again
+		c.Start()
+		time.Sleep(10 * time.Minute)
+		a.expectMessages("split=account&account=buyer", "buyer/=0 buyer/shop=0")
+		a.expectDropped()
 	})
 }

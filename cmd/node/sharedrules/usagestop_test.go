@@ -135,7 +135,7 @@ func TestSavedUsageIsBilledOnce(t *testing.T) {
 		a.Must(last.Stop())
 		c.Nodes[1].Start()
 		c.Nodes[2].Start()
-		for _, absence := range []time.Duration{time.Minute, 0, 12 * time.Minute} {
+		for _, absence := range []time.Duration{time.Minute, 0, 61 * time.Second} {
 			time.Sleep(absence)
 			last.Start()
 			last.AwaitReady()
@@ -145,6 +145,9 @@ func TestSavedUsageIsBilledOnce(t *testing.T) {
 			}
 			if _, err := os.Stat(path); err == nil {
 				a.Fatalf("the file remains after an absence of %v", absence)
+			}
+			if absence == 0 {
+				time.Sleep(12 * time.Minute) // baselines expire only while all core nodes run
 			}
 			a.Must(last.Stop())
 			a.Must(os.WriteFile(path, saved, 0o600))

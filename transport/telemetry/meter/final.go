@@ -29,7 +29,7 @@ type Watermark struct {
 	Regions []string `json:"regions,omitempty"`
 	// Boots were members when FinalMs was reached.
 	Boots []string `json:"boots,omitempty"`
-	// Advances counts the changes of FinalMs, and LastTicks has the last Tick at which each boot with baselines may have been a member.
+	// Advances counts the ticks (see NextTick), and LastTicks has the last Tick at which each boot with baselines may have been a member.
 	// Both need feature level 7.
 	Advances  uint64            `json:"advances,omitempty"`
 	LastTicks map[string]uint64 `json:"last_ticks,omitempty"`

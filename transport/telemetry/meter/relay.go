@@ -15,6 +15,8 @@ const (
 	heldTicks = bootsKept / minuteMs
 	// acceptedTicks is how old a relayed report may be. It leaves time for the report to stay on a board.
 	acceptedTicks = heldTicks - 2
+	// spareBoots is how many former boots, besides one for each member, can keep their baselines for an absent node.
+	spareBoots = 4
 )
 
 // Relays returns the counters that each dead boot has reported last.
@@ -82,9 +84,12 @@ func (m *Meter) HoldBaselines(committed Watermark) {
 	m.baselines.tick, m.baselines.lastTicks = committed.Tick(), committed.LastTicks
 }
 
-// NextTick returns a watermark, whose Boots must be current, with the next tick.
-func (m *Meter) NextTick(w Watermark) Watermark {
-	w.Advances++
+// NextTick returns a watermark, whose Boots must be current, with the next tick. An absent core node may have saved reports, so the tick
+// stays the same until it returns, or until too many baselines have accumulated.
+func (m *Meter) NextTick(w Watermark, coreNodeAbsent bool) Watermark {
+	if former := len(m.baselines.bootSeenMs) - len(w.Boots); !coreNodeAbsent || former > len(w.Boots)+spareBoots {
+		w.Advances++
+	}
 	last := map[string]uint64{}
 	for id := range m.baselines.bootSeenMs {
 		last[id] = cmp.Or(w.LastTicks[id], w.Tick())

@@ -1,6 +1,9 @@
 package meter
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+)
 
 func TestRelayedReportIsAcceptedOnlyWithItsBaselines(t *testing.T) {
 	nowMs := march.UnixMilli()
@@ -47,7 +50,7 @@ func TestSavedReportIsCountedAtMostOnce(t *testing.T) {
 			s.log.write(s.meter, s.nowMs)
 		}
 		for range ticks {
-			s.watermark, s.board = s.meter.NextTick(s.watermark), NewBoard()
+			s.watermark, s.board = s.meter.NextTick(s.watermark, false), NewBoard()
 			s.lead()
 			s.meter.HoldBaselines(s.watermark)
 			sample()
@@ -64,7 +67,7 @@ func TestSavedReportIsCountedAtMostOnce(t *testing.T) {
 		if got := s.meter.Running("a/x", Month).Row.Counters[InboundREST]; got != want || awaited != (want == 3) || NewArchive(s.log).Awaits(saved) {
 			t.Errorf("after %d ticks, %d messages are counted, want %d; the report was awaited: %v", ticks, got, want, awaited)
 		}
-		if kept := len(s.meter.NextTick(s.watermark).LastTicks) > 0; kept != (ticks <= heldTicks) {
+		if kept := len(s.meter.NextTick(s.watermark, false).LastTicks) > 0; kept != (ticks <= heldTicks) {
 			t.Errorf("after %d ticks, the boot is kept: %v", ticks, kept)
 		}
 	}
@@ -97,6 +100,22 @@ func TestSavedReportsAreDatedAtTheirStops(t *testing.T) {
 		}
 		if err != nil || len(got) != 3 || got[0] != 2 || got[2] != 1 || got[5] != 1 {
 			t.Errorf("%s has these messages by day: %v, %v", series, got, err)
+		}
+	}
+}
+
+func TestBaselinesForAnAbsentNodeAreBounded(t *testing.T) {
+	s := newSite(t)
+	for restarts := range 50 {
+		boot, board := fmt.Sprint("boot", restarts), NewBoard()
+		s.nowMs += hourMs
+		board.Live([]string{boot}, s.nowMs)
+		s.meter.HoldBaselines(s.watermark)
+		s.meter.Sample(s.nowMs, board)
+		s.watermark.Boots = []string{boot}
+		s.watermark = s.meter.NextTick(s.watermark, true)
+		if w := s.watermark; restarts <= spareBoots && w.Advances > 0 || len(w.LastTicks) > 2+spareBoots+heldTicks {
+			t.Fatalf("after %d restarts, the watermark is %+v", restarts, w)
 		}
 	}
 }

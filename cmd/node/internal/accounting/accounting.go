@@ -151,6 +151,8 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
+		CoreNodeAbsent: func() bool { return len(view.CoreMembers()) > len(view.LiveCoreNodes()) },
+
 		Host:     func() recorder.Host { return a.sources.Host },
 		Gateway:  func() recorder.Gateway { return a.sources.Gateway },
 		Requests: func() map[string]meter.RequestCounts { return a.sources.Requests() },

@@ -5,7 +5,7 @@
 //   - writer.go: the leader commits each entry before the watermark passes it.
 //   - affected.go: the accounts to which the gap of a wrong clock applies.
 //   - survey.go: the entries for usage that an older release has stored.
-//   - loss.go: the entries for files that an operator has given up.
+//   - loss.go: the entries for files that an operator has given up, and for saved usage that has expired.
 package coverage
 
 import (
@@ -44,6 +44,8 @@ const (
 	Expired Kind = "expired"
 	// Lost is time whose intervals were in a file of which no intact copy remained.
 	Lost Kind = "lost"
+	// Dropped is the time before a node stopped without a quorum, if the usage that it saved could no longer be counted.
+	Dropped Kind = "dropped"
 )
 
 // Incomplete reports whether usage may be missing or misdated in such a gap.

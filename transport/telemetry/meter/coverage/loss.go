@@ -21,6 +21,15 @@ func RecordLoss(ctx context.Context, log tables.Log, l meter.Loss) error {
 	return err
 }
 
+// RecordDropped commits a gap of the kind Dropped. Any node may call it, also repeatedly.
+func RecordDropped(ctx context.Context, log tables.Log, p meter.Period, w meter.Watermark) error {
+	g := Gap{Kind: Dropped, FromMs: p.FromMs, ToMs: meter.Minute.End(meter.Minute.Start(p.ToMs)), Term: w.MeterTerm(w.Term)}
+	value, _ := json.Marshal(g) // plain data
+	// Nodes can report the same start with different ends.
+	_, err := log.Put(ctx, tables.Put{Table: Table, Key: fmt.Sprintf("%s/%d", g.key(), g.ToMs), Value: value})
+	return err
+}
+
 // ReadLosses returns the accepted losses without decoding the rest of the coverage.
 func ReadLosses(log tables.Log) []meter.Loss { return decode[meter.Loss](log, lossPrefix) }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/cluster/protocol"
@@ -27,23 +28,26 @@ type Flusher struct {
 	// sampling and writing pass work to the two goroutines of the Recorder.
 	sampling, writing chan func(context.Context)
 	saved             savedReports
+	committed         atomic.Bool // a leader has confirmed the last Flush
 }
 
 // Flush reports this node's usage immediately. On a core node, it then waits until the leader has committed the usage of all members, so
 // that nodes that stop together keep their quorum until then.
-func (f *Flusher) Flush(ctx context.Context) error {
+func (f *Flusher) Flush(ctx context.Context) (err error) {
 	c := &f.r.c
+	f.committed.Store(false)
 	if err := f.report(ctx); err != nil {
 		return err
 	}
-	if c.Cluster.IsLeader() {
-		return f.commit(ctx)
-	}
-	leader := c.Cluster.Leader()
-	if leader == "" || !f.saves() {
+	switch leader := c.Cluster.Leader(); {
+	case c.Cluster.IsLeader():
+		err = f.commit(ctx)
+	case leader == "" || !f.saves():
 		return nil
+	default:
+		_, err = c.Ask(ctx, leader, []byte(requestCommit))
 	}
-	_, err := c.Ask(ctx, leader, []byte(requestCommit))
+	f.committed.Store(err == nil)
 	return err
 }
 
@@ -101,7 +105,7 @@ func (f *Flusher) Save() error {
 	reports := f.r.board.LastReports()
 	f.r.mu.Unlock()
 	f.saved.add(append(reports, f.ownReport()))
-	return f.saved.write()
+	return f.saved.write(f.committed.Load())
 }
 
 func (f *Flusher) saves() bool {

@@ -7,6 +7,9 @@ import (
 	"innkeeper/transport/telemetry/meter/attribution"
 )
 
+// lateReportMs is the age from which a saved report is no longer part of a failover, and is billed only to the app's account at the stop.
+const lateReportMs = 8 * 60_000
+
 // takeSaved passes on the reports that nodes have delivered from their files. Before the first sample, the time of the stop is not final yet,
 // so their usage is recorded at that time. Recorder.mu is held.
 func (t *term) takeSaved(inbox, board *meter.Board, nowMs int64) {
@@ -27,7 +30,10 @@ func (t *term) takeSaved(inbox, board *meter.Board, nowMs int64) {
 func (t *term) acceptable(inbox *meter.Board, nowMs int64) (reports []*meter.Report) {
 	for _, report := range inbox.LastReports() {
 		if t.meter.Accepts(report, nowMs) {
-			report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool { return t.reusedSince(app.ID, report.SavedMs) })
+			late := t.meter.Sampled() && nowMs-report.SavedMs > lateReportMs
+			report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool {
+				return t.reusedSince(app.ID, report.SavedMs) || late && t.leftSince(app.ID, report.SavedMs)
+			})
 			reports = append(reports, report)
 		}
 	}
@@ -48,4 +54,14 @@ func (t *term) reusedSince(app string, ms int64) bool {
 	}
 	life := t.c.Attributions.Book.History(attribution.Subject{Kind: attribution.App, ID: app}).Life(a.Incarnation)
 	return len(life) == 0 || life[0].AtMs > ms
+}
+
+// leftSince reports whether an app is deleted, or belongs to another account than at a time.
+func (t *term) leftSince(app string, ms int64) bool {
+	if t.c.Attributions == nil {
+		return false
+	}
+	history := t.c.Attributions.Book.History(attribution.Subject{Kind: attribution.App, ID: app})
+	last := history.Last()
+	return len(history) > 0 && (last.Ended || history.Life(last.Incarnation).Before(ms).Account != last.Account)
 }

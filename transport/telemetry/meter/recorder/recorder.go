@@ -70,6 +70,8 @@ type Config struct {
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
 	// OtherCoreNodes returns the other members that can become the leader.
 	OtherCoreNodes func() []string
+	// CoreNodeAbsent reports whether a core node is down and has not been removed. It may be nil.
+	CoreNodeAbsent func() bool
 	// Host and Gateway are called once Run was.
 	Host    func() Host
 	Gateway func() Gateway

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/history"
 )
 
@@ -28,20 +30,34 @@ const maxSavedBytes = 1 << 30
 type savedReports struct {
 	r *Recorder
 
-	mu        sync.Mutex
-	clusterID string          // of the file that was loaded
-	loaded    []*meter.Report // from the previous boot
-	added     []*meter.Report // for the next one
+	mu     sync.Mutex
+	header savedHeader     // of the file that was loaded
+	loaded []*meter.Report // from the previous boot
+	added  []*meter.Report // for the next one
+}
+
+// savedHeader describes the reports in SavedFile.
+type savedHeader struct {
+	ClusterID string `json:"cluster"`
+	// Unconfirmed has the time before each stop whose usage no leader has confirmed. Each ends at the SavedMs of that stop's reports.
+	Unconfirmed []meter.Period `json:"unconfirmed,omitempty"`
 }
 
 // savedFormat is the content of SavedFile, which is compressed JSON.
 type savedFormat struct {
-	ClusterID string   `json:"cluster"`
-	Reports   [][]byte `json:"reports"`
+	savedHeader
+	Reports [][]byte `json:"reports"`
 }
 
-func encodeSaved(clusterID string, reports []*meter.Report) []byte {
-	content := savedFormat{ClusterID: clusterID}
+// unconfirmedOf returns the entries of Unconfirmed to which some reports belong.
+func (h savedHeader) unconfirmedOf(reports []*meter.Report) []meter.Period {
+	return slices.DeleteFunc(slices.Clone(h.Unconfirmed), func(p meter.Period) bool {
+		return !slices.ContainsFunc(reports, func(r *meter.Report) bool { return r.SavedMs == p.ToMs })
+	})
+}
+
+func encodeSaved(header savedHeader, reports []*meter.Report) []byte {
+	content := savedFormat{savedHeader: header}
 	for _, report := range reports {
 		content.Reports = append(content.Reports, report.Append(nil))
 	}
@@ -52,27 +68,27 @@ func encodeSaved(clusterID string, reports []*meter.Report) []byte {
 	return file.Bytes()
 }
 
-func decodeSaved(file []byte) (clusterID string, reports []*meter.Report, err error) {
+func decodeSaved(file []byte) (header savedHeader, reports []*meter.Report, err error) {
 	r, err := gzip.NewReader(bytes.NewReader(file))
 	if err != nil {
-		return "", nil, err
+		return savedHeader{}, nil, err
 	}
 	text, err := io.ReadAll(io.LimitReader(r, maxSavedBytes)) // it verifies the checksum
 	if err != nil {
-		return "", nil, err
+		return savedHeader{}, nil, err
 	}
 	var content savedFormat
 	if err := json.Unmarshal(text, &content); err != nil {
-		return "", nil, err
+		return savedHeader{}, nil, err
 	}
 	for _, encoded := range content.Reports {
 		report, err := meter.DecodeReport(encoded)
 		if err != nil {
-			return "", nil, err
+			return savedHeader{}, nil, err
 		}
 		reports = append(reports, report)
 	}
-	return content.ClusterID, reports, nil
+	return content.savedHeader, reports, nil
 }
 
 func (s *savedReports) path() string { return filepath.Join(s.r.c.DataDir, SavedFile) }
@@ -84,7 +100,7 @@ func (s *savedReports) load() {
 	}
 	file, err := os.ReadFile(s.path())
 	if err == nil {
-		s.clusterID, s.loaded, err = decodeSaved(file)
+		s.header, s.loaded, err = decodeSaved(file)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.r.c.Logger.Warn("saved usage is unreadable; the last seconds before this node stopped may not be billed", "file", s.path(), "err", err)
@@ -101,7 +117,6 @@ func (s *savedReports) deliver() {
 		return
 	}
 	s.dropForeign()
-	s.warnOfExpiry()
 	s.loaded = s.uncommitted(s.loaded)
 	for _, report := range s.loaded {
 		if self := c.Cluster.Self(); leader == self.Node {
@@ -115,23 +130,45 @@ func (s *savedReports) deliver() {
 	}
 }
 
-func (s *savedReports) warnOfExpiry() {
-	watermark := s.r.Watermark()
-	if i := slices.IndexFunc(s.loaded, func(report *meter.Report) bool { return report.Expired(watermark) }); i >= 0 {
-		s.r.c.Logger.Warn("saved usage has expired; the last seconds before this node stopped are billed only if another node had them",
-			"stopped", time.UnixMilli(s.loaded[i].SavedMs).UTC())
+// recordDropped commits a gap for each unconfirmed stop whose reports have expired. The next delivery then discards them.
+func (s *savedReports) recordDropped(ctx context.Context) error {
+	for _, p := range s.expiredStops() {
+		if err := coverage.RecordDropped(ctx, s.r.c.Log, p, s.r.Watermark()); err != nil {
+			return err
+		}
+		s.r.c.Logger.Warn("saved usage has expired; reports mark the time before this node stopped as incomplete", "stopped", time.UnixMilli(p.ToMs).UTC())
+		s.mu.Lock()
+		s.header.Unconfirmed = slices.DeleteFunc(s.header.Unconfirmed, func(other meter.Period) bool { return other == p })
+		s.mu.Unlock()
 	}
+	return nil
+}
+
+func (s *savedReports) expiredStops() []meter.Period {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := &s.r.c; len(s.loaded) == 0 || c.Cluster.Leader() == "" || s.header.ClusterID != c.ClusterID() {
+		return nil
+	}
+	watermark := s.r.Watermark()
+	return s.header.unconfirmedOf(slices.DeleteFunc(slices.Clone(s.loaded), func(r *meter.Report) bool { return !r.Expired(watermark) }))
 }
 
 // dropForeign discards the reports from before a restore or a recovery, after which the baselines and ticks no longer match them.
 func (s *savedReports) dropForeign() {
-	if s.clusterID != s.r.c.ClusterID() {
+	if s.header.ClusterID != s.r.c.ClusterID() {
 		s.loaded = nil
 	}
 }
 
+// uncommitted keeps the expired reports of an unconfirmed stop for recordDropped.
 func (s *savedReports) uncommitted(reports []*meter.Report) []*meter.Report {
-	return slices.DeleteFunc(reports, func(report *meter.Report) bool { return !s.r.Awaits(report) })
+	return slices.DeleteFunc(reports, func(report *meter.Report) bool {
+		if s.r.Awaits(report) {
+			return false
+		}
+		return !report.Expired(s.r.Watermark()) || len(s.header.unconfirmedOf([]*meter.Report{report})) == 0
+	})
 }
 
 // add takes reports that name their boots. It ends the deliveries.
@@ -141,8 +178,9 @@ func (s *savedReports) add(reports []*meter.Report) {
 	s.added = append(s.added, reports...)
 }
 
-// write replaces the file with the latest report of each boot, including those that the previous boot has left.
-func (s *savedReports) write() error {
+// write replaces the file with the latest report of each boot, including those that the previous boot has left. confirmed means that a
+// leader has committed the usage of all members during this stop.
+func (s *savedReports) write(confirmed bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropForeign()
@@ -155,5 +193,11 @@ func (s *savedReports) write() error {
 	if len(reports) == 0 {
 		return os.RemoveAll(s.path())
 	}
-	return history.ReplaceFile(s.path(), s.path()+".tmp", encodeSaved(s.r.c.ClusterID(), reports))
+	if !confirmed {
+		// The quorum may have ended long before the stop.
+		fromMs := cmp.Or(s.r.Watermark().FinalMs, meter.Minute.Start(nowMs-countedAfterMs))
+		s.header.Unconfirmed = append(s.header.Unconfirmed, meter.Period{FromMs: min(fromMs, nowMs-1), ToMs: nowMs})
+	}
+	header := savedHeader{s.r.c.ClusterID(), s.header.unconfirmedOf(reports)}
+	return history.ReplaceFile(s.path(), s.path()+".tmp", encodeSaved(header, reports))
 }

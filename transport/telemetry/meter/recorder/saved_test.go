@@ -13,12 +13,12 @@ func savedExample() []*meter.Report {
 }
 
 func TestDamagedFileGivesNoWrongUsage(t *testing.T) {
-	file := encodeSaved("cluster", savedExample())
+	file := encodeSaved(savedHeader{ClusterID: "cluster"}, savedExample())
 	for i := range file {
 		damaged := slices.Clone(file)
 		damaged[i] ^= 4
-		if id, reports, err := decodeSaved(damaged); err == nil && (id != "cluster" || !reflect.DeepEqual(reports, savedExample())) {
-			t.Errorf("a change of byte %d gives %q and %+v", i, id, reports)
+		if header, reports, err := decodeSaved(damaged); err == nil && (header.ClusterID != "cluster" || !reflect.DeepEqual(reports, savedExample())) {
+			t.Errorf("a change of byte %d gives %+v and %+v", i, header, reports)
 		}
 		if _, _, err := decodeSaved(file[:i]); err == nil {
 			t.Errorf("the first %d bytes are accepted", i)
@@ -27,7 +27,7 @@ func TestDamagedFileGivesNoWrongUsage(t *testing.T) {
 }
 
 func FuzzSavedReports(f *testing.F) {
-	f.Add(encodeSaved("cluster", savedExample()))
+	f.Add(encodeSaved(savedHeader{ClusterID: "cluster"}, savedExample()))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if _, reports, err := decodeSaved(file); err != nil && len(reports) > 0 {
 			t.Fatal("an unreadable file has reports")

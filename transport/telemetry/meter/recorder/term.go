@@ -212,8 +212,9 @@ func (r *Recorder) advanceWatermark(t *term) error {
 		next.SinceMs = finalMs
 	}
 	if r.c.Features.Active(protocol.SavedUsage) {
+		absent := r.c.CoreNodeAbsent != nil && r.c.CoreNodeAbsent()
 		r.mu.Lock()
-		next = t.meter.NextTick(next)
+		next = t.meter.NextTick(next, absent)
 		r.mu.Unlock()
 	}
 	return t.writeWatermark(t.withExactness(next, shares))
