@@ -128,3 +128,12 @@ func TestClosedWaitsForItsCounts(t *testing.T) {
 	waits = false // somebody wants to know of closing as well
 	left(&frame.Counts{}).tick("close")
 }
+
+func TestChannelWithAWaitingPublishIsInUse(t *testing.T) {
+	st := newStand(t, Settings{})
+	st.now.Leased = false
+	st.step(pub(gwA))
+	if !st.s.InUse() {
+		t.Error("the removal of the app would not wait for the publish")
+	}
+}

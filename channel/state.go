@@ -63,9 +63,9 @@ func (s *State) Restoring() bool { return s.occupancy.Restoring() }
 // Counts returns the attachments on all gateways, and the number of presence members.
 func (s *State) Counts() frame.Counts { return s.occupancy.Counts() }
 
-// InUse reports whether the channel is open, has presence, or may still add an event to the partition log.
+// InUse reports whether the channel is open, has presence or waiting writes, or may still add an event to the partition log.
 func (s *State) InUse() bool {
-	return s.Open() || !s.presence.Idle() || s.occupancy.InLog() || !s.extras.members().Idle() || s.extras.regions() != nil
+	return s.Open() || !s.presence.Idle() || s.occupancy.InLog() || !s.extras.idle()
 }
 
 // SetReportedCounts notes the latest counts that all occupancy rules have accepted. nil means that there are no such rules.

@@ -423,6 +423,9 @@ func (p *partition) put(g channel.Gateway, epoch uint64, app, name string, in ch
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.host.roster.Load().isGone(g) {
+		return frame.NotOwner // nothing would remove its members, and the ID of its app may have a new app by now
+	}
 	if !p.owns(epoch) {
 		if p.wait(g, epoch, in) {
 			return frame.Accepted
@@ -431,9 +434,6 @@ func (p *partition) put(g channel.Gateway, epoch uint64, app, name string, in ch
 	}
 	if p.term.routes.Load().refuses {
 		return frame.TooFewReplicas
-	}
-	if in.Kind == channel.InPresence && p.roster.isGone(g) {
-		return frame.NotOwner // as in wait
 	}
 	if refusal := p.host.room(app, &in); refusal != frame.Accepted {
 		return refusal

@@ -85,7 +85,7 @@ type link interface {
 
 // handshake initializes a connection from its request.
 func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
-	c.openedFenced = c.g.fenced.Load() // before keys are looked up: without a lease, some may be unknown
+	c.openedFenced = c.g.hub.fenced.Load() // before keys are looked up: without a lease, some may be unknown
 	h := d.Open(r)
 	c.format, c.graceMs, c.openedMs = h.Format, int32(h.PresenceGrace.Milliseconds()), time.Now().UnixMilli()
 	c.handler, c.noResume = h.Handler, h.NoResume

@@ -25,7 +25,7 @@
 //
 // Publishes go to the owner in arrival order and are repeated on each new session until they are answered; owners drop duplicates by
 // connection and MsgSerial. A client receives results in the order of its publishes. After Config.RequestTimeout the result is an
-// error, and the outcome of the publish is unknown. Appends to one message may first be joined; see rollup.go.
+// error, and the outcome of the publish is unknown. None is sent without a lease. Appends to one message may first be joined; see rollup.go.
 //
 // Nothing is dropped silently. A full outbox closes the connection and asks the client to reconnect. A full shard queue makes
 // FromOwner return false, which restarts the session with that owner.

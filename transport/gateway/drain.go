@@ -46,7 +46,7 @@ func (g *Gateway) Drain(ctx context.Context, spread time.Duration) error {
 		}
 		if g.conns.len() > 0 {
 			lastSeen = time.Now()
-		} else if g.fenced.Load() || g.hub.departuresConfirmed() || time.Since(lastSeen) > departureTimeout {
+		} else if g.hub.fenced.Load() || g.hub.departuresConfirmed() || time.Since(lastSeen) > departureTimeout {
 			return nil
 		}
 		select {

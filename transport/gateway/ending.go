@@ -66,7 +66,7 @@ func endingOf(c *Conn) ending {
 	now := time.Now()
 	e := ending{
 		reason: c.closeReason(), closeFrame: c.closeFrame, pongOverdue: c.liveness.pong.overdue(),
-		keptWaiting: c.g.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
+		keptWaiting: c.g.hub.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
 		silence:     c.heardAt.age(now),
 	}
 	if l, ok := c.link.(*socketLink); ok {

@@ -36,7 +36,6 @@ type Gateway struct {
 	counters  counters
 	meters    appMeters
 
-	fenced        atomic.Bool
 	leaseRestored chan struct{} // closed when the current fence ends; owned by the caller of Fence
 	draining      atomic.Bool
 	refusing      chan struct{} // closed when draining is set

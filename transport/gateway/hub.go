@@ -71,6 +71,7 @@ type hub struct {
 
 	sharedCounts sharedCounts
 
+	fenced     atomic.Bool // the node has no lease; see Gateway.Fence
 	partitions atomic.Int64
 	versions   atomic.Uint64 // of registrations
 	requestIDs atomic.Uint64

@@ -16,14 +16,14 @@ import (
 // block.
 func (g *Gateway) Fence(held bool) {
 	if held {
-		if g.fenced.Swap(false) {
+		if g.hub.fenced.Swap(false) {
 			close(g.leaseRestored)
 		}
 		g.lobby.release()
 		return
 	}
 	g.lobby.hold(time.Now())
-	if !g.fenced.Swap(true) {
+	if !g.hub.fenced.Swap(true) {
 		g.leaseRestored = make(chan struct{})
 		g.evictUnless(g.leaseRestored)
 	}
@@ -79,7 +79,7 @@ func (g *Gateway) Refuses() bool { return g.draining.Load() || g.lobby.overdue(t
 
 // joinLobby reports whether a new connection should wait for the lease. If so, ctx ends with the wait and the caller must call leave.
 func (g *Gateway) joinLobby() (ctx context.Context, leave func(), wait bool) {
-	if !g.fenced.Load() || g.draining.Load() {
+	if !g.hub.fenced.Load() || g.draining.Load() {
 		return nil, nil, false
 	}
 	return g.lobby.join(time.Now())

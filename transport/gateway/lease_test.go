@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -33,4 +34,35 @@ func TestLobbyIsBounded(t *testing.T) {
 		}
 		leave()
 	}
+}
+
+func TestPublishesWaitForTheLease(t *testing.T) {
+	runGateway(t, func(f *fixture) {
+		f.cfg.Grace = func() time.Duration { return time.Minute }
+		published := func() (texts string) {
+			time.Sleep(2 * tickEvery)
+			f.owner.with(func() {
+				for _, d := range f.owner.history["room"] {
+					texts += string(d.Messages[0].Data)
+				}
+			})
+			return texts
+		}
+		c := f.login(rootKey)
+		f.owner.with(func() { f.owner.silent = true })
+		c.send("pub 1 room a")
+		synctest.Wait()
+		f.Fence(false)
+		f.owner.with(func() { f.owner.silent = false })
+		f.newSession()
+		c.send("pub 2 room b")
+		if got := published(); got != "" {
+			f.t.Errorf("published %q without a lease", got)
+		}
+		f.Fence(true)
+		c.send("pub 3 room c")
+		if got := published(); got != "abc" {
+			f.t.Errorf("published %q, want abc", got)
+		}
+	})
 }

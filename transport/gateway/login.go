@@ -106,7 +106,7 @@ func (c *Conn) openSession(id *auth.Identity, l *Login) (resumeErr *errcode.Erro
 // closeIfUnavailable sends the client to another node if this one has no lease or is stopping.
 func (c *Conn) closeIfUnavailable() (closed bool) {
 	switch {
-	case c.openedFenced || c.g.fenced.Load():
+	case c.openedFenced || c.g.hub.fenced.Load():
 		c.disconnect(CloseFenced, errFenced.WithStatus(statusTryElsewhere))
 	case c.g.draining.Load():
 		c.disconnect(CloseDrained, errDraining.WithStatus(statusTryElsewhere))

@@ -85,7 +85,13 @@ func (t *requestTracker) start(r *request) {
 	}
 }
 
+// send postpones a write, and the requests behind it, while the node has no lease. The node may have been declared dead, and the removal of
+// an app does not wait for such a node, so the write could reach the next app with that ID.
 func (t *requestTracker) send(r *request) {
+	if t.hub.fenced.Load() && r.app() != "" {
+		r.part.probing = true // each tick tries again
+		return
+	}
 	r.everSent, r.sent = true, t.partitions.send(r.part, r.message)
 }
 

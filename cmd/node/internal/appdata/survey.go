@@ -17,8 +17,12 @@ import (
 	"innkeeper/transport/admin/control/tenancy"
 )
 
-// askTimeout bounds the wait for one node.
-const askTimeout = 2 * time.Second
+const (
+	// askTimeout bounds the wait for one node.
+	askTimeout = 2 * time.Second
+	// reportTimeout is shorter, so that the leader learns what the node is waiting for.
+	reportTimeout = askTimeout * 3 / 4
+)
 
 // surveyor asks the members about an app, and answers their questions.
 type surveyor struct {
@@ -39,7 +43,7 @@ func (s *surveyor) answer(ctx context.Context, request []byte) ([]byte, error) {
 
 // report describes an app on this node. If the app is being removed, it also releases what only this node holds.
 func (s *surveyor) report(ctx context.Context, app string) report {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	r := report{InFile: slices.ContainsFunc(s.env.Live.Apps(), func(a config.App) bool { return a.ID == app })}
 	defined := s.cfg.Catalog.Apps.HasApp(app)
@@ -57,6 +61,8 @@ func (s *surveyor) report(ctx context.Context, app string) report {
 		r.Busy = fmt.Sprintf("has %s open or with presence members", plural.Count(n, "channel"))
 	} else if !settled {
 		r.Busy = "is taking over partitions"
+	} else if s.cfg.Gateway.Channels().Flush(ctx) != nil { // the next survey finds the channels that late frames have opened
+		r.Busy = "cannot reach the owners of all partitions"
 	}
 	r.NowMs = s.cfg.View.Clock.Now().UnixMilli()
 	return r
@@ -75,7 +81,7 @@ func (s *surveyor) ask(ctx context.Context, node, app string) (r report, err err
 	return r, err
 }
 
-// survey implements tenancy.Config.Survey. It does not wait for dead members: their memory is gone, and they apply the partition log
+// survey implements tenancy.Config.Survey. It does not wait for dead members: they cannot write to channels, and they apply the partition log
 // before they serve again.
 func (s *surveyor) survey(ctx context.Context, app string) (tenancy.Activity, error) {
 	nodes := append(s.cfg.View.Others(), s.env.NodeID)
