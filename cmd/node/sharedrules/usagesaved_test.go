@@ -100,22 +100,40 @@ func TestSavedUsageWaitsForItsNode(t *testing.T) {
 	})
 }
 
+// moveWithoutSavedUsage gives the app to another account, an hour after the first node has saved usage of it.
+func (a billedApp) moveWithoutSavedUsage() {
+	a.signUp(`"name":"Acme"`, "shop")
+	a.stopWithoutQuorum()
+	time.Sleep(time.Hour)
+	a.continueWithoutSavedUsage()
+	other := billedApp{a.On(1)}
+	other.control("POST", "/accounts", `{"id":"buyer"}`)
+	other.control("PATCH", "/apps/shop", `{"accountId":"buyer"}`)
+	time.Sleep(usageCommitted)
+}
+
 func TestLateUsageOfAMovedAppBecomesAGap(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App()}
-		a.signUp(`"name":"Acme"`, "shop")
-		a.stopWithoutQuorum()
-		time.Sleep(time.Hour)
-		a.continueWithoutSavedUsage()
-		other := billedApp{a.On(1)}
-		other.control("POST", "/accounts", `{"id":"buyer"}`)
-		other.control("PATCH", "/apps/shop", `{"accountId":"buyer"}`)
-		time.Sleep(usageCommitted)
+		a.moveWithoutSavedUsage()
 		c.Start()
 		a.Must(c.Nodes[0].Stop()) // it writes the file again
 		c.Start()
 		time.Sleep(10 * time.Minute)
 		a.expectMessages("split=account&account=buyer", "buyer/=0 buyer/shop=0")
 		a.expectDropped()
+	})
+}
+
+// The file arrives before the first sample of a new leader, although its period has long been final.
+func TestLateUsageOfAMovedAppAtARestart(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.moveWithoutSavedUsage()
+		c.Nodes[1].Kill()
+		c.Nodes[2].Kill()
+		c.Start()
+		time.Sleep(usageCommitted)
+		a.expectMessages("split=account&account=buyer", "buyer/=0 buyer/shop=0")
 	})
 }

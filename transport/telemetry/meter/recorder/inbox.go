@@ -28,9 +28,13 @@ func (t *term) takeSaved(inbox, board *meter.Board, nowMs int64) {
 
 // acceptable returns copies of the saved reports that the meter can count.
 func (t *term) acceptable(inbox *meter.Board, nowMs int64) (reports []*meter.Report) {
+	openMs := nowMs // the earliest time at which usage can be recorded
+	if !t.meter.Sampled() {
+		openMs = t.meter.Floor()
+	}
 	for _, report := range inbox.LastReports() {
 		if t.meter.Accepts(report, nowMs) {
-			late := t.meter.Sampled() && nowMs-report.SavedMs > lateReportMs
+			late := openMs-report.SavedMs > lateReportMs
 			report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool {
 				return t.reusedSince(app.ID, report.SavedMs) || late && t.leftSince(app.ID, report.SavedMs)
 			})
