@@ -72,3 +72,13 @@ func TestFramesOnASlowLinkDoNotReachTheNextApp(t *testing.T) {
 		}
 	})
 }
+
+// A removal needs a round trip from each member to every owner, also from members that own nothing or are leaving.
+func TestRemovalFinishesWithGatewayAndStoppingNodes(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
+		a := tenant{c.App().CreateWithAllDialects().On(0)}
+		a.Change("DELETE", "", "")
+		a.Must(c.Nodes[2].Stop())
+		a.awaitAdmin("/v1/removals", a.ID, false)
+	})
+}
