@@ -85,7 +85,7 @@ func (t *requestTracker) start(r *request) {
 	}
 }
 
-// send postpones a write, and the requests behind it, while the node has no lease. The node may have been declared dead, and the removal of
+// send postpones a write, and the requests after it, while the node has no lease. The node may have been declared dead, and the removal of
 // an app does not wait for such a node, so the write could reach the next app with that ID.
 func (t *requestTracker) send(r *request) {
 	if t.hub.fenced.Load() && r.app() != "" {
