@@ -37,6 +37,13 @@
   file: lease.go
   old: 'return cmp.Or(err, standing.CutOff.Current())'
   new: return nil
+  also:
+    - file: requesttracker.go
+      old: 't.hub.fenced.Load() && r.app() != ""'
+      new: 'false'
+    - file: ../../channel/host/partition.go
+      old: 'return frame.NotOwner // nothing would remove its members, and the ID of its app may have a new app by now'
+      new: '_ = g'
   run: TestANodeWithoutALeaseActsOnNoKey
   in: ./cmd/node/sharedrules
   says: from the stale node
