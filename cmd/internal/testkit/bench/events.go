@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -32,7 +31,7 @@ const (
 type events struct {
 	Etcd      string        `required:"" type:"existingfile" help:"The etcd program."`
 	Bin       string        `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
-	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run."`
+	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run. With four or more rounds, the table also has the ratios between the programs."`
 	Dir       string        `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
 	Rates     []int         `default:"30,300" help:"Channels or keys per second."`
 	Rounds    int           `default:"3" help:"How often each server is started and measured. The table has the medians."`
@@ -80,13 +79,15 @@ func (e *events) Run() error {
 		all = append(all, &eventContender{name: "baseline", start: innkeeper(e.Baseline)})
 	}
 	err := withSyncDelay(e.SyncDelay, func() error {
+		order := slices.Clone(all)
 		for round := range e.Rounds {
-			for _, c := range all {
+			for _, c := range order {
 				fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", round+1, e.Rounds, c.name)
 				if err := e.measure(ctx, c); err != nil {
 					return fmt.Errorf("%s: %w", c.name, err)
 				}
 			}
+			slices.Reverse(order[1:]) // the programs take turns at following etcd
 		}
 		return nil
 	})
@@ -282,38 +283,4 @@ func startEventCluster(ctx context.Context, bin, dir string, observe eventObserv
 	}
 	system.create, system.remove = send((*load.Client).Attach), send((*load.Client).Detach)
 	return system, nil
-}
-
-// eventTable formats the medians at one rate. The first contender is etcd.
-func eventTable(rate int, all []*eventContender) string {
-	head := []string{fmt.Sprintf("%d per second", rate)}
-	for _, c := range all {
-		head = append(head, c.name)
-	}
-	text := tableLine(append(head, "goal")) + tableLine(slices.Repeat([]string{"---"}, len(head)+1))
-	for _, row := range []struct {
-		figure
-		of func(eventCost) float64
-	}{
-		{figure{"CPU", "ms", 0.7, "etcd"}, func(c eventCost) float64 { return c.cpuMs }},
-		{figure{"Bytes written to disk", "KB", 0.9, "etcd"}, func(c eventCost) float64 { return c.diskKB }},
-		{figure{"Attach or put confirmed, p50", "ms", 1, "etcd"}, func(c eventCost) float64 { return c.confirmedMs }},
-		{figure{"Webhook or watch event, p50", "ms", 0, ""}, func(c eventCost) float64 { return c.observedMs }},
-		{figure{"Event after the confirmation", "ms", 1, ""}, func(c eventCost) float64 { return c.observedMs - c.confirmedMs }},
-		{figure{"Idle CPU", "% of a core", 1, "etcd"}, func(c eventCost) float64 { return c.idlePercent }},
-	} {
-		cells, reference, goal := []string{row.name}, 0.0, "–"
-		for i, c := range all {
-			sorted := slices.SortedFunc(slices.Values(c.costs[rate]), func(a, b eventCost) int { return cmp.Compare(row.of(a), row.of(b)) })
-			value := row.of(sorted[len(sorted)/2])
-			cells = append(cells, row.judge(value, reference))
-			if i == 0 && row.relativeTo != "" {
-				reference, goal = value, fmt.Sprintf("≤ %g × etcd", row.goal)
-			} else if i == 0 && row.goal > 0 {
-				reference, goal = 1, fmt.Sprintf("≤ %g %s", row.goal, row.unit)
-			}
-		}
-		text += tableLine(append(cells, goal))
-	}
-	return text
 }
