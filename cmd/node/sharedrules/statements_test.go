@@ -22,7 +22,12 @@ var updateStatementsBackup = flag.Bool("update-statements-backup", false, "rewri
 // signUp creates the account acme with some further fields, and an app.
 func (a billedApp) signUp(fields, app string) {
 	a.control("POST", "/accounts", `{"id":"acme",`+fields+`}`)
-	a.control("POST", "/accounts/acme/apps", `{"id":"`+app+`"}`)
+	a.addApp("acme", app)
+}
+
+// addApp creates an app, whose key later requests use.
+func (a billedApp) addApp(account, app string) {
+	a.control("POST", "/accounts/"+account+"/apps", `{"id":"`+app+`"}`)
 	var created struct{ Key string }
 	a.decode(a.control("POST", "/apps/"+app+"/keys", "{}"), &created)
 	a.Key = created.Key

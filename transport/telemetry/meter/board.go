@@ -30,6 +30,7 @@ type boot struct {
 
 	startedMs int64  // see Report.StartedMs
 	tick      uint64 // see Report.Tick
+	trafficMs int64  // see Report.TrafficMs
 	savedMs   int64  // see Report.SavedMs
 	relayed   bool   // the report has no connections, and no further one is expected
 
@@ -60,7 +61,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	}
 	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
-	known.startedMs, known.tick, known.savedMs, known.relayed = r.StartedMs, r.Tick, r.SavedMs, r.Of != ""
+	known.startedMs, known.tick, known.trafficMs, known.savedMs, known.relayed = r.StartedMs, r.Tick, r.TrafficMs, r.SavedMs, r.Of != ""
 	if r.Layout < b.layout {
 		return spare
 	}

@@ -102,6 +102,11 @@ func (c *Counters) Bytes() uint64 {
 	return c[InboundRealtimeBytes] + c[InboundRESTBytes] + c[OutboundRealtimeBytes]
 }
 
+// Traffic is the number of all messages, presence events and messages from history. These are the counters on a bill.
+func (c *Counters) Traffic() uint64 {
+	return c.Messages() + c[PresencePublished] + c[PresenceDelivered] + c[HistoryRead]
+}
+
 var errBad = errors.New("meter: the data is truncated or has an unknown format")
 
 // reader adds the field types of the meter.

@@ -30,7 +30,7 @@ func (b *Board) relays(includeLive bool) (reports []*Report) {
 		if k.goneMs == 0 && !includeLive || len(k.apps) == 0 {
 			continue
 		}
-		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Tick: k.tick, SavedMs: k.savedMs, Apps: slices.Clone(k.apps)}
+		r := &Report{N: k.n, Of: id, StartedMs: k.startedMs, Tick: k.tick, TrafficMs: k.trafficMs, SavedMs: k.savedMs, Apps: slices.Clone(k.apps)}
 		for i := range r.Apps {
 			r.Apps[i].Connections = 0
 		}
@@ -55,7 +55,7 @@ func (m *Meter) Accepts(r *Report, nowMs int64) bool {
 	return nowMs-max(m.baselines.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
 }
 
-// Backdate counts accepted reports at the time when they were saved, or at the earliest later time that is still open. It skips those
+// Backdate counts accepted reports at their SavedMs, or at the earliest later time that is still open. It skips those
 // that no downtime separates from nowMs. Call it immediately before the first sample.
 func (m *Meter) Backdate(saved []*Report, nowMs int64) {
 	slices.SortFunc(saved, func(a, b *Report) int { return cmp.Compare(a.SavedMs, b.SavedMs) })
@@ -106,17 +106,13 @@ func (bl *baselines) held(boot string) bool {
 	return bl.tick != 0 && bl.tick < cmp.Or(bl.lastTicks[boot], bl.tick)+heldTicks
 }
 
-// Awaits reports whether a relayed report has counters that are not committed, and that a leader would still accept.
-func (a *Archive) Awaits(r *Report) bool {
-	if !r.acceptedAt(a.Watermark().Tick()) {
-		return false
-	}
-	state, err := a.committedState()
-	return err != nil || slices.ContainsFunc(r.Apps, func(app App) bool {
-		counted := state.baseline(app.ID, a.Incarnations.OfApp(app.ID), r.Of)
+// Uncommitted returns the part of an app's counters on a boot that no committed baseline includes.
+func (a *Archive) Uncommitted(boot string, app App) Counters {
+	if state, err := a.committedState(); err == nil {
+		counted := state.baseline(app.ID, a.Incarnations.OfApp(app.ID), boot)
 		app.Counters.sub(&counted)
-		return app.Counters != Counters{}
-	})
+	}
+	return app.Counters
 }
 
 // baseline returns how much of a boot's counters the incarnations of an app include.

@@ -59,12 +59,16 @@ func TestSavedReportIsCountedAtMostOnce(t *testing.T) {
 		if ticks <= acceptedTicks {
 			want = 3
 		}
-		awaited := NewArchive(s.log).Awaits(saved)
+		awaits := func() bool {
+			a := NewArchive(s.log)
+			return !saved.Expired(a.Watermark()) && a.Uncommitted(saved.Of, saved.Apps[0]) != Counters{}
+		}
+		awaited := awaits()
 		if s.meter.Accepts(saved, s.nowMs) {
 			s.board.Take(saved.Of, saved)
 		}
 		sample()
-		if got := s.meter.Running("a/x", Month).Row.Counters[InboundREST]; got != want || awaited != (want == 3) || NewArchive(s.log).Awaits(saved) {
+		if got := s.meter.Running("a/x", Month).Row.Counters[InboundREST]; got != want || awaited != (want == 3) || awaits() {
 			t.Errorf("after %d ticks, %d messages are counted, want %d; the report was awaited: %v", ticks, got, want, awaited)
 		}
 		if kept := len(s.meter.NextTick(s.watermark, false).LastTicks) > 0; kept != (ticks <= heldTicks) {

@@ -20,7 +20,9 @@ type Report struct {
 	Of string
 	// Tick is the last Watermark.Tick that the boot has seen as a member. It is 0 below feature level 7.
 	Tick uint64
-	// SavedMs is when a stopping node wrote the report to its disk, or 0. Such a report has a Tick.
+	// TrafficMs is when Counters.Traffic of any app last grew, or 0. It is sent only with a Tick.
+	TrafficMs int64
+	// SavedMs is 0 unless a stopping node has written the report to its disk. It is then the time of its last usage. Such a report has a Tick.
 	SavedMs int64
 }
 
@@ -43,7 +45,7 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then Tick and SavedMs if it has a tick
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then Tick, SavedMs and TrafficMs if it has a tick
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -63,6 +65,7 @@ func (r *Report) Append(dst []byte) []byte {
 	}
 	if r.Tick != 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Tick), uint64(max(r.SavedMs, 0)))
+		dst = binary.AppendUvarint(dst, uint64(max(r.TrafficMs, 0)))
 	}
 	return dst
 }
@@ -140,7 +143,7 @@ func (r *Report) Decode(b []byte) error {
 			r.Tick = d.Uvarint()
 		}
 		if r.Tick != 0 {
-			r.SavedMs = d.int()
+			r.SavedMs, r.TrafficMs = d.int(), d.int()
 		}
 	}
 	return d.end()

@@ -3,6 +3,7 @@
 //
 //   - history.go: the [History] of one app or account, and the decision to extend it.
 //   - book.go: a node's copy of all histories, indexed by account.
+//   - owner.go: whose usage it is that arrives late.
 //   - writer.go: the leader's [Writer], which compares them with the current state.
 package attribution
 

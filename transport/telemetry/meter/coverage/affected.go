@@ -13,27 +13,27 @@ import (
 	"innkeeper/transport/telemetry/meter/attribution"
 )
 
-// accountsPerRow is the average length of the lists of a Scope.
-const accountsPerRow = 500
+// idsPerRow is the average length of the lists of a Scope.
+const idsPerRow = 500
 
-// Scope refers to the rows that list the accounts of a gap, by the hash of their IDs. The zero value stands for all accounts.
+// Scope refers to the rows that list the accounts or apps of a gap, by the hash of their IDs. The zero value stands for all of them.
 type Scope struct {
-	Term uint64 `json:"term"`
+	ID   uint64 `json:"term"` // the term of a correction, or the hash of a list of apps
 	Rows uint64 `json:"rows"`
 }
 
 func (s Scope) key(hash uint64) string {
-	return fmt.Sprintf("affected/%d/%d/%d", s.Term, s.Rows, hash%s.Rows)
+	return fmt.Sprintf("affected/%d/%d/%d", s.ID, s.Rows, hash%s.Rows)
 }
 
-// Includes returns a function that reports whether an account is in the scope. That function is not safe for concurrent use.
-func (s Scope) Includes(log tables.Log) func(account string) bool {
+// Includes returns a function that reports whether an ID is in the scope. That function is not safe for concurrent use.
+func (s Scope) Includes(log tables.Log) func(id string) bool {
 	lists := map[string][]string{}
-	return func(account string) bool {
-		if s.Rows == 0 || account == "" {
+	return func(id string) bool {
+		if s.Rows == 0 || id == "" {
 			return true
 		}
-		key := s.key(xxhash.Sum64String(account))
+		key := s.key(xxhash.Sum64String(id))
 		list, known := lists[key]
 		if !known {
 			if row, _ := log.Row(Table, key); json.Unmarshal(row.Value, &list) != nil {
@@ -41,7 +41,7 @@ func (s Scope) Includes(log tables.Log) func(account string) bool {
 			}
 			lists[key] = list
 		}
-		_, found := slices.BinarySearch(list, account)
+		_, found := slices.BinarySearch(list, id)
 		return found
 	}
 }
@@ -57,14 +57,19 @@ func (w *Writer) RecordScope(ctx context.Context, gap Gap, book *attribution.Boo
 	if err != nil {
 		return Scope{}, ctx.Err()
 	}
-	scope := Scope{Term: gap.Term, Rows: uint64(len(accounts)/accountsPerRow + 1)}
+	return writeScope(ctx, w.Log, gap.Term, accounts)
+}
+
+// writeScope commits a sorted list of IDs.
+func writeScope(ctx context.Context, log tables.Log, scopeID uint64, ids []string) (Scope, error) {
+	scope := Scope{ID: scopeID, Rows: uint64(len(ids)/idsPerRow + 1)}
 	lists := make([][]string, scope.Rows)
-	for _, id := range accounts {
+	for _, id := range ids {
 		i := xxhash.Sum64String(id) % scope.Rows
 		lists[i] = append(lists[i], id)
 	}
 	for i, list := range lists {
-		if err := w.write(ctx, scope.key(uint64(i)), list); err != nil {
+		if err := write(ctx, log, scope.key(uint64(i)), list); err != nil {
 			return Scope{}, err
 		}
 	}

@@ -3,9 +3,9 @@
 //
 //   - coverage.go: the entries, and what they mean for a period.
 //   - writer.go: the leader commits each entry before the watermark passes it.
-//   - affected.go: the accounts to which the gap of a wrong clock applies.
+//   - affected.go: the accounts or apps to which a gap applies.
 //   - survey.go: the entries for usage that an older release has stored.
-//   - loss.go: the entries for files that an operator has given up, and for saved usage that has expired.
+//   - loss.go: the entries for files that an operator has given up, and for saved usage that cannot be billed.
 package coverage
 
 import (
@@ -44,7 +44,7 @@ const (
 	Expired Kind = "expired"
 	// Lost is time whose intervals were in a file of which no intact copy remained.
 	Lost Kind = "lost"
-	// Dropped is the time before a node stopped without a quorum, if the usage that it saved could no longer be counted.
+	// Dropped is the time of usage that a stopping node has saved, and that could no longer be billed.
 	Dropped Kind = "dropped"
 )
 
@@ -59,7 +59,7 @@ type Gap struct {
 	Term   uint64 `json:"term"` // of the leader that noticed it
 	// ReachedMs is the latest time that a wrong clock has shown. Only a correction has it.
 	ReachedMs int64 `json:"reached_ms,omitempty"`
-	// Scope limits the gap of a correction to some accounts.
+	// Scope limits the gap of a correction to some accounts, and one of the kind Dropped to some apps.
 	Scope Scope `json:"scope,omitzero"`
 
 	leapedToMs int64 // the first time that the wrong clock has shown; only ExplainStep sets it

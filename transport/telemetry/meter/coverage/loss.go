@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -21,13 +23,16 @@ func RecordLoss(ctx context.Context, log tables.Log, l meter.Loss) error {
 	return err
 }
 
-// RecordDropped commits a gap of the kind Dropped. Any node may call it, also repeatedly.
-func RecordDropped(ctx context.Context, log tables.Log, p meter.Period, w meter.Watermark) error {
-	g := Gap{Kind: Dropped, FromMs: p.FromMs, ToMs: meter.Minute.End(meter.Minute.Start(p.ToMs)), Term: w.MeterTerm(w.Term)}
-	value, _ := json.Marshal(g) // plain data
-	// Nodes can report the same start with different ends.
-	_, err := log.Put(ctx, tables.Put{Table: Table, Key: fmt.Sprintf("%s/%d", g.key(), g.ToMs), Value: value})
-	return err
+// RecordDropped commits a gap of the kind Dropped for some apps. Any node may call it, also repeatedly.
+func RecordDropped(ctx context.Context, log tables.Log, p meter.Period, apps []string, w meter.Watermark) error {
+	apps = slices.Sorted(slices.Values(apps))
+	scope, err := writeScope(ctx, log, xxhash.Sum64String(strings.Join(apps, " ")), apps)
+	if err != nil {
+		return err
+	}
+	g := Gap{Kind: Dropped, FromMs: p.FromMs, ToMs: p.ToMs, Term: w.MeterTerm(w.Term), Scope: scope}
+	// Nodes can report the same start with different ends and apps.
+	return write(ctx, log, fmt.Sprintf("%s/%d/%x", g.key(), g.ToMs, scope.ID), g)
 }
 
 // ReadLosses returns the accepted losses without decoding the rest of the coverage.

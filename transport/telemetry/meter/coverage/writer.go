@@ -64,7 +64,7 @@ func (w *Writer) Record(ctx context.Context) error {
 		w.begun = true
 	}
 	for _, g := range gaps {
-		if err := w.write(ctx, g.key(), g); err != nil {
+		if err := write(ctx, w.Log, g.key(), g); err != nil {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (w *Writer) recordInterruption(ctx context.Context, firstMs int64) error {
 		gap.Kind, gap.FromMs = Unobserved, w.FinalMs+minuteMs
 	}
 	if gap.Kind != "" {
-		if err := w.write(ctx, gap.key(), gap); err != nil {
+		if err := write(ctx, w.Log, gap.key(), gap); err != nil {
 			return err
 		}
 	}
@@ -117,7 +117,7 @@ func (w *Writer) recordRetention(ctx context.Context, firstMs int64) error {
 			changes = replace(current, next, max(firstMs, w.FinalMs))
 		}
 		for _, l := range changes {
-			if err := w.write(ctx, l.key(), l); err != nil {
+			if err := write(ctx, w.Log, l.key(), l); err != nil {
 				return err
 			}
 		}
@@ -141,9 +141,9 @@ func replace(current []lifetime, next lifetime, nowMs int64) (changes []lifetime
 }
 
 // write uses compare-and-swap, so that a delayed write of a former leader cannot replace the entry of its successor.
-func (w *Writer) write(ctx context.Context, key string, entry any) error {
+func write(ctx context.Context, log tables.Log, key string, entry any) error {
 	value, _ := json.Marshal(entry) // plain data
-	row, _ := w.Log.Row(Table, key)
-	_, err := w.Log.Swap(ctx, tables.Put{Table: Table, Key: key, Value: value}, row.Version, false)
+	row, _ := log.Row(Table, key)
+	_, err := log.Swap(ctx, tables.Put{Table: Table, Key: key, Value: value}, row.Version, false)
 	return err
 }

@@ -15,6 +15,9 @@ import (
 // countedAfterMs is how long a change of a counter may take to reach a sample.
 const countedAfterMs = 10_000
 
+// measuredEveryMs is the time between two measurements. After a longer pause, the process was suspended, and its traffic is from before that.
+const measuredEveryMs = 1000
+
 // localApps holds the counters of this boot. Its sources yield only the apps that are active.
 type localApps struct {
 	mu       sync.Mutex // held during a measurement
@@ -22,6 +25,9 @@ type localApps struct {
 	reported []*localApp // ordered by ID
 	omitted  meter.Flow  // the messages of the others
 	tick     uint64      // see meter.Report.Tick
+
+	measuredMs int64 // of the previous measurement
+	trafficMs  int64 // see meter.Report.TrafficMs
 }
 
 type localApp struct {
@@ -54,6 +60,9 @@ func (l *localApps) update(id string, nowMs int64, change func(*localApp)) {
 	change(a)
 	if a.App == before && a.changedMs != 0 {
 		return
+	}
+	if a.Counters.Traffic() != before.Counters.Traffic() {
+		l.trafficMs = min(nowMs, cmp.Or(l.measuredMs, nowMs)+measuredEveryMs)
 	}
 	if a.changedMs = nowMs; a.reported {
 		return
@@ -97,6 +106,7 @@ func (r *Recorder) measure() *meter.Report {
 		report.Partitions[i] = partitionOf(p)
 	}
 	r.local.readCounters(&r.c, channels.Opened, nowMs)
+	r.local.measuredMs, report.TrafficMs = nowMs, r.local.trafficMs
 	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
 		r.local.omitIdle(min(r.Watermark().FinalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	}

@@ -1,13 +1,8 @@
 package recorder
 
 import (
-	"bytes"
-	"cmp"
-	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -20,75 +15,15 @@ import (
 	"innkeeper/transport/telemetry/meter/history"
 )
 
-// SavedFile is the file in a data directory with the reports that were not committed when the node stopped.
-const SavedFile = "pending-usage"
-
-// maxSavedBytes bounds the uncompressed content of that file.
-const maxSavedBytes = 1 << 30
-
-// savedReports is an outbox of reports that outlasts a restart. The meter's baselines make it harmless to deliver one repeatedly.
+// savedReports is an outbox of reports that outlasts a restart. The meter's baselines make it harmless to deliver one repeatedly. An app
+// leaves a report when its counters are committed, or when a gap records that they cannot be.
 type savedReports struct {
 	r *Recorder
 
-	mu     sync.Mutex
-	header savedHeader     // of the file that was loaded
-	loaded []*meter.Report // from the previous boot
-	added  []*meter.Report // for the next one
-}
-
-// savedHeader describes the reports in SavedFile.
-type savedHeader struct {
-	ClusterID string `json:"cluster"`
-	// Unconfirmed has the time before each stop whose usage no leader has confirmed. Each ends at the SavedMs of that stop's reports.
-	Unconfirmed []meter.Period `json:"unconfirmed,omitempty"`
-}
-
-// savedFormat is the content of SavedFile, which is compressed JSON.
-type savedFormat struct {
-	savedHeader
-	Reports [][]byte `json:"reports"`
-}
-
-// unconfirmedOf returns the entries of Unconfirmed to which some reports belong.
-func (h savedHeader) unconfirmedOf(reports []*meter.Report) []meter.Period {
-	return slices.DeleteFunc(slices.Clone(h.Unconfirmed), func(p meter.Period) bool {
-		return !slices.ContainsFunc(reports, func(r *meter.Report) bool { return r.SavedMs == p.ToMs })
-	})
-}
-
-func encodeSaved(header savedHeader, reports []*meter.Report) []byte {
-	content := savedFormat{savedHeader: header}
-	for _, report := range reports {
-		content.Reports = append(content.Reports, report.Append(nil))
-	}
-	var file bytes.Buffer
-	w := gzip.NewWriter(&file)
-	_ = json.NewEncoder(w).Encode(content) // plain data, and a buffer does not fail
-	_ = w.Close()
-	return file.Bytes()
-}
-
-func decodeSaved(file []byte) (header savedHeader, reports []*meter.Report, err error) {
-	r, err := gzip.NewReader(bytes.NewReader(file))
-	if err != nil {
-		return savedHeader{}, nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(r, maxSavedBytes)) // it verifies the checksum
-	if err != nil {
-		return savedHeader{}, nil, err
-	}
-	var content savedFormat
-	if err := json.Unmarshal(text, &content); err != nil {
-		return savedHeader{}, nil, err
-	}
-	for _, encoded := range content.Reports {
-		report, err := meter.DecodeReport(encoded)
-		if err != nil {
-			return savedHeader{}, nil, err
-		}
-		reports = append(reports, report)
-	}
-	return content.savedHeader, reports, nil
+	mu        sync.Mutex
+	clusterID string          // of the file that was loaded
+	loaded    []savedReport   // from the previous boot
+	added     []*meter.Report // for the next one
 }
 
 func (s *savedReports) path() string { return filepath.Join(s.r.c.DataDir, SavedFile) }
@@ -100,14 +35,14 @@ func (s *savedReports) load() {
 	}
 	file, err := os.ReadFile(s.path())
 	if err == nil {
-		s.header, s.loaded, err = decodeSaved(file)
+		s.clusterID, s.loaded, err = decodeSaved(file)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.r.c.Logger.Warn("saved usage is unreadable; the last seconds before this node stopped may not be billed", "file", s.path(), "err", err)
 	}
 }
 
-// deliver sends the loaded reports to the leader, and removes the file once they are committed.
+// deliver sends the loaded reports to the leader, and removes the file once they are settled.
 func (s *savedReports) deliver() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,7 +52,7 @@ func (s *savedReports) deliver() {
 		return
 	}
 	s.dropForeign()
-	s.loaded = s.uncommitted(s.loaded)
+	s.loaded = s.unsettled(s.loaded)
 	for _, report := range s.loaded {
 		if self := c.Cluster.Self(); leader == self.Node {
 			s.r.OnReport(self, report.Append(nil))
@@ -126,49 +61,79 @@ func (s *savedReports) deliver() {
 		}
 	}
 	if len(s.loaded) == 0 {
-		_ = os.Remove(s.path()) // if it remains, the next boot reaches the same result
+		_ = os.Remove(s.path()) // if it remains, the next boot delivers it again
 	}
 }
 
-// recordDropped commits a gap for each unconfirmed stop whose reports have expired. The next delivery then discards them.
+// dropForeign discards the reports from before a restore or a recovery, after which the baselines and ticks no longer match them.
+func (s *savedReports) dropForeign() {
+	if s.clusterID != s.r.c.ClusterID() {
+		s.loaded = nil
+	}
+}
+
+// unsettled removes the apps whose counters are committed, and the reports that need neither a delivery nor a gap.
+func (s *savedReports) unsettled(reports []savedReport) []savedReport {
+	return slices.DeleteFunc(reports, func(report savedReport) bool {
+		report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool { return s.r.Uncommitted(report.Of, app) == meter.Counters{} })
+		return len(report.Apps) == 0 || report.Tick == 0 || report.Confirmed && report.Expired(s.r.Watermark())
+	})
+}
+
+// refusal has the apps of a saved report that no leader will count.
+type refusal struct {
+	savedReport
+	apps        map[string]bool
+	withTraffic []string // those whose bills lack something
+}
+
+// recordDropped replaces the usage that no leader will count with gaps.
 func (s *savedReports) recordDropped(ctx context.Context) error {
-	for _, p := range s.expiredStops() {
-		if err := coverage.RecordDropped(ctx, s.r.c.Log, p, s.r.Watermark()); err != nil {
-			return err
+	for _, refused := range s.refusals() {
+		if len(refused.withTraffic) > 0 {
+			if err := coverage.RecordDropped(ctx, s.r.c.Log, refused.period(), refused.withTraffic, s.r.Watermark()); err != nil {
+				return err
+			}
+			s.r.c.Logger.Warn("saved usage has expired, or its apps have changed owners; their reports are marked as incomplete",
+				"until", time.UnixMilli(refused.SavedMs).UTC(), "apps", len(refused.withTraffic), "example", refused.withTraffic[0])
 		}
-		s.r.c.Logger.Warn("saved usage has expired; reports mark the time before this node stopped as incomplete", "stopped", time.UnixMilli(p.ToMs).UTC())
 		s.mu.Lock()
-		s.header.Unconfirmed = slices.DeleteFunc(s.header.Unconfirmed, func(other meter.Period) bool { return other == p })
+		refused.Apps = slices.DeleteFunc(refused.Apps, func(app meter.App) bool { return refused.apps[app.ID] })
 		s.mu.Unlock()
 	}
 	return nil
 }
 
-func (s *savedReports) expiredStops() []meter.Period {
+// refusals considers only the changes of owners before the watermark, because all usage that a leader counted before them is committed.
+func (s *savedReports) refusals() (list []refusal) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := &s.r.c; len(s.loaded) == 0 || c.Cluster.Leader() == "" || s.header.ClusterID != c.ClusterID() {
+	c := &s.r.c
+	if len(s.loaded) == 0 || c.Cluster.Leader() == "" || s.clusterID != c.ClusterID() {
 		return nil
 	}
-	watermark := s.r.Watermark()
-	return s.header.unconfirmedOf(slices.DeleteFunc(slices.Clone(s.loaded), func(r *meter.Report) bool { return !r.Expired(watermark) }))
-}
-
-// dropForeign discards the reports from before a restore or a recovery, after which the baselines and ticks no longer match them.
-func (s *savedReports) dropForeign() {
-	if s.header.ClusterID != s.r.c.ClusterID() {
-		s.loaded = nil
+	w := s.r.Watermark()
+	if c.Attributions != nil {
+		c.Attributions.Book.Sync()
 	}
-}
-
-// uncommitted keeps the expired reports of an unconfirmed stop for recordDropped.
-func (s *savedReports) uncommitted(reports []*meter.Report) []*meter.Report {
-	return slices.DeleteFunc(reports, func(report *meter.Report) bool {
-		if s.r.Awaits(report) {
-			return false
+	for _, report := range s.loaded {
+		expired := report.Expired(w)
+		if expired && report.Confirmed {
+			continue
 		}
-		return !report.Expired(s.r.Watermark()) || len(s.header.unconfirmedOf([]*meter.Report{report})) == 0
-	})
+		refused := refusal{savedReport: report, apps: map[string]bool{}}
+		for _, app := range report.Apps {
+			if !expired && !c.ownerChanged(app.ID, meter.Period{FromMs: report.SavedMs, ToMs: w.FinalMs}) {
+				continue
+			}
+			refused.apps[app.ID] = true
+			if missing := s.r.Uncommitted(report.Of, app); missing.Traffic() > 0 {
+				refused.withTraffic = append(refused.withTraffic, app.ID)
+			}
+		}
+		list = append(list, refused)
+	}
+	return list
 }
 
 // add takes reports that name their boots. It ends the deliveries.
@@ -178,26 +143,22 @@ func (s *savedReports) add(reports []*meter.Report) {
 	s.added = append(s.added, reports...)
 }
 
-// write replaces the file with the latest report of each boot, including those that the previous boot has left. confirmed means that a
-// leader has committed the usage of all members during this stop.
+// write replaces the file with the latest report of each boot, including those that the previous boot has left.
 func (s *savedReports) write(confirmed bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropForeign()
-	latest, nowMs := meter.NewBoard(), s.r.c.Clock.Earliest().UnixMilli()
-	for _, report := range slices.Concat(s.loaded, s.added) {
-		report.SavedMs = cmp.Or(report.SavedMs, nowMs)
+	latest := meter.NewBoard()
+	for _, report := range s.added {
 		latest.Take(report.Of, report)
 	}
-	reports := s.uncommitted(latest.LastReports())
+	reports := slices.Clone(s.loaded)
+	for _, report := range latest.LastReports() {
+		reports = withLatest(reports, newSavedReport(report, s.r.Watermark(), s.r.c.Clock.Earliest().UnixMilli(), confirmed))
+	}
+	reports = s.unsettled(reports)
 	if len(reports) == 0 {
 		return os.RemoveAll(s.path())
 	}
-	if !confirmed {
-		// The quorum may have ended long before the stop.
-		fromMs := cmp.Or(s.r.Watermark().FinalMs, meter.Minute.Start(nowMs-countedAfterMs))
-		s.header.Unconfirmed = append(s.header.Unconfirmed, meter.Period{FromMs: min(fromMs, nowMs-1), ToMs: nowMs})
-	}
-	header := savedHeader{s.r.c.ClusterID(), s.header.unconfirmedOf(reports)}
-	return history.ReplaceFile(s.path(), s.path()+".tmp", encodeSaved(header, reports))
+	return history.ReplaceFile(s.path(), s.path()+".tmp", encodeSaved(s.r.c.ClusterID(), reports))
 }

@@ -34,6 +34,7 @@ type builder struct {
 	planner meter.Planner
 	missing map[string][]meter.Period // by series
 	lost    map[meter.Account][]meter.Period
+	dropped map[meter.Account][]meter.Period
 }
 
 // Report returns the usage in a period.
@@ -43,7 +44,7 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	b.exact, b.histories = b.watermark.Exact(period), map[attribution.Subject]attribution.History{}
 	covered := s.coverage()
 	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
-	b.missing, b.lost = map[string][]meter.Period{}, map[meter.Account][]meter.Period{}
+	b.missing, b.lost, b.dropped = map[string][]meter.Period{}, map[meter.Account][]meter.Period{}, map[meter.Account][]meter.Period{}
 	s.Book.Sync()
 	records := s.Records()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
@@ -72,6 +73,7 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 	gaps := covered.Gaps(period, b.watermark, s.Clock.Now().UnixMilli()) // intervals may have expired while they were read
 	report.Next, report.StoredBytesIncomplete = next, !complete
 	report.Rows = slices.DeleteFunc(rows, func(row Row) bool { return !b.selects(&row, accounts, next == "") })
+	gaps = b.noteDropped(gaps, apps)
 	report.setGaps(s.applyScopes(gaps, accounts, report.Rows))
 	b.markLost(report, accounts)
 	const last = "\xff" // after every account id

@@ -112,32 +112,39 @@ func (b *builder) markLost(r *Report, accounts []string) {
 	if !b.filtered() {
 		b.noteUnlisted()
 	}
-	var all []meter.Period
-	for account, parts := range b.lost {
-		if b.selects(&Row{Account: account.ID, AccountIncarnation: account.Incarnation}, accounts, r.Next == "") {
-			all = append(all, parts...)
+	selected := func(byAccount map[meter.Account][]meter.Period) (all []meter.Period) {
+		for account, parts := range byAccount {
+			if b.selects(&Row{Account: account.ID, AccountIncarnation: account.Incarnation}, accounts, r.Next == "") {
+				all = append(all, parts...)
+			}
 		}
+		return all
 	}
+	all := lostGaps(selected(b.lost), selected(b.dropped))
 	if len(all) == 0 {
 		return
 	}
-	for i := range r.Rows {
-		row := &r.Rows[i]
-		row.Lost = lostGaps(b.lost[meter.Account{ID: row.Account, Incarnation: row.AccountIncarnation}])
+	for i, row := range r.Rows {
+		account := meter.Account{ID: row.Account, Incarnation: row.AccountIncarnation}
+		r.Rows[i].Lost = lostGaps(b.lost[account], b.dropped[account])
 	}
-	r.setLost(lostGaps(all))
+	r.setLost(all)
 }
 
-func lostGaps(parts []meter.Period) (gaps []Gap) {
+func lostGaps(lost, dropped []meter.Period) []Gap {
+	return append(gapsOf(coverage.Lost, lost), gapsOf(coverage.Dropped, dropped)...)
+}
+
+func gapsOf(kind coverage.Kind, parts []meter.Period) (gaps []Gap) {
 	for _, p := range meter.Union(parts) {
-		gaps = append(gaps, Gap{coverage.Lost, time.UnixMilli(p.FromMs).UTC(), time.UnixMilli(p.ToMs).UTC()})
+		gaps = append(gaps, Gap{kind, time.UnixMilli(p.FromMs).UTC(), time.UnixMilli(p.ToMs).UTC()})
 	}
 	return gaps
 }
 
-func (g Gap) isLost() bool { return g.Kind == coverage.Lost }
+func (g Gap) isLost() bool { return g.Kind == coverage.Lost || g.Kind == coverage.Dropped }
 
-// setLost replaces the gaps of the kind lost.
+// setLost replaces the gaps of the kinds lost and dropped.
 func (r *Report) setLost(lost []Gap) {
 	r.Gaps = append(slices.DeleteFunc(slices.Clone(r.Gaps), Gap.isLost), lost...)
 	slices.SortStableFunc(r.Gaps, func(a, b Gap) int { return a.Start.Compare(b.Start) })

@@ -4,7 +4,7 @@
 //   - report.go: the format.
 //   - service.go: the operation of the control API.
 //   - build.go, rows.go: which rows a report has, and their labels and figures.
-//   - loss.go: which accounts a lost file affects.
+//   - loss.go, dropped.go: which accounts a lost file or a late node affects.
 //   - statistics.go: usage by interval.
 //   - explain.go: the parts of a peak, and how to lower it.
 package usage
@@ -50,7 +50,7 @@ type Row struct {
 	Plan               string       `json:"plan,omitempty"`
 	PlanChanges        []PlanChange `json:"planChanges,omitempty"`
 	Deleted            bool         `json:"deleted,omitempty"` // at the time of the report
-	// Lost has those of the report's gaps of the kind lost that affect the row's account.
+	// Lost has those of the report's gaps of the kinds lost and dropped that affect the row's account.
 	Lost []Gap `json:"lost,omitempty"`
 	// ClockUnaffected reports that the gaps of a wrong clock apply only to other accounts in the report.
 	ClockUnaffected bool `json:"clockUnaffected,omitempty"`

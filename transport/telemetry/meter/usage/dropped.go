@@ -1,0 +1,41 @@
+package usage
+
+import (
+	"slices"
+
+	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/telemetry/meter/attribution"
+	"innkeeper/transport/telemetry/meter/coverage"
+)
+
+// noteDropped gives each gap of the kind dropped to the accounts of its apps, and returns the other gaps.
+func (b *builder) noteDropped(gaps []coverage.Gap, apps []string) (others []coverage.Gap) {
+	for _, g := range gaps {
+		if g.Kind != coverage.Dropped {
+			others = append(others, g)
+			continue
+		}
+		includes, part := g.Scope.Includes(b.Log), meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}
+		for _, app := range apps {
+			if !includes(app) {
+				continue
+			}
+			for _, account := range b.accountsShowing(app, part) {
+				b.dropped[account] = append(b.dropped[account], part)
+			}
+		}
+	}
+	return others
+}
+
+// accountsShowing returns the accounts whose rows have the usage of an app ID in a part of the period.
+func (b *builder) accountsShowing(app string, part meter.Period) (accounts []meter.Account) {
+	history := b.history(attribution.App, app)
+	for _, owner := range history.During(part) {
+		accounts = append(accounts, owner.Account)
+		if last := history.Life(owner.Incarnation).Before(b.period.ToMs).Account; !b.ByAccount && !slices.Contains(accounts, last) {
+			accounts = append(accounts, last)
+		}
+	}
+	return accounts
+}
