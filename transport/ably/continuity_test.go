@@ -397,6 +397,20 @@ func TestRewind(t *testing.T) {
 	})
 }
 
+func TestRewindTruncatedToOneMessage(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world, format string) {
+		w.speak("room", "a", "b")
+		w.owner.set(func(o *owner) { o.page = 1 })
+		c := w.connect(format)
+		defer c.close()
+		pm := c.attach("room", map[string]string{"rewind": "2"})
+		if pm.Error == nil || !strings.HasSuffix(pm.Error.Message, "truncated to 1 message") {
+			t.Errorf("error %v", pm.Error)
+		}
+		c.hears("b")
+	})
+}
+
 // A client that has rewound continues from where the channel was, although the last message may have been published long before and
 // changed since.
 func TestClientContinuesBehindARewind(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/plural"
 	"innkeeper/transport/errcode"
 )
 
@@ -171,7 +172,7 @@ func (p *replayer) rewind(r *replay, result *frame.HistoryResult) {
 		}
 	}
 	if truncated {
-		answer.Err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was truncated to %d messages", messages)
+		answer.Err = errcode.Errorf(errcode.BacklogTooLarge, "rewind was truncated to %s", plural.Count(messages, "message"))
 	}
 	p.answer(r, answer)
 	for _, d := range deliveries {

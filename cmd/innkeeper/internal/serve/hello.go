@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
@@ -77,7 +78,7 @@ func (s *screen) greet() {
 		elsewhere += " --key " + apiclient.DevKey
 	}
 	fmt.Fprintf(s.out, `
-Innkeeper is ready: %d node(s), for development only.
+Innkeeper is ready: %s, for development only.
 
   key      %s
 %s  dashboard  http://%s/dashboard/
@@ -91,7 +92,7 @@ In other terminals:
 %s
 Stop with Ctrl-C.
 
-`, len(s.nodes), apiclient.DevKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, terminal.ProgramName(), elsewhere, terminal.ProgramName(), elsewhere, s.snippets())
+`, plural.Count(len(s.nodes), "node"), apiclient.DevKey, urls, reachable(s.nodes[0].AdminAddr()), events, s.dir, kept, terminal.ProgramName(), elsewhere, terminal.ProgramName(), elsewhere, s.snippets())
 }
 
 // snippets returns client code for the cluster's addresses, or how to get it.
