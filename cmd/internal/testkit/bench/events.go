@@ -31,7 +31,7 @@ const (
 type events struct {
 	Etcd      string        `required:"" type:"existingfile" help:"The etcd program."`
 	Bin       string        `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
-	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run. With four or more rounds, the table also has the ratios between the programs."`
+	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run. With four or more rounds, the table also has the ratios of the programs' means."`
 	Dir       string        `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
 	Rates     []int         `default:"30,300" help:"Channels or keys per second."`
 	Rounds    int           `default:"3" help:"How often each server is started and measured. The table has the medians."`
