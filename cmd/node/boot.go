@@ -139,6 +139,10 @@ func (b *boot) stop(graceful bool) (err error) {
 			b.shutdown.Finish()
 		}
 		b.plane.Gateway.Refuse() // clients that are within their grace period are disconnected now
+		if !graceful && b.declaredDead() {
+			closed <- b.shutdown.Abandon(b.group.Close)
+			return
+		}
 		closed <- b.group.Close()
 	}()
 	select {
@@ -147,6 +151,15 @@ func (b *boot) stop(graceful bool) (err error) {
 	case <-b.hung.Done():
 		b.env.Logger.Error("the failed node did not stop in time; abandoning it", "timeout", failedTimeout)
 		return cmp.Or(err, context.Cause(b.hung))
+	}
+}
+
+func (b *boot) declaredDead() bool {
+	select {
+	case <-b.observer.Dead():
+		return true
+	default:
+		return false
 	}
 }
 

@@ -126,7 +126,7 @@ func (b *boot) addApps() (err error) {
 		return err
 	}
 	b.group.Go(b.catalog.RunTakeovers)
-	b.accounting = accounting.New(b.env, b.view, b.node.opts.MessageFS,
+	b.accounting = accounting.New(b.env, b.view, b.node.opts.MessageFS, &b.node.savedUsage,
 		&accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil

@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/telemetry/meter/recorder"
 	"innkeeper/transport/telemetry/tracing"
 )
 
@@ -98,6 +99,7 @@ type Node struct {
 	role       role
 	live       *liveconfig.Store
 	diskRecord storage.DiskRecord
+	savedUsage recorder.Memory
 
 	mu      sync.Mutex
 	bound   *listeners // by New, taken by the first boot

@@ -62,7 +62,7 @@ type Accounting struct {
 }
 
 // New returns an Accounting that does nothing until Limits and Meter are run. disk reports the free space; nil is the machine's.
-func New(env *component.Env, view *clusterview.View, disk archive.FS, customers *Customers) *Accounting {
+func New(env *component.Env, view *clusterview.View, disk archive.FS, saved *recorder.Memory, customers *Customers) *Accounting {
 	index := customers.Index
 	kept, most := env.Config.Meter, meter.DefaultRetention
 	a := &Accounting{view: view, Retention: meter.Retention{
@@ -73,7 +73,7 @@ func New(env *component.Env, view *clusterview.View, disk archive.FS, customers 
 	customers.view, customers.limits, customers.logger = view, a.Limits, env.Logger
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
 	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
-	a.newMeter(env, disk)
+	a.newMeter(env, disk, saved)
 	a.newBudget(env, index.Revision)
 	return a
 }
@@ -132,7 +132,7 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 	a.sources.Gateway.ConnectedApps(yield)
 }
 
-func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
+func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *recorder.Memory) {
 	view := a.view
 	c := history.Config{
 		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
@@ -148,6 +148,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS) {
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 		DataDir: env.Config.Node.DataDir, Ask: view.Requester(protocol.KindMeterFlush), OtherCoreNodes: view.OtherCoreNodes,
+		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld,
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 

@@ -73,8 +73,18 @@ func (s *Sequence) Run(ctx context.Context) {
 }
 
 // Finish saves the usage that is not committed. Call it after Run, when the node has left the cluster.
-func (s *Sequence) Finish() {
-	if err := s.cfg.Usage.Save(); err != nil {
+func (s *Sequence) Finish() { s.warnUnsaved(s.cfg.Usage.Save()) }
+
+// Abandon closes a boot that was declared dead, and saves the usage that it could not report.
+func (s *Sequence) Abandon(closeBoot func() error) error {
+	save := s.cfg.Usage.Abandon()
+	err := closeBoot()
+	s.warnUnsaved(save())
+	return err
+}
+
+func (s *Sequence) warnUnsaved(err error) {
+	if err != nil {
 		s.env.Logger.Warn("the usage of the last seconds was not saved; it is lost unless another node has it", "err", err)
 	}
 }

@@ -43,7 +43,7 @@ export function readBilling(read, path, limit = 36, after = '') {
 const causes = {
   restored: 'is missing, because the service was restored to an earlier state',
   clock: 'may be billed in a later period, because the service’s clock was wrong',
-  dropped: 'may be missing, because a stopped server delivered it too late',
+  dropped: 'may be missing, because a server delivered it too late',
   expired: 'is no longer stored',
   lost: 'may be missing, because a file was lost',
   unobserved: 'was not measured, because the service was down',

@@ -17,6 +17,7 @@ const (
 	requestReport = "r" // answered with a current meter.Report
 	requestCommit = "c" // answered when the leader has committed the usage of all members
 	requestTake   = "t" // followed by the last report of a node that stops
+	requestAdopt  = "a" // followed by the saved reports of a gateway node
 )
 
 // collectTimeout is how long a member may take to send its report.
@@ -39,15 +40,20 @@ func (f *Flusher) Flush(ctx context.Context) (err error) {
 	if err := f.report(ctx); err != nil {
 		return err
 	}
-	switch leader := c.Cluster.Leader(); {
-	case c.Cluster.IsLeader():
-		err = f.commit(ctx)
-	case leader == "" || !f.saves():
+	if !c.Cluster.IsLeader() && (c.Cluster.Leader() == "" || !f.saves()) {
 		return nil
-	default:
-		_, err = c.Ask(ctx, leader, []byte(requestCommit))
 	}
+	err = f.commitOnLeader(ctx)
 	f.committed.Store(err == nil)
+	return err
+}
+
+func (f *Flusher) commitOnLeader(ctx context.Context) error {
+	c := &f.r.c
+	if c.Cluster.IsLeader() {
+		return f.commit(ctx)
+	}
+	_, err := c.Ask(ctx, c.Cluster.Leader(), []byte(requestCommit))
 	return err
 }
 
@@ -59,6 +65,9 @@ func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
 			f.take(report)
 		}
 		return nil, err
+	}
+	if file, ok := bytes.CutPrefix(request, []byte(requestAdopt)); ok {
+		return nil, f.saved.adopt(file)
 	}
 	switch string(request) {
 	case requestReport:
@@ -105,7 +114,22 @@ func (f *Flusher) Save() error {
 	reports := f.r.board.LastReports()
 	f.r.mu.Unlock()
 	f.saved.add(append(reports, f.ownReport()))
-	return f.saved.write(f.committed.Load())
+	return f.saved.store(f.saved.encode(f.committed.Load()))
+}
+
+// Abandon replaces Save for a boot that was declared dead. Call it before the components close, and call save afterwards, so that a
+// slow disk does not keep clients connected.
+func (f *Flusher) Abandon() (save func() error) {
+	if !f.r.c.Features.Active(protocol.SavedUsage) {
+		return func() error { return nil }
+	}
+	report := f.ownReport()
+	if f.r.c.DataDir == "" { // a gateway node has no baselines that show what is committed
+		report.Apps = f.r.local.withRecentTraffic(report.Apps)
+	}
+	f.saved.add([]*meter.Report{report})
+	file := f.saved.encode(false)
+	return func() error { return f.saved.store(file) }
 }
 
 func (f *Flusher) saves() bool {

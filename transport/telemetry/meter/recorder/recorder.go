@@ -8,7 +8,7 @@
 //   - announce.go: publishing committed minutes.
 //   - term.go: taking over from the last leader, the attributions and the watermark.
 //   - clock.go: a clock that has gone back.
-//   - flush.go, saved.go, inbox.go: the usage of the last seconds before a stop.
+//   - flush.go, saved.go, inbox.go, dropped.go: the usage of the last seconds before a stop.
 package recorder
 
 import (
@@ -66,6 +66,10 @@ type Config struct {
 	ClusterID func() string
 	// DataDir is "" on a gateway node. Otherwise, ClusterID is required.
 	DataDir string
+	// Memory is required for Flusher.Abandon on a gateway node.
+	Memory *Memory
+	// LeaseHeld reports whether this node may serve clients. If it is nil, the node always may.
+	LeaseHeld func() bool
 	// Ask sends a request to another node's Flusher.Answer.
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
 	// OtherCoreNodes returns the other members that can become the leader.
@@ -129,7 +133,8 @@ type Recorder struct {
 func New(c Config) *Recorder {
 	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard(), inbox: meter.NewBoard()}
 	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
-	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context)), saved: savedReports{r: r}}
+	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context))}
+	r.Flusher.saved = savedReports{r: r, due: make(chan struct{}, 1)}
 	r.Flusher.saved.load()
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
@@ -182,6 +187,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
 	writing.Go(func() { r.announcer.run(ctx) })
+	writing.Go(func() { r.Flusher.saved.run(ctx) })
 	if r.c.History != nil {
 		writing.Go(func() { r.c.History.Run(ctx) })
 	}

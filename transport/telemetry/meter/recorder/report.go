@@ -26,14 +26,39 @@ type localApps struct {
 	omitted  meter.Flow  // the messages of the others
 	tick     uint64      // see meter.Report.Tick
 
+	finalMs    int64 // the last watermark that this boot has seen as a member; a later one does not cover its counters
 	measuredMs int64 // of the previous measurement
+	servingMs  int64 // the latest time at which the traffic of this measurement can have been accepted
+	leased     bool  // at the previous measurement
 	trafficMs  int64 // see meter.Report.TrafficMs
+}
+
+// begin starts a measurement. A node without a lease accepts nothing, but may still count requests that it had accepted before.
+func (l *localApps) begin(nowMs int64, leased bool) {
+	if leased || l.leased {
+		l.servingMs = cmp.Or(l.measuredMs, nowMs) + measuredEveryMs
+	}
+	l.servingMs, l.measuredMs, l.leased = min(l.servingMs, nowMs), nowMs, leased
+}
+
+func (l *localApps) final() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.finalMs
+}
+
+// withRecentTraffic removes the apps whose traffic the watermark covers.
+func (l *localApps) withRecentTraffic(apps []meter.App) []meter.App {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.DeleteFunc(apps, func(app meter.App) bool { return l.byID[app.ID].trafficMs < l.finalMs-countedAfterMs })
 }
 
 type localApp struct {
 	meter.App
 	reported  bool
 	changedMs int64
+	trafficMs int64
 	// uncounted is the presence and history from before the cluster could record them. They would be billed in the wrong period.
 	uncounted [6]uint64
 }
@@ -62,7 +87,7 @@ func (l *localApps) update(id string, nowMs int64, change func(*localApp)) {
 		return
 	}
 	if a.Counters.Traffic() != before.Counters.Traffic() {
-		l.trafficMs = min(nowMs, cmp.Or(l.measuredMs, nowMs)+measuredEveryMs)
+		l.trafficMs, a.trafficMs = l.servingMs, l.servingMs
 	}
 	if a.changedMs = nowMs; a.reported {
 		return
@@ -96,9 +121,15 @@ func (r *Recorder) measure() *meter.Report {
 	report := r.reports.get()
 	report.N, report.StartedMs = r.n, r.startedMs
 	r.mu.Unlock()
-	// The tick is read first, so that this boot was a member at that tick or later.
-	if tick := r.Watermark().Tick(); r.c.Features.Active(protocol.SavedUsage) && slices.Contains(r.c.liveBoots(), r.c.Cluster.Self().Boot) {
-		r.local.tick = tick
+	// The watermark is read first, so that this boot was a member at that watermark or later.
+	w := r.Watermark()
+	member := slices.Contains(r.c.liveBoots(), r.c.Cluster.Self().Boot)
+	r.local.begin(nowMs, r.c.LeaseHeld == nil || r.c.LeaseHeld())
+	if member && r.local.leased {
+		r.local.finalMs = w.FinalMs
+	}
+	if member && r.c.Features.Active(protocol.SavedUsage) {
+		r.local.tick = w.Tick()
 	}
 	report.Tick = r.local.tick
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
@@ -106,9 +137,9 @@ func (r *Recorder) measure() *meter.Report {
 		report.Partitions[i] = partitionOf(p)
 	}
 	r.local.readCounters(&r.c, channels.Opened, nowMs)
-	r.local.measuredMs, report.TrafficMs = nowMs, r.local.trafficMs
+	report.TrafficMs = r.local.trafficMs
 	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
-		r.local.omitIdle(min(r.Watermark().FinalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
+		r.local.omitIdle(min(r.local.finalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	}
 	report.Apps, report.OmittedIn, report.OmittedOut = slices.Grow(report.Apps, len(r.local.reported)), r.local.omitted.In, r.local.omitted.Out
 	for _, a := range r.local.reported {

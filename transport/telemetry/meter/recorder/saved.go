@@ -1,39 +1,61 @@
 package recorder
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/history"
 )
+
+// Memory replaces SavedFile on a gateway node. It outlives the boots of a process, which use it one after the other.
+type Memory struct{ file []byte }
 
 // savedReports is an outbox of reports that outlasts a restart. The meter's baselines make it harmless to deliver one repeatedly. An app
 // leaves a report when its counters are committed, or when a gap records that they cannot be.
 type savedReports struct {
-	r *Recorder
+	r   *Recorder
+	due chan struct{} // capacity 1: some loaded reports are not settled
 
 	mu        sync.Mutex
 	clusterID string          // of the file that was loaded
-	loaded    []savedReport   // from the previous boot
-	added     []*meter.Report // for the next one
+	loaded    []savedReport   // from the previous boot, or from gateway nodes
+	added     []*meter.Report // for the next boot
 }
 
 func (s *savedReports) path() string { return filepath.Join(s.r.c.DataDir, SavedFile) }
 
+func (s *savedReports) read() ([]byte, error) {
+	switch c := &s.r.c; {
+	case c.DataDir != "":
+		return os.ReadFile(s.path())
+	case c.Memory == nil || c.Memory.file == nil:
+		return nil, fs.ErrNotExist
+	default:
+		return c.Memory.file, nil
+	}
+}
+
+// store replaces the file. nil removes it.
+func (s *savedReports) store(file []byte) error {
+	switch c := &s.r.c; {
+	case c.DataDir == "":
+		c.Memory.file = file
+		return nil
+	case file == nil:
+		return os.RemoveAll(s.path())
+	default:
+		return history.ReplaceFile(s.path(), s.path()+".tmp", file)
+	}
+}
+
 // load must be called before the other methods.
 func (s *savedReports) load() {
-	if s.r.c.DataDir == "" {
-		return
-	}
-	file, err := os.ReadFile(s.path())
+	file, err := s.read()
 	if err == nil {
 		s.clusterID, s.loaded, err = decodeSaved(file)
 	}
@@ -61,8 +83,29 @@ func (s *savedReports) deliver() {
 		}
 	}
 	if len(s.loaded) == 0 {
-		_ = os.Remove(s.path()) // if it remains, the next boot delivers it again
+		_ = s.store(nil) // if it remains, the next boot delivers it again
+		return
 	}
+	signal(s.due)
+}
+
+// adopt takes over the reports of a gateway node.
+func (s *savedReports) adopt(file []byte) error {
+	clusterID, reports, err := decodeSaved(file)
+	if err != nil {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.added) > 0 || clusterID != s.r.c.ClusterID() {
+		return errDeposed
+	}
+	s.dropForeign()
+	s.clusterID = clusterID
+	for _, report := range reports {
+		s.loaded = withLatest(s.loaded, report)
+	}
+	return nil
 }
 
 // dropForeign discards the reports from before a restore or a recovery, after which the baselines and ticks no longer match them.
@@ -72,68 +115,20 @@ func (s *savedReports) dropForeign() {
 	}
 }
 
-// unsettled removes the apps whose counters are committed, and the reports that need neither a delivery nor a gap.
+// unsettled removes the counters that are committed, and the reports that need neither a delivery nor a gap. A report thus still shows which
+// apps lack traffic after its baselines have expired.
 func (s *savedReports) unsettled(reports []savedReport) []savedReport {
 	return slices.DeleteFunc(reports, func(report savedReport) bool {
-		report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool { return s.r.Uncommitted(report.Of, app) == meter.Counters{} })
+		for i, app := range report.Apps {
+			for counter, missing := range s.r.Uncommitted(report.Of, app) {
+				if missing == 0 {
+					report.Apps[i].Counters[counter] = 0 // the meter ignores a total below its baseline
+				}
+			}
+		}
+		report.Apps = slices.DeleteFunc(report.Apps, func(app meter.App) bool { return app.Counters == meter.Counters{} })
 		return len(report.Apps) == 0 || report.Tick == 0 || report.Confirmed && report.Expired(s.r.Watermark())
 	})
-}
-
-// refusal has the apps of a saved report that no leader will count.
-type refusal struct {
-	savedReport
-	apps        map[string]bool
-	withTraffic []string // those whose bills lack something
-}
-
-// recordDropped replaces the usage that no leader will count with gaps.
-func (s *savedReports) recordDropped(ctx context.Context) error {
-	for _, refused := range s.refusals() {
-		if len(refused.withTraffic) > 0 {
-			if err := coverage.RecordDropped(ctx, s.r.c.Log, refused.period(), refused.withTraffic, s.r.Watermark()); err != nil {
-				return err
-			}
-			s.r.c.Logger.Warn("saved usage has expired, or its apps have changed owners; their reports are marked as incomplete",
-				"until", time.UnixMilli(refused.SavedMs).UTC(), "apps", len(refused.withTraffic), "example", refused.withTraffic[0])
-		}
-		s.mu.Lock()
-		refused.Apps = slices.DeleteFunc(refused.Apps, func(app meter.App) bool { return refused.apps[app.ID] })
-		s.mu.Unlock()
-	}
-	return nil
-}
-
-// refusals considers only the changes of owners before the watermark, because all usage that a leader counted before them is committed.
-func (s *savedReports) refusals() (list []refusal) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	c := &s.r.c
-	if len(s.loaded) == 0 || c.Cluster.Leader() == "" || s.clusterID != c.ClusterID() {
-		return nil
-	}
-	w := s.r.Watermark()
-	if c.Attributions != nil {
-		c.Attributions.Book.Sync()
-	}
-	for _, report := range s.loaded {
-		expired := report.Expired(w)
-		if expired && report.Confirmed {
-			continue
-		}
-		refused := refusal{savedReport: report, apps: map[string]bool{}}
-		for _, app := range report.Apps {
-			if !expired && !c.ownerChanged(app.ID, meter.Period{FromMs: report.SavedMs, ToMs: w.FinalMs}) {
-				continue
-			}
-			refused.apps[app.ID] = true
-			if missing := s.r.Uncommitted(report.Of, app); missing.Traffic() > 0 {
-				refused.withTraffic = append(refused.withTraffic, app.ID)
-			}
-		}
-		list = append(list, refused)
-	}
-	return list
 }
 
 // add takes reports that name their boots. It ends the deliveries.
@@ -143,8 +138,9 @@ func (s *savedReports) add(reports []*meter.Report) {
 	s.added = append(s.added, reports...)
 }
 
-// write replaces the file with the latest report of each boot, including those that the previous boot has left.
-func (s *savedReports) write(confirmed bool) error {
+// encode returns a file with the latest report of each boot, including those that the previous boot has left, or nil if all are settled.
+func (s *savedReports) encode(confirmed bool) []byte {
+	finalMs := s.r.local.final()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dropForeign()
@@ -154,11 +150,11 @@ func (s *savedReports) write(confirmed bool) error {
 	}
 	reports := slices.Clone(s.loaded)
 	for _, report := range latest.LastReports() {
-		reports = withLatest(reports, newSavedReport(report, s.r.Watermark(), s.r.c.Clock.Earliest().UnixMilli(), confirmed))
+		reports = withLatest(reports, newSavedReport(report, finalMs, s.r.c.Clock.Earliest().UnixMilli(), confirmed))
 	}
 	reports = s.unsettled(reports)
 	if len(reports) == 0 {
-		return os.RemoveAll(s.path())
+		return nil
 	}
-	return history.ReplaceFile(s.path(), s.path()+".tmp", encodeSaved(s.r.c.ClusterID(), reports))
+	return encodeSaved(s.r.c.ClusterID(), reports)
 }

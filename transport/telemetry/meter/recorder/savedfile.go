@@ -35,11 +35,11 @@ type savedState struct {
 func (s savedReport) period() meter.Period { return meter.Period{FromMs: s.FromMs, ToMs: s.SavedMs} }
 
 // newSavedReport dates a report by its last traffic, because the quorum may have ended long before the stop.
-func newSavedReport(r *meter.Report, w meter.Watermark, nowMs int64, confirmed bool) savedReport {
+func newSavedReport(r *meter.Report, finalMs, nowMs int64, confirmed bool) savedReport {
 	if r.SavedMs == 0 { // otherwise another node has saved and delivered it
-		r.SavedMs = min(nowMs, cmp.Or(max(r.TrafficMs, w.FinalMs), nowMs))
+		r.SavedMs = min(nowMs, cmp.Or(max(r.TrafficMs, finalMs), nowMs))
 	}
-	fromMs := w.FinalMs
+	fromMs := finalMs
 	if fromMs == 0 || fromMs >= r.SavedMs {
 		fromMs = meter.Minute.Start(r.SavedMs - countedAfterMs)
 	}

@@ -27,7 +27,6 @@ func (r *Recorder) write(ctx context.Context) {
 			if t := r.currentTerm(); t != nil && r.Records() {
 				_, err = r.attribute(t, r.c.Features.Active(protocol.UsageShares))
 			}
-			err = cmp.Or(err, r.Flusher.saved.recordDropped(ctx))
 		case <-ctx.Done():
 			return
 		}

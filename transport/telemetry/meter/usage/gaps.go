@@ -18,7 +18,7 @@ type Gap struct {
 var gapCauses = map[coverage.Kind]string{
 	coverage.Restored:   "is missing, because the cluster was restored to an earlier state",
 	coverage.Clock:      "may be billed in a later period, because the cluster's clock was wrong",
-	coverage.Dropped:    "may be missing, because a stopped node delivered it too late",
+	coverage.Dropped:    "may be missing, because a node delivered it too late",
 	coverage.Expired:    "has expired",
 	coverage.Lost:       "may be missing, because a file was lost",
 	coverage.Unobserved: "was not measured, because the cluster was down",
