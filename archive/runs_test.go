@@ -121,6 +121,7 @@ func TestRunsAndCountsFollowAllWrites(t *testing.T) {
 			case 1:
 				must(t, s.Close())
 				s = openWithAppends(t, fs, true)
+				write(t, s, c, keep) // it schedules the trim again if Close has preceded it
 			}
 			write(t, s, c, keep) // the trim precedes this batch
 			r := Range{Until: Serial{Ms: now - random.Int64N(10)}, Backwards: step%2 == 0}
