@@ -49,7 +49,7 @@ func (b *bench) cycles(ctx context.Context, nodes int, target float64) error {
 	if err != nil {
 		return err
 	}
-	b.progress("attach + detach on %d node(s): %.0f cycles/s with %d connections", nodes, float64(total)/took.Seconds(), connections)
+	b.progress("attach + detach on %s: %.0f cycles/s with %d connections", plural(nodes, "node"), float64(total)/took.Seconds(), connections)
 	b.atMost(fmt.Sprintf("attach + detach of fresh channels with durable events, %s: CPU per cycle, all nodes", plural(nodes, "node")),
 		micros(used)/float64(total), "µs", target)
 	_, floor, err := greetedCost(ctx, b.Dir, connections, total/connections)
