@@ -56,15 +56,32 @@ func TestStatementNamesDroppedUsage(t *testing.T) {
 		time.Sleep(usageCommitted)
 		a.expectDropped()
 		time.Sleep(30 * time.Second)
-		acme := a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100").Statements[0]
-		buyer := a.expectStatements("/accounts/buyer/statements", "20000201T0000Z-1-1=0").Statements[0]
-		if acme.Complete || !buyer.Complete {
-			a.Fatalf("the statement of the seller has the gaps %v, and that of the buyer has %v", acme.Gaps, buyer.Gaps)
-		}
-		own, err := a.asCustomer(a.token("acme").Token, "statements")
-		a.Must(err)
-		a.Expect(own, `"dropped"`)
+		a.expectDroppedInStatement()
 	})
+}
+
+// The app moves in January, and the node returns when the statements have been issued.
+func TestIssuedStatementGainsDroppedUsage(t *testing.T) {
+	withoutSavedUsage(t, outage{stopped: 31*24*time.Hour - 80*time.Second}, func(a billedApp) {
+		a.sellShop()
+		time.Sleep(changeFinal)
+		a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100")
+		a.Start()
+		time.Sleep(3 * usageCommitted)
+		a.expectDroppedInStatement()
+	})
+}
+
+func (a billedApp) expectDroppedInStatement() {
+	a.T.Helper()
+	acme := a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100").Statements[0]
+	buyer := a.expectStatements("/accounts/buyer/statements", "20000201T0000Z-1-1=0").Statements[0]
+	if acme.Complete || !buyer.Complete {
+		a.Fatalf("the statement of the seller has the gaps %v, and that of the buyer has %v", acme.Gaps, buyer.Gaps)
+	}
+	own, err := a.asCustomer(a.token("acme").Token, "statements")
+	a.Must(err)
+	a.Expect(own, `"dropped"`)
 }
 
 // The node first runs without its file, so that the ticks advance. The neighbor has only a failed request in that file, which is not billed.

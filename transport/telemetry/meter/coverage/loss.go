@@ -35,6 +35,11 @@ func RecordDropped(ctx context.Context, log tables.Log, p meter.Period, apps []s
 	return write(ctx, log, fmt.Sprintf("%s/%d/%x", g.key(), g.ToMs, scope.ID), g)
 }
 
+// HasDropped reports whether a gap of the kind Dropped overlaps a period.
+func (c Coverage) HasDropped(p meter.Period) bool {
+	return slices.ContainsFunc(c.gaps, func(g Gap) bool { return g.Kind == Dropped && g.FromMs < p.ToMs && g.ToMs > p.FromMs })
+}
+
 // ReadLosses returns the accepted losses without decoding the rest of the coverage.
 func ReadLosses(log tables.Log) []meter.Loss { return decode[meter.Loss](log, lossPrefix) }
 

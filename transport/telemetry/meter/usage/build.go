@@ -37,15 +37,20 @@ type builder struct {
 	dropped map[meter.Account][]meter.Period
 }
 
-// Report returns the usage in a period.
-func (s *Service) Report(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
+func (s *Service) newBuilder(period meter.Period, selection Selection) *builder {
 	// The watermark is read first, so that everything it declares final is visible.
 	b := &builder{Service: s, Selection: selection, period: period, watermark: s.Archive.Watermark(), nowMs: s.Clock.Now().UnixMilli()}
 	b.exact, b.histories = b.watermark.Exact(period), map[attribution.Subject]attribution.History{}
-	covered := s.coverage()
-	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
 	b.missing, b.lost, b.dropped = map[string][]meter.Period{}, map[meter.Account][]meter.Period{}, map[meter.Account][]meter.Period{}
 	s.Book.Sync()
+	return b
+}
+
+// Report returns the usage in a period.
+func (s *Service) Report(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
+	b := s.newBuilder(period, selection)
+	covered := s.coverage()
+	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
 	records := s.Records()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
 	report.Final = period.ToMs <= min(b.watermark.FinalMs, b.nowMs)

@@ -28,6 +28,25 @@ func (b *builder) noteDropped(gaps []coverage.Gap, apps []string) (others []cove
 	return others
 }
 
+// AddDropped updates a stored report of one account's shares with the gaps of the kind dropped, which a node can record at any later time.
+func (s *Service) AddDropped(r *Report, account meter.Account, covered coverage.Coverage) {
+	period := meter.Period{FromMs: r.Start.UnixMilli(), ToMs: r.End.UnixMilli()}
+	if !covered.HasDropped(period) {
+		return
+	}
+	b := s.newBuilder(period, Selection{ByAccount: true})
+	b.noteDropped(covered.Gaps(period, b.watermark, b.nowMs), s.Book.AppsOf(account.ID))
+	if len(b.dropped[account]) == 0 {
+		return
+	}
+	ofFiles := slices.DeleteFunc(slices.Clone(r.Gaps), func(g Gap) bool { return g.Kind != coverage.Lost })
+	lost := append(ofFiles, gapsOf(coverage.Dropped, b.dropped[account])...)
+	for i := range r.Rows {
+		r.Rows[i].Lost = lost
+	}
+	r.setLost(lost)
+}
+
 // accountsShowing returns the accounts whose rows have the usage of an app ID in a part of the period.
 func (b *builder) accountsShowing(app string, part meter.Period) (accounts []meter.Account) {
 	history := b.history(attribution.App, app)

@@ -212,6 +212,7 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 		if q.withoutApps || q.customer != 0 && found.Assumed { // without shares, an app's row may include the usage of its previous account
 			found.Rows = slices.Clone(found.Rows[:1])
 		}
+		s.Usage.AddDropped(&found.Report, h.account, covered)
 		list.Statements = append(list.Statements, found.Statement)
 	}
 	list.Pending = len(pending)
