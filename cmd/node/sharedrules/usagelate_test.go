@@ -12,7 +12,19 @@ import (
 	"innkeeper/transport/telemetry/meter/recorder"
 )
 
-// The node has 7 messages that it has not reported. It is declared dead, and later rejoins with a new boot.
+// isolateWithUsage isolates a node that has 100 committed messages and 7 unreported ones, and waits until it is declared dead.
+func (a billedApp) isolateWithUsage(node int) {
+	a.signUp(`"name":"Acme"`, "shop")
+	time.Sleep(nodetest.Spread)
+	isolated := billedApp{a.On(node)}
+	isolated.send("room", 100)
+	time.Sleep(time.Until(time.Now().Add(usageCommitted).Truncate(time.Second).Add(time.Second / 2))) // between two reports
+	isolated.send("room", 7)
+	a.Network.Isolate(nodetest.NodeIP(node))
+	time.Sleep(20 * time.Second)
+}
+
+// The node rejoins with a new boot.
 func TestUsageOfAnIsolatedNode(t *testing.T) {
 	const gateway = 3
 	for name, test := range map[string]struct {
@@ -22,14 +34,7 @@ func TestUsageOfAnIsolatedNode(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
 				a := billedApp{c.App().On(1)}
-				a.signUp(`"name":"Acme"`, "shop")
-				time.Sleep(nodetest.Spread)
-				isolated := billedApp{a.On(test.node)}
-				isolated.send("room", 100)
-				time.Sleep(time.Until(time.Now().Add(usageCommitted).Truncate(time.Second).Add(time.Second / 2))) // between two reports
-				isolated.send("room", 7)
-				c.Network.Isolate(nodetest.NodeIP(test.node))
-				time.Sleep(20 * time.Second)
+				a.isolateWithUsage(test.node)
 				if test.sold {
 					a.sellShop()
 				}
@@ -43,6 +48,25 @@ func TestUsageOfAnIsolatedNode(t *testing.T) {
 				time.Sleep(3 * usageCommitted)
 				a.expectMessages("split=account&account=buyer", "buyer/=0 buyer/shop=0")
 				a.expectDropped()
+			})
+		})
+	}
+}
+
+// The leader crashes at about the time at which it has the report of a gateway node, but has not committed it.
+func TestUsageOfAGatewayNodeSurvivesTheLeader(t *testing.T) {
+	for _, crashAfter := range []time.Duration{2 * time.Second, 3 * time.Second} {
+		t.Run(crashAfter.String(), func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
+				a := billedApp{c.App()}
+				a.isolateWithUsage(3)
+				c.Network.HealAll()
+				c.AwaitReady()
+				time.Sleep(crashAfter)
+				c.Leader().Kill()
+				c.Start()
+				time.Sleep(usageCommitted)
+				a.expectAllSavedUsage()
 			})
 		})
 	}

@@ -85,17 +85,24 @@ func (f *Flusher) Exchange(ctx context.Context) {
 	if !c.Features.Active(protocol.SavedUsage) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
-	defer cancel()
-	var requests sync.WaitGroup
-	defer requests.Wait()
+	var sending sync.WaitGroup
+	defer sending.Wait()
 	request := f.ownReport().Append([]byte(requestTake)) // unlike a message, it has arrived before the links close
-	for _, node := range c.OtherCoreNodes() {
-		requests.Go(func() { _, _ = c.Ask(ctx, node, request) }) // that node may have stopped
-	}
+	sending.Go(func() { c.sendToCoreNodes(ctx, request) })
 	if f.saves() {
 		f.saved.add(f.fetchReports(ctx))
 	}
+}
+
+// sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time.
+func (c *Config) sendToCoreNodes(ctx context.Context, request []byte) {
+	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
+	defer cancel()
+	var requests sync.WaitGroup
+	for _, node := range c.OtherCoreNodes() {
+		requests.Go(func() { _, _ = c.Ask(ctx, node, request) }) // that node may have stopped
+	}
+	requests.Wait()
 }
 
 func (f *Flusher) report(ctx context.Context) error {
