@@ -19,6 +19,15 @@ const (
 	spareBoots = 4
 )
 
+// lastReportMs is how long the last report of a boot may take to arrive after that boot has left the cluster.
+const lastReportMs = 2000
+
+// Expects reports whether a boot is on the board, and is a member or has only just left.
+func (b *Board) Expects(id string, nowMs int64) bool {
+	k := b.boots[id]
+	return k != nil && (k.goneMs == 0 || nowMs-k.goneMs <= lastReportMs)
+}
+
 // Relays returns the counters that each dead boot has reported last.
 func (b *Board) Relays() []*Report { return b.relays(false) }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,7 +62,7 @@ func (f *Flusher) commitOnLeader(ctx context.Context) error {
 func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	if payload, ok := bytes.CutPrefix(request, []byte(requestTake)); ok {
 		report, err := meter.DecodeReport(payload)
-		if err == nil {
+		if err == nil && !f.fenced(report.Of, report) {
 			f.take(report)
 		}
 		return nil, err
@@ -161,6 +162,19 @@ func (f *Flusher) commit(ctx context.Context) error {
 		return err
 	}
 	return runOn(ctx, f.writing, write)
+}
+
+// fenced reports whether a boot has sent its own report after it was declared dead. Its baselines may have expired and its apps may have
+// moved, so those counters must arrive as a saved report, for which the leader checks both.
+func (f *Flusher) fenced(boot string, report *meter.Report) bool {
+	r := f.r
+	r.mu.Lock()
+	expected := r.board.Expects(boot, r.c.Clock.Earliest().UnixMilli())
+	r.mu.Unlock()
+	if expected || slices.Contains(r.c.liveBoots(), boot) {
+		return false
+	}
+	return r.c.leased() || report.Expired(r.Watermark()) // without a lease, this node may not know all members
 }
 
 // take puts reports on the board that name their own boots.

@@ -282,6 +282,9 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 		r.c.Logger.Error("unreadable meter report of a node ignored", "peer", from.Node, "err", err)
 		return
 	}
+	if report.Of == "" && r.Flusher.fenced(from.Boot, report) {
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -293,6 +296,8 @@ func (r *Recorder) OnReport(from tables.Member, payload []byte) {
 		r.reports.recycle(r.board.Take(report.Of, report))
 	}
 }
+
+func (c *Config) leased() bool { return c.LeaseHeld == nil || c.LeaseHeld() }
 
 func (c *Config) liveBoots() (boots []string) {
 	for _, m := range c.Cluster.Members() {

@@ -45,6 +45,7 @@ type node struct {
 	requests atomic.Uint64
 	dead     atomic.Bool
 	unheard  atomic.Bool // by node a
+	isolated atomic.Bool // it does not learn of deaths
 }
 
 func (n *node) lead() (is bool, term uint64) {
@@ -60,7 +61,7 @@ func (n *node) Self() tables.Member {
 
 func (n *node) Members() (list []tables.Member) {
 	for _, x := range n.of.list {
-		if !x.dead.Load() {
+		if !x.dead.Load() || n.isolated.Load() {
 			list = append(list, x.Self())
 		}
 	}

@@ -124,7 +124,7 @@ func (r *Recorder) measure() *meter.Report {
 	// The watermark is read first, so that this boot was a member at that watermark or later.
 	w := r.Watermark()
 	member := slices.Contains(r.c.liveBoots(), r.c.Cluster.Self().Boot)
-	r.local.begin(nowMs, r.c.LeaseHeld == nil || r.c.LeaseHeld())
+	r.local.begin(nowMs, r.c.leased())
 	if member && r.local.leased {
 		r.local.finalMs = w.FinalMs
 	}
