@@ -137,7 +137,11 @@ func (r *billingRun) deleteApp(app *billedApp, _ *billedAccount) bool {
 
 // publish lets each app publish with a probability, and waits until the messages are sampled.
 func (r *billingRun) publish(probability float64) {
-	client := r.through()
+	r.publishOn(r.through(), probability)
+	time.Sleep(1300 * time.Millisecond)
+}
+
+func (r *billingRun) publishOn(client *nodetest.App, probability float64) {
 	for _, app := range r.apps {
 		if app.key == "" || r.rng.Float64() >= probability {
 			continue
@@ -148,7 +152,6 @@ func (r *billingRun) publish(probability float64) {
 			r.batches = append(r.batches, publishedBatch{app.series(), app.account, uint64(n), time.Now()})
 		}
 	}
-	time.Sleep(1300 * time.Millisecond)
 }
 
 // arm makes the leader lose power after one of its next writes from a time on.
@@ -177,6 +180,43 @@ func (r *billingRun) revive() {
 	r.victim.Start()
 	r.AwaitReady()
 	r.victim = nil
+}
+
+// disarm cancels a pending kill, and restarts the node if the kill has happened.
+func (r *billingRun) disarm() {
+	if r.victim == nil {
+		return
+	}
+	r.victim.Disk.OnWritten(func(raftstore.Write) {})
+	time.Sleep(time.Second)
+	r.revive()
+	r.victim = nil
+}
+
+// isolate disconnects a node that has unreported usage, usually until it is declared dead. Another node may crash when it has rejoined.
+// No app changes its owner meanwhile, so the model allows no deviation for either fault.
+func (r *billingRun) isolate() {
+	r.disarm()
+	r.step("sign-up", r.apps[0], r.accounts[0])
+	r.step("create", r.apps[0], r.accounts[0])
+	time.Sleep(uncommittedUsage)
+	node := r.rng.IntN(len(r.Nodes))
+	r.publishOn(r.On(node), 1)
+	time.Sleep(time.Duration(r.rng.Int64N(int64(uncommittedUsage))))
+	r.publishOn(r.On(node), 1)
+	r.note("node %d is isolated", node)
+	r.Network.Isolate(nodetest.NodeIP(node))
+	time.Sleep(time.Duration(1+r.rng.IntN(20)) * time.Second)
+	r.Network.HealAll()
+	r.note("the network is healed")
+	r.AwaitReady()
+	time.Sleep(time.Duration(r.rng.Int64N(int64(uncommittedUsage))))
+	if leader := r.Leader(); leader.Index != node && r.rng.IntN(2) == 0 {
+		r.note("the leader is killed")
+		leader.Kill()
+		r.Start()
+	}
+	time.Sleep(failoverDelay)
 }
 
 func (r *billingRun) export(query string) (report usage.Report) {
@@ -235,11 +275,7 @@ func runBilling(t *testing.T, seed uint64, before time.Duration, play func(*bill
 			r.request("POST", "/plans", `{"id":"`+plan+`"}`, "")
 		}
 		play(r)
-		if r.victim != nil {
-			r.victim.Disk.OnWritten(func(raftstore.Write) {})
-			time.Sleep(time.Second)
-			r.revive()
-		}
+		r.disarm()
 		// Two exports can be compared only if their period is final, because open channels keep adding minutes.
 		end := time.Now().Add(recordingDelay).Truncate(time.Minute).Add(time.Minute)
 		run := "start=2000-01&end=" + end.UTC().Format(time.RFC3339)
@@ -330,6 +366,10 @@ func TestBillingUnderFaults(t *testing.T) {
 					for !r.step(billingDraws[r.rng.IntN(len(billingDraws))], r.apps[r.rng.IntN(len(r.apps))], r.accounts[r.rng.IntN(len(r.accounts))]) {
 					}
 					r.publish(0.6)
+				}
+				r.isolate()
+				if report := r.export("start=2000-01&end=2000-02"); !report.Complete {
+					r.violate("no usage was lost, but the report has the gaps %v", report.Gaps)
 				}
 			})
 		})
