@@ -34,6 +34,9 @@ func checkLowWater(t *testing.T, client net.Conn, p *echoPeer) {
 	if !p.SetLowWater(mark) {
 		t.Fatal("the mark was not set")
 	}
+	client.Write(clientFrame(OpText, strings.Repeat("y", mark))) // the poller's first read of TLS leaves less than the mark
+	expect(strings.Repeat("y", mark))
+	eventually(t, "the socket is parked again", p.parked)
 	client.Write(clientFrame(OpText, "waits"))
 	eventually(t, "the kernel holds input without reporting it", func() (held bool) {
 		p.reader.in.rc.Control(func(fd uintptr) {

@@ -33,6 +33,7 @@ type tlsSocket struct {
 	dst     []byte                // its argument, which it truncates to the result
 	polling bool                  // poll is active
 	polled  bool                  // and has read the socket
+	filled  bool                  // the last read of the socket filled dst
 
 	mu      sync.Mutex
 	buf     []byte // records for the socket
@@ -86,12 +87,13 @@ func (w *tlsSocket) readDescriptor(fd uintptr) bool {
 	if n <= 0 && !w.in.endRead(err) {
 		return false
 	}
-	w.dst = w.dst[:max(n, 0)]
+	w.dst, w.filled = w.dst[:max(n, 0)], n == len(w.dst)
 	return true
 }
 
-// poll reads plaintext on behalf of the poller, and reports whether TLS has no complete record left. It never blocks, and reads the
-// socket only once, which bounds the time that one client can take from the others. epoll reports the rest again.
+// poll reads plaintext on behalf of the poller, and reports whether no input is left. It never blocks, and reads the
+// socket only once, which bounds the time that one client can take from the others. The read loop must read the rest, because epoll does not
+// report input below the low-water mark.
 func (w *tlsSocket) poll(buf []byte) (n int, drained bool) {
 	w.in.mayIdle, w.polling = true, true
 	var err error
@@ -101,7 +103,7 @@ func (w *tlsSocket) poll(buf []byte) (n int, drained bool) {
 		n += more
 	}
 	w.in.mayIdle, w.polling, w.polled = false, false, false
-	return n, err == errIdle
+	return n, err == errIdle && !w.filled
 }
 
 // release frees the read buffers of a connection whose last read has returned errIdle.
