@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -164,6 +165,9 @@ func (p *placement) appendLayout(dst []byte) []byte {
 func (p *placement) loadLayout(b []byte) error {
 	d := wire.Reader{Rest: b}
 	p.began = d.Uvarint()
+	if d.Err == nil && p.began == 0 {
+		return errors.New("the layout begins at epoch 0")
+	}
 	for d.Err == nil && len(d.Rest) > 0 {
 		p.before = append(p.before, d.Uvarint())
 	}
