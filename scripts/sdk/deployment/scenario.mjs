@@ -29,7 +29,7 @@ async function askThrough({ people }, fault) {
 /** Counts what people have received, and each question for the worker. @param {Deployment} deployment */
 function deliveries({ people, notes }) {
   const { asked, received } = people.count();
-  return received + asked + notes.echoes;
+  return received + asked + notes.echoes + notes.offeredAgain;
 }
 
 /** Returns how many more deliveries the app's statistics have. @param {Deployment} deployment */
@@ -38,9 +38,30 @@ async function unreceived(deployment) {
   return hours.reduce((sum, { entries }) => sum + (entries['messages.outbound.realtime.messages.count'] ?? 0), 0) - deliveries(deployment);
 }
 
+/** Waits until the statistics have exactly the deliveries that were counted. @param {Deployment} deployment */
+function deliveriesMatch(deployment) {
+  return deployment.people.until("the statistics differ from the clients' count of deliveries", 0, () => unreceived(deployment));
+}
+
+/**
+ * Replaces the worker while people ask. A question that the stopping worker receives but does not answer is offered to the next one (G15),
+ * which is a second delivery.
+ * @param {Deployment} deployment
+ */
+async function replaceWorker(deployment) {
+  const { backend, people, programs, notes } = deployment;
+  await deliveriesMatch(deployment);
+  await askThrough(deployment, backend.deploy(programs.backend));
+  await usageCommitted();
+  const again = await unreceived(deployment);
+  assert.ok(again >= 0 && again <= people.present.length, `the new worker has added ${again} deliveries`);
+  notes.offeredAgain += again;
+}
+
 /** @type {Record<string, (deployment: Deployment) => Promise<void>>} */
 export const steps = {
   async 'the previous release runs'({ cluster, backend, people, programs, receiverURL, notes }) {
+    notes.offeredAgain = 0;
     notes.firstHour = new Date().setUTCMinutes(0, 0, 0);
     await cluster.start(receiverURL);
     Object.assign(backend, { url: cluster.url, key: cluster.keys[0] });
@@ -70,10 +91,10 @@ export const steps = {
   },
 
   async 'a key is rotated'(deployment) {
-    const { cluster, backend, people, programs } = deployment, old = backend.key, next = 'demo.second:second-secret';
+    const { cluster, backend, people } = deployment, old = backend.key, next = 'demo.second:second-secret';
     await cluster.setKeys([old, next]);
     backend.key = next;
-    await askThrough(deployment, backend.deploy(programs.backend));
+    await replaceWorker(deployment);
     await cluster.setKeys([next]);
     for (const { client } of cluster.nodes) await assert.rejects(backend.request('/occupied', { url: `http://${client}`, key: old }), { status: 401 });
     await people.ask();
@@ -91,7 +112,7 @@ export const steps = {
     await usageCommitted();
     node.child.kill('SIGSTOP');
     await Promise.all([delay(hangMs), people.ask({ duringFault: true })]);
-    await people.until("the statistics differ from the clients' count of deliveries", 0, () => unreceived(deployment));
+    await deliveriesMatch(deployment);
     node.child.kill('SIGCONT');
     await people.settled();
     await people.answered(`http://${node.client}`);
@@ -153,7 +174,7 @@ export const steps = {
     const { asked, resent } = people.count();
     // In the previous release, each job has a connection.
     const counted = { published: 2 * asked, delivered: deliveries(deployment) + notes.unreceived, channels: notes.peak, connections: 2 * notes.peak };
-    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}, sent to abandoned connections ${notes.unreceived}`);
+    report(`billed ${JSON.stringify(billed)}, counted ${JSON.stringify(counted)}, resent ${resent}, offered again ${notes.offeredAgain}, sent to abandoned connections ${notes.unreceived}`);
     const billedTwice = Math.max(0, Math.min(resent, billed.published - counted.published)); // G8 allows that for a resent question
     assert.deepEqual(billed, { ...counted, published: counted.published + billedTwice }, "the bill differs from the clients' count");
     assert.deepEqual(Object.fromEntries(past.map((s) => [s.month, s.complete && rowOf(s).messages.published])), cluster.past, 'the statements of the past year are wrong');
