@@ -118,7 +118,7 @@ func TestMoveToAnExistingAccountHasNoWarning(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	s.serve(t).ready(s)
-	for _, args := range []string{"accounts create buyer", "apps create --id shop", "apps update shop --account buyer"} {
+	for _, args := range []string{"accounts create buyer", "apps create shop", "apps update shop --account buyer"} {
 		if code, out, errs := command(append(strings.Fields(args), "--admin", s.admin)...); code != terminal.ExitOK || strings.Contains(errs, "is new") {
 			t.Fatalf("%s: code %d: %s%s", args, code, out, errs)
 		}
