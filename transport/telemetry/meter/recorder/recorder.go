@@ -205,6 +205,9 @@ func (r *Recorder) Run(ctx context.Context) {
 		}
 		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
 		signal(r.attributionsDue) // before the sample, which follows what is committed
+		if bounded && r.founding() {
+			signal(r.due)
+		}
 		r.report()
 		timer.Reset(hearing)
 		select {

@@ -259,3 +259,16 @@ func TestMadeUpMinutes(t *testing.T) {
 		t.Errorf("found %+v", list)
 	}
 }
+
+// Until the first sample, all usage of an app would follow it to another account.
+func TestNewClusterIsSampledInItsFirstSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(1).list[0]
+		ctx, end := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+		defer end()
+		n.Run(ctx)
+		if counted := n.TakeCounted(); !slices.Equal(counted, []string{"shop"}) {
+			t.Errorf("the counted apps are %q, want shop", counted)
+		}
+	})
+}

@@ -60,6 +60,12 @@ func (t *term) leads() bool {
 	return t.c.Cluster.IsLeader() && t.c.Cluster.Term() == t.number
 }
 
+// founding reports whether this node is about to meter a new cluster. It then takes over before this second's sample, because no account
+// of an app is recorded until that sample. Other leaders take a second longer, in which saved reports arrive.
+func (r *Recorder) founding() bool {
+	return r.c.Cluster.Leads() && r.c.Log.TableVersion(tableTaken) == 0
+}
+
 // endTerm is called with r.mu held.
 func (r *Recorder) endTerm() {
 	if r.term != nil {
