@@ -205,7 +205,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		}
 		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
 		signal(r.attributionsDue) // before the sample, which follows what is committed
-		if bounded && r.founding() {
+		if bounded && r.c.founding() {
 			signal(r.due)
 		}
 		r.report()

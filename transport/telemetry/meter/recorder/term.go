@@ -62,8 +62,8 @@ func (t *term) leads() bool {
 
 // founding reports whether this node is about to meter a new cluster. It then takes over before this second's sample, because no account
 // of an app is recorded until that sample. Other leaders take a second longer, in which saved reports arrive.
-func (r *Recorder) founding() bool {
-	return r.c.Cluster.Leads() && r.c.Log.TableVersion(tableTaken) == 0
+func (c *Config) founding() bool {
+	return c.Cluster.Leads() && c.Log.TableVersion(tableTaken) == 0
 }
 
 // endTerm is called with r.mu held.
