@@ -26,6 +26,7 @@ type baselines struct {
 	// These are from the committed watermark. tick is 0 unless Meter.HoldBaselines was called.
 	tick      uint64
 	lastTicks map[string]uint64
+	gateways  Gateways
 }
 
 // ownAccount is series.account in an account's series. It shows that this version has written the baselines.

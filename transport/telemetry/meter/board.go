@@ -17,6 +17,7 @@ type Board struct {
 	ceiling ceiling
 	boots   map[string]*boot
 	members []string // the live boots, including those that have not reported
+	liveMs  int64    // of the last call of Live
 
 	appsLast int // the length of the last result of Apps
 }
@@ -36,6 +37,9 @@ type boot struct {
 
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did
+
+	heardMs  int64 // of the last call of Live that found a newer report from the member itself
+	finished bool  // see Board.Finish
 }
 
 // lateMax is for how long a member that says nothing is waited for, in ms: longer than its death takes to be committed.
@@ -120,13 +124,16 @@ func (b *Board) Serves(part uint32, epoch uint64) bool {
 // Live says which boots are members. The connections of others do not count. Every node calls it once a second, so that a new leader knows
 // which members say nothing.
 func (b *Board) Live(ids []string, nowMs int64) {
-	b.members = ids
+	b.members, b.liveMs = ids, nowMs
 	live := make(map[string]bool, len(ids))
 	for _, id := range ids {
 		live[id] = true
 	}
 	for id, k := range b.boots {
-		k.goneMs, k.lateMs = min(k.goneMs, nowMs), min(k.lateMs, nowMs) // the clock may have gone back
+		k.goneMs, k.lateMs, k.heardMs = min(k.goneMs, nowMs), min(k.lateMs, nowMs), min(k.heardMs, nowMs) // the clock may have gone back
+		if k.n != k.seen && !k.relayed && live[id] {
+			k.heardMs = nowMs
+		}
 		if k.n != k.seen {
 			k.seen, k.lateMs = k.n, 0
 		} else if k.lateMs == 0 {

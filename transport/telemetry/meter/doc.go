@@ -15,6 +15,7 @@
 //  7. Package usage labels the sums from package attribution, and adds the gaps from package coverage. Package statement stores the result.
 //
 // correction.go undoes the effect of a clock that was ahead, and loss.go replaces the intervals of lost files.
+// failure.go finds the boots that end without a last report, and gateways.go lists those that may still deliver it.
 // shape.go and fixture.go have the formats of Ably's statistics.
 //
 // A partition counts once, by its newest epoch, and with its last known count while it moves. The connections of a dead boot stop counting

@@ -33,6 +33,8 @@ type Watermark struct {
 	// Both need feature level 7.
 	Advances  uint64            `json:"advances,omitempty"`
 	LastTicks map[string]uint64 `json:"last_ticks,omitempty"`
+	// Gateways needs feature level 7.
+	Gateways Gateways `json:"gateways,omitzero"`
 	// Corrections are ordered by term. They need feature level 7, because older leaders drop them.
 	Corrections []Correction `json:"corrections,omitempty"`
 	// Term makes the row change with each leader, which fails the compare-and-swap of the previous one.

@@ -51,15 +51,17 @@ func (b *Board) relays(includeLive bool) (reports []*Report) {
 // Tick returns the current tick, which is at least 1.
 func (w Watermark) Tick() uint64 { return w.Advances + 1 }
 
-func (r *Report) acceptedAt(tick uint64) bool { return r.Tick != 0 && tick <= r.Tick+acceptedTicks }
+func (r *Report) acceptedAt(tick uint64, awaited Gateways) bool {
+	return tick <= r.Tick+acceptedTicks || awaited.has(r.Of)
+}
 
 // Expired reports whether a saved report is too old for a leader to accept.
-func (r *Report) Expired(w Watermark) bool { return r.Tick != 0 && !r.acceptedAt(w.Tick()) }
+func (r *Report) Expired(w Watermark) bool { return r.Tick != 0 && !r.acceptedAt(w.Tick(), w.Gateways) }
 
 // Accepts reports whether the meter knows how much of a relayed report has been counted.
 func (m *Meter) Accepts(r *Report, nowMs int64) bool {
 	if r.Tick != 0 {
-		return r.acceptedAt(m.baselines.tick)
+		return r.acceptedAt(m.baselines.tick, m.baselines.gateways)
 	}
 	return nowMs-max(m.baselines.bootSeenMs[r.Of], r.StartedMs) <= bootsKept
 }
@@ -90,20 +92,26 @@ func (m *Meter) RecallBoots(w Watermark) {
 
 // HoldBaselines makes the meter keep the baselines of each boot until a committed watermark shows that it has been gone for long enough.
 func (m *Meter) HoldBaselines(committed Watermark) {
-	m.baselines.tick, m.baselines.lastTicks = committed.Tick(), committed.LastTicks
+	m.baselines.tick, m.baselines.lastTicks, m.baselines.gateways = committed.Tick(), committed.LastTicks, committed.Gateways
 }
 
 // NextTick returns a watermark, whose Boots must be current, with the next tick. An absent core node may have saved reports, so the tick
 // stays the same until it returns, or until too many baselines have accumulated.
 func (m *Meter) NextTick(w Watermark, coreNodeAbsent bool) Watermark {
-	if former := len(m.baselines.bootSeenMs) - len(w.Boots); !coreNodeAbsent || former > len(w.Boots)+spareBoots {
+	current := slices.Clone(w.Boots)
+	for _, b := range w.Gateways.Boots {
+		if !slices.Contains(w.Boots, b.ID) {
+			current = append(current, b.ID)
+		}
+	}
+	if former := len(m.baselines.bootSeenMs) - len(current); !coreNodeAbsent || former > len(w.Boots)+spareBoots {
 		w.Advances++
 	}
 	last := map[string]uint64{}
 	for id := range m.baselines.bootSeenMs {
 		last[id] = cmp.Or(w.LastTicks[id], w.Tick())
 	}
-	for _, id := range w.Boots {
+	for _, id := range current {
 		last[id] = w.Tick()
 	}
 	w.LastTicks = last

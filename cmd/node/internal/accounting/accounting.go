@@ -148,7 +148,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *record
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 		DataDir: env.Config.Node.DataDir, Ask: view.Requester(protocol.KindMeterFlush), OtherCoreNodes: view.OtherCoreNodes,
-		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld,
+		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld, IsGateway: cluster.IsGateway,
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 

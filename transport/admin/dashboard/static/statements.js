@@ -47,6 +47,7 @@ const causes = {
   expired: 'is no longer stored',
   lost: 'may be missing, because a file was lost',
   unobserved: 'was not measured, because the service was down',
+  unreported: 'may be missing or billed later, because a server failed',
 };
 
 /**
@@ -56,10 +57,10 @@ const causes = {
  */
 export function gapNotices({ gaps = [] }, zone) {
   const text = (/** @type {typeof gaps[number]} */ g) => `Usage from ${timeIn(g.start, zone).slice(0, 19)} to ${timeIn(g.end, zone)} ${causes[g.kind] ?? 'is not covered'}.`;
-  const outages = gaps.filter((g) => g.kind === 'unobserved');
+  const outages = gaps.filter((g) => g.kind === 'unobserved' || g.kind === 'unreported');
   return [
     ...gaps.filter((g) => !outages.includes(g)).map((g) => el('p', { class: 'notice' }, el('b', {}, 'Incomplete. '), text(g))),
-    ...(outages.length ? [el('details', {}, el('summary', {}, 'Times without measurements'), outages.map((g) => note(text(g))))] : []),
+    ...(outages.length ? [el('details', {}, el('summary', {}, 'Interruptions'), outages.map((g) => note(text(g))))] : []),
   ];
 }
 

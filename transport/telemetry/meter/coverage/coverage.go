@@ -3,6 +3,7 @@
 //
 //   - coverage.go: the entries, and what they mean for a period.
 //   - writer.go: the leader commits each entry before the watermark passes it.
+//   - failure.go: the entries for nodes that have failed.
 //   - affected.go: the accounts or apps to which a gap applies.
 //   - survey.go: the entries for usage that an older release has stored.
 //   - loss.go: the entries for files that an operator has given up, and for saved usage that cannot be billed.
@@ -46,10 +47,15 @@ const (
 	Lost Kind = "lost"
 	// Dropped is the time of usage that a stopping node has saved, and that could no longer be billed.
 	Dropped Kind = "dropped"
+	// Unreported is the time from the last report of a node that has failed until its death. Nobody else knows whether it had usage then.
+	Unreported Kind = "unreported"
 )
 
-// Incomplete reports whether usage may be missing or misdated in such a gap.
-func (k Kind) Incomplete() bool { return k != Unobserved }
+// Incomplete reports whether such a gap should hold back an invoice.
+func (k Kind) Incomplete() bool { return k != Unobserved && k != Unreported }
+
+// Unsampled reports whether no leader has taken samples in such a gap.
+func (k Kind) Unsampled() bool { return k == Unobserved || k == Restored }
 
 // Gap is a time that the figures do not describe.
 type Gap struct {
@@ -67,6 +73,16 @@ type Gap struct {
 
 // key is the same for all leaders that notice the gap.
 func (g Gap) key() string { return fmt.Sprintf("%s%013d/%s", gapPrefix, g.FromMs, g.Kind) }
+
+// corrected returns the gap without the part that a wrong clock has dated.
+func (g Gap) corrected(corrections []Gap) Gap {
+	for _, correction := range corrections {
+		if g.Kind != Clock && g.Term < correction.Term {
+			g.ToMs = min(g.ToMs, correction.ToMs)
+		}
+	}
+	return g
+}
 
 // lifetime is the retention with which the intervals of a unit were stored that start from FromMs until ToMs. Lifetimes overlap around a
 // change, where the shortest one counts.
@@ -176,11 +192,7 @@ func (c Coverage) Longest(windowMs int64, retention meter.Retention) meter.Reten
 func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []Gap) {
 	corrections := c.Corrections()
 	for _, g := range c.gaps {
-		for _, correction := range corrections {
-			if g.Kind != Clock && g.Term < correction.Term { // it may have been dated by the wrong clock
-				g.ToMs = min(g.ToMs, correction.ToMs)
-			}
-		}
+		g = g.corrected(corrections)
 		if part := p.Intersect(meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}); !part.Empty() {
 			list = append(list, Gap{Kind: g.Kind, FromMs: part.FromMs, ToMs: part.ToMs, Scope: g.Scope})
 		}

@@ -26,7 +26,7 @@ func (c Coverage) ExplainStep(w meter.Watermark, reachedMs, nowMs int64, witness
 			}
 		}
 		lengthMs, fromMs := leap.ToMs-leap.FromMs, meter.Minute.Start(leap.FromMs-1)
-		if leap.Kind == Clock || leap.Kind == Dropped || lengthMs <= 0 || leap.ToMs > reachedMs+minuteMs || c.wasBehind(leap.FromMs) {
+		if !leap.Kind.Unsampled() || lengthMs <= 0 || leap.ToMs > reachedMs+minuteMs || c.wasBehind(leap.FromMs) {
 			continue
 		}
 		skippedMs += lengthMs

@@ -28,6 +28,7 @@ type Writer struct {
 	mu              sync.Mutex
 	firstMs, lastMs int64 // of the term's samples
 	pending         []Gap
+	failures        []meter.Period
 }
 
 // Sampled must be called for each sample.
@@ -62,6 +63,9 @@ func (w *Writer) Record(ctx context.Context) error {
 			return err
 		}
 		w.begun = true
+	}
+	if err := w.recordFailures(ctx); err != nil {
+		return err
 	}
 	for _, g := range gaps {
 		if err := write(ctx, w.Log, g.key(), g); err != nil {

@@ -40,8 +40,8 @@ func TestReportsOfADeadBoot(t *testing.T) {
 				victim.unheard.Store(test.stops)
 				if test.stops {
 					last, _ := victim.Flusher.Answer(ctx, []byte("r"))
-					if _, err := leader.Flusher.Answer(ctx, append([]byte("t"), last...)); err != nil {
-						t.Error(err)
+					if _, err := leader.Flusher.Answer(ctx, append([]byte("t"), last...)); err == nil {
+						t.Error("the leader has confirmed a report that it ignores")
 					}
 				}
 				time.Sleep(2 * time.Minute)

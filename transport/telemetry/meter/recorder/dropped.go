@@ -34,21 +34,6 @@ func (s *savedReports) run(ctx context.Context) {
 	}
 }
 
-// handOver passes the reports of a gateway node to the core nodes, because only they have the baselines and attributions.
-func (s *savedReports) handOver(ctx context.Context) error {
-	s.mu.Lock()
-	request := append([]byte(requestAdopt), encodeSaved(s.clusterID, s.loaded)...)
-	s.mu.Unlock()
-	if _, err := s.r.c.Ask(ctx, s.r.c.Cluster.Leader(), request); err != nil {
-		return err
-	}
-	s.r.c.sendToCoreNodes(ctx, request) // the leader may crash before it commits them
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.loaded = nil
-	return s.store(nil)
-}
-
 // refusal has the apps of a saved report that no leader will count.
 type refusal struct {
 	savedReport

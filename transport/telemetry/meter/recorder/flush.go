@@ -3,6 +3,7 @@ package recorder
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -23,6 +24,8 @@ const (
 
 // collectTimeout is how long a member may take to send its report.
 const collectTimeout = 400 * time.Millisecond
+
+var errFenced = errors.New("the sender was declared dead")
 
 // Flusher keeps the usage of the last seconds when nodes stop. It has that usage committed while there is a quorum, and saves the rest.
 type Flusher struct {
@@ -62,10 +65,10 @@ func (f *Flusher) commitOnLeader(ctx context.Context) error {
 func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	if payload, ok := bytes.CutPrefix(request, []byte(requestTake)); ok {
 		report, err := meter.DecodeReport(payload)
-		if err == nil && !f.fenced(report.Of, report) {
-			f.take(report)
+		if err != nil {
+			return nil, err
 		}
-		return nil, err
+		return nil, f.takeLast(report)
 	}
 	if file, ok := bytes.CutPrefix(request, []byte(requestAdopt)); ok {
 		return nil, f.saved.adopt(file)
@@ -86,6 +89,10 @@ func (f *Flusher) Exchange(ctx context.Context) {
 	if !c.Features.Active(protocol.SavedUsage) {
 		return
 	}
+	if c.isGateway(c.Cluster.Self().Node) {
+		f.leaveAsGateway(ctx)
+		return
+	}
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	request := f.ownReport().Append([]byte(requestTake)) // unlike a message, it has arrived before the links close
@@ -95,15 +102,21 @@ func (f *Flusher) Exchange(ctx context.Context) {
 	}
 }
 
-// sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time.
-func (c *Config) sendToCoreNodes(ctx context.Context, request []byte) {
+// sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time. It reports whether any has accepted it.
+func (c *Config) sendToCoreNodes(ctx context.Context, request []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
 	var requests sync.WaitGroup
+	var accepted atomic.Bool
 	for _, node := range c.OtherCoreNodes() {
-		requests.Go(func() { _, _ = c.Ask(ctx, node, request) }) // that node may have stopped
+		requests.Go(func() {
+			if _, err := c.Ask(ctx, node, request); err == nil { // that node may have stopped
+				accepted.Store(true)
+			}
+		})
 	}
 	requests.Wait()
+	return accepted.Load()
 }
 
 func (f *Flusher) report(ctx context.Context) error {
@@ -175,6 +188,19 @@ func (f *Flusher) fenced(boot string, report *meter.Report) bool {
 		return false
 	}
 	return r.c.leased() || report.Expired(r.Watermark()) // without a lease, this node may not know all members
+}
+
+// takeLast puts the last report of a stopping node on the board.
+func (f *Flusher) takeLast(report *meter.Report) error {
+	boot := report.Of
+	if f.fenced(boot, report) {
+		return errFenced
+	}
+	f.take(report)
+	f.r.mu.Lock()
+	defer f.r.mu.Unlock()
+	f.r.board.Finish(boot)
+	return nil
 }
 
 // take puts reports on the board that name their own boots.

@@ -9,6 +9,7 @@
 //   - term.go: taking over from the last leader, the attributions and the watermark.
 //   - clock.go: a clock that has gone back.
 //   - flush.go, saved.go, inbox.go, dropped.go: the usage of the last seconds before a stop.
+//   - gateways.go: the same for gateway nodes, which have no disk.
 package recorder
 
 import (
@@ -76,6 +77,8 @@ type Config struct {
 	OtherCoreNodes func() []string
 	// CoreNodeAbsent reports whether a core node is down and has not been removed. It may be nil.
 	CoreNodeAbsent func() bool
+	// IsGateway reports whether a node is a gateway node. It may be nil.
+	IsGateway func(node string) bool
 	// Host and Gateway are called once Run was.
 	Host    func() Host
 	Gateway func() Gateway
@@ -339,6 +342,7 @@ func (r *Recorder) sample(nowMs int64) {
 		t.meter.Sample(nowMs, r.board)
 		if r.followsRecords {
 			t.coverage.Sampled(max(nowMs, t.meter.Floor()))
+			t.coverage.NoteFailures(r.board.Failures())
 		}
 		for _, app := range t.meter.Counted() {
 			r.counted[app] = struct{}{}

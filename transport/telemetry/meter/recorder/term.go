@@ -195,8 +195,14 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	if err := t.confirmWatermark(); err != nil {
 		return err
 	}
+	if err := r.Flusher.awaitGateways(t); err != nil {
+		return err
+	}
 	r.mu.Lock()
 	finalMs, floorMs, regions := t.meter.Final(), t.meter.Floor(), t.meter.Regions()
+	if r.board.MayHaveFailed(finalMs) {
+		finalMs = 0
+	}
 	r.mu.Unlock()
 	next, shares := t.watermark, r.c.Features.Active(protocol.UsageShares)
 	if late := time.Duration(floorMs-max(next.FinalMs, t.sinceMs)) * time.Millisecond; late > watermarkLate && time.Since(t.warned) > watermarkLate {

@@ -22,6 +22,7 @@ var gapCauses = map[coverage.Kind]string{
 	coverage.Expired:    "has expired",
 	coverage.Lost:       "may be missing, because a file was lost",
 	coverage.Unobserved: "was not measured, because the cluster was down",
+	coverage.Unreported: "may be missing or billed later, because a node failed",
 }
 
 // String describes the gap in a sentence.

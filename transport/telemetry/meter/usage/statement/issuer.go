@@ -316,7 +316,7 @@ func (p *pass) backfills(period meter.Period) bool { return period.ToMs <= p.cur
 func (p *pass) isLate(period meter.Period) bool {
 	runningMs := p.finalMs - period.ToMs
 	for _, g := range p.covered.Gaps(meter.Period{FromMs: period.ToMs, ToMs: p.finalMs}, p.Usage.Archive.Watermark(), p.finalMs) {
-		if g.Kind == coverage.Unobserved || g.Kind == coverage.Restored {
+		if g.Kind.Unsampled() {
 			runningMs -= g.ToMs - g.FromMs
 		}
 	}

@@ -1,0 +1,86 @@
+package sharedrules
+
+import (
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/transport/telemetry/meter/coverage"
+	"innkeeper/transport/telemetry/meter/usage"
+)
+
+// The cluster has long forgotten the node, and has another leader.
+func TestUsageOfAGatewayNodeAfterALongIsolation(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.isolateWithUsage(3)
+		leader := c.Leader()
+		leader.Kill()
+		leader.Start()
+		time.Sleep(14 * time.Minute)
+		c.Network.HealAll()
+		c.AwaitReady()
+		a.expectAllSavedUsage()
+	})
+}
+
+// expectUnreported checks that a report has one short gap, which contains a time.
+func (a billedApp) expectUnreported(r usage.Report, at time.Time) {
+	a.T.Helper()
+	if len(r.Gaps) != 1 || !r.Complete {
+		a.Fatalf("the report has complete=%t and the gaps %v", r.Complete, r.Gaps)
+	}
+	if g := r.Gaps[0]; g.Kind != coverage.Unreported || g.Start.After(at) || !g.End.After(at) || g.End.Sub(g.Start) > 15*time.Second {
+		a.Fatalf("messages were lost at %v, but the gap is: %v", at, g)
+	}
+}
+
+// A node takes 7 messages in the last half second of January, and never reports them. Its death is known only in February.
+func TestStatementNamesTheUsageOfAFailedNode(t *testing.T) {
+	for _, role := range []string{"gateway", "follower", "leader"} {
+		t.Run(role, func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1, Manual: true}, func(c *nodetest.Cluster) {
+				failure := time.Date(2000, 2, 1, 0, 0, 0, 0, time.UTC).Add(-time.Second / 2)
+				time.Sleep(time.Until(failure) - 30*time.Second)
+				c.Start()
+				leader := c.Leader().Index
+				node := c.Nodes[map[string]int{"gateway": 3, "follower": (leader + 1) % 3, "leader": leader}[role]]
+				a := billedApp{c.App().On((leader + 2) % 3)}
+				a.signUp(`"name":"Acme"`, "shop")
+				time.Sleep(nodetest.Spread)
+				failing := billedApp{a.On(node.Index)}
+				failing.send("room", 100)
+				time.Sleep(time.Until(failure))
+				failing.send("room", 7)
+				c.Network.Isolate(nodetest.NodeIP(node.Index))
+				if role == "gateway" {
+					a.Must(node.Stop())
+					a.Expect(a.Log(), "no core node has confirmed the last usage")
+				} else {
+					node.Kill()
+				}
+				time.Sleep(30 * time.Second)
+				a.expectUnreported(a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100").Statements[0].Report, failure)
+				a.expectUnreported(a.report("start=2000-01&end=2000-02"), failure)
+			})
+		})
+	}
+}
+
+func TestGracefulRestartsLeaveNoGap(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
+		a := billedApp{c.Demo()}
+		for _, n := range c.Nodes {
+			time.Sleep(usageCommitted)
+			billedApp{a.On(n.Index)}.send("room", 5)
+			a.Must(n.Stop())
+			c.Start()
+		}
+		a.stopAll(0)
+		c.Start()
+		time.Sleep(changeFinal)
+		if r := a.report(""); len(r.Gaps) > 0 {
+			a.Fatalf("the report has the gaps %v", r.Gaps)
+		}
+	})
+}

@@ -1,0 +1,43 @@
+package meter
+
+import "cmp"
+
+// A boot that stops gracefully sends a last report. Any other boot that falls silent may have counted usage that the cluster will learn late
+// or never. Every board notices that, so that a new leader knows of its predecessor's failure.
+
+// reportDelayMs is how much older than its sample a report may be.
+const reportDelayMs = 1000
+
+// Finish notes that the last report of a boot is on the board.
+func (b *Board) Finish(id string) {
+	if k := b.boots[id]; k != nil {
+		k.finished = true
+	}
+}
+
+// Finished reports whether Finish was called for a boot that is still on the board.
+func (b *Board) Finished(id string) bool { return b.boots[id] != nil && b.boots[id].finished }
+
+// owesReport reports whether a boot has reported to this board, and would send a last report if it stopped. That needs feature level 7.
+func (k *boot) owesReport() bool { return k.heardMs != 0 && k.tick != 0 && !k.finished }
+
+// Failures returns the times in which boots that are dead or have long been silent may have served clients without reporting it.
+func (b *Board) Failures() (periods []Period) {
+	for _, k := range b.boots {
+		if k.owesReport() && (k.goneMs != 0 || k.lateMs != 0 && !k.isLate(b.liveMs)) {
+			periods = append(periods, Period{k.heardMs - reportDelayMs, cmp.Or(k.goneMs, b.liveMs) + reportDelayMs})
+		}
+	}
+	return periods
+}
+
+// MayHaveFailed reports whether a member has been silent since before a time, but is not among the Failures yet. That time must not become
+// final, because it may still get a gap.
+func (b *Board) MayHaveFailed(beforeMs int64) bool {
+	for _, k := range b.boots {
+		if k.owesReport() && k.goneMs == 0 && k.heardMs < beforeMs && k.isLate(b.liveMs) {
+			return true
+		}
+	}
+	return false
+}
