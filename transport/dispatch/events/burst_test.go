@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
 )
 
@@ -124,4 +125,27 @@ func TestLiveChannelsPassABurstOfReceiverErrors(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Both live channels share a lane with a burst, so no other lane shows that the target works.
+func TestOneAcceptedProbeUnblocksItsLane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lanes = 2
+		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = lanes })
+		defer w.leader.Close()
+		inFirstLane := func(prefix string, n int) (list []string) {
+			for i := 0; len(list) < n; i++ {
+				if name := fmt.Sprint(prefix, i); laneOf(w.rule.App, name, lanes) == 0 {
+					list = append(list, name)
+				}
+			}
+			return list
+		}
+		w.log.occupy(append(inFirstLane("bad", 12), inFirstLane("live", 2)...)...)
+		eventually(t, "an accepted probe", func() bool { return w.status().Sent > 0 })
+		rest(100 * time.Millisecond)
+		if s := w.status(); s.Sent != 2 || s.ParkedChannels != 12 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
 }
