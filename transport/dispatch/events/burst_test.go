@@ -127,25 +127,57 @@ func TestLiveChannelsPassABurstOfReceiverErrors(t *testing.T) {
 	}
 }
 
-// Both live channels share a lane with a burst, so no other lane shows that the target works.
+// The live channels share a lane with a burst, so no other lane shows that the target works.
 func TestOneAcceptedProbeUnblocksItsLane(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const lanes = 2
-		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = lanes })
-		defer w.leader.Close()
-		inFirstLane := func(prefix string, n int) (list []string) {
-			for i := 0; len(list) < n; i++ {
-				if name := fmt.Sprint(prefix, i); laneOf(w.rule.App, name, lanes) == 0 {
-					list = append(list, name)
-				}
-			}
-			return list
+	const lanes = 2
+	for _, c := range []struct{ runs, bad, live int }{{1, 12, 2}, {6, 4, 1}, {12, 1, 1}, {1, 5 * streakMax, 6}} {
+		for _, status := range []int{http.StatusNotFound, http.StatusInternalServerError} {
+			t.Run(fmt.Sprintf("%+v,%d", c, status), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					w := newParkingWorld(t, status, func(r *dispatch.Rule) { r.Lanes = lanes })
+					defer w.leader.Close()
+					var channels []string
+					for run := range c.runs {
+						channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "bad"), c.bad)...)
+						channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "live"), c.live)...)
+					}
+					w.log.occupy(channels...)
+					eventually(t, "an accepted probe", func() bool { return w.status().Sent > 0 })
+					rest(100 * time.Millisecond)
+					if s := w.status(); int(s.Sent) != c.runs*c.live || s.ParkedChannels != c.runs*c.bad {
+						t.Errorf("%d events were sent, and %d channels are parked", s.Sent, s.ParkedChannels)
+					}
+				})
+			})
 		}
-		w.log.occupy(append(inFirstLane("bad", 12), inFirstLane("live", 2)...)...)
-		eventually(t, "an accepted probe", func() bool { return w.status().Sent > 0 })
-		rest(100 * time.Millisecond)
-		if s := w.status(); s.Sent != 2 || s.ParkedChannels != 12 {
-			t.Errorf("the status is %+v", s)
+	}
+}
+
+func TestOneAcceptedProbeInAnOutageParksOneStreak(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusInternalServerError, func(r *dispatch.Rule) { r.Lanes = 2 })
+		defer w.leader.Close()
+		w.log.occupy(inFirstLane(w.rule, "bad", 100)...)
+		rest(5 * time.Minute)
+		w.log.occupy(inFirstLane(w.rule, "live", 1)...)
+		rest(5 * time.Minute)
+		if s := w.status(); s.Sent != 1 || s.ParkedChannels > 2*unconfirmedMax+streakMax {
+			t.Errorf("%d events were sent, and %d channels are parked", s.Sent, s.ParkedChannels)
+		}
+		w.sink.set(func(*http.Request, []received) (*http.Response, error) { return reply(200, "{}"), nil })
+		rest(time.Minute)
+		if s := w.status(); s.Sent != 101 || s.ParkedChannels != 0 {
+			t.Errorf("after the outage, the status is %+v", s)
 		}
 	})
+}
+
+// inFirstLane returns n channel names that the rule assigns to its first lane.
+func inFirstLane(r dispatch.Rule, prefix string, n int) (list []string) {
+	for i := 0; len(list) < n; i++ {
+		if name := fmt.Sprint(prefix, i); laneOf(r.App, name, r.Lanes) == 0 {
+			list = append(list, name)
+		}
+	}
+	return list
 }

@@ -42,10 +42,14 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 		l.backoff.Until, l.retry = soon, 0
 		l.streak++
 		switch {
-		case q.ordered() || len(l.seqs) == 0 || targetWorks && l.streak >= streakMax:
-			l.backoff.Failures, l.suspect, l.bisecting, l.streak = 0, health.Suspect{}, 0, 0
+		case q.ordered() || len(l.seqs) == 0:
+			l.backoff.Failures, l.suspect, l.bisecting, l.streak, l.sampling = 0, health.Suspect{}, 0, 0, false
+		case targetWorks && l.streak >= streakMax:
+			l.backoff.Failures, l.streak = 0, 0
+			q.target.DiscardEvidence(&l.suspect)
+			q.scheduleProbe(l)
 		case targetWorks: // rejected channels often come in runs, so try the next event alone
-			l.backoff.Failures, l.bisecting = 0, 1
+			l.backoff.Failures, l.bisecting, l.sampling = 0, 1, true
 		default:
 			q.scheduleProbe(l)
 		}
@@ -91,7 +95,7 @@ func (q *queue) park(now time.Time, l *lane, name string, err error, jitter floa
 
 // scheduleProbe makes the lane's next request a single event, to find out whether the target accepts anything.
 func (q *queue) scheduleProbe(l *lane) {
-	l.retry, l.bisecting, l.probing = 0, 1, true
+	l.retry, l.bisecting, l.probing, l.sampling = 0, 1, true, true
 	for _, name := range q.channelsOf(l) {
 		q.probeEarly(l, name)
 	}

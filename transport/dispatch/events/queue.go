@@ -37,7 +37,7 @@ type lane struct {
 	bisecting int  // leading events, one of which the target rejects
 	streak    int  // channels parked since the lane's last accepted request
 	probing   bool // the next request is a probe, whose channel is chosen when it begins
-	inProbe   bool // the latest request was a probe
+	sampling  bool // single events are sent because others were rejected, so an accepted one does not clear the suspect
 	reordered bool // the first event may not be the oldest
 }
 
@@ -151,7 +151,6 @@ func (q *queue) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) 
 		if l.inFlight > 0 || len(l.seqs) == 0 || now.Before(l.takeover) || !full && now.Before(l.backoff.Until) {
 			continue
 		}
-		l.inProbe = l.probing
 		if l.probing {
 			q.beginProbe(l)
 		}
@@ -195,10 +194,10 @@ func (q *queue) sent(now time.Time, lane int) {
 	if len(l.seqs) == 0 {
 		l.seqs, l.reordered = nil, false
 	}
-	if l.bisecting == 0 && (!l.inProbe || len(l.seqs) == 0) { // an accepted probe is evidence against the rest of its lane, too
+	if l.bisecting == 0 && (!l.sampling || len(l.seqs) == 0) {
 		l.suspect = health.Suspect{}
 	}
-	l.inFlight, l.retry, l.streak, l.backoff = 0, 0, 0, health.Backoff{Until: now}
+	l.inFlight, l.retry, l.streak, l.sampling, l.backoff = 0, 0, 0, false, health.Backoff{Until: now}
 	q.accepted(now, q.request(n, now.Sub(l.sentAt)), recovered)
 }
 
