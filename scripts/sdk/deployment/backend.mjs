@@ -23,6 +23,26 @@ function observedWork(options, handler) {
   })
 }`;
 
+// Reports each message on the worker's connection, including those that reach no handler. A stopping worker reads two more heartbeats before
+// it closes the connection, so no message is still in transit.
+const observedStream = `
+import { EventEmitter, once } from 'node:events'
+import { Client } from './node_modules/innkeeper/src/client.js'
+import { Stream } from './node_modules/innkeeper/src/stream.js'
+const { lines } = Client.prototype, { close } = Stream.prototype, connection = new EventEmitter()
+Client.prototype.lines = function (base, path, body, signal, onLine) {
+  return lines.call(this, base, path, body, signal, (line) => {
+    if (line.type === 'message') console.log('receives ' + line.data)
+    if (path === '/jobs/stream' && !line.reader) connection.emit('heartbeat')
+    onLine(line)
+  })
+}
+Stream.prototype.close = async function () {
+  for (let i = 0; i < 2; i++) await once(connection, 'heartbeat')
+  return close.call(this)
+}
+`;
+
 export class Backend {
   /** Where it reaches the cluster, and with which key. */
   url = '';
@@ -82,12 +102,19 @@ export class Backend {
   /** Replaces the worker with the one in a release's README. @param {string} installation */
   async deploy(installation) {
     const source = await example(relative(root, join(installation, 'README.md')), 'js', 'await work(');
-    const command = ['env', '-C', installation, process.execPath, '--input-type=module', '-e', source.replace('await work(', 'await observedWork(') + observedWork];
+    const observed = (source.includes('job.messages(') ? observedStream : '') + source.replace('await work(', 'await observedWork(') + observedWork;
+    const command = ['env', '-C', installation, process.execPath, '--input-type=module', '-e', observed];
     const previous = this.#workers.at(-1), worker = new Program(command, { INNKEEPER_URL: this.url, INNKEEPER_KEY: this.key });
     const name = `worker${this.#workers.push(worker)}`;
     for (const output of [worker.child.stdout, worker.child.stderr]) output.on('data', (text) => this.#log(name, String(text).trim()));
     previous?.signal('SIGTERM');
     await within(patience, 'the previous worker exits', previous?.closed);
+  }
+
+  /** Returns the questions that both the worker and its predecessor have received. @returns {string[]} */
+  offeredAgain() {
+    const [previous, current] = this.#workers.slice(-2).map(({ lines }) => new Set(lines.flatMap((line) => line.match(/^receives (.*)/)?.[1] ?? [])));
+    return [...previous].filter((question) => current.has(question));
   }
 
   /** Returns the channel of each handler that is running. */

@@ -49,13 +49,15 @@ function deliveriesMatch(deployment) {
  * @param {Deployment} deployment
  */
 async function replaceWorker(deployment) {
-  const { backend, people, programs, notes } = deployment;
+  const { backend, people, programs, notes } = deployment, answered = people.all.flatMap(({ asked }) => asked);
   await deliveriesMatch(deployment);
   await askThrough(deployment, backend.deploy(programs.backend));
   await usageCommitted();
-  const again = await unreceived(deployment);
-  assert.ok(again >= 0 && again <= people.present.length, `the new worker has added ${again} deliveries`);
-  notes.offeredAgain += again;
+  const again = backend.offeredAgain();
+  people.check();
+  assert.deepEqual(again.filter((question) => answered.includes(question)), [], 'answered questions were offered again');
+  notes.offeredAgain += again.length;
+  await deliveriesMatch(deployment);
 }
 
 /** @type {Record<string, (deployment: Deployment) => Promise<void>>} */
