@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/usage"
 )
 
@@ -33,13 +34,18 @@ func (c UsageCmd) export(env terminal.Env, query url.Values, path ...string) ([]
 	return body, err
 }
 
-// warnOfGaps prints each distinct gap that makes a report incomplete.
+// warnOfGaps prints each distinct gap that makes a report incomplete, or that a failed node has left.
 func warnOfGaps(env terminal.Env, gaps []usage.Gap) {
 	printed := map[string]bool{}
 	for _, gap := range gaps {
-		if text := gap.String(); gap.Kind.Incomplete() && !printed[text] {
+		text := gap.String()
+		switch {
+		case printed[text]:
+		case gap.Kind.Incomplete():
 			fmt.Fprintln(env.Stderr, "warning: the figures are incomplete:", text)
-			printed[text] = true
+		case gap.Kind == coverage.Unreported:
+			fmt.Fprintln(env.Stderr, "note:", text)
 		}
+		printed[text] = true
 	}
 }
