@@ -35,9 +35,15 @@ func RecordDropped(ctx context.Context, log tables.Log, p meter.Period, apps []s
 	return write(ctx, log, fmt.Sprintf("%s/%d/%x", g.key(), g.ToMs, scope.ID), g)
 }
 
-// HasDropped reports whether a gap of the kind Dropped overlaps a period.
-func (c Coverage) HasDropped(p meter.Period) bool {
-	return slices.ContainsFunc(c.gaps, func(g Gap) bool { return g.Kind == Dropped && g.FromMs < p.ToMs && g.ToMs > p.FromMs })
+// Dropped returns all gaps of the kind Dropped.
+func (c Coverage) Dropped() (list []Gap) {
+	corrections := c.Corrections()
+	for _, g := range c.gaps {
+		if g.Kind == Dropped {
+			list = append(list, g.corrected(corrections))
+		}
+	}
+	return list
 }
 
 // ReadLosses returns the accepted losses without decoding the rest of the coverage.

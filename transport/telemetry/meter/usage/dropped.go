@@ -15,27 +15,55 @@ func (b *builder) noteDropped(gaps []coverage.Gap, apps []string) (others []cove
 			others = append(others, g)
 			continue
 		}
-		includes, part := g.Scope.Includes(b.Log), meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}
-		for _, app := range apps {
-			if !includes(app) {
-				continue
-			}
-			for _, account := range b.accountsShowing(app, part) {
-				b.dropped[account] = append(b.dropped[account], part)
-			}
-		}
+		b.markDropped(b.droppedGap(g), apps)
 	}
 	return others
 }
 
+// DroppedGap is a gap of the kind dropped. It caches its list of apps, and is not safe for concurrent use.
+type DroppedGap struct {
+	period   meter.Period
+	includes func(app string) bool
+}
+
+func (s *Service) droppedGap(g coverage.Gap) DroppedGap {
+	return DroppedGap{meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}, g.Scope.Includes(s.Log)}
+}
+
+// DroppedGaps returns the gaps for any number of calls of AddDropped.
+func (s *Service) DroppedGaps(covered coverage.Coverage) (list []DroppedGap) {
+	for _, g := range covered.Dropped() {
+		list = append(list, s.droppedGap(g))
+	}
+	return list
+}
+
+func (b *builder) markDropped(g DroppedGap, apps []string) {
+	part := g.period.Intersect(b.period)
+	if part.Empty() {
+		return
+	}
+	for _, app := range apps {
+		if !g.includes(app) {
+			continue
+		}
+		for _, account := range b.accountsShowing(app, part) {
+			b.dropped[account] = append(b.dropped[account], part)
+		}
+	}
+}
+
 // AddDropped updates a stored report of one account's shares with the gaps of the kind dropped, which a node can record at any later time.
-func (s *Service) AddDropped(r *Report, account meter.Account, covered coverage.Coverage) {
+func (s *Service) AddDropped(r *Report, account meter.Account, gaps []DroppedGap) {
 	period := meter.Period{FromMs: r.Start.UnixMilli(), ToMs: r.End.UnixMilli()}
-	if !covered.HasDropped(period) {
+	if !slices.ContainsFunc(gaps, func(g DroppedGap) bool { return !g.period.Intersect(period).Empty() }) {
 		return
 	}
 	b := s.newBuilder(period, Selection{ByAccount: true})
-	b.noteDropped(covered.Gaps(period, b.watermark, b.nowMs), s.Book.AppsOf(account.ID))
+	apps := s.Book.AppsOf(account.ID)
+	for _, g := range gaps {
+		b.markDropped(g, apps)
+	}
 	if len(b.dropped[account]) == 0 {
 		return
 	}

@@ -167,7 +167,7 @@ func (s *Service) Report(ctx context.Context, p meter.Period, selection usage.Se
 
 func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error) {
 	covered := coverage.Read(s.Usage.Log)
-	corrections, statements := covered.Corrections(), store{s.Usage}
+	corrections, dropped, statements := covered.Corrections(), s.Usage.DroppedGaps(covered), store{s.Usage}
 	list := &List{Statements: []Statement{}}
 	pending := s.pending(ids, q, covered) // first, so that a cycle is either pending or listed
 	if !s.Features.Active(protocol.Statements) && q.customer == 0 {
@@ -212,7 +212,7 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 		if q.withoutApps || q.customer != 0 && found.Assumed { // without shares, an app's row may include the usage of its previous account
 			found.Rows = slices.Clone(found.Rows[:1])
 		}
-		s.Usage.AddDropped(&found.Report, h.account, covered)
+		s.Usage.AddDropped(&found.Report, h.account, dropped)
 		list.Statements = append(list.Statements, found.Statement)
 	}
 	list.Pending = len(pending)
