@@ -1,6 +1,8 @@
 package sharedrules
 
 import (
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,13 +26,13 @@ func TestUsageOfAGatewayNodeAfterALongIsolation(t *testing.T) {
 	})
 }
 
-// expectUnreported checks that a report has one short gap, which contains a time.
-func (a billedApp) expectUnreported(r usage.Report, at time.Time) {
+// expectUnreported checks that a report has one gap, which contains a time.
+func (a billedApp) expectUnreported(r usage.Report, at time.Time, longest time.Duration) {
 	a.T.Helper()
 	if len(r.Gaps) != 1 || !r.Complete {
 		a.Fatalf("the report has complete=%t and the gaps %v", r.Complete, r.Gaps)
 	}
-	if g := r.Gaps[0]; g.Kind != coverage.Unreported || g.Start.After(at) || !g.End.After(at) || g.End.Sub(g.Start) > 15*time.Second {
+	if g := r.Gaps[0]; g.Kind != coverage.Unreported || g.Start.After(at) || !g.End.After(at) || g.End.Sub(g.Start) > longest {
 		a.Fatalf("messages were lost at %v, but the gap is: %v", at, g)
 	}
 }
@@ -60,8 +62,8 @@ func TestStatementNamesTheUsageOfAFailedNode(t *testing.T) {
 					node.Kill()
 				}
 				time.Sleep(30 * time.Second)
-				a.expectUnreported(a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100").Statements[0].Report, failure)
-				a.expectUnreported(a.report("start=2000-01&end=2000-02"), failure)
+				a.expectUnreported(a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=100").Statements[0].Report, failure, 15*time.Second)
+				a.expectUnreported(a.report("start=2000-01&end=2000-02"), failure, 15*time.Second)
 			})
 		})
 	}
@@ -76,11 +78,66 @@ func TestGracefulRestartsLeaveNoGap(t *testing.T) {
 			a.Must(n.Stop())
 			c.Start()
 		}
-		a.stopAll(0)
-		c.Start()
+		for _, interval := range []time.Duration{0, 30 * time.Millisecond, 700 * time.Millisecond, 15 * time.Second} {
+			a.stopAll(interval)
+			c.Start()
+			time.Sleep(usageCommitted)
+		}
 		time.Sleep(changeFinal)
 		if r := a.report(""); len(r.Gaps) > 0 {
 			a.Fatalf("the report has the gaps %v", r.Gaps)
 		}
 	})
+}
+
+// No boot that has received the reports of the failed node runs when the next leader takes over.
+func TestFailureWithoutASurvivingWitnessLeavesAGap(t *testing.T) {
+	killAll := func(a billedApp) {
+		var crashes sync.WaitGroup
+		for _, n := range a.Nodes {
+			crashes.Go(n.Kill)
+		}
+		crashes.Wait()
+	}
+	for name, test := range map[string]struct {
+		nodes, gateways int
+		fail            func(billedApp)
+	}{
+		"single node": {1, 0, killAll},
+		"all nodes":   {3, 1, killAll},
+		"all nodes, which then run alone": {3, 0, func(a billedApp) {
+			killAll(a)
+			for _, n := range a.Nodes {
+				n.Start()
+				time.Sleep(2 * time.Second)
+				a.Must(n.Stop())
+			}
+		}},
+		"isolated gateway node, while the cluster stops": {1, 1, func(a billedApp) {
+			a.Network.Isolate(nodetest.NodeIP(1))
+			a.stopAll(0)
+			a.Network.HealAll()
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: test.nodes, Gateways: test.gateways}, func(c *nodetest.Cluster) {
+				a := billedApp{c.Demo()}
+				time.Sleep(2 * usageCommitted)
+				billedApp{a.On(len(c.Nodes) - 1)}.send("room", 7)
+				failure := time.Now()
+				test.fail(a)
+				c.Start()
+				time.Sleep(usageCommitted)
+				before := a.report("")
+				a.expectUnreported(before, failure, 70*time.Second)
+
+				a.stopAll(0)
+				c.Start()
+				time.Sleep(usageCommitted)
+				if after := a.report(""); !slices.Equal(before.Gaps, after.Gaps) {
+					a.Fatalf("a graceful restart has changed the gaps from %v to %v", before.Gaps, after.Gaps)
+				}
+			})
+		})
+	}
 }

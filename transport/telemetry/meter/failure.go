@@ -1,6 +1,9 @@
 package meter
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // A boot that stops gracefully sends a last report. Any other boot that falls silent may have counted usage that the cluster will learn late
 // or never. Every board notices that, so that a new leader knows of its predecessor's failure.
@@ -20,6 +23,16 @@ func (b *Board) Finished(id string) bool { return b.boots[id] != nil && b.boots[
 
 // owesReport reports whether a boot has reported to this board, and would send a last report if it stopped. That needs feature level 7.
 func (k *boot) owesReport() bool { return k.heardMs != 0 && k.tick != 0 && !k.finished }
+
+// AwaitsOthers reports whether any boot besides the given ones has yet to send its last report.
+func (b *Board) AwaitsOthers(boots []string) bool {
+	for id, k := range b.boots {
+		if k.owesReport() && !slices.Contains(boots, id) {
+			return true
+		}
+	}
+	return false
+}
 
 // Failures returns the times in which boots that are dead or have long been silent may have served clients without reporting it.
 func (b *Board) Failures() (periods []Period) {

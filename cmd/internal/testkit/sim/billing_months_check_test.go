@@ -20,6 +20,7 @@ type monthsModel struct {
 	signedUp          time.Time
 	shortestRetention time.Duration
 	restores          []usage.Gap
+	crashes           []time.Time
 	issued            map[string]statement.Statement // by ID
 }
 
@@ -35,6 +36,13 @@ func (m *monthsModel) checkRefusal(query string, month time.Time, err error) {
 	}
 }
 
+// namesCrash reports whether a gap is that of a real crash, which can cover the rest of its day. It excuses no message, because all were committed.
+func (m *monthsModel) namesCrash(g usage.Gap) bool {
+	return g.Kind == coverage.Unreported && slices.ContainsFunc(m.crashes, func(at time.Time) bool {
+		return at.Sub(g.Start) <= time.Minute+usageSettled && g.End.Sub(at.Truncate(billingDay)) <= billingDay+2*time.Minute
+	})
+}
+
 // checkFigures checks that a final report has every message outside the gaps that it names, and that it names only real gaps.
 func (m *monthsModel) checkFigures(what string, report *usage.Report, computed time.Time) {
 	if !report.Final {
@@ -43,7 +51,7 @@ func (m *monthsModel) checkFigures(what string, report *usage.Report, computed t
 		}
 		return
 	}
-	gaps := slices.DeleteFunc(slices.Clone(report.Gaps), func(g usage.Gap) bool { return g.Kind == coverage.Unobserved })
+	gaps := slices.DeleteFunc(slices.Clone(report.Gaps), func(g usage.Gap) bool { return g.Kind == coverage.Unobserved || m.namesCrash(g) })
 	if report.Complete != (len(gaps) == 0) {
 		m.violate("%s has complete=%v and the gaps %v", what, report.Complete, gaps)
 	}

@@ -61,9 +61,14 @@ func (r *monthsRun) publish() {
 	time.Sleep(usageSettled)
 }
 
+func (r *monthsRun) kill() {
+	r.crashes = append(r.crashes, time.Now())
+	r.Nodes[0].Kill()
+}
+
 // restartAfter stops the node for some time. It starts early in a minute, so that its messages are not near the bound of a period.
 func (r *monthsRun) restartAfter(d time.Duration) {
-	r.Nodes[0].Kill()
+	r.kill()
 	time.Sleep(time.Until(time.Now().Add(d).Truncate(time.Minute).Add(time.Minute)))
 	r.Start()
 	r.publish()
@@ -74,7 +79,7 @@ func (r *monthsRun) wait(days int) { r.restartAfter(time.Duration(days) * billin
 // closeCycle publishes on both sides of the end of the current cycle.
 func (r *monthsRun) closeCycle() {
 	end := r.statements().Current.End
-	r.Nodes[0].Kill()
+	r.kill()
 	time.Sleep(time.Until(end) - 15*time.Second)
 	r.Start()
 	r.publish()
@@ -98,7 +103,7 @@ func (r *monthsRun) takeBackup() {
 }
 
 func (r *monthsRun) restore() {
-	r.Nodes[0].Kill()
+	r.kill()
 	r.restoredDir = r.T.TempDir()
 	_, _, err := node.RestoreStream(r.T.Context(), "backup", strings.NewReader(r.backup), "", r.restoredDir)
 	r.Must(err)

@@ -98,8 +98,21 @@ func (f *Flusher) Exchange(ctx context.Context) {
 	request := f.ownReport().Append([]byte(requestTake)) // unlike a message, it has arrived before the links close
 	sending.Go(func() { c.sendToCoreNodes(ctx, request) })
 	if f.saves() {
-		f.saved.add(f.fetchReports(ctx))
+		reports := f.fetchReports(ctx)
+		f.noteMissing(reports)
+		f.saved.add(reports)
 	}
+}
+
+// noteMissing keeps the crash marker if another boot has neither stopped gracefully nor answered with one of the reports.
+func (f *Flusher) noteMissing(reports []*meter.Report) {
+	answered := []string{f.r.c.Cluster.Self().Boot}
+	for _, report := range reports {
+		answered = append(answered, report.Of)
+	}
+	f.r.mu.Lock()
+	defer f.r.mu.Unlock()
+	f.r.marker.witnessed.Store(f.r.board.AwaitsOthers(answered))
 }
 
 // sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time. It reports whether any has accepted it.
@@ -129,13 +142,18 @@ func (f *Flusher) report(ctx context.Context) error {
 // Save writes the reports that are not committed to the data directory. Call it when the node no longer serves clients.
 func (f *Flusher) Save() error {
 	if !f.saves() {
+		f.r.marker.remove()
 		return nil
 	}
 	f.r.mu.Lock()
 	reports := f.r.board.LastReports()
 	f.r.mu.Unlock()
 	f.saved.add(append(reports, f.ownReport()))
-	return f.saved.store(f.saved.encode(f.committed.Load()))
+	if err := f.saved.store(f.saved.encode(f.committed.Load())); err != nil {
+		return err
+	}
+	f.r.marker.remove()
+	return nil
 }
 
 // Abandon replaces Save for a boot that was declared dead. Call it before the components close, and call save afterwards, so that a

@@ -10,6 +10,7 @@
 //   - clock.go: a clock that has gone back.
 //   - flush.go, saved.go, inbox.go, dropped.go: the usage of the last seconds before a stop.
 //   - gateways.go: the same for gateway nodes, which have no disk.
+//   - crash.go: the gap for a failure that no running node has seen.
 package recorder
 
 import (
@@ -119,6 +120,7 @@ type Recorder struct {
 	local           localApps
 	announcer       announcer
 	reports         reportPool
+	marker          crashMarker
 
 	mu             sync.Mutex
 	n              uint64 // of the last report
@@ -139,6 +141,7 @@ func New(c Config) *Recorder {
 	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context))}
 	r.Flusher.saved = savedReports{r: r, due: make(chan struct{}, 1)}
 	r.Flusher.saved.load()
+	r.marker.c = &r.c
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
@@ -187,6 +190,7 @@ func untilSecond(now time.Time) time.Duration {
 
 // Run reports at each full second, samples a little later, and commits what is due, until ctx ends.
 func (r *Recorder) Run(ctx context.Context) {
+	r.marker.create()
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
 	writing.Go(func() { r.announcer.run(ctx) })
@@ -244,6 +248,7 @@ func (r *Recorder) report() {
 	r.mu.Unlock()
 	r.relay()
 	r.Flusher.saved.deliver()
+	r.marker.follow(r.Watermark())
 	r.settle()
 }
 

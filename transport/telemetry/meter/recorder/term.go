@@ -94,6 +94,9 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 	if r.c.ClusterID != nil {
 		t.coverage.ClusterID = r.c.ClusterID()
 	}
+	if err := r.marker.recordGap(t); err != nil {
+		return err
+	}
 	r.c.CatchUp() // the first sample needs the account of each app
 	if err := r.resume(t); err != nil {
 		return err
