@@ -1,6 +1,9 @@
 package sharedrules
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -137,6 +140,52 @@ func TestFailureWithoutASurvivingWitnessLeavesAGap(t *testing.T) {
 				if after := a.report(""); !slices.Equal(before.Gaps, after.Gaps) {
 					a.Fatalf("a graceful restart has changed the gaps from %v to %v", before.Gaps, after.Gaps)
 				}
+			})
+		})
+	}
+}
+
+func TestNodeThatFailsBeforeItsFirstReportLeavesAGap(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 1, Gateways: 1}, func(c *nodetest.Cluster) {
+		a, gateway := billedApp{c.App()}, c.Nodes[1]
+		a.signUp(`"name":"Acme"`, "shop")
+		time.Sleep(usageCommitted)
+		a.Must(gateway.Stop())
+		second := time.Now().Add(usageCommitted).Truncate(time.Second)
+		time.Sleep(time.Until(second) + 10*time.Millisecond)
+		gateway.Start()
+		gateway.AwaitReady()
+		billedApp{a.On(1)}.send("room", 7)
+		failure := time.Now()
+		gateway.Kill()
+		time.Sleep(3 * usageCommitted)
+		a.expectPublished("", 0, 0)
+		a.expectUnreported(a.report(""), failure, 15*time.Second)
+	})
+}
+
+// Only one node has a marker, and whichever node leads next must learn of it.
+func TestCrashMarkerOfAnyNodeLeavesAGap(t *testing.T) {
+	for node := range 3 {
+		t.Run(fmt.Sprint(node), func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+				a, path := billedApp{c.Demo()}, filepath.Join(c.Nodes[node].Config.Node.DataDir, "usage-open")
+				time.Sleep(2 * usageCommitted)
+				marker, err := os.ReadFile(path)
+				a.Must(err)
+				failure := time.Now()
+				a.stopAll(0)
+				a.Must(os.WriteFile(path, marker, 0o600))
+				time.Sleep(time.Minute)
+				c.Start()
+				time.Sleep(2 * time.Minute)
+				a.expectUnreported(a.report(""), failure, 70*time.Second)
+
+				a.stopAll(0) // the same crash is now too old for another gap
+				a.Must(os.WriteFile(path, marker, 0o600))
+				c.Start()
+				time.Sleep(usageCommitted)
+				a.expectUnreported(a.report(""), failure, 70*time.Second)
 			})
 		})
 	}

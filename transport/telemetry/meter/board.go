@@ -40,6 +40,8 @@ type boot struct {
 
 	heardMs  int64 // of the last call of Live that found a newer report from the member itself
 	finished bool  // see Board.Finish
+	joined   bool  // see Board.Joined
+	failure  bool  // see Report.Failure
 }
 
 // lateMax is for how long a member that says nothing is waited for, in ms: longer than its death takes to be committed.
@@ -66,6 +68,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
 	known.startedMs, known.tick, known.trafficMs, known.savedMs, known.relayed = r.StartedMs, r.Tick, r.TrafficMs, r.SavedMs, r.Of != ""
+	known.failure = r.Failure
 	if r.Layout < b.layout {
 		return spare
 	}

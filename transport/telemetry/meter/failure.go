@@ -11,6 +11,23 @@ import (
 // reportDelayMs is how much older than its sample a report may be.
 const reportDelayMs = 1000
 
+// Joined notes that a boot has become a member since the last sample. It may serve clients before its first report.
+func (b *Board) Joined(id string, nowMs int64) {
+	k := cmp.Or(b.boots[id], &boot{relayed: true}) // samples do not wait for it
+	k.joined, k.heardMs = true, nowMs
+	b.boots[id] = k
+}
+
+// FailureReported reports whether the latest report of any member has Failure.
+func (b *Board) FailureReported() bool {
+	for _, k := range b.boots {
+		if k.failure && k.goneMs == 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Finish notes that the last report of a boot is on the board.
 func (b *Board) Finish(id string) {
 	if k := b.boots[id]; k != nil {
@@ -21,8 +38,8 @@ func (b *Board) Finish(id string) {
 // Finished reports whether Finish was called for a boot that is still on the board.
 func (b *Board) Finished(id string) bool { return b.boots[id] != nil && b.boots[id].finished }
 
-// owesReport reports whether a boot has reported to this board, and would send a last report if it stopped. That needs feature level 7.
-func (k *boot) owesReport() bool { return k.heardMs != 0 && k.tick != 0 && !k.finished }
+// owesReport reports whether this board knows a boot as a member that would send a last report if it stopped. That needs feature level 7.
+func (k *boot) owesReport() bool { return (k.joined || k.heardMs != 0 && k.tick != 0) && !k.finished }
 
 // AwaitsOthers reports whether any boot besides the given ones has yet to send its last report.
 func (b *Board) AwaitsOthers(boots []string) bool {
@@ -37,7 +54,7 @@ func (b *Board) AwaitsOthers(boots []string) bool {
 // Failures returns the times in which boots that are dead or have long been silent may have served clients without reporting it.
 func (b *Board) Failures() (periods []Period) {
 	for _, k := range b.boots {
-		if k.owesReport() && (k.goneMs != 0 || k.lateMs != 0 && !k.isLate(b.liveMs)) {
+		if k.owesReport() && (k.goneMs != 0 || k.n > 0 && k.lateMs != 0 && !k.isLate(b.liveMs)) {
 			periods = append(periods, Period{k.heardMs - reportDelayMs, cmp.Or(k.goneMs, b.liveMs) + reportDelayMs})
 		}
 	}

@@ -24,6 +24,8 @@ type Report struct {
 	TrafficMs int64
 	// SavedMs is 0 unless a stopping node has written the report to its disk. It is then the time of its last usage. Such a report has a Tick.
 	SavedMs int64
+	// Failure means that the sender knows of a boot that has recently ended without a last report. It is sent only with a Tick.
+	Failure bool
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -45,7 +47,7 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then Tick, SavedMs and TrafficMs if it has a tick
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and at level 7 Tick, SavedMs, TrafficMs and Failure
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -66,6 +68,9 @@ func (r *Report) Append(dst []byte) []byte {
 	if r.Tick != 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Tick), uint64(max(r.SavedMs, 0)))
 		dst = binary.AppendUvarint(dst, uint64(max(r.TrafficMs, 0)))
+		if r.Failure {
+			dst = append(dst, 1)
+		}
 	}
 	return dst
 }
@@ -144,6 +149,9 @@ func (r *Report) Decode(b []byte) error {
 		}
 		if r.Tick != 0 {
 			r.SavedMs, r.TrafficMs = d.int(), d.int()
+			if len(d.Rest) > 0 {
+				r.Failure = d.Uvarint() != 0
+			}
 		}
 	}
 	return d.end()

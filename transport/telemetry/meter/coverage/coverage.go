@@ -47,7 +47,7 @@ const (
 	Lost Kind = "lost"
 	// Dropped is the time of usage that a stopping node has saved, and that could no longer be billed.
 	Dropped Kind = "dropped"
-	// Unreported is the time from the last report of a node that has failed until its death. Nobody else knows whether it had usage then.
+	// Unreported is the time from the last report of a node that has failed until its death. No other node knows whether it had usage then.
 	Unreported Kind = "unreported"
 )
 
@@ -190,12 +190,20 @@ func (c Coverage) Longest(windowMs int64, retention meter.Retention) meter.Reten
 
 // Gaps returns the gaps within a period, oldest first. It omits the kind Lost, which differs between series.
 func (c Coverage) Gaps(p meter.Period, w meter.Watermark, nowMs int64) (list []Gap) {
+	var failures []meter.Period
 	corrections := c.Corrections()
 	for _, g := range c.gaps {
 		g = g.corrected(corrections)
-		if part := p.Intersect(meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}); !part.Empty() {
+		switch part := p.Intersect(meter.Period{FromMs: g.FromMs, ToMs: g.ToMs}); {
+		case part.Empty():
+		case g.Kind == Unreported:
+			failures = append(failures, part)
+		default:
 			list = append(list, Gap{Kind: g.Kind, FromMs: part.FromMs, ToMs: part.ToMs, Scope: g.Scope})
 		}
+	}
+	for _, part := range meter.Union(failures) {
+		list = append(list, Gap{Kind: Unreported, FromMs: part.FromMs, ToMs: part.ToMs})
 	}
 	for _, part := range p.Expired(c, w, nowMs) {
 		list = append(list, Gap{Kind: Expired, FromMs: part.FromMs, ToMs: part.ToMs})

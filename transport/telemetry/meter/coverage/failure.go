@@ -28,7 +28,7 @@ func (w *Writer) recordFailures(ctx context.Context) error {
 		if !needed {
 			continue
 		}
-		if err := write(ctx, w.Log, gap.key(), gap); err != nil {
+		if err := writeUntil(ctx, w.Log, gap.key(), gap, gap.ToMs+w.Retention[meter.Month].Milliseconds()); err != nil {
 			w.NoteFailures(periods[i:])
 			return err
 		}

@@ -35,3 +35,20 @@ func TestFailuresAreCoveredByFewGaps(t *testing.T) {
 		t.Errorf("the gaps are %v", all)
 	}
 }
+
+func TestOverlappingFailuresAreListedOnceAndExpire(t *testing.T) {
+	log, whole := tablestest.New(), meter.Period{FromMs: at(1, 1), ToMs: at(1, 1) + minuteMs}
+	w := lead(t, log, "a", meter.DefaultRetention, 0, at(1, 1))
+	for _, p := range []meter.Period{{FromMs: whole.FromMs + 5000, ToMs: whole.FromMs + 9000}, whole} {
+		w.NoteFailures([]meter.Period{p})
+		if err := w.Record(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := Gap{Kind: Unreported, FromMs: whole.FromMs, ToMs: whole.ToMs}
+	row, _ := log.Row(Table, want.key())
+	got := Read(log).Gaps(whole, meter.Watermark{}, at(1, 1))
+	if !slices.Equal(got, []Gap{want}) || row.ExpireMs != whole.ToMs+meter.DefaultRetention[meter.Month].Milliseconds() {
+		t.Errorf("the gaps are %v, and expire at %d", got, row.ExpireMs)
+	}
+}

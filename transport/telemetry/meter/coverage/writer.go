@@ -146,8 +146,12 @@ func replace(current []lifetime, next lifetime, nowMs int64) (changes []lifetime
 
 // write uses compare-and-swap, so that a delayed write of a former leader cannot replace the entry of its successor.
 func write(ctx context.Context, log tables.Log, key string, entry any) error {
+	return writeUntil(ctx, log, key, entry, 0)
+}
+
+func writeUntil(ctx context.Context, log tables.Log, key string, entry any, expireMs int64) error {
 	value, _ := json.Marshal(entry) // plain data
 	row, _ := log.Row(Table, key)
-	_, err := log.Swap(ctx, tables.Put{Table: Table, Key: key, Value: value}, row.Version, false)
+	_, err := log.Swap(ctx, tables.Put{Table: Table, Key: key, Value: value, ExpireMs: expireMs}, row.Version, false)
 	return err
 }

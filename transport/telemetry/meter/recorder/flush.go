@@ -112,7 +112,7 @@ func (f *Flusher) noteMissing(reports []*meter.Report) {
 	}
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
-	f.r.marker.witnessed.Store(f.r.board.AwaitsOthers(answered))
+	f.r.marker.setWitnessed(f.r.board.AwaitsOthers(answered))
 }
 
 // sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time. It reports whether any has accepted it.

@@ -10,7 +10,7 @@
 //   - clock.go: a clock that has gone back.
 //   - flush.go, saved.go, inbox.go, dropped.go: the usage of the last seconds before a stop.
 //   - gateways.go: the same for gateway nodes, which have no disk.
-//   - crash.go: the gap for a failure that no running node has seen.
+//   - crash.go: the gap for a failure that the leader's board does not show.
 package recorder
 
 import (
@@ -78,6 +78,8 @@ type Config struct {
 	OtherCoreNodes func() []string
 	// CoreNodeAbsent reports whether a core node is down and has not been removed. It may be nil.
 	CoreNodeAbsent func() bool
+	// ListedBoots returns the boots of all members, including those that are dead. It may be nil.
+	ListedBoots func() []string
 	// IsGateway reports whether a node is a gateway node. It may be nil.
 	IsGateway func(node string) bool
 	// Host and Gateway are called once Run was.
@@ -233,6 +235,10 @@ func (r *Recorder) Run(ctx context.Context) {
 func (r *Recorder) report() {
 	report := r.measure()
 	self := r.c.Cluster.Self()
+	crashed := r.marker.follow(r.Watermark())
+	r.mu.Lock()
+	report.Failure = crashed || !r.c.isGateway(self.Node) && len(r.board.Failures()) > 0 // only core nodes receive last reports
+	r.mu.Unlock()
 	current, released := sync.OnceValue(func() []byte { return report.Append(nil) }), sync.OnceValue(func() []byte { return report.AppendReleased(nil) })
 	for _, m := range r.c.Cluster.Members() {
 		switch {
@@ -248,7 +254,6 @@ func (r *Recorder) report() {
 	r.mu.Unlock()
 	r.relay()
 	r.Flusher.saved.deliver()
-	r.marker.follow(r.Watermark())
 	r.settle()
 }
 
@@ -319,6 +324,8 @@ func (c *Config) liveBoots() (boots []string) {
 
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
+	// In this order, the list is not older than the term, and a boot that joins now is not taken for dead.
+	watching, listed := r.currentTerm(), r.c.listedBoots()
 	live := r.c.liveBoots()
 	var regions map[string]string
 	if r.c.Regions != nil {
@@ -327,6 +334,9 @@ func (r *Recorder) sample(nowMs int64) {
 	totals := r.c.Totals != nil && r.c.Totals()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if watching != nil {
+		watching.watch(r.board, listed, nowMs)
+	}
 	r.board.Live(live, nowMs)
 	r.board.Locate(regions)
 	if r.n%seenEvery == 0 {
