@@ -128,6 +128,7 @@ func (b *boot) addApps() (err error) {
 	b.group.Go(b.catalog.RunTakeovers)
 	b.accounting = accounting.New(b.env, b.view, b.node.opts.MessageFS, &b.node.savedUsage,
 		&accounting.Customers{Index: b.catalog.Apps, Incarnations: b.catalog.Incarnations, Records: b.catalog.Accounts})
+	b.observer.OnMembers(b.accounting.Meter.Joins.OnMembers)
 	b.group.Go(b.accounting.Meter.Run, b.accounting.Limits.Run, b.accounting.RunBudget)
 	return nil
 }

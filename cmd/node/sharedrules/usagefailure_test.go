@@ -190,3 +190,47 @@ func TestCrashMarkerOfAnyNodeLeavesAGap(t *testing.T) {
 		})
 	}
 }
+
+// The node serves clients before the leader has taken over the meter, or has advanced the watermark.
+func TestFailureRightAfterAClusterStartLeavesAGap(t *testing.T) {
+	for gateways := range 2 {
+		for _, downtime := range []time.Duration{5000, 5250, 5500, 5750, 80_000, 600_000} {
+			t.Run(fmt.Sprint(gateways, downtime*time.Millisecond), func(t *testing.T) {
+				nodetest.Run(t, nodetest.Options{Nodes: 1, Gateways: gateways}, func(c *nodetest.Cluster) {
+					a := billedApp{c.Demo()}
+					time.Sleep(usageCommitted)
+					for _, n := range slices.Backward(c.Nodes) { // the next start does not wait for the lease of the gateway node
+						a.Must(n.Stop())
+					}
+					time.Sleep(downtime * time.Millisecond)
+					c.Start()
+					billedApp{a.On(gateways)}.send("room", 7)
+					failure := time.Now()
+					c.Nodes[gateways].Kill()
+					c.Start()
+					time.Sleep(2 * usageCommitted)
+					gaps := a.report("").Gaps
+					if !slices.ContainsFunc(gaps, func(g usage.Gap) bool {
+						return g.Kind == coverage.Unreported && !g.Start.After(failure) && g.End.After(failure)
+					}) {
+						a.Fatalf("messages were lost at %v, but the gaps are %v", failure, gaps)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestFailureDoesNotMarkAnEarlierGracefulStop(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1}, func(c *nodetest.Cluster) {
+		a := billedApp{c.Demo()}
+		time.Sleep(2 * usageCommitted)
+		a.stopAll(0)
+		c.Start()
+		time.Sleep(3500 * time.Millisecond)
+		failure := time.Now()
+		c.Nodes[3].Kill()
+		time.Sleep(2 * usageCommitted)
+		a.expectUnreported(a.report(""), failure, 15*time.Second)
+	})
+}

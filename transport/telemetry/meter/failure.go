@@ -11,6 +11,9 @@ import (
 // reportDelayMs is how much older than its sample a report may be.
 const reportDelayMs = 1000
 
+// FailureBeforeStart is the Report.FailureMs of a failure at an unknown time before the sender started.
+const FailureBeforeStart = 1
+
 // Joined notes that a boot has become a member since the last sample. It may serve clients before its first report.
 func (b *Board) Joined(id string, nowMs int64) {
 	k := cmp.Or(b.boots[id], &boot{relayed: true}) // samples do not wait for it
@@ -18,10 +21,10 @@ func (b *Board) Joined(id string, nowMs int64) {
 	b.boots[id] = k
 }
 
-// FailureReported reports whether the latest report of any member has Failure.
-func (b *Board) FailureReported() bool {
+// FailureReported reports whether the latest report of any member names a failure before a time.
+func (b *Board) FailureReported(beforeMs int64) bool {
 	for _, k := range b.boots {
-		if k.failure && k.goneMs == 0 {
+		if k.failureMs != 0 && k.failureMs < beforeMs && k.goneMs == 0 {
 			return true
 		}
 	}

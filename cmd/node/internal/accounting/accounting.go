@@ -148,7 +148,7 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *record
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
 		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
 		DataDir: env.Config.Node.DataDir, Ask: view.Requester(protocol.KindMeterFlush), OtherCoreNodes: view.OtherCoreNodes,
-		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld, IsGateway: cluster.IsGateway, ListedBoots: a.listedBoots,
+		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld, IsGateway: cluster.IsGateway,
 		ClusterID: func() string { return view.Store.View().ClusterID },
 		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
@@ -164,13 +164,6 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *record
 	})
 	view.Serve(protocol.KindMeterFlush, a.Meter.Flusher.Answer)
 	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return a.PastUsage.Files().Answer(request) })
-}
-
-func (a *Accounting) listedBoots() (boots []string) {
-	for _, m := range a.view.Store.View().Members {
-		boots = append(boots, m.Boot)
-	}
-	return boots
 }
 
 // regions returns the region of each member by boot ID, once all nodes support usage by region.

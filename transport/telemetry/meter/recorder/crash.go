@@ -1,6 +1,7 @@
 package recorder
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -100,10 +101,13 @@ func (m *crashMarker) follow(w meter.Watermark) (crashed bool) {
 // advance of the watermark.
 func (m *crashMarker) recordGap(t *term) error {
 	m.mu.Lock()
-	first, crashed := !m.led, m.crashedSince(t.watermark)
+	first, crashed, starts := !m.led, m.crashedSince(t.watermark), m.startsSince(t.watermark, t.sinceMs)
 	m.mu.Unlock()
 	if fromMs := t.watermark.FinalMs; first && fromMs != 0 && m.c.Features.Active(protocol.SavedUsage) {
 		t.unwatched = []meter.Period{{FromMs: fromMs, ToMs: min(t.sinceMs, meter.Minute.End(fromMs)+countedAfterMs)}}
+		if !starts.Empty() {
+			t.unwatched = append(t.unwatched, starts)
+		}
 	}
 	if crashed {
 		t.coverage.NoteFailures(t.unwatched)
@@ -117,23 +121,20 @@ func (m *crashMarker) recordGap(t *term) error {
 	return nil
 }
 
-// watch passes on the boots that have joined during the term, and the failures from before it that only other nodes know of.
-// Recorder.mu is held.
-func (t *term) watch(board *meter.Board, listed []string, nowMs int64) {
-	for _, id := range listed {
-		if !slices.Contains(t.listed, id) && t.c.Features.Active(protocol.SavedUsage) {
-			board.Joined(id, nowMs)
+// startsSince returns the time in which previous boots may have served clients after a downtime, before they could advance the watermark.
+// m.mu is held.
+func (m *crashMarker) startsSince(w meter.Watermark, nowMs int64) (p meter.Period) {
+	for _, b := range m.boots {
+		if m.inherited && b.StartedMs >= w.FinalMs && !slices.Contains(w.Boots, b.ID) {
+			p = meter.Period{FromMs: cmp.Or(p.FromMs, b.StartedMs), ToMs: min(nowMs, b.StartedMs+joiningMs)}
 		}
 	}
-	t.listed = listed
-	if nowMs-t.sinceMs <= hearingMax.Milliseconds() && board.FailureReported() {
-		t.coverage.NoteFailures(t.unwatched)
-	}
+	return p
 }
 
-func (c *Config) listedBoots() []string {
-	if c.ListedBoots == nil {
-		return c.liveBoots()
+// noteReportedFailures passes on the failures from before the term that only other nodes know of. Recorder.mu is held.
+func (t *term) noteReportedFailures(board *meter.Board, nowMs int64) {
+	if nowMs-t.sinceMs <= hearingMax.Milliseconds() && board.FailureReported(t.sinceMs) {
+		t.coverage.NoteFailures(t.unwatched)
 	}
-	return c.ListedBoots()
 }

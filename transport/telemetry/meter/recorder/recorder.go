@@ -10,7 +10,7 @@
 //   - clock.go: a clock that has gone back.
 //   - flush.go, saved.go, inbox.go, dropped.go: the usage of the last seconds before a stop.
 //   - gateways.go: the same for gateway nodes, which have no disk.
-//   - crash.go: the gap for a failure that the leader's board does not show.
+//   - crash.go, joins.go: the gap for a failure that the leader's board does not show.
 package recorder
 
 import (
@@ -78,8 +78,6 @@ type Config struct {
 	OtherCoreNodes func() []string
 	// CoreNodeAbsent reports whether a core node is down and has not been removed. It may be nil.
 	CoreNodeAbsent func() bool
-	// ListedBoots returns the boots of all members, including those that are dead. It may be nil.
-	ListedBoots func() []string
 	// IsGateway reports whether a node is a gateway node. It may be nil.
 	IsGateway func(node string) bool
 	// Host and Gateway are called once Run was.
@@ -115,6 +113,7 @@ type Config struct {
 type Recorder struct {
 	*meter.Archive
 	Flusher *Flusher
+	Joins   Joins
 
 	c               Config
 	due             chan struct{} // capacity 1: there may be something to write
@@ -143,7 +142,7 @@ func New(c Config) *Recorder {
 	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context))}
 	r.Flusher.saved = savedReports{r: r, due: make(chan struct{}, 1)}
 	r.Flusher.saved.load()
-	r.marker.c = &r.c
+	r.marker.c, r.Joins.c = &r.c, &r.c
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
@@ -237,7 +236,12 @@ func (r *Recorder) report() {
 	self := r.c.Cluster.Self()
 	crashed := r.marker.follow(r.Watermark())
 	r.mu.Lock()
-	report.Failure = crashed || !r.c.isGateway(self.Node) && len(r.board.Failures()) > 0 // only core nodes receive last reports
+	switch failures := meter.Union(r.board.Failures()); {
+	case crashed:
+		report.FailureMs = meter.FailureBeforeStart
+	case len(failures) > 0 && !r.c.isGateway(self.Node): // only core nodes receive last reports
+		report.FailureMs = failures[0].FromMs
+	}
 	r.mu.Unlock()
 	current, released := sync.OnceValue(func() []byte { return report.Append(nil) }), sync.OnceValue(func() []byte { return report.AppendReleased(nil) })
 	for _, m := range r.c.Cluster.Members() {
@@ -324,8 +328,7 @@ func (c *Config) liveBoots() (boots []string) {
 
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
-	// In this order, the list is not older than the term, and a boot that joins now is not taken for dead.
-	watching, listed := r.currentTerm(), r.c.listedBoots()
+	joined := r.Joins.take() // first, so that a boot that joins now does not count as dead
 	live := r.c.liveBoots()
 	var regions map[string]string
 	if r.c.Regions != nil {
@@ -334,8 +337,11 @@ func (r *Recorder) sample(nowMs int64) {
 	totals := r.c.Totals != nil && r.c.Totals()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if watching != nil {
-		watching.watch(r.board, listed, nowMs)
+	for _, id := range joined {
+		r.board.Joined(id, nowMs)
+	}
+	if r.term != nil {
+		r.term.noteReportedFailures(r.board, nowMs)
 	}
 	r.board.Live(live, nowMs)
 	r.board.Locate(regions)

@@ -38,7 +38,6 @@ type term struct {
 	cancel context.CancelFunc
 	meter  *meter.Meter
 	clock  clockState // guarded like meter
-	listed []string   // the boots at the last sample; guarded like meter
 	// unwatched has the time in which a node can have failed before this one started, unless another leader has taken over since. It is constant.
 	unwatched []meter.Period
 	// coverage is safe for concurrent use.
@@ -97,7 +96,6 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 	if r.c.ClusterID != nil {
 		t.coverage.ClusterID = r.c.ClusterID()
 	}
-	t.listed = r.c.listedBoots()
 	if err := r.marker.recordGap(t); err != nil {
 		return err
 	}
