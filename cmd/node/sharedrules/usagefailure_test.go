@@ -193,10 +193,10 @@ func TestCrashMarkerOfAnyNodeLeavesAGap(t *testing.T) {
 
 // The node serves clients before the leader has taken over the meter, or has advanced the watermark.
 func TestFailureRightAfterAClusterStartLeavesAGap(t *testing.T) {
-	for gateways := range 2 {
-		for _, downtime := range []time.Duration{5000, 5250, 5500, 5750, 80_000, 600_000} {
-			t.Run(fmt.Sprint(gateways, downtime*time.Millisecond), func(t *testing.T) {
-				nodetest.Run(t, nodetest.Options{Nodes: 1, Gateways: gateways}, func(c *nodetest.Cluster) {
+	for _, size := range []struct{ nodes, gateways, firstKilled int }{{1, 0, 0}, {3, 0, 0}, {1, 1, 1}} {
+		for _, downtime := range []time.Duration{5000, 5500, 80_000, 600_000} {
+			t.Run(fmt.Sprint(size, downtime*time.Millisecond), func(t *testing.T) {
+				nodetest.Run(t, nodetest.Options{Nodes: size.nodes, Gateways: size.gateways}, func(c *nodetest.Cluster) {
 					a := billedApp{c.Demo()}
 					time.Sleep(usageCommitted)
 					for _, n := range slices.Backward(c.Nodes) { // the next start does not wait for the lease of the gateway node
@@ -204,9 +204,11 @@ func TestFailureRightAfterAClusterStartLeavesAGap(t *testing.T) {
 					}
 					time.Sleep(downtime * time.Millisecond)
 					c.Start()
-					billedApp{a.On(gateways)}.send("room", 7)
+					billedApp{a.On(size.firstKilled)}.send("room", 7)
 					failure := time.Now()
-					c.Nodes[gateways].Kill()
+					for _, n := range c.Nodes[size.firstKilled:] {
+						n.Kill()
+					}
 					c.Start()
 					time.Sleep(2 * usageCommitted)
 					gaps := a.report("").Gaps

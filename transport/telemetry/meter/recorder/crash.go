@@ -53,7 +53,7 @@ func (m *crashMarker) create() {
 	m.mu.Lock()
 	m.inherited, m.boots = err == nil, boots
 	m.mu.Unlock()
-	all := append(slices.Clip(boots), markedBoot{m.c.Cluster.Self().Boot, m.c.Clock.Earliest().UnixMilli()})
+	all := append(slices.Clip(boots), markedBoot{m.c.Cluster.Self().Boot, m.c.Clock.Now().UnixMilli()}) // Earliest is not known yet
 	file, _ = json.Marshal(all[max(0, len(all)-maxMarkedBoots):]) // plain data
 	if err := os.WriteFile(m.path(), file, 0o600); err != nil {
 		m.c.Logger.Warn("cannot create a file; usage reports may not show a crash of this node", "err", err)
