@@ -236,3 +236,51 @@ func TestFailureDoesNotMarkAnEarlierGracefulStop(t *testing.T) {
 		a.expectUnreported(a.report(""), failure, 15*time.Second)
 	})
 }
+
+// The node that accepts the messages has waited minutes for a quorum.
+func TestCrashAfterALongWaitIsDatedCorrectly(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.Demo()}
+		time.Sleep(usageCommitted)
+		a.stopAll(0)
+		c.Nodes[0].Start()
+		time.Sleep(3 * time.Minute)
+		c.Start()
+		a.send("room", 7)
+		failure := time.Now()
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		for _, n := range c.Nodes[1:] {
+			a.Must(os.Remove(filepath.Join(n.Config.Node.DataDir, "usage-open")))
+		}
+		c.Start()
+		time.Sleep(2 * usageCommitted)
+		a.expectUnreported(withoutOutages(a.report("start=2000-01-01T00:03Z&end=2000-01-01T00:04Z")), failure, time.Minute)
+	})
+}
+
+func TestStartWithoutAQuorumAddsNoGap(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.Demo()}
+		time.Sleep(usageCommitted)
+		failure := time.Now()
+		for _, n := range c.Nodes {
+			n.Kill()
+		}
+		time.Sleep(10 * time.Minute)
+		for _, n := range c.Nodes {
+			n.Start()
+			time.Sleep(2 * time.Second)
+			a.Must(n.Stop())
+		}
+		c.Start()
+		time.Sleep(2 * usageCommitted)
+		a.expectUnreported(withoutOutages(a.report("")), failure, 70*time.Second)
+	})
+}
+
+func withoutOutages(r usage.Report) usage.Report {
+	r.Gaps = slices.DeleteFunc(r.Gaps, func(g usage.Gap) bool { return g.Kind == coverage.Unobserved })
+	return r
+}

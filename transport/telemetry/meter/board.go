@@ -19,6 +19,8 @@ type Board struct {
 	members []string // the live boots, including those that have not reported
 	liveMs  int64    // of the last call of Live
 
+	watchingMs int64 // see Watching
+
 	appsLast int // the length of the last result of Apps
 }
 
@@ -38,10 +40,10 @@ type boot struct {
 	seen   uint64 // report at the last call of Live
 	lateMs int64  // since when calls have found no newer one; 0: the last did
 
-	heardMs   int64 // of the last call of Live that found a newer report from the member itself
-	finished  bool  // see Board.Finish
-	joined    bool  // see Board.Joined
-	failureMs int64 // see Report.FailureMs
+	heardMs  int64    // of the last call of Live that found a newer report from the member itself
+	finished bool     // see Board.Finish
+	joined   bool     // see Board.Joined
+	failures []Period // see Report.Failures
 }
 
 // lateMax is for how long a member that says nothing is waited for, in ms: longer than its death takes to be committed.
@@ -68,7 +70,7 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	spare = known.apps
 	known.n, known.apps, known.omitted = r.N, r.Apps, Flow{In: r.OmittedIn, Out: r.OmittedOut}
 	known.startedMs, known.tick, known.trafficMs, known.savedMs, known.relayed = r.StartedMs, r.Tick, r.TrafficMs, r.SavedMs, r.Of != ""
-	known.failureMs = r.FailureMs
+	known.failures = r.Failures
 	if r.Layout < b.layout {
 		return spare
 	}

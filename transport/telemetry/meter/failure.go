@@ -11,9 +11,6 @@ import (
 // reportDelayMs is how much older than its sample a report may be.
 const reportDelayMs = 1000
 
-// FailureBeforeStart is the Report.FailureMs of a failure at an unknown time before the sender started.
-const FailureBeforeStart = 1
-
 // Joined notes that a boot has become a member since the last sample. It may serve clients before its first report.
 func (b *Board) Joined(id string, nowMs int64) {
 	k := cmp.Or(b.boots[id], &boot{relayed: true}) // samples do not wait for it
@@ -21,14 +18,20 @@ func (b *Board) Joined(id string, nowMs int64) {
 	b.boots[id] = k
 }
 
-// FailureReported reports whether the latest report of any member names a failure before a time.
-func (b *Board) FailureReported(beforeMs int64) bool {
+// Watching notes that this node is a member, so that all others report to it from the next second on.
+func (b *Board) Watching(nowMs int64) {
+	fromMs := nowMs + 2*reportDelayMs
+	b.watchingMs = min(cmp.Or(b.watchingMs, fromMs), fromMs)
+}
+
+// EarlierFailures returns the failures that boots have reported, up to the time from which this board sees them itself.
+func (b *Board) EarlierFailures() (periods []Period) {
 	for _, k := range b.boots {
-		if k.failureMs != 0 && k.failureMs < beforeMs && k.goneMs == 0 {
-			return true
+		for _, p := range k.failures {
+			periods = append(periods, p.Intersect(Period{ToMs: b.watchingMs}))
 		}
 	}
-	return false
+	return periods
 }
 
 // Finish notes that the last report of a boot is on the board.
@@ -44,21 +47,26 @@ func (b *Board) Finished(id string) bool { return b.boots[id] != nil && b.boots[
 // owesReport reports whether this board knows a boot as a member that would send a last report if it stopped. That needs feature level 7.
 func (k *boot) owesReport() bool { return (k.joined || k.heardMs != 0 && k.tick != 0) && !k.finished }
 
-// AwaitsOthers reports whether any boot besides the given ones has yet to send its last report.
-func (b *Board) AwaitsOthers(boots []string) bool {
+// unreported returns the time from a boot's last report until its death, or until a given time while it is a member.
+func (k *boot) unreported(untilMs int64) Period {
+	return Period{k.heardMs - reportDelayMs, cmp.Or(k.goneMs, untilMs) + reportDelayMs}
+}
+
+// Unanswered is Failures for a node that stops, and that only some boots have answered.
+func (b *Board) Unanswered(answered []string) (periods []Period) {
 	for id, k := range b.boots {
-		if k.owesReport() && !slices.Contains(boots, id) {
-			return true
+		if k.owesReport() && !slices.Contains(answered, id) {
+			periods = append(periods, k.unreported(b.liveMs+lateMax))
 		}
 	}
-	return false
+	return periods
 }
 
 // Failures returns the times in which boots that are dead or have long been silent may have served clients without reporting it.
 func (b *Board) Failures() (periods []Period) {
 	for _, k := range b.boots {
 		if k.owesReport() && (k.goneMs != 0 || k.n > 0 && k.lateMs != 0 && !k.isLate(b.liveMs)) {
-			periods = append(periods, Period{k.heardMs - reportDelayMs, cmp.Or(k.goneMs, b.liveMs) + reportDelayMs})
+			periods = append(periods, k.unreported(b.liveMs))
 		}
 	}
 	return periods

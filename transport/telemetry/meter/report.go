@@ -24,8 +24,8 @@ type Report struct {
 	TrafficMs int64
 	// SavedMs is 0 unless a stopping node has written the report to its disk. It is then the time of its last usage. Such a report has a Tick.
 	SavedMs int64
-	// FailureMs is the start of the earliest of the sender's Board.Failures, FailureBeforeStart or 0. It is sent only with a Tick.
-	FailureMs int64
+	// Failures are the times in which, as far as the sender knows, boots have ended without a last report. They are sent only with a Tick.
+	Failures []Period
 }
 
 // Partition is what an owner has open in one of its partitions. Partitions that it does not serve yet are left out.
@@ -47,7 +47,7 @@ type App struct {
 // The formats of a report. Version 1 did not name the layout.
 const (
 	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and at level 7 Tick, SavedMs, TrafficMs and FailureMs
+	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and at level 7 Tick, SavedMs, TrafficMs and Failures
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -68,8 +68,9 @@ func (r *Report) Append(dst []byte) []byte {
 	if r.Tick != 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, r.Tick), uint64(max(r.SavedMs, 0)))
 		dst = binary.AppendUvarint(dst, uint64(max(r.TrafficMs, 0)))
-		if r.FailureMs > 0 {
-			dst = binary.AppendUvarint(dst, uint64(r.FailureMs))
+		dst = binary.AppendUvarint(dst, uint64(len(r.Failures)))
+		for _, p := range r.Failures {
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(max(p.FromMs, 0))), uint64(max(p.ToMs, 0)))
 		}
 	}
 	return dst
@@ -149,8 +150,8 @@ func (r *Report) Decode(b []byte) error {
 		}
 		if r.Tick != 0 {
 			r.SavedMs, r.TrafficMs = d.int(), d.int()
-			if len(d.Rest) > 0 {
-				r.FailureMs = d.int()
+			for range d.count(2) {
+				r.Failures = append(r.Failures, Period{d.int(), d.int()})
 			}
 		}
 	}

@@ -33,7 +33,8 @@ type Flusher struct {
 	// sampling and writing pass work to the two goroutines of the Recorder.
 	sampling, writing chan func(context.Context)
 	saved             savedReports
-	committed         atomic.Bool // a leader has confirmed the last Flush
+	committed         atomic.Bool    // a leader has confirmed the last Flush
+	unanswered        []meter.Period // for the crash marker; guarded by Recorder.mu
 }
 
 // Flush reports this node's usage immediately. On a core node, it then waits until the leader has committed the usage of all members, so
@@ -104,7 +105,7 @@ func (f *Flusher) Exchange(ctx context.Context) {
 	}
 }
 
-// noteMissing keeps the crash marker if another boot has neither stopped gracefully nor answered with one of the reports.
+// noteMissing notes the other boots that have neither stopped gracefully nor answered with one of the reports.
 func (f *Flusher) noteMissing(reports []*meter.Report) {
 	answered := []string{f.r.c.Cluster.Self().Boot}
 	for _, report := range reports {
@@ -112,7 +113,7 @@ func (f *Flusher) noteMissing(reports []*meter.Report) {
 	}
 	f.r.mu.Lock()
 	defer f.r.mu.Unlock()
-	f.r.marker.setWitnessed(f.r.board.AwaitsOthers(answered))
+	f.unanswered = f.r.board.Unanswered(answered)
 }
 
 // sendToCoreNodes sends a request to the other core nodes, and waits for those that answer in time. It reports whether any has accepted it.
@@ -142,17 +143,17 @@ func (f *Flusher) report(ctx context.Context) error {
 // Save writes the reports that are not committed to the data directory. Call it when the node no longer serves clients.
 func (f *Flusher) Save() error {
 	if !f.saves() {
-		f.r.marker.remove()
+		f.r.marker.close(nil)
 		return nil
 	}
 	f.r.mu.Lock()
-	reports := f.r.board.LastReports()
+	reports, unanswered := f.r.board.LastReports(), f.unanswered
 	f.r.mu.Unlock()
 	f.saved.add(append(reports, f.ownReport()))
 	if err := f.saved.store(f.saved.encode(f.committed.Load())); err != nil {
 		return err
 	}
-	f.r.marker.remove()
+	f.r.marker.close(unanswered)
 	return nil
 }
 

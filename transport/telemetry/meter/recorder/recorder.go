@@ -142,7 +142,8 @@ func New(c Config) *Recorder {
 	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context))}
 	r.Flusher.saved = savedReports{r: r, due: make(chan struct{}, 1)}
 	r.Flusher.saved.load()
-	r.marker.c, r.Joins.c = &r.c, &r.c
+	r.marker.load(r)
+	r.Joins.c = &r.c
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
 	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
 	if c.History != nil {
@@ -191,9 +192,9 @@ func untilSecond(now time.Time) time.Duration {
 
 // Run reports at each full second, samples a little later, and commits what is due, until ctx ends.
 func (r *Recorder) Run(ctx context.Context) {
-	r.marker.create()
 	var writing sync.WaitGroup
 	writing.Go(func() { r.write(ctx) })
+	writing.Go(func() { r.marker.run(ctx) })
 	writing.Go(func() { r.announcer.run(ctx) })
 	writing.Go(func() { r.Flusher.saved.run(ctx) })
 	if r.c.History != nil {
@@ -234,15 +235,6 @@ func (r *Recorder) Run(ctx context.Context) {
 func (r *Recorder) report() {
 	report := r.measure()
 	self := r.c.Cluster.Self()
-	crashed := r.marker.follow(r.Watermark())
-	r.mu.Lock()
-	switch failures := meter.Union(r.board.Failures()); {
-	case crashed:
-		report.FailureMs = meter.FailureBeforeStart
-	case len(failures) > 0 && !r.c.isGateway(self.Node): // only core nodes receive last reports
-		report.FailureMs = failures[0].FromMs
-	}
-	r.mu.Unlock()
 	current, released := sync.OnceValue(func() []byte { return report.Append(nil) }), sync.OnceValue(func() []byte { return report.AppendReleased(nil) })
 	for _, m := range r.c.Cluster.Members() {
 		switch {
@@ -329,7 +321,7 @@ func (c *Config) liveBoots() (boots []string) {
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
 	joined := r.Joins.take() // first, so that a boot that joins now does not count as dead
-	live := r.c.liveBoots()
+	live, leased := r.c.liveBoots(), r.c.leased()
 	var regions map[string]string
 	if r.c.Regions != nil {
 		regions = r.c.Regions()
@@ -340,8 +332,8 @@ func (r *Recorder) sample(nowMs int64) {
 	for _, id := range joined {
 		r.board.Joined(id, nowMs)
 	}
-	if r.term != nil {
-		r.term.noteReportedFailures(r.board, nowMs)
+	if leased {
+		r.board.Watching(nowMs)
 	}
 	r.board.Live(live, nowMs)
 	r.board.Locate(regions)
@@ -363,7 +355,7 @@ func (r *Recorder) sample(nowMs int64) {
 		t.meter.Sample(nowMs, r.board)
 		if r.followsRecords {
 			t.coverage.Sampled(max(nowMs, t.meter.Floor()))
-			t.coverage.NoteFailures(r.board.Failures())
+			t.coverage.NoteFailures(append(r.board.Failures(), r.board.EarlierFailures()...))
 		}
 		for _, app := range t.meter.Counted() {
 			r.counted[app] = struct{}{}

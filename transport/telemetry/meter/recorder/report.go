@@ -132,6 +132,12 @@ func (r *Recorder) measure() *meter.Report {
 		r.local.tick = w.Tick()
 	}
 	report.Tick = r.local.tick
+	if report.Tick != 0 && !r.c.isGateway(r.c.Cluster.Self().Node) { // only core nodes receive last reports
+		inherited := r.marker.pending()
+		r.mu.Lock()
+		report.Failures = meter.Union(append(inherited, r.board.Failures()...))
+		r.mu.Unlock()
+	}
 	report.Layout, report.Partitions = channels.Layout, make([]meter.Partition, len(channels.Partitions))
 	for i, p := range channels.Partitions {
 		report.Partitions[i] = partitionOf(p)

@@ -38,8 +38,6 @@ type term struct {
 	cancel context.CancelFunc
 	meter  *meter.Meter
 	clock  clockState // guarded like meter
-	// unwatched has the time in which a node can have failed before this one started, unless another leader has taken over since. It is constant.
-	unwatched []meter.Period
 	// coverage is safe for concurrent use.
 	coverage *coverage.Writer
 
@@ -95,9 +93,6 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 	t.coverage = &coverage.Writer{Log: r.c.Log, Archive: r.Archive, Term: t.watermark.MeterTerm(number), Retention: r.c.Retention, FinalMs: t.watermark.FinalMs}
 	if r.c.ClusterID != nil {
 		t.coverage.ClusterID = r.c.ClusterID()
-	}
-	if err := r.marker.recordGap(t); err != nil {
-		return err
 	}
 	r.c.CatchUp() // the first sample needs the account of each app
 	if err := r.resume(t); err != nil {
