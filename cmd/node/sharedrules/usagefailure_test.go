@@ -284,3 +284,43 @@ func withoutOutages(r usage.Report) usage.Report {
 	r.Gaps = slices.DeleteFunc(r.Gaps, func(g usage.Gap) bool { return g.Kind == coverage.Unobserved })
 	return r
 }
+
+// The marker of the node also covers the time before the leader started, but the leader has seen that boot alive.
+func TestCrashSoonAfterADeploymentLeavesOneGap(t *testing.T) {
+	for _, downtime := range []time.Duration{0, 38 * time.Second} {
+		t.Run(downtime.String(), func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+				a := billedApp{c.Demo()}
+				time.Sleep(time.Minute)
+				a.stopAll(0)
+				c.Start()
+				time.Sleep(7 * time.Second)
+				failure := time.Now()
+				c.Nodes[(c.Leader().Index+1)%3].Kill()
+				time.Sleep(downtime)
+				c.Start()
+				time.Sleep(2 * usageCommitted)
+				a.expectUnreported(a.report(""), failure, 15*time.Second)
+			})
+		})
+	}
+}
+
+// The leader after each deployment widens the gap of the crash. Only a fourth crash would cover the rest of the day.
+func TestWidenedGapCountsOnceTowardTheDailyLimit(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.Demo()}
+		for range 3 {
+			time.Sleep(time.Until(time.Now().Truncate(time.Minute).Add(75 * time.Second)))
+			c.Nodes[(c.Leader().Index+1)%3].Kill()
+			c.Start()
+			time.Sleep(usageCommitted)
+			a.stopAll(0)
+			c.Start()
+		}
+		time.Sleep(time.Minute)
+		if gaps := a.report("").Gaps; len(gaps) != 3 || gaps[2].End.Sub(gaps[2].Start) > time.Minute {
+			a.Fatalf("the report has the gaps %v", gaps)
+		}
+	})
+}

@@ -19,7 +19,8 @@ type Board struct {
 	members []string // the live boots, including those that have not reported
 	liveMs  int64    // of the last call of Live
 
-	watchingMs int64 // see Watching
+	watchingMs int64             // see Watching
+	firstCrash map[string]string // by core node: the first boot that has reported to this board and then failed
 
 	appsLast int // the length of the last result of Apps
 }
@@ -44,6 +45,7 @@ type boot struct {
 	finished bool     // see Board.Finish
 	joined   bool     // see Board.Joined
 	failures []Period // see Report.Failures
+	coreNode string   // see Board.Watching
 }
 
 // lateMax is for how long a member that says nothing is waited for, in ms: longer than its death takes to be committed.
@@ -53,7 +55,7 @@ func (k *boot) isLate(nowMs int64) bool { return k.lateMs != 0 && nowMs-k.lateMs
 
 // NewBoard makes an empty one.
 func NewBoard() *Board {
-	return &Board{parts: map[uint32]Partition{}, owners: map[uint32]string{}, boots: map[string]*boot{}}
+	return &Board{parts: map[uint32]Partition{}, owners: map[uint32]string{}, boots: map[string]*boot{}, firstCrash: map[string]string{}}
 }
 
 // Take notes a report. One that is older than what is known changes nothing. The board owns r from now on.

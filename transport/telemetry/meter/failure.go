@@ -18,15 +18,25 @@ func (b *Board) Joined(id string, nowMs int64) {
 	b.boots[id] = k
 }
 
-// Watching notes that this node is a member, so that all others report to it from the next second on.
-func (b *Board) Watching(nowMs int64) {
+// Watching notes that this node is a member, so that all others report to it from the next second on. coreNodes has the node of each
+// live boot that has a disk. Call it after Live.
+func (b *Board) Watching(nowMs int64, coreNodes map[string]string) {
 	fromMs := nowMs + 2*reportDelayMs
 	b.watchingMs = min(cmp.Or(b.watchingMs, fromMs), fromMs)
+	for id, k := range b.boots {
+		k.coreNode = cmp.Or(k.coreNode, coreNodes[id])
+		if k.coreNode != "" && k.goneMs != 0 && k.tick != 0 && k.owesReport() {
+			b.firstCrash[k.coreNode] = cmp.Or(b.firstCrash[k.coreNode], id)
+		}
+	}
 }
 
 // EarlierFailures returns the failures that boots have reported, up to the time from which this board sees them itself.
 func (b *Board) EarlierFailures() (periods []Period) {
-	for _, k := range b.boots {
+	for id, k := range b.boots {
+		if crashed, ok := b.firstCrash[k.coreNode]; ok && crashed != id {
+			continue // it repeats what the crashed boot has reported, and adds that boot's whole lifetime
+		}
 		for _, p := range k.failures {
 			periods = append(periods, p.Intersect(Period{ToMs: b.watchingMs}))
 		}

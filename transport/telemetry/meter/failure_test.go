@@ -13,8 +13,8 @@ func TestBoardLearnsOfTheFailuresBeforeItsStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := NewBoard()
-	b.Watching(20_000)
-	b.Watching(30_000)
+	b.Watching(20_000, nil)
+	b.Watching(30_000, nil)
 	b.Take("witness", report)
 	if got := Union(b.EarlierFailures()); !slices.Equal(got, []Period{before}) {
 		t.Errorf("the failures are %v", got)

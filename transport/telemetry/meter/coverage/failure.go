@@ -42,7 +42,7 @@ func (c Coverage) gapForFailure(p meter.Period, term uint64) (gap Gap, needed bo
 		return Gap{}, false
 	}
 	gap = Gap{Kind: Unreported, FromMs: p.FromMs, ToMs: p.ToMs, Term: term}
-	dayMs, earlier, corrections := meter.Day.Start(p.FromMs), 0, c.Corrections()
+	dayMs, sameDay, corrections := meter.Day.Start(p.FromMs), []meter.Period{p}, c.Corrections()
 	for _, g := range c.gaps {
 		g = g.corrected(corrections)
 		switch {
@@ -51,10 +51,10 @@ func (c Coverage) gapForFailure(p meter.Period, term uint64) (gap Gap, needed bo
 			gap.FromMs = g.FromMs
 			return gap, p.ToMs > g.ToMs
 		case meter.Day.Start(g.FromMs) == dayMs:
-			earlier++
+			sameDay = append(sameDay, meter.Period{FromMs: g.FromMs, ToMs: g.ToMs})
 		}
 	}
-	if earlier+1 >= failuresPerDay {
+	if len(meter.Union(sameDay)) >= failuresPerDay { // reports merge gaps that overlap
 		gap.ToMs = max(gap.ToMs, meter.Day.End(dayMs))
 	}
 	return gap, true

@@ -318,10 +318,20 @@ func (c *Config) liveBoots() (boots []string) {
 	return boots
 }
 
+func (c *Config) coreNodesByBoot() map[string]string {
+	nodes := map[string]string{}
+	for _, m := range c.Cluster.Members() {
+		if !c.isGateway(m.Node) {
+			nodes[m.Boot] = m.Node
+		}
+	}
+	return nodes
+}
+
 // sample brings the board up to date, and samples it if this node leads.
 func (r *Recorder) sample(nowMs int64) {
 	joined := r.Joins.take() // first, so that a boot that joins now does not count as dead
-	live, leased := r.c.liveBoots(), r.c.leased()
+	live, coreNodes, leased := r.c.liveBoots(), r.c.coreNodesByBoot(), r.c.leased()
 	var regions map[string]string
 	if r.c.Regions != nil {
 		regions = r.c.Regions()
@@ -332,10 +342,10 @@ func (r *Recorder) sample(nowMs int64) {
 	for _, id := range joined {
 		r.board.Joined(id, nowMs)
 	}
-	if leased {
-		r.board.Watching(nowMs)
-	}
 	r.board.Live(live, nowMs)
+	if leased {
+		r.board.Watching(nowMs, coreNodes)
+	}
 	r.board.Locate(regions)
 	if r.n%seenEvery == 0 {
 		r.noteSeen()
