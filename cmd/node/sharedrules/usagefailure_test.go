@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cmd/internal/testkit/damage"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/transport/telemetry/meter/coverage"
 	"innkeeper/transport/telemetry/meter/usage"
@@ -322,5 +323,26 @@ func TestWidenedGapCountsOnceTowardTheDailyLimit(t *testing.T) {
 		if gaps := a.report("").Gaps; len(gaps) != 3 || gaps[2].End.Sub(gaps[2].Start) > time.Minute {
 			a.Fatalf("the report has the gaps %v", gaps)
 		}
+	})
+}
+
+// The other nodes have no markers, so only the damaged one can name the lost messages.
+func TestNodeStartsWithDamagedFilesOfItsLastStop(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.signUp(`"name":"Acme"`, "shop")
+		a.loseQuorum()
+		failure := time.Now()
+		a.Must(c.Nodes[0].Stop())
+		for _, name := range damage.UsageFiles {
+			a.Must(os.Truncate(filepath.Join(c.Nodes[0].Config.Node.DataDir, name), 10))
+		}
+		for _, n := range c.Nodes[1:] {
+			a.Must(os.Remove(filepath.Join(n.Config.Node.DataDir, "usage-open")))
+		}
+		c.Start()
+		a.expectPublished("", 100, 100)
+		a.expectUnreported(a.report(""), failure, time.Minute)
+		a.Expect(a.Log(), "saved usage is unreadable")
 	})
 }

@@ -20,7 +20,7 @@ type Kind struct {
 	AfterStop bool
 }
 
-// Kinds lists every kind of file that has content.
+// Kinds lists every kind of file that has content, except for UsageFiles.
 var Kinds = []Kind{
 	{Name: "sst", Pattern: "messages/*.sst"},
 	{Name: "wal", Pattern: "messages/*.log"},
@@ -35,6 +35,9 @@ var Kinds = []Kind{
 	{Name: "raft-manifest", Pattern: "manifest"},
 	{Name: "watermark", Pattern: "messages/WATERMARK", AfterStop: true}, // a busy node does not sync it
 }
+
+// UsageFiles remain only after some stops, so scenarios cannot rely on them. TestNodeStartsWithDamagedFilesOfItsLastStop damages them.
+var UsageFiles = []string{"pending-usage", "usage-open"}
 
 // InMessageStore reports whether files of this kind belong to the message store, as opposed to the partition log.
 func (k Kind) InMessageStore() bool { return strings.HasPrefix(k.Pattern, "messages/") }
@@ -59,7 +62,7 @@ func Unknown(dataDir string) (names []string, err error) {
 			return err
 		}
 		info, err := d.Info()
-		if err == nil && info.Size() > 0 && !slices.ContainsFunc(Kinds, func(k Kind) bool {
+		if err == nil && info.Size() > 0 && !slices.Contains(UsageFiles, name) && !slices.ContainsFunc(Kinds, func(k Kind) bool {
 			matches, _ := path.Match(k.Pattern, name)
 			return matches
 		}) {
