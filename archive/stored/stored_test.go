@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
@@ -448,6 +450,7 @@ func TestCloseAfterDiskFailure(t *testing.T) {
 	ended := make(chan error, 1)
 	c := w.config("a")
 	c.Fail = func(err error) { ended <- err }
+	c.FS = vfs.NewMem() // the store is never closed, so it could create a file while a real directory is being removed
 	a, err := Open(c)
 	if err != nil {
 		t.Fatal(err)
