@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"sync"
@@ -170,6 +171,83 @@ func TestOneAcceptedProbeInAnOutageParksOneStreak(t *testing.T) {
 			t.Errorf("after the outage, the status is %+v", s)
 		}
 	})
+}
+
+// No later event shows that the target works, so only probes can find the live channels.
+func TestLiveChannelsAreFoundAmongReceiverErrors(t *testing.T) {
+	for _, c := range []struct{ runs, bad, tail int }{{4, 20, 0}, {1, 40, 40}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newParkingWorld(t, http.StatusInternalServerError, func(r *dispatch.Rule) { r.Lanes = 2 })
+			defer w.leader.Close()
+			var channels []string
+			for run := range c.runs {
+				channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "bad"), c.bad)...)
+				channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "live"), 1)...)
+			}
+			channels = append(channels, inFirstLane(w.rule, "bad", c.tail)...)
+			w.log.occupy(channels...)
+			rest(time.Duration(len(channels)) * time.Second)
+			if sent := int(w.status().Sent); sent != c.runs {
+				t.Errorf("%+v: %d events were sent", c, sent)
+			}
+		})
+	}
+}
+
+func TestEarlyProbesOfAnOutageEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusInternalServerError)
+		defer w.leader.Close()
+		for i := range 2000 {
+			w.log.occupy(fmt.Sprint("bad", i))
+		}
+		rest(2 * time.Minute)
+		before := w.sink.count()
+		rest(2 * time.Minute)
+		const withBackoff = (dispatch.DefaultLanes + 1) * 12
+		if later := w.sink.count() - before; before > 500 || later > withBackoff {
+			t.Errorf("the target received %d requests in two minutes, and %d in the next two", before, later)
+		}
+		w.log.occupy("live")
+		rest(time.Second)
+		if w.status().Sent != 1 {
+			t.Error("a new event waits for the backoff")
+		}
+	})
+}
+
+// Single events would waste the few requests that such a target accepts.
+func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
+	const seeds, events = 10, 2400
+	channels, accepted := names(events), 0
+	rejection := target.Rejection(target.Refused, "", nil, errors.New("failed"))
+	for seed := range uint64(seeds) {
+		random, now := rand.New(rand.NewPCG(seed, 1)), time.Unix(1, 0)
+		event := func(seq uint64) dispatch.Event { return dispatch.Event{Seq: seq, Channel: channels[seq-1]} }
+		q := newQueue(limits{lanes: dispatch.DefaultLanes, batch: dispatch.DefaultBatch}, 0, func(seqs []uint64) (list []dispatch.Event, ok bool) {
+			for _, seq := range seqs {
+				list = append(list, event(seq))
+			}
+			return list, true
+		})
+		for seq := range uint64(events) {
+			q.take(now, event(seq+1))
+		}
+		for end := now.Add(2 * time.Minute); now.Before(end); now = now.Add(10 * time.Millisecond) {
+			lane, batch, ok := q.next(now)
+			switch {
+			case !ok:
+			case random.Float64() < 0.95:
+				q.failed(now, lane, rejection, random.Float64())
+			default:
+				q.sent(now, lane)
+				accepted += len(batch)
+			}
+		}
+	}
+	if got := accepted / seeds; got < events*3/4 {
+		t.Errorf("on average, the target accepted %d of %d events", got, events)
+	}
 }
 
 // inFirstLane returns n channel names that the rule assigns to its first lane.

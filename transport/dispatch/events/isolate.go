@@ -33,6 +33,8 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 	}
 	name, found := q.culprit(batch, err)
 	switch {
+	case !found && l.streak > 0: // rejected channels often come in runs, so try the next event alone
+		l.bisecting, l.retry, l.backoff.Until, l.sampling = 1, 0, soon, true
 	case !found:
 		l.bisecting, l.retry, l.backoff.Until = l.retry, 0, soon
 	case !q.parking.admits(targetWorks):
@@ -48,8 +50,10 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 			l.backoff.Failures, l.streak = 0, 0
 			q.target.DiscardEvidence(&l.suspect)
 			q.scheduleProbe(l)
-		case targetWorks: // rejected channels often come in runs, so try the next event alone
+		case targetWorks && (health.TooLarge(err) || health.TimedOut(err)): // a full batch would have to shrink again, step by step
 			l.backoff.Failures, l.bisecting, l.sampling = 0, 1, true
+		case targetWorks: // try a full batch, which a target that fails at random accepts as often as a single event
+			l.backoff.Failures, l.bisecting, l.sampling = 0, 0, false
 		default:
 			q.scheduleProbe(l)
 		}

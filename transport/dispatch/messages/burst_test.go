@@ -47,6 +47,27 @@ func TestBurstOfRejectedChannels(t *testing.T) {
 	}
 }
 
+// No later message shows that the target works, so only probes can find the live channel.
+func TestALiveChannelIsFoundAmongReceiverErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := tapRule("all", dispatch.SourceChannelMessage)
+		r.Linger = 10 * time.Millisecond // the first request has all channels
+		w := newTapWorld(t, r)
+		defer w.taps.Close()
+		w.bad, w.badAs = "deleted", http.StatusInternalServerError
+		for i := range 60 {
+			w.publish(fmt.Sprint("deleted", i), "last")
+			if i == 30 {
+				w.publish("live", "text")
+			}
+		}
+		rest(time.Minute)
+		if s := w.taps.Status()[0]; s.Sent != 1 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
+}
+
 func TestOneThrottledChannelDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))

@@ -169,12 +169,13 @@ func (q *queue) candidates() []string {
 
 // probeTime returns when the next probe is due.
 func (q *queue) probeTime() time.Time {
+	due := q.backoff.Until
 	for _, name := range q.candidates() {
 		if at, ok := q.target.Prober.Early(name); ok {
-			return health.Sooner(at, q.backoff.Until)
+			due = health.Sooner(at, due)
 		}
 	}
-	return q.backoff.Until
+	return due
 }
 
 // chooseProbe returns the list that has the next probe at its front.

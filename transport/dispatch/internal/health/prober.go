@@ -10,9 +10,12 @@ import (
 const (
 	// probeInterval is the time between a rejection and an early probe.
 	probeInterval = 100 * time.Millisecond
-	// An error of the receiver's code can also mean an outage or overload. Early probes after it are limited by a token bucket.
+	// An error of the receiver's code can also mean an outage or overload. That is likely if channels with new events fail too, so each of
+	// those takes a token from a bucket, and no probe is early while it is empty.
 	crashProbeBurst  = 3
 	crashProbeRefill = time.Minute
+	// crashProbeInterval is the time between such an error and the early probe of a channel without a new event.
+	crashProbeInterval = time.Second
 	// probedMax bounds the channels that a Prober remembers, and so the early probes of one outage.
 	probedMax = 256
 )
@@ -23,26 +26,25 @@ type Prober struct {
 	probes      int
 	probed      map[string]int // the number of each channel's last probe
 	exhausted   bool           // probed has overflowed
-	earlyAt     time.Time      // of the next early probe; zero unless the last failure was a rejection
+	rejectedAt  time.Time      // zero unless the last failure was a rejection
 	crashed     bool           // that rejection was not deliberate
 	active      string         // the channel without a probe that has had the latest new event
-	choseActive bool           // the last probe was the first of that channel
+	choseActive bool           // the first probe of that channel has begun since the last failure
 	refilledAt  time.Time      // when that token bucket is full again
 }
 
 func (p *Prober) failed(now time.Time, err error) {
 	e := target.Classify(err)
 	if !Rejects(err) || e.Class == target.TooLarge && e.Record == nil {
-		p.earlyAt = time.Time{}
+		p.rejectedAt = time.Time{}
 		return
 	}
-	if !e.Crashed && (p.earlyAt.IsZero() || p.crashed) { // the probes during an outage have shown nothing about their channels
+	if !e.Crashed && (p.rejectedAt.IsZero() || p.crashed) { // the probes during an outage have shown nothing about their channels
 		clear(p.probed)
 	}
-	p.earlyAt, p.crashed = now.Add(probeInterval), e.Crashed
+	p.rejectedAt, p.crashed = now, e.Crashed
 	if e.Crashed {
 		p.spendToken(now)
-		p.earlyAt = Later(p.earlyAt, p.tokenAt())
 	}
 }
 
@@ -59,9 +61,17 @@ func (p *Prober) spendToken(now time.Time) {
 }
 
 // Early returns when a channel may be probed regardless of the backoff. A target that rejects requests is running, so each channel gets one
-// such probe. After an error of its code, only a channel with a new event does.
+// such probe. After an error of its code, they are less frequent.
 func (p *Prober) Early(channel string) (at time.Time, ok bool) {
-	return p.earlyAt, !p.earlyAt.IsZero() && !p.exhausted && p.probed[channel] == 0 && (!p.crashed || channel == p.active)
+	switch {
+	case p.rejectedAt.IsZero() || p.probed[channel] > 0:
+		return time.Time{}, false
+	case !p.crashed:
+		return p.rejectedAt.Add(probeInterval), !p.exhausted
+	case channel == p.active: // the bucket bounds these
+		return Later(p.rejectedAt.Add(probeInterval), p.tokenAt()), true
+	}
+	return Later(p.rejectedAt.Add(crashProbeInterval), p.tokenAt()), !p.exhausted
 }
 
 // NoteEvent records that a channel has a new event.
@@ -77,7 +87,7 @@ func (p *Prober) NoteEvent(channel string) {
 // can hide the others: the newest channel that has had no probe, the newest one, and the one that has waited longest for a probe.
 func (p *Prober) Choose(waiting []string) string {
 	name := p.best(waiting)
-	p.choseActive = name == p.active && p.probed[name] == 0
+	p.choseActive = p.choseActive || name == p.active && p.probed[name] == 0
 	if p.probed == nil || len(p.probed) >= probedMax {
 		p.probed, p.exhausted = map[string]int{}, p.probed != nil
 	}
