@@ -9,22 +9,22 @@ import (
 	"testing"
 )
 
-// TestUnitStep runs the README's test command on a module with one test.
-func TestUnitStep(t *testing.T) {
-	const checkout = `mkdir -p "$1/scripts" "$1/cmd" "$1/bin"
+// TestCoreStep runs the README's test command on a module with one test.
+func TestCoreStep(t *testing.T) {
+	const checkout = `mkdir -p "$1"/{scripts,cmd,bin,actor,channel,cluster,raftstore} "$1"/transport/{gateway,ably,centrifugo,pusher,dispatch,telemetry/meter}
 		cp -R ../../../../scripts/{test,toolchain,lib} "$1/scripts"
 		cd "$1"
 		echo 'module innkeeper' >go.mod
-		echo 'package cmd; import "testing"; func TestRuns(*testing.T) {}' >cmd/cmd_test.go
+		echo 'package actor; import "testing"; func TestRuns(*testing.T) {}' >actor/actor_test.go
 		export GOFLAGS= GOPROXY=off GOTOOLCHAIN=local PATH="$PWD/bin:$PATH"
 		`
-	const passes = `scripts/test unit | tee out; grep -q '^ok.*innkeeper/cmd' out`
+	const passes = `scripts/test core | tee out; grep -q '^ok.*innkeeper/actor' out`
 	for name, c := range map[string]struct{ dir, script string }{
 		"spaces":              {"my projects", passes},
 		"apostrophe":          {"o'brien's projects' copy", passes},
 		"no pinned toolchain": {"clone", "echo GOTOOLCHAIN=go1.26.999 >>scripts/toolchain; " + passes},
 		"two of many cores": {"clone", `echo 'echo 64' >bin/nproc; chmod +x bin/nproc
-			GOMAXPROCS=2 bash -x scripts/test unit 2>&1 | grep '^+* go test' | tee out; grep -q ' -p 4 ' out`},
+			GOMAXPROCS=2 bash -x scripts/test core 2>&1 | grep '^+* go test' | tee out; grep -q ' -p 4 ' out`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "bash", "-eo", "pipefail", "-c", checkout+c.script, "bash", filepath.Join(t.TempDir(), c.dir))
