@@ -216,6 +216,49 @@ func TestEarlyProbesOfAnOutageEnd(t *testing.T) {
 	})
 }
 
+// The receiver rejects deleted rooms before it reaches its failed database.
+func TestEarlyProbesEndWhenErrorsAndRejectionsAlternate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusInternalServerError)
+		defer w.leader.Close()
+		w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
+			if events[0].Seq%2 == 0 {
+				return reply(http.StatusNotFound, "unknown room"), nil
+			}
+			return reply(http.StatusInternalServerError, "no database"), nil
+		})
+		w.log.occupy(names(200)...)
+		rest(2 * time.Minute)
+		before := w.sink.count()
+		rest(2 * time.Minute)
+		const withBackoff = (dispatch.DefaultLanes + 1) * 12
+		if later := w.sink.count() - before; later > withBackoff {
+			t.Errorf("the target received %d requests in two minutes, and %d in the next two", before, later)
+		}
+	})
+}
+
+func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusInternalServerError, func(r *dispatch.Rule) { r.Lanes = 2 })
+		defer w.leader.Close()
+		w.sink.set(func(*http.Request, []received) (*http.Response, error) { return reply(500, "no database"), nil })
+		channels := inFirstLane(w.rule, "room", 300)
+		w.log.occupy(channels...)
+		rest(5 * time.Minute)
+		w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
+			if len(events) == 1 && events[0].Channel == channels[150] {
+				return reply(http.StatusOK, "{}"), nil
+			}
+			return reply(http.StatusNotFound, "unknown room"), nil
+		})
+		rest(time.Minute)
+		if s := w.status(); s.Sent != 1 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
+}
+
 // Single events would waste the few requests that such a target accepts.
 func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
 	const seeds, events = 10, 2400

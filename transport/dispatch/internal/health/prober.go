@@ -26,6 +26,7 @@ type Prober struct {
 	probes      int
 	probed      map[string]int // the number of each channel's last probe
 	exhausted   bool           // probed has overflowed
+	restarted   bool           // probed was reset because a deliberate rejection followed an error of the receiver's code
 	rejectedAt  time.Time      // zero unless the last failure was a rejection
 	crashed     bool           // that rejection was not deliberate
 	active      string         // the channel without a probe that has had the latest new event
@@ -39,7 +40,12 @@ func (p *Prober) failed(now time.Time, err error) {
 		p.rejectedAt = time.Time{}
 		return
 	}
-	if !e.Crashed && (p.rejectedAt.IsZero() || p.crashed) { // the probes during an outage have shown nothing about their channels
+	// The probes during an outage have shown nothing about their channels.
+	switch {
+	case e.Crashed:
+	case p.crashed && !p.restarted: // only once, because a receiver can alternate between errors and rejections indefinitely
+		p.probed, p.exhausted, p.restarted = nil, false, true
+	case p.rejectedAt.IsZero():
 		clear(p.probed)
 	}
 	p.rejectedAt, p.crashed = now, e.Crashed
