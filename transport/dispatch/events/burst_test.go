@@ -259,6 +259,19 @@ func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
 	})
 }
 
+func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const bad = 5 * streakMax
+		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
+		defer w.leader.Close()
+		w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
+		eventually(t, "the live channels", func() bool { return w.status().Sent == 6 })
+		if n := w.sink.count(); n > 2*bad {
+			t.Errorf("the target received %d requests for %d rejected channels", n, bad)
+		}
+	})
+}
+
 // Single events would waste the few requests that such a target accepts.
 func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
 	const seeds, events = 10, 2400

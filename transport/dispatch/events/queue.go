@@ -63,6 +63,8 @@ type queue struct {
 	parking  parking
 	gap      gap
 
+	erraticUntil time.Time // see erraticPeriod
+
 	oldestSeq uint64 // a cache of oldestMs
 	oldestAt  int64
 
@@ -186,6 +188,9 @@ func (q *queue) request(events int, took time.Duration) health.Request {
 func (q *queue) sent(now time.Time, lane int) {
 	l := &q.lanes[lane]
 	n, recovered := l.inFlight, l.backoff.Failures > 0
+	if l.retry > 0 {
+		q.erraticUntil = now.Add(erraticPeriod)
+	}
 	for _, seq := range l.seqs[:n] {
 		q.prefix.finish(seq)
 	}
