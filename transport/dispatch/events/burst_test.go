@@ -218,24 +218,29 @@ func TestEarlyProbesOfAnOutageEnd(t *testing.T) {
 
 // The receiver rejects deleted rooms before it reaches its failed database.
 func TestEarlyProbesEndWhenErrorsAndRejectionsAlternate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newParkingWorld(t, http.StatusInternalServerError)
-		defer w.leader.Close()
-		w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
-			if events[0].Seq%2 == 0 {
-				return reply(http.StatusNotFound, "unknown room"), nil
+	for status, isDeleted := range map[int]func(received) bool{
+		http.StatusInternalServerError: func(e received) bool { return e.Seq%2 == 0 },
+		http.StatusServiceUnavailable:  func(e received) bool { return laneOf("demo", e.Channel, dispatch.DefaultLanes) > 0 },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newParkingWorld(t, status)
+			defer w.leader.Close()
+			w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
+				if isDeleted(events[0]) {
+					return reply(http.StatusNotFound, "unknown room"), nil
+				}
+				return reply(status, "no database"), nil
+			})
+			w.log.occupy(names(200)...)
+			rest(2 * time.Minute)
+			before := w.sink.count()
+			rest(2 * time.Minute)
+			const withBackoff = (dispatch.DefaultLanes + 1) * 12
+			if later := w.sink.count() - before; later > withBackoff {
+				t.Errorf("status %d: the target received %d requests in two minutes, and %d in the next two", status, before, later)
 			}
-			return reply(http.StatusInternalServerError, "no database"), nil
 		})
-		w.log.occupy(names(200)...)
-		rest(2 * time.Minute)
-		before := w.sink.count()
-		rest(2 * time.Minute)
-		const withBackoff = (dispatch.DefaultLanes + 1) * 12
-		if later := w.sink.count() - before; later > withBackoff {
-			t.Errorf("the target received %d requests in two minutes, and %d in the next two", before, later)
-		}
-	})
+	}
 }
 
 func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {

@@ -26,7 +26,7 @@ type Prober struct {
 	probes      int
 	probed      map[string]int // the number of each channel's last probe
 	exhausted   bool           // probed has overflowed
-	restarted   bool           // probed was reset because a deliberate rejection followed an error of the receiver's code
+	restarted   bool           // probed was reset because a deliberate rejection followed another kind of failure
 	rejectedAt  time.Time      // zero unless the last failure was a rejection
 	crashed     bool           // that rejection was not deliberate
 	active      string         // the channel without a probe that has had the latest new event
@@ -40,13 +40,11 @@ func (p *Prober) failed(now time.Time, err error) {
 		p.rejectedAt = time.Time{}
 		return
 	}
-	// The probes during an outage have shown nothing about their channels.
-	switch {
-	case e.Crashed:
-	case p.crashed && !p.restarted: // only once, because a receiver can alternate between errors and rejections indefinitely
+	// The probes during an outage have shown nothing about their channels. They are repeated only once, because a receiver can alternate
+	// between errors and rejections indefinitely.
+	outageEnded := !e.Crashed && (p.crashed || p.rejectedAt.IsZero())
+	if outageEnded && p.probes > 0 && !p.restarted {
 		p.probed, p.exhausted, p.restarted = nil, false, true
-	case p.rejectedAt.IsZero():
-		clear(p.probed)
 	}
 	p.rejectedAt, p.crashed = now, e.Crashed
 	if e.Crashed {
