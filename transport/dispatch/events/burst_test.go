@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -265,16 +266,33 @@ func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
 }
 
 func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const bad = 5 * streakMax
-		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
-		defer w.leader.Close()
-		w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
-		eventually(t, "the live channels", func() bool { return w.status().Sent == 6 })
-		if n := w.sink.count(); n > 2*bad {
-			t.Errorf("the target received %d requests for %d rejected channels", n, bad)
-		}
-	})
+	for _, afterOutage := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const bad = 5 * streakMax
+			w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
+			defer w.leader.Close()
+			if afterOutage { // a retry that succeeds after a 503 does not show that the target rejects at random
+				upAt := time.Now().Add(time.Second)
+				w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
+					switch {
+					case time.Now().Before(upAt):
+						return reply(http.StatusServiceUnavailable, "restarting"), nil
+					case slices.ContainsFunc(events, func(e received) bool { return strings.Contains(e.Channel, "bad") }):
+						return reply(http.StatusNotFound, "unknown room"), nil
+					}
+					return reply(http.StatusOK, "{}"), nil
+				})
+				w.log.occupy("first")
+				eventually(t, "the retry", func() bool { return w.status().Sent == 1 })
+			}
+			sent, requests := w.status().Sent, w.sink.count()
+			w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
+			eventually(t, "the live channels", func() bool { return w.status().Sent == sent+6 })
+			if n := w.sink.count() - requests; n > 2*bad {
+				t.Errorf("afterOutage=%v: the target received %d requests for %d rejected channels", afterOutage, n, bad)
+			}
+		})
+	}
 }
 
 // Single events would waste the few requests that such a target accepts.

@@ -17,7 +17,7 @@ const rejectionsBeforeSplit = 3
 // streakMax is how many channels a lane parks in a row before it needs new evidence that the target works.
 const streakMax = 16
 
-// erraticPeriod is how long a target is assumed to fail at random after it has accepted the retry of a failed request.
+// erraticPeriod is how long a target is assumed to fail at random after it has accepted the retry of a rejected request.
 const erraticPeriod = time.Minute
 
 // ordered reports whether the rule promises a total order. Then a parked event blocks all later ones, and is parked only so that an

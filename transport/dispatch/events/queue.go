@@ -188,7 +188,7 @@ func (q *queue) request(events int, took time.Duration) health.Request {
 func (q *queue) sent(now time.Time, lane int) {
 	l := &q.lanes[lane]
 	n, recovered := l.inFlight, l.backoff.Failures > 0
-	if l.retry > 0 {
+	if l.retry > 0 && l.suspect.Rejections > 0 {
 		q.erraticUntil = now.Add(erraticPeriod)
 	}
 	for _, seq := range l.seqs[:n] {
