@@ -265,18 +265,39 @@ func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
 	})
 }
 
+func TestChannelsOfASecondOutageAreProbedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
+		defer w.leader.Close()
+		rejectBad := w.sink.answer
+		outage := func(channels []string) {
+			w.sink.set(always(http.StatusInternalServerError, "no database"))
+			rest(time.Minute)
+			w.log.occupy(channels...)
+			rest(5 * time.Minute)
+			w.sink.set(rejectBad)
+			rest(40 * time.Second)
+		}
+		outage(inFirstLane(w.rule, "bad", 60))
+		outage(slices.Insert(inFirstLane(w.rule, "later-bad", 40), 20, inFirstLane(w.rule, "live", 1)...))
+		if s := w.status(); s.Sent != 1 {
+			t.Errorf("the status is %+v", s)
+		}
+	})
+}
+
 func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
-	for _, afterOutage := range []bool{false, true} {
+	for _, outage := range []int{0, http.StatusServiceUnavailable, http.StatusInternalServerError} {
 		synctest.Test(t, func(t *testing.T) {
 			const bad = 5 * streakMax
 			w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
 			defer w.leader.Close()
-			if afterOutage { // a retry that succeeds after a 503 does not show that the target rejects at random
+			if outage != 0 { // a retry that succeeds after an outage does not show that the target rejects at random
 				upAt := time.Now().Add(time.Second)
 				w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
 					switch {
 					case time.Now().Before(upAt):
-						return reply(http.StatusServiceUnavailable, "restarting"), nil
+						return reply(outage, "restarting"), nil
 					case slices.ContainsFunc(events, func(e received) bool { return strings.Contains(e.Channel, "bad") }):
 						return reply(http.StatusNotFound, "unknown room"), nil
 					}
@@ -289,7 +310,7 @@ func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
 			w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
 			eventually(t, "the live channels", func() bool { return w.status().Sent == sent+6 })
 			if n := w.sink.count() - requests; n > 2*bad {
-				t.Errorf("afterOutage=%v: the target received %d requests for %d rejected channels", afterOutage, n, bad)
+				t.Errorf("outage %d: the target received %d requests for %d rejected channels", outage, n, bad)
 			}
 		})
 	}

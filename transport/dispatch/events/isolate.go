@@ -17,9 +17,6 @@ const rejectionsBeforeSplit = 3
 // streakMax is how many channels a lane parks in a row before it needs new evidence that the target works.
 const streakMax = 16
 
-// erraticPeriod is how long a target is assumed to fail at random after it has accepted the retry of a rejected request.
-const erraticPeriod = time.Minute
-
 // ordered reports whether the rule promises a total order. Then a parked event blocks all later ones, and is parked only so that an
 // operator can see and skip it.
 func (q *queue) ordered() bool { return len(q.lanes) == 1 }
@@ -53,7 +50,7 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 			l.backoff.Failures, l.streak = 0, 0
 			q.target.DiscardEvidence(&l.suspect)
 			q.scheduleProbe(l)
-		case targetWorks && q.triesFullBatch(now, l, err):
+		case targetWorks && q.triesFullBatch(l, err):
 			l.backoff.Failures, l.bisecting, l.sampling = 0, 0, false
 		case targetWorks:
 			l.backoff.Failures, l.bisecting, l.sampling = 0, 1, true
@@ -65,12 +62,12 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 
 // triesFullBatch reports whether a lane that has just parked a channel continues with a full batch. A target that fails at random accepts one
 // as often as a single event. For any other target, it would double the requests for a long run of rejected channels.
-func (q *queue) triesFullBatch(now time.Time, l *lane, err error) bool {
+func (q *queue) triesFullBatch(l *lane, err error) bool {
 	if health.TooLarge(err) || health.TimedOut(err) { // the batch would have to shrink again, step by step
 		return false
 	}
 	const shortRun = 2
-	return l.streak <= shortRun || now.Before(q.erraticUntil)
+	return l.streak <= shortRun || q.erratic
 }
 
 // culprit returns the channel that caused the rejection of a batch, if that is known.
@@ -170,7 +167,7 @@ func (q *queue) nextRetry(now time.Time) *parkedRetry {
 
 func (q *queue) retryAccepted(now time.Time) {
 	if retry := q.parking.inFlight; !retry.silent {
-		q.erraticUntil = now.Add(erraticPeriod)
+		q.erratic = true
 		q.accepted(now, q.request(retry.size(), now.Sub(retry.sentAt)), !retry.channel.confirmed)
 	}
 	q.parking.delivered(now, q.prefix.finish)

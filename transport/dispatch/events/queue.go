@@ -63,7 +63,8 @@ type queue struct {
 	parking  parking
 	gap      gap
 
-	erraticUntil time.Time // see erraticPeriod
+	// erratic means that the target seems to fail at random: it has accepted a request that it had rejected, and still rejects others.
+	erratic bool
 
 	oldestSeq uint64 // a cache of oldestMs
 	oldestAt  int64
@@ -189,7 +190,7 @@ func (q *queue) sent(now time.Time, lane int) {
 	l := &q.lanes[lane]
 	n, recovered := l.inFlight, l.backoff.Failures > 0
 	if l.retry > 0 && l.suspect.Rejections > 0 {
-		q.erraticUntil = now.Add(erraticPeriod)
+		q.erratic = true
 	}
 	for _, seq := range l.seqs[:n] {
 		q.prefix.finish(seq)
@@ -231,6 +232,7 @@ func (q *queue) sentPart(now time.Time, lane int, accepted []bool, err error) {
 func (q *queue) accepted(now time.Time, r health.Request, recovered bool) {
 	resumed := q.target.Accepted(now, r)
 	q.parking.targetAccepted(now)
+	q.erratic = q.erratic && slices.ContainsFunc(q.lanes, func(l lane) bool { return l.suspect.Rejections > 0 })
 	for i := range q.lanes {
 		l := &q.lanes[i]
 		if (resumed || recovered) && l.backoff.Failures > 0 || l.bisecting > 0 && q.target.AcceptedSince(&l.suspect) == 1 {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -24,14 +25,14 @@ const (
 // one tells a burst of rejected channels from an outage, so all other channels wait until one is found.
 type Prober struct {
 	probes      int
-	probed      map[string]int // the number of each channel's last probe
-	exhausted   bool           // probed has overflowed
-	restarted   bool           // probed was reset because a deliberate rejection followed another kind of failure
-	rejectedAt  time.Time      // zero unless the last failure was a rejection
-	crashed     bool           // that rejection was not deliberate
-	active      string         // the channel without a probe that has had the latest new event
-	choseActive bool           // the first probe of that channel has begun since the last failure
-	refilledAt  time.Time      // when that token bucket is full again
+	probed      map[string]int  // the number of each channel's last probe
+	exhausted   bool            // probed has overflowed
+	repeated    map[string]bool // channels that were given a second early probe
+	rejectedAt  time.Time       // zero unless the last failure was a rejection
+	crashed     bool            // that rejection was not deliberate
+	active      string          // the channel without a probe that has had the latest new event
+	choseActive bool            // the first probe of that channel has begun since the last failure
+	refilledAt  time.Time       // when that token bucket is full again
 }
 
 func (p *Prober) failed(now time.Time, err error) {
@@ -40,15 +41,26 @@ func (p *Prober) failed(now time.Time, err error) {
 		p.rejectedAt = time.Time{}
 		return
 	}
-	// The probes during an outage have shown nothing about their channels. They are repeated only once, because a receiver can alternate
-	// between errors and rejections indefinitely.
-	outageEnded := !e.Crashed && (p.crashed || p.rejectedAt.IsZero())
-	if outageEnded && p.probes > 0 && !p.restarted {
-		p.probed, p.exhausted, p.restarted = nil, false, true
+	if !e.Crashed && (p.crashed || p.rejectedAt.IsZero()) && p.probes > 0 {
+		p.repeatProbes()
 	}
 	p.rejectedAt, p.crashed = now, e.Crashed
 	if e.Crashed {
 		p.spendToken(now)
+	}
+}
+
+// repeatProbes is called when a deliberate rejection ends an outage, whose probes have shown nothing about their channels. Each channel gets
+// only one more early probe, because a receiver can alternate between errors and rejections indefinitely.
+func (p *Prober) repeatProbes() {
+	if p.repeated == nil {
+		p.repeated, p.exhausted = map[string]bool{}, false
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.probed)) {
+		if !p.repeated[name] && len(p.repeated) < probedMax {
+			p.repeated[name] = true
+			delete(p.probed, name)
+		}
 	}
 }
 
