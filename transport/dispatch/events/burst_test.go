@@ -316,6 +316,32 @@ func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
 	}
 }
 
+func TestRandomFailuresAreForgottenWhenTheLastRejectedChannelIsParked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const bad = 5 * streakMax
+		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
+		defer w.leader.Close()
+		rejectBad := w.sink.answer
+		w.sink.set(always(http.StatusInternalServerError, "restarting"))
+		w.log.occupy("first")
+		rest(time.Minute)
+		w.sink.set(func(r *http.Request, events []received) (*http.Response, error) {
+			if events[0].Channel == "first" { // its retry succeeds while a lane is being rejected
+				w.log.occupy("early-bad")
+				time.Sleep(50 * time.Millisecond)
+			}
+			return rejectBad(r, events)
+		})
+		rest(10 * time.Minute)
+		requests := w.sink.count()
+		w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
+		eventually(t, "the live channels", func() bool { return w.status().Sent == 7 })
+		if n := w.sink.count() - requests; n > 2*bad {
+			t.Errorf("the target received %d requests for %d rejected channels", n, bad)
+		}
+	})
+}
+
 // Single events would waste the few requests that such a target accepts.
 func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
 	const seeds, events = 10, 2400

@@ -46,6 +46,7 @@ func (q *queue) isolate(now time.Time, l *lane, err error, targetWorks bool, jit
 		switch {
 		case q.ordered() || len(l.seqs) == 0:
 			l.backoff.Failures, l.suspect, l.bisecting, l.streak, l.sampling = 0, health.Suspect{}, 0, 0, false
+			q.updateErratic()
 		case targetWorks && l.streak >= streakMax:
 			l.backoff.Failures, l.streak = 0, 0
 			q.target.DiscardEvidence(&l.suspect)
@@ -68,6 +69,11 @@ func (q *queue) triesFullBatch(l *lane, err error) bool {
 	}
 	const shortRun = 2
 	return l.streak <= shortRun || q.erratic
+}
+
+// updateErratic ends the assumption that the target fails at random if no lane is being rejected.
+func (q *queue) updateErratic() {
+	q.erratic = q.erratic && slices.ContainsFunc(q.lanes, func(l lane) bool { return l.suspect.Rejections > 0 })
 }
 
 // culprit returns the channel that caused the rejection of a batch, if that is known.

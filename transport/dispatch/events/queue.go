@@ -232,7 +232,7 @@ func (q *queue) sentPart(now time.Time, lane int, accepted []bool, err error) {
 func (q *queue) accepted(now time.Time, r health.Request, recovered bool) {
 	resumed := q.target.Accepted(now, r)
 	q.parking.targetAccepted(now)
-	q.erratic = q.erratic && slices.ContainsFunc(q.lanes, func(l lane) bool { return l.suspect.Rejections > 0 })
+	q.updateErratic()
 	for i := range q.lanes {
 		l := &q.lanes[i]
 		if (resumed || recovered) && l.backoff.Failures > 0 || l.bisecting > 0 && q.target.AcceptedSince(&l.suspect) == 1 {
