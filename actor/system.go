@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/actor/stack"
+	"innkeeper/actor/std/stack"
 	"innkeeper/actor/turn"
 )
 

@@ -3,9 +3,9 @@ package channel
 import (
 	"time"
 
+	"innkeeper/actor/std/tokenbucket"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/occupancy"
-	"innkeeper/cluster/tokenbucket"
 )
 
 // extras has the state that most channels do not need. A State has none until it does, and EndBatch frees it when it is empty again.

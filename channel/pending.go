@@ -3,8 +3,8 @@ package channel
 import (
 	"slices"
 
+	"innkeeper/actor/std/tokenbucket"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/tokenbucket"
 )
 
 // Publishes and presence changes can wait for a lease, for a fencing token (fence.go), or for a permit to open the channel.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/ring"
-	"innkeeper/cluster/tick"
 )
 
 // leasePoll is how often the lease is looked at while it is held: timers stand still while the machine sleeps, the

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/gossip"
-	"innkeeper/cluster/tick"
 )
 
 // reconciler follows the view and the directory. It keeps links to the nodes that they name, and wakes the other loops.

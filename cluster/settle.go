@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster/link"
-	"innkeeper/cluster/plural"
 	"innkeeper/cluster/protocol"
 )
 

@@ -202,7 +202,7 @@ func TestLayersRejectPlantedImports(t *testing.T) {
 		{chain: "transport/gateway transport/new transport/ably/wire"},
 		{chain: "transport/gateway transport/new channel"},
 		{chain: "transport/gateway channel/frame", allowed: true},
-		{chain: "transport/limits/enforcer transport/ably"},
+		{chain: "transport/billing/quota transport/ably"},
 		{chain: "transport/pusher transport/ably/rest"},
 		{chain: "transport/pusher transport/pusher/wire", allowed: true},
 		{chain: "cmd/innkeeper cmd/internal/testkit/checker"},
@@ -213,7 +213,7 @@ func TestLayersRejectPlantedImports(t *testing.T) {
 		{chain: "transport/admin/new ext:github.com/prometheus/client_golang/prometheus"},
 		{chain: "raftstore/internal/fsm ext:github.com/hashicorp/raft"},
 		{chain: "raftstore/internal/fsm raftstore/workers ext:os"},
-		{chain: "raftstore/internal/fsm cluster/tick"},
+		{chain: "raftstore/internal/fsm actor/std/tick"},
 		{chain: "actor ext:golang.org/x/sys/unix"},
 	} {
 		g, chain := importGraph{}, strings.Fields(c.chain)

@@ -30,17 +30,17 @@ const testTooling = "cmd/internal/testkit/... cluster/memnet cluster/protocol/pr
 
 // layers is ordered from the lowest layer to the highest. TestLayers enforces it.
 var layers = []layer{
-	{path: "actor/stack", shared: true, standardOnly: true, reason: "every package may import it"},
+	{path: "actor/std/stack", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "channel/event", shared: true, reason: "every package may import it"},
-	{path: "cluster/activeset", shared: true, standardOnly: true, reason: "every package may import it"},
-	{path: "cluster/backoff", shared: true, reason: "every package may import it"},
-	{path: "cluster/keyset", shared: true, reason: "every package may import it"},
+	{path: "actor/std/activeset", shared: true, standardOnly: true, reason: "every package may import it"},
+	{path: "actor/std/backoff", shared: true, reason: "every package may import it"},
+	{path: "actor/std/keyset", shared: true, reason: "every package may import it"},
 	{path: "cluster/memnet", shared: true, standardOnly: true, reason: "every package's tests may import it"},
-	{path: "cluster/plural", shared: true, standardOnly: true, reason: "commands and components both print counts"},
+	{path: "actor/std/plural", shared: true, standardOnly: true, reason: "commands and components both print counts"},
 	{path: "cluster/protocol", shared: true, reason: "every package may import it"},
 	{path: "cluster/protocol/protocoltest", shared: true, reason: "every package's tests may import it"},
-	{path: "cluster/tick", shared: true, reason: "every package may import it"},
-	{path: "cluster/tokenbucket", shared: true, reason: "every package may import it"},
+	{path: "actor/std/tick", shared: true, reason: "every package may import it"},
+	{path: "actor/std/tokenbucket", shared: true, reason: "every package may import it"},
 	{path: "cluster/wire", shared: true, reason: "every package may import it"},
 
 	{path: "actor/turn", reason: "clients, links and actors share turns without depending on each other"},
@@ -70,7 +70,7 @@ var layers = []layer{
 	{path: "raftstore/internal/raftnet", reason: "it carries Raft's requests without reading the log"},
 	{path: "raftstore/internal/leadership", imports: "raftstore/internal/raftnet", reason: "it moves leadership without reading the log"},
 	{
-		path: "raftstore/internal/fsm", imports: "cluster/ring raftstore/workers", never: "cluster/clock cluster/tick github.com/hashicorp/raft/... os/...",
+		path: "raftstore/internal/fsm", imports: "cluster/ring raftstore/workers", never: "cluster/clock actor/std/tick github.com/hashicorp/raft/... os/...",
 		reason: "the state is a pure function of the partition log",
 	},
 	{path: "raftstore/internal/observe", imports: "raftstore/internal/fsm", reason: "it reads states without changing them"},
@@ -131,7 +131,7 @@ var layers = []layer{
 	{path: "transport/channelname", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{path: "transport/errcode", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{path: "transport/limits", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
-	{path: "transport/telemetry/meter", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
+	{path: "transport/billing", inherits: true, never: dialects, reason: "protocol-neutral packages serve every dialect"},
 	{
 		path: "transport/ws", inherits: true, never: dialects + " channel/... transport/gateway/...",
 		reason: "WebSocket framing is independent of channels and dialects",
@@ -158,25 +158,25 @@ var layers = []layer{
 		reason: "it keeps revocations, blocks and nonces in tables, so that package auth needs no I/O",
 	},
 	{
-		path: "transport/limits/enforcer", imports: "channel channel/frame channel/host cluster/clock cluster/tables transport",
+		path: "transport/billing/quota", imports: "channel channel/frame channel/host cluster/clock cluster/tables transport",
 		reason: "the node supplies the partition log and the member list",
 	},
 	{
-		path: "transport/telemetry/meter/recorder", imports: "channel channel/frame channel/host cluster/clock cluster/ring cluster/tables transport",
+		path: "transport/billing/recorder", imports: "channel channel/frame channel/host cluster/clock cluster/ring cluster/tables transport",
 		reason: "it samples, reports and stores, so that package meter needs no clock or network",
 	},
 	{
-		path: "transport/telemetry/meter/usage", imports: `channel channel/host cluster/clock cluster/ring cluster/tables transport transport/limits/enforcer
-			transport/telemetry/meter/recorder`,
+		path: "transport/billing/usage", imports: `channel channel/host cluster/clock cluster/ring cluster/tables transport transport/billing/quota
+			transport/billing/recorder`,
 		reason: "reports read the meter; the simulated month also runs the recorder and the enforcer",
 	},
 	{
-		path: "transport/admin/control/applied", imports: "cluster/clock cluster/tables",
-		reason: "it stores the apps of configuration files without interpreting them",
+		path: "transport/billing/statement", imports: "cluster/clock cluster/tables transport transport/billing/recorder transport/billing/usage",
+		reason: "statements are reports that are stored as table rows",
 	},
 	{
 		path: "transport/admin/overview", imports: `channel channel/frame channel/host channel/occupancy cluster/tables cluster/topology transport transport/auth/authority
-			transport/limits/enforcer`,
+			transport/billing/quota`,
 		reason: "it queries the other nodes through an interface, for package admin",
 	},
 	{path: "transport/admin/audit", imports: "cluster/tables transport", reason: "audit entries are table rows; the node supplies the partition log"},
@@ -190,9 +190,9 @@ var layers = []layer{
 			channel/frame channel/host channel/replication channel/replication/replicas cluster cluster/clock cluster/gossip
 			cluster/link cluster/multicast cluster/rawsocket cluster/ring cluster/secure cluster/tables cluster/topology docs
 			raftstore raftstore/workers transport transport/admin/audit transport/admin/overview transport/auth/authority
-			transport/centrifugo/listeners transport/certs transport/certs/issuance transport/admin/control/applied
-			transport/dispatch/rules transport/egress transport/web/httpclient transport/limits/enforcer
-			transport/telemetry/meter/recorder transport/telemetry/meter/usage transport/gateway/peers transport/telemetry/tracing transport/telemetry/tracing/hops`,
+			transport/centrifugo/listeners transport/certs transport/certs/issuance
+			transport/dispatch/rules transport/egress transport/web/httpclient transport/billing/quota
+			transport/billing/recorder transport/billing/statement transport/billing/usage transport/gateway/peers transport/telemetry/tracing transport/telemetry/tracing/hops`,
 		reason: "it assembles the programs from the other layers",
 	},
 	{

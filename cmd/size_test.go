@@ -20,7 +20,7 @@ const maxMethods = 50
 const maxAppMethods = 30
 
 // sizeLimited lists the packages, with those below them, whose types tend to absorb every new feature.
-var sizeLimited = []string{"cluster", "cmd/node", "transport/telemetry/meter"}
+var sizeLimited = []string{"cluster", "cmd/node", "transport/billing"}
 
 // stricterLimits are by package and type.
 var stricterLimits = map[string]int{"cmd/node.boot": 30}
@@ -57,7 +57,7 @@ func TestTypesStaySmall(t *testing.T) {
 			if !ok {
 				limit = maxMethods
 			}
-			if withinAny(path, []string{"cmd/node/internal/apps", "transport/telemetry/meter"}) {
+			if withinAny(path, []string{"cmd/node/internal/apps", "transport/billing"}) {
 				limit = maxAppMethods
 			}
 			if count > limit {

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/fsm"
 )

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/backoff"
 	"innkeeper/channel/event"
-	"innkeeper/cluster/backoff"
 	"innkeeper/raftstore/internal/fsm"
 )
 

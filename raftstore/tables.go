@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )

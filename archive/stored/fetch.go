@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/backoff"
 	"innkeeper/archive"
 	"innkeeper/archive/remote"
 	"innkeeper/channel"
-	"innkeeper/cluster/backoff"
 )
 
 const (

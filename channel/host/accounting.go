@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/activeset"
 	"innkeeper/channel"
 	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
-	"innkeeper/cluster/activeset"
 )
 
 // Accounting tracks the estimated memory of a host's channels and replicas by app. It is safe for concurrent use, and nil is empty.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"innkeeper/actor"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/history"
 	"innkeeper/channel/replication"
 	"innkeeper/channel/serial"
-	"innkeeper/cluster/backoff"
 )
 
 // stored is the part of an activation that only a persisted channel has. An actor never waits for the disk, so an input that needs a read is

@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/actor/std/activeset"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/activeset"
 )
 
 func liveHeap() int64 {

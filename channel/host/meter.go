@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/activeset"
+	"innkeeper/actor/std/activeset"
 )
 
 // OpenChannels has the numbers of open channels in one served partition.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sort"
 
+	"innkeeper/actor/std/keyset"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/keyset"
 	"innkeeper/cluster/ring"
 )
 

@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"innkeeper/cluster/activeset"
+	"innkeeper/actor/std/activeset"
 )
 
 const (

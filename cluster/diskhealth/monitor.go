@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	sharedtick "innkeeper/cluster/tick"
+	sharedtick "innkeeper/actor/std/tick"
 )
 
 const (

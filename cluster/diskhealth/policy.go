@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 )

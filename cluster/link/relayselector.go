@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/tick"
 )
 
 const (

@@ -3,7 +3,7 @@ package multicast
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 const (

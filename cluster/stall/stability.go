@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 const (

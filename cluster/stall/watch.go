@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 )
 
 const (

@@ -15,7 +15,6 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/testkit/aged"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 var recordBackups = flag.String("record-backups", "", "VERSION=PROGRAM of a release whose backups are written to testdata")
@@ -98,7 +97,7 @@ func recordRelease(t *testing.T, version, program string) {
 	if version == "0.5" || version == "0.6" { // their backups do not wait until the apps of the file are recorded
 		until(t, "record of the apps", func() bool {
 			_, backup, _ := command("backup", "-", "--admin", s.admin)
-			return strings.Contains(backup, tenancy.Table)
+			return strings.Contains(backup, "incarnations")
 		})
 	}
 	s.populate(t)

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/limits/resources"
-	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // TestControlCommands changes everything there is to change on a running node.

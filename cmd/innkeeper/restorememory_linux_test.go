@@ -12,7 +12,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/testkit/aged"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 var largeRestore = flag.Bool("large-restore", false, "run TestRestoreMemory with about 2 GB of past usage")

@@ -15,9 +15,9 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/certs"
 	"innkeeper/transport/certs/certstest"
+	"innkeeper/transport/control"
 )
 
 const adminToken = "a-token-of-the-operators"

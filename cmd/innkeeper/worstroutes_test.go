@@ -39,7 +39,7 @@ func (w worstInput) describedRoutes() (routes []describedRoute) {
 		Ref      string `yaml:"$ref"`
 	}
 	for _, api := range []struct{ prefix, file string }{
-		{"", "docs/reference/client-api.yaml"}, {"admin:", "docs/reference/admin-api.yaml"}, {"admin:/v1", "transport/admin/control/openapi.json"},
+		{"", "docs/reference/client-api.yaml"}, {"admin:", "docs/reference/admin-api.yaml"}, {"admin:/v1", "transport/control/openapi.json"},
 	} {
 		var document struct {
 			Paths      map[string]map[string]yaml.Node

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control/applied"
+	"innkeeper/cmd/node/internal/apps/applied"
 )
 
 // withKey adds a key to the app of a configuration.

@@ -13,9 +13,9 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/backupfile"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 // BackupSource is an archive, or a backup of the partition log with an optional backup of messages. The names appear in errors.

@@ -12,6 +12,7 @@ import (
 	"innkeeper/actor/turn"
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/brake"
 	"innkeeper/cmd/node/internal/channels"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -27,8 +28,7 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
 	"innkeeper/cmd/node/internal/storage"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
 	"innkeeper/transport/telemetry/console"
 )
 
@@ -69,7 +69,7 @@ type boot struct {
 	reconciler *apps.Reconciler
 	tenancy    *tenancy.Service
 	server     *server.Server
-	workers    *work.Service
+	workers    *workers.Service
 }
 
 // start builds the components in the order of their dependencies, and then starts them. They are closed in reverse order. After an error,

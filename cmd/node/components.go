@@ -14,6 +14,7 @@ import (
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/appdata"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/attributes"
 	"innkeeper/cmd/node/internal/brake"
 	"innkeeper/cmd/node/internal/channels"
@@ -36,11 +37,10 @@ import (
 	"innkeeper/cmd/node/internal/workergroups"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/backend/pull"
+	"innkeeper/transport/billing/portal"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/telemetry/console"
-	"innkeeper/transport/telemetry/meter/usage/portal"
 )
 
 // This file holds the steps of Node.start. A step may use only what earlier steps have built. Where an earlier component needs a later

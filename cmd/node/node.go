@@ -25,9 +25,9 @@ import (
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/issuers"
+	"innkeeper/transport/billing/recorder"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/resources"
-	"innkeeper/transport/telemetry/meter/recorder"
 	"innkeeper/transport/telemetry/tracing"
 )
 

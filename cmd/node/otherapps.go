@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/applied"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/node/internal/health"
-	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/gateway/peraddress"
 )
 
 // from makes a request as a trusted proxy does for a client, and says what comes of it: status, error code, Retry-After.

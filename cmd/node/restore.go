@@ -13,11 +13,11 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/version"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // Restore makes the data directory of the first node of a new cluster from a backup and, unless messages is "", from a backup of messages.

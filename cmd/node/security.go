@@ -7,7 +7,7 @@ import (
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/tlscerts"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 // OpenCluster is what it means to have no cluster.secrets.

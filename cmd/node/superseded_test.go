@@ -8,8 +8,8 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )

@@ -12,8 +12,8 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/internal/testkit/process"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usage"
 )
 
 // tryPublish publishes ten bytes and returns the body of a refusal, or "".

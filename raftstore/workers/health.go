@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 // keptTried is the number of workers on which a channel remembers having failed.

@@ -1,4 +1,4 @@
-// Streamed answers with ably-js. The tests in cmd/node/sharedrules check the exact counts and times, with a fake clock.
+// Streamed answers with ably-js. The tests in cmd/node/wholenode check the exact counts and times, with a fake clock.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';

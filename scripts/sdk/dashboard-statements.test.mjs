@@ -1,5 +1,5 @@
 // Statements on the customer's page and in the dashboard, and the Customers page. The node is restored from a backup of March 2025,
-// which this command writes: go test ./cmd/node/sharedrules -run KeepsTheLimits -update-statements-backup
+// which this command writes: go test ./cmd/node/wholenode -run KeepsTheLimits -update-statements-backup
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

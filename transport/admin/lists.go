@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // pageQuery reads the paging parameters, or refuses the request.

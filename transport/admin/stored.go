@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // Stored is what an operator can ask about messages on disk, and have deleted.

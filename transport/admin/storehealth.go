@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // StoreHealth describes the repair and maintenance of a node's message store.

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // WorkersEndpoint is the route of Workers.

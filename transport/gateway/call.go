@@ -12,9 +12,9 @@ import (
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/telemetry/tracing"
-	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/standing"
 )
 

@@ -114,7 +114,7 @@
 //     transport/ably/comet does.
 //  10. Set Format.Protocol. Report the refusals that the gateway does not see with ReportRefusal and Gateway.ReportRequest, for the debug
 //     console.
-//  11. Add its transports to Entries in cmd/internal/testkit/nodetest, and fill in their cells for every rule in cmd/node/sharedrules.
+//  11. Add its transports to Entries in cmd/internal/testkit/nodetest, and fill in their cells for every rule in cmd/node/wholenode.
 //
 // If a client attaches again before the first request for that name is answered, only the second request is answered. A protocol that needs
 // an answer to each request calls Conn.AwaitAttachment first.

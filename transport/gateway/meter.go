@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/activeset"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/activeset"
 	"innkeeper/transport/errcode"
 )
 

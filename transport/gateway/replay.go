@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/plural"
 	"innkeeper/transport/errcode"
 )
 

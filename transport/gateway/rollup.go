@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/actor/stack"
+	"innkeeper/actor/std/stack"
 	"innkeeper/channel/frame"
 )
 

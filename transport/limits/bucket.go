@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/tokenbucket"
+	"innkeeper/actor/std/tokenbucket"
 )
 
 // Bucket is a token bucket. The zero Bucket is full.

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"innkeeper/actor/stack"
+	"innkeeper/actor/std/stack"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/transport/web/arrivals"
 )

@@ -23,12 +23,12 @@
   old: 'return old || joined || '
   new: 'return old || joined && false || '
   run: TestAppendsUnderFaults/[12]
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G17: '
 - name: data that a hook has replaced is divided by the original sizes
   file: rollup.go
   old: 'p.Rollup.Replaced || '
   new: 'false || '
   run: TestAppendsUnderFaults/[36]
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G17: '

@@ -11,7 +11,7 @@ import (
 
 	"github.com/coder/websocket"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/transport/ably/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
 )

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/internal/socket"
 )
 

@@ -5,7 +5,7 @@ import (
 	"net/url"
 	"strings"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/redact"
 )
 

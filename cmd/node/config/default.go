@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // DefaultTargetTimeout bounds one request to a target. It is below a leader's lease, so that a new leader sends at once: with a longer

@@ -15,7 +15,7 @@ import (
 var allowedImports = []string{
 	"bufio", "bytes", "cmp", "container/heap", "encoding/binary", "errors", "fmt", "hash/crc32", "io", "iter", "maps", "math", "slices",
 	"sort", "strconv", "strings", "unsafe", "github.com/cespare/xxhash/v2", "github.com/google/btree",
-	"innkeeper/channel/event", "innkeeper/cluster/keyset", "innkeeper/cluster/protocol", "innkeeper/cluster/ring",
+	"innkeeper/channel/event", "innkeeper/actor/std/keyset", "innkeeper/cluster/protocol", "innkeeper/cluster/ring",
 	"innkeeper/cluster/wire", "innkeeper/raftstore/workers",
 }
 

@@ -3,7 +3,7 @@ package fsm
 import (
 	"math"
 
-	"innkeeper/cluster/keyset"
+	"innkeeper/actor/std/keyset"
 	"innkeeper/cluster/ring"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"innkeeper/actor/stack"
+	"innkeeper/actor/std/stack"
 )
 
 // Raft's leader stores new entries first and replicates them afterward, so a commit would wait for two syncs in sequence. QuietTransport

@@ -71,5 +71,5 @@
   old: 'k.After < cursor && cursor <= k.Last'
   new: 'false'
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: the worker'

@@ -18,7 +18,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/cors"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // appReply is a provisioned app as test suites of SDKs read it.

@@ -5,7 +5,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // grant is the exchange.Grant of a request with a key or a token.

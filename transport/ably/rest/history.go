@@ -9,11 +9,11 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/filter"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // past is a page of a channel's history, as its links carry it.

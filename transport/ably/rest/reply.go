@@ -9,7 +9,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/internal/cors"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // replyFormat chooses the format of the reply: what Accept names with the greatest weight, the first of equals; if it

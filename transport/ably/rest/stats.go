@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/activeset"
+	"innkeeper/actor/std/activeset"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // requestCounters are those of one app.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"innkeeper/transport/auth"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // archive answers what it was asked with entries that it makes up: one per minute of the question.

@@ -10,7 +10,7 @@ import (
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // nonceLeeway is how much longer than needed a nonce is remembered: clocks of nodes differ.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/redact"
 )
 

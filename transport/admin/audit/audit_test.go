@@ -16,7 +16,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // trail is a Trail whose clock moves by a second with each entry.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 // routine has the patterns of the changes that a program makes for each customer or user. A route that is not listed is important, so a

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 const defaultLimit = 100

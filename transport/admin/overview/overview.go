@@ -20,18 +20,18 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/channel/occupancy"
-	"innkeeper/cluster/plural"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/topology"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // timeout bounds how long a page waits for a node; a slower one is shown as silent.
@@ -77,7 +77,7 @@ type Gateway interface {
 type Limits interface {
 	List(tables.Range) []limits.Scope
 	Raised() []limits.Key
-	Usage(limits.Key) enforcer.State
+	Usage(limits.Key) quota.State
 }
 
 // Thresholds is limits.Limiters.

@@ -19,12 +19,12 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/overview"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // nodes are those of a cluster; the first leads and sends.
@@ -201,11 +201,11 @@ func (n limited) CountWith(name limits.Name) int {
 	return int(n) + 1
 }
 
-func (limited) Usage(k limits.Key) enforcer.State {
+func (limited) Usage(k limits.Key) quota.State {
 	if k.Scope == limits.AppScope("busy") {
-		return enforcer.State{Value: 5, Level: limits.Exceeded}
+		return quota.State{Value: 5, Level: limits.Exceeded}
 	}
-	return enforcer.State{}
+	return quota.State{}
 }
 
 // noMeter has two channels, and takes 10 messages per second at one of two connections.

@@ -8,7 +8,7 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"innkeeper/transport/admin"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/dispatch"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // Events implements admin.LiveConfig.Events.
@@ -32,7 +32,7 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 		if e.Kind != dispatch.LimitNear && e.Kind != dispatch.LimitOver {
 			continue
 		}
-		var n enforcer.Notice
+		var n quota.Notice
 		if err := json.Unmarshal([]byte(e.Limit), &n); err != nil {
 			events[i].Channel = e.Limit
 			continue

@@ -21,7 +21,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/httpclient"
 )
 

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/jwks"
 )

@@ -10,9 +10,9 @@ import (
 	"strconv"
 	"time"
 
+	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/plural"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/backoff"
-	"innkeeper/cluster/plural"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/dispatch"

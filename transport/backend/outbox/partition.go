@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 const (

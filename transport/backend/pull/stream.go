@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/web/standing"
 )
 

@@ -22,7 +22,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // message is one thing that a stream said, as a browser takes it apart: by blank lines, then by fields.

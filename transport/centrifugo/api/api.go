@@ -24,9 +24,9 @@ import (
 	"innkeeper/transport/centrifugo/streams"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/limits/inflight"
 	"innkeeper/transport/telemetry/console"
-	"innkeeper/transport/web/exchange"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/pbstruct"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/limits/inflight"
-	"innkeeper/transport/web/exchange"
 )
 
 const grpcPackage = "centrifugal.centrifugo.api"

@@ -17,7 +17,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/internal/jsonscan"
-	"innkeeper/transport/web/exchange"
+	"innkeeper/transport/limits/exchange"
 )
 
 // statuses are the HTTP statuses of errors in transport error mode. All others are 500.

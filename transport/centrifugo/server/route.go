@@ -11,9 +11,9 @@ import (
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/wire"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/console"
-	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/handshake"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/centrifugal/protocol"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 )
 
 // MaxNodes bounds the size of a filter, because a shard evaluates it for every publication.

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/runner"
 )

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/messages"

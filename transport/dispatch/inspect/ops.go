@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
 )
 

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/messages"
 )

@@ -24,7 +24,7 @@
   old: 'size > maxSize {'
   new: 'size > maxSize && false {'
   run: TestEveryRuleOnEveryEntry/messageSize_of.*
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: the rule is not applied
 - name: connections keep what their key has lost
   file: login.go
@@ -45,7 +45,7 @@
       old: 'return frame.NotOwner // nothing would remove its members, and the ID of its app may have a new app by now'
       new: '_ = g'
   run: TestANodeWithoutALeaseActsOnNoKey
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: from the stale node
 - name: a new owner is not told of members
   file: channelregistry.go

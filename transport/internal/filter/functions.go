@@ -11,7 +11,7 @@ import (
 
 	"github.com/jmespath-community/go-jmespath/pkg/parsing"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 )
 
 // function is one of JMESPath's functions that make no value larger than what they are given. It gets nil for what is

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/tick"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/history"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/tick"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/resources"
 )

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/tokenbucket"
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/tokenbucket"
 	"innkeeper/transport/limits"
 )
 

@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 	"innkeeper/transport/limits/inflight"
 )
 

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/limits/inflight"
-	"innkeeper/transport/web/exchange"
 )
 
 // Fail answers a request with an error.

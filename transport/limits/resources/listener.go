@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/actor/stack"
+	"innkeeper/actor/std/stack"
 	"innkeeper/transport/errcode"
 )
 

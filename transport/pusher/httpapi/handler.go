@@ -16,10 +16,10 @@ import (
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/httpbody"
 	"innkeeper/transport/limits"
+	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/signature"
 	"innkeeper/transport/telemetry/console"
-	"innkeeper/transport/web/exchange"
 	"innkeeper/transport/web/redact"
 	"innkeeper/transport/web/standing"
 )

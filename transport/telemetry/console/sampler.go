@@ -3,7 +3,7 @@ package console
 import (
 	"time"
 
-	"innkeeper/cluster/tokenbucket"
+	"innkeeper/actor/std/tokenbucket"
 )
 
 // The budget of one viewer. The nodes share it equally, down to the minimum for each.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/memnet"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 func TestExportOfASlowAnswer(t *testing.T) {

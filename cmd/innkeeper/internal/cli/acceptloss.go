@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
 )

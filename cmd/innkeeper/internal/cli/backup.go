@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster"
-	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/backupfile"

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 )

@@ -14,7 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/load"

@@ -14,8 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster"
-	"innkeeper/cluster/plural"
 	"innkeeper/cluster/secure"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"

@@ -7,8 +7,8 @@ import (
 	"io"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster"
-	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 )

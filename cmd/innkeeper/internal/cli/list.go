@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control/paging"
 )
 
 // terminalPage is the default length of a list that a person reads. A script gets the whole list, as it always has.

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"text/tabwriter"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster"
-	"innkeeper/cluster/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"

@@ -14,8 +14,8 @@ import (
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/history"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usagefiles"
 )
 
 // previewRecovery reads the directory of a stopped node, and describes what a recovery with it and the kept nodes loses.
@@ -73,7 +73,7 @@ func absentUsage(dir string, blocks []raftstore.Row) (periods []string) {
 		if err != nil || inline {
 			continue
 		}
-		if _, err := os.Stat(filepath.Join(dir, history.DirName, file.Name())); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, usagefiles.DirName, file.Name())); err != nil {
 			periods = append(periods, meter.DescribeBlock(row.Key, file))
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 type appsPurgeCmd struct {
@@ -75,12 +74,31 @@ type removalFlags struct {
 // removalPoll is the interval at which --wait asks for the progress.
 const removalPoll = 500 * time.Millisecond
 
+// removal is an item of the control API's list of removals.
+type removal struct {
+	App      string
+	State    string
+	Progress removalProgress
+}
+
+type removalProgress struct {
+	Done, Total  int // steps
+	Step, Detail string
+}
+
+func (p removalProgress) String() string {
+	if p.Total == 0 {
+		return "in progress"
+	}
+	return fmt.Sprintf("step %d of %d, %s: %s", p.Done+1, p.Total, p.Step, p.Detail)
+}
+
 // awaitRemoval returns when an app's data is no longer being removed. It fails if the removal was postponed.
 func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	for reported := (tenancy.Progress{}); ; {
-		var list []tenancy.Reservation
+	for reported := (removalProgress{}); ; {
+		var list []removal
 		body, err := f.request(env, "GET", url.Values{"search": {app}, "limit": {"1"}}, nil, "removals")
 		if err == nil {
 			err = json.Unmarshal(body, &list)
@@ -88,11 +106,11 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 		if err != nil {
 			return fmt.Errorf("the removal continues, but its progress cannot be read: %w", err)
 		}
-		i := slices.IndexFunc(list, func(r tenancy.Reservation) bool { return r.App == app })
+		i := slices.IndexFunc(list, func(r removal) bool { return r.App == app })
 		if i < 0 {
 			return nil
 		}
-		if list[i].State != tenancy.Removing {
+		if list[i].State != "removing" {
 			return fmt.Errorf("app %s is deleted, but its data is kept; upgrade or remove any older nodes, and then run: innkeeper apps purge %[1]s", terminal.Printable(app))
 		}
 		if list[i].Progress != reported {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"slices"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"

@@ -9,9 +9,9 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter/cycle"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/cycle"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 )
 
 // printStatements implements usage --statements.

@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/web/redact"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/usage"
 )
 
 type UsageCmd struct {

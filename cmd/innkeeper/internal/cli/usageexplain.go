@@ -6,9 +6,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/usage"
 )
 
 // explainPeaks prints the channels of each account's peak. With allRows, it also prints those of each app's own peak.

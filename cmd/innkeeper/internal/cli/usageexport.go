@@ -6,8 +6,8 @@ import (
 	"net/url"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter/coverage"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/usage"
 )
 
 // export reads usage without a time limit. It prints the node's progress in steps of at least ten percent.

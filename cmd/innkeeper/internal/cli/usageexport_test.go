@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/transport/telemetry/meter/coverage"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/usage"
 )
 
 func TestEachGapIsPrintedOnce(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/backend/work"
+	workerapi "innkeeper/transport/backend/workers"
 )
 
 type WorkersCmd struct {
@@ -47,7 +47,7 @@ func askGroups(env terminal.Env, c apiclient.ClientFlags, method string, body []
 	}
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	_, answer, err := base.RESTPage(ctx, method, body, query, append([]string{work.Path[1:]}, path...)...)
+	_, answer, err := base.RESTPage(ctx, method, body, query, append([]string{workerapi.Path[1:]}, path...)...)
 	if err != nil {
 		return err
 	}

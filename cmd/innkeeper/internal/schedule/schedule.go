@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/cmd/internal/backupfile"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"

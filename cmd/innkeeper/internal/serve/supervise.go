@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"innkeeper/cluster/tick"
+	"innkeeper/actor/std/tick"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"

@@ -16,7 +16,7 @@ import (
 	"innkeeper/cmd/internal/subprocess"
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
 )
 
 const (
@@ -124,7 +124,7 @@ func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 // stopTime is the time between SIGTERM and SIGKILL. The watchdog also kills all processes when --lease-grace has passed after the lease.
 func (c Cmd) stopTime(cause error) time.Duration {
 	if cause == backend.ErrLeaseLost && c.LeaseGrace > 0 {
-		return c.Lease/work.RenewalsPerLease + c.LeaseGrace
+		return c.Lease/workers.RenewalsPerLease + c.LeaseGrace
 	}
 	return c.StopTimeout
 }

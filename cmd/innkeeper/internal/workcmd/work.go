@@ -22,7 +22,7 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
 )
 
 const (
@@ -79,10 +79,10 @@ func (c *Cmd) check() error {
 	switch {
 	case len(c.Command) == 0:
 		return errors.New("the command is missing; give it after --, as in: innkeeper work --group feeds --prefix feed: -- ./feed.sh")
-	case c.Capacity < 1 || c.Capacity > work.MaxCapacity:
-		return fmt.Errorf("--capacity is %d; it must be from 1 to %d", c.Capacity, work.MaxCapacity)
-	case c.Lease < work.MinLease || c.Lease > work.MaxLease:
-		return fmt.Errorf("--lease is %v; it must be from %v to %v", c.Lease, work.MinLease, work.MaxLease)
+	case c.Capacity < 1 || c.Capacity > workers.MaxCapacity:
+		return fmt.Errorf("--capacity is %d; it must be from 1 to %d", c.Capacity, workers.MaxCapacity)
+	case c.Lease < workers.MinLease || c.Lease > workers.MaxLease:
+		return fmt.Errorf("--lease is %v; it must be from %v to %v", c.Lease, workers.MinLease, workers.MaxLease)
 	case c.StopTimeout < 0 || c.DrainTimeout < 0:
 		return errors.New("--stop-timeout and --drain-timeout must not be negative")
 	case c.LeaseGrace < 0 || c.LeaseGrace > maxLeaseGrace:

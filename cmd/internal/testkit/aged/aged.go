@@ -16,7 +16,7 @@ import (
 	"innkeeper/cmd/internal/testkit/customer"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/raftstoretest"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // Term is the Raft term of all generated rows. The cluster continues with the next one.

@@ -14,7 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // This file encodes the formats of release 0.6. It does not use the meter's encoders, so its output stays the same when they change.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/attribution"
-	"innkeeper/transport/telemetry/meter/coverage"
+	"innkeeper/transport/billing/attribution"
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/meter"
 )
 
 const (

@@ -17,8 +17,8 @@ import (
 	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/history"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usagefiles"
 )
 
 // meter measures the leader's meter in this process and in simulated time, without Raft. Every app has its own account, and has
@@ -156,14 +156,14 @@ type meterLeader struct {
 	log    *tablestest.Log
 	board  *meter.Board
 	meter  *meter.Meter
-	keeper *history.Keeper
+	keeper *usagefiles.Keeper
 
 	mostUncompacted int
 }
 
 func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	l = &meterLeader{log: tablestest.New(), board: meter.NewBoard()}
-	l.keeper = history.New(history.Config{
+	l.keeper = usagefiles.New(usagefiles.Config{
 		Features: new(protocoltest.Gate),
 		Log:      l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})

@@ -13,7 +13,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/aged"
 	"innkeeper/cmd/internal/testkit/process"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // age restarts the cluster with past usage.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/process"
-	"innkeeper/transport/backend/work"
+	workerapi "innkeeper/transport/backend/workers"
 )
 
 // The faults of the scenarios freeze, memory, gateways and workers, which campaigns do not have. The scenarios regions and pods only combine
@@ -170,7 +170,7 @@ func (c *statusCase) failWorker(ctx context.Context) error {
 		workers = append(workers, w)
 		var group struct{ Assigned int }
 		if !poll(ctx, readyMax, func() bool {
-			guest.Call(ctx, "GET", addr, work.Path+"/jobs", &group)
+			guest.Call(ctx, "GET", addr, workerapi.Path+"/jobs", &group)
 			return group.Assigned == 1
 		}) {
 			return fmt.Errorf("the channel is not assigned %v after the start of a worker", readyMax)

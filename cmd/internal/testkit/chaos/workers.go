@@ -18,7 +18,7 @@ import (
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 	// movesWithin is how soon the channels of a failed worker must run elsewhere, and the longest pause between ticks.
 	movesWithin = 10 * time.Second
 	// pastLease is the length of a node's fault.
-	pastLease = work.DefaultLease + 3*time.Second
+	pastLease = workers.DefaultLease + 3*time.Second
 	// longFreeze is the length of a follower's freeze behind nginx. Clients leave that node meanwhile, which makes nginx prefer it.
 	longFreeze = 45 * time.Second
 )

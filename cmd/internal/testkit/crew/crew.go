@@ -23,7 +23,7 @@ import (
 	"innkeeper/cmd/internal/client"
 	"innkeeper/packaging/libraries/go/backend"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/backend/work"
+	workerapi "innkeeper/transport/backend/workers"
 )
 
 const (
@@ -137,7 +137,7 @@ func (c *Crew) sleep(d time.Duration, or <-chan struct{}) bool {
 
 func (c *Crew) injectFaults(place int) {
 	for c.sleep(c.upTo(2*c.cfg.FaultEvery), c.calm) {
-		f, length := fault(1+c.random(3)), c.upTo(2*work.DefaultLease)
+		f, length := fault(1+c.random(3)), c.upTo(2*workerapi.DefaultLease)
 		if f == crashed {
 			c.Crash(place)
 			c.sleep(length, c.calm)
@@ -334,7 +334,7 @@ func (c *Crew) Unsettled() string {
 	api, node := client.Endpoint{HTTP: c.cfg.HTTP, Key: c.cfg.Key}, c.cfg.Nodes()[0]
 	_, err := api.Call(ctx, http.MethodGet, node, "/occupied?consistency=leader&prefix="+url.QueryEscape(c.cfg.Prefix), &occupied)
 	if err == nil {
-		_, err = api.Call(ctx, http.MethodGet, node, work.Path+"/"+Group+"/details?limit=1000", &group)
+		_, err = api.Call(ctx, http.MethodGet, node, workerapi.Path+"/"+Group+"/details?limit=1000", &group)
 	}
 	if err != nil {
 		return fmt.Sprint("the state of the group cannot be read: ", err)

@@ -15,7 +15,7 @@ import (
 
 	"innkeeper/cmd/internal/testkit/aged"
 	"innkeeper/cmd/internal/testkit/mutant"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 func main() {

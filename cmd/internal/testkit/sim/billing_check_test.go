@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/usage"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usage"
 )
 
 // The limits of G8.

@@ -16,9 +16,9 @@ import (
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter/coverage"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 )
 
 const clockDay = 24 * time.Hour

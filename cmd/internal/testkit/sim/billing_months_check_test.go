@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/telemetry/meter/coverage"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 )
 
 // monthsModel is what has happened to the account acme.

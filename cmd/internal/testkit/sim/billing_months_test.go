@@ -15,8 +15,8 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 )
 
 const (

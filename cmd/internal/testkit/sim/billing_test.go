@@ -17,9 +17,9 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 )
 
 var billingSeeds = flag.Int("billing-seeds", 4, "how many seeds TestBillingUnderFaults runs, from -first")

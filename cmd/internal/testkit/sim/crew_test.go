@@ -16,7 +16,7 @@ import (
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/crew"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
 	"innkeeper/transport/errcode"
 )
 
@@ -48,12 +48,12 @@ func TestWorkerHandover(t *testing.T) {
 		channels := channelNames("room:job-", 4)
 		user := s.holders(channels, 0)[0]
 		time.Sleep(3 * time.Second)
-		s.crew.CutOff(0, work.DefaultLease+3*time.Second)
+		s.crew.CutOff(0, workers.DefaultLease+3*time.Second)
 		time.Sleep(5 * time.Second)
 
 		before, leader := s.crew.Observed(), s.Leader()
 		leader.Kill(true)
-		time.Sleep(work.DefaultLease)
+		time.Sleep(workers.DefaultLease)
 		leader.Start()
 		s.Ready()
 		if after := s.crew.Observed(); len(after.Runs) != len(before.Runs) {
@@ -84,7 +84,7 @@ func TestWorkerFinalRun(t *testing.T) {
 		place := int(s.crew.Observed().Running()[unsaved].Worker[1] - '0')
 		s.crew.Crash(place)
 		user.Detach(unsaved)
-		time.Sleep(work.DefaultLease)
+		time.Sleep(workers.DefaultLease)
 		s.crew.Restart(place)
 		h, found := s.Finish()
 		if len(found) == 0 && h.Crew.CountFinal() != 1 {
@@ -147,7 +147,7 @@ func TestWorkerFailover(t *testing.T) {
 				n = s.Leader()
 			}
 			n.Kill(true)
-			time.Sleep(work.DefaultLease + time.Second)
+			time.Sleep(workers.DefaultLease + time.Second)
 			n.Start()
 			s.Ready()
 			time.Sleep(3 * time.Second)
@@ -188,7 +188,7 @@ func (w *apiWorker) expect(method, path, key, body string, status int, part stri
 }
 
 // next polls until something changes.
-func (w *apiWorker) next(more string) (u work.Update) {
+func (w *apiWorker) next(more string) (u workers.Update) {
 	w.t.Helper()
 	for range 20 {
 		body := fmt.Sprintf(`{"prefix":"fast:","wait":true,"cursor":%d%s}`, w.cursor, more)
@@ -211,7 +211,7 @@ func TestWorkerAPI(t *testing.T) {
 			w.checkAssignment()
 		}
 		w.expect("DELETE", "/worker-groups/g", Key, "", http.StatusConflict, "still has workers")
-		time.Sleep(work.DefaultLease + time.Second)
+		time.Sleep(workers.DefaultLease + time.Second)
 		w.expect("POST", "/worker-groups/g/workers/w", Key, fmt.Sprintf(`{"cursor":%d}`, w.cursor), http.StatusGone, "cursor 0")
 		w.expect("GET", "/worker-groups/g/details", Key, "", http.StatusOK, "lease expired")
 		w.expect("DELETE", "/worker-groups/g", Key, "", http.StatusOK, "")

@@ -15,8 +15,8 @@ import (
 	"innkeeper/cmd/internal/client"
 	processes "innkeeper/cmd/internal/testkit/process"
 	"innkeeper/transport/ably/wire"
+	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/telemetry/meter/usage"
 )
 
 // pinnedClient returns a connected client that uses only one node, and so stays in that node's region.

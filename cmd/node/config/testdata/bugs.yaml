@@ -4,5 +4,5 @@
   old: 'use == "" && options("public") != nil'
   new: 'false'
   run: TestNoDialectWidensACredential
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'the pusher client reads "public:'

@@ -18,17 +18,17 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth/authority"
-	"innkeeper/transport/backend/work"
+	"innkeeper/transport/backend/workers"
+	"innkeeper/transport/billing/attribution"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/billing/recorder"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
+	"innkeeper/transport/billing/usagefiles"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/budget"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/attribution"
-	"innkeeper/transport/telemetry/meter/history"
-	"innkeeper/transport/telemetry/meter/recorder"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 // Sources are what is measured and limited.
@@ -47,9 +47,9 @@ type Sources struct {
 
 // Accounting measures components that themselves need its limits, so Bind must be called before the cluster starts.
 type Accounting struct {
-	Limits    *enforcer.Enforcer
+	Limits    *quota.Enforcer
 	Meter     *recorder.Recorder
-	PastUsage *history.Keeper
+	PastUsage *usagefiles.Keeper
 	Budget    *budget.Manager
 	Retention meter.Retention
 
@@ -82,8 +82,8 @@ func New(env *component.Env, view *clusterview.View, disk archive.FS, saved *rec
 func (a *Accounting) Bind(sources Sources) {
 	a.sources = sources
 	a.view.Follow(
-		tables.Handler{Table: enforcer.Table, After: []string{authority.TableApps}, Update: a.Limits.Update}, // accounts have limits, too
-		tables.Handler{Table: enforcer.TableLevels, Update: a.Limits.UpdateLevels},
+		tables.Handler{Table: quota.Table, After: []string{authority.TableApps}, Update: a.Limits.Update}, // accounts have limits, too
+		tables.Handler{Table: quota.TableLevels, Update: a.Limits.UpdateLevels},
 		tables.Handler{Table: attribution.Table, Update: func(tables.Changes) { a.Attributions.Book.Sync() }},
 	)
 }
@@ -95,7 +95,7 @@ func (a *Accounting) Statistics() usage.Statistics {
 
 func (a *Accounting) newEnforcer(env *component.Env, index *apps.Index) {
 	view := a.view
-	a.Limits = enforcer.New(enforcer.Config{
+	a.Limits = quota.New(quota.Config{
 		Log: view.Log, Cluster: view, Spread: view.Tables.Spread, AskLeader: view.Requester(protocol.KindLimits), Clock: view.Clock, Logger: env.Logger,
 		AccountOf: index.AccountOf, AppsOf: func(account string) iter.Seq[string] { return index.Directory().AppsOf(account, "") },
 		OpenChannels:  func(app string) (int64, bool) { return a.Meter.OpenChannels(app) },
@@ -108,14 +108,14 @@ func (a *Accounting) newEnforcer(env *component.Env, index *apps.Index) {
 		Month:         func(series string, startMs int64) meter.Counters { return a.Meter.Month(series, startMs) },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
 		Features:   view.Log,
-		Workers:    func(n limits.Name, app string) int64 { return work.Usage(view.Store.Workers(), n, app) },
+		Workers:    func(n limits.Name, app string) int64 { return workers.Usage(view.Store.Workers(), n, app) },
 		WorkerApps: func() []string { return a.sources.WorkerApps() },
 		NewApps: func() (limits.Entry, error) {
 			settings := &env.Live.Load().Limits
 			own, err := settings.OfNewApps()
 			return limits.Entry{Plan: settings.NewAppsPlan, Own: own}, err
 		},
-		Declared: func() enforcer.Declared { return terms.Limits(env.Live.Load()) },
+		Declared: func() quota.Declared { return terms.Limits(env.Live.Load()) },
 	})
 	view.Cluster.HandleRequest(protocol.KindLimits, func(_ context.Context, from cluster.Peer, request []byte) ([]byte, error) {
 		return a.Limits.Answer(from.Boot, request)
@@ -134,15 +134,15 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 
 func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *recorder.Memory) {
 	view := a.view
-	c := history.Config{
+	c := usagefiles.Config{
 		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
 		Compacted: func() { a.Meter.Forget() }, Clock: view.Clock, Logger: env.Logger,
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
-		c.Dir = filepath.Join(dir, history.DirName)
+		c.Dir = filepath.Join(dir, usagefiles.DirName)
 		c.Space = func() (free, total uint64, err error) { return archive.Space(disk, dir) }
 	}
-	a.PastUsage = history.New(c)
+	a.PastUsage = usagefiles.New(c)
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,

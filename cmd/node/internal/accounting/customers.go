@@ -9,15 +9,15 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/attribution"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/attribution"
 )
 
 // Customers is the current state of all apps and accounts. It implements attribution.Source and api.Accounts.
@@ -27,7 +27,7 @@ type Customers struct {
 	Records      *accounts.Records
 
 	view   *clusterview.View
-	limits *enforcer.Enforcer
+	limits *quota.Enforcer
 	logger *slog.Logger
 	// planPending reports whether a subject has a plan that the leader has yet to record.
 	planPending func(attribution.Subject) bool
@@ -149,7 +149,7 @@ var subjectOf = map[string]func(key string) attribution.Subject{
 	authority.TableApps: appSubject,
 	tenancy.Table:       appSubject,
 	accounts.Table:      func(key string) attribution.Subject { return attribution.Subject{Kind: attribution.Account, ID: key} },
-	enforcer.Table:      scopeSubject,
+	quota.Table:         scopeSubject,
 	attribution.Table: func(key string) attribution.Subject { // a former leader's entry may arrive late
 		s, _ := attribution.SubjectOf(key)
 		return s

@@ -1,9 +1,9 @@
 package accounting
 
 import (
-	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // LimitsWithPlan implements statement.Issuer.Limits. The plan is that of the cycle's end, because plans often change just after it.

@@ -11,10 +11,10 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/ably/wire"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 // emit receives the items of an app.

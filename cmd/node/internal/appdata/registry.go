@@ -12,17 +12,17 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/applied"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/publicguard"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // Entry is one kind of state that apps own.
@@ -63,8 +63,8 @@ var Registry = []Entry{
 		Name: "worker groups and final runs", Covers: []string{"frame:frameWorkers", "component:workers"},
 		remove: (*remover).workerGroups, read: (*reader).workerGroups,
 	},
-	table("limits", enforcer.Table, keyFormat{before: string(limits.AppScope(""))}, "component:accounting"),
-	table("used quotas", enforcer.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
+	table("limits", quota.Table, keyFormat{before: string(limits.AppScope(""))}, "component:accounting"),
+	table("used quotas", quota.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
 	table("reported restores", event.RestoreTable, prefixed("/")),

@@ -6,9 +6,9 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 // remover deletes the state of an app.

@@ -9,12 +9,12 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/plural"
+	"innkeeper/actor/std/plural"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/component"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/transport/control"
 )
 
 const (

@@ -12,15 +12,15 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
 )
 
 // CatalogConfig holds the dependencies of a Catalog.

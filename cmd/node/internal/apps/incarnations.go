@@ -9,8 +9,8 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/applied"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth/authority"
 )
 

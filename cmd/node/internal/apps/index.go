@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 )
 

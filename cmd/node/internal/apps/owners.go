@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 )
 
 const (

@@ -11,7 +11,9 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/compat"
 	"innkeeper/cmd/node/internal/component"
@@ -19,13 +21,11 @@ import (
 	"innkeeper/cmd/node/internal/memberevents"
 	"innkeeper/cmd/node/internal/rotation"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // Rules is what a Reconciler needs of the delivery of events.
@@ -52,7 +52,7 @@ type ReconcilerConfig struct {
 	Catalog  *Catalog
 	Settings *liveconfig.ChannelSettings
 	Messages *stored.Messages
-	Limits   *enforcer.Enforcer
+	Limits   *quota.Enforcer
 	Host     *host.Host
 	Gateway  *gateway.Gateway
 	Rules    Rules

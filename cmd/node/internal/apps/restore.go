@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control/applied"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )

@@ -9,8 +9,8 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control/tenancy"
 	"innkeeper/transport/auth/authority"
 )
 

@@ -9,19 +9,19 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // Sandbox creates and deletes the apps of the sandbox API. It implements rest.Authority.
 type Sandbox struct {
 	*authority.Authority
 	Catalog *Catalog
-	Limits  *enforcer.Enforcer
+	Limits  *quota.Enforcer
 	Gateway *gateway.Gateway
 }
 

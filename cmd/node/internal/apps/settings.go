@@ -8,8 +8,8 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 // setChannelSettings combines the settings of namespaces, rules, limits and dialects.

@@ -8,8 +8,8 @@ import (
 	"context"
 	"time"
 
+	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/stall"
-	"innkeeper/cluster/tick"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/transport/web/arrivals"
 )

@@ -20,12 +20,12 @@ import (
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/backend/hook"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/dispatch/messages"
 	"innkeeper/transport/dispatch/rules"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/gateway/peers"
 	"innkeeper/transport/limits/budget"
-	"innkeeper/transport/limits/enforcer"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/console"
 	"innkeeper/transport/telemetry/tracing/hops"
@@ -42,7 +42,7 @@ type Config struct {
 	Storage   *storage.Storage
 	Settings  *liveconfig.ChannelSettings
 	Keys      *auth.Keys
-	Limits    *enforcer.Enforcer
+	Limits    *quota.Enforcer
 	Budget    *budget.Manager
 	Brake     *brake.Controller
 	Rules     *messages.Engine
@@ -154,7 +154,7 @@ func (l lease) Held() bool { return l.LeaseHeld() }
 
 // admission implements host.Admission. It checks this node's memory first, and then the limits of the app and its account.
 type admission struct {
-	*enforcer.Enforcer
+	*quota.Enforcer
 	budget *budget.Manager
 	guard  *resources.Guard
 }

@@ -15,9 +15,9 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 )
 

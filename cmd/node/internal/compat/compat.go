@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/raftstore"
-	"innkeeper/transport/admin/control/applied"
 )
 
 // Usage is the configuration that is in effect in a cluster.

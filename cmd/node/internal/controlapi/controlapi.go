@@ -9,13 +9,13 @@ import (
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/api"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/monitor"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/statement"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
+	"innkeeper/transport/control"
 )
 
 // Config holds the dependencies of an API.

@@ -16,10 +16,10 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/api"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/applied"
+	"innkeeper/transport/control"
 )
 
 // shownFile shows whether the configuration file of a node agrees with the apps in effect.

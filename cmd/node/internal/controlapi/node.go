@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 )
 
 // effectiveApp is an app as this node serves it.

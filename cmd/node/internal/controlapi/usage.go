@@ -5,12 +5,12 @@ import (
 	"net/http"
 
 	"innkeeper/cmd/node/internal/apps/api"
-	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/admin/dashboard"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/portal"
+	"innkeeper/transport/billing/statement"
+	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/telemetry/meter/usage"
-	"innkeeper/transport/telemetry/meter/usage/portal"
-	"innkeeper/transport/telemetry/meter/usage/statement"
 )
 
 func (a *API) newUsage() *usage.Service {

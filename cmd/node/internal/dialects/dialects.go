@@ -18,10 +18,10 @@ import (
 	"innkeeper/transport/ably/comet"
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/admin/overview"
-	"innkeeper/transport/backend/jobs"
 	"innkeeper/transport/backend/outbox"
+	"innkeeper/transport/backend/workers/jobs"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/gateway/peraddress"
 	"innkeeper/transport/pusher/httpapi"
 	"innkeeper/transport/web/handshake"
 )

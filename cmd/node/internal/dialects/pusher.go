@@ -8,7 +8,7 @@ import (
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/limits/peraddress"
+	"innkeeper/transport/gateway/peraddress"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/httpapi"
 	"innkeeper/transport/web/handshake"

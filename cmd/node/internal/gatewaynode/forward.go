@@ -8,8 +8,8 @@ import (
 	"net/http/httputil"
 	"time"
 
+	"innkeeper/transport/billing/portal"
 	"innkeeper/transport/errcode"
-	"innkeeper/transport/telemetry/meter/usage/portal"
 	"innkeeper/transport/web/handshake"
 	"innkeeper/transport/web/httpclient"
 )

@@ -7,11 +7,11 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin/audit"
-	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/attribution"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/dispatch/events"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/attribution"
 )
 
 // Unmirrored lists the tables that gateway nodes do not receive: those that are large or change often, and that only core nodes read.

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/plural"
 	"innkeeper/cluster/secure"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"

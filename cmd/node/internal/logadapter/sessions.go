@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 // tableSessions has a row for each dashboard session that was signed out, until the session would have expired.

@@ -10,8 +10,8 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // Tables implements tables.Log and protocol.Gate.
@@ -102,7 +102,7 @@ func (t Tables) MemberPage(q raftstore.MemberQuery) ([]raftstore.ChannelMember, 
 func (t Tables) LastSeq() uint64 { return t.View().LastSeq }
 
 // Announce implements enforcer.Log.
-func (t Tables) Announce(ctx context.Context, c enforcer.Change) error {
+func (t Tables) Announce(ctx context.Context, c quota.Change) error {
 	n := raftstore.Notice{Table: c.Table, Key: c.Key, Level: byte(c.Level), About: c.About, Apps: c.Apps, Text: c.Text}
 	switch {
 	case c.Text == "": // no app is notified

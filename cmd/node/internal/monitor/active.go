@@ -6,9 +6,9 @@ import (
 
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // activeFor is how long a customer stays in the scrapes after one has found it active. Prometheus then sees its gauges return to zero and

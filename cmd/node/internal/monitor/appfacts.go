@@ -6,8 +6,8 @@ import (
 
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/control/tenancy"
 )
 
 // erasuresReported limits the pending erasures in the figures of a node.

@@ -9,11 +9,11 @@ import (
 
 	"innkeeper/transport/admin"
 	"innkeeper/transport/backend/outbox"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/limits"
 	"innkeeper/transport/limits/budget"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // AppCollectors returns the metrics that have series for each app or account.
@@ -121,7 +121,7 @@ func (m *Monitor) limitStats(apps admin.AppSelection) (out []admin.LimitStats) {
 	return out
 }
 
-func (m *Monitor) limitStates(apps admin.AppSelection) []enforcer.State {
+func (m *Monitor) limitStates(apps admin.AppSelection) []quota.State {
 	if apps.All {
 		return m.cfg.Accounting.Limits.States()
 	}

@@ -8,7 +8,7 @@ import (
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/telemetry/meter"
+	"innkeeper/transport/billing/meter"
 )
 
 // Backup returns a function that writes a backup of the partition log. With stale, it does not confirm the state with the leader.

@@ -14,10 +14,10 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/billing/recorder"
+	"innkeeper/transport/billing/usagefiles"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch/events"
-	"innkeeper/transport/telemetry/meter/history"
-	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 // operationTimeout bounds how long an operator waits for the partition log.
@@ -27,7 +27,7 @@ const operationTimeout = 10 * time.Second
 type Config struct {
 	View       *clusterview.View
 	Meter      *recorder.Recorder
-	PastUsage  *history.Keeper
+	PastUsage  *usagefiles.Keeper
 	Dispatcher *events.Dispatcher
 	Apps       paging.Source
 	// AwaitOwners returns when the partition log has the account of every app in the configuration.

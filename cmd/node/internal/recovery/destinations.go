@@ -9,9 +9,9 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
-	"innkeeper/transport/admin/control/applied"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"

@@ -7,8 +7,8 @@ import (
 	"runtime"
 
 	"innkeeper/raftstore"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/history"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usagefiles"
 )
 
 // UsageExtractor takes the blocks of past usage out of a backup while it is read, so that only references stay in memory.
@@ -29,7 +29,7 @@ func (u *UsageExtractor) Value(dataDir, table string, row raftstore.Row) ([]byte
 	}
 	u.Files++
 	if dataDir != "" {
-		err = writeDurably(filepath.Join(dataDir, history.DirName, file.Name()), row.Value)
+		err = writeDurably(filepath.Join(dataDir, usagefiles.DirName, file.Name()), row.Value)
 	}
 	return file.Reference(), err
 }
@@ -39,7 +39,7 @@ func (u *UsageExtractor) Sync(dataDir string) error {
 	if u.Files == 0 || runtime.GOOS == "windows" { // it cannot sync directories
 		return nil
 	}
-	dir, err := os.Open(filepath.Join(dataDir, history.DirName))
+	dir, err := os.Open(filepath.Join(dataDir, usagefiles.DirName))
 	if err != nil {
 		return err
 	}

@@ -15,10 +15,10 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/admin/dashboard"
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/admin/signon"
+	"innkeeper/transport/control"
 	"innkeeper/transport/egress"
 	"innkeeper/transport/web/httpclient"
 )

@@ -9,9 +9,9 @@ import (
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/transport/billing/recorder"
+	"innkeeper/transport/billing/usagefiles"
 	"innkeeper/transport/gateway"
-	"innkeeper/transport/telemetry/meter/history"
-	"innkeeper/transport/telemetry/meter/recorder"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type Config struct {
 	View      *clusterview.View
 	Gateway   *gateway.Gateway
-	PastUsage *history.Keeper
+	PastUsage *usagefiles.Keeper
 	Usage     *recorder.Flusher
 	// Transfer passes leadership to another node.
 	Transfer func(context.Context) (leader string, err error)

@@ -2,14 +2,14 @@ package terms
 
 import (
 	"innkeeper/cmd/node/config"
+	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // Limits returns the limits and plans that a validated configuration declares.
-func Limits(cfg *config.Config) enforcer.Declared {
-	d := enforcer.Declared{Entries: map[limits.Scope]limits.Entry{}, MessageSizes: map[string]int{}}
+func Limits(cfg *config.Config) quota.Declared {
+	d := quota.Declared{Entries: map[limits.Scope]limits.Entry{}, MessageSizes: map[string]int{}}
 	for name, plan := range cfg.Limits.Plans {
 		d.Entries[limits.PlanScope(name)] = limits.Entry{Own: limitSet(plan)}
 	}

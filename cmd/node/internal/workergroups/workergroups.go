@@ -14,10 +14,10 @@ import (
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/admin"
-	"innkeeper/transport/admin/paging"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/backend/jobs"
-	"innkeeper/transport/backend/work"
+	workerapi "innkeeper/transport/backend/workers"
+	"innkeeper/transport/backend/workers/jobs"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/pusher/names"
 	"innkeeper/transport/web/handshake"
@@ -39,9 +39,9 @@ type Config struct {
 }
 
 // New builds the service, and adds its routes and metrics to the server.
-func New(env *component.Env, cfg Config) *work.Service {
+func New(env *component.Env, cfg Config) *workerapi.Service {
 	view := cfg.View
-	s := work.New(work.Config{
+	s := workerapi.New(workerapi.Config{
 		Features: view.Log,
 		Log:      view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
@@ -55,7 +55,7 @@ func New(env *component.Env, cfg Config) *work.Service {
 			return names.TranslatePrefix(prefix)
 		},
 	})
-	cfg.Server.HandleClient(func(r *http.Request) bool { return work.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
+	cfg.Server.HandleClient(func(r *http.Request) bool { return workerapi.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
 	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, &jobs.API{
 		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
 	})

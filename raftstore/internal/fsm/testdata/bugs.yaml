@@ -73,12 +73,12 @@
   old: 's.beginTimeline(c.id)'
   new: ''
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: the ID'
 - name: a rewind reuses fencing tokens
   file: state.go
   old: 's.workers.BeginTimeline(c.timeMs)'
   new: ''
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: the '

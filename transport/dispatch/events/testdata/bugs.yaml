@@ -17,12 +17,12 @@
   old: '_, restored := t.config.restores().Due(rule)'
   new: 'restored := false'
   run: TestReportedRestoresBelongToTheirApp
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: '1 times, want 2'
 - name: a rule reports a rewind again after each restart
   file: driver.go
   old: 'd.recordRestore()'
   new: ''
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: the rule'

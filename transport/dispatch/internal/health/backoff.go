@@ -3,7 +3,7 @@ package health
 import (
 	"time"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 )
 
 // The delay before a retry starts at RetryMin and doubles up to RetryMax.

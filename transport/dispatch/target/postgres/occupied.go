@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"innkeeper/cluster/backoff"
+	"innkeeper/actor/std/backoff"
 	"innkeeper/transport/dispatch/target"
 )
 

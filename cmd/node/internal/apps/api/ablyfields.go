@@ -3,7 +3,7 @@ package api
 import (
 	"encoding/json"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 // Clients of Ably's Control API, such as its Terraform provider, send every field, also for the features that they leave off.

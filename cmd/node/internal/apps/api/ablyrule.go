@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 )
 
 // ablyRule is a rule as Ably's Control API represents it. Fields that only describe a stored rule are ignored.

@@ -10,13 +10,13 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 const (
@@ -78,7 +78,7 @@ func (s accountOps) firstApp(account string) string {
 
 // accountExists reports whether an account was created, or is named by an app or by limits.
 func (s accountOps) accountExists(id string, r accounts.Record) bool {
-	_, limited := s.c.Log.Row(enforcer.Table, string(limits.AccountScope(id)))
+	_, limited := s.c.Log.Row(quota.Table, string(limits.AccountScope(id)))
 	return r.State != accounts.Implicit || id == authority.DefaultAccount || limited || s.firstApp(id) != ""
 }
 

@@ -8,7 +8,7 @@ import (
 	"innkeeper/transport/limits"
 )
 
-// noApps is a cluster whose accounts have no apps. The operations on accounts are tested with whole nodes, in cmd/node/sharedrules.
+// noApps is a cluster whose accounts have no apps. The operations on accounts are tested with whole nodes, in cmd/node/wholenode.
 type noApps struct{ api.Accounts }
 
 func (noApps) AwaitRecorded(context.Context, limits.Scope) {}

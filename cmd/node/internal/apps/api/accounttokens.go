@@ -5,10 +5,10 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // maxAccountTokens is how many valid tokens one account can have.

@@ -18,11 +18,11 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // Log is what the operations need of the partition log.
@@ -49,7 +49,7 @@ type Limits interface {
 	Stored(limits.Scope) (entry limits.Entry, version uint64, err error)
 	InFile(limits.Scope) (entry limits.Entry, ok bool)
 	Prepare(context.Context, limits.Scope, limits.Entry) error
-	Usage(limits.Key) enforcer.State
+	Usage(limits.Key) quota.State
 	List(tables.Range) []limits.Scope
 	Raised() []limits.Key
 	PlanOf(limits.Scope) string

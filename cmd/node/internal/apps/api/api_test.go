@@ -20,14 +20,14 @@ import (
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/api"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // eventful is a partition log with events of which rules have sent some.
@@ -75,7 +75,7 @@ type noLimits struct {
 	log *eventful
 }
 
-func (noLimits) Usage(limits.Key) enforcer.State           { return enforcer.State{} }
+func (noLimits) Usage(limits.Key) quota.State              { return quota.State{} }
 func (noLimits) LimitNewApp(context.Context, string) error { return nil }
 
 func (noLimits) InFile(limits.Scope) (limits.Entry, bool) { return limits.Entry{}, false }
@@ -83,7 +83,7 @@ func (noLimits) InFile(limits.Scope) (limits.Entry, bool) { return limits.Entry{
 func (l noLimits) Stored(scope limits.Scope) (limits.Entry, uint64, error) { return l.Entry(scope) }
 
 func (l noLimits) UnlimitApp(ctx context.Context, app string) error {
-	_, err := l.log.Delete(ctx, enforcer.Table, string(limits.AppScope(app)))
+	_, err := l.log.Delete(ctx, quota.Table, string(limits.AppScope(app)))
 	return err
 }
 
@@ -96,7 +96,7 @@ func (l noLimits) Entry(s limits.Scope) (limits.Entry, uint64, error) {
 }
 
 func (l noLimits) Read(s limits.Scope) (set limits.Set, version uint64, err error) {
-	row, ok := l.log.Row(enforcer.Table, string(s))
+	row, ok := l.log.Row(quota.Table, string(s))
 	if !ok {
 		return set, 0, nil
 	}
@@ -204,7 +204,7 @@ func TestAppFromBeginningToEnd(t *testing.T) {
 	w.ask("PATCH", "/apps/shop/limits", `{"channels":{"hard":5}}`, 200)
 	w.ask("DELETE", "/apps/shop", "", 204)
 	w.ask("GET", "/apps/shop", "", 404)
-	if rows, _ := w.log.Rows(enforcer.Table); len(rows) > 0 {
+	if rows, _ := w.log.Rows(quota.Table); len(rows) > 0 {
 		t.Errorf("limits of a deleted app are left: %+v", rows)
 	}
 }

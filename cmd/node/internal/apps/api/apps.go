@@ -9,12 +9,12 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/accounts"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/telemetry/meter"
 )
 
 // me describes the caller, and the node that answers.

@@ -9,12 +9,12 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/accounts"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/billing/cycle"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
-	"innkeeper/transport/telemetry/meter"
-	"innkeeper/transport/telemetry/meter/cycle"
 )
 
 // cycleRetention is how long the intervals of a cycle must be kept, so that they still exist when its statement is issued.
@@ -95,7 +95,7 @@ func (s accountOps) createWithPlan(ctx context.Context, id string, in accountInp
 	}); err != nil {
 		return nil, err
 	}
-	written, _ := s.c.Log.Row(enforcer.Table, string(scope))
+	written, _ := s.c.Log.Row(quota.Table, string(scope))
 	in.hasPlan = false
 	taken := func(r accounts.Record) bool { return r.State != accounts.Implicit || r.Deletions != before.Deletions }
 	shown, err := s.saveAccount(ctx, id, in, true, func(r accounts.Record) error {
@@ -105,7 +105,7 @@ func (s accountOps) createWithPlan(ctx context.Context, id string, in accountInp
 		return nil
 	})
 	if after, _, _ := accounts.Read(s.c.Log, id); err != nil && taken(after) && after.FirstPlan != plan { // a concurrent request has created the account, without this plan
-		if _, err := s.c.Log.Swap(ctx, tables.Put{Table: enforcer.Table, Key: string(scope)}, written.Version, true); err != nil && !errors.Is(err, tables.ErrExists) {
+		if _, err := s.c.Log.Swap(ctx, tables.Put{Table: quota.Table, Key: string(scope)}, written.Version, true); err != nil && !errors.Is(err, tables.ErrExists) {
 			return nil, err
 		}
 	}

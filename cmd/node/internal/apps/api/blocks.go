@@ -5,9 +5,9 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/control"
 )
 
 // maxBlocks is how many users of one app can be blocked. Every node keeps them in memory.

@@ -9,7 +9,7 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/redact"
 )
 

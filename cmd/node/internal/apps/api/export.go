@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
+	"innkeeper/transport/control"
 )
 
 // measureApp also answers for a former app that still has data.

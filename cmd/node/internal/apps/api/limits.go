@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 func (s limitOps) appScope(r *control.Request) (limits.Scope, error) {
@@ -97,7 +97,7 @@ func (s limitOps) patchEntry(ctx context.Context, scope limits.Scope, change map
 	if err := s.checkWritable(scope, change); err != nil {
 		return err
 	}
-	return s.update(ctx, enforcer.Table, string(scope), "the limits", func() (any, uint64, error) {
+	return s.update(ctx, quota.Table, string(scope), "the limits", func() (any, uint64, error) {
 		entry, was, err := s.c.Limits.Stored(scope)
 		if err != nil {
 			return nil, 0, err
@@ -129,7 +129,7 @@ func (s limitOps) checkWritable(scope limits.Scope, change map[string]any) error
 }
 
 func (s limitOps) deleteLimits(r *control.Request, scope limits.Scope) (any, error) {
-	if err := s.deleteRow(r.Context(), enforcer.Table, string(scope)); err != nil {
+	if err := s.deleteRow(r.Context(), quota.Table, string(scope)); err != nil {
 		return nil, err
 	}
 	return control.NoContent, s.forgetLevels(r.Context(), scope)
@@ -142,7 +142,7 @@ func (s limitOps) forgetLevels(ctx context.Context, scopes ...limits.Scope) erro
 		if err != nil {
 			return err
 		}
-		if err := enforcer.ForgetLevels(ctx, s.c.Log, scope, set); err != nil {
+		if err := quota.ForgetLevels(ctx, s.c.Log, scope, set); err != nil {
 			return err
 		}
 	}

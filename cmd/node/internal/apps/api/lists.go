@@ -6,11 +6,11 @@ import (
 	"strings"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/accounts"
-	"innkeeper/transport/admin/control/tenancy"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/billing/accounts"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/limits"
 )
 

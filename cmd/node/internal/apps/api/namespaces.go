@@ -6,8 +6,8 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/control"
 )
 
 // Namespaces and rules have the keys that they have in the configuration file, and are checked as there.

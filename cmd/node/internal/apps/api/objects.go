@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/redact"
 )
 

@@ -4,10 +4,10 @@ import (
 	"fmt"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/paging"
+	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
+	"innkeeper/transport/control/paging"
 	"innkeeper/transport/limits"
-	"innkeeper/transport/limits/enforcer"
 )
 
 // shownPlan is a plan and the scopes that refer to it.
@@ -77,7 +77,7 @@ func (s planOps) deletePlan(r *control.Request) (any, error) {
 		return nil, control.Conflict("plan %q is in use by %s; assign another plan first, with: innkeeper limits update %s plan=NAME",
 			plan.ID, firstOf(plan.UsedBy), plan.UsedBy[0])
 	}
-	return control.NoContent, s.deleteRow(r.Context(), enforcer.Table, string(limits.PlanScope(plan.ID)))
+	return control.NoContent, s.deleteRow(r.Context(), quota.Table, string(limits.PlanScope(plan.ID)))
 }
 
 // firstOf names the first scope, and counts the others.

@@ -11,9 +11,9 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
-	"innkeeper/transport/admin/control/tenancy"
+	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/control"
 )
 
 // Tenancy reserves the IDs of deleted apps until their data is removed. See tenancy.Service.

@@ -5,7 +5,7 @@ import (
 	"reflect"
 
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
 )
 

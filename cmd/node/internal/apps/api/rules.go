@@ -8,8 +8,8 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/dispatch/target"

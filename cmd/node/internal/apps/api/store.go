@@ -11,8 +11,8 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/transport/admin/control"
 	"innkeeper/transport/auth/authority"
+	"innkeeper/transport/control"
 )
 
 // store is what all handlers share.

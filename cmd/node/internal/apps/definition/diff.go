@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/actor/std/plural"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
-	"innkeeper/cluster/plural"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 )

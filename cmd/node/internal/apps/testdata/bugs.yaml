@@ -4,5 +4,5 @@
   old: 'len(pending) == 0'
   new: 'true'
   run: TestPrintedListedAndServedObjectsAgree
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: the listed objects are

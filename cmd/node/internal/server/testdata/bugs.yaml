@@ -4,5 +4,5 @@
   old: 'clientRoute{matches, s.Exchange(h)}'
   new: 'clientRoute{matches, h}'
   run: TestEveryClientRouteIsChecked
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: client GET /events with a late response does not pass through an exchange

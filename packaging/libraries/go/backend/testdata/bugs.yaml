@@ -32,12 +32,12 @@
   old: 'latest.major > end'
   new: 'latest.major/1000 > end'
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: the receiver'
 - name: a receiver takes every restart for a rewind
   file: reconcile.go
   old: 'everything: !isStateEvent(e)'
   new: 'everything: true'
   run: TestRewinds/1
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   says: 'G18: a restart has caused'

@@ -10,6 +10,6 @@
   file: accounts.go
   old: 's.createWithPlan(r.Context(), id, in)'
   new: 's.saveAccount(r.Context(), id, in, true, func(accounts.Record) error { return nil })'
-  in: ./cmd/node/sharedrules
+  in: ./cmd/node/wholenode
   run: TestFirstPlanIsNotAChange
   says: has the plan "free" after

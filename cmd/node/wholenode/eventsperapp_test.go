@@ -1,0 +1,171 @@
+package wholenode
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node"
+	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
+)
+
+// stateHook counts the events that a webhook accepts, by type.
+type stateHook struct {
+	mu    sync.Mutex
+	down  bool
+	types map[string]int
+}
+
+func (h *stateHook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var batch struct{ Events []struct{ Type string } }
+	err := json.NewDecoder(r.Body).Decode(&batch)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err != nil || h.down {
+		http.Error(w, "down", http.StatusServiceUnavailable)
+		return
+	}
+	for _, e := range batch.Events {
+		h.types[e.Type]++
+	}
+}
+
+func (h *stateHook) setDown(down bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.down = down
+}
+
+func (h *stateHook) await(a *nodetest.App, want string) {
+	a.T.Helper()
+	a.Eventually("the webhook has its events", func() error {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if got := fmt.Sprint(h.types); got != want {
+			return fmt.Errorf("it has %s, want %s", got, want)
+		}
+		return nil
+	})
+}
+
+// withStateHook creates an app with a webhook for state events.
+func withStateHook(a *nodetest.App) *stateHook {
+	h := &stateHook{types: map[string]int{}}
+	a.Create().Backend.Handle("/"+a.ID, h)
+	a.Change("POST", "/rules", `{"id":"state","source":"channel.state","target":{"url":"http://`+nodetest.BackendAddr+`/`+a.ID+`"}}`)
+	time.Sleep(nodetest.Spread)
+	return h
+}
+
+// occupyRooms causes n occupied events.
+func occupyRooms(a *nodetest.App, prefix string, n int) {
+	for first := 0; first < n; first += 200 {
+		var names []string
+		for i := first; i < min(first+200, n); i++ {
+			names = append(names, fmt.Sprint(prefix, i))
+		}
+		a.MustOpen("ably/websocket", nodetest.User{WithKey: true}, names...)
+	}
+}
+
+func appliedEntries(a *nodetest.App) int {
+	metrics, err := a.Admin("GET", "/metrics", "")
+	a.Must(err)
+	n, err := strconv.Atoi(regexp.MustCompile(`innkeeper_log_index\{reached="applied"\} (\d+)`).FindStringSubmatch(metrics)[1])
+	a.Must(err)
+	return n
+}
+
+func TestIdleRulesWriteNoEntries(t *testing.T) {
+	const idle = 300
+	manyApps := func(c *config.Config) {
+		c.Cluster.FeatureLevel = int(raftstore.LevelReleased) // the counts below include the meter's entries at this level
+		for i := range idle {
+			target := config.Target{URL: "http://" + nodetest.BackendAddr + "/idle", Format: "innkeeper", Timeout: new(config.DefaultTargetTimeout)}
+			c.Apps = append(c.Apps, config.App{ID: fmt.Sprint("idle", i), Rules: []config.Rule{{ID: "state", Source: "channel.state", Target: target}}})
+		}
+	}
+	nodetest.Run(t, nodetest.Options{Configure: manyApps}, func(c *nodetest.Cluster) {
+		a := c.App()
+		hook := withStateHook(a)
+		before := appliedEntries(a)
+		for i := range 10 {
+			occupyRooms(a, fmt.Sprint("room", i, "-"), 1)
+			time.Sleep(1500 * time.Millisecond)
+		}
+		hook.await(a, "map[occupied:10]")
+		if n := appliedEntries(a) - before; n > 60 { // an event, its cursor and the meter
+			t.Errorf("10 events took %d entries beside %d idle rules", n, idle)
+		}
+		c.Nodes[0].Kill()
+		c.Start()
+		time.Sleep(nodetest.Spread)
+		if n := appliedEntries(a) - before; n > 80 {
+			t.Errorf("the events and a restart took %d entries beside %d idle rules", n, idle)
+		}
+	})
+}
+
+func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
+	smallLog := func(c *config.Config) {
+		c.StateEvents.Retention, c.StateEvents.RetentionMax = 100, 400
+		c.StateEvents.RestartGrace = 30 * time.Second
+		c.Cluster.FeatureLevel = int(raftstore.Level4) // as after an upgrade
+	}
+	nodetest.Run(t, nodetest.Options{Configure: smallLog}, func(c *nodetest.Cluster) {
+		small, idle, big := c.App(), c.App(), c.App().Create()
+		smallHook, idleHook := withStateHook(small), withStateHook(idle)
+		pull := func(a *nodetest.App, after int) (string, error) {
+			return a.Call("GET", a.URL(fmt.Sprintf("/events?after=%d&key=%s", after, url.QueryEscape(a.Key))), "")
+		}
+
+		// The cursors of idle rules are swept, so they neither block the trim nor end the possibility of a rollback.
+		for i := range 8 {
+			occupyRooms(big, fmt.Sprint("slow", i, "-"), 60)
+			time.Sleep(2 * time.Second)
+		}
+		if level := c.Nodes[0].Status().Level; level >= 5 {
+			t.Errorf("idle rules raised the feature level to %d", level)
+		}
+
+		smallHook.setDown(true)
+		occupyRooms(small, "room", 41)
+		occupyRooms(big, "burst", 600)
+		c.Nodes[0].Kill()
+		c.Start()
+		answer, err := pull(small, 480)
+		small.Must(err)
+		small.Expect(answer, `"channel":"room0"`, `"channel":"room40"`)
+		_, err = pull(big, 480)
+		big.Refused(err, "40011")
+		smallHook.setDown(false)
+		smallHook.await(small, "map[occupied:41 vacated:41]")
+		occupyRooms(idle, "room", 1)
+		idleHook.await(idle, "map[occupied:1]")
+	})
+}
+
+func TestStatusReportsAFullLogWithAnOlderNode(t *testing.T) {
+	options := nodetest.Options{
+		Configure: func(c *config.Config) { c.StateEvents.Retention, c.StateEvents.RetentionMax = 50, 100 },
+		Tune:      func(_ int, o *node.Options) { o.Level = raftstore.Level4 },
+	}
+	nodetest.Run(t, options, func(c *nodetest.Cluster) {
+		small := c.App()
+		hook := withStateHook(small)
+		hook.setDown(true)
+		occupyRooms(small, "room", 3)
+		occupyRooms(c.App().Create(), "burst", 150)
+		small.AwaitStatus("event_log_full", true)
+		hook.setDown(false)
+		hook.await(small, "map[occupied:3]") // the rule had read them, and the fold keeps them
+	})
+}

@@ -1,0 +1,286 @@
+package wholenode
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"innkeeper/cluster/ring"
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
+	"innkeeper/packaging/libraries/go/backend"
+)
+
+var (
+	jobSeeds     = flag.Int("job-seeds", 4, "number of seeds for TestJobsUnderFaults")
+	firstJobSeed = flag.Int("first-job-seed", 1, "the first of them")
+)
+
+// jobSimulation injects faults before, during and after the writes of real workers. Even seeds store their messages.
+type jobSimulation struct {
+	*chatApp
+	persisted bool
+	calm      atomic.Bool
+	tasks     sync.WaitGroup
+	// victims passes a write to the test's goroutine, if that is not busy with the previous fault and waits for this kind of write.
+	victims map[string]chan jobWrite
+	// channels maps the tokens of jobs to their channels.
+	channels sync.Map
+
+	mu     sync.Mutex
+	random *rand.Rand
+	faults map[string]int
+}
+
+// jobOps are the kinds of writes that the simulated workers make.
+var jobOps = []string{"open", "save", "begin", "append", "reply", "interrupt", "fail"}
+
+// jobWrite is a write that is about to be sent.
+type jobWrite struct {
+	Op, Token string
+	gateway   string
+}
+
+func (s *jobSimulation) roll(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.random.IntN(n)
+}
+
+func (s *jobSimulation) count(fault string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.faults[fault]++
+}
+
+// faultyWorker is the network of one worker process.
+type faultyWorker struct {
+	*jobSimulation
+	alive context.Context
+	kill  context.CancelFunc
+}
+
+var errInjected = errors.New("injected fault")
+
+func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
+	if w.alive.Err() != nil {
+		return nil, errInjected
+	}
+	if r.URL.Path != "/jobs/write" || w.calm.Load() {
+		return w.HTTP.Transport.RoundTrip(r)
+	}
+	body, _ := io.ReadAll(r.Body)
+	var batch struct{ Writes []jobWrite }
+	_ = json.Unmarshal(body, &batch)
+	write := batch.Writes[w.roll(len(batch.Writes))]
+	write.gateway = r.URL.Hostname()
+	deliver := func() {
+		_, _ = w.Call(r.Method, r.URL.String(), string(body), "Authorization", r.Header.Get("Authorization"))
+	}
+	deliverLate := func() {
+		time.Sleep(time.Duration(w.roll(15_000)) * time.Millisecond)
+		deliver()
+	}
+	switch dice := w.roll(80); {
+	case dice < 3:
+		w.count("worker killed at " + write.Op)
+		w.kill()
+		w.tasks.Go([]func(){func() {}, deliver, deliverLate}[dice])
+	case dice < 11:
+		w.count("response lost")
+		deliver()
+	case dice < 16:
+		w.count("request delayed")
+		w.tasks.Go(deliverLate)
+	default:
+		select {
+		case w.victims[write.Op] <- write:
+		default:
+		}
+		r = r.Clone(r.Context())
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		return w.HTTP.Transport.RoundTrip(r)
+	}
+	return nil, errInjected
+}
+
+// Crashes can use up the attempts of any question, so only this channel has few.
+const poisonedChannel = "private:poisoned"
+
+var simulatedChats = []string{"private:a", "private:b", "private:c", poisonedChannel}
+
+// keepWorking replaces a worker when it was killed, and sometimes deploys a new one.
+func (s *jobSimulation) keepWorking(ctx context.Context) {
+	for ctx.Err() == nil {
+		w := &faultyWorker{jobSimulation: s}
+		w.alive, w.kill = context.WithCancel(ctx)
+		stop := s.work(backend.WorkConfig{HTTPClient: &http.Client{Transport: w}, FinishTimeout: time.Second}, func(ctx context.Context, job *backend.Job) error {
+			s.channels.Store(job.Token, job.Channel)
+			if job.Channel == poisonedChannel {
+				return answerQuestions(2)(ctx, job)
+			}
+			return answerQuestions(1000)(ctx, job)
+		})
+		select {
+		case <-w.alive.Done():
+		case <-time.After(time.Duration(10+s.roll(40)) * time.Second):
+			s.count("deployment")
+		}
+		s.tasks.Go(stop)
+	}
+}
+
+// chooseVictim returns the gateway of a write, the owner of its channel, or any core node, which can be a replica or the leader.
+func (s *jobSimulation) chooseVictim(write jobWrite) (role string, _ *nodetest.Node) {
+	channel, _ := s.channels.Load(write.Token)
+	table := s.Nodes[0].Status().Table
+	dice := s.roll(5)
+	for _, n := range s.Nodes {
+		switch {
+		case dice < 2 && nodetest.NodeIP(n.Index) == write.gateway:
+			return "gateway", n
+		case dice > 2 && len(table) > 0 && n.Status().Node == table[ring.Partition(ring.Hash(s.ID, channel.(string)), len(table))].Owner:
+			return "owner", n
+		}
+	}
+	return "core node", s.Nodes[s.roll(3)]
+}
+
+// failNode fails a node before, during or just after a write, which crosses up to six links of 1 to 2 ms.
+func (s *jobSimulation) failNode(write jobWrite) {
+	role, n := s.chooseVictim(write)
+	time.Sleep(time.Duration(s.roll(12_000)) * time.Microsecond)
+	dice := s.roll(6)
+	switch {
+	case dice >= 4 && s.persisted:
+		s.count("cluster restarted at " + write.Op)
+		for _, n := range s.Nodes {
+			n.CutPower()
+		}
+		for _, n := range s.Nodes {
+			_ = n.Wait()
+		}
+	case dice < 2:
+		s.count(role + " hung at " + write.Op)
+		s.Network.Pause(nodetest.NodeIP(n.Index))
+	default:
+		s.count(role + " killed at " + write.Op)
+		n.Kill()
+	}
+	time.Sleep(time.Duration(1+s.roll(10)) * time.Second)
+	s.Network.HealAll()
+	s.Start()
+	time.Sleep(10 * time.Second) // G7 needs the replicas to catch up
+}
+
+// askQuestions returns how many questions the cluster has accepted.
+func (s *jobSimulation) askQuestions(channel string) (i int) {
+	for ; !s.calm.Load(); i++ {
+		text := fmt.Sprint(i, []string{"", " streamed", " in three"}[s.roll(3)])
+		if channel == poisonedChannel && i%4 == 1 {
+			text += " poison"
+		}
+		s.send(channel, "question", text)
+		time.Sleep(time.Duration(s.roll(8000)) * time.Millisecond)
+	}
+	return i
+}
+
+// check judges G15 on one channel. Centrifugo's stream also shows a draft that was closed twice.
+func (s *jobSimulation) check(channel string, asked int) error {
+	var questions, replies []chatMessage
+	for _, m := range s.history(channel) {
+		if m.Name == "question" {
+			questions = append(questions, m)
+		} else if m.Extras.Headers.Status != "interrupted" || channel != poisonedChannel {
+			replies = append(replies, m)
+		}
+	}
+	if len(replies) != len(questions) || len(questions) != asked {
+		return fmt.Errorf("of %d questions, the history has %d, with %d replies: %v", asked, len(questions), len(replies), replies)
+	}
+	stream, err := s.CentrifugoAPI("history", `{"channel":"`+channel+`","limit":-1}`)
+	for i, q := range questions {
+		reply := replies[i].Extras.Headers
+		answered := reply.Status == "complete" && replies[i].Data == q.Data || reply.Status == "failed" && channel == poisonedChannel
+		if reply.Question != q.Serial || !answered {
+			return fmt.Errorf("the question %v has the reply %v", q, replies[i])
+		}
+		if n := strings.Count(stream, `"question":"`+q.Serial); reply.Status == "complete" && n != 1 {
+			return errors.Join(err, fmt.Errorf("the stream has %d replies to %v: %s", n, q, stream))
+		}
+	}
+	return nil
+}
+
+func (s *jobSimulation) run() {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer s.tasks.Wait()
+	defer cancel()
+	defer s.calm.Store(true)
+	s.rest("PUT", "/worker-groups/agents", `{"prefix":"private:"}`)
+	s.MustOpen("ably/websocket", nodetest.Ann, simulatedChats...).Close() // the vacate delay outlasts the run
+	s.Network.DefaultDelay(time.Millisecond, time.Millisecond)
+	for range 2 {
+		s.tasks.Go(func() { s.keepWorking(ctx) })
+	}
+	var users sync.WaitGroup
+	asked := make([]int, len(simulatedChats))
+	for i, channel := range simulatedChats {
+		users.Go(func() { asked[i] = s.askQuestions(channel) })
+	}
+	for end := time.After(time.Minute); !s.calm.Load(); {
+		select {
+		case write := <-s.victims[jobOps[s.roll(len(jobOps))]]:
+			s.failNode(write)
+		case <-time.After(4 * time.Second): // that kind is rare
+		case <-end:
+			s.calm.Store(true)
+		}
+	}
+	users.Wait()
+	time.Sleep(15 * time.Second) // for the delayed requests
+	deadline := time.Now().Add(2 * time.Minute)
+	for i, channel := range simulatedChats {
+		for err := s.check(channel, asked[i]); err != nil; err = s.check(channel, asked[i]) {
+			if time.Now().After(deadline) {
+				s.Fatalf("G15: %s: %v", channel, err)
+			}
+			time.Sleep(5 * time.Second)
+		}
+	}
+}
+
+func TestJobsUnderFaults(t *testing.T) {
+	t.Parallel()
+	for seed := *firstJobSeed; seed < *firstJobSeed+*jobSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			s := &jobSimulation{persisted: seed%2 == 0, random: rand.New(rand.NewPCG(uint64(seed), 0)), faults: map[string]int{}}
+			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: seed / 2 % 2, Configure: func(cfg *config.Config) {
+				cfg.StateEvents.VacatedDelay = 10 * time.Minute
+				if !s.persisted {
+					cfg.Channels.Retention = 10 * time.Minute // the checker reads the history
+				}
+			}}, func(c *nodetest.Cluster) {
+				s.victims = map[string]chan jobWrite{}
+				for _, op := range jobOps {
+					s.victims[op] = make(chan jobWrite)
+				}
+				s.chatApp = newChatApp(c.App(), map[bool]string{true: `,"persist":"1h"`}[s.persisted])
+				s.run()
+				c.T.Logf("%d questions; %v", s.asked.Load(), s.faults)
+			})
+		})
+	}
+}

@@ -1,0 +1,190 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/gateway"
+	"innkeeper/transport/limits/exchange"
+	"innkeeper/transport/limits/inflight"
+)
+
+const (
+	// writeBytes is what a write is charged for its goroutine and its frames, in the units of a request body.
+	writeBytes = 1 << 10
+	// flushDelay is how long a result waits for others of its batch.
+	flushDelay = 2 * time.Millisecond
+	// briefWait is how long a channel may have had no job without a check for expired messages.
+	briefWait = 10 * time.Second
+)
+
+// result is one line of the response to a batch.
+type result struct {
+	ID       string   `json:"id"`
+	Position position `json:"position"`
+	Gap      bool     `json:"gap,omitempty"` // for opOpen: messages may have expired before they were acknowledged
+	Error    *failure `json:"error,omitempty"`
+}
+
+// write performs a batch. The writes run concurrently and are answered as they complete, because a hook or a failover delays only some.
+func (a *API) write(w http.ResponseWriter, r *http.Request, worker auth.Identity) *errcode.Error {
+	ctx := gateway.WithFreeRepeats(r.Context())
+	var batch struct {
+		Writes []write `json:"writes"`
+	}
+	if _, err := readBody(r, a.Gateway.Admission().Limiters.Of(worker.App).MaxRequestSize(maxBodyBytes), &batch); err != nil {
+		return err
+	}
+	if len(batch.Writes) > maxItems {
+		return errTooManyItems
+	}
+	if err := inflight.Charge(ctx, len(batch.Writes)*writeBytes); err != nil {
+		return err
+	}
+	if !a.Features.Active(protocol.JobReceipts) {
+		if err := a.Features.Require(ctx, protocol.JobReceipts); err != nil {
+			return unavailable(err)
+		}
+	}
+	exchange.Acknowledge(ctx)
+	results := make(chan result, len(batch.Writes))
+	for _, one := range batch.Writes {
+		go func() {
+			done, err := a.perform(ctx, &worker, one)
+			done.ID, done.Error = one.ID, failureOf(retryable(err))
+			results <- done
+		}()
+	}
+	respond(w, results)
+	return nil
+}
+
+// respond waits for as many results as the channel holds, even if the worker is gone.
+func respond(w http.ResponseWriter, results <-chan result) {
+	setLineHeaders(w.Header())
+	timer := time.NewTimer(time.Second)
+	defer timer.Stop()
+	for left, unflushed := cap(results), false; left > 0; {
+		select {
+		case r := <-results:
+			_, _ = w.Write(appendLine(nil, r))
+			if !unflushed {
+				timer.Reset(flushDelay)
+			}
+			left, unflushed = left-1, true
+		case <-timer.C:
+			if !unflushed {
+				_, _ = io.WriteString(w, heartbeat)
+			}
+			_ = http.NewResponseController(w).Flush()
+			timer.Reset(time.Second)
+			unflushed = false
+		}
+	}
+}
+
+func (a *API) perform(ctx context.Context, worker *auth.Identity, w write) (result, *errcode.Error) {
+	if err := w.validate(); err != nil {
+		return result{}, err
+	}
+	id, err := a.Keys.Authenticate(auth.Credentials{Token: w.Token})
+	if err != nil {
+		return result{}, err
+	}
+	if id.KeyName != worker.KeyName || id.Assignment().Group == "" {
+		return result{}, errcode.Errorf(errcode.BadParamValue, "the token is not that of an assignment with receipts for the key %s", worker.KeyName)
+	}
+	at, err := a.publish(ctx, &id, &w)
+	if err != nil && err.Code == errcode.NotFound && w.Position.Draft != "" {
+		// The draft has expired or was erased. With another ID, a retry takes this path too, and so learns the serial of a new draft.
+		w.ID, w.Position.Draft = w.ID+"-new", ""
+		at, err = a.publish(ctx, &id, &w)
+	}
+	if err != nil || w.Op != opOpen {
+		return result{Position: at}, err
+	}
+	return a.findStart(ctx, &id)
+}
+
+func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (position, *errcode.Error) {
+	job := id.Assignment()
+	p, invalid := w.publish(job.Group)
+	p.Name, p.Fence = job.Channel, job.Fence
+	if p.Receipt.Attempts > 0 {
+		p.Receipt.Fence = job.Fence
+	}
+	if len(p.Messages) > 0 {
+		draft := gateway.Draft{Publish: &p, Invalid: invalid, Context: ctx}
+		if frame.Edits(p.Messages) {
+			draft.Kind = gateway.KindEdit
+		}
+		if err := a.Gateway.Admission().Admit(id, draft); err != nil {
+			return position{}, err
+		}
+		if err := a.Keys.Recheck(id, nil); err != nil { // a hook may have taken long
+			return position{}, err
+		}
+	}
+	published, err := a.Gateway.Channels().Publish(ctx, id.App, job.Channel, p)
+	if err != nil {
+		return position{}, explain(err)
+	}
+	return positionAfter(p.Receipt, published.Serial), nil
+}
+
+// findStart follows a job's first publish. The owner refuses earlier jobs from then on, and all that they have written is visible.
+func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *errcode.Error) {
+	job, channels := id.Assignment(), a.Gateway.Channels()
+	found, err := channels.History(ctx, id.App, job.Channel, frame.History{ReceiptOf: job.Group, After: serial.Point(job.FloorMs - 1).Position()})
+	if err != nil {
+		return r, explain(err)
+	}
+	for _, d := range found.Deliveries {
+		r.Position = positionAfter(d.Receipt, d.Serial)
+		if d.Receipt.Attempts > 0 && d.Receipt.Fence == job.Blocked {
+			r.Position.Attempts--
+		}
+	}
+	r.Position = r.Position.notBefore(job.FloorMs)
+	waitingMs := job.UnservedMs
+	if asked := serial.PublishOf(r.Position.Question); !asked.IsZero() { // it may have expired while its reply was being refused
+		waitingMs = min(waitingMs, asked.UnixMs()-1)
+	}
+	if a.Keys.Clock.Now().Sub(time.UnixMilli(waitingMs)) < briefWait {
+		return r, nil
+	}
+	since, err := channels.History(ctx, id.App, job.Channel, frame.History{After: serial.Point(waitingMs).Position(), Raw: true, Limit: 1})
+	if err != nil {
+		return r, explain(err)
+	}
+	r.Gap = !since.Complete
+	return r, nil
+}
+
+// retryable gives a status that workers retry to the refusals that do not depend on the message. For clients, these have the status that
+// Ably's SDKs expect. err may be nil.
+func retryable(err *errcode.Error) *errcode.Error {
+	switch {
+	case err == nil:
+	case err.Code == errcode.RejectedByRule && err.Detail["cause"] == errcode.CauseHookUnavailable:
+		return err.WithStatus(http.StatusServiceUnavailable)
+	case err.Code == errcode.MonthlyQuota, err.Code == errcode.ChannelLimit:
+		return err.WithStatus(http.StatusTooManyRequests)
+	}
+	return err
+}
+
+func explain(err error) *errcode.Error {
+	if refusal, ok := errors.AsType[*errcode.Error](err); ok {
+		return refusal
+	}
+	return unavailable(err)
+}

@@ -1,0 +1,34 @@
+package workers
+
+import (
+	"fmt"
+	"strings"
+
+	"innkeeper/raftstore/workers"
+)
+
+// notice returns the warnings for a poll with cursor 0, or "". demoted is the result of Poll.demoteFinished.
+func (c *call) notice(p *Poll, w workers.Worker, demoted int) string {
+	var warnings []string
+	if spelling := c.spellingNotice(); spelling != "" {
+		warnings = append(warnings, spelling)
+	}
+	if demoted > 0 {
+		warnings = append(warnings, fmt.Sprintf(
+			`the outcome "finished" was treated as "released" for %d of the jobs, because the cursor is 0; report "released" after a lost lease or a shutdown`, demoted))
+	}
+	if p.Capacity == 0 {
+		warnings = append(warnings, fmt.Sprintf("the request has no capacity, so this worker gets at most %d channels; set capacity to the number of jobs that it can run", w.Capacity))
+	}
+	return strings.Join(warnings, "; ")
+}
+
+// spellingNotice explains to a joining worker why it may get no channels. It returns "" if there is no doubt about the prefix.
+func (c *call) spellingNotice() string {
+	g, err := c.find()
+	spelling, _ := c.cfg.PusherSpelling(c.id.App, g.Prefix)
+	if err != nil || spelling == "" {
+		return ""
+	}
+	return fmt.Sprintf("the prefix %.100q matches no Pusher channel; to serve the Pusher channels that start with it, use a group with the prefix %.120q", g.Prefix, spelling)
+}

@@ -1,0 +1,43 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: the messages of a moved app are in no share
+  file: sampler.go
+  old: 'l.share.add(&increase)'
+  new: 'l.share.add(&Counters{})'
+  run: TestBilling
+  want: G8
+  says: is billed for
+- name: a peak is explained without its remaining channels
+  file: composition.go
+  old: 'p.Channels > 0'
+  new: 'p.Channels < 0'
+  run: TestBilling
+  want: G8
+  says: the parts of a peak add up to
+- name: past usage gets today's labels
+  file: ../attribution/history.go
+  old: 's.AtMs < ms'
+  new: 'ms > 0'
+  run: TestBilling
+  want: G8
+  says: has the plan
+- name: a period is final as soon as it has ended
+  file: ../usage/build.go
+  old: 'min(b.watermark.FinalMs, b.nowMs)'
+  new: 'b.nowMs'
+  run: TestBilling
+  want: G8
+  says: a final period has changed
+- name: a correction of the clock drops the misdated usage
+  file: correction.go
+  old: 's.now[Minute].Merge(&found.later[u])'
+  new: 's.now[Minute].Merge(&Row{})'
+  run: TestBillingAfterAWrongDate
+  want: G8
+  says: the months have
+- name: a quiet app's statistics read every window
+  file: archive.go
+  old: 'w.blocks = nil'
+  new: '_ = w'
+  run: TestOtherCustomersCostNothingWithAge
+  in: ./cmd/node/wholenode
+  says: 'the cost grows with the history of other customers: client GET /stats'

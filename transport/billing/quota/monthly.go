@@ -1,0 +1,228 @@
+package quota
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"innkeeper/actor/std/tick"
+	"innkeeper/cluster/tables"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/limits"
+)
+
+// monthlyNames are the limits that monthly handles.
+var monthlyNames = [...]limits.Name{limits.MonthlyMessages, limits.MonthlyBytes}
+
+// monthly enforces monthly limits. The leader compares them with the meter and commits each milestone together with its event. Every
+// node refuses publishes according to the committed milestones, so a restart changes nothing.
+type monthly struct {
+	c        *Config
+	limiters *limits.Limiters
+
+	mu         sync.Mutex
+	milestones tables.Copy[milestone]
+	monthMs    int64                      // for which the limiters were last set
+	due        map[limits.Scope]time.Time // scopes that each check examines, until a time
+	sweep      []limits.Scope             // those that the current sweep has not examined yet
+}
+
+type milestone struct {
+	scope limits.Scope
+	limits.Milestone
+}
+
+const (
+	// dueFor is how long a scope is examined after its limits have changed. That includes a failover.
+	dueFor = 15 * time.Second
+	// countedDueFor is the same after its usage has grown. It allows for some retries.
+	countedDueFor = 2 * time.Second
+	// sweepScopes is how many other scopes each check examines, in case a former leader has left a milestone unrecorded.
+	sweepScopes = 50
+)
+
+func newMonthly(c *Config, limiters *limits.Limiters) *monthly {
+	return &monthly{c: c, limiters: limiters, due: map[limits.Scope]time.Time{}}
+}
+
+// update applies changes of TableLevels.
+func (m *monthly) update(changes tables.Changes) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, d := range m.milestones.Update(changes, func(row tables.Row) (milestone, bool) {
+		if k, ok := parseLevelKey(row.Key); ok && k.Name.Monthly() && len(row.Value) > 0 {
+			return milestone{k.Scope, decodeMilestone(row.Value)}, true
+		}
+		return milestone{}, false
+	}) {
+		m.enforce(cmp.Or(d.New, d.Old).scope, m.month())
+	}
+}
+
+// limitsChanged must be called after the limits of some scopes have changed.
+func (m *monthly) limitsChanged(scopes iter.Seq[limits.Scope]) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for scope := range scopes {
+		if set := m.limiters.Limits(scope); set.HasMonthly() {
+			m.due[scope] = time.Now().Add(dueFor)
+		}
+		m.enforce(scope, m.month())
+	}
+}
+
+func (m *monthly) allLimitsChanged() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sweep = nil
+	m.enforceAll(m.month())
+}
+
+// noteCounted makes the scopes due whose usage has grown.
+func (m *monthly) noteCounted() {
+	apps := m.c.TakeCounted() // also without monthly limits, or the IDs would accumulate
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	until := time.Now().Add(countedDueFor)
+	for _, app := range apps {
+		for _, n := range monthlyNames {
+			for k := range m.limiters.Of(app).Keys(n) {
+				if until.After(m.due[k.Scope]) {
+					m.due[k.Scope] = until
+				}
+			}
+		}
+	}
+}
+
+func decodeMilestone(value []byte) limits.Milestone {
+	var about levelRow
+	_ = json.Unmarshal(value[1:], &about) // an unreadable milestone does not hold, and the leader replaces it
+	return limits.Milestone{Level: limits.Level(value[0]), MonthMs: about.MonthMs, Threshold: about.Threshold}
+}
+
+// month returns the start of the current month, by the time that the meter uses.
+func (m *monthly) month() int64 { return meter.Month.Start(m.c.Clock.Earliest().UnixMilli()) }
+
+// reached returns the committed milestone of a limit. m.mu is held.
+func (m *monthly) reached(k limits.Key) limits.Milestone {
+	return cmp.Or(m.milestones.Get(levelKey(k)), &milestone{}).Milestone
+}
+
+// enforce tells the limiters whether a scope has used up a quota. m.mu is held.
+func (m *monthly) enforce(scope limits.Scope, monthMs int64) {
+	var name limits.Name
+	exhausted := false
+	for _, n := range monthlyNames {
+		k := limits.Key{Scope: scope, Name: n}
+		if reached := m.reached(k); reached.Level == limits.Exceeded && reached.Holds(m.limiters.Limit(k), monthMs) {
+			name, exhausted = n, true
+		}
+	}
+	m.limiters.SetExhausted(scope, name, exhausted)
+}
+
+// enforceAll is enforce for every scope that has reached a threshold. Those milestones may have to be reset. m.mu is held.
+func (m *monthly) enforceAll(monthMs int64) {
+	m.monthMs = monthMs
+	for reached := range m.milestones.Values() {
+		if reached.Level != limits.Normal {
+			m.enforce(reached.scope, monthMs)
+			m.due[reached.scope] = time.Now().Add(dueFor)
+		}
+	}
+}
+
+// used returns a scope's usage in a month.
+func (m *monthly) used(k limits.Key, monthMs int64) int64 {
+	series := meter.AccountSeries(k.Scope.ID())
+	if app, ok := k.Scope.App(); ok {
+		series = meter.AppSeries(app)
+	}
+	counters := m.c.Month(series, monthMs)
+	if k.Name == limits.MonthlyBytes {
+		return int64(counters.Bytes())
+	}
+	return int64(counters.Messages())
+}
+
+// run checks the limits until ctx ends.
+func (m *monthly) run(ctx context.Context) {
+	ticker := tick.Every(reportInterval)
+	for {
+		select {
+		case <-ticker.Next():
+		case <-ctx.Done():
+			return
+		}
+		if err := m.check(ctx); err != nil && ctx.Err() == nil {
+			m.c.Logger.Warn("cannot record the level of a monthly limit; retrying", "err", err)
+		}
+	}
+}
+
+// check admits publishes again in a new month. On the leader, it commits the milestones that were reached.
+func (m *monthly) check(ctx context.Context) error {
+	m.noteCounted()
+	monthMs := m.month()
+	for _, scope := range m.nextScopes(monthMs, m.c.Cluster.Leads()) {
+		for _, n := range monthlyNames {
+			k := limits.Key{Scope: scope, Name: n}
+			if limit := m.limiters.Limit(k); limit != (limits.Limit{}) {
+				if err := m.record(ctx, k, limit, monthMs, m.used(k, monthMs)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// nextScopes returns the scopes that a leader examines now.
+func (m *monthly) nextScopes(monthMs int64, leads bool) []limits.Scope {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if monthMs != m.monthMs {
+		m.enforceAll(monthMs)
+	}
+	now := time.Now()
+	maps.DeleteFunc(m.due, func(_ limits.Scope, until time.Time) bool { return now.After(until) })
+	if !leads {
+		return nil
+	}
+	if len(m.sweep) == 0 {
+		m.sweep = m.limiters.ScopesWith(monthlyNames[:]...)
+	}
+	n := min(len(m.sweep), sweepScopes)
+	scopes := slices.AppendSeq(slices.Clone(m.sweep[:n]), maps.Keys(m.due))
+	m.sweep = m.sweep[n:]
+	return scopes
+}
+
+// record commits the milestones of one limit. It starts from the log, which may be ahead of what was applied.
+func (m *monthly) record(ctx context.Context, k limits.Key, limit limits.Limit, monthMs, used int64) error {
+	var reached limits.Milestone
+	if row, ok := m.c.Log.Row(TableLevels, levelKey(k)); ok && len(row.Value) > 0 {
+		reached = decodeMilestone(row.Value)
+	}
+	if reached.MonthMs > m.c.Clock.Now().Add(time.Hour).UnixMilli() {
+		reached.MonthMs = 0 // a wrong clock has dated it, so it would hold until the end of that month
+	}
+	for _, step := range reached.Advance(limit, monthMs, used) {
+		about, _ := json.Marshal(levelRow{SinceMs: m.c.Clock.Now().UnixMilli(), MonthMs: step.MonthMs, Threshold: step.Threshold})
+		change := Change{Table: TableLevels, Key: levelKey(k), Level: step.Level, About: about}
+		if step.Level != limits.Normal {
+			m.c.Logger.Info("a monthly limit has reached a threshold", "scope", k.Scope, "limit", k.Name, "level", step.Level, "value", used)
+			change.notify(m.limiters.Apps(k.Scope), Notice{Name: k.Name.String(), Scope: k.Scope.Kind(), ID: k.Scope.ID(), Value: used, Threshold: step.Threshold})
+		}
+		if err := m.c.Log.Announce(ctx, change); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+// Package statement stores the bill of each account when its billing cycle closes. A statement outlives the hours and days from which it
+// was computed, and keeps the limits that applied.
+//
+//   - statement.go: the format.
+//   - issuer.go: the leader stores the statements that are due.
+//   - revision.go, attempts.go: which statements have to be replaced.
+//   - delay.go: what the status reports if that stalls.
+//   - store.go: statements as documents of the meter.
+//   - service.go: the operations of the control API and of the customers' page.
+package statement
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"innkeeper/transport/billing/coverage"
+	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/usage"
+	"innkeeper/transport/limits"
+)
+
+// Statement is the usage of one account in one billing cycle. Its JSON is also the stored format, so never rename a field.
+type Statement struct {
+	// ID is unique within an account ID, and sorts by the end of the cycle.
+	ID          string `json:"id"`
+	Account     string `json:"account"`
+	Incarnation int    `json:"incarnation"`
+	Month       string `json:"month"` // in which the cycle began
+	Timezone    string `json:"timezone"`
+	// Revision starts at 1. The correction of a wrong clock, or the loss of a file, adds a higher one.
+	Revision int       `json:"revision"`
+	Issued   time.Time `json:"issued"`
+	// Reissued reports that the statement replaces one that was in a lost file, and which may have been billed.
+	Reissued bool `json:"reissued,omitempty"`
+	// Superseded reports that the statement was issued by a wrong clock, and must not be billed.
+	Superseded bool `json:"superseded,omitempty"`
+	// Limits applied at the end of the cycle. They are nil if that is unknown.
+	Limits *limits.Set `json:"limits,omitempty"`
+	// Report has the row of the account, followed by its share of each app.
+	usage.Report
+}
+
+// stored is what a document holds.
+type stored struct {
+	Statement
+	// Corrected is the term of the last clock correction before the statement was issued.
+	Corrected uint64 `json:"corrected,omitempty"`
+}
+
+// ref identifies a statement.
+type ref struct {
+	account  meter.Account
+	endMs    int64
+	revision int
+}
+
+const idTimeLayout = "20060102T1504Z"
+
+func (r ref) id() string {
+	return fmt.Sprintf("%s-%d-%d", time.UnixMilli(r.endMs).UTC().Format(idTimeLayout), r.account.Incarnation, r.revision)
+}
+
+// supersededBy reports whether the clock was corrected after the statement was issued, back to a time before the end of its cycle.
+func (s *stored) supersededBy(corrections []coverage.Gap) bool {
+	return slices.ContainsFunc(corrections, func(g coverage.Gap) bool { return g.Term > s.Corrected && g.FromMs < s.End.UnixMilli() })
+}
+
+// List is a page of statements.
+type List struct {
+	Statements []Statement `json:"statements"`
+	// Next is the value of after for the next page, or "".
+	Next string `json:"next,omitempty"`
+	// Current is the running cycle of the selected account.
+	Current *Running `json:"current,omitempty"`
+	// Pending is the number of selected cycles that have yet to get a statement. It is set only if a month is selected.
+	Pending int `json:"pending"`
+	// Warning says why the cluster issues no statements.
+	Warning string `json:"warning,omitempty"`
+}
+
+// Running is a cycle that has not ended.
+type Running struct {
+	Start    time.Time `json:"start"`
+	End      time.Time `json:"end"`
+	Timezone string    `json:"timezone"`
+}
+
+// Table returns the rows of all statements for an export.
+func (l *List) Table() usage.Table {
+	reports, labels := make([]*usage.Report, len(l.Statements)), [][]any{{"statement", "reissued", "timezone"}}
+	for i := range l.Statements {
+		s := &l.Statements[i]
+		reports[i] = &s.Report
+		for range s.Rows {
+			labels = append(labels, []any{s.ID, strconv.FormatBool(s.Reissued), s.Timezone})
+		}
+	}
+	table := usage.TableOf(reports...)
+	for i := range table {
+		table[i] = append(table[i], labels[i]...)
+	}
+	return table
+}

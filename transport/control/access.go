@@ -1,0 +1,213 @@
+package control
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+	"time"
+
+	"innkeeper/cluster/clock"
+	"innkeeper/transport/limits/exchange"
+)
+
+// Access says who may do what on the admin listener.
+type Access struct {
+	// Tokens let in whoever shows one, as a Bearer token, with the role Admin. Without any tokens, named ones included, the
+	// control API lets in this machine only.
+	Tokens []string
+	// Named are tokens with a name and a role.
+	Named []Credential
+	// Anonymous is what may be read without a token.
+	Anonymous Anonymous
+	// People is the key of sessions of people who sign in at an identity provider, and SignOn where they begin; "" for none.
+	People, SignOn string
+	// SignedOut are the sessions that were ended before their time. Nil: sessions end by themselves only.
+	SignedOut SignedOut
+	// Trusted lets everybody in where there are no tokens: whoever gets here has shown a certificate. For simulations as well.
+	Trusted bool
+	// Clock is the time by which sessions expire; nil is the local clock.
+	Clock *clock.Clock
+	// Current returns the Access that is in effect now, for requests in progress. It may be nil if this one is never replaced.
+	Current func() *Access
+}
+
+// Credential is a token with a name and a role.
+type Credential struct {
+	Name  string
+	Role  Role
+	Token string
+}
+
+// Identity is who sends a request.
+type Identity struct {
+	Name  string // of the token, or "loopback" or "anybody" where there are none
+	Role  Role
+	Until time.Time // when it ends; zero for never
+
+	session string // id of the session by which it is known, "" for none
+}
+
+// HasTokens reports whether clients can show a token at all.
+func (a *Access) HasTokens() bool { return len(a.Tokens)+len(a.Named) > 0 }
+
+// unnamed begins the names of Access.Tokens.
+const unnamed = "admin.tokens["
+
+// credentials are all tokens.
+func (a *Access) credentials() []Credential {
+	list := make([]Credential, 0, len(a.Tokens)+len(a.Named))
+	for i, token := range a.Tokens {
+		list = append(list, Credential{fmt.Sprintf("%s%d]", unnamed, i), Admin, token})
+	}
+	return append(list, a.Named...)
+}
+
+// TokenOf is the token that a request shows, "" for none.
+func TokenOf(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") && token != "" {
+		return token
+	}
+	if r.URL.Path == SessionPath && r.Method == http.MethodPost {
+		return r.PostFormValue("token")
+	}
+	return ""
+}
+
+// Check says who asks, or why it is not let in: an error with its status.
+func (a *Access) Check(r *http.Request) (Identity, error) {
+	if !a.HasTokens() {
+		if a.Trusted {
+			return Identity{Name: "anybody", Role: Admin}, nil
+		}
+		return Identity{Name: "loopback", Role: Admin}, checkLoopback(r)
+	}
+	token := TokenOf(r)
+	if token == "" {
+		if id, ok := a.session(r, a.Clock.Now()); ok {
+			return id, nil
+		}
+		return Identity{}, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "no token: send one of admin.tokens or admin.access of the node's configuration, as Authorization: Bearer TOKEN"}
+	}
+	given := sha256.Sum256([]byte(token))
+	var found Identity
+	for _, known := range a.credentials() { // all of them, so that the time tells nothing
+		hash := sha256.Sum256([]byte(known.Token))
+		if subtle.ConstantTimeCompare(given[:], hash[:]) == 1 && known.Role > found.Role {
+			found = Identity{Name: known.Name, Role: known.Role}
+		}
+	}
+	if found.Role == 0 {
+		return found, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "the token is not in admin.tokens or admin.access of the node's configuration"}
+	}
+	return found, nil
+}
+
+// require is Check for what needs a role.
+func (a *Access) require(r *http.Request, role Role) (Identity, error) {
+	who, err := a.Check(r)
+	if err == nil && who.Role < role && who.session != "" {
+		err = &Error{Status: http.StatusForbidden, Code: 40300, Message: fmt.Sprintf(
+			"a dashboard session is read-only, and this needs the role %v; enter a token with that role", role)}
+	} else if err == nil && who.Role < role {
+		err = &Error{Status: http.StatusForbidden, Code: 40300, Message: fmt.Sprintf(
+			"%s has the role %v, and this needs the role %v; use another token, or change the role in admin.access of the node's configuration", who.Name, who.Role, role)}
+	}
+	return who, err
+}
+
+// MayRead reports whether a client may read what the dashboard shows.
+func (a *Access) MayRead(r *http.Request) bool {
+	_, err := a.Check(r)
+	return err == nil || a.Anonymous == AnonymousViewer
+}
+
+// NameOf names a client for the audit log: by its token and its certificate.
+func (a *Access) NameOf(r *http.Request) string {
+	who, err := a.Check(r)
+	if err != nil {
+		who.Name = "anybody"
+	}
+	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
+		return who.Name
+	}
+	certificate := "certificate " + r.TLS.VerifiedChains[0][0].Subject.String()
+	if !a.HasTokens() {
+		return certificate
+	}
+	return who.Name + ", " + certificate
+}
+
+// checkLoopback lets in who is on this machine and says so: a page that was served under another name, or a proxy that
+// speaks for others, does not.
+func checkLoopback(r *http.Request) error {
+	const remedy = "; to use it from elsewhere set admin.tokens in the node's configuration"
+	refuse := func(text string) error {
+		return &Error{Status: http.StatusForbidden, Code: 40300, Message: text + remedy}
+	}
+	peer, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil || !peer.Addr().Unmap().IsLoopback() {
+		return refuse("the control API accepts requests only from this machine")
+	}
+	host := r.Host
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	if ip, err := netip.ParseAddr(strings.Trim(host, "[]")); host != "localhost" && (err != nil || !ip.IsLoopback()) {
+		return refuse("the control API accepts only the host names localhost and 127.0.0.1")
+	}
+	for _, header := range []string{"Forwarded", "X-Forwarded-For"} {
+		if r.Header.Get(header) != "" {
+			return refuse("the request came through a proxy, so its origin is unknown")
+		}
+	}
+	return nil
+}
+
+// Guard asks for the role that a request needs, before anything is changed or read. Without tokens, and with reading open, all that
+// is not the control API is open to whoever gets here.
+func (a *Access) Guard(next http.Handler) http.Handler {
+	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if public(r) {
+			if !strings.HasPrefix(r.URL.Path, Prefix+"/") {
+				exchange.Exempt(r.Context())
+			}
+			next.ServeHTTP(w, r)
+			return
+		}
+		who, err := a.admit(r)
+		if err != nil {
+			h.fail(w, err)
+			return
+		}
+		a.bind(r, who, func(current *Access) error {
+			_, err := current.admit(r)
+			return err
+		})
+		if who.Until.IsZero() {
+			next.ServeHTTP(w, r)
+			return
+		}
+		ctx, cancel := context.WithDeadline(r.Context(), who.Until) // ends streams as well
+		defer cancel()
+		if a.SignedOut != nil && r.URL.Path == livePath {
+			defer a.watch(ctx, cancel, who.session)()
+		}
+		next.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
+// admit checks a request that is not public. It returns the zero Identity if anonymous clients may make it.
+func (a *Access) admit(r *http.Request) (Identity, error) {
+	role := needed(r)
+	if role == Viewer && a.Anonymous.open(r) || !a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath && !isConsole(r) {
+		return Identity{}, nil
+	}
+	return a.require(r, role)
+}

@@ -1,0 +1,349 @@
+package control
+
+import (
+	"bytes"
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/control/paging"
+	"innkeeper/transport/internal/jsonscan"
+	"innkeeper/transport/web/redact"
+)
+
+// Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
+// that are not an *Error are told as 503 and noted in the log.
+type Op func(*Request) (any, error)
+
+// Request is what was asked for.
+type Request struct {
+	*http.Request
+	Token string // by what the client came in: the name of a token, or "token" for one without a name
+	Role  Role
+
+	body []byte
+	next string // see SetNext
+}
+
+const (
+	bodyMax = 256 << 10 // bytes of a body
+	// configurationMax is the same for the apps of a configuration file. The partition log bounds them compressed, and says what to do.
+	configurationMax = 8 << 20
+	// maxObjects and maxValues bound the memory that decoding a body takes.
+	maxObjects, maxValues = 50_000, 300_000
+)
+
+// Path is a part of the path, by the name it has in openapi.json.
+func (r *Request) Path(name string) string { return r.PathValue(name) }
+
+// Query are the parameters.
+func (r *Request) Query() url.Values { return r.URL.Query() }
+
+// Decode reads the body into a struct. Fields that it does not have are wrong.
+func (r *Request) Decode(into any) error {
+	if _, err := r.Map(); err != nil {
+		return err
+	}
+	d := json.NewDecoder(bytes.NewReader(r.body))
+	d.DisallowUnknownFields()
+	err := d.Decode(into)
+	if err == nil {
+		return nil
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return Invalid(Problem{Field: wrong.Field, Message: fmt.Sprintf("is a %s; it must be %s", wrong.Value, kindOf(wrong.Type.String()))})
+	}
+	if field, ok := strings.CutPrefix(err.Error(), "json: unknown field "); ok {
+		return Invalid(Problem{Field: strings.Trim(field, `"`), Message: "is not known; see openapi.json for what there is"})
+	}
+	return Invalid(Problem{Message: fmt.Sprintf("the body cannot be read: %v", err)})
+}
+
+func kindOf(typ string) string {
+	switch strings.TrimPrefix(typ, "*") {
+	case "string":
+		return "text"
+	case "int":
+		return "a whole number"
+	case "bool":
+		return "true or false"
+	}
+	return typ
+}
+
+// Map reads the body as an object. Numbers are json.Number. The caller may change it.
+func (r *Request) Map() (m map[string]any, err error) {
+	d := json.NewDecoder(bytes.NewReader(r.body))
+	d.UseNumber()
+	if err := d.Decode(&m); err != nil || m == nil {
+		why := "it is null"
+		if err != nil {
+			why = err.Error()
+		}
+		return nil, Invalid(Problem{Message: "the body must be a JSON object: " + why})
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return nil, Invalid(Problem{Message: "the body must be one JSON object, but it has trailing data"})
+	}
+	return m, nil
+}
+
+// created is an answer with status 201.
+type created struct{ body any }
+
+// Created is the answer to an operation that made something.
+func Created(body any) any { return created{body} }
+
+// CreatedBody returns the body of an answer that Created made, or nil.
+func CreatedBody(answer any) any {
+	c, _ := answer.(created)
+	return c.body
+}
+
+// NoContent is the answer of an operation with nothing to say.
+var NoContent any = struct{ noContent bool }{}
+
+// OpenAPI is the description of the API, OpenAPI 3.1 as JSON.
+//
+//go:embed openapi.json
+var OpenAPI []byte
+
+// Prefix begins the paths of all operations.
+const Prefix = "/v1"
+
+// ComparePath takes a POST that changes nothing.
+const ComparePath = Prefix + "/configuration/changes"
+
+// route is an operation of the document.
+type route struct{ method, path, id string }
+
+// routes reads the operations off the document.
+func routes(document []byte) ([]route, error) {
+	var doc struct {
+		Paths map[string]map[string]json.RawMessage
+	}
+	if err := json.Unmarshal(document, &doc); err != nil {
+		return nil, fmt.Errorf("control: openapi.json: %w", err)
+	}
+	var list []route
+	for _, path := range slices.Sorted(maps.Keys(doc.Paths)) {
+		for _, method := range slices.Sorted(maps.Keys(doc.Paths[path])) {
+			if method == "parameters" {
+				continue
+			}
+			var op struct {
+				OperationID string `json:"operationId"`
+			}
+			if err := json.Unmarshal(doc.Paths[path][method], &op); err != nil {
+				return nil, fmt.Errorf("control: openapi.json: %s %s: %w", method, path, err)
+			}
+			list = append(list, route{strings.ToUpper(method), path, op.OperationID})
+		}
+	}
+	return list, nil
+}
+
+// documentedRoutes parses the document only once, because a node builds its handler again when its configuration changes.
+var documentedRoutes = sync.OnceValues(func() ([]route, error) { return routes(OpenAPI) })
+
+// Config is what a handler is made of.
+type Config struct {
+	Access *Access
+	Ops    map[string]Op // by operation id
+	Logger *slog.Logger  // nil discards
+}
+
+type handler struct {
+	Config
+	large chan struct{} // capacity 1: held while a body that may exceed bodyMax is read and processed
+}
+
+// New makes the handler of /v1 and /openapi.json. It fails if operations and document do not agree.
+func New(c Config) (http.Handler, error) {
+	if c.Logger == nil {
+		c.Logger = slog.New(slog.DiscardHandler)
+	}
+	h := &handler{c, make(chan struct{}, 1)}
+	list, err := documentedRoutes()
+	if err != nil {
+		return nil, err
+	}
+	mux := http.NewServeMux()
+	methods, there := map[string][]string{}, map[string]bool{}
+	for _, r := range list {
+		op := c.Ops[r.id]
+		if op == nil {
+			return nil, fmt.Errorf("control: openapi.json has the operation %q (%s %s), but it has no handler", r.id, r.method, r.path)
+		}
+		there[r.id] = true
+		methods[r.path] = append(methods[r.path], r.method)
+		mux.Handle(r.method+" "+Prefix+r.path, h.serve(r, op))
+	}
+	for id := range c.Ops {
+		if !there[id] {
+			return nil, fmt.Errorf("control: the operation %q is not in openapi.json", id)
+		}
+	}
+	for path, allowed := range methods {
+		mux.HandleFunc(Prefix+path, func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Allow", strings.Join(allowed, ", "))
+			if path == "/apps" && r.Method == http.MethodPost {
+				h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
+					Message: "an app belongs to an account; create it with POST /v1/accounts/{account}/apps, such as /v1/accounts/default/apps"})
+				return
+			}
+			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
+				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, redact.KeyPath(r.URL.Path), strings.Join(allowed, ", "))})
+		})
+	}
+	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.Write(OpenAPI)
+	})
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("%s was not found; /openapi.json describes the routes", redact.KeyPath(r.URL.Path))})
+	})
+	guard := http.NewCrossOriginProtection()
+	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300, Message: "cross-origin requests that change state are not allowed"})
+	}))
+	return guard.Handler(mux), nil
+}
+
+func (h *handler) serve(route route, op Op) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		role := neededFor(route.method, route.path)
+		who, err := h.Access.require(r, role)
+		var answer any
+		if err == nil {
+			h.Access.bind(r, who, func(current *Access) error {
+				_, err := current.require(r, role)
+				return err
+			})
+			request := &Request{Request: r, Token: who.Name, Role: who.Role}
+			if strings.HasPrefix(who.Name, unnamed) {
+				request.Token = "token"
+			}
+			if route.bodyMax() > bodyMax && (r.ContentLength < 0 || r.ContentLength > bodyMax) {
+				select {
+				case h.large <- struct{}{}:
+					defer func() { <-h.large }()
+				case <-r.Context().Done():
+					return
+				}
+			}
+			if request.body, err = readBody(r, route.bodyMax()); err == nil {
+				answer, err = op(request)
+			}
+			if slow, ok := answer.(Slow); ok {
+				w, answer, err = slow.await(w)
+			}
+			if err == nil && request.next != "" {
+				paging.Link(w.Header(), r.URL.Query(), request.next)
+			}
+		}
+		if err != nil {
+			h.fail(w, err)
+			return
+		}
+		if file, ok := answer.(Download); ok {
+			h.send(w, file)
+			return
+		}
+		status := http.StatusOK
+		if c, ok := answer.(created); ok {
+			status, answer = http.StatusCreated, c.body
+		}
+		if answer == NoContent {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
+		reply(w, status, answer)
+	})
+}
+
+// bodyMax is how many bytes a body of the operation has at most.
+func (r route) bodyMax() int64 {
+	if strings.HasPrefix(r.path, "/configuration") {
+		return configurationMax
+	}
+	return bodyMax
+}
+
+// readBody reads what a request that changes something carries.
+func readBody(r *http.Request, most int64) ([]byte, error) {
+	if r.Method == http.MethodGet || r.Method == http.MethodDelete {
+		return nil, nil
+	}
+	if given := r.Header.Get("Content-Type"); given != "" {
+		if media, _, err := mime.ParseMediaType(given); err != nil || media != "application/json" && media != "application/merge-patch+json" {
+			return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: 40004, Message: fmt.Sprintf("Content-Type %.60q is not supported; send application/json", given)}
+		}
+	}
+	b, err := io.ReadAll(io.LimitReader(r.Body, most+1))
+	switch {
+	case err != nil:
+		return nil, Invalid(Problem{Message: fmt.Sprintf("the body cannot be read: %v", err)})
+	case int64(len(b)) > most:
+		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Code: 40009, Message: fmt.Sprintf("the body is longer than %d bytes", most)}
+	}
+	if objects, values := jsonscan.Count(b); objects > maxObjects || values > maxValues {
+		return nil, &Error{Status: http.StatusRequestEntityTooLarge, Code: 40009, Message: fmt.Sprintf(
+			"the body has %d objects and %d values, and the limits are %d and %d; if it lists apps, create some of them with innkeeper apps create instead",
+			objects, values, maxObjects, maxValues)}
+	}
+	return b, nil
+}
+
+func (h *handler) fail(w http.ResponseWriter, err error) {
+	if _, unsupported := errors.AsType[*protocol.UnsupportedError](err); unsupported {
+		err = Conflict("%v", err)
+	}
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		h.Logger.Warn("a request to the control API failed", "err", err)
+		e = &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf("outcome unknown: %v; check, and retry if needed", err)}
+	}
+	Refuse(w, e)
+}
+
+// Refuse answers with an error, for handlers that stand before this one.
+func Refuse(w http.ResponseWriter, e *Error) {
+	if e.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="innkeeper"`)
+	}
+	type body struct {
+		Message    string    `json:"message"`
+		Code       int       `json:"code"`
+		StatusCode int       `json:"statusCode"`
+		Details    []Problem `json:"details,omitempty"`
+	}
+	reply(w, e.Status, map[string]body{"error": {e.Message, e.Code, e.Status, e.Details}})
+}
+
+func reply(w http.ResponseWriter, status int, v any) {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", "  ")
+	if err := enc.Encode(v); err != nil {
+		status = http.StatusInternalServerError
+		b.Reset()
+		fmt.Fprintf(&b, `{"error":{"message":"cannot encode the response","code":50000,"statusCode":500}}`)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	w.Write(b.Bytes())
+}
