@@ -33,8 +33,10 @@ const (
 	Level5 Level = protocol.Level5
 	// Level6 is the level of the sixth release, commit bdec04a7.
 	Level6 Level = protocol.Level6
-	// Level7 is everything added since the sixth release.
+	// Level7 is the level of the seventh release, commit 891050c4.
 	Level7 Level = protocol.Level7
+	// Level8 is everything added since the seventh release.
+	Level8 Level = protocol.Level8
 	// LevelNewest is what this version understands.
 	LevelNewest Level = protocol.LevelNewest
 )

@@ -19,8 +19,10 @@ const (
 	Level5 = 5
 	// Level6 is the sixth release, commit bdec04a7.
 	Level6 = 6
-	// Level7 is everything added since the sixth release.
+	// Level7 is the seventh release, commit 891050c4.
 	Level7 = 7
+	// Level8 is everything added since the seventh release.
+	Level8 = 8
 	// LevelNewest is the level of this version. It changes with each release, so a feature names a numbered level.
-	LevelNewest = Level7
+	LevelNewest = Level8
 )

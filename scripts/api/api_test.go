@@ -12,7 +12,7 @@ import (
 
 const root = "../.."
 
-var releases = []string{"579bc3d", "5716b61", "9f16e503", "b1188d1c", "afab5115", "bdec04a7"}
+var releases = []string{"579bc3d", "5716b61", "9f16e503", "b1188d1c", "afab5115", "bdec04a7", "891050c4"}
 
 var public = Surface{
 	Module:   "innkeeper",

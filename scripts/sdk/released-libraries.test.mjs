@@ -14,7 +14,7 @@ import { withoutKey } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
 import { binary } from './server.mjs';
 
-const releases = ['bdec04a7'];
+const releases = ['bdec04a7', '891050c4'];
 const long = process.env.LIBRARIES === 'long';
 Object.assign(process.env, { INSTALLED_PYTHON: await run(root, 'scripts/python-tools'), SOURCE_DATE_EPOCH: '1700000000' }); // for a checkout's scripts
 

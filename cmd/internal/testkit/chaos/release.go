@@ -19,7 +19,7 @@ type release struct {
 	level  int
 }
 
-var releases = []release{{released, 1}, {"5716b61", 2}, {"9f16e503", 3}, {"b1188d1c", 4}, {"afab5115", 5}, {"bdec04a7", 6}}
+var releases = []release{{released, 1}, {"5716b61", 2}, {"9f16e503", 3}, {"b1188d1c", 4}, {"afab5115", 5}, {"bdec04a7", 6}, {"891050c4", 7}}
 
 // binary returns the release's program. It is built on first use and kept in bin/.
 func (r release) binary(ctx context.Context) (string, error) {

@@ -14,8 +14,8 @@ import (
 	"innkeeper/cmd/internal/version"
 )
 
-// previousRelease is the commit of version 0.6.
-const previousRelease = "bdec04a7"
+// previousRelease is the commit of version 0.7.
+const previousRelease = "891050c4"
 
 func run(t *testing.T, dir string, line ...string) {
 	t.Helper()
