@@ -143,6 +143,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	wg.Go(func() { r.awaitSignals(ctx, drain, stop) })
 	cfg.Drain, cfg.OnLease, cfg.OnError, cfg.OnNodes = drain, r.renewed, r.failed, r.learned
 	cfg.OnNotice = r.warn
+	cfg.AllowShortHosts = true // the warning concerns Go handlers
 	if len(c.Each) > 0 {
 		err = r.workOnMessages(ctx, cfg)
 	} else {

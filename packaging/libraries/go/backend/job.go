@@ -43,8 +43,8 @@ type Job struct {
 	// FinalRun is set if the channel is already vacant. The handler must read the history, save, and return.
 	FinalRun bool
 
-	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. In a
-	// program that calls ably.WithEndpoint, a configured URL replaces a learned one whose host has no dot.
+	// URL is the base URL through which the assignment arrived. Host, Port and TLS are its parts, for the options of an SDK. Unless
+	// WorkConfig.AllowShortHosts is set, a configured URL replaces a learned one whose host has no dot.
 	URL  string
 	Host string
 	Port int

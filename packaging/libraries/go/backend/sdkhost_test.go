@@ -1,25 +1,35 @@
 package backend
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // scripts/sdk/go tests programs that contain the real SDK.
 func TestHostsThatAblyGoWouldReplace(t *testing.T) {
-	guard := hostGuard(func() bool { return true })
-	for host, safe := range map[string]bool{
-		"innkeeper": false, "[fd00:1:2:3:4:5:6:7]": false, "innkeeper.svc": true, "localhost": true, "[::1]": true, "10.0.0.1": true,
+	for host, short := range map[string]bool{
+		"innkeeper": true, "[fd00:1:2:3:4:5:6:7]": true, "innkeeper.svc": false, "localhost": false, "[::1]": false, "10.0.0.1": false,
 	} {
 		urls := []string{"https://first.svc:8443", "https://" + host + ":8443"}
-		if err, node := guard.check(urls), guard.choose(urls, 1); (err == nil) != safe || (node == 1) != safe {
-			t.Errorf("%s: the check returns %v, and jobs get %s", host, err, urls[node])
+		for _, allow := range []bool{false, true} {
+			notices := ""
+			cfg := WorkConfig{Group: "g", URLs: urls, AllowShortHosts: allow, OnNotice: func(text string) { notices += text }}
+			if err := cfg.complete(); err != nil {
+				t.Fatal(err)
+			}
+			if warned := strings.Contains(notices, "job.Endpoint()"); warned != (short && !allow) {
+				t.Errorf("%s with AllowShortHosts %t: the notices are %q", host, allow, notices)
+			}
 		}
-		if err := (&WorkConfig{Group: "g", URLs: urls}).complete(); err != nil {
-			t.Errorf("a program without the SDK is refused: %v", err)
+		if replaced := avoidLearnedShortHost(urls, 1, 1) == 0; replaced != short {
+			t.Errorf("%s: a learned URL is replaced: %t", host, replaced)
 		}
-	}
-}
-
-func TestLinkedFunctionsCoverTheProgram(t *testing.T) {
-	if !linksFunction("runtime.main", "/proc.go") || !linksFunction("main.main", "_testmain.go") || linksFunction("runtime.main", "/other.go") {
-		t.Error("the search misses the start or the end of the program, or ignores the file")
+		if avoidLearnedShortHost(urls, 2, 1) != 1 {
+			t.Errorf("%s: a configured URL is replaced", host)
+		}
+		job := newJob(assignment{}, urls, 1)
+		if isShortHost(job.Endpoint()) || (job.Endpoint() != job.Host) != short {
+			t.Errorf("%s: the endpoint is %q", host, job.Endpoint())
+		}
 	}
 }

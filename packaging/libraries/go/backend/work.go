@@ -50,8 +50,8 @@ type WorkConfig struct {
 	// URLs are the client addresses of nodes or load balancers. The default is INNKEEPER_URL, a list separated by commas, or else
 	// http://127.0.0.1:8080. A worker that reaches a node directly learns the other nodes.
 	URLs []string
-	// AllowShortHosts accepts hosts without a dot in a program that calls ably.WithEndpoint. That option takes them for a part of Ably's
-	// own service, so the program must not pass it Job.Host.
+	// AllowShortHosts silences the warning about hosts without a dot. ably.WithEndpoint takes them for a part of Ably's own service, so
+	// the program must pass it Job.Endpoint instead of Job.Host.
 	AllowShortHosts bool
 	// Key is an API key with the operation "work" on the prefix. The default is INNKEEPER_KEY.
 	Key string
@@ -154,7 +154,8 @@ func (c *WorkConfig) complete() (err error) {
 	if err != nil {
 		return err
 	}
-	return hostGuard(c.guardsHosts).check(c.URLs)
+	c.warnAboutShortHosts()
+	return nil
 }
 
 // newWorkerID returns an ID that tells operators where the worker runs, and that no other process has.

@@ -31,6 +31,8 @@ type worker struct {
 	client  *client
 	handler Handler
 
+	configured int // how many of URLs come from the configuration; learned ones follow
+
 	node      int // index in URLs
 	cursor    uint64
 	epoch     int // counts the resets of the cursor; answers from earlier ones are ignored
@@ -89,7 +91,7 @@ type end struct {
 func newWorker(cfg WorkConfig, c *client, handler Handler) *worker {
 	w := &worker{
 		WorkConfig: cfg, client: c, handler: handler, jobs: map[uint64]*running{}, stopTimer: time.NewTimer(0), answered: time.Now(),
-		answers: make(chan *request), ends: make(chan end), reports: make(chan error), skipped: map[uint64]bool{},
+		answers: make(chan *request), ends: make(chan end), reports: make(chan error), skipped: map[uint64]bool{}, configured: len(cfg.URLs),
 	}
 	w.stopTimer.Stop()
 	return w
@@ -329,7 +331,9 @@ func (w *worker) learn(base string, nodes []string) {
 }
 
 func (w *worker) startJob(ctx context.Context, a assignment, node int) {
-	node = hostGuard(w.guardsHosts).choose(w.URLs, node)
+	if !w.AllowShortHosts {
+		node = avoidLearnedShortHost(w.URLs, w.configured, node)
+	}
 	job, c := newJob(a, w.URLs, node), newConversation(ctx, w.messaging, a)
 	job.conversation = c
 	r := &running{job: job, ctx: c.job, cancel: c.stop, conversation: c}
