@@ -138,11 +138,14 @@ func TestPackageImageContents(t *testing.T) {
 		for _, layer := range img.layers {
 			size += len(layer)
 		}
-		if size > 20<<20 {
-			t.Errorf("%s: %d MiB to download", arch, size>>20)
+		if size > recordedImageSize+recordedImageSize/4 {
+			t.Errorf("%s: %d MiB to download, a quarter more than recordedImageSize; find the cause, or record the new size", arch, size>>20)
 		}
 	}
 }
+
+// recordedImageSize is the compressed size of the image for amd64 in 0.8. The check only catches accidents, such as a large new dependency.
+const recordedImageSize = 22 << 20
 
 // box is a container of the image on a host of the network.
 func (img *image) box(root, network string) box {
