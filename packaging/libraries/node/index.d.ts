@@ -37,6 +37,11 @@ export interface WorkOptions extends ConnectionOptions {
   drainTimeout?: number | undefined;
   /** How long a message that is being handled may take after `drainTimeout`. Another worker then starts it again. Default: 20,000. */
   finishTimeout?: number | undefined;
+  /**
+   * How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0, the job stops immediately,
+   * and its messages stay unanswered. Default: 300,000.
+   */
+  vacatedTimeout?: number | undefined;
   /** How long a handler may take to return after its job was stopped. Default: 5,000. */
   stopTimeout?: number | undefined;
   /** Shut down on SIGTERM and SIGINT. Default: true. */
@@ -61,8 +66,13 @@ export interface ClientOptions {
 }
 
 export interface MessageOptions {
-  /** The name of the message with which a user cancels all earlier ones. */
+  /**
+   * The name of the message with which a user cancels earlier ones. If its data or its extras.headers have a field `question`, it cancels only
+   * the message with that serial.
+   */
   cancel?: string | undefined;
+  /** Limits a cancel that names no question to the messages with the same client ID. Default: false. */
+  cancelOwn?: boolean | undefined;
   /** How often a message may fail the job. It is then skipped, and NAME.failed is published. Default: 3. */
   maxAttempts?: number | undefined;
 }
@@ -86,6 +96,27 @@ export interface Message<Data = any> {
    * text to stream, or a promise of one of those. Code that follows may never run. It rejects once the job has been stopped.
    */
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
+  /** Returns the latest turns before this message: 20 by default, and at most 1,000. Rejects if all nodes are older than 0.8. */
+  history(options?: { limit?: number | undefined }): Promise<History<Data>>;
+}
+
+export type PastMessage<Data = any> = Pick<Message<Data>, 'name' | 'data' | 'extras' | 'serial' | 'clientId' | 'timestamp'>;
+
+/** An earlier message with its final reply. */
+export interface Turn<Data = any> {
+  readonly question: PastMessage<Data>;
+  readonly status: 'complete' | 'cancelled' | 'failed' | 'unanswered';
+  /** The complete reply, or the partial text of a cancelled one. */
+  readonly reply: PastMessage | undefined;
+}
+
+export interface History<Data = any> {
+  /** The earlier messages that the loop selects, oldest first. */
+  readonly turns: Turn<Data>[];
+  /** Older turns may exist beyond the limit. */
+  readonly more: boolean;
+  /** The cluster has dropped older messages. */
+  readonly expired: boolean;
 }
 
 export interface Job {
@@ -94,7 +125,10 @@ export interface Job {
    * acknowledges the previous one. A job has one such loop. Throws if the cluster has a node older than 0.7.
    */
   messages<Data = any>(names?: string | readonly string[], options?: MessageOptions): AsyncIterableIterator<Message<Data>>;
-  /** Publishes on the job's channel. It acknowledges nothing, so a job that handles a message again repeats it. */
+  /**
+   * Publishes on the job's channel. It acknowledges nothing, so a job that handles a message again repeats it. While the handler has a message,
+   * the published one names it in extras.headers.question, and follows the text that has been streamed so far.
+   */
   publish(name: string, data?: unknown): Promise<void>;
   readonly channel: string;
   /** A passive token for this channel, which is valid until the job has ended. */

@@ -19,13 +19,14 @@ import (
 
 const (
 	defaultURL       = "http://127.0.0.1:8080"
-	maxResponseBytes = 16 << 20
+	maxResponseBytes = 32 << 20 // the 4 MiB of a history can grow sixfold in JSON
 	maxRefusalBytes  = 64 << 10
 	// pingAfter is the silence after which an HTTP/2 connection is tested, and also the time for the answer.
 	pingAfter = 2 * time.Second
 	// logEvery limits the log lines about requests that are retried.
 	logEvery = 10 * time.Second
 
+	codeTooLarge           = 40009
 	codeExpired            = 40011
 	codeWorkerGone         = 41000
 	codeChannelMessageRate = 42913

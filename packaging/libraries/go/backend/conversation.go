@@ -18,6 +18,16 @@ const (
 	saveInterval = time.Second
 )
 
+// failure is why a message gets no reply. Users receive it, so it is never the text of an error.
+type failure string
+
+const (
+	failureError    failure = "error"
+	failureTooLarge failure = "too_large"
+	failureTimeout  failure = "timeout"
+	failureExpired  failure = "expired"
+)
+
 var errGap = errors.New("messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace")
 
 // messaging connects the jobs of a worker to the cluster.
@@ -25,9 +35,13 @@ type messaging struct {
 	group          string
 	attach, detach func(*reader)
 	write          func(context.Context, *write) (written, error)
+	turns          func(context.Context, turnsRequest) (turnsResponse, error)
 	report         func(error)
+	finalRuns      bool
 
 	usesLoop, usesSDK atomic.Bool // how the handler reads
+	firstLoop         bell        // rings when usesLoop is set
+	followUps         atomic.Bool // see update.Finishing
 }
 
 // recordsPositions is false for a handler that reads with an SDK. The cluster must not offer its messages again.
@@ -41,31 +55,39 @@ type conversation struct {
 	stop       context.CancelCauseFunc
 	writable   context.Context // ends with the job or the lease
 	revoke     context.CancelFunc
+	vacancy    vacancy
 
 	used, progress  atomic.Bool // it has written, and has acknowledged a message
 	busy, finishing atomic.Bool // the handler has a message, and the worker shuts down
+	settled         atomic.Bool // it has ended on a vacated channel, and left no message unanswered
 
 	writing  sync.Mutex
 	unknown  error // of a write with an unknown outcome; another write could move the position back
 	recorded bool  // it has written a position
 	// blocked is set during each later write, and stays set if that is not confirmed. The release then takes back the recorded attempt.
 	blocked atomic.Bool
-	origin  atomic.Value // the string of the message that the handler has, for Job.Publish
 
-	mu          sync.Mutex // held by the loop except in its body, by a reply, and by close
-	inbox       *inbox
-	open        *inboxItem // the message that awaits its acknowledgment
-	position    jobPosition
-	unsaved     bool
-	saveAt      time.Time
-	maxAttempts int
-	suspect     bool // the backlog may have crashed the previous job, so each attempt is recorded before it begins
+	// For Job.Publish: the message that the handler has, and the reply that it streams.
+	current atomic.Pointer[inboxItem]
+	draft   atomic.Pointer[draft]
+
+	mu        sync.Mutex // held by the loop except in its body, by a reply, and by close
+	inbox     *inbox
+	open      *inboxItem // the message that awaits its acknowledgment
+	position  jobPosition
+	unsaved   bool
+	saveAt    time.Time
+	options   MessageOptions
+	draftName string
+	aborted   bool // the handler has left the loop after the job was stopped
+	suspect   bool // the backlog may have crashed the previous job, so each attempt is recorded before it begins
 }
 
 func newConversation(ctx context.Context, cluster *messaging, a assignment) *conversation {
 	c := &conversation{cluster: cluster, assignment: a, suspect: a.Failures > 0}
 	c.job, c.stop = context.WithCancelCause(ctx)
 	c.writable, c.revoke = context.WithCancel(ctx)
+	c.vacancy.stop, c.vacancy.wake = func() { c.stop(ErrVacated) }, make(bell, 1)
 	return c
 }
 
@@ -85,6 +107,11 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 	defer c.mu.Unlock()
 	ctx, cancel := context.WithCancelCause(ctx)
 	context.AfterFunc(c.job, func() { cancel(context.Cause(c.job)) })
+	if err := c.check(options); err != nil {
+		return err
+	}
+	c.vacancy.reading.Store(true)
+	defer func() { c.vacancy.endLoop(c.open != nil) }()
 	r, err := c.begin(ctx, options)
 	if err != nil {
 		return err
@@ -92,6 +119,11 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 	c.cluster.attach(r)
 	defer c.cluster.detach(r)
 	for more := true; more && err == nil && !c.stopped(); {
+		occupancy := c.vacancy.state.Load()
+		if occupancy == reoccupied {
+			c.stop(ErrVacated)
+			break
+		}
 		if c.unsaved && !time.Now().Before(c.saveAt) {
 			err = c.write("save", payload{})
 			continue
@@ -112,6 +144,8 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 			c.position.After, c.unsaved = item.Serial, true
 		case status.live && c.position.Question != "":
 			err = c.forgetQuestion()
+		case status.live && occupancy == vacant:
+			c.stop(ErrVacated)
 		case status.live && c.assignment.FinalRun:
 			return nil
 		default:
@@ -124,16 +158,24 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 
 func (c *conversation) stopped() bool { return c.job.Err() != nil || c.inbox.ctx.Err() != nil }
 
-// begin finds the position at which the job starts.
-func (c *conversation) begin(ctx context.Context, options MessageOptions) (*reader, error) {
+func (c *conversation) check(options MessageOptions) error {
 	switch {
 	case c.inbox != nil:
-		return nil, errors.New("the job already has a loop over its messages; use one loop with several names")
+		return errors.New("the job already has a loop over its messages; use one loop with several names")
 	case options.MaxAttempts < 0 || len(options.Names) > maxNames:
-		return nil, fmt.Errorf("the options have %d attempts and %d names; use at least 1 attempt and at most %d names", options.MaxAttempts, len(options.Names), maxNames)
+		return fmt.Errorf("the options have %d attempts and %d names; use at least 1 attempt and at most %d names", options.MaxAttempts, len(options.Names), maxNames)
 	}
-	c.cluster.usesLoop.Store(true)
-	c.inbox, c.maxAttempts = &inbox{ctx: ctx, cancelName: options.Cancel, wake: make(bell, 1)}, cmp.Or(options.MaxAttempts, defaultMaxAttempts)
+	return nil
+}
+
+// begin finds the position at which the job starts.
+func (c *conversation) begin(ctx context.Context, options MessageOptions) (*reader, error) {
+	if !c.cluster.usesLoop.Swap(true) {
+		c.cluster.firstLoop.ring()
+	}
+	options.Names, options.MaxAttempts = slices.Clone(options.Names), cmp.Or(options.MaxAttempts, defaultMaxAttempts)
+	c.options = options
+	c.inbox = &inbox{ctx: ctx, cancelName: options.Cancel, cancelOwn: options.CancelOwn, wake: c.vacancy.wake}
 	names := slices.Clone(options.Names)
 	if len(names) > 0 && options.Cancel != "" {
 		names = append(names, options.Cancel)
@@ -158,23 +200,24 @@ func (c *conversation) wait() {
 
 // offer passes a message to the handler, unless it is cancelled or has used up its attempts.
 func (c *conversation) offer(item *inboxItem, yield func(*Message) bool) (more bool, err error) {
-	if c.position.Question != item.Serial {
-		if err := c.forgetQuestion(); err != nil {
-			return false, err
-		}
+	if err := c.take(item); err != nil {
+		return false, err
 	}
-	c.open, c.position.Question, c.position.Origin = item, item.Serial, item.Origin
-	c.position.Attempts++
 	switch {
 	case item.cancelled():
 		return true, c.acknowledge()
-	case c.position.Attempts > c.maxAttempts:
-		return true, c.giveUp()
+	case c.position.Attempts > c.options.MaxAttempts:
+		return true, c.giveUp(failureError)
 	case c.suspect:
 		err = c.write("save", payload{})
 	}
-	if err != nil || c.stopped() || !c.handle(item, yield) || c.stopped() {
+	if err != nil || c.stopped() {
 		return false, err
+	}
+	more = c.handle(item, yield)
+	c.aborted = !more && c.job.Err() != nil
+	if !more || c.stopped() {
+		return false, nil
 	}
 	if c.finishing.Load() {
 		c.stop(ErrShutdown)
@@ -182,15 +225,28 @@ func (c *conversation) offer(item *inboxItem, yield func(*Message) bool) (more b
 	return true, c.acknowledge()
 }
 
+// take makes a message the open one, and counts its attempt.
+func (c *conversation) take(item *inboxItem) error {
+	if c.position.Question != item.Serial {
+		if err := c.forgetQuestion(); err != nil {
+			return err
+		}
+	}
+	c.open, c.position.Question, c.position.Origin = item, item.Serial, item.Origin
+	c.position.Attempts++
+	c.draftName = ""
+	return nil
+}
+
 // handle runs the body of the loop.
 func (c *conversation) handle(item *inboxItem, yield func(*Message) bool) bool {
+	p := item.message()
 	m := &Message{
-		Name: item.Name, Extras: []byte(cmp.Or(item.Extras, "{}")), Serial: item.Serial, ClientID: item.ClientID, Time: time.UnixMilli(item.TimeMs),
+		Name: p.Name, Data: p.Data, Encoding: p.Encoding, Extras: p.Extras, Serial: p.Serial, ClientID: p.ClientID, Time: p.Time,
 		Attempt: c.position.Attempts, conversation: c, item: item,
 	}
-	m.Data, m.Encoding = item.decode()
-	c.origin.Store(item.Origin)
-	defer c.origin.Store("")
+	c.current.Store(item)
+	defer c.current.Store(nil)
 	c.busy.Store(true)
 	defer c.busy.Store(false)
 	c.mu.Unlock()
@@ -219,6 +275,21 @@ func (c *conversation) reply(item *inboxItem, produce func() (payload, error)) e
 	}
 }
 
+func (c *conversation) publish(p payload) error {
+	w := &write{Op: "publish", payload: p}
+	if item := c.current.Load(); item != nil {
+		w.Position = jobPosition{Question: item.Serial, Origin: item.Origin}
+	}
+	send := func() error {
+		_, err := c.send(w)
+		return err
+	}
+	if d := c.draft.Load(); d != nil {
+		return d.interject(send)
+	}
+	return send()
+}
+
 // conclude acknowledges the open message with a write.
 func (c *conversation) conclude(op string, p payload) error {
 	if err := c.write(op, p); err != nil {
@@ -245,29 +316,63 @@ func (c *conversation) acknowledge() error {
 	return err
 }
 
-func (c *conversation) giveUp() error {
-	serial := c.open.Serial
-	notice, _ := encodePayload(cmp.Or(c.open.Name, "message")+".failed", map[string]string{"question": serial})
+// giveUp acknowledges the open message with a failure.
+func (c *conversation) giveUp(reason failure) error {
+	if err := c.notifyOfFailure(c.open.Name, reason); err != nil {
+		return err
+	}
+	return c.acknowledge()
+}
+
+// notifyOfFailure ends the question of the position, which has the given name.
+func (c *conversation) notifyOfFailure(name string, reason failure) error {
+	serial, attempts := c.position.Question, min(c.position.Attempts, c.options.MaxAttempts)
+	notice, _ := encodePayload(cmp.Or(name, "message")+".failed", map[string]string{"question": serial, "reason": string(reason)})
 	if err := c.closeDraft("interrupt"); err != nil {
 		return err
 	}
 	if err := c.tolerate(c.conclude("fail", notice)); err != nil {
 		return err
 	}
-	c.report(fmt.Errorf("the message %s was skipped after attempt %d", serial, c.maxAttempts))
-	return c.acknowledge()
+	c.report(fmt.Errorf("the message %s was skipped %s", serial, reason.explain(attempts)))
+	return nil
 }
 
-// forgetQuestion drops the state of a message that is no longer retained or selected.
-func (c *conversation) forgetQuestion() error {
-	err := c.closeDraft("interrupt")
+// explain completes the sentence "the message was skipped" for the worker's log.
+func (f failure) explain(attempts int) string {
+	switch f {
+	case failureTooLarge:
+		return "because its reply exceeds the limit messageSize; shorten it, or raise the limit"
+	case failureTimeout:
+		return "because its channel was vacant for too long; raise VacatedTimeout"
+	case failureExpired:
+		return "because it has expired; to keep messages longer, set persist on the namespace"
+	}
+	return fmt.Sprintf("after attempt %d", attempts)
+}
+
+// forgetQuestion ends a message that an earlier job has begun, and that is no longer retained or selected.
+func (c *conversation) forgetQuestion() error { return c.dropQuestion(failureExpired) }
+
+// dropQuestion ends the question of the position without having its message.
+func (c *conversation) dropQuestion(reason failure) (err error) {
+	erased := c.position.Origin == "" // nothing may refer to an erased question
+	if c.position.Question == "" || erased {
+		err = c.closeDraft("interrupt")
+	} else {
+		name := ""
+		if len(c.options.Names) > 0 {
+			name = c.options.Names[0]
+		}
+		err = c.notifyOfFailure(name, reason)
+	}
 	c.position = jobPosition{After: c.position.After}
 	return err
 }
 
 func (c *conversation) closeDraft(op string) (err error) {
 	if c.position.Draft != "" {
-		err = c.tolerate(c.write(op, payload{}))
+		err = c.tolerate(c.write(op, payload{Name: c.draftName}))
 	}
 	c.position.Draft = ""
 	return err
@@ -299,6 +404,10 @@ func (c *conversation) write(op string, p payload) error {
 		c.report(errGap)
 	}
 	c.position, c.unsaved, c.saveAt = result.Position, false, time.Now().Add(saveInterval)
+	draftIsGone := result.Lost || result.Position.Draft == "" // older nodes do not set Lost
+	if op == "append" && draftIsGone {
+		return errLost
+	}
 	return nil
 }
 
@@ -332,22 +441,13 @@ func (c *conversation) close(job *Job, result error) error {
 	}
 	defer c.mu.Unlock()
 	cause := context.Cause(c.job)
-	outcome, _ := judge(job, cause, result)
-	unfinished := cause == ErrVacated && c.inbox != nil && !c.inbox.drained()
-	c.unsaved = c.unsaved || c.open != nil
-	var err error
-	switch {
-	case c.open == nil:
-	case c.open.cancelled() || cause == nil && outcome == finished:
-		err = c.acknowledge()
-		if outcome == failed { // the handler has let the cancellation propagate
-			result = ErrInterrupted
-		}
-	case cause != nil && cause != ErrFinalRunTimeout || outcome == released:
-		c.position.Attempts--
-		unfinished = true
-	case c.position.Attempts >= c.maxAttempts:
-		err = c.giveUp()
+	if c.aborted && result != nil && cause != ErrFinalRunTimeout { // clients of models have their own errors for an abort
+		result = ErrInterrupted
+	}
+	expired := cause == ErrVacated && c.vacancy.expired.Load()
+	result, err := c.settleOpenMessage(job, result, expired)
+	if err == nil && expired && c.inbox != nil {
+		err = c.failRemaining()
 	}
 	if err == nil && cause == ErrVacated {
 		err = c.closeDraft("interrupt")
@@ -355,8 +455,60 @@ func (c *conversation) close(job *Job, result error) error {
 	if err == nil && c.unsaved {
 		err = c.write("save", payload{})
 	}
-	if err == nil && unfinished {
-		err = ErrInterrupted
+	if err != nil || cause != ErrVacated {
+		return cmp.Or(result, err)
 	}
-	return cmp.Or(result, err)
+	unanswered := c.open != nil || c.inbox != nil && !c.inbox.drained()
+	idle := c.inbox != nil && !unanswered
+	c.settled.Store(idle || expired)
+	if unanswered {
+		return cmp.Or(result, ErrInterrupted)
+	}
+	return result
+}
+
+// settleOpenMessage acknowledges or fails the message at which the handler has ended, or leaves it to the next job.
+func (c *conversation) settleOpenMessage(job *Job, result error, expired bool) (newResult, err error) {
+	if c.open == nil {
+		return result, nil
+	}
+	c.unsaved = true
+	cause := context.Cause(c.job)
+	outcome, _ := judge(job, cause, result)
+	refusal, _ := errors.AsType[*Error](result)
+	hasSuccessor := c.vacancy.state.Load() != vacant || c.cluster.followUps.Load() || c.cluster.finalRuns
+	switch {
+	case c.open.cancelled() || cause == nil && outcome == finished:
+		err = c.acknowledge()
+		if outcome == failed { // the handler has let the cancellation propagate
+			result = ErrInterrupted
+		}
+	case expired:
+		err = c.giveUp(failureTimeout)
+	case refusal != nil && refusal.Code == codeTooLarge: // another attempt would only repeat the cost
+		err = c.giveUp(failureTooLarge)
+	case !hasSuccessor && cause != ErrLeaseLost:
+		err = c.giveUp(failureError)
+	case cause != nil && cause != ErrFinalRunTimeout || outcome == released:
+		c.position.Attempts--
+	case c.position.Attempts >= c.options.MaxAttempts:
+		err = c.giveUp(failureError)
+	}
+	return result, err
+}
+
+// failRemaining ends the messages for which the limit of a vacated channel has left no time.
+func (c *conversation) failRemaining() error {
+	for _, item := range c.inbox.takeMessages() {
+		err := c.take(item)
+		if err == nil && item.cancelled() {
+			err = c.acknowledge()
+		} else if err == nil {
+			err = c.giveUp(failureTimeout)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return c.dropQuestion(failureTimeout)
 }

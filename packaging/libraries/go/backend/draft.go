@@ -11,32 +11,50 @@ import (
 	"unicode/utf8"
 )
 
-const appendInterval = 40 * time.Millisecond
+const (
+	appendInterval = 40 * time.Millisecond
+	// maxFlushTries bounds how long a publish waits for the text before it, which a rate limit can defer indefinitely.
+	maxFlushTries = 10
+)
 
-// errDeferred means that a piece was not written, and should be sent again with the text that follows.
-var errDeferred = errors.New("the piece was deferred")
+var (
+	// errDeferred means that a piece was not written, and should be sent again with the text that follows.
+	errDeferred = errors.New("the piece was deferred")
+	// errLost means that the cluster no longer has the draft, so its text must be sent from the start.
+	errLost = errors.New("the draft was lost")
+)
 
 // draft is the text of a streamed reply.
 type draft struct {
 	grown bell
+	write func(op, piece string) error
 
 	mu   sync.Mutex
 	text strings.Builder
+
+	writing sync.Mutex // orders the pieces, and the publishes between them
+	sent    int
+	closed  bool
 }
 
-// streamDraft sends text while it is produced, and returns all of it. The source runs on the caller's goroutine, so its panic fails only
-// the job.
-func streamDraft(ctx context.Context, source iter.Seq2[string, error], write func(op, piece string) error) (text string, err error) {
-	d := &draft{grown: make(bell, 1)}
+func newDraft(write func(op, piece string) error) *draft {
+	return &draft{grown: make(bell, 1), write: write}
+}
+
+// stream sends text while it is produced, and returns all of it. The source runs on the caller's goroutine, so its panic fails only the job.
+func (d *draft) stream(ctx context.Context, source iter.Seq2[string, error]) (text string, err error) {
 	sending, stop := context.WithCancel(ctx)
 	result := make(chan error, 1)
 	go func() {
 		defer stop()
-		result <- d.send(sending, write)
+		result <- d.send(sending)
 	}()
 	defer func() {
 		stop()
 		err = cmp.Or(<-result, err)
+		d.writing.Lock()
+		defer d.writing.Unlock()
+		d.closed = true
 	}()
 	for piece, err := range source {
 		if err != nil || sending.Err() != nil {
@@ -67,8 +85,8 @@ func (d *draft) after(sent int) string {
 	return piece
 }
 
-func (d *draft) send(ctx context.Context, write func(op, piece string) error) error {
-	for op, sent := "begin", 0; ; {
+func (d *draft) send(ctx context.Context) error {
+	for {
 		select {
 		case <-d.grown:
 		case <-ctx.Done():
@@ -76,16 +94,53 @@ func (d *draft) send(ctx context.Context, write func(op, piece string) error) er
 		if ctx.Err() != nil {
 			return nil
 		}
-		if piece, began := d.after(sent), time.Now(); piece != "" {
-			switch err := write(op, piece); err {
-			case nil:
-				op, sent = "append", sent+len(piece)
-			case errDeferred:
-				d.grown.ring()
-			default:
-				return err
-			}
+		began := time.Now()
+		d.writing.Lock()
+		wrote, err := d.flush()
+		d.writing.Unlock()
+		if err == errDeferred {
+			d.grown.ring()
+		} else if err != nil {
+			return err
+		}
+		if wrote {
 			sleep(ctx, appendInterval-time.Since(began))
 		}
 	}
+}
+
+// flush writes the unsent text, if there is any. The caller holds d.writing.
+func (d *draft) flush() (wrote bool, err error) {
+	op, piece := "append", d.after(d.sent)
+	if d.closed || piece == "" {
+		return false, nil
+	}
+	if d.sent == 0 {
+		op = "begin"
+	}
+	err = d.write(op, piece)
+	if err == errLost {
+		d.sent = 0
+		return d.flush()
+	}
+	if err == nil {
+		d.sent += len(piece)
+	}
+	return true, err
+}
+
+// interject runs publish after the text so far, and before any later text.
+func (d *draft) interject(publish func() error) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	for range maxFlushTries {
+		_, err := d.flush()
+		if err == nil {
+			break
+		}
+		if err != errDeferred {
+			return err
+		}
+	}
+	return publish()
 }

@@ -21,14 +21,15 @@ type FakeJob struct {
 	*Job
 	messages []FakeMessage
 
-	mu   sync.Mutex
-	sent []FakeMessage
+	mu      sync.Mutex
+	sent    []FakeMessage
+	replies map[string]payload // by the serial of their question
 }
 
 // NewFakeJob returns a job whose loop yields the messages, and then ends. Call the handler with its field Job.
 func NewFakeJob(channel string, messages ...FakeMessage) *FakeJob {
-	f := &FakeJob{Job: &Job{Channel: channel, FencingToken: 1, Since: time.Now()}, messages: messages}
-	cluster := &messaging{attach: f.attach, detach: func(*reader) {}, write: f.write, report: func(error) {}}
+	f := &FakeJob{Job: &Job{Channel: channel, FencingToken: 1, Since: time.Now()}, messages: messages, replies: map[string]payload{}}
+	cluster := &messaging{attach: f.attach, detach: func(*reader) {}, write: f.write, turns: f.turns, report: func(error) {}}
 	f.conversation = newConversation(context.Background(), cluster, assignment{Channel: channel, Receipts: true, FinalRun: true})
 	return f
 }
@@ -42,14 +43,42 @@ func (f *FakeJob) Sent() []FakeMessage {
 
 func (f *FakeJob) attach(r *reader) {
 	next, _ := strconv.Atoi(r.After)
-	for i, m := range f.messages[next:] {
-		r.After = strconv.Itoa(next + i + 1)
-		line := streamLine{Type: "message", Serial: r.After, payload: payload{m.Name, &m.Data, m.Encoding}, ClientID: m.ClientID, TimeMs: time.Now().UnixMilli()}
-		if (len(r.Names) == 0 || slices.Contains(r.Names, m.Name)) && !r.receive(line) {
+	for i := next; i < len(f.messages); i++ {
+		line := f.line(i)
+		r.After = line.Serial
+		if selects(r.Names, line.Name) && !r.receive(line) {
 			return
 		}
 	}
 	r.receive(streamLine{Type: "live"})
+}
+
+func selects(names []string, name string) bool {
+	return len(names) == 0 || slices.Contains(names, name)
+}
+
+// line returns the message with an index. Serials count from 1.
+func (f *FakeJob) line(i int) streamLine {
+	m := f.messages[i]
+	return streamLine{Type: "message", Serial: strconv.Itoa(i + 1), payload: payload{m.Name, &m.Data, m.Encoding}, ClientID: m.ClientID, TimeMs: time.Now().UnixMilli()}
+}
+
+func (f *FakeJob) turns(_ context.Context, r turnsRequest) (turnsResponse, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	before, _ := strconv.Atoi(r.Before)
+	var turns []turnLines
+	for i := range before - 1 {
+		turn := turnLines{Question: f.line(i), Status: "unanswered"}
+		if reply, ok := f.replies[turn.Question.Serial]; ok {
+			turn.Status, turn.Reply = "complete", &streamLine{payload: reply}
+		}
+		isCancel := r.Cancel != "" && turn.Question.Name == r.Cancel
+		if selects(r.Names, turn.Question.Name) && !isCancel {
+			turns = append(turns, turn)
+		}
+	}
+	return turnsResponse{Turns: turns[max(0, len(turns)-r.Limit):], More: len(turns) > r.Limit}, nil
 }
 
 func (f *FakeJob) write(_ context.Context, w *write) (written, error) {
@@ -59,5 +88,13 @@ func (f *FakeJob) write(_ context.Context, w *write) (written, error) {
 		data, encoding := w.decode()
 		f.sent = append(f.sent, FakeMessage{Name: w.Name, Data: string(data), Encoding: encoding})
 	}
-	return written{Position: w.Position}, nil
+	position := w.Position
+	switch w.Op {
+	case "begin":
+		position.Draft = "draft"
+	case "reply":
+		f.replies[position.Question] = w.payload
+		position = jobPosition{After: position.Question}
+	}
+	return written{Position: position}, nil
 }

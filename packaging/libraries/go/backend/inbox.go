@@ -24,6 +24,7 @@ func (i *inboxItem) cancelled() bool { return context.Cause(i.ctx) == ErrCancell
 type inbox struct {
 	ctx        context.Context // of the loop
 	cancelName string
+	cancelOwn  bool
 	wake       bell
 
 	mu      sync.Mutex
@@ -67,12 +68,7 @@ func (b *inbox) fail(err error) {
 
 func (b *inbox) add(line streamLine) {
 	if b.cancelName != "" && line.Name == b.cancelName {
-		for _, item := range b.items {
-			item.cancel(ErrCancelled)
-		}
-		if b.current != nil {
-			b.current.cancel(ErrCancelled)
-		}
+		b.cancel(newCancellation(line, b.cancelOwn))
 		return
 	}
 	item := &inboxItem{streamLine: line}
@@ -81,6 +77,26 @@ func (b *inbox) add(line streamLine) {
 	if b.bytes >= maxUnreadBytes {
 		b.paused, b.status.live = true, false
 	}
+}
+
+func (b *inbox) cancel(c cancellation) {
+	for _, item := range b.items {
+		if c.covers(item) {
+			item.cancel(ErrCancelled)
+		}
+	}
+	if b.current != nil && c.covers(b.current) {
+		b.current.cancel(ErrCancelled)
+	}
+}
+
+// takeMessages empties the inbox of a loop that has ended.
+func (b *inbox) takeMessages() []*inboxItem {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	items := b.items
+	b.items, b.bytes = nil, 0
+	return slices.DeleteFunc(items, func(item *inboxItem) bool { return !item.isMessage() })
 }
 
 // take ends the previous item. It returns none while the backlog is arriving, because that may cancel its first messages.

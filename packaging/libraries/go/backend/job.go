@@ -15,7 +15,8 @@ import (
 
 // The reasons for which a job is stopped. [context.Cause] returns them for the job's context.
 var (
-	// ErrVacated means that the last subscriber has left. In a final run, it means that the channel is occupied again.
+	// ErrVacated means that the last subscriber has left. In a final run, it means that the channel is occupied again. A job with a loop
+	// over its messages first finishes them; see WorkConfig.VacatedTimeout.
 	ErrVacated = errors.New("the channel was vacated")
 	// ErrLeaseLost means that the channel can move to another worker after an eighth of the lease, or has moved already.
 	ErrLeaseLost = errors.New("the worker's lease was not renewed")

@@ -32,6 +32,13 @@ func (l *link) url() string {
 	return l.urls[l.node]
 }
 
+// rotation returns all nodes, starting with the one for the next request.
+func (l *link) rotation() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Concat(l.urls[l.node:], l.urls[:l.node])
+}
+
 // avoid moves on to the next node, unless that has already happened.
 func (l *link) avoid(url string) {
 	l.mu.Lock()

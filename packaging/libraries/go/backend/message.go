@@ -18,8 +18,11 @@ var ErrCancelled = errors.New("the message was cancelled")
 type MessageOptions struct {
 	// Names selects up to 30 names. The default is all messages.
 	Names []string
-	// Cancel is the name of the message with which a user cancels all earlier ones.
+	// Cancel is the name of the message with which a user cancels earlier ones. If its data or its extras.headers have a field "question",
+	// it cancels only the message with that serial.
 	Cancel string
+	// CancelOwn limits a cancel that names no question to the messages with the same client ID.
+	CancelOwn bool
 	// MaxAttempts is how often a message may fail the job. It is then skipped, and NAME.failed is published. The default is 3.
 	MaxAttempts int
 }
@@ -73,27 +76,29 @@ func (j *Job) Messages(ctx context.Context, options MessageOptions) iter.Seq2[*M
 var errNoCluster = errors.New("the job does not come from Work; in a test, use NewFakeJob")
 
 // Publish publishes on the job's channel, also while the job stops. It acknowledges nothing, so a job that handles a message again repeats
-// it. data is a string, a []byte for binary data, nil, or a value for JSON.
+// it. data is a string, a []byte for binary data, nil, or a value for JSON. While the handler has a message, the published one names it in
+// extras.headers.question, and follows the text that has been streamed so far.
 func (j *Job) Publish(name string, data any) error {
 	if j.conversation == nil {
 		return errNoCluster
 	}
 	p, err := encodePayload(name, data)
-	if err == nil {
-		origin, _ := j.conversation.origin.Load().(string)
-		_, err = j.conversation.send(&write{Op: "publish", Position: jobPosition{Origin: origin}, payload: p})
+	if err != nil {
+		return err
 	}
-	return err
+	return j.conversation.publish(p)
 }
 
 // Context ends when the user cancels the message, when the job must stop, and when the loop continues.
 func (m *Message) Context() context.Context { return m.item.ctx }
 
 // Text returns Data as a string. It decodes a JSON string, which is how Centrifugo clients send text.
-func (m *Message) Text() string {
-	text := string(m.Data)
-	if m.Encoding == "json" {
-		_ = json.Unmarshal(m.Data, &text) // other values stay as they are
+func (m *Message) Text() string { return textOf(m.Data, m.Encoding) }
+
+func textOf(data []byte, encoding string) string {
+	text := string(data)
+	if encoding == "json" {
+		_ = json.Unmarshal(data, &text) // other values stay as they are
 	}
 	return text
 }
@@ -108,7 +113,11 @@ func (m *Message) Reply(name string, data any) error {
 func (m *Message) Stream(name string, source iter.Seq2[string, error]) error {
 	c := m.conversation
 	return c.reply(m.item, func() (payload, error) {
-		text, err := streamDraft(m.item.ctx, source, func(op, piece string) error { return c.write(op, payload{Name: name, Data: &piece}) })
+		d := newDraft(func(op, piece string) error { return c.write(op, payload{Name: name, Data: &piece}) })
+		c.draftName = name
+		c.draft.Store(d)
+		defer c.draft.Store(nil)
+		text, err := d.stream(m.item.ctx, source)
 		return payload{Name: name, Data: &text}, err
 	})
 }

@@ -52,14 +52,15 @@ func TestDraftJoinsPiecesAndSplitsNoCharacter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const whole = "a🙂🙂🙂bcd"
 		var writes []string
-		text, err := streamDraft(t.Context(), func(yield func(string, error) bool) {
+		source := func(yield func(string, error) bool) {
 			for i := 0; i < len(whole) && yield(whole[i:i+1], nil); i++ {
 				time.Sleep(6 * time.Millisecond)
 			}
-		}, func(op, piece string) error {
+		}
+		text, err := newDraft(func(op, piece string) error {
 			writes = append(writes, op+" "+piece)
 			return nil
-		})
+		}).stream(t.Context(), source)
 		if text != whole || err != nil || !slices.Equal(writes, []string{"begin a", "append 🙂", "append 🙂🙂b"}) {
 			t.Errorf("got %q, %v with the writes %q", text, err, writes)
 		}
@@ -69,18 +70,19 @@ func TestDraftJoinsPiecesAndSplitsNoCharacter(t *testing.T) {
 func TestDraftRepeatsADeferredPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var writes []string
-		_, err := streamDraft(t.Context(), func(yield func(string, error) bool) {
+		source := func(yield func(string, error) bool) {
 			for i, piece := range []string{"a", "b", "c"} {
 				yield(piece, nil)
 				time.Sleep(time.Millisecond + time.Duration(i)*time.Second)
 			}
-		}, func(op, piece string) error {
+		}
+		_, err := newDraft(func(op, piece string) error {
 			writes = append(writes, op+" "+piece)
 			if len(writes)%2 == 1 {
 				return errDeferred
 			}
 			return nil
-		})
+		}).stream(t.Context(), source)
 		if err != nil || !slices.Equal(writes, []string{"begin a", "begin ab", "append c", "append c"}) {
 			t.Errorf("got %v with the writes %q", err, writes)
 		}

@@ -29,6 +29,8 @@ type update struct {
 	Stop    []assignment `json:"stop"`
 	Nodes   []string     `json:"nodes"`
 	Notice  string       `json:"notice"`
+	// Finishing means that the cluster accepts release.Settled, and starts a follow-up job for a vacant channel with unanswered messages.
+	Finishing bool `json:"finishing"`
 }
 
 type assignment struct {
@@ -40,6 +42,8 @@ type assignment struct {
 	FinalRun     bool   `json:"final_run"`
 	Receipts     bool   `json:"receipts"`
 	Failures     int    `json:"failures"`
+	Vacated      bool   `json:"vacated"`    // it is a follow-up job
+	Reoccupied   bool   `json:"reoccupied"` // in a stop
 }
 
 type release struct {
@@ -48,6 +52,7 @@ type release struct {
 	Error    string  `json:"error,omitempty"`
 	Progress bool    `json:"progress,omitempty"`
 	Blocked  bool    `json:"blocked,omitempty"`
+	Settled  bool    `json:"settled,omitempty"` // the job has left no message unanswered
 }
 
 type outcome string

@@ -71,6 +71,9 @@ type WorkConfig struct {
 	// FinishTimeout is how long a message that is being handled may take after DrainTimeout. Another worker then starts it again. The
 	// default is 20 seconds.
 	FinishTimeout time.Duration
+	// VacatedTimeout is how long a job may keep handling messages after its channel was vacated. The remaining ones then fail. The default
+	// is 5 minutes. With less than a millisecond, the job stops immediately, and its messages stay unanswered.
+	VacatedTimeout time.Duration
 	// NoReceipts declares that the handler does not use Job.Messages. A later worker that does will then not receive the messages from this
 	// worker's time. Calling Job.After has the same effect.
 	NoReceipts bool
@@ -131,7 +134,7 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 func (c *WorkConfig) complete() (err error) {
 	c.Capacity, c.Lease = cmp.Or(c.Capacity, defaultCapacity), cmp.Or(c.Lease, defaultLease)
 	c.StopTimeout, c.FinalRunTimeout = cmp.Or(c.StopTimeout, defaultStopTimeout), cmp.Or(c.FinalRunTimeout, defaultFinalRunTimeout)
-	c.FinishTimeout = cmp.Or(c.FinishTimeout, defaultFinishTimeout)
+	c.FinishTimeout, c.VacatedTimeout = cmp.Or(c.FinishTimeout, defaultFinishTimeout), cmp.Or(c.VacatedTimeout, defaultVacatedTimeout)
 	c.WorkerID = cmp.Or(c.WorkerID, newWorkerID())
 	logger := cmp.Or(c.Logger, slog.Default()).With("group", c.Group)
 	if c.OnError == nil {
@@ -149,6 +152,8 @@ func (c *WorkConfig) complete() (err error) {
 		return fmt.Errorf("the capacity is %d; it must be from 1 to %d", c.Capacity, maxCapacity)
 	case c.Lease < minLease || c.Lease > maxLease:
 		return fmt.Errorf("the lease is %v; it must be from %v to %v", c.Lease, minLease, maxLease)
+	case c.VacatedTimeout < NoTimeout || c.VacatedTimeout > maxVacatedTimeout:
+		return fmt.Errorf("VacatedTimeout is %v; it must be positive and at most %v, or NoTimeout", c.VacatedTimeout, maxVacatedTimeout)
 	}
 	c.URLs, err = baseURLs(c.URLs)
 	if err != nil {
@@ -156,6 +161,14 @@ func (c *WorkConfig) complete() (err error) {
 	}
 	c.warnAboutShortHosts()
 	return nil
+}
+
+// finishMs is VacatedTimeout as the cluster learns it. It is 0 if jobs stop as soon as their channel is vacated.
+func (c *WorkConfig) finishMs() int64 {
+	if c.VacatedTimeout == NoTimeout {
+		return maxVacatedTimeout.Milliseconds()
+	}
+	return c.VacatedTimeout.Milliseconds()
 }
 
 // newWorkerID returns an ID that tells operators where the worker runs, and that no other process has.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -33,18 +34,19 @@ type worker struct {
 
 	configured int // how many of URLs come from the configuration; learned ones follow
 
-	node      int // index in URLs
-	cursor    uint64
-	epoch     int // counts the resets of the cursor; answers from earlier ones are ignored
-	jobs      map[uint64]*running
-	releases  []release
-	skipped   map[uint64]bool // released ahead of the cursor, so a late answer can still list them as starts
-	draining  bool
-	announce  bool        // the cluster has yet to learn of the drain
-	stopTimer *time.Timer // fires shortly before the lease ends
-	stopAt    time.Time   // zero without a lease
-	healthy   bool        // the last request succeeded in time
-	answered  time.Time   // when a request last succeeded or failed
+	node       int // index in URLs
+	cursor     uint64
+	epoch      int // counts the resets of the cursor; answers from earlier ones are ignored
+	jobs       map[uint64]*running
+	releases   []release
+	skipped    map[uint64]bool // released ahead of the cursor, so a late answer can still list them as starts
+	draining   bool
+	announce   bool        // the cluster has yet to learn of the drain
+	readsKnown bool        // the cluster has learned that the handler reads messages
+	stopTimer  *time.Timer // fires shortly before the lease ends
+	stopAt     time.Time   // zero without a lease
+	healthy    bool        // the last request succeeded in time
+	answered   time.Time   // when a request last succeeded or failed
 
 	// One request waits for changes, and another carries releases meanwhile.
 	polling, releasing lane
@@ -59,10 +61,12 @@ type worker struct {
 }
 
 type running struct {
-	job          *Job
-	ctx          context.Context
-	cancel       context.CancelCauseFunc
-	conversation *conversation
+	job           *Job
+	ctx           context.Context
+	cancel        context.CancelCauseFunc
+	conversation  *conversation
+	stopListed    bool // an update has listed it as a stop
+	finalRunTimer *time.Timer
 }
 
 // lane holds a request until it is answered or late.
@@ -73,6 +77,7 @@ type lane struct {
 
 type request struct {
 	poll   poll
+	reads  bool
 	epoch  int
 	node   int
 	sent   time.Time
@@ -121,6 +126,7 @@ func (w *worker) run(caller context.Context) error {
 			w.ended(e)
 		case err := <-w.reports:
 			w.OnError(err)
+		case <-w.messaging.firstLoop:
 		case <-w.stopTimer.C:
 			w.reset()
 		case <-drain:
@@ -146,7 +152,10 @@ func (w *worker) startMessaging(ctx context.Context) {
 		}
 	}}
 	in, out := newJobStream(w.link), &writer{link: w.link, queue: make(chan *queuedWrite)}
-	w.messaging = &messaging{group: w.Group, attach: in.attach, detach: in.detach, write: out.write, report: w.link.report}
+	w.messaging = &messaging{
+		group: w.Group, attach: in.attach, detach: in.detach, write: out.write, turns: w.link.turns, report: w.link.report,
+		firstLoop: make(bell, 1), finalRuns: w.FinalRuns,
+	}
 	w.messaging.usesSDK.Store(w.NoReceipts)
 	w.requests.Go(func() { in.run(ctx) })
 	for range maxWriteRequests {
@@ -162,9 +171,22 @@ func (w *worker) send(ctx context.Context) {
 	if w.polling.request == nil {
 		w.polling = w.start(ctx, poll{Wait: w.healthy}) // after a failure, an immediate answer renews the lease sooner
 	}
-	if w.releasing.request == nil && w.cursor != 0 && (len(w.releases) > 0 || w.announce) {
-		w.releasing = w.start(ctx, poll{Release: slices.Clone(w.releases[:min(len(w.releases), maxReleases)])})
+	hasNews := len(w.releases) > 0 || w.announce || w.reads() && !w.readsKnown
+	if w.releasing.request == nil && w.cursor != 0 && hasNews {
+		w.releasing = w.start(ctx, poll{Release: w.forCluster(w.releases[:min(len(w.releases), maxReleases)])})
 	}
+}
+
+// reads reports whether the worker asks for follow-up jobs.
+func (w *worker) reads() bool { return w.finishMs() > 0 && w.messaging.usesLoop.Load() }
+
+// forCluster copies releases, without the field that an older cluster would refuse.
+func (w *worker) forCluster(releases []release) []release {
+	releases = slices.Clone(releases)
+	for i := range releases {
+		releases[i].Settled = releases[i].Settled && w.messaging.followUps.Load()
+	}
+	return releases
 }
 
 // start sends a poll in the background.
@@ -182,7 +204,7 @@ func (w *worker) start(ctx context.Context, p poll) lane {
 		due += w.Lease / renewalsPerLease
 	}
 	limited, cancel := context.WithTimeout(ctx, due+maxOpenTime)
-	r := &request{poll: p, epoch: w.epoch, node: w.node, sent: time.Now(), cancel: cancel}
+	r := &request{poll: p, reads: w.reads(), epoch: w.epoch, node: w.node, sent: time.Now(), cancel: cancel}
 	w.open = append(w.open, r)
 	address := w.address(w.node)
 	body, _ := json.Marshal(p)
@@ -205,8 +227,15 @@ func (w *worker) start(ctx context.Context, p poll) lane {
 
 func (w *worker) address(node int) string {
 	address := w.URLs[node%len(w.URLs)] + "/worker-groups/" + url.PathEscape(w.Group) + "/workers/" + url.PathEscape(w.WorkerID)
-	if w.messaging.recordsPositions() {
-		address += "?receipts=true"
+	if !w.messaging.recordsPositions() {
+		return address
+	}
+	address += "?receipts=true"
+	if w.finishMs() > 0 {
+		address += "&finish_ms=" + strconv.FormatInt(w.finishMs(), 10)
+	}
+	if w.reads() {
+		address += "&reads=true"
 	}
 	return address
 }
@@ -249,6 +278,7 @@ func (w *worker) receive(ctx context.Context, r *request) error {
 		return refusal
 	case r.err == nil:
 		w.healthy, w.answered, w.announce = true, time.Now(), w.announce && !r.poll.Draining
+		w.readsKnown = w.readsKnown || r.reads
 		if len(r.poll.Release) > 0 {
 			done := tokensOf(r.poll.Release)
 			w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return done[r.Token] })
@@ -294,6 +324,7 @@ func (w *worker) apply(ctx context.Context, r *request) {
 	if r.update.Notice != "" {
 		w.OnNotice(r.update.Notice)
 	}
+	w.messaging.followUps.Store(r.update.Finishing)
 	ended := tokensOf(w.releases)
 	for _, one := range r.update.Start {
 		switch token := one.FencingToken; {
@@ -306,12 +337,29 @@ func (w *worker) apply(ctx context.Context, r *request) {
 	}
 	for _, one := range r.update.Stop {
 		if job, ok := w.jobs[one.FencingToken]; ok {
-			job.cancel(ErrVacated)
+			w.vacate(job, one, r.update.Cursor)
 		} else if !ended[one.FencingToken] {
 			w.releases = append(w.releases, release{Token: one.FencingToken})
 		}
 	}
 	w.cursor = max(w.cursor, r.update.Cursor)
+}
+
+// vacate applies a stop. The cluster lists it again whenever the channel's occupancy changes, so an overtaken update must not count.
+func (w *worker) vacate(job *running, stop assignment, cursor uint64) {
+	if w.finishMs() == 0 {
+		job.cancel(ErrVacated)
+		return
+	}
+	if job.stopListed && cursor <= w.cursor {
+		return
+	}
+	endsFinalRun := job.conversation.assignment.FinalRun && !job.stopListed // older nodes do not set Reoccupied
+	job.stopListed = true
+	if job.finalRunTimer != nil {
+		job.finalRunTimer.Stop()
+	}
+	job.conversation.vacancy.report(stop.Reoccupied || endsFinalRun, w.VacatedTimeout)
 }
 
 // learn adds nodes to try when the current one fails.
@@ -338,8 +386,11 @@ func (w *worker) startJob(ctx context.Context, a assignment, node int) {
 	job.conversation = c
 	r := &running{job: job, ctx: c.job, cancel: c.stop, conversation: c}
 	if job.FinalRun && w.FinalRunTimeout > 0 {
-		timer := time.AfterFunc(w.FinalRunTimeout, func() { r.cancel(ErrFinalRunTimeout) })
-		context.AfterFunc(r.ctx, func() { timer.Stop() })
+		r.finalRunTimer = time.AfterFunc(w.FinalRunTimeout, func() { r.cancel(ErrFinalRunTimeout) })
+		context.AfterFunc(r.ctx, func() { r.finalRunTimer.Stop() })
+	}
+	if a.Vacated {
+		c.vacancy.begin(w.VacatedTimeout)
 	}
 	w.jobs[job.FencingToken] = r
 	token := job.FencingToken // the handler can modify its Job
@@ -360,9 +411,11 @@ func (w *worker) ended(e end) {
 	cause := context.Cause(e.ctx)
 	e.cancel(nil)
 	e.conversation.revoke()
+	e.conversation.vacancy.stopTimer()
 	delete(w.jobs, e.token)
 	result, err := judge(e.job, cause, e.result)
 	r := release{Token: e.token, Outcome: result, Progress: e.conversation.progress.Load(), Blocked: e.conversation.blocked.Load()}
+	r.Settled = e.conversation.settled.Load() || !w.messaging.usesLoop.Load()
 	if err != nil {
 		text := err.Error()
 		r.Error = strings.ToValidUTF8(text[:min(len(text), maxErrorBytes)], "")
@@ -384,6 +437,8 @@ func (w *worker) reset() {
 	}
 	w.stopTimer.Stop()
 	w.cursor, w.stopAt, w.healthy = 0, time.Time{}, false
+	w.readsKnown = false
+	w.messaging.followUps.Store(false)
 	w.epoch++
 	clear(w.skipped)
 }
@@ -392,7 +447,7 @@ func (w *worker) reset() {
 func (w *worker) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, w.Lease/2)
 	defer cancel()
-	w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return r.Outcome == released && !r.Blocked })
+	w.releases = slices.DeleteFunc(w.forCluster(w.releases), func(r release) bool { return r.Outcome == released && !r.Blocked && !r.Settled })
 	for releases := range slices.Chunk(w.releases, maxReleases) {
 		body, _ := json.Marshal(poll{Cursor: w.cursor, Draining: true, Release: releases})
 		if w.cursor == 0 || !w.callAny(ctx, http.MethodPost, body) {

@@ -32,6 +32,7 @@ type jobPosition struct {
 	Attempts int    `json:"attempts,omitempty"`
 	Draft    string `json:"draft,omitempty"`
 	Origin   string `json:"origin,omitempty"`
+	Replaces string `json:"replaces,omitempty"`
 }
 
 type write struct {
@@ -47,6 +48,7 @@ type written struct {
 	ID       string
 	Position jobPosition
 	Gap      bool
+	Lost     bool // an append has found no draft
 	Error    *Error
 
 	deferred bool // nothing was written; see write.canWait

@@ -8,7 +8,7 @@ import { Resolver } from './resolver.js';
 /** The shortest time between two reports of failed requests. */
 const REPORT_INTERVAL = 5000;
 /** Nodes send a heartbeat every second in a response of JSON lines. */
-const MAX_SILENCE = 3000;
+export const MAX_SILENCE = 3000;
 /** How long an unused connection stays open. */
 const MAX_IDLE = 4000;
 export const RETRY_PAUSE = 200;

@@ -1,22 +1,35 @@
 // A job's loop over its messages: its position, the attempts of each message, and the replies.
 import { InnkeeperError } from './client.js';
-import { isStream, streamDraft } from './draft.js';
+import { Draft, isStream } from './draft.js';
+import { explain, isTooLarge } from './failure.js';
+import { historyOf, messageOf } from './history.js';
 import { Inbox } from './inbox.js';
-import { decode, encode } from './payload.js';
+import { encode } from './payload.js';
 
 /** @import { Message, MessageOptions } from '../index.js' */
+/** @import { Failure } from './failure.js' */
 /** @import { Item } from './inbox.js' */
 /** @import { Result, Run } from './job.js' */
 /** @import { Position, Write } from './writer.js' */
 
-/** @typedef {{ item: Item, controller: AbortController, acknowledged: boolean, replying?: Promise<unknown> | undefined }} Turn */
+/**
+ * @typedef {{ item: Item, controller: AbortController, acknowledged: boolean, replying?: Promise<unknown> | undefined, draft?: Draft | undefined,
+ *   draftName?: string }} Turn
+ */
 
 /** The shortest time between two writes that only acknowledge. */
 const SAVE_INTERVAL = 1000;
+const MAX_TURNS = 1000;
 
 export class Conversation {
   /** The handler is working on a message. */
   busy = false;
+  /** The handler has asked for the loop, and has not left it. */
+  reading = false;
+  /** The job was stopped while the handler had a message, and the loop has not continued since. An error then stems from that abort. */
+  aborted = false;
+  /** It has ended on a vacated channel, and left no message unanswered. */
+  settled = false;
   /** A message was acknowledged. */
   progress = false;
   /** It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt. */
@@ -32,6 +45,10 @@ export class Conversation {
   #unsaved = false;
   #saveAt = 0;
   #maxAttempts = 0;
+  /** @type {readonly string[]} */
+  #names = [];
+  /** @type {string | undefined} */
+  #cancel;
   /** The backlog may have crashed the previous job, so each attempt is recorded before it begins. */
   #suspect;
   #stopped;
@@ -52,71 +69,105 @@ export class Conversation {
    * @param {readonly string[]} names
    * @param {MessageOptions} options
    */
-  messages(names, { cancel, maxAttempts = 3 }) {
+  messages(names, options) {
+    const { cancel, maxAttempts = 3 } = options;
     if (this.#inbox) throw new Error('job.messages() was called twice; use one loop, and pass it a list of names');
     if (names.length > 30 || ![...names, cancel ?? ''].every((name) => typeof name === 'string')) {
       throw new TypeError("job.messages() takes a name or a list of up to 30, as in job.messages('question', { cancel: 'cancel' })");
     }
     if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
     this.#maxAttempts = maxAttempts;
-    this.#inbox = new Inbox(this.#run.environment.stream, this.#run.assignment.channel, names, cancel, this);
+    this.#inbox = new Inbox(this.#run.environment.stream, this.#run.assignment.channel, names, options, this);
+    this.#names = names;
+    this.#cancel = cancel;
+    this.reading = true;
     return this.#loop(this.#inbox);
   }
 
   /** @param {Inbox} inbox */
   async *#loop(inbox) {
+    try {
+      await this.#open(inbox);
+      for (let turn; (turn = await this.#next(inbox));) yield* this.#offer(turn);
+    } finally {
+      this.reading = false;
+      // If a message is open, the handler may be about to fail, which must use an attempt.
+      const messageIsOpen = this.#turn && !this.#turn.acknowledged;
+      if (this.#run.vacancy.state !== 'occupied' && !messageIsOpen) this.#run.stop('vacated');
+    }
+  }
+
+  /** @param {Inbox} inbox */
+  async #open(inbox) {
     const { gap } = await this.#write({ op: 'open' });
     if (gap) this.onGap();
     inbox.after = this.#position.after ?? '';
     if (!this.#stopped) this.#run.environment.stream.attach(inbox);
-    while (!this.#stopped) {
+  }
+
+  /**
+   * Waits for the next message. It returns none if the loop must end.
+   * @param {Inbox} inbox
+   */
+  async #next(inbox) {
+    const { vacancy } = this.#run;
+    while (!this.#stopped && vacancy.state !== 'reoccupied') {
       if (inbox.refusal) throw inbox.refusal;
       if (this.#unsaved && performance.now() >= this.#saveAt) {
         await this.#write({ op: 'save' });
         continue;
       }
       const item = inbox.take();
-      if (item?.type === 'message') {
-        yield* this.#offer(item);
-      } else if (item) {
+      if (item?.type === 'message') return this.#take(item);
+      if (item) {
         this.#position.after = item.serial;
         this.#unsaved = true;
       } else if (inbox.live && this.#position.question) {
-        await this.#forgetQuestion();
-      } else if (inbox.live && this.#run.assignment.final_run) {
-        return;
+        await this.#dropQuestion('expired');
+      } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state === 'vacant')) {
+        break;
       } else {
         this.#suspect &&= !inbox.live;
         if (inbox.live) this.#run.environment.onIdle?.();
         if (!this.#stopped) await inbox.bell.wait(this.#unsaved ? this.#saveAt - performance.now() : undefined);
       }
     }
+    return undefined;
+  }
+
+  /**
+   * Makes a message the current one, and counts its attempt.
+   * @param {Item} item
+   */
+  async #take(item) {
+    /** @type {Turn} */
+    const turn = { item, controller: new AbortController(), acknowledged: false };
+    this.#turn = turn;
+    if (this.#position.question !== item.serial) await this.#dropQuestion('expired');
+    this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: (this.#position.attempts ?? 0) + 1 };
+    return turn;
   }
 
   /**
    * Passes a message to the handler, unless it is cancelled or has used up its attempts.
-   * @param {Item} item
+   * @param {Turn} turn
    * @returns {AsyncGenerator<Message, void>}
    */
-  async *#offer(item) {
-    /** @type {Turn} */
-    const turn = { item, controller: new AbortController(), acknowledged: false };
-    this.#turn = turn;
-    if (this.#position.question !== item.serial) await this.#forgetQuestion();
-    const attempt = (this.#position.attempts ?? 0) + 1;
-    this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: attempt };
+  async *#offer(turn) {
+    const { item } = turn, attempt = this.#position.attempts ?? 1;
     if (item.cancelled) return this.#acknowledge(turn);
-    if (attempt > this.#maxAttempts) return this.#giveUp(turn);
+    if (attempt > this.#maxAttempts) return this.#giveUp(turn, 'error');
     if (this.#suspect) await this.#write({ op: 'save' });
     if (this.#stopped) return;
     this.busy = true;
     try {
       yield {
-        name: item.name ?? '', data: decode(item), serial: item.serial, clientId: item.client_id, timestamp: item.time_ms ?? 0, attempt,
-        extras: decode({ data: item.extras ?? '{}', encoding: 'json' }), signal: turn.controller.signal,
+        ...messageOf(item), attempt, signal: turn.controller.signal,
         reply: (name, data) => this.#reply(turn, name, data),
+        history: ({ limit = 20 } = {}) => this.#history(turn, limit),
       };
       await turn.replying; // in case the handler has not awaited it
+      this.aborted = false;
       if (!this.#stopped) await this.#acknowledge(turn);
     } finally {
       this.busy = false;
@@ -148,7 +199,11 @@ export class Conversation {
   async #answer(turn, name, data) {
     try {
       data = await data;
-      if (isStream(data)) data = await streamDraft(data, turn.controller.signal, (op, text) => this.#write({ op, name, data: text }));
+      if (isStream(data)) {
+        turn.draft = new Draft((op, text) => this.#write({ op, name, data: text }));
+        turn.draftName = name;
+        data = await turn.draft.stream(data, turn.controller.signal);
+      }
     } catch (error) {
       if (!turn.item.cancelled) throw error;
     }
@@ -157,7 +212,8 @@ export class Conversation {
       return 'cancelled';
     }
     turn.controller.signal.throwIfAborted(); // the data may be incomplete, or an apology for the interruption
-    await this.#conclude(turn, { op: 'reply', name, ...encode(data) });
+    await this.#write({ op: 'reply', name, ...encode(data) });
+    turn.acknowledged = this.progress = true;
     return 'complete';
   }
 
@@ -166,17 +222,21 @@ export class Conversation {
    * @param {unknown} data
    */
   async publish(name, data) {
-    await this.#write({ op: 'publish', position: { origin: this.busy ? this.#turn?.item.origin : undefined }, name, ...encode(data) });
+    const turn = this.busy ? this.#turn : undefined;
+    const write = { op: 'publish', position: { question: turn?.item.serial, origin: turn?.item.origin }, name, ...encode(data) };
+    await (turn?.draft ? turn.draft.interject(() => this.#write(write)) : this.#write(write));
   }
 
   /**
-   * Acknowledges a message with a write.
    * @param {Turn} turn
-   * @param {Write} write
+   * @param {number} limit
    */
-  async #conclude(turn, write) {
-    await this.#write(write);
-    turn.acknowledged = this.progress = true;
+  async #history(turn, limit) {
+    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_TURNS) {
+      throw new RangeError(`the option limit is ${limit}; it must be a whole number from 1 to ${MAX_TURNS}`);
+    }
+    const request = { token: this.#run.assignment.token, before: turn.item.serial, names: this.#names, cancel: this.#cancel, limit };
+    return historyOf(await this.#run.environment.turns(request, turn.controller.signal));
   }
 
   /**
@@ -191,24 +251,43 @@ export class Conversation {
     this.#position = { after: turn.item.serial };
   }
 
-  /** @param {Turn} turn */
-  async #giveUp(turn) {
-    const { name = 'message', serial } = turn.item;
-    await this.#closeDraft('interrupt');
-    await this.#conclude(turn, { op: 'fail', name: `${name}.failed`, ...encode({ question: serial }) }).catch((error) => this.#tolerate(error));
+  /**
+   * Acknowledges a message with a failure.
+   * @param {Turn} turn
+   * @param {Failure} reason
+   */
+  async #giveUp(turn, reason) {
+    await this.#notifyOfFailure(turn.item.name, reason);
     await this.#acknowledge(turn);
-    this.#report(`the message ${serial} was skipped after attempt ${this.#maxAttempts}`);
   }
 
-  /** Drops the state of a message that is no longer retained or selected. */
-  async #forgetQuestion() {
+  /**
+   * Ends the question of the position.
+   * @param {string | undefined} name of that question
+   * @param {Failure} reason
+   */
+  async #notifyOfFailure(name, reason) {
+    const { question, attempts = 0 } = this.#position;
     await this.#closeDraft('interrupt');
+    await this.#write({ op: 'fail', name: `${name ?? 'message'}.failed`, ...encode({ question, reason }) }).catch((error) => this.#tolerate(error));
+    this.#report(`the message ${question} was skipped ${explain(reason, Math.min(attempts, this.#maxAttempts))}`);
+  }
+
+  /**
+   * Ends a question that an earlier job has begun, without having its message.
+   * @param {Failure} reason
+   */
+  async #dropQuestion(reason) {
+    const erased = !this.#position.origin; // nothing may refer to an erased question
+    if (this.#position.question && !erased) await this.#notifyOfFailure(this.#names[0], reason);
+    else await this.#closeDraft('interrupt');
     this.#position = { after: this.#position.after };
   }
 
   /** @param {'cancel' | 'interrupt'} op */
   async #closeDraft(op) {
-    if (this.#position.draft) await this.#write({ op }).catch((error) => this.#tolerate(error));
+    const name = this.#turn?.draftName;
+    if (this.#position.draft) await this.#write(name ? { op, name } : { op }).catch((error) => this.#tolerate(error));
     this.#position.draft = undefined;
   }
 
@@ -259,18 +338,25 @@ export class Conversation {
     this.#report('messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace');
   }
 
-  onCancel() {
-    if (!this.#turn || this.#turn.acknowledged) return;
+  /** @param {(item: Item) => boolean} covers */
+  onCancel(covers) {
+    if (!this.#turn || this.#turn.acknowledged || !covers(this.#turn.item)) return;
     this.#turn.item.cancelled = true;
     this.#turn.controller.abort(new DOMException('the message was cancelled', 'AbortError'));
   }
 
+  /** Makes a waiting loop check its state again. */
+  wake() {
+    this.#inbox?.bell.ring();
+  }
+
   /** Ends the loop. Writes remain possible. */
   stop() {
+    this.aborted ||= this.busy && !this.#stopped;
     this.#stopped = true;
     this.#turn?.controller.abort(this.#run.controller.signal.reason);
     if (this.#inbox) this.#run.environment.stream.detach(this.#inbox);
-    this.#inbox?.bell.ring();
+    this.wake();
   }
 
   /**
@@ -280,25 +366,55 @@ export class Conversation {
    * @returns {Promise<Result>}
    */
   async close(result) {
-    const { reason } = this.#run, turn = this.#turn;
+    const { reason, vacancy } = this.#run, turn = this.#turn, inbox = this.#inbox;
     this.stop();
     await turn?.replying?.catch(() => {});
-    let unfinished = reason === 'vacated' && this.#inbox && !this.#inbox.drained;
-    if (turn && !turn.acknowledged) {
-      const attempts = this.#position.attempts ?? 1;
-      this.#unsaved = true;
-      if (turn.item.cancelled || (!reason && result.outcome === 'finished')) {
-        await this.#acknowledge(turn);
-        if (result.outcome === 'failed') result = { outcome: 'released' }; // the handler has let the cancellation propagate
-      } else if (reason && reason !== 'timeout') {
-        this.#position.attempts = attempts - 1;
-        unfinished = true;
-      } else if (attempts >= this.#maxAttempts) {
-        await this.#giveUp(turn);
-      }
-    }
+    if (turn && !turn.acknowledged) result = await this.#settleOpenMessage(turn, result, reason);
+    if (vacancy.expired && inbox) await this.#failRemaining(inbox);
     if (reason === 'vacated') await this.#closeDraft('interrupt');
     await (this.#unsaved ? this.#write({ op: 'save' }) : this.#writes);
-    return unfinished && result.outcome === 'finished' ? { outcome: 'released' } : result;
+    if (reason !== 'vacated') return result;
+    const unanswered = (turn && !turn.acknowledged) || (inbox && !inbox.drained);
+    this.settled = vacancy.expired || Boolean(inbox && !unanswered);
+    return unanswered && result.outcome === 'finished' ? { outcome: 'released' } : result;
+  }
+
+  /**
+   * Acknowledges or fails the message at which the handler has ended, or leaves it to the next job.
+   * @param {Turn} turn
+   * @param {Result} result
+   * @param {Run['reason']} reason
+   * @returns {Promise<Result>}
+   */
+  async #settleOpenMessage(turn, result, reason) {
+    const { vacancy } = this.#run, attempts = this.#position.attempts ?? 1;
+    this.#unsaved = true;
+    if (turn.item.cancelled || (!reason && result.outcome === 'finished')) {
+      await this.#acknowledge(turn);
+      if (result.outcome === 'failed') return { outcome: 'released' }; // the handler has let the cancellation propagate
+    } else if (vacancy.expired) {
+      await this.#giveUp(turn, 'timeout');
+    } else if (result.outcome === 'failed' && isTooLarge(result.error)) {
+      await this.#giveUp(turn, 'too_large');
+    } else if (vacancy.hasNoSuccessor && reason !== 'lease-lost') {
+      await this.#giveUp(turn, 'error');
+    } else if (reason && reason !== 'timeout') {
+      this.#position.attempts = attempts - 1;
+    } else if (attempts >= this.#maxAttempts) {
+      await this.#giveUp(turn, 'error');
+    }
+    return result;
+  }
+
+  /**
+   * Ends the messages for which the limit of a vacated channel has left no time.
+   * @param {Inbox} inbox
+   */
+  async #failRemaining(inbox) {
+    for (const item of inbox.takeMessages()) {
+      const turn = await this.#take(item);
+      await (item.cancelled ? this.#acknowledge(turn) : this.#giveUp(turn, 'timeout'));
+    }
+    await this.#dropQuestion('timeout');
   }
 }

@@ -1,7 +1,11 @@
 // Sends the text of a streamed reply while it is produced.
 import { Bell } from './bell.js';
 
+/** @typedef {(op: 'begin' | 'append', text: string) => Promise<import('./writer.js').Written>} WritePiece */
+
 const APPEND_INTERVAL = 40;
+/** Bounds how long a publish waits for the text before it, which a rate limit can defer indefinitely. */
+const MAX_FLUSH_TRIES = 10;
 
 /**
  * Accepts async iterables and generators. Arrays are values for JSON.
@@ -9,49 +13,108 @@ const APPEND_INTERVAL = 40;
  */
 export const isStream = (data) => Boolean(data?.[Symbol.asyncIterator] || (data?.[Symbol.iterator] && typeof data.next === 'function'));
 
-/**
- * Returns the whole text. It rejects as soon as the signal is aborted, even if the source ignores that.
- * @param {AsyncIterable<unknown> | Iterable<unknown>} source
- * @param {AbortSignal} signal
- * @param {(op: 'begin' | 'append', text: string) => Promise<{ deferred?: boolean }>} write
- */
-export async function streamDraft(source, signal, write) {
-  const bell = new Bell(), ring = () => bell.ring();
-  let text = '', unsent = '', ended = false;
-  const reading = (async () => {
+export class Draft {
+  #write;
+  #text = '';
+  #sent = 0;
+  /** Nothing more may be written. */
+  #closed = false;
+  /**
+   * Orders the pieces, and the publishes between them.
+   * @type {Promise<unknown>}
+   */
+  #queue = Promise.resolve();
+
+  /** @param {WritePiece} write */
+  constructor(write) {
+    this.#write = write;
+  }
+
+  /**
+   * Returns the whole text. It rejects as soon as the signal is aborted, even if the source ignores that.
+   * @param {AsyncIterable<unknown> | Iterable<unknown>} source
+   * @param {AbortSignal} signal
+   */
+  async stream(source, signal) {
+    const bell = new Bell(), ring = () => bell.ring();
+    let ended = false;
+    const reading = this.#read(source, ring);
+    reading.catch(() => {}).then(() => {
+      ended = true;
+      ring();
+    });
+    signal.addEventListener('abort', ring);
+    try {
+      for (let due = 0; !ended && !signal.aborted;) {
+        const end = this.#end, hasUnsent = end > this.#sent;
+        if (!hasUnsent || performance.now() < due) {
+          await bell.wait(hasUnsent ? due - performance.now() : undefined);
+          continue;
+        }
+        due = performance.now() + APPEND_INTERVAL;
+        await this.#enqueue(() => this.#flush(end));
+      }
+      await this.#queue; // publishes that the source has not awaited
+      signal.throwIfAborted(); // a source may end early and quietly when it is aborted
+      await reading;
+      return this.#text;
+    } finally {
+      this.#closed = true;
+      signal.removeEventListener('abort', ring);
+    }
+  }
+
+  /**
+   * Runs a publish after the text so far, and before any later text.
+   * @param {() => Promise<unknown>} publish
+   */
+  interject(publish) {
+    const end = this.#end;
+    return this.#enqueue(async () => {
+      for (let tries = 0; tries < MAX_FLUSH_TRIES && this.#sent < end; tries++) await this.#flush(end);
+      await publish();
+    });
+  }
+
+  /**
+   * @param {AsyncIterable<unknown> | Iterable<unknown>} source
+   * @param {() => void} onGrowth
+   */
+  async #read(source, onGrowth) {
     const decoder = new TextDecoder();
     for await (const chunk of source) {
-      if (ended) return;
+      if (this.#closed) return;
       const piece = chunk instanceof Uint8Array ? decoder.decode(chunk, { stream: true }) : chunk ?? '';
       if (typeof piece !== 'string') throw new TypeError(`a streamed reply has yielded a value of the type ${typeof piece}; yield only its text`);
-      text += piece;
-      unsent += piece;
-      ring();
+      this.#text += piece;
+      onGrowth();
     }
-  })();
-  reading.catch(() => {}).then(() => {
-    ended = true;
-    ring();
-  });
-  signal.addEventListener('abort', ring);
-  try {
-    for (let due = 0, begun = false; !ended && !signal.aborted;) {
-      const piece = unsent.replace(/[\uD800-\uDBFF]$/, ''); // half of a surrogate pair waits for the other
-      if (!piece || performance.now() < due) {
-        await bell.wait(piece ? due - performance.now() : undefined);
-        continue;
-      }
-      due = performance.now() + APPEND_INTERVAL;
-      const { deferred } = await write(begun ? 'append' : 'begin', piece);
-      if (deferred) continue;
-      unsent = unsent.slice(piece.length);
-      begun = true;
-    }
-    signal.throwIfAborted(); // a source may end early and quietly when it is aborted
-    await reading;
-    return text;
-  } finally {
-    ended = true;
-    signal.removeEventListener('abort', ring);
+  }
+
+  /** How much of the text can be sent. Half of a surrogate pair waits for the other. */
+  get #end() {
+    return this.#text.length - (/[\uD800-\uDBFF]/.test(this.#text.slice(-1)) ? 1 : 0);
+  }
+
+  /** @param {() => Promise<void>} step */
+  #enqueue(step) {
+    const done = this.#queue.then(step);
+    this.#queue = done.catch(() => {}); // its caller reports it
+    return done;
+  }
+
+  /**
+   * Writes the unsent text up to an index, unless a rate limit defers it.
+   * @param {number} end
+   * @returns {Promise<void>}
+   */
+  async #flush(end) {
+    if (this.#closed || this.#sent >= end) return;
+    const op = this.#sent > 0 ? 'append' : 'begin';
+    const { deferred, lost, position } = await this.#write(op, this.#text.slice(this.#sent, end));
+    if (deferred) return;
+    const draftIsGone = op === 'append' && (lost || !position.draft); // older nodes do not set lost
+    this.#sent = draftIsGone ? 0 : end;
+    if (draftIsGone) await this.#flush(end);
   }
 }

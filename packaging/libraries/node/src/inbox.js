@@ -1,6 +1,8 @@
 // The messages that a job has received and not yet handled.
 import { Bell } from './bell.js';
+import { messageOf } from './history.js';
 
+/** @import { MessageOptions } from '../index.js' */
 /** @import { Line, Reader, Stream } from './stream.js' */
 
 /** @typedef {Line & { cancelled?: boolean }} Item a message, or a position up to which nothing was selected */
@@ -10,6 +12,19 @@ const MAX_UNREAD = 1 << 20;
 
 /** @param {Line} line */
 const sizeOf = ({ name = '', data = '', extras = '' }) => 256 + name.length + data.length + extras.length;
+
+/**
+ * Returns a test for the messages that a cancel applies to.
+ * @param {Line} cancel
+ * @param {boolean} ownOnly
+ * @returns {(item: Item) => boolean}
+ */
+function coveredBy(cancel, ownOnly) {
+  const { data, extras } = /** @type {{ data: any, extras: any }} */ (messageOf(cancel));
+  const question = extras?.headers?.question ?? data?.question ?? undefined;
+  if (question !== undefined) return ({ serial }) => serial === question;
+  return (item) => !ownOnly || item.client_id === cancel.client_id;
+}
 
 /** @implements {Reader} */
 export class Inbox {
@@ -26,20 +41,22 @@ export class Inbox {
   #paused = false;
   #stream;
   #cancel;
+  #cancelOwn;
   #listener;
 
   /**
    * @param {Pick<Stream, 'attach' | 'detach'>} stream
    * @param {string} channel
    * @param {readonly string[]} names
-   * @param {string | undefined} cancel
-   * @param {{ onCancel(): void, onGap(): void }} listener
+   * @param {MessageOptions} options
+   * @param {{ onCancel(covers: (item: Item) => boolean): void, onGap(): void }} listener
    */
-  constructor(stream, channel, names, cancel, listener) {
+  constructor(stream, channel, names, { cancel, cancelOwn = false }, listener) {
     this.channel = channel;
     this.names = cancel && names.length > 0 ? names.concat(cancel) : names;
     this.#stream = stream;
     this.#cancel = cancel;
+    this.#cancelOwn = cancelOwn;
     this.#listener = listener;
   }
 
@@ -65,8 +82,9 @@ export class Inbox {
   #add(line) {
     this.after = line.serial;
     if (this.#cancel && line.name === this.#cancel) {
-      for (const item of this.#items) item.cancelled = true;
-      this.#listener.onCancel();
+      const covers = coveredBy(line, this.#cancelOwn);
+      for (const item of this.#items.filter(covers)) item.cancelled = true;
+      this.#listener.onCancel(covers);
       return;
     }
     this.#items.push(line);
@@ -75,6 +93,11 @@ export class Inbox {
     this.#paused = true;
     this.live = false;
     this.#stream.detach(this);
+  }
+
+  /** Empties the inbox of a loop that has ended. */
+  takeMessages() {
+    return this.#items.splice(0).filter(({ type }) => type === 'message');
   }
 
   /** Returns nothing while the backlog is arriving, because that may cancel its first messages. */

@@ -1,15 +1,17 @@
 // One assignment: the handler's view of it, its deadlines and its outcome.
 import { describe } from './client.js';
 import { Conversation } from './conversation.js';
+import { Vacancy } from './vacancy.js';
 
 /** @import { ClientOptions, Job, MessageOptions, StopReason } from '../index.js' */
 /** @import { Client } from './client.js' */
+/** @import { TurnsRequest, TurnsResponse } from './history.js' */
 /** @import { Stream } from './stream.js' */
 /** @import { Writer } from './writer.js' */
 
 /**
  * @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string, receipts?: boolean,
- *   failures?: number }} Assignment
+ *   failures?: number, vacated?: boolean, reoccupied?: boolean }} Assignment
  */
 /** @typedef {{ outcome: 'finished' | 'released' } | { outcome: 'failed', error: unknown }} Result */
 
@@ -18,11 +20,16 @@ import { Conversation } from './conversation.js';
  * @property {Client} client
  * @property {Pick<Stream, 'attach' | 'detach'>} stream
  * @property {Pick<Writer, 'write'>} writer
+ * @property {(request: TurnsRequest, signal: AbortSignal) => Promise<TurnsResponse>} turns
  * @property {number} stopTimeout
  * @property {number} finishTimeout
  * @property {number} finalRunTimeout
+ * @property {number} vacatedTimeout
+ * @property {boolean} [finalRuns]
+ * @property {boolean} [followUps] the cluster starts another job for a vacant channel, unless a release is settled
  * @property {'messages' | 'sdk'} [reads] how the handler reads, once that is known
  * @property {(run: Run, result: Result) => void} onEnd
+ * @property {() => void} [onLoop] called when a handler starts a loop
  * @property {() => void} [onIdle] called when a loop has handled all messages so far
  */
 
@@ -42,6 +49,9 @@ export class Run {
   revoked = false;
   /** @type {Conversation | undefined} */
   conversation;
+  vacancy = new Vacancy(this);
+  /** An update has listed it as a stop. */
+  stopListed = false;
   controller = new AbortController();
   /** @type {(reason: StopReason) => void} */
   #resolveStopped = () => {};
@@ -59,6 +69,7 @@ export class Run {
   constructor(assignment, environment) {
     this.assignment = assignment;
     this.environment = environment;
+    if (assignment.vacated) this.vacancy.begin();
   }
 
   /** @param {(job: Job) => unknown} handler */
@@ -75,6 +86,20 @@ export class Run {
     }
     this.conversation ??= new Conversation(this);
     return this.conversation;
+  }
+
+  /** @param {Assignment} stop */
+  vacate(stop) {
+    const endsFinalRun = Boolean(this.assignment.final_run) && !this.stopListed; // older nodes do not set reoccupied
+    this.stopListed = true;
+    if (endsFinalRun && !this.reason && !this.finishing) clearTimeout(this.#deadline);
+    this.vacancy.report(stop.reoccupied || endsFinalRun);
+  }
+
+  /** The job has ended and has left no message unanswered, so its channel needs no follow-up job. */
+  get settled() {
+    if (this.environment.reads !== 'messages') return this.#started;
+    return this.conversation ? this.conversation.settled : this.vacancy.expired;
   }
 
   /** Stops the job after its current message. */
@@ -99,6 +124,7 @@ export class Run {
   /** @param {StopReason} reason */
   signalStop(reason) {
     this.reason = reason;
+    this.vacancy.clearTimer();
     this.#resolveStopped(reason);
     this.controller.abort(new DOMException(`the job was stopped: ${reason}`, 'AbortError'));
     this.conversation?.stop();
@@ -127,7 +153,9 @@ export class Run {
    */
   #threw(error) {
     const { reason } = this.controller.signal;
-    const cancelled = this.reason && error instanceof Error && (error.name === 'AbortError' || error.cause === reason);
+    // The packages of model providers have their own classes, such as APIUserAbortError, and set neither a name nor a cause.
+    const isAbort = error instanceof Error && (error.name === 'AbortError' || error.constructor.name.endsWith('AbortError') || error.cause === reason);
+    const cancelled = this.reason && (isAbort || this.conversation?.aborted);
     return cancelled ? this.#interrupted() : { outcome: 'failed', error };
   }
 
@@ -224,6 +252,7 @@ export class JobView {
    */
   messages(names = [], options = {}) {
     this.#run.environment.reads = 'messages';
+    this.#run.environment.onLoop?.();
     return this.#run.converse().messages([names].flat(), options);
   }
 

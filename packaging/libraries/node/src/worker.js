@@ -3,6 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Client, InnkeeperError, RETRY_PAUSE, describe, isPermanent } from './client.js';
+import { fetchTurns } from './history.js';
 import { Run } from './job.js';
 import { onTermination } from './signals.js';
 import { Stream } from './stream.js';
@@ -11,8 +12,11 @@ import { Writer } from './writer.js';
 /** @import { Job, StopReason, WorkOptions } from '../index.js' */
 /** @import { Assignment, Environment, Result } from './job.js' */
 
-/** @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined, blocked?: true | undefined }} Release */
-/** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string }} Update */
+/**
+ * @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined, blocked?: true | undefined,
+ *   settled?: true | undefined }} Release
+ */
+/** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string, finishing?: boolean }} Update */
 /** @typedef {'polling' | 'releasing'} Lane */
 /**
  * @typedef {object} Poll
@@ -21,6 +25,7 @@ import { Writer } from './writer.js';
  * @property {number} epoch
  * @property {number} cursor
  * @property {boolean} draining
+ * @property {boolean} reads
  * @property {Release[]} releases
  * @property {number} sent
  * @property {AbortController} controller
@@ -40,6 +45,7 @@ const MAX_RELEASES = 250;
 const START_GROUP = 50;
 const MAX_START_PAUSE = 100;
 const MAX_ERROR_LENGTH = 256;
+const MAX_VACATED_TIMEOUT = 24 * 3_600_000;
 const MAX_TIMER = 2 ** 31 - 1;
 
 /** @type {typeof import('../index.js').work} */
@@ -104,6 +110,7 @@ class Worker {
   #startTimer;
   #draining = false;
   #drainAnnounced = false;
+  #readsAnnounced = false;
   /** The last request succeeded in time. */
   #healthy = false;
   #answeredAt = performance.now();
@@ -150,16 +157,33 @@ class Worker {
       client: this.#client,
       stream: this.#stream,
       writer: this.#writer,
+      turns: (request, signal) => fetchTurns(this.#client, request, signal),
       finishTimeout: inRange('finishTimeout', options.finishTimeout ?? 20_000, 0, MAX_TIMER),
       stopTimeout: inRange('stopTimeout', options.stopTimeout ?? 5000, 1, MAX_TIMER),
       finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
+      vacatedTimeout: inRange('vacatedTimeout', options.vacatedTimeout ?? 300_000, 0, MAX_VACATED_TIMEOUT),
+      finalRuns: Boolean(options.finalRuns),
+      onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result),
     };
   }
 
   /** A handler that reads with an SDK records no position, so the cluster must not offer its messages again. */
   get #target() {
-    return this.#environment.reads === 'sdk' ? this.#path : `${this.#path}?receipts=true`;
+    const { reads, vacatedTimeout } = this.#environment;
+    if (reads === 'sdk') return this.#path;
+    return `${this.#path}?receipts=true${vacatedTimeout > 0 ? `&finish_ms=${vacatedTimeout}` : ''}${this.#reads ? '&reads=true' : ''}`;
+  }
+
+  /** The worker asks for follow-up jobs. */
+  get #reads() {
+    return this.#environment.reads === 'messages' && this.#environment.vacatedTimeout > 0;
+  }
+
+  /** Returns the pending releases, without the field that an older cluster would refuse. */
+  #pendingReleases() {
+    const releases = [...this.#releases.values()];
+    return this.#environment.followUps ? releases : releases.map((release) => ({ ...release, settled: undefined }));
   }
 
   async run() {
@@ -198,9 +222,9 @@ class Worker {
   #send() {
     if (this.#cursor === 0 && this.#jobs.size > 0) return;
     if (!this.#lanes.has('polling')) this.#start('polling', []);
-    const announce = this.#draining && !this.#drainAnnounced;
+    const announce = (this.#draining && !this.#drainAnnounced) || (this.#reads && !this.#readsAnnounced);
     if (!this.#lanes.has('releasing') && this.#cursor !== 0 && (this.#releases.size > 0 || announce)) {
-      this.#start('releasing', [...this.#releases.values()].slice(0, MAX_RELEASES));
+      this.#start('releasing', this.#pendingReleases().slice(0, MAX_RELEASES));
     }
   }
 
@@ -214,7 +238,7 @@ class Worker {
     const due = this.#lease * (wait ? RENEWAL + HEDGE : HEDGE);
     /** @type {Poll} */
     const poll = {
-      lane, releases, url: this.#client.url, epoch: this.#epoch, cursor: this.#cursor, draining: this.#draining,
+      lane, releases, url: this.#client.url, epoch: this.#epoch, cursor: this.#cursor, draining: this.#draining, reads: this.#reads,
       sent: performance.now(), controller: new AbortController(), lateTimer: setTimeout(() => this.#hedge(poll), due),
     };
     this.#lanes.set(lane, poll);
@@ -283,6 +307,7 @@ class Worker {
       this.#healthy = true;
       this.#answeredAt = performance.now();
       this.#drainAnnounced ||= poll.draining;
+      this.#readsAnnounced ||= poll.reads;
       for (const { fencing_token: token } of poll.releases) {
         this.#releases.delete(token);
         if (token > this.#cursor) this.#skipped.add(token);
@@ -332,6 +357,7 @@ class Worker {
     }
     this.#client.learn(poll.url, update.nodes ?? []);
     if (update.notice) this.#client.report(new Error(update.notice));
+    this.#environment.followUps = Boolean(update.finishing);
     for (const assignment of update.start) {
       const token = assignment.fencing_token;
       if (token <= this.#cursor || this.#releases.has(token) || this.#skipped.has(token)) continue;
@@ -343,9 +369,11 @@ class Worker {
         this.#starting.push(run);
       }
     }
-    for (const { fencing_token: token } of update.stop) {
-      const run = this.#jobs.get(token);
-      if (run) run.stop('vacated');
+    for (const stop of update.stop) {
+      const token = stop.fencing_token, run = this.#jobs.get(token);
+      // A stop is listed again whenever the channel's occupancy changes, so an overtaken update must not count.
+      if (run?.stopListed && update.cursor <= this.#cursor) continue;
+      if (run) run.vacate(stop);
       else if (!this.#releases.has(token)) this.#releases.set(token, { fencing_token: token, outcome: 'released' });
     }
     this.#cursor = Math.max(this.#cursor, update.cursor);
@@ -361,10 +389,11 @@ class Worker {
     this.#jobs.delete(token);
     this.#wake();
     const progress = run.conversation?.progress || undefined, blocked = run.conversation?.blocked || undefined;
+    const release = { fencing_token: token, outcome: result.outcome, progress, blocked, settled: run.settled || undefined };
     if (result.outcome === 'failed') {
-      this.#releases.set(token, { fencing_token: token, outcome: 'failed', error: describe(result.error).slice(0, MAX_ERROR_LENGTH), progress, blocked });
+      this.#releases.set(token, { ...release, error: describe(result.error).slice(0, MAX_ERROR_LENGTH) });
     } else if (this.#cursor !== 0 || run.reason === 'vacated') {
-      this.#releases.set(token, { fencing_token: token, outcome: result.outcome, progress, blocked });
+      this.#releases.set(token, release);
     } else if (run.conversation) { // its successor needs a new fencing token, because writes may still be in flight
       this.#releases.set(token, { fencing_token: token, outcome: 'released', blocked });
     } // Otherwise the lease is lost. If the session has survived, the job starts again.
@@ -397,7 +426,7 @@ class Worker {
     const hadLease = this.#cursor !== 0;
     clearTimeout(this.#stopTimer);
     this.#cursor = this.#stopAt = 0;
-    this.#healthy = false;
+    this.#healthy = this.#readsAnnounced = this.#environment.followUps = false;
     this.#epoch++;
     this.#skipped.clear();
     this.#wake();
@@ -428,7 +457,7 @@ class Worker {
   /** Reports the last outcomes and ends the session, so that the channels move immediately. If that fails, they move when the lease ends. */
   async #leave() {
     const deadline = performance.now() + this.#lease / 2;
-    const releases = this.#cursor === 0 ? [] : [...this.#releases.values()].filter((release) => release.outcome !== 'released');
+    const releases = this.#cursor === 0 ? [] : this.#pendingReleases().filter((release) => release.outcome !== 'released' || release.settled);
     while (releases.length > 0) {
       const body = { cursor: this.#cursor, draining: true, release: releases.splice(0, MAX_RELEASES) };
       if (!await this.#hedged('POST', body, deadline)) break;

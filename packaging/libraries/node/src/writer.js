@@ -6,18 +6,21 @@ import { InnkeeperError, RETRY_PAUSE, describe, errorOf, isPermanent } from './c
 /** @import { Client, Failure } from './client.js' */
 /** @import { Payload } from './payload.js' */
 
-/** @typedef {{ after?: string | undefined, question?: string, attempts?: number, draft?: string | undefined, origin?: string | undefined }} Position */
+/**
+ * @typedef {{ after?: string | undefined, question?: string | undefined, attempts?: number, draft?: string | undefined, origin?: string | undefined,
+ *   replaces?: string }} Position
+ */
 /** @typedef {Payload & { op: string, token?: string | undefined, position?: Position, name?: string }} Write */
-/** @typedef {{ position: Position, gap?: boolean, deferred?: boolean }} Written */
+/** @typedef {{ position: Position, gap?: boolean, lost?: boolean, deferred?: boolean }} Written */
 /** @typedef {{ id: string, json: string, resolve: (result: Written) => void, reject: (error: unknown) => void }} Entry */
 
 const MAX_REQUESTS = 6;
 const MAX_WRITES = 200;
 const MAX_BATCH_LENGTH = 256 * 1024;
 /** Nodes recognize a retry for two minutes by default. */
-const RETRY_TIME = 60_000;
+export const RETRY_TIME = 60_000;
 /** The pause between retries grows with the time that has passed, divided by this. */
-const RETRY_SLOWDOWN = 20;
+export const RETRY_SLOWDOWN = 20;
 /** When a write asks for priority at a rate limit. */
 const OVERDUE_AFTER = 2000;
 const MESSAGE_RATE_CODES = [42913, 42917];

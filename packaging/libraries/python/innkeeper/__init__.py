@@ -5,6 +5,7 @@ All durations are in seconds. Problems from which the library recovers go to the
 
 from ._client import InnkeeperError
 from ._fake import FakeJob
+from ._history import History, PastMessage, Turn
 from ._job import ClientOptions, Job, StopReason
 from ._message import Message
 from ._positions import Event, MemoryPositions, Positions
@@ -17,13 +18,16 @@ __all__ = [
     "ClientOptions",
     "Event",
     "FakeJob",
+    "History",
     "InnkeeperError",
     "Job",
     "MemoryPositions",
     "Message",
+    "PastMessage",
     "Positions",
     "SignatureError",
     "StopReason",
+    "Turn",
     "receive",
     "watch",
     "work",

@@ -1,17 +1,21 @@
 """A job's loop over its messages: its position, the attempts of each message, and the replies."""
 
 import asyncio
+import contextlib
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from ._client import InnkeeperError, Line
+from ._draft import Draft
+from ._failure import Failure, explain, is_too_large
+from ._history import History, history_of
 from ._inbox import Inbox
-from ._message import Message, Status, produce
+from ._message import Message, Status
 from ._payload import encode
 
 if TYPE_CHECKING:
-    from ._job import Outcome, Run
+    from ._job import Outcome, Run, StopReason
 
 SAVE_INTERVAL = 1.0
 """The shortest time between two writes that only acknowledge."""
@@ -21,12 +25,22 @@ class Conversation:
     def __init__(self, run: "Run") -> None:
         self.busy = False
         """The handler is working on a message."""
+        self.reading = False
+        """The handler has asked for the loop, and has not left it."""
+        self.aborted = False
+        """The job was stopped while the handler had a message, and the loop has not continued since. An error then stems from that."""
+        self.settled = False
+        """It has ended on a vacated channel, and left no message unanswered."""
         self.progress = False
         """A message was acknowledged."""
         self.blocked = False
         """It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt."""
         self._recorded = False
-        self._origin: str | None = None  # of the latest message
+        self._latest: Line = {}  # the latest message
+        self._draft: Draft | None = None
+        self._draft_name: str | None = None
+        self._names: Sequence[str] = ()
+        self._cancel: str | None = None
         self._run = run
         self._inbox: Inbox | None = None
         self._open: Message | None = None  # awaits its acknowledgment
@@ -39,18 +53,18 @@ class Conversation:
         self._suspect = bool(run.assignment.get("failures"))
         self._stopped = run.reason is not None
         self._order = asyncio.Lock()
-        self._writes: list[asyncio.Task[Exception | bool]] = []
+        self._writes: list[asyncio.Task[Exception | Line]] = []
         self._unknown: Exception | None = None  # of a write with an unknown outcome; another write could move the position back
 
-    def messages(self, names: Sequence[str], cancel: str | None, max_attempts: int) -> AsyncIterator[Message]:
+    def messages(self, names: Sequence[str], cancel: str | None, cancel_own: bool, max_attempts: int) -> AsyncIterator[Message]:
         if self._inbox:
             raise RuntimeError("job.messages() was called twice; use one loop, and pass it a list of names")
         if len(names) > 30 or not all(isinstance(name, str) for name in [*names, cancel or ""]):
             raise TypeError('job.messages() takes a name or a list of up to 30, as in job.messages("question", cancel="cancel")')
         if max_attempts < 1:
             raise ValueError(f"the argument max_attempts is {max_attempts}; it must be at least 1")
-        self._max_attempts = max_attempts
-        self._inbox = Inbox(self._run.environment.source, self._run.assignment["channel"], names, cancel, self)
+        self._names, self._cancel, self._max_attempts, self.reading = names, cancel, max_attempts, True
+        self._inbox = Inbox(self._run.environment.source, self._run.assignment["channel"], names, cancel, cancel_own, self)
         return self._loop(self._inbox)
 
     async def _loop(self, inbox: Inbox) -> AsyncIterator[Message]:
@@ -62,6 +76,7 @@ class Conversation:
             while message := await self._next(inbox):
                 self.busy = True
                 yield message
+                self.aborted = False
                 if self._replying:
                     raise RuntimeError("the loop has continued before its reply was complete; await reply()")
                 if not self._stopped:
@@ -70,14 +85,24 @@ class Conversation:
                 if self._run.finishing:
                     self._run.stop("shutdown")
                     await asyncio.sleep(0)  # receives the cancellation
+            if self._stop_if_vacated():
+                await asyncio.sleep(0)
         except asyncio.CancelledError:
             if not self._run.absorb_cancellation():
                 raise
         finally:
-            self.busy = False
+            self.busy = self.reading = False
+            self._stop_if_vacated()
+
+    def _stop_if_vacated(self) -> bool:
+        """Stop a job that was only waiting for its loop. If a message is open, the handler may be about to fail, which uses an attempt."""
+        stops = self._run.vacancy.state != "occupied" and not self._open and not self._stopped
+        if stops:
+            self._run.stop("vacated")
+        return stops
 
     async def _next(self, inbox: Inbox) -> Message | None:
-        while not self._stopped:
+        while not self._stopped and self._run.vacancy.state != "reoccupied":
             if inbox.refusal:
                 raise inbox.refusal
             if self._unsaved and time.monotonic() >= self._save_at:
@@ -89,28 +114,33 @@ class Conversation:
             elif item:
                 self._position["after"], self._unsaved = item["serial"], True
             elif inbox.live and self._position.get("question"):
-                await self._forget_question()
-            elif inbox.live and self._run.ends_when_idle():
+                await self._drop_question("expired")
+            elif inbox.live and (self._run.vacancy.state == "vacant" or self._run.ends_when_idle()):
                 break
             else:
                 self._suspect &= not inbox.live
                 await inbox.wait(self._save_at - time.monotonic() if self._unsaved else None)
         return None
 
-    async def _begin(self, item: Line) -> None:
-        """Open a message, unless it is cancelled or has used up its attempts."""
-        message = self._open = Message(item, self._reply)
+    async def _take(self, item: Line) -> Message:
+        """Make a message the open one, and count its attempt."""
+        message = self._open = Message(item, self._reply, self._history)
+        self._latest, self._draft_name = item, None
         if item.get("cancelled"):
             message.cancelled.set()
         if self._position.get("question") != message.serial:
-            await self._forget_question()
+            await self._drop_question("expired")
         message.attempt = self._position.get("attempts", 0) + 1
-        self._origin = item.get("origin")
-        self._position.update(question=message.serial, origin=self._origin, attempts=message.attempt)
+        self._position.update(question=message.serial, origin=item.get("origin"), attempts=message.attempt)
+        return message
+
+    async def _begin(self, item: Line) -> None:
+        """Open a message, unless it is cancelled or has used up its attempts."""
+        message = await self._take(item)
         if message.cancelled.is_set():
             await self._acknowledge()
         elif message.attempt > self._max_attempts:
-            await self._give_up(message)
+            await self._give_up(message, "error")
         elif self._suspect:
             await self._write("save")
 
@@ -119,7 +149,8 @@ class Conversation:
             raise RuntimeError("a message has one reply, before the loop continues; use job.publish() for further messages")
         self._replying = True
         try:
-            data = await produce(data, message.cancelled, lambda op, text: self._write(op, encode(name, text)))
+            self._draft, self._draft_name = Draft(lambda op, text: self._write(op, encode(name, text))), name
+            data = await self._draft.produce(data, message.cancelled)
             if message.cancelled.is_set():
                 await self._acknowledge()
                 return "cancelled"
@@ -128,10 +159,17 @@ class Conversation:
             await self._write("reply", encode(name, data))
             return "complete"
         finally:
-            self._replying = False
+            self._replying, self._draft = False, None
 
     async def publish(self, name: str, data: object) -> None:
-        await self._write("publish", {"position": {"origin": self._origin if self.busy else None}, **encode(name, data)})
+        position = {"question": self._latest["serial"], "origin": self._latest.get("origin")} if self.busy else {}
+        payload = {"position": position, **encode(name, data)}
+        async with self._draft.interjection() if self._draft else contextlib.nullcontext():
+            await self._write("publish", payload)
+
+    async def _history(self, message: Message, limit: int) -> History:
+        request = {"token": self._run.assignment["token"], "before": message.serial, "names": self._names, "cancel": self._cancel}
+        return history_of(await self._run.environment.turns({**request, "limit": limit}))
 
     async def _acknowledge(self) -> None:
         """Acknowledge the open message, if there is one, without a reply."""
@@ -140,21 +178,31 @@ class Conversation:
             self._unsaved = self._position.get("after") != message.serial
             self._position, self._open, self.progress = {"after": message.serial}, None, True
 
-    async def _give_up(self, message: Message) -> None:
-        await self._close_draft("interrupt")
-        await self._notify("fail", encode(f"{message.name or 'message'}.failed", {"question": message.serial}))
+    async def _give_up(self, message: Message, reason: Failure) -> None:
+        """Acknowledge the open message with a failure."""
+        await self._notify_of_failure(message.name, reason)
         await self._acknowledge()
-        self._report(f"the message {message.serial} was skipped after attempt {self._max_attempts}")
 
-    async def _forget_question(self) -> None:
-        """Drop the state of a message that is no longer retained or selected."""
+    async def _notify_of_failure(self, name: str, reason: Failure) -> None:
+        """End the question of the position, which has the given name."""
+        question, attempts = self._position["question"], min(self._position.get("attempts", 0), self._max_attempts)
         await self._close_draft("interrupt")
+        await self._notify("fail", encode(f"{name or 'message'}.failed", {"question": question, "reason": reason}))
+        self._report(f"the message {question} was skipped {explain(reason, attempts)}")
+
+    async def _drop_question(self, reason: Failure) -> None:
+        """End a question that an earlier job has begun, without having its message."""
+        erased = not self._position.get("origin")  # nothing may refer to an erased question
+        if self._position.get("question") and not erased:
+            await self._notify_of_failure(self._names[0] if self._names else "", reason)
+        else:
+            await self._close_draft("interrupt")
         self._position = {"after": self._position.get("after")}
 
     async def _close_draft(self, op: str) -> None:
         await self._await_writes()
         if self._position.get("draft"):
-            await self._notify(op)
+            await self._notify(op, {"name": self._draft_name} if self._draft_name else None)
         self._position.pop("draft", None)
 
     async def _notify(self, op: str, payload: Line | None = None) -> None:
@@ -164,8 +212,8 @@ class Conversation:
         except InnkeeperError as error:
             self._report(f"the user was not notified: {error}")
 
-    async def _write(self, op: str, payload: Line | None = None) -> bool:
-        """Return False if it was deferred. A write completes even if its caller is cancelled, so that the position stays known."""
+    async def _write(self, op: str, payload: Line | None = None) -> Line:
+        """A write completes even if its caller is cancelled, so that the position stays known."""
         task = asyncio.create_task(self._perform(op, payload or {}, self._open))
         self._writes.append(task)
         task.add_done_callback(self._writes.remove)
@@ -178,12 +226,12 @@ class Conversation:
         if self._writes:
             await asyncio.wait(self._writes)
 
-    async def _perform(self, op: str, payload: Line, message: Message | None) -> Exception | bool:
+    async def _perform(self, op: str, payload: Line, message: Message | None) -> Exception | Line:
         async with self._order:
             if self._run.revoked:
                 raise asyncio.CancelledError
             if self._unknown or (op != "publish" and message is not self._open):  # a reply whose caller timed out has succeeded
-                return self._unknown or True
+                return self._unknown or {"deferred": True}
             write = {"op": op, "token": self._run.assignment["token"], "position": self._position, **payload}
             self.blocked = self._recorded
             try:
@@ -194,15 +242,16 @@ class Conversation:
                 return error
             self.blocked = False
             if result.get("deferred"):
-                return False
+                return result
             if op != "publish":
                 self._recorded |= op != "open"
                 self._position, self._unsaved, self._save_at = result["position"], False, time.monotonic() + SAVE_INTERVAL
-            if op in ("reply", "cancel", "fail"):
+            ends_open_message = self._open and write["position"].get("question") == self._open.serial  # not so for an expired question
+            if op in ("reply", "cancel", "fail") and ends_open_message:
                 self._open, self.progress = None, True
             if result.get("gap"):
                 self.on_gap()
-            return True
+            return result
 
     def _report(self, text: str) -> None:
         self._run.environment.client.report(RuntimeError(f"on {self._run.assignment['channel']!r}, {text}"))
@@ -210,12 +259,18 @@ class Conversation:
     def on_gap(self) -> None:
         self._report("messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace")
 
-    def on_cancel(self) -> None:
-        if self._open:
+    def on_cancel(self, covers: Callable[[Line], bool]) -> None:
+        if self._open and covers(self._latest):
             self._open.cancelled.set()
+
+    def wake(self) -> None:
+        """Make a waiting loop check its state again."""
+        if self._inbox:
+            self._inbox.wake()
 
     def stop(self) -> None:
         """End the loop. Writes remain possible."""
+        self.aborted |= self.busy and not self._stopped
         self._stopped = True
         if self._inbox:
             self._run.environment.source.detach(self._inbox.reader)
@@ -225,26 +280,53 @@ class Conversation:
         for task in self._writes:
             task.cancel()
 
-    async def close(self, outcome: "Outcome") -> "Outcome":
+    async def close(self, outcome: "Outcome", error: BaseException | None) -> "Outcome":
         """Record how far the handler has come, and return the outcome of the job.
 
         An iterator cannot tell a break from an exception, so the last message is settled only here.
         """
-        reason = self._run.reason
+        reason, expired = self._run.reason, self._run.vacancy.expired
         self.stop()
         await self._await_writes()
-        unfinished = reason == "vacated" and self._inbox is not None and not self._inbox.drained
-        if message := self._open:
-            self._unsaved = True
-            if message.cancelled.is_set() or (not reason and outcome == "finished"):
-                await self._acknowledge()
-                outcome = "released" if outcome == "failed" else outcome  # the handler has let the cancellation propagate
-            elif reason and reason != "timeout":
-                self._position["attempts"], unfinished = message.attempt - 1, True
-            elif message.attempt >= self._max_attempts:
-                await self._give_up(message)
+        if self._open:
+            outcome = await self._settle_open_message(self._open, outcome, error, reason)
+        if expired and self._inbox:
+            await self._fail_remaining(self._inbox)
         if reason == "vacated":
             await self._close_draft("interrupt")
         if self._unsaved:
             await self._write("save")
-        return "released" if unfinished and outcome == "finished" else outcome
+        if reason != "vacated":
+            return outcome
+        unanswered = self._open is not None or (self._inbox is not None and not self._inbox.drained)
+        self.settled = expired or (self._inbox is not None and not unanswered)
+        return "released" if unanswered and outcome == "finished" else outcome
+
+    async def _settle_open_message(
+        self, message: Message, outcome: "Outcome", error: BaseException | None, reason: "StopReason | None"
+    ) -> "Outcome":
+        """Acknowledge or fail the message at which the handler has ended, or leave it to the next job."""
+        self._unsaved = True
+        if message.cancelled.is_set() or (not reason and outcome == "finished"):
+            await self._acknowledge()
+            return "released" if outcome == "failed" else outcome  # the handler has let the cancellation propagate
+        if self._position.get("question") != message.serial:  # the job was stopped while it ended an expired question
+            message = await self._take(self._latest)
+        if self._run.vacancy.expired:
+            await self._give_up(message, "timeout")
+        elif is_too_large(error):
+            await self._give_up(message, "too_large")
+        elif self._run.vacancy.has_no_successor and reason != "lease-lost":
+            await self._give_up(message, "error")
+        elif reason and reason != "timeout":
+            self._position["attempts"] = message.attempt - 1
+        elif message.attempt >= self._max_attempts:
+            await self._give_up(message, "error")
+        return outcome
+
+    async def _fail_remaining(self, inbox: Inbox) -> None:
+        """End the messages for which the limit of a vacated channel has left no time."""
+        for item in inbox.take_messages():
+            message = await self._take(item)
+            await (self._acknowledge() if message.cancelled.is_set() else self._give_up(message, "timeout"))
+        await self._drop_question("timeout")

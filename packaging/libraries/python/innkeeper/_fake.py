@@ -17,7 +17,9 @@ class FakeJob(Job):
         self.sent: list[tuple[str, Any]] = []
         """What the handler has replied and published. A streamed reply appears once, with its whole text."""
         client = Client("http://fake.invalid", "fake.key:secret", None)
-        environment = Environment(client, ListSource(messages, client_id), self._write, 0, 0, 0, lambda *_: None)
+        self._source = ListSource(messages, client_id)
+        self._replies: dict[str, Line] = {}  # by the serial of their question
+        environment = Environment(client, self._source, self._write, self._turns, 0, 0, 0, 0, lambda *_: None)
         super().__init__(FakeRun({"channel": channel, "token": "", "fencing_token": 1, "receipts": True}, environment))
 
     def stop(self) -> None:
@@ -27,7 +29,23 @@ class FakeJob(Job):
     async def _write(self, write: Line) -> Line:
         if write["op"] in ("reply", "publish"):
             self.sent.append((write["name"], decode(write)))
-        return {"position": write["position"]}
+        position = write["position"]
+        if write["op"] == "reply":
+            self._replies[position["question"]] = {**write, "serial": ""}
+            return {"position": {"after": position["question"]}}
+        return {"position": {**position, "draft": "draft"} if write["op"] == "begin" else position}
+
+    async def _turns(self, request: Line) -> Line:
+        turns = [
+            {
+                "question": line,
+                "status": "complete" if line["serial"] in self._replies else "unanswered",
+                "reply": self._replies.get(line["serial"]),
+            }
+            for line in self._source.select(request["names"])
+            if int(line["serial"]) < int(request["before"]) and line["name"] != request["cancel"]
+        ]
+        return {"turns": turns[-request["limit"] :], "more": len(turns) > request["limit"]}
 
 
 class FakeRun(Run):
@@ -42,10 +60,12 @@ class ListSource:
         self._lines: list[Line] = [{**common, "serial": str(i), **encode(*message)} for i, message in enumerate(messages, 1)]
         self._attached = False
 
+    def select(self, names: Sequence[str], after: str = "") -> list[Line]:
+        return [line for line in self._lines[int(after or 0) :] if not names or line["name"] in names]
+
     def attach(self, reader: Reader) -> None:
         self._attached = True
-        selected = [line for line in self._lines[int(reader.after or 0) :] if not reader.names or line["name"] in reader.names]
-        for line in [*selected, {"type": "live"}]:
+        for line in [*self.select(reader.names, reader.after), {"type": "live"}]:
             if self._attached:
                 reader.receive(line)
 

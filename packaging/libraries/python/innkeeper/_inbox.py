@@ -1,10 +1,11 @@
 """The messages that a job has received and not yet handled."""
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from ._client import Line
+from ._history import PastMessage
 from ._stream import Reader, Source
 
 MAX_UNREAD = 1 << 20
@@ -12,7 +13,7 @@ MAX_UNREAD = 1 << 20
 
 
 class Listener(Protocol):
-    def on_cancel(self) -> None: ...
+    def on_cancel(self, covers: Callable[[Line], bool]) -> None: ...
     def on_gap(self) -> None: ...
 
 
@@ -20,14 +21,32 @@ def size_of(line: Line) -> int:
     return 512 + sum(len(line.get(name) or "") for name in ("name", "data", "extras"))
 
 
+def field(value: object, name: str) -> object:
+    return value.get(name) if isinstance(value, dict) else None
+
+
+def covered_by(cancel: Line, own_only: bool) -> Callable[[Line], bool]:
+    """Return a test for the messages that a cancel applies to."""
+    message = PastMessage(cancel)
+    question = field(field(message.extras, "headers"), "question")
+    if question is None:
+        question = field(message.data, "question")
+    if question is not None:
+        return lambda item: item["serial"] == question
+    return lambda item: not own_only or item.get("client_id") == message.client_id
+
+
 class Inbox:
-    def __init__(self, source: Source, channel: str, names: Sequence[str], cancel: str | None, listener: Listener) -> None:
+    def __init__(
+        self, source: Source, channel: str, names: Sequence[str], cancel: str | None, cancel_own: bool, listener: Listener
+    ) -> None:
         self.reader = Reader(channel, [*names, cancel] if names and cancel else names, self._receive, self._fail)
         self.live = False
         """It has received the backlog, and follows the live messages."""
         self.refusal: Exception | None = None
         self._source = source
         self._cancel = cancel
+        self._cancel_own = cancel_own
         self._listener = listener
         self._items: list[Line] = []  # messages, and positions up to which nothing was selected
         self._size = 0
@@ -55,9 +74,10 @@ class Inbox:
     def _add(self, line: Line) -> None:
         self.reader.after = line["serial"]
         if self._cancel and line.get("name") == self._cancel:
-            for item in self._items:
+            covers = covered_by(line, self._cancel_own)
+            for item in filter(covers, self._items):
                 item["cancelled"] = True
-            self._listener.on_cancel()
+            self._listener.on_cancel(covers)
             return
         self._items.append(line)
         self._size += size_of(line)
@@ -75,6 +95,11 @@ class Inbox:
             self._paused = False
             self._source.attach(self.reader)
         return item
+
+    def take_messages(self) -> list[Line]:
+        """Empty the inbox of a loop that has ended."""
+        items, self._items = self._items, []
+        return [item for item in items if item["type"] == "message"]
 
     async def wait(self, timeout: float | None) -> None:
         loop = asyncio.get_running_loop()

@@ -14,6 +14,7 @@ from ._client import Client, Line, logger
 from ._conversation import Conversation
 from ._message import Message
 from ._stream import Source
+from ._vacancy import Vacancy
 
 StopReason = Literal["vacated", "shutdown", "lease-lost", "unreachable", "timeout", "ended"]
 Outcome = Literal["finished", "released", "failed"]
@@ -59,10 +60,17 @@ class Environment:
     client: Client
     source: Source
     write: Callable[[Line], Awaitable[Line]]
+    turns: Callable[[Line], Awaitable[Line]]
     stop_timeout: float
     finish_timeout: float
     final_run_timeout: float
+    vacated_timeout: float
     on_end: Callable[["Run", Outcome, str], None]
+    on_loop: Callable[[], None] = lambda: None
+    """Called when the first handler starts a loop."""
+    final_runs: bool = False
+    follow_ups: bool = False
+    """The cluster starts another job for a vacant channel, unless a release is settled."""
     reads: Literal["messages", "sdk"] | None = None
     """How the handler reads, once that is known."""
     warned_of_port: bool = False
@@ -83,17 +91,23 @@ class Run:
         self.revoked = False
         """The job can no longer write."""
         self.conversation: Conversation | None = None
+        self.vacancy = Vacancy(self)
+        self.stop_listed = False
+        """An update has listed it as a stop."""
         self._stopped = asyncio.Event()
-        self._ended = False
+        self._started = self._ended = False
         self._deadline: asyncio.TimerHandle | None = None
 
     def start(self, handler: Handler) -> None:
         if self.assignment.get("final_run"):
             self._set_deadline(self.environment.final_run_timeout, lambda: self.stop("timeout"))
+        if self.assignment.get("vacated"):
+            self.vacancy.begin()
         self._task = asyncio.create_task(self._call(handler))
         self._task.add_done_callback(self._done)
 
     async def _call(self, handler: Handler) -> None:
+        self._started = True
         await handler(Job(self))
 
     def converse(self) -> Conversation:
@@ -107,6 +121,20 @@ class Run:
     def ends_when_idle(self) -> bool:
         """Report whether a loop ends when it has handled all messages so far."""
         return bool(self.assignment.get("final_run"))
+
+    def vacate(self, stop: Mapping[str, Any]) -> None:
+        ends_final_run = bool(self.assignment.get("final_run")) and not self.stop_listed  # older nodes do not set reoccupied
+        self.stop_listed = True
+        if ends_final_run and self._deadline and not self.reason and not self.finishing:
+            self._deadline.cancel()
+        self.vacancy.report(stop.get("reoccupied", False) or ends_final_run)
+
+    @property
+    def settled(self) -> bool:
+        """The job has ended and has left no message unanswered, so its channel needs no follow-up job."""
+        if self.environment.reads != "messages":
+            return self._started
+        return self.conversation.settled if self.conversation else self.vacancy.expired
 
     def shut_down(self) -> None:
         """Stop the job after its current message."""
@@ -128,6 +156,7 @@ class Run:
     def signal_stop(self, reason: StopReason) -> None:
         self.reason = reason
         self._stopped.set()
+        self.vacancy.cancel_timer()
         if self.conversation:
             self.conversation.stop()
 
@@ -163,8 +192,10 @@ class Run:
             self._end("failed", f"the handler did not return within stop_timeout ({self.environment.stop_timeout:g} s)")
 
     def _done(self, task: "asyncio.Task[None]") -> None:
-        returned = not task.cancelled()
-        if returned and (error := task.exception()):
+        error = None if task.cancelled() else task.exception()
+        returned = not task.cancelled() and not error
+        aborted = self.conversation is not None and self.conversation.aborted  # clients of models may turn that into their own errors
+        if error and not aborted:
             self._settle("failed", f"{type(error).__name__}: {error}", error)
         elif self.reason == "timeout":
             limit = self.environment.final_run_timeout
@@ -191,7 +222,7 @@ class Run:
                 self._end("failed" if error else "released", str(error or ""), error)
 
         if self.conversation and not self._ended:
-            self._closing = asyncio.create_task(self.conversation.close(outcome))
+            self._closing = asyncio.create_task(self.conversation.close(outcome, cause))
             self._closing.add_done_callback(closed)
         else:
             self._end(outcome, message, cause)
@@ -276,21 +307,30 @@ class Job:
         self._run.environment.reads = self._run.environment.reads or "sdk"
         return {"after": serial or after}
 
-    def messages(self, names: str | Sequence[str] = (), *, cancel: str | None = None, max_attempts: int = 3) -> AsyncIterator[Message]:
+    def messages(
+        self, names: str | Sequence[str] = (), *, cancel: str | None = None, cancel_own: bool = False, max_attempts: int = 3
+    ) -> AsyncIterator[Message]:
         """Yield the messages with these names, or all, that the group has not acknowledged, until the job must stop.
 
         Requesting the next message acknowledges the previous one. A job has one such loop. Raise RuntimeError if the cluster has a node
         older than 0.7.
 
         Args:
-            cancel: The name of the message with which a user cancels all earlier ones.
+            cancel: The name of the message with which a user cancels earlier ones. If its data or its extras.headers have a field
+                "question", it cancels only the message with that serial.
+            cancel_own: Limit a cancel that names no question to the messages with the same client ID.
             max_attempts: How often a message may fail the job. It is then skipped, and NAME.failed is published.
         """
-        self._run.environment.reads = "messages"
-        return self._run.converse().messages([names] if isinstance(names, str) else list(names), cancel, max_attempts)
+        if self._run.environment.reads != "messages":
+            self._run.environment.reads = "messages"
+            self._run.environment.on_loop()
+        return self._run.converse().messages([names] if isinstance(names, str) else list(names), cancel, cancel_own, max_attempts)
 
     async def publish(self, name: str, data: object = None) -> None:
-        """Publish on the job's channel. This acknowledges nothing, so a job that handles a message again repeats it."""
+        """Publish on the job's channel. This acknowledges nothing, so a job that handles a message again repeats it.
+
+        While the handler has a message, the published one names it in extras.headers.question, and follows the text streamed so far.
+        """
         await self._run.converse().publish(name, data)
 
     def finish(self) -> None:

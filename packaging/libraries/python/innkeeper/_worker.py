@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import math
 import re
@@ -14,6 +15,7 @@ from typing import Any, Literal
 from urllib.parse import quote
 
 from ._client import RETRY_PAUSE, Client, InnkeeperError, OnError, cancel_all, is_permanent
+from ._history import fetch_turns
 from ._job import Environment, Handler, Outcome, Run, StopReason
 from ._signals import on_termination
 from ._stream import Stream
@@ -48,6 +50,7 @@ async def work(
     final_run_timeout: float = 60,
     drain_timeout: float = 0,
     finish_timeout: float = 20,
+    vacated_timeout: float = 300,
     stop_timeout: float = 5,
     handle_signals: bool = True,
     on_error: OnError | None = None,
@@ -67,6 +70,8 @@ async def work(
         final_run_timeout: How long a final run may take.
         drain_timeout: How long jobs keep running after a shutdown has begun.
         finish_timeout: How long a message that is being handled may take after drain_timeout. Another worker then starts it again.
+        vacated_timeout: How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0,
+            the job stops immediately, and its messages stay unanswered.
         stop_timeout: How long a handler may take to return after its job was stopped.
         handle_signals: Shut down on SIGTERM and SIGINT, and then pass the signal on to a server's own handler.
         on_error: Receives the errors from which the library recovers, and the cluster's warnings. Default: the logger "innkeeper".
@@ -77,6 +82,7 @@ async def work(
         ("final_run_timeout", final_run_timeout, 0.001, math.inf),
         ("drain_timeout", drain_timeout, 0, math.inf),
         ("finish_timeout", finish_timeout, 0, math.inf),
+        ("vacated_timeout", vacated_timeout, 0, 24 * 3600),
         ("stop_timeout", stop_timeout, 0.001, math.inf),
     ):
         if not low <= value <= high:
@@ -84,7 +90,8 @@ async def work(
     if not group:
         raise ValueError("the argument group is empty; name a worker group")
     async with Client(urls, key, on_error) as client:
-        settings = Settings(group, prefix, capacity, lease, final_runs, final_run_timeout, drain_timeout, finish_timeout, stop_timeout)
+        timeouts = final_run_timeout, drain_timeout, finish_timeout, stop_timeout, vacated_timeout
+        settings = Settings(group, prefix, capacity, lease, final_runs, *timeouts)
         worker = Worker(client, handler, settings)
         with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
             await worker.run()
@@ -101,6 +108,7 @@ class Settings:
     drain_timeout: float
     finish_timeout: float
     stop_timeout: float
+    vacated_timeout: float
 
 
 @dataclass(eq=False)
@@ -111,6 +119,7 @@ class Poll:
     epoch: int
     cursor: int
     draining: bool
+    reads: bool
     late_at: float
     sent: float = field(default_factory=time.monotonic)
 
@@ -121,8 +130,12 @@ class Worker:
         self._settings = settings
         self._handler = handler
         self._stream, self._writer = Stream(client, settings.group), Writer(client)
-        timeouts = settings.stop_timeout, settings.finish_timeout, settings.final_run_timeout
-        self._environment = Environment(client, self._stream, self._writer.write, *timeouts, self._ended)
+        timeouts = settings.stop_timeout, settings.finish_timeout, settings.final_run_timeout, settings.vacated_timeout
+        self._wake = asyncio.Event()
+        turns = functools.partial(fetch_turns, client)
+        self._environment = Environment(
+            client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs
+        )
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
         self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
@@ -134,6 +147,7 @@ class Worker:
         self._skipped: set[int] = set()  # released ahead of the cursor, so a late answer can still list them as starts
         self._draining = False
         self._drain_announced = False
+        self._reads_announced = False
         self._drain_ends = math.inf
         self._healthy = False  # the last request succeeded in time
         self._answered_at = self._awake_at = time.monotonic()
@@ -142,12 +156,23 @@ class Worker:
         self._lanes: dict[Lane, Poll] = {}
         self._open: dict[Poll, asyncio.Task[None]] = {}  # oldest first, including late ones
         self._refusal: Exception | None = None
-        self._wake = asyncio.Event()
 
     @property
     def _target(self) -> str:
         """A handler that reads with an SDK records no position, so the cluster must not offer its messages again."""
-        return self._path if self._environment.reads == "sdk" else self._path + "?receipts=true"
+        if self._environment.reads == "sdk":
+            return self._path
+        finish_ms = math.ceil(self._settings.vacated_timeout * 1000)
+        return self._path + "?receipts=true" + (f"&finish_ms={finish_ms}" if finish_ms else "") + ("&reads=true" if self._reads else "")
+
+    @property
+    def _reads(self) -> bool:
+        """The worker asks for follow-up jobs."""
+        return self._environment.reads == "messages" and self._settings.vacated_timeout > 0
+
+    def _for_cluster(self, release: Release) -> Release:
+        """Omit the field that an older cluster would refuse."""
+        return release if self._environment.follow_ups else {name: value for name, value in release.items() if name != "settled"}
 
     async def run(self) -> None:
         cancellation: asyncio.CancelledError | None = None
@@ -222,16 +247,16 @@ class Worker:
             return
         if "polling" not in self._lanes:
             self._start("polling", [])
-        announce = self._draining and not self._drain_announced
+        announce = (self._draining and not self._drain_announced) or (self._reads and not self._reads_announced)
         if "releasing" not in self._lanes and self._cursor != 0 and (self._releases or announce):
-            self._start("releasing", list(itertools.islice(self._releases.values(), MAX_RELEASES)))
+            self._start("releasing", [self._for_cluster(release) for release in itertools.islice(self._releases.values(), MAX_RELEASES)])
 
     def _start(self, lane: Lane, releases: list[Release]) -> None:
         if len(self._open) == MAX_OPEN_REQUESTS:
             self._open.pop(next(iter(self._open))).cancel()
         wait = lane == "polling" and self._healthy  # after a failure, an immediate response renews the lease sooner
         due = self._lease * (RENEWAL + HEDGE if wait else HEDGE)
-        poll = Poll(lane, releases, self._client.url, self._epoch, self._cursor, self._draining, time.monotonic() + due)
+        poll = Poll(lane, releases, self._client.url, self._epoch, self._cursor, self._draining, self._reads, time.monotonic() + due)
         body: dict[str, object] = {"cursor": poll.cursor, "capacity": self._settings.capacity, "lease_ms": round(self._lease * 1000)}
         # Nodes reject fields that they do not know, so unused ones are omitted.
         optional = {"wait": wait, "draining": poll.draining, "final_run": self._settings.final_runs, "release": releases}
@@ -267,6 +292,7 @@ class Worker:
         if not isinstance(result, Exception):
             self._healthy, self._answered_at = True, time.monotonic()
             self._drain_announced |= poll.draining
+            self._reads_announced |= poll.reads
             for release in poll.releases:
                 self._releases.pop(release["fencing_token"], None)
                 if release["fencing_token"] > self._cursor:
@@ -293,6 +319,7 @@ class Worker:
         self._client.learn(poll.url, update.get("nodes", ()))
         if notice := update.get("notice"):
             self._client.report(RuntimeWarning(notice))
+        self._environment.follow_ups = update.get("finishing", False)
         for assignment in update["start"]:
             token = assignment["fencing_token"]
             if token <= self._cursor or token in self._releases or token in self._skipped:
@@ -304,8 +331,10 @@ class Worker:
                 self._jobs[token].start(self._handler)
         for assignment in update["stop"]:
             token = assignment["fencing_token"]
-            if token in self._jobs:
-                self._jobs[token].stop("vacated")
+            if run := self._jobs.get(token):
+                # A stop is listed again whenever the channel's occupancy changes, so an overtaken update must not count.
+                if not run.stop_listed or update["cursor"] > self._cursor:
+                    run.vacate(assignment)
             elif token not in self._releases:
                 self._release(token, "released")
         self._cursor = max(self._cursor, update["cursor"])
@@ -318,6 +347,8 @@ class Worker:
         # Otherwise the lease is lost. If the session has survived, the job starts again.
         if outcome == "failed" or self._cursor != 0 or run.reason == "vacated":
             self._release(token, outcome, error)
+            if run.settled:
+                self._releases[token]["settled"] = True
         elif run.conversation:  # its successor needs a new fencing token, because writes may still be in flight
             self._release(token, "released")
         if run.conversation and run.conversation.progress:
@@ -339,6 +370,7 @@ class Worker:
         if self._cursor != 0:
             self._client.report(ConnectionError(f"the worker has lost its lease and stops its jobs, because {cause}"))
         self._cursor, self._stop_at, self._healthy = 0, None, False
+        self._reads_announced = self._environment.follow_ups = False
         self._epoch += 1
         self._skipped.clear()
         self._stop_jobs("lease-lost")
@@ -365,7 +397,8 @@ class Worker:
     async def _leave(self) -> None:
         """Report the last outcomes and end the session, so that the channels move immediately instead of when the lease ends."""
         deadline = time.monotonic() + self._lease / 2
-        releases = [release for release in self._releases.values() if self._cursor != 0 and release["outcome"] != "released"]
+        pending = map(self._for_cluster, self._releases.values()) if self._cursor != 0 else ()
+        releases = [release for release in pending if release["outcome"] != "released" or "settled" in release]
         for start in range(0, len(releases), MAX_RELEASES):
             body = {"cursor": self._cursor, "draining": True, "release": releases[start : start + MAX_RELEASES]}
             if not await self._hedged("POST", body, deadline):

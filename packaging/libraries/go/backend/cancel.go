@@ -1,0 +1,32 @@
+package backend
+
+import "encoding/json"
+
+// cancellation is a user's request to cancel earlier messages.
+type cancellation struct {
+	question any // the serial that it names, or nil; a value of another type matches nothing
+	sender   string
+	ownOnly  bool // without a serial, it applies only to the messages of its sender
+}
+
+// newCancellation reads the serial from the header "question", or else from the field of that name in the data.
+func newCancellation(line streamLine, ownOnly bool) cancellation {
+	var extras struct {
+		Headers map[string]any `json:"headers"`
+	}
+	_ = json.Unmarshal([]byte(line.Extras), &extras) // other shapes name nothing
+	question := extras.Headers["question"]
+	if data, encoding := line.decode(); question == nil && encoding == "json" {
+		var fields map[string]any
+		_ = json.Unmarshal(data, &fields)
+		question = fields["question"]
+	}
+	return cancellation{question: question, sender: line.ClientID, ownOnly: ownOnly}
+}
+
+func (c cancellation) covers(item *inboxItem) bool {
+	if c.question != nil {
+		return c.question == item.Serial
+	}
+	return !c.ownOnly || c.sender == item.ClientID
+}

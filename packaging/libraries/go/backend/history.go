@@ -1,0 +1,127 @@
+package backend
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const (
+	defaultTurns = 20
+	maxTurns     = 1000
+)
+
+// History is the conversation before a message.
+type History struct {
+	// Turns are the earlier messages that the loop selects, oldest first.
+	Turns []Turn
+	// More is set if older turns may exist beyond the limit.
+	More bool
+	// Expired is set if the cluster has dropped older messages.
+	Expired bool
+}
+
+// Turn is an earlier message with its final reply.
+type Turn struct {
+	Question PastMessage
+	// Status is "complete", "cancelled", "failed" or "unanswered".
+	Status string
+	// Reply is the complete reply, the partial text of a cancelled one, or nil.
+	Reply *PastMessage
+}
+
+// PastMessage is a message of a [History]. Its fields are those of [Message].
+type PastMessage struct {
+	Name     string
+	Data     []byte
+	Encoding string
+	Extras   json.RawMessage
+	Serial   string
+	ClientID string
+	Time     time.Time
+}
+
+// Text is like [Message.Text].
+func (m *PastMessage) Text() string { return textOf(m.Data, m.Encoding) }
+
+// History returns the latest turns before this message, up to a limit of at most 1,000. A limit of 0 means 20.
+//
+// The error wraps [errors.ErrUnsupported] if all nodes are older than 0.8.
+func (m *Message) History(limit int) (History, error) {
+	if limit < 0 || limit > maxTurns {
+		return History{}, fmt.Errorf("the limit is %d; it must be from 1 to %d", limit, maxTurns)
+	}
+	c := m.conversation
+	found, err := c.cluster.turns(m.Context(), turnsRequest{
+		Token: c.assignment.Token, Before: m.item.Serial, Names: c.options.Names, Cancel: c.options.Cancel, Limit: cmp.Or(limit, defaultTurns),
+	})
+	if err != nil {
+		return History{}, err
+	}
+	history := History{More: found.More, Expired: found.Expired}
+	for _, t := range found.Turns {
+		turn := Turn{Question: t.Question.message(), Status: t.Status}
+		if t.Reply != nil {
+			turn.Reply = new(t.Reply.message())
+		}
+		history.Turns = append(history.Turns, turn)
+	}
+	return history, nil
+}
+
+func (l *streamLine) message() PastMessage {
+	m := PastMessage{Name: l.Name, Extras: []byte(cmp.Or(l.Extras, "{}")), Serial: l.Serial, ClientID: l.ClientID, Time: time.UnixMilli(l.TimeMs)}
+	m.Data, m.Encoding = l.decode()
+	return m
+}
+
+type turnsRequest struct {
+	Token  string   `json:"token"`
+	Before string   `json:"before"`
+	Names  []string `json:"names,omitempty"`
+	Cancel string   `json:"cancel,omitempty"`
+	Limit  int      `json:"limit"`
+}
+
+type turnsResponse struct {
+	Turns         []turnLines
+	More, Expired bool
+}
+
+type turnLines struct {
+	Question streamLine
+	Status   string
+	Reply    *streamLine
+}
+
+// turns tries one node after the other, for as long as a write is retried.
+func (l *link) turns(ctx context.Context, request turnsRequest) (turnsResponse, error) {
+	body, _ := json.Marshal(request)
+	urls, outdated := l.rotation(), map[string]bool{}
+	for try, began := 0, time.Now(); ; try++ {
+		url := urls[try%len(urls)]
+		var found turnsResponse
+		limited, cancel := context.WithTimeout(ctx, maxLineSilence+time.Since(began)) // a long history may need more time
+		err := l.client.call(limited, http.MethodPost, url+"/jobs/turns", body, &found)
+		cancel()
+		refusal, _ := errors.AsType[*Error](err)
+		lacksRoute := refusal != nil && refusal.StatusCode == http.StatusNotFound
+		switch {
+		case err == nil, ctx.Err() != nil:
+			return found, ctx.Err()
+		case lacksRoute && outdated[url]:
+			return found, fmt.Errorf("%w: the history of a message needs Innkeeper 0.8 or later; upgrade the nodes", errors.ErrUnsupported)
+		case lacksRoute:
+			outdated[url] = true
+		case isRefusal(err), time.Since(began) > retryTime:
+			return found, err
+		default:
+			l.report(err)
+			sleep(ctx, max(retryPause, time.Since(began)/retrySlowdown))
+		}
+	}
+}

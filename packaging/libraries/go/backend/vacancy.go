@@ -1,0 +1,70 @@
+package backend
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+const (
+	defaultVacatedTimeout = 5 * time.Minute
+	// maxVacatedTimeout is the longest limit that a worker can declare to the cluster.
+	maxVacatedTimeout = 24 * time.Hour
+)
+
+// The occupancy of a job's channel, as the cluster has last reported it.
+const (
+	occupied   int32 = iota
+	vacant           // the job stops when it has handled all messages
+	reoccupied       // the job stops after its current message, and a new job continues
+)
+
+// vacancy decides when a job stops whose channel was vacated. A job with a loop over its messages first finishes them.
+type vacancy struct {
+	stop func() // stops the job with ErrVacated
+	wake bell   // of the loop
+
+	state   atomic.Int32
+	reading atomic.Bool // the loop is running
+	expired atomic.Bool // the job was stopped by its limit
+	timer   *time.Timer // belongs to the goroutine of Work
+}
+
+// report applies a stop from the cluster.
+func (v *vacancy) report(userIsBack bool, limit time.Duration) {
+	if userIsBack {
+		v.stopTimer()
+		v.state.Store(reoccupied)
+	} else {
+		v.begin(limit)
+	}
+	if !v.reading.Load() {
+		v.stop()
+	}
+	v.wake.ring()
+}
+
+// begin starts the limit anew.
+func (v *vacancy) begin(limit time.Duration) {
+	v.stopTimer()
+	v.state.Store(vacant)
+	if limit != NoTimeout {
+		v.timer = time.AfterFunc(limit, func() {
+			v.expired.Store(true)
+			v.stop()
+		})
+	}
+}
+
+func (v *vacancy) stopTimer() {
+	if v.timer != nil {
+		v.timer.Stop()
+	}
+}
+
+// endLoop stops a job that was only waiting for its loop. If a message is open, the handler may be about to fail, which must use an attempt.
+func (v *vacancy) endLoop(messageIsOpen bool) {
+	v.reading.Store(false)
+	if v.state.Load() != occupied && !messageIsOpen {
+		v.stop()
+	}
+}

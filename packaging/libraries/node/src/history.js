@@ -1,0 +1,57 @@
+// The turns of a conversation before a message.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { InnkeeperError, MAX_SILENCE, RETRY_PAUSE, isPermanent } from './client.js';
+import { decode } from './payload.js';
+import { RETRY_SLOWDOWN, RETRY_TIME } from './writer.js';
+
+/** @import { History, PastMessage, Turn } from '../index.js' */
+/** @import { Client } from './client.js' */
+/** @import { Line } from './stream.js' */
+
+/** @typedef {{ token: string | undefined, before: string, names: readonly string[], cancel: string | undefined, limit: number }} TurnsRequest */
+/** @typedef {{ turns: { question: Line, status: Turn['status'], reply?: Line | undefined }[], more?: boolean, expired?: boolean }} TurnsResponse */
+
+/**
+ * @param {Line} line
+ * @returns {PastMessage}
+ */
+export const messageOf = (line) => ({
+  name: line.name ?? '', data: decode(line), serial: line.serial, clientId: line.client_id, timestamp: line.time_ms ?? 0,
+  extras: decode({ data: line.extras ?? '{}', encoding: 'json' }),
+});
+
+/**
+ * @param {TurnsResponse} response
+ * @returns {History}
+ */
+export const historyOf = ({ turns, more = false, expired = false }) => ({
+  turns: turns.map(({ question, status, reply }) => ({ question: messageOf(question), status, reply: reply && messageOf(reply) })), more, expired,
+});
+
+/**
+ * Tries one node after the other, for as long as a write is retried.
+ * @param {Client} client
+ * @param {TurnsRequest} body
+ * @param {AbortSignal} signal
+ * @returns {Promise<TurnsResponse>}
+ */
+export async function fetchTurns(client, body, signal) {
+  const began = performance.now(), elapsed = () => performance.now() - began, outdated = new Set();
+  for (let node = client.urls.indexOf(client.url); ; node++) {
+    const url = client.urls[node % client.urls.length];
+    try {
+      const timeout = MAX_SILENCE + elapsed(); // a long history may need more time
+      return /** @type {TurnsResponse} */ (await client.request('POST', url, '/jobs/turns', { body, timeout, signal }));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (error instanceof InnkeeperError && error.status === 404) {
+        if (outdated.has(url)) throw new Error('m.history() needs Innkeeper 0.8 or later; upgrade the nodes', { cause: error });
+        outdated.add(url);
+        continue;
+      }
+      if (isPermanent(error) || elapsed() > RETRY_TIME) throw error;
+      client.reportRetry(error);
+      await sleep(Math.max(RETRY_PAUSE, elapsed() / RETRY_SLOWDOWN), undefined, { signal });
+    }
+  }
+}

@@ -1,0 +1,52 @@
+"""Decides when a job stops whose channel was vacated. A job with a loop over its messages first finishes them."""
+
+import asyncio
+from typing import TYPE_CHECKING, Literal
+
+if TYPE_CHECKING:
+    from ._job import Run
+
+
+class Vacancy:
+    def __init__(self, run: "Run") -> None:
+        self.state: Literal["occupied", "vacant", "reoccupied"] = "occupied"
+        """A vacant job stops when it has handled all messages. A reoccupied one stops after its current message; a new job continues."""
+        self.expired = False
+        """The job was stopped by its limit."""
+        self._run = run
+        self._timer: asyncio.TimerHandle | None = None
+
+    def report(self, user_is_back: bool) -> None:
+        """Apply a stop from the cluster."""
+        if self._run.environment.vacated_timeout == 0:
+            self._run.stop("vacated")
+            return
+        if user_is_back:
+            self.cancel_timer()
+            self.state = "reoccupied"
+        else:
+            self.begin()
+        if self._run.conversation and self._run.conversation.reading:
+            self._run.conversation.wake()
+        else:
+            self._run.stop("vacated")
+
+    def begin(self) -> None:
+        """Start the limit anew."""
+        self.cancel_timer()
+        self.state = "vacant"
+        if not self._run.reason:
+            self._timer = asyncio.get_running_loop().call_later(self._run.environment.vacated_timeout, self._expire)
+
+    def cancel_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
+
+    def _expire(self) -> None:
+        self.expired = True
+        self._run.stop("vacated")
+
+    @property
+    def has_no_successor(self) -> bool:
+        """No later job would answer a message that this one leaves open."""
+        return self.state == "vacant" and not self._run.environment.follow_ups and not self._run.environment.final_runs
