@@ -1,16 +1,19 @@
-// A worker that runs one agent for each conversation, from when its first viewer arrives until the last one has left.
+// A worker that runs one agent for each conversation. An answer that has begun is finished even if its last viewer leaves.
 // The cluster knows which questions have been answered, so the next job, on any worker, continues with the first open one.
-import { setTimeout as pause } from 'node:timers/promises'
 import { work } from 'innkeeper'
+import { models } from './models.mjs'
 
-// Put your model here.
-async function* model(question, signal) {
-  const words = `You asked: ${question} I shall think about it for thirty seconds. `.split(/(?<= )/).concat(Array.from({ length: 120 }, (_, i) => `${i} `))
-  for (const word of words) yield pause(250, word, { signal })
-}
+const model = models[process.argv[2]]
 
 await work({ group: 'agents', prefix: 'answer:', finishTimeout: 1000 }, async (job) => {
   console.log('started', job.channel)
   job.stopped.then(() => console.log('stopped', job.channel))
-  for await (const m of job.messages('question', { cancel: 'cancel' })) await m.reply('answer', model(m.data, m.signal))
+  for await (const m of job.messages('question', { cancel: 'cancel' })) {
+    const { turns } = await m.history({ limit: 20 })
+    const context = turns.filter(({ status }) => status === 'complete').flatMap(({ question, reply }) => [
+      { role: 'user', content: question.data },
+      { role: 'assistant', content: reply.data },
+    ])
+    await m.reply('answer', model([...context, { role: 'user', content: m.data }], m.signal))
+  }
 })
