@@ -83,4 +83,8 @@ var (
 	OrderedTakeovers   = Feature{"deletion of objects that files replace", Level7}  // an older node commits the next file without it
 	EraseDelay         = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
 	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace
+
+	JobFollowUps  = Feature{"follow-up jobs on vacated channels", Level8}         // an older node stops at the command
+	HistoryLosses = Feature{"asking whether a history has lost messages", Level8} // an older owner cannot decode the request
+	MessageCounts = Feature{"stored counts of messages", Level8}                  // an older node cannot read the channel's row
 )
