@@ -29,7 +29,7 @@ func (s *State) assignNext(g *group, nowMs int64) bool {
 
 // next returns the channel that has waited longest among those that a worker can take, and that worker. Both are nil if there is none.
 func (g *group) next(nowMs int64) (t *task, w *worker) {
-	for _, q := range [...]taskQueue{g.finals, g.waiting} {
+	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting} {
 		if len(q) == 0 || t != nil && t.OccupiedMs <= q[0].OccupiedMs || g.exhausted() != "" {
 			continue
 		}
@@ -43,11 +43,11 @@ func (g *group) next(nowMs int64) (t *task, w *worker) {
 // choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials, unless all workers are
 // failing. In that case, the channels are as likely to be the cause, and a few bad ones must not stop the others.
 func (g *group) choose(t *task, nowMs int64) (best *worker) {
-	final := t.Phase.final()
-	trialsOnly := g.hasHealthyWorker(final)
+	kind := t.kind()
+	trialsOnly := g.hasHealthyWorker(kind)
 	for _, w := range g.workers {
 		switch {
-		case !w.accepts(final) || w.tasks.Len() >= w.Capacity:
+		case !w.accepts(kind) || w.tasks.Len() >= w.Capacity:
 		case trialsOnly && w.failing() && !w.awaitsTrial():
 		case best == nil || t.compareWorkers(w, best, nowMs) < 0:
 			best = w
@@ -56,7 +56,10 @@ func (g *group) choose(t *task, nowMs int64) (best *worker) {
 	return best
 }
 
-func (w *worker) accepts(final bool) bool { return !w.Draining && (w.FinalRun || !final) }
+func (w *worker) accepts(kind runKind) bool {
+	capable := kind == ordinaryRun || kind == finalRun && w.FinalRun || kind == followUp && w.finishes()
+	return capable && !w.Draining
+}
 
 // compareWorkers is negative if a suits the channel better than b. Ordinarily, that is the one that uses the smaller share of its
 // capacity, and the channel's previous worker is the last resort. After a failure, evidence that a worker works counts more than load.

@@ -27,8 +27,8 @@ type Op string
 const (
 	OpCreate Op = "create" // Prefix, Quotas
 	OpDelete Op = "delete"
-	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining, FinalRun, Receipts; it does nothing if the worker exists
-	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Receipts, Releases
+	OpJoin   Op = "join"   // Worker, Capacity, LeaseMs, Draining, FinalRun, Receipts, FinishMs, Reads; it does nothing if the worker exists
+	OpUpdate Op = "update" // Worker, Session, Capacity, Draining, Receipts, FinishMs, Reads, Releases
 	OpLeave  Op = "leave"  // Worker
 	OpExpire Op = "expire" // Sessions
 	OpLimit  Op = "limit"  // Quotas
@@ -56,6 +56,8 @@ type Release struct {
 	Progress bool `json:"progress,omitempty"`
 	// Blocked says that the cluster did not confirm the job's last write, so the attempt that it had recorded does not count. It needs Level7.
 	Blocked bool `json:"blocked,omitempty"`
+	// Settled says that the job leaves no message unanswered, so its channel needs no follow-up job. It needs Command.FinishMs.
+	Settled bool `json:"settled,omitempty"`
 }
 
 // Command changes one group. It is stored in the partition log as JSON; never rename its fields. Every command can be repeated safely.
@@ -76,6 +78,11 @@ type Command struct {
 	FinalRun bool      `json:"final_run,omitempty"` // needs Level5
 	Receipts bool      `json:"receipts,omitempty"`  // the worker's jobs record their positions; needs Level7
 	Erasure  Erasure   `json:"erasure,omitzero"`
+
+	// FinishMs is how long the worker's jobs may answer messages after their channels are vacated. It makes this a command of feature level 8.
+	FinishMs int64 `json:"finish_ms,omitempty"`
+	// Reads says that the worker's handler reads messages. It needs FinishMs.
+	Reads bool `json:"reads,omitempty"`
 
 	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
 	Level5 bool `json:"-"`
@@ -272,10 +279,11 @@ func (s *State) join(g *group, c *Command) error {
 	s.advance(c.TimeMs)
 	record := workerRecord{
 		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
-		Receipts: c.Receipts && c.Level7,
+		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs,
 	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
 	g.followWorkers()
+	g.noteReads(c)
 	if !c.Draining {
 		g.retryFailed()
 	}
@@ -288,7 +296,9 @@ func (s *State) update(g *group, c *Command) error {
 		return ErrNoSession
 	}
 	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
-	w.Receipts = c.Receipts && c.Level7
+	w.Receipts, w.FinishMs = c.Receipts && c.Level7, c.FinishMs
+	g.requireFinishingWorker()
+	g.noteReads(c)
 	for _, r := range c.Releases {
 		if t := s.held[r.Token]; t != nil && t.worker == w {
 			if r.Progress && c.Level7 {
@@ -297,7 +307,8 @@ func (s *State) update(g *group, c *Command) error {
 			if r.Blocked && c.Level7 {
 				t.Blocked = r.Token
 			}
-			s.release(g, t, cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), c.TimeMs)
+			r.Outcome, r.Error, r.Settled = cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), r.Settled && w.finishes()
+			s.release(g, t, r, c.TimeMs)
 		}
 	}
 	return nil

@@ -11,6 +11,8 @@ type obligation struct {
 	Unsaved   bool  `json:"u,omitempty"`
 	UnsavedMs int64 `json:"v,omitempty"` // the start of the oldest occupancy that was not saved
 	Missed    bool  `json:"m,omitempty"` // the current job may not have seen all of that work, so its success does not count
+
+	Unanswered bool `json:"q,omitempty"` // like Unsaved, for the channel's messages; see followup.go
 }
 
 // followWorkers decides whether the group has final runs. A group that loses its last worker keeps the setting, because that is when
@@ -19,6 +21,7 @@ func (g *group) followWorkers() {
 	if len(g.workers) > 0 {
 		g.FinalRuns = slices.ContainsFunc(g.workers, func(w *worker) bool { return w.FinalRun })
 	}
+	g.requireFinishingWorker()
 }
 
 // owe applies a vacated event to the obligation of a channel that is between two phases.
@@ -26,21 +29,29 @@ func (g *group) owe(t *task) {
 	if g.FinalRuns && t.Phase != Finished && !t.Unsaved {
 		t.Unsaved, t.UnsavedMs = true, t.OccupiedMs
 	}
-	if t.Unsaved && t.Phase == Reoccupied { // a user came and went after the request to stop the job
+	if g.Reads && t.Phase != Finished {
+		t.Unanswered = true
+	}
+	if g.needsLastJob(t) && t.Phase == Reoccupied { // a user came and went after the request to stop the job
 		t.Missed = true
 	}
 }
 
 // settle applies the outcome of the current job to the obligation. A worker without final runs reports no outcome for a stopped job.
-func (t *task) settle(outcome Outcome) {
+func (t *task) settle(r Release) {
+	outcome := r.Outcome
 	saved := outcome == OutcomeFinished || outcome == OutcomeReleased && t.Phase.stopping() && !t.worker.FinalRun
 	if saved && !t.Missed {
-		t.obligation = obligation{}
+		t.Unsaved, t.UnsavedMs = false, 0
+	}
+	answered := outcome == OutcomeFinished || r.Settled
+	if answered && !t.Missed {
+		t.Unanswered = false
 	}
 	t.Missed = false
 }
 
-// queueFinalRun schedules the final run of a vacant channel that has no job.
+// queueFinalRun schedules the final run or the follow-up job of a vacant channel that has no job.
 func (g *group) queueFinalRun(t *task, nowMs int64) {
 	if g.counts[FinalWaiting]+g.counts[FinalBackoff] >= MaxFinalRuns {
 		g.dropFinalRun(t, fmt.Sprintf("the final run was dropped, because %d others are waiting", MaxFinalRuns), nowMs)

@@ -112,8 +112,8 @@ func (w *worker) established(nowMs int64) bool {
 }
 
 // hasHealthyWorker reports whether a worker that is not failing accepts such a run, regardless of its load.
-func (g *group) hasHealthyWorker(final bool) bool {
-	return slices.ContainsFunc(g.workers, func(w *worker) bool { return w.accepts(final) && !w.failing() })
+func (g *group) hasHealthyWorker(kind runKind) bool {
+	return slices.ContainsFunc(g.workers, func(w *worker) bool { return w.accepts(kind) && !w.failing() })
 }
 
 // crashes reports whether a channel's jobs keep failing. A channel may lose freeLosses workers through no fault of its own.
@@ -124,7 +124,8 @@ func (t *task) crashes() bool {
 // reportedFor is how long a failing worker is a problem after its last failure. In an idle group, it has no way to recover.
 const reportedFor = 5 * time.Minute
 
-// StuckAfter is how long a worker may take to release a job after the request to stop it. Until then, the channel gets no other job.
+// StuckAfter is how long a worker may take to release a job after the request to stop it, in addition to its FinishMs. Until then, the
+// channel gets no other job.
 const StuckAfter = 5 * time.Minute
 
 // Health is a group with what the cluster's status needs to judge it.
@@ -146,7 +147,7 @@ func (h *Health) findStuck(g *group, nowMs int64) {
 		if t.stopMs == 0 {
 			t.stopMs = nowMs
 		}
-		if nowMs-t.stopMs < StuckAfter.Milliseconds() {
+		if nowMs-t.stopMs < StuckAfter.Milliseconds()+t.worker.FinishMs {
 			continue
 		}
 		h.Stuck++

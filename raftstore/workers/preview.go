@@ -49,12 +49,13 @@ func (s *State) prepareUpdate(g *group, w *worker, c *Command) (p Preview) {
 		r.Error = g.redact(t, r.Error)
 		if r.Outcome != OutcomeFailed {
 			r.Error = ""
-		} else if t.Phase != Running {
-			p.FailedSaves = append(p.FailedSaves, t.failure(r.Error, c.TimeMs))
+		} else if f := t.reportedFailure(r, c.TimeMs); f.During != "" {
+			p.FailedSaves = append(p.FailedSaves, f)
 		}
 		seen[r.Token], kept = true, append(kept, r)
 	}
 	c.Releases = kept
-	p.Changes = len(kept) > 0 || c.Capacity != w.Capacity || c.Draining && !w.Draining || c.Receipts != w.Receipts
+	redeclares := c.Receipts != w.Receipts || c.FinishMs != w.FinishMs || c.Reads && !g.Reads
+	p.Changes = len(kept) > 0 || c.Capacity != w.Capacity || c.Draining && !w.Draining || redeclares
 	return p
 }

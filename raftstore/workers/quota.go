@@ -65,7 +65,7 @@ func (g *group) peers() []*group {
 	peers := []*group{g}
 	for _, p := range g.pools {
 		for _, other := range p.groups {
-			if other != g && len(other.waiting)+len(other.finals) > 0 {
+			if other != g && other.queued() > 0 {
 				peers = append(peers, other)
 			}
 		}

@@ -55,6 +55,7 @@ type Group struct {
 	FailingWorkers int    `json:"failing_workers,omitempty"` // the part of Workers that gets only trials
 	FailedSaves    uint64 `json:"failed_saves,omitempty"`    // the part of Failed that happened while stopping or in a final run
 
+	Reads   bool    `json:"-"` // its handler reads messages
 	Held    int     `json:"-"` // assignments that have not been released
 	Quotas  []Quota `json:"-"`
 	RetryMs int64   `json:"-"` // when OpRetry is next due; 0 is never
@@ -70,7 +71,7 @@ func (g *group) summary() Group {
 	finalsWaiting := g.counts[FinalWaiting] + g.counts[FinalBackoff]
 	sum.Assigned, sum.Waiting = sum.Assigned+g.counts[FinalRunning], sum.Waiting+finalsWaiting
 	sum.FinalRuns, sum.FailedSaves = g.counts[FinalRunning]+finalsWaiting, g.FailedSaves
-	sum.ErasedVersion = g.ErasedVersion
+	sum.ErasedVersion, sum.Reads = g.ErasedVersion, g.Reads
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
 		if !w.Draining {
@@ -81,7 +82,7 @@ func (g *group) summary() Group {
 		}
 		sum.RetryMs = earliest(sum.RetryMs, w.dueMs())
 	}
-	if len(g.waiting)+len(g.finals) > 0 {
+	if g.queued() > 0 {
 		sum.LimitedBy = g.exhausted()
 	}
 	if len(g.backoff) > 0 {
@@ -131,12 +132,13 @@ type Worker struct {
 
 	Session  uint64 `json:"-"`
 	Receipts bool   `json:"-"`
+	FinishMs int64  `json:"-"`
 }
 
 func (w *worker) describe() Worker {
 	return Worker{
 		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
-		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts,
+		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs,
 	}
 }
 
@@ -174,14 +176,16 @@ type Channel struct {
 	RetryMs  int64  `json:"retry_ms,omitempty"`
 	Error    string `json:"error,omitempty"` // of its last failure
 
-	FinalRun bool  `json:"-"`
-	Start    Start `json:"-"`
+	FinalRun   bool  `json:"-"`
+	FollowUp   bool  `json:"-"`
+	Reoccupied bool  `json:"-"`
+	Start      Start `json:"-"`
 }
 
 func (t *task) describe() Channel {
 	c := Channel{
 		Name: t.channel, State: t.Phase.String(), Token: t.Token, SinceMs: t.OccupiedMs, Failures: t.Failures, RetryMs: t.RetryMs, Error: t.Error,
-		FinalRun: t.Phase.final(), Start: t.Start,
+		FinalRun: t.kind() == finalRun, FollowUp: t.kind() == followUp, Reoccupied: t.Phase == Reoccupied, Start: t.Start,
 	}
 	if t.worker != nil {
 		c.Worker = t.worker.ID
@@ -211,7 +215,7 @@ func (s *State) Details(app, id, channel string, limit int) (Details, error) {
 		}
 		return d, nil
 	}
-	for _, q := range []taskQueue{g.backoff, g.finals, g.waiting} {
+	for _, q := range []taskQueue{g.backoff, g.finals, g.followUps, g.waiting} {
 		for _, t := range q[:min(len(q), limit-len(d.Channels))] {
 			d.Channels = append(d.Channels, t.describe())
 		}

@@ -12,31 +12,31 @@ import (
 const keptTried = 8
 
 // release takes a channel from its worker, and decides what happens to it next. The caller calls assign afterwards.
-func (s *State) release(g *group, t *task, outcome Outcome, cause string, nowMs int64) {
-	w, final := t.worker, t.Phase.final()
+func (s *State) release(g *group, t *task, r Release, nowMs int64) {
+	w, final, outcome := t.worker, t.Phase.final(), r.Outcome
 	w.tasks.Remove(t.element)
 	delete(s.held, t.Token)
 	g.leavePhase(t)
 	if outcome == OutcomeFailed && (g.Level5 || t.Phase == Running) {
-		g.recordFailure(t.failure(cause, nowMs))
+		g.recordFailure(t.reportedFailure(r, nowMs))
 	}
 	if g.Level5 {
 		w.judge(t, outcome, nowMs)
 	}
-	t.settle(outcome)
+	t.settle(r)
 	g.leaveUnserved(t, nowMs)
 	if t.Phase.stopping() || !final && nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
 		t.forgetFailures()
 	}
 	if outcome == OutcomeFailed && g.Level5 {
-		t.rememberFailure(w.Session, cause)
+		t.rememberFailure(w.Session, r.Error)
 	}
 	t.worker, t.element, t.Token, t.Changed, t.AssignedMs = nil, nil, 0, 0, 0
 	switch {
 	case t.Phase == Reoccupied: // the outcome belongs to the previous occupancy
 		t.Session = 0
 		g.enterPhase(t, Waiting)
-	case (t.Phase == Stopping || final) && !t.Unsaved:
+	case (t.Phase == Stopping || final) && !g.needsLastJob(t):
 		delete(g.tasks, t.channel)
 	case t.Phase == Stopping:
 		g.queueFinalRun(t, nowMs)
@@ -59,7 +59,7 @@ func (g *group) fail(t *task, w *worker, outcome Outcome, nowMs int64) {
 	switch {
 	case final && t.Failures >= MaxFinalAttempts:
 		g.dropFinalRun(t, fmt.Sprintf("the final run was abandoned after %d failures", t.Failures), nowMs)
-	case counted <= 0, outcome == OutcomeFailed && w.failing() && g.hasHealthyWorker(final):
+	case counted <= 0, outcome == OutcomeFailed && w.failing() && g.hasHealthyWorker(t.kind()):
 		g.enterPhase(t, waitingPhase(final))
 	default:
 		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
@@ -79,7 +79,7 @@ func (t *task) rememberFailure(session uint64, cause string) {
 // remove ends a worker's session and all its assignments. The caller calls assign afterwards.
 func (s *State) remove(g *group, w *worker, outcome Outcome, nowMs int64) {
 	for w.tasks.Len() > 0 {
-		s.release(g, w.tasks.Front().Value.(*task), outcome, "", nowMs)
+		s.release(g, w.tasks.Front().Value.(*task), Release{Outcome: outcome}, nowMs)
 	}
 	g.workers = slices.DeleteFunc(g.workers, func(other *worker) bool { return other == w })
 	g.followWorkers()
@@ -107,6 +107,15 @@ func (t *task) failure(cause string, nowMs int64) Failure {
 	f := Failure{TimeMs: nowMs, Channel: strings.ToValidUTF8(t.channel, "?"), Error: cause, During: t.Phase.during()}
 	if t.worker != nil {
 		f.Worker = t.worker.ID
+	}
+	return f
+}
+
+// reportedFailure describes the failure of the current job.
+func (t *task) reportedFailure(r Release, nowMs int64) Failure {
+	f := t.failure(r.Error, nowMs)
+	if t.failsAnswer(r) {
+		f.During = ""
 	}
 	return f
 }

@@ -9,7 +9,7 @@
 //
 // A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
 // final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
-// floors (floor.go) and erasure (erase.go).
+// floors (floor.go) and erasure (erase.go), and level 8 adds follow-up jobs (followup.go).
 package workers
 
 import (
@@ -47,7 +47,8 @@ type group struct {
 	workers          []*worker        // ordered by ID
 	tasks            map[string]*task // by channel
 	waiting, backoff taskQueue
-	finals           taskQueue          // in FinalWaiting
+	finals           taskQueue          // in FinalWaiting, for a final run
+	followUps        taskQueue          // in FinalWaiting, for a follow-up job
 	crashing         map[*task]struct{} // see task.crashes
 	stopping         map[*task]struct{} // in Stopping or Reoccupied
 	counts           [phases]int
@@ -69,6 +70,8 @@ type groupRecord struct {
 
 	FloorMs int64 `json:"floor_ms,omitempty"` // the lowest floor of a new task; 0 below level 7
 
+	Reads bool `json:"reads,omitempty"` // its handler reads messages, so vacated channels owe a follow-up job
+
 	ErasedVersion uint64 `json:"erased_version,omitempty"` // the latest Erasure.Version
 	ErasedMs      int64  `json:"erased_ms,omitempty"`      // the latest Erasure.UntilMs for all channels
 }
@@ -88,6 +91,7 @@ type workerRecord struct {
 	Draining bool   `json:"draining,omitempty"`
 	FinalRun bool   `json:"final_run,omitempty"`
 	Receipts bool   `json:"receipts,omitempty"`
+	FinishMs int64  `json:"finish_ms,omitempty"`
 	breaker
 }
 
@@ -179,6 +183,8 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 		}
 		if t.Phase == FinalRunning {
 			t.Missed = true
+		}
+		if t.Phase == FinalRunning || t.worker.finishes() {
 			s.requestStop(t, timeMs)
 		}
 		g.enterPhase(t, Reoccupied)
@@ -195,11 +201,11 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 		g.leavePhase(t)
 		switch g.owe(t); {
 		case t.worker != nil:
-			if t.Phase == Running {
+			if t.Phase == Running || t.worker.finishes() {
 				s.requestStop(t, timeMs)
 			}
 			g.enterPhase(t, Stopping)
-		case t.Unsaved:
+		case g.needsLastJob(t):
 			g.queueFinalRun(t, timeMs)
 			s.assign(g, timeMs)
 		default:
@@ -208,7 +214,7 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 	}
 }
 
-// requestStop makes the end of an assignment the newest change of its worker.
+// requestStop makes the end of an assignment the newest change of its worker. It is repeated to report a change of the occupancy.
 func (s *State) requestStop(t *task, nowMs int64) {
 	t.Changed, t.stopMs = s.next(), nowMs
 	t.worker.tasks.MoveToBack(t.element)
@@ -221,11 +227,14 @@ func (g *group) add(channel string, occupiedMs int64) {
 	g.enterPhase(t, Waiting)
 }
 
-func (g *group) queueOf(p Phase) *taskQueue {
-	switch p {
+func (g *group) queueOf(t *task) *taskQueue {
+	switch t.Phase {
 	case Waiting:
 		return &g.waiting
 	case FinalWaiting:
+		if t.kind() == followUp {
+			return &g.followUps
+		}
 		return &g.finals
 	case Backoff, FinalBackoff:
 		return &g.backoff
@@ -233,10 +242,13 @@ func (g *group) queueOf(p Phase) *taskQueue {
 	return nil
 }
 
+// queued returns the number of channels that only wait for a worker.
+func (g *group) queued() int { return len(g.waiting) + len(g.finals) + len(g.followUps) }
+
 func (g *group) enterPhase(t *task, p Phase) {
 	t.Phase = p
 	g.count(p, 1)
-	if q := g.queueOf(p); q != nil {
+	if q := g.queueOf(t); q != nil {
 		heap.Push(q, t)
 	}
 	if p.stopping() {
@@ -255,7 +267,7 @@ func (g *group) enterPhase(t *task, p Phase) {
 
 func (g *group) leavePhase(t *task) {
 	g.count(t.Phase, -1)
-	if q := g.queueOf(t.Phase); q != nil {
+	if q := g.queueOf(t); q != nil {
 		heap.Remove(q, t.index)
 	}
 	delete(g.crashing, t)

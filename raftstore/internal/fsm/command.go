@@ -43,6 +43,8 @@ const (
 	cmdWorkers7 command = 37
 	// cmdTimeline begins a timeline.
 	cmdTimeline command = 38
+	// cmdWorkers8 is cmdWorkers7 with the fields of feature level 8.
+	cmdWorkers8 command = 39
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -96,6 +98,8 @@ func (c command) String() string {
 		return "workers-5"
 	case cmdWorkers7:
 		return "workers-7"
+	case cmdWorkers8:
+		return "workers-8"
 	case cmdTimeline:
 		return "timeline"
 	case cmdPlanted:
@@ -293,7 +297,7 @@ func CheckCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers, cmdWorkers5, cmdWorkers7:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

@@ -34,6 +34,7 @@ var sinceLevel = [256]int{
 	cmdWorkers5:      protocol.Level5,
 	cmdWorkers7:      protocol.Level7,
 	cmdTimeline:      protocol.Level7,
+	cmdWorkers8:      protocol.Level8,
 }
 
 // The table of versions has a row for each node, and one for the feature level in effect. Nodes of level 1 treat it like any other table.

@@ -90,3 +90,28 @@ func TestGoldenFloors(t *testing.T) {
 		t.Errorf("the floor is %d", got)
 	}
 }
+
+func TestGoldenFollowUps(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	apply := func(c workers.Command) {
+		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs, c.Reads = "app", "g", 1_700_000_000_000, true, 300_000, true
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers8-"+string(c.Op)), EncodeWorkers(c)))
+	}
+	apply(workers.Command{Op: workers.OpCreate, Prefix: "chat:"})
+	apply(workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000})
+	for _, name := range []string{"chat:a", "chat:b"} {
+		for _, kind := range []event.Kind{event.Occupied, event.Vacated} {
+			mustApply(t, s, memberEntry(s, event.Transition{Kind: kind, App: "app", Name: name, TimeMs: 1_700_000_000_000}))
+		}
+	}
+	job := func(s *State, name string) workers.Job { return s.workers.Jobs("app", name)[0] }
+	apply(workers.Command{
+		Op: workers.OpUpdate, Worker: "w", Session: s.workers.Workers("app", "g")[0].Session, Capacity: 2,
+		Releases: []workers.Release{{Token: job(s, "chat:a").Token}, {Token: job(s, "chat:b").Token, Settled: true}},
+	})
+	golden(t, "snapshot-workers8", snapshotBytes(t, s))
+	if r := reloaded(t, s); !job(r, "chat:a").FollowUp || job(r, "chat:b").State != "none" {
+		t.Errorf("the jobs are %+v and %+v", job(r, "chat:a"), job(r, "chat:b"))
+	}
+}

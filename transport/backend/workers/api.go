@@ -29,7 +29,7 @@ const Path = "/worker-groups"
 
 const (
 	maxBodyBytes = 512 << 10
-	// maxBodyValues bounds the memory for decoding a body. A release has three values.
+	// maxBodyValues bounds the memory for decoding a body. A release has up to six values.
 	maxBodyValues = 8 * MaxChanges
 	// channelBytes is about what a channel takes in a response, apart from its name and its token.
 	channelBytes = 128
@@ -53,6 +53,7 @@ type call struct {
 	prefixes      []string        // for which the request has used its permission; see permitted
 	overLimit     *limits.Refusal // the app's request rate; see admit
 	receipts      bool            // see declaresReceipts
+	finishing     finishing
 }
 
 // routes are keyed by method and pattern.
@@ -132,7 +133,7 @@ func errBadID(kind, id string) error {
 // apply commits a command, unless it would change nothing or be refused.
 func (c *call) apply(command workers.Command) (err error) {
 	command.App, command.Group, command.Worker = c.id.App, c.group, c.worker
-	command.Receipts = c.receipts
+	command.Receipts, command.FinishMs, command.Reads = c.receipts, c.finishing.limitMs, c.finishing.reads
 	var preview workers.Preview
 	c.cfg.Log.Read(func(s *workers.State) { preview, err = s.Prepare(&command) })
 	if err != nil || !preview.Changes {

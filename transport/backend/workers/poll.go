@@ -54,6 +54,8 @@ type Update struct {
 	Stop    []Assignment `json:"stop"`
 	Nodes   []string     `json:"nodes,omitempty"`  // client addresses, if the request was sent directly to one of them
 	Notice  string       `json:"notice,omitempty"` // a warning to show to the operator; only in answers to cursor 0
+
+	Finishing bool `json:"finishing,omitempty"` // the cluster has accepted the parameter finish_ms
 }
 
 // Assignment is a channel that a worker has to start or stop working on.
@@ -63,9 +65,11 @@ type Assignment struct {
 	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied, or the oldest occupancy that was not saved began
 	After        string `json:"after,omitempty"`    // the channel parameter that starts at SinceMs; empty unless all nodes support it
 	Token        string `json:"token,omitempty"`
-	FinalRun     bool   `json:"final_run,omitempty"` // the channel is vacant, so the job must save its work and end
-	Receipts     bool   `json:"receipts,omitempty"`  // the token is valid for the API of package jobs
-	Failures     int    `json:"failures,omitempty"`  // of the channel's previous jobs, in a row
+	FinalRun     bool   `json:"final_run,omitempty"`  // the channel is vacant, so the job must save its work and end
+	Receipts     bool   `json:"receipts,omitempty"`   // the token is valid for the API of package jobs
+	Failures     int    `json:"failures,omitempty"`   // of the channel's previous jobs, in a row
+	Vacated      bool   `json:"vacated,omitempty"`    // a follow-up job, which answers the remaining messages and ends
+	Reoccupied   bool   `json:"reoccupied,omitempty"` // in a stop: another job follows the release
 }
 
 func (p *Poll) validate() error {
@@ -114,6 +118,11 @@ func (c *call) poll() (any, error) {
 	}
 	demoted := p.demoteFinished()
 	c.receipts = c.declaresReceipts(p.Cursor == 0)
+	finishing, err := c.declaresFinishing(p.Cursor == 0)
+	if err != nil {
+		return nil, err
+	}
+	c.finishing = finishing
 	w, err := c.session(&p)
 	if err != nil {
 		return nil, err
@@ -121,7 +130,7 @@ func (c *call) poll() (any, error) {
 	if err := c.renew(c.ctx, c.term, w.Session); err != nil {
 		return nil, err
 	}
-	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining || c.receipts != w.Receipts {
+	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining || c.redeclares(w) {
 		err := c.apply(workers.Command{Op: workers.OpUpdate, Session: w.Session, Capacity: capacity, Draining: p.Draining, Releases: p.Release})
 		if err != nil {
 			return nil, err
@@ -136,6 +145,19 @@ func (c *call) poll() (any, error) {
 		u.Notice = c.notice(&p, w, demoted)
 	}
 	return u, err
+}
+
+// redeclares reports whether the query of a poll differs from what the log has recorded.
+func (c *call) redeclares(w workers.Worker) bool {
+	if c.receipts != w.Receipts || c.finishing.limitMs != w.FinishMs {
+		return true
+	}
+	if !c.finishing.reads {
+		return false
+	}
+	var g workers.Group
+	c.cfg.Log.Read(func(s *workers.State) { g, _ = s.Group(c.id.App, c.group) }) // without a group, the update is refused
+	return !g.Reads
 }
 
 // session returns the worker of a poll. With cursor 0, it creates the group and the session as needed.
@@ -230,13 +252,13 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	if !ok {
 		return nil, errcode.New(errcode.KeyRevoked)
 	}
-	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}}
+	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}, Finishing: c.finishing.limitMs > 0}
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
 		claims := c.claims(ch)
 		u.Start = append(u.Start, Assignment{
 			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, claims, now), FinalRun: ch.FinalRun,
-			Receipts: claims.Group != "", Failures: ch.Failures,
+			Receipts: claims.Group != "", Failures: ch.Failures, Vacated: ch.FollowUp,
 		})
 	}
 	if len(u.Start) > 0 && c.cfg.Features.Check(protocol.CatchUp).Usable() {
@@ -245,7 +267,7 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 		}
 	}
 	for _, ch := range changes.Stop {
-		u.Stop = append(u.Stop, Assignment{Channel: ch.Name, FencingToken: ch.Token})
+		u.Stop = append(u.Stop, Assignment{Channel: ch.Name, FencingToken: ch.Token, Reoccupied: ch.Reoccupied && u.Finishing})
 	}
 	// A worker behind a load balancer may be unable to reach the nodes, and must not learn their addresses.
 	if nodes := c.cfg.ClientAddresses(); slices.Contains(nodes, strings.Replace(c.r.Host, "localhost:", "127.0.0.1:", 1)) {

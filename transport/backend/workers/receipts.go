@@ -9,15 +9,17 @@ import (
 // declaresReceipts reports whether a worker's jobs record their positions, and the cluster supports that. The declaration is a query
 // parameter, because older nodes refuse unknown fields in the body.
 func (c *call) declaresReceipts(joining bool) bool {
-	if c.r.URL.Query().Get("receipts") != "true" {
-		return false
-	}
+	return c.r.URL.Query().Get("receipts") == "true" && c.mayUseFeature(protocol.JobReceipts, joining)
+}
+
+// mayUseFeature waits for nodes that are starting only if the worker joins, because a renewal must not be delayed.
+func (c *call) mayUseFeature(f protocol.Feature, joining bool) bool {
 	features := c.cfg.Features
-	if features.Active(protocol.JobReceipts) {
+	if features.Active(f) {
 		return true
 	}
-	support := features.Check(protocol.JobReceipts)
-	return support.Usable() || joining && support.Pending() && features.Require(c.ctx, protocol.JobReceipts) == nil
+	support := features.Check(f)
+	return support.Usable() || joining && support.Pending() && features.Require(c.ctx, f) == nil
 }
 
 // claims returns what the token of an assignment states.
