@@ -9,7 +9,7 @@ import (
 // none. A channel may have an eighth more of each, so that it is not trimmed with every publish.
 type Keep struct {
 	Age   time.Duration
-	Count int64 // without appends
+	Count int64 // of messages; see counts.go
 	Bytes int64
 	Last  time.Duration // the newest message stays up to this age, with its changes, whatever the others say
 	Group string        // by which usage is summed, beside the app
@@ -60,7 +60,8 @@ type state struct {
 	dueMs   int64  // of its row in the order of time; 0: it has none
 	changes bool   // there may be rows of changes
 	newest  Serial // the newest publish that changes none, where keep.Last is set
-	appends appendCount
+	appends classCount
+	others  classCount
 }
 
 // Flags of a state's row.
@@ -71,6 +72,7 @@ const (
 	hasTrimmed // Trimmed follows
 	hasSent    // Sent follows
 	hasAppends // the complete number of appends follows
+	hasOthers  // likewise for classOther
 )
 
 func (s *state) encode() []byte {
@@ -94,6 +96,9 @@ func (s *state) encode() []byte {
 	if s.changes && s.appends.complete() {
 		flags |= hasAppends
 	}
+	if s.others.complete() {
+		flags |= hasOthers
+	}
 	b = binary.BigEndian.AppendUint64(append(b, flags), s.Digest)
 	if s.keep.Last > 0 {
 		b = appendSerial(binary.AppendVarint(b, s.keep.Last.Milliseconds()), s.newest)
@@ -106,6 +111,9 @@ func (s *state) encode() []byte {
 	}
 	if flags&hasAppends != 0 {
 		b = binary.AppendVarint(b, s.appends.n)
+	}
+	if flags&hasOthers != 0 {
+		b = binary.AppendVarint(b, s.others.n)
 	}
 	return append(b, s.keep.Group...)
 }
@@ -153,9 +161,16 @@ func decodeState(b []byte) (s state, err error) {
 		if size <= 0 {
 			return s, errKey
 		}
-		s.appends, b = appendCount{n, last}, b[size:]
+		s.appends, b = classCount{n, last}, b[size:]
 	} else if flags&hasChanges == 0 {
-		s.appends = noAppends
+		s.appends = noneCounted
+	}
+	if flags&hasOthers != 0 {
+		n, size := binary.Varint(b)
+		if size <= 0 {
+			return s, errKey
+		}
+		s.others, b = classCount{n, last}, b[size:]
 	}
 	s.Channels, s.keep.Age = 1, time.Duration(age)*time.Millisecond
 	s.changes, s.keep.Group = flags&hasChanges != 0, string(b)

@@ -137,8 +137,9 @@ func TestRunsAndCountsFollowAllWrites(t *testing.T) {
 	}
 }
 
-func storedAppends(t *testing.T, s *Store) appendCount {
-	var st state
+func storedAppends(t *testing.T, s *Store) classCount { return storedState(t, s).appends }
+
+func storedState(t *testing.T, s *Store) (st state) {
 	must(t, s.use(func(e *engine) error {
 		number, _, err := e.number(channelNo(1))
 		if err == nil {
@@ -146,7 +147,7 @@ func storedAppends(t *testing.T, s *Store) appendCount {
 		}
 		return err
 	}))
-	return st.appends
+	return st
 }
 
 // Until the index is allowed, the rows are those of version 0.6, so the appends must be counted again after a start.
@@ -157,7 +158,7 @@ func TestAppendsOfOlderVersionsAreCounted(t *testing.T) {
 	must(t, s.Close())
 	s = openWithAppends(t, fs, true)
 	defer s.Close()
-	if _, rows := currentTexts(t, s, Range{Until: Serial{Ms: 99}}, true); rows != 21+trimMax || storedAppends(t, s) != (appendCount{}) {
+	if _, rows := currentTexts(t, s, Range{Until: Serial{Ms: 99}}, true); rows != 21+trimMax || storedAppends(t, s) != (classCount{}) {
 		t.Fatalf("the index was written: %d rows, %+v", rows, storedAppends(t, s))
 	}
 	write(t, s, c, keep, entry(100_000, "question"))

@@ -32,10 +32,13 @@ type Options struct {
 	Now   func() int64  // Unix time in ms; nil: the clock's
 	Every time.Duration // how often is looked for what is too old; 0: a second
 	Log   *slog.Logger  // nil: none
-	// Kind says what a publish is that was written; nil: a message. Keep.Last needs it.
+	// Kind says what a publish is that was written; nil: a message. Keep.Count and Keep.Last need it.
 	Kind func(data []byte) Kind
 	// Appends is optional.
 	Appends Appends
+	// StoreCounts reports whether rows may have the number of publishes that are not messages, which versions before 0.8 cannot read.
+	// Otherwise, or if it is nil, a full channel is counted again after each start.
+	StoreCounts func() bool
 	// Fatal is told of a failed disk. What was written last may be lost, and the archive must not be used any more: the
 	// process has to end. nil: panic.
 	Fatal func(error)

@@ -89,7 +89,7 @@ func (w *writer) trim(r *row) error {
 	}
 	w.touched[r] = struct{}{}
 	w.rows[string(r.key)] = r
-	if err := w.countAppends(r); err != nil {
+	if err := w.countClasses(r); err != nil {
 		return err
 	}
 	oldest := int64(0)
@@ -125,8 +125,8 @@ func (w *writer) trim(r *row) error {
 			}
 			break
 		}
-		if r.appends.n > 0 && w.opt.Appends.is(iter.Value()) {
-			r.appends.add(at, -1)
+		if r.appends.n+r.others.n > 0 {
+			r.noteClass(w.opt.classOf(iter.Value()), at, -1)
 		}
 		value := iter.LazyValue()
 		gone.Count++
@@ -154,8 +154,8 @@ func (w *writer) trim(r *row) error {
 
 // keeps says whether a publish is within the bounds of its channel when others are gone.
 func (r *row) keeps(at Serial, oldest int64, gone Usage) bool {
-	count, bytes := r.Count-gone.Count-r.appends.n, r.Bytes-gone.Bytes
-	return at.Ms >= oldest && (r.keep.Count == 0 || count <= r.keep.Count || !r.appends.complete()) && (r.keep.Bytes == 0 || bytes <= r.keep.Bytes)
+	count, bytes := r.counted()-gone.Count, r.Bytes-gone.Bytes
+	return at.Ms >= oldest && (r.keep.Count == 0 || count <= r.keep.Count || !r.classesCounted()) && (r.keep.Bytes == 0 || bytes <= r.keep.Bytes)
 }
 
 // thinFrom is how many publishes are no reason to thin a channel out.
@@ -183,6 +183,7 @@ func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) e
 		}
 		size := int64(len(iter.Key()) + len(value))
 		one := Usage{Count: 1, Bytes: size}
+		r.noteClass(classOther, at, -1)
 		gone.add(one, 1)
 		thinned.add(one, 1)
 		r.Digest -= digest(at, size)
@@ -260,7 +261,7 @@ func (w *writer) erase(r *row) error {
 	w.sum(r, Usage{Count: r.Count, Bytes: r.Bytes}, -1)
 	w.discard(r, Serial{}, last, r.Bytes)
 	r.Count, r.Bytes, r.Digest, r.gone, r.fresh = 0, 0, 0, last, nil
-	r.appends = noAppends
+	r.appends, r.others = noneCounted, noneCounted
 	return errors.Join(
 		w.removeRuns(r, Serial{}, last),
 		w.batch.DeleteRange(numberKey(rowEntry, r.number), upTo(numberKey(rowEntry, r.number)), nil),

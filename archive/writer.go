@@ -144,7 +144,7 @@ type sized struct {
 	at      Serial
 	size    int64
 	message bool
-	appends bool
+	class   class
 }
 
 // rowsMax is of how many channels the writer knows without reading.
@@ -415,7 +415,7 @@ func (w *writer) apply(o *op) error {
 			return err
 		}
 	}
-	if k := r.keep; k.Count > 0 && r.Count-r.appends.n > k.Count+k.Count/slack || k.Bytes > 0 && r.Bytes > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
+	if k := r.keep; k.Count > 0 && r.counted() > k.Count+k.Count/slack || k.Bytes > 0 && r.Bytes > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
 		w.isOver(r)
 	}
 	return nil
@@ -445,7 +445,7 @@ func (w *writer) row(c Channel, keep Keep) (*row, error) {
 			return nil, err
 		}
 	} else {
-		r.number, r.keep, r.appends = w.next, keep, noAppends
+		r.number, r.keep, r.appends, r.others = w.next, keep, noneCounted, noneCounted
 		w.next++
 		w.numbers = true
 	}
@@ -525,9 +525,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 		if err := errors.Join(err, w.removeRuns(r, e.At, e.At)); err != nil {
 			return err
 		}
-		if old.appends {
-			r.appends.add(e.At, -1)
-		}
+		r.noteClass(old.class, e.At, -1)
 		if was := old.size; was > 0 {
 			u = Usage{Count: -1, Bytes: -was}
 			r.Digest -= digest(e.At, was)
@@ -553,13 +551,14 @@ func (w *writer) entry(r *row, e *Entry) error {
 		u.add(Usage{Count: 1, Bytes: size}, 1)
 		r.Digest += digest(e.At, size)
 		message := len(e.Of) == 0 && !e.Aside
-		appends := w.opt.Appends.is(e.Data)
+		of := w.opt.classOf(e.Data)
+		appends := of == classAppend
 		if appends {
 			r.changes = true
-			r.appends.add(e.At, 1)
 		}
+		r.noteClass(of, e.At, 1)
 		w.runs.note(r.number, e, appends && w.opt.Appends.indexed())
-		r.fresh = append(r.fresh, sized{e.At, size, message, appends})
+		r.fresh = append(r.fresh, sized{e.At, size, message, of})
 		if r.last.Less(e.At) {
 			r.last = e.At
 		}
@@ -605,7 +604,7 @@ func (w *writer) existing(r *row, at Serial, key []byte) (sized, error) {
 	if err != nil || !found {
 		return sized{}, err
 	}
-	return sized{size: int64(len(key) + len(b)), appends: w.opt.Appends.is(b)}, nil
+	return sized{size: int64(len(key) + len(b)), class: w.opt.classOf(b)}, nil
 }
 
 // name writes the rows of a new channel that do not change.
@@ -625,7 +624,10 @@ func (w *writer) store(r *row) error {
 		w.committed.checksum += r.summed
 		st := r.state
 		if st.changes && !w.opt.Appends.indexed() {
-			st.appends = appendCount{}
+			st.appends = classCount{}
+		}
+		if w.opt.StoreCounts == nil || !w.opt.StoreCounts() {
+			st.others = classCount{}
 		}
 		return w.batch.Set(key, st.encode(), nil)
 	}

@@ -88,6 +88,8 @@ type Config struct {
 	Replicas int
 	// IndexAppends reports whether the feature AppendIndex is active. nil means that it is not.
 	IndexAppends func() bool
+	// StoreCounts does the same for the feature MessageCounts.
+	StoreCounts func() bool
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -199,6 +201,7 @@ func (m *Messages) openArchive() error {
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
 		Appends:      archiveAppends(m.IndexAppends),
+		StoreCounts:  m.StoreCounts,
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { notify(m.repair.wake) },
 	})
 	if err != nil {

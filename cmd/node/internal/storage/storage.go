@@ -72,6 +72,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Forget:     s.forget, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
 		IndexAppends: func() bool { return view.Log.Active(protocol.AppendIndex) },
+		StoreCounts:  func() bool { return view.Log.Active(protocol.MessageCounts) },
 		Fail:         env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
