@@ -7,6 +7,7 @@ const (
 	tagReceiptOf byte = 2 // in History
 	tagRollup    byte = 3 // in Publish and Delivery
 	tagSplit     byte = 4 // likewise, for their first message
+	tagLosses    byte = 5 // in History, since level 8
 )
 
 // hasOptional reports whether optional fields follow Fence, which must then be written even if it is 0.

@@ -49,7 +49,7 @@ func (w *writer) publishOptions(m *Publish) {
 
 func (w *writer) historyOptions(m *History) {
 	q := m.ByOffset
-	if m.ReceiptOf != "" {
+	if m.ReceiptOf != "" || m.Losses {
 		q = &OffsetQuery{} // the fixed fields precede the optional ones
 	}
 	if q == nil {
@@ -64,6 +64,9 @@ func (w *writer) historyOptions(m *History) {
 	if m.ReceiptOf != "" {
 		fields.byte(tagReceiptOf)
 		fields.text(m.ReceiptOf)
+	}
+	if m.Losses {
+		fields.byte(tagLosses)
 	}
 	w.extension(fields)
 }
@@ -161,6 +164,9 @@ func (r *reader) extendToOwner(m ToOwner) {
 		}
 		if r.optional(tagReceiptOf) {
 			m.ByOffset, m.ReceiptOf = nil, r.string()
+		}
+		if r.optional(tagLosses) {
+			m.ByOffset, m.Losses = nil, true
 		}
 	default:
 		r.fail("extension of a frame that has none")

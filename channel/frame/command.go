@@ -113,6 +113,9 @@ type History struct {
 	// ReceiptOf asks only for the latest publish that has the position of this worker group, without its messages. Of the bounds, only
 	// After applies. It needs level 7.
 	ReceiptOf string
+	// Losses changes the meaning of HistoryResult.Complete on the last page of a query without After: the owner knows of no message
+	// that has expired or was removed to meet a limit. It needs level 8.
+	Losses bool
 }
 
 // Of says what kind of publishes a History is about.

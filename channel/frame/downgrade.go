@@ -36,7 +36,7 @@ func newerFields(m any) (level int, used bool) {
 	case *Query:
 		return Level3, m.Region != ""
 	case *History:
-		return Level3, m.ByOffset != nil || m.ReceiptOf != ""
+		return Level3, m.ByOffset != nil || m.ReceiptOf != "" || m.Losses
 	case *HistoryResult:
 		return Level3, m.Offset != 0 || m.Epoch != "" || anyExtended(m.Deliveries)
 	case *ListResult:

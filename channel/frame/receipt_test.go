@@ -18,6 +18,7 @@ func receiptFrames() []any {
 		&Publish{Receipt: sampleReceipt},
 		&Publish{Messages: edit, Fence: 9, Receipt: sampleReceipt},
 		&History{After: "s", ReceiptOf: "g"},
+		&History{Backwards: true, Losses: true},
 	}
 }
 

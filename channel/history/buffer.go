@@ -52,6 +52,7 @@ type buffer struct {
 	survivors map[string]*entry // by serial; see survivors.go
 	folding   *folding          // nil until the first append
 	persisted bool              // the channel is persisted, so nothing is folded
+	dropped   bool              // a message has left entries
 }
 
 type entry struct {
@@ -213,6 +214,7 @@ func (b *buffer) drop(n int) {
 	b.stream.left(b.entries[:n])
 	for i := range n {
 		e := &b.entries[i]
+		b.dropped = b.dropped || e.hasMessages()
 		b.keepSurvivors(e, b.first+uint64(n))
 		b.bytes -= e.size
 		if b.index != nil && b.index[e.key] == b.first+uint64(i) {

@@ -18,6 +18,7 @@ type Log struct {
 	buf           *buffer      // nil while nothing is retained
 	synced        *Replicas    // those that have received everything in buf
 	provisional   bool         // highWatermark is only a lower bound, which no gateway has received
+	dropped       bool         // an earlier buf has dropped a message
 }
 
 // NewLog returns an empty log whose serials continue after floor.
@@ -149,7 +150,7 @@ func (l *Log) Expire(env *Env) {
 	}
 	b.expireStream(env.UnixMs)
 	if b.stream.schedule(env); b.empty() {
-		l.buf = nil
+		l.dropped, l.buf = l.hasDropped(), nil
 	}
 }
 
@@ -178,9 +179,12 @@ func (l *Log) Deadline(retention, idRetention time.Duration) (at time.Duration) 
 // Clear drops everything that is retained, as if it had expired.
 func (l *Log) Clear() {
 	if l.buf != nil {
-		l.expired, l.buf = serial.Max(l.expired, l.buf.last), nil
+		l.expired, l.buf, l.dropped = serial.Max(l.expired, l.buf.last), nil, true
 	}
 }
+
+// hasDropped reports whether a message is known to have left memory.
+func (l *Log) hasDropped() bool { return l.dropped || l.buf != nil && l.buf.dropped }
 
 // Forget erases messages.
 func (l *Log) Forget(f *Forgotten) {

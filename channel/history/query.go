@@ -26,6 +26,9 @@ func (l *Log) Query(env *Env, q *frame.History, page *Page) (*frame.HistoryResul
 	}
 	after, memoryAfter := serial.Parse(q.After), serial.Max(l.completeAfter, l.expired)
 	complete := q.After == "" || !after.IsZero() && !after.Less(memoryAfter) && (q.Backwards || l.canResumeFrom(after))
+	if q.Losses && env.Disk == nil {
+		complete = complete && !l.hasDropped()
+	}
 	r := &frame.HistoryResult{Req: q.Req, Serial: l.highWatermark.Format(env.Series), Complete: complete}
 	pick := picker{q: q, after: after, until: serial.Parse(q.Until), r: r}
 	if page != nil {
@@ -80,6 +83,9 @@ func (p *picker) fromPage(env *Env, page *Page, b *buffer) {
 	q, newer := p.q, page.catchUp(env, b)
 	if p.buf = page.buf; q.After != "" && !page.gap && env.Disk != nil && !env.Disk.Since.IsZero() && !p.after.Less(env.Disk.Since) {
 		p.r.Complete = true
+	}
+	if q.Losses && page.gap {
+		p.r.Complete = false
 	}
 	order := page.window
 	if q.Backwards {

@@ -242,6 +242,8 @@ func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 	if q.After != "" {
 		all := !cut && q.Until == "" && q.StartMs == 0 && q.EndMs == 0
 		r.gap = r.trimmedAfter(serial.Parse(q.After), asked, found, all)
+	} else if q.Losses {
+		r.gap = !archive.Trimmed(c).IsZero()
 	}
 	if r.err != nil || len(window) == 0 {
 		return r.page(window, cut)

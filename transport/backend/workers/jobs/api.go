@@ -1,8 +1,8 @@
 // Package jobs lets the jobs of a worker group read their channels and reply, over plain HTTP (guarantee G15).
 //
 // A worker has one stream (stream.go), a dialect of the gateway that carries the messages of all its jobs. Its writes arrive in batches
-// (batch.go). Each write becomes one fenced publish with a [frame.Receipt] (write.go). The package keeps no state about jobs, so any node
-// serves any request. Package work assigns the channels.
+// (batch.go). Each write becomes one fenced publish with a [frame.Receipt] (write.go). A job can also read the earlier turns of its
+// conversation (turns.go). The package keeps no state about jobs, so any node serves any request. Package work assigns the channels.
 package jobs
 
 import (
@@ -24,6 +24,7 @@ const (
 	StreamPath = "/jobs/stream"
 	attachPath = "/jobs/attach"
 	writePath  = "/jobs/write"
+	turnsPath  = "/jobs/turns"
 )
 
 const (
@@ -37,7 +38,9 @@ const (
 )
 
 // Serves reports whether a path belongs to the API.
-func Serves(path string) bool { return path == StreamPath || path == attachPath || path == writePath }
+func Serves(path string) bool {
+	return path == StreamPath || path == attachPath || path == writePath || path == turnsPath
+}
 
 // API serves the requests for which Serves is true.
 type API struct {
@@ -65,6 +68,8 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
 		method, route = http.MethodGet, a.stream
 	case attachPath:
 		route = a.attach
+	case turnsPath:
+		route = a.turns
 	}
 	if r.Method != method {
 		w.Header().Set("Allow", method)
@@ -85,6 +90,18 @@ func isWorker(id auth.Identity) *errcode.Error {
 		return errcode.Errorf(errcode.NoCapability, `the key %s lacks the operation "work"; add it to the key's capability, as in "chat:*": ["work"]`, id.KeyName)
 	}
 	return nil
+}
+
+// authenticateJob checks the token of an assignment that a worker presents.
+func (a *API) authenticateJob(worker *auth.Identity, token string) (auth.Identity, *errcode.Error) {
+	id, err := a.Keys.Authenticate(auth.Credentials{Token: token})
+	if err != nil {
+		return id, err
+	}
+	if id.KeyName != worker.KeyName || id.Assignment().Group == "" {
+		return id, errcode.Errorf(errcode.BadParamValue, "the token is not that of an assignment with receipts for the key %s", worker.KeyName)
+	}
+	return id, nil
 }
 
 // readBody decodes a JSON body into v, and also returns it.

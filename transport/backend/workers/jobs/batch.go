@@ -30,7 +30,8 @@ const (
 type result struct {
 	ID       string   `json:"id"`
 	Position position `json:"position"`
-	Gap      bool     `json:"gap,omitempty"` // for opOpen: messages may have expired before they were acknowledged
+	Gap      bool     `json:"gap,omitempty"`  // for opOpen: messages may have expired before they were acknowledged
+	Lost     bool     `json:"lost,omitempty"` // for opAppend: the draft is gone, so nothing was written
 	Error    *failure `json:"error,omitempty"`
 }
 
@@ -41,6 +42,9 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, worker auth.Identity
 		Writes []write `json:"writes"`
 	}
 	if _, err := readBody(r, a.Gateway.Admission().Limiters.Of(worker.App).MaxRequestSize(maxBodyBytes), &batch); err != nil {
+		if err.Code == errcode.TooLarge { // workers limit their batches, so a single message is the cause
+			err = errcode.Errorf(err.Code, "%s, and keep each message within the limit messageSize (%d bytes)", err.Message, a.messageSize(worker.App)).WithStatus(err.StatusCode)
+		}
 		return err
 	}
 	if len(batch.Writes) > maxItems {
@@ -95,23 +99,30 @@ func (a *API) perform(ctx context.Context, worker *auth.Identity, w write) (resu
 	if err := w.validate(); err != nil {
 		return result{}, err
 	}
-	id, err := a.Keys.Authenticate(auth.Credentials{Token: w.Token})
+	id, err := a.authenticateJob(worker, w.Token)
 	if err != nil {
 		return result{}, err
 	}
-	if id.KeyName != worker.KeyName || id.Assignment().Group == "" {
-		return result{}, errcode.Errorf(errcode.BadParamValue, "the token is not that of an assignment with receipts for the key %s", worker.KeyName)
-	}
 	at, err := a.publish(ctx, &id, &w)
-	if err != nil && err.Code == errcode.NotFound && w.Position.Draft != "" {
-		// The draft has expired or was erased. With another ID, a retry takes this path too, and so learns the serial of a new draft.
-		w.ID, w.Position.Draft = w.ID+"-new", ""
+	if draftLost := err != nil && err.Code == errcode.NotFound && w.Position.Draft != ""; draftLost {
+		if w.Op == opAppend { // only the worker has the earlier text
+			return result{Position: w.Position, Lost: true}, nil
+		}
+		w.replaceDraft()
 		at, err = a.publish(ctx, &id, &w)
+	}
+	if err != nil && err.Code == errcode.TooLarge {
+		return result{}, errcode.Errorf(errcode.TooLarge, "the message exceeds the limit messageSize (%d bytes); shorten it, or raise that limit", a.messageSize(id.App))
 	}
 	if err != nil || w.Op != opOpen {
 		return result{Position: at}, err
 	}
 	return a.findStart(ctx, &id)
+}
+
+func (a *API) messageSize(app string) int {
+	admission := a.Gateway.Admission()
+	return admission.Limiters.Of(app).MaxMessageSize(admission.MaxMessageSize)
 }
 
 func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (position, *errcode.Error) {
@@ -137,7 +148,11 @@ func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (positio
 	if err != nil {
 		return position{}, explain(err)
 	}
-	return positionAfter(p.Receipt, published.Serial), nil
+	next := positionAfter(p.Receipt, published.Serial)
+	if next.Draft != "" {
+		next.Replaces = w.Position.Replaces
+	}
+	return next, nil
 }
 
 // findStart follows a job's first publish. The owner refuses earlier jobs from then on, and all that they have written is visible.

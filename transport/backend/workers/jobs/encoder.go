@@ -35,23 +35,28 @@ type encoder struct{}
 
 func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
 	for i := range d.Messages {
-		m := &d.Messages[i]
-		e := event{
-			Type: "message", Reader: v.Name, Serial: frame.MessageSerial(d.Serial, i), Name: m.Name, Encoding: m.Encoding, Extras: string(m.Extras),
-			ClientID: m.ClientID, TimeMs: d.TimeMs, Origin: d.OriginOf(m),
+		serial := frame.MessageSerial(d.Serial, i)
+		if edit := d.Messages[i].Edit; edit != nil { // the delivery may be a part of its publish
+			serial = edit.Version
 		}
-		if m.Edit != nil { // the delivery may be a part of its publish
-			e.Serial = m.Edit.Version
-		}
-		switch m.Kind {
-		case frame.StringData:
-			e.Data = new(string(m.Data))
-		case frame.BinaryData:
-			e.Data, e.Encoding = new(base64.StdEncoding.EncodeToString(m.Data)), strings.TrimPrefix(m.Encoding+"/base64", "/")
-		}
+		e := eventOf(d, i, serial)
+		e.Reader, e.Origin = v.Name, d.OriginOf(&d.Messages[i])
 		dst = appendLine(dst, e)
 	}
 	return dst
+}
+
+// eventOf describes one message of a delivery.
+func eventOf(d *frame.Delivery, i int, serial string) *event {
+	m := &d.Messages[i]
+	e := &event{Type: "message", Serial: serial, Name: m.Name, Encoding: m.Encoding, Extras: string(m.Extras), ClientID: m.ClientID, TimeMs: d.TimeMs}
+	switch m.Kind {
+	case frame.StringData:
+		e.Data = new(string(m.Data))
+	case frame.BinaryData:
+		e.Data, e.Encoding = new(base64.StdEncoding.EncodeToString(m.Data)), strings.TrimPrefix(m.Encoding+"/base64", "/")
+	}
+	return e
 }
 
 func (encoder) AppendAccepted(dst []byte, a gateway.Accepted) []byte {

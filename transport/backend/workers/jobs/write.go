@@ -25,6 +25,26 @@ const (
 	opFail      op = "fail"      // acknowledges the question with a message that reports its failure
 )
 
+// The values of headers.Status.
+const (
+	statusStreaming   = "streaming"
+	statusComplete    = "complete"
+	statusCancelled   = "cancelled"
+	statusInterrupted = "interrupted"
+	statusFailed      = "failed"
+)
+
+// extras are those of a job's message.
+type extras struct {
+	Headers headers `json:"headers"`
+}
+
+type headers struct {
+	Question string `json:"question"`
+	Replaces string `json:"replaces,omitempty"`
+	Status   string `json:"status,omitempty"` // empty for opPublish
+}
+
 // effect describes the publish of an op.
 type effect struct {
 	role         frame.ReceiptRole // if it creates a message or has none
@@ -38,12 +58,12 @@ var effects = map[op]effect{
 	opOpen:      {role: frame.RoleLabel},
 	opSave:      {role: frame.RolePosition},
 	opPublish:   {role: frame.RoleLabel, creates: true},
-	opBegin:     {role: frame.RoleDraft, editRole: frame.RoleDraft, creates: true, status: "streaming"},
-	opAppend:    {role: frame.RolePosition, editRole: frame.RoleDraft, status: "streaming"},
-	opReply:     {role: frame.RolePosition, editRole: frame.RoleClose, creates: true, acknowledges: true, status: "complete"},
-	opCancel:    {role: frame.RolePosition, editRole: frame.RoleClose, acknowledges: true, status: "cancelled"},
-	opInterrupt: {role: frame.RolePosition, editRole: frame.RoleAbandon, status: "interrupted"},
-	opFail:      {role: frame.RolePosition, creates: true, acknowledges: true, status: "failed"},
+	opBegin:     {role: frame.RoleDraft, editRole: frame.RoleDraft, creates: true, status: statusStreaming},
+	opAppend:    {role: frame.RolePosition, editRole: frame.RoleDraft, status: statusStreaming},
+	opReply:     {role: frame.RolePosition, editRole: frame.RoleClose, creates: true, acknowledges: true, status: statusComplete},
+	opCancel:    {role: frame.RolePosition, editRole: frame.RoleClose, acknowledges: true, status: statusCancelled},
+	opInterrupt: {role: frame.RolePosition, editRole: frame.RoleAbandon, status: statusInterrupted},
+	opFail:      {role: frame.RolePosition, creates: true, acknowledges: true, status: statusFailed},
 }
 
 // position is the state of a job, as in frame.Receipt. A worker sends it with each write, and receives the next one.
@@ -53,7 +73,10 @@ type position struct {
 	Attempts int32  `json:"attempts,omitempty"`
 	Draft    string `json:"draft,omitempty"`
 
-	Origin frame.Origin `json:"origin,omitempty"` // of Question; the only field that opPublish uses
+	Origin frame.Origin `json:"origin,omitempty"` // of Question; opPublish uses only these two
+
+	// Replaces is the lost message that Draft continues. Receipts do not have it, because clients need it only while they hold that message.
+	Replaces string `json:"replaces,omitempty"`
 }
 
 // write is one entry of a batch.
@@ -81,7 +104,7 @@ func (w *write) validate() *errcode.Error {
 		return errcode.Errorf(errcode.BadParamValue, "op is %.40q; it must be open, save, publish, begin, append, reply, cancel, interrupt or fail", w.Op)
 	case w.ID == "" || len(w.ID) > maxIDBytes:
 		return errcode.Errorf(errcode.BadParamValue, "id has %d bytes; it must have 1 to %d", len(w.ID), maxIDBytes)
-	case max(len(p.After), len(p.Question), len(p.Draft), len(p.Origin)) > maxSerialBytes || p.Attempts < 0:
+	case max(len(p.After), len(p.Question), len(p.Draft), len(p.Origin), len(p.Replaces)) > maxSerialBytes || p.Attempts < 0:
 		return errcode.Errorf(errcode.BadParamValue, "the position is invalid; send the one that the previous write has returned")
 	case e.status != "" && serial.PublishOf(p.Question).IsZero():
 		return errcode.Errorf(errcode.BadParamValue, "position.question is %q; %s needs the serial of a message", p.Question, w.Op)
@@ -89,12 +112,21 @@ func (w *write) validate() *errcode.Error {
 	return nil
 }
 
+// replaceDraft turns a write whose draft has expired, or was lost in a restart, into one that creates a new message. With another ID, a
+// retry takes this path too, and so learns the serial of that message.
+func (w *write) replaceDraft() {
+	w.ID += "-new"
+	w.Position.Replaces, w.Position.Draft = w.Position.Draft, ""
+}
+
 // publish returns the publish of a valid write.
 func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 	e, at := effects[w.Op], w.Position
 	edits := at.Draft != "" && e.editRole != frame.RoleLabel
 	r := &frame.Receipt{Group: group, Role: e.role, Origin: at.Origin}
-	if edits {
+	// Clients would otherwise show the lost draft as streaming forever. A question without an origin was erased, and needs no notice.
+	closesLost := !edits && (w.Op == opCancel || w.Op == opInterrupt) && at.Replaces != "" && at.Origin != ""
+	if edits || closesLost && w.Op == opInterrupt {
 		r.Role = e.editRole
 	}
 	switch {
@@ -108,7 +140,7 @@ func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 		r.After, r.Question, r.Attempts, r.Draft = at.After, at.Question, at.Attempts, at.Draft
 	}
 	p := frame.Publish{ID: w.ID, MsgSerial: frame.NoSerial, Receipt: r}
-	if !edits && !e.creates {
+	if !edits && !e.creates && !closesLost {
 		return p, nil
 	}
 	m, err := w.message(e.status)
@@ -127,8 +159,12 @@ func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 
 func (w *write) message(status string) (m frame.Message, _ *errcode.Error) {
 	m.Name = w.Name
+	h := headers{Question: w.Position.Question, Status: status}
 	if status != "" {
-		m.Extras, _ = json.Marshal(map[string]map[string]string{"headers": {"question": w.Position.Question, "status": status}})
+		h.Replaces = w.Position.Replaces
+	}
+	if h.Question != "" {
+		m.Extras, _ = json.Marshal(extras{h}) // strings always encode
 	}
 	switch {
 	case w.Data == nil:
