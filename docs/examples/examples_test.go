@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -213,7 +212,6 @@ func (e *example) untilMatch(want string) {
 // message is what a subscriber hears.
 type message struct {
 	Name, Data string
-	Action     int
 }
 
 // watch subscribes to an event stream and hands on its messages until enough says so. Then the subscriber leaves.
@@ -287,37 +285,6 @@ func TestWorker(t *testing.T) {
 			}
 		})
 	}
-}
-
-// TestAgent has a viewer leave in the middle of an answer and return: the question is answered again.
-func TestAgent(t *testing.T) {
-	t.Parallel()
-	e := run(t, "node", "agent")
-	agent := "http://" + e.receiver
-	var asked struct{ Channel string }
-	read(t, agent+"/ask?question=why", &asked)
-	var stream struct{ URL string }
-	read(t, agent+"/stream?channel="+url.QueryEscape(asked.Channel), &stream)
-
-	text := ""
-	add := func(m message) {
-		if m.Action == 5 { // an append
-			text += m.Data
-		} else {
-			text = m.Data
-		}
-	}
-	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "think") })
-	e.until("stopped " + asked.Channel)
-	watch(t, stream.URL, func(m message) bool { add(m); return strings.Contains(text, "thirty seconds. 0 1 2") })
-	if want := "You asked: why I shall think about it for thirty seconds. 0 1 2"; !strings.HasPrefix(text, want) {
-		t.Errorf("the answer is %q, want it to begin with %q", text, want)
-	}
-	read(t, agent+"/ask?question=how&channel="+url.QueryEscape(asked.Channel), &asked) // it cancels the running answer
-	watch(t, stream.URL, func(m message) bool {
-		add(m)
-		return strings.HasPrefix(text, "You asked: how")
-	})
 }
 
 // TestCluster kills a node as the script says. What was published before is still there, and publishing goes on.

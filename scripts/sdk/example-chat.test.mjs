@@ -1,14 +1,12 @@
 // docs/examples/chat: two people in Chromium, with the React hooks of @ably/chat, at different nodes.
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
 import { launchChromium } from './chromium.mjs';
+import { runExample } from './examples.mjs';
 import { proxy } from './faults.mjs';
-import { binary, freeBase, start, within } from './server.mjs';
+import { binary, freeBase, start } from './server.mjs';
 
-const example = join(import.meta.dirname, '..', '..', 'docs', 'examples', 'chat');
 const ends = [];
 let browser;
 before(async () => (browser = await launchChromium()));
@@ -18,26 +16,7 @@ after(async () => {
 });
 
 // run runs the example's one command and resolves to the port of its backend.
-async function run(env) {
-  const port = await freeBase([0]);
-  const child = spawn('./run', { cwd: example, env: { ...process.env, PORT: String(port), INNKEEPER: binary, ...env }, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-  const exited = once(child, 'exit');
-  ends.push(() => {
-    if (child.exitCode === null) process.kill(-child.pid, 'SIGINT'); // as Ctrl-C does
-    return exited;
-  });
-  let output = '';
-  const ready = new Promise((resolve, reject) => {
-    for (const stream of [child.stdout, child.stderr]) {
-      stream.on('data', (d) => {
-        output += d;
-        if (/^ready$/m.test(output)) resolve(port);
-      });
-    }
-    exited.then(() => reject(new Error(`the example ended early:\n${output}`)));
-  });
-  return within(120_000, 'the example starts', ready);
-}
+const run = async (env) => (await runExample('chat', { env, defer: (end) => ends.push(end) })).port;
 
 // enter opens a page and signs somebody in. Cookies are those of a host, whatever its port, so two people need two hosts.
 async function enter(address, name) {

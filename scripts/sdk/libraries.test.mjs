@@ -11,6 +11,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
+import * as conversations from './libraries/conversations.mjs';
 import { corrections } from './libraries/corrections.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
@@ -67,6 +68,13 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
   scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);
   scenario('refused', 'refused writes use no attempts, and replies are erased with their questions', replies.refusedWrites);
+  scenario('limit', 'vacatedTimeout fails the questions of a user who stays away, and not of one who returns', conversations.limitOfAbsence);
+  scenario('absence', 'answers finish without their user, also after an error or a deployment', conversations.absence);
+  scenario('older', 'without follow-up jobs, an error on a vacant channel fails the question', conversations.withoutFollowUps);
+  scenario('abort', 'an error that follows an abort is no failure', conversations.errorAfterAbort);
+  scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);
+  scenario('turns', 'failures have reasons, publishes stay in order, and a handler reads the earlier turns', conversations.failuresAndTurns);
+  scenario('draft', 'streaming continues in a new message when the draft is lost', conversations.lostDraft);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 
@@ -107,6 +115,8 @@ if (long) {
   const bugs = [
     ['job.js', "return { outcome: 'released' };", "return { outcome: 'finished' };", work.shutdown, /jobs: \d+ differences, such as missing/],
     ['worker.js', "this.#stopJobs('lease-lost');", '', work.suspendedWorker, /lease-lost/],
+    ['vacancy.js', 'conversation?.reading', 'false', conversations.absence, /no call for queued|first complete ab/],
+    ['draft.js', 'tries < MAX_FLUSH_TRIES', 'false', conversations.failuresAndTurns, /'abc'/],
     ['watch.js', 'listed.get(channel) !== seq', '!listed.has(channel)', faults.gap, /watcher: 10 differences/],
     ['positions.js', 'last.rank >= place.rank', 'last.rank === place.rank', unusualWebhooks, /aaaaaaaa-9/],
     ['reconcile.js', 'timeline, !isState(event))', 'timeline, true)', corrections, /a restart with a backlog/],

@@ -32,12 +32,20 @@ async function checkout(t, commit) {
 async function runScenarios(tree) {
   const env = { ...process.env, INNKEEPER: binary, LIBRARIES: '' };
   delete env.NODE_TEST_CONTEXT;
-  const selection = long ? [] : ['--test-name-pattern=^(outcomes|final|shutdown|webhooks|signatures|refusals|catchup|manual):'];
+  const selection = long ? [] : ['--test-name-pattern=^(outcomes|final|shutdown|webhooks|signatures|refusals|catchup|manual|loops):'];
   const { error, output } = await new Promise((resolve) => {
     const args = ['--test', '--test-reporter=tap', ...selection, 'libraries.test.mjs'];
     execFile(process.execPath, args, { cwd: join(tree, 'scripts/sdk'), env }, (error, stdout, stderr) => resolve({ error, output: stdout + stderr }));
   });
   assert.ok(!error && Number(output.match(/^# pass (\d+)/m)?.[1]) >= 8, output);
+}
+
+/** The scenario "loops" of 0.7 expects that vacating a channel interrupts an endless answer. That now needs an option. */
+async function stopAtVacated(tree) {
+  for (const [file, before, option] of [['loop.mjs', 'finalRuns:', 'vacatedTimeout: 0'], ['loop.py', 'final_runs=', 'vacated_timeout=0']]) {
+    const path = join(tree, 'scripts/sdk/drivers', file), source = await readFile(path, 'utf8').catch(() => '');
+    if (source && !source.includes(option)) await writeFile(path, source.replace(before, `${option}, $&`));
+  }
 }
 
 async function missingNames(released, current) {
@@ -65,6 +73,7 @@ for (const commit of releases) {
         await rm(join(tree, path), { recursive: true });
         await cp(join(root, path), join(tree, path), { recursive: true });
       }
+      await stopAtVacated(tree);
       await runScenarios(tree);
     });
   }

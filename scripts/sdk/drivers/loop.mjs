@@ -25,6 +25,13 @@ const fake = fakeJob({ messages: [{ name: 'question' }, { name: 'cancel' }, { na
 await handle(fake);
 assert.deepEqual([fake.sent, await fake.stopped], [[{ name: 'answer', data: [1] }], 'vacated']);
 
+const recalling = fakeJob({ messages: ['a', 'b', 'c'].map((data) => ({ name: 'question', data })) });
+for await (const m of recalling.messages()) {
+  const { turns, more } = await m.history({ limit: 1 });
+  await m.reply('answer', `${turns[0]?.reply.data ?? ''}${m.data}${more ? '+' : ''}`);
+}
+assert.deepEqual(recalling.sent.map(({ data }) => data), ['a', 'ab', 'abc+']);
+
 const interrupted = fakeJob({ messages: [{ name: 'question' }, { name: 'question' }] });
 for await (const m of interrupted.messages()) {
   if (interrupted.sent.length > 0) interrupted.stop();
@@ -32,4 +39,4 @@ for await (const m of interrupted.messages()) {
 }
 assert.deepEqual(interrupted.sent, [{ name: 'answer', data: 'ab' }]);
 
-await work({ group: process.env.GROUP, prefix: process.env.PREFIX, finalRuns: true, lease: 24_000 }, handle);
+await work({ group: process.env.GROUP, prefix: process.env.PREFIX, finalRuns: true, vacatedTimeout: 0, lease: 24_000 }, handle);

@@ -36,13 +36,18 @@ async def main() -> None:
     fake = FakeJob([("question", None), ("cancel", None), ("other", None), ("question", [1])])
     await handle(fake)
     assert (fake.sent, await fake.stopped) == ([("answer", [1])], "vacated")
+    recalling = FakeJob([("question", data) for data in "abc"])
+    async for m in recalling.messages():
+        history = await m.history(limit=1)
+        await m.reply("answer", "".join(turn.reply.data for turn in history.turns if turn.reply) + m.data + "+" * history.more)
+    assert [data for _, data in recalling.sent] == ["a", "ab", "abc+"]
     interrupted = FakeJob([("question", None)])
     async for m in interrupted.messages():
         interrupted.stop()
         with contextlib.suppress(asyncio.CancelledError):
             await m.reply("answer", "sorry")
     assert not interrupted.sent
-    await work(handle, group=os.environ["GROUP"], prefix=os.environ["PREFIX"], final_runs=True, lease=24)
+    await work(handle, group=os.environ["GROUP"], prefix=os.environ["PREFIX"], final_runs=True, vacated_timeout=0, lease=24)
 
 
 asyncio.run(main())

@@ -52,6 +52,11 @@ export class Chat {
     return [...this.#replies.values()].map(({ status, data }) => (status === 'complete' ? data : status));
   }
 
+  /** The data of each reply so far. */
+  get texts() {
+    return [...this.#replies.values()].map(({ data }) => data);
+  }
+
   /**
    * @param {unknown} data
    * @param {object} [more] further fields of the message
@@ -195,11 +200,12 @@ export const loops = (scene) => withScripts(scene, 'loop', async (name, command)
  * Starts a proxy that passes on the requests for which answer returns nothing.
  * @param {Scene} scene
  * @param {(url: string, body: Buffer, response: import('node:http').ServerResponse) => unknown} answer
+ * @param {(url: string) => string} [rewrite]
  */
-async function intercept(scene, answer) {
+export async function intercept(scene, answer, rewrite = (url) => url) {
   const proxy = await listen(({ url, method, headers }, body, response) => {
     if (answer(url, body, response)) return;
-    request(scene.url(0) + url, { method, headers }, (passed) => pipeline(passed, response.writeHead(passed.statusCode), () => {}))
+    request(scene.url(0) + rewrite(url), { method, headers }, (passed) => pipeline(passed, response.writeHead(passed.statusCode), () => {}))
       .on('error', () => response.destroy()).end(body);
   });
   scene.defer(proxy.close);

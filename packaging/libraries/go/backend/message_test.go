@@ -88,3 +88,48 @@ func TestDraftRepeatsADeferredPiece(t *testing.T) {
 		}
 	})
 }
+
+func TestFakeJobHasAHistory(t *testing.T) {
+	job := NewFakeJob("chat:a", FakeMessage{Name: "question", Data: "a"}, FakeMessage{Name: "other"}, FakeMessage{Name: "question", Data: "b"},
+		FakeMessage{Name: "question", Data: "c"})
+	var last History
+	for m, err := range job.Messages(t.Context(), MessageOptions{Names: []string{"question"}}) {
+		if err == nil {
+			last, err = m.History(1)
+		}
+		if err == nil {
+			err = m.Reply("answer", strings.ToUpper(m.Text()))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(last.Turns) != 1 || !last.More || last.Turns[0].Question.Text()+last.Turns[0].Reply.Text() != "bB" {
+		t.Errorf("the history of the last message is %+v", last)
+	}
+}
+
+func TestDraftStartsAgainWhenLostAndPrecedesAPublish(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var writes []string
+		d := newDraft(func(op, piece string) error {
+			writes = append(writes, op+" "+piece)
+			if piece == "b" {
+				return errLost
+			}
+			return nil
+		})
+		_, err := d.stream(t.Context(), func(yield func(string, error) bool) {
+			yield("a", nil)
+			synctest.Wait()
+			yield("b", nil)
+			yield("", d.interject(func() error {
+				writes = append(writes, "publish")
+				return nil
+			}))
+		})
+		if err != nil || !slices.Equal(writes, []string{"begin a", "append b", "begin ab", "publish"}) {
+			t.Errorf("got %v with the writes %q", err, writes)
+		}
+	})
+}

@@ -41,3 +41,10 @@
   run: TestRewinds/1
   in: ./cmd/node/wholenode
   says: 'G18: a restart has caused'
+- name: a lost draft continues without its earlier text
+  file: draft.go
+  old: 'd.sent = 0'
+  new: 'd.sent += len(piece)'
+  run: TestDraftStartsAgainWhenLostAndPrecedesAPublish
+  in: ./packaging/libraries/go/backend
+  says: with the writes

@@ -1,0 +1,143 @@
+// A conversation of a chat worker, in which the scenario plays both the users and the model. ../drivers/README.md describes those workers.
+import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { root } from './install.mjs';
+import { Chat, startWorker } from './replies.mjs';
+import { listen } from './scene.mjs';
+import { joined } from './work.mjs';
+
+/** @import { Scene } from './scene.mjs' */
+
+const sources = { node: 'chat.mjs', python: 'chat.py', go: 'go/chat/main.go' };
+/** The command of each library's worker, which all scenarios share. */
+const commands = new WeakMap();
+
+/**
+ * Runs the steps for each library at the same time.
+ * @param {Scene} scene
+ * @param {object} env the worker's options
+ * @param {(agent: Agent) => Promise<void>} steps
+ */
+export function withAgents(scene, env, steps) {
+  return Promise.all(scene.libraries.map(async (library) => {
+    const build = async () => library.build('chat', await readFile(join(root, 'scripts/sdk/drivers', sources[library.name]), 'utf8'));
+    if (!commands.has(library)) commands.set(library, build());
+    const agent = new Agent(scene, library.name, await commands.get(library));
+    await agent.start(env);
+    await steps(agent);
+  }));
+}
+
+/** A worker with its model. */
+class Agent {
+  /** @type {{ question: string, response: import('node:http').ServerResponse }[]} */
+  #calls = [];
+  #witnesses = 0;
+
+  /**
+   * @param {Scene} scene
+   * @param {string} name
+   * @param {string[]} command
+   */
+  constructor(scene, name, command) {
+    Object.assign(this, { scene, name, command });
+  }
+
+  /** @param {object} env */
+  async start(env) {
+    const model = await listen(({ url }, _, response) => this.#calls.push({ question: url.slice(1), response }));
+    this.scene.defer(model.close);
+    this.worker = startWorker(this.scene, this.name, this.command, { MODEL: model.url, ...env });
+    await joined(this.scene, [this.worker]);
+  }
+
+  /** The questions for which the model was called. */
+  get calls() {
+    return this.#calls.map(({ question }) => question);
+  }
+
+  /** @param {() => unknown} check */
+  async until(check) {
+    return (await this.scene.each([this.worker], check))[0];
+  }
+
+  /**
+   * Waits for a call of the model, and returns the means to answer it.
+   * @param {string} question
+   */
+  async called(question, attempt = 1) {
+    const { response } = await this.until(() => this.#calls.filter((call) => call.question === question)[attempt - 1] ?? assert.fail(`no call for ${question}`));
+    const join = (lines) => lines.map((line) => `${line}\n`).join('');
+    return { say: (...lines) => response.write(join(lines)), end: (...lines) => response.end(join(lines)) };
+  }
+
+  /** @param {string} name */
+  async enter(name) {
+    const room = new Room(this, this.worker.prefix + name);
+    await room.subscribe();
+    return room;
+  }
+
+  group() {
+    return this.scene.get(`/worker-groups/${this.worker.group}`);
+  }
+
+  /** Waits until the worker has learned of all vacated channels so far, by vacating another one. */
+  async catchUp() {
+    const witness = await this.enter(`witness${++this.#witnesses}`);
+    await witness.ask('history 1');
+    await this.until(() => assert.equal(witness.replies.length, 1));
+    await witness.channel.detach();
+    await this.until(() => assert.ok(this.worker.lines.includes(witness.name), 'the job of a vacated channel has not ended'));
+  }
+}
+
+class Room extends Chat {
+  /**
+   * @param {Agent} agent
+   * @param {string} name
+   */
+  constructor(agent, name) {
+    super(agent.scene, name);
+    this.agent = agent;
+  }
+
+  async #messages() {
+    return (await this.scene.get(`/channels/${this.name}/messages?limit=1000`)).reverse();
+  }
+
+  /** @param {string} question */
+  async serialOf(question) {
+    return (await this.#messages()).find(({ data }) => data === question).serial;
+  }
+
+  /**
+   * Waits until the history has exactly these replies and failures, each as "QUESTION STATUS TEXT" or "QUESTION failed REASON".
+   * @param {...string} expected
+   */
+  expect(...expected) {
+    return this.agent.until(async () => {
+      const messages = await this.#messages(), questions = new Map(messages.map(({ serial, data }) => [serial, data]));
+      const replies = messages.filter(({ extras }) => extras?.headers?.status).map(({ data, extras: { headers: { question, status } } }) => {
+        if (status !== 'failed') return `${questions.get(question)} ${status} ${data.slice(0, 20)}`;
+        const { reason, ...rest } = JSON.parse(data);
+        assert.deepEqual(rest, { question });
+        return `${questions.get(question)} failed ${reason}`;
+      });
+      assert.deepEqual(replies, expected);
+    });
+  }
+
+  /** Leaves, and waits until the worker knows that. */
+  async leave() {
+    await this.channel.detach();
+    await this.agent.until(async () => assert.deepEqual(await this.scene.occupied(this.name), []));
+    await this.agent.catchUp();
+  }
+
+  async return() {
+    await this.channel.attach();
+    await this.agent.until(async () => assert.equal((await this.scene.occupied(this.name)).length, 1));
+  }
+}
