@@ -111,7 +111,7 @@ func TestBackupsOfEveryRelease(t *testing.T) {
 		return
 	}
 	backups, _ := filepath.Glob("testdata/backups/*.backup")
-	if len(backups) < 6 {
+	if len(backups) < 7 {
 		t.Fatalf("found only %q", backups)
 	}
 	for _, backup := range backups {

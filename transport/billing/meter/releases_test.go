@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-const lastRelease = 6
+const lastRelease = 7
 
 func readRecording(t *testing.T, release int) (r recording) {
 	text, err := os.ReadFile(fmt.Sprintf("testdata/releases/0.%d.json", release))

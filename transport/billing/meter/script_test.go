@@ -185,7 +185,7 @@ type recording struct {
 func recordScripts(t *testing.T, level int) []byte {
 	r := recording{Log: playScript(t, 0, level), Digests: map[int][]string{}}
 	r.Figures = r.Log.figures(t, billedFigures)
-	for older := 1; older <= level && level == 6; older++ {
+	for older := 1; older <= level && level >= 6; older++ {
 		for seed := range uint64(8) {
 			r.Digests[older] = append(r.Digests[older], playScript(t, seed, older).digest(t))
 		}

@@ -119,13 +119,12 @@ func TestFirstCluster(t *testing.T) {
 		expectOneCluster(t, hosts)
 	})
 
-	scenario("upgrade from 0.6", func(t *testing.T) {
+	scenario("upgrade from 0.7", func(t *testing.T) {
 		source := t.TempDir()
 		run(t, repository, "git", "archive", "--output", source+"/source.tar", previousRelease)
 		run(t, source, "tar", "-xf", "source.tar")
 		hosts := install(t, build(t, source, "-gcflags=work=-dwarf=false -l")) // as scripts/chaos builds it, so both share the build cache
-		// 0.6 does not know this setting.
-		configure(hosts, "loss_grace")
+		configure(hosts)
 		restart(hosts...)
 		expectOneCluster(t, hosts)
 		hosts[0].messages(`{"data":"before the upgrade"}`)
@@ -133,7 +132,7 @@ func TestFirstCluster(t *testing.T) {
 			h.program = current
 			restart(h)
 			awaitReady(hosts...)
-			h.await("status", 0, "healthy", []string{"0.6.0 on 2", "0.6.0 on 1", version.Current + " on 3"}[i])
+			h.await("status", 0, "healthy", []string{"0.7.0 on 2", "0.7.0 on 1", version.Current + " on 3"}[i])
 		}
 		if got := hosts[1].messages(""); !strings.Contains(got, "before the upgrade") {
 			t.Errorf("a message was lost: %s", got)

@@ -5,7 +5,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 level=0
-for commit in 579bc3d 5716b61 9f16e503 b1188d1c afab5115 bdec04a7; do
+for commit in 579bc3d 5716b61 9f16e503 b1188d1c afab5115 bdec04a7 891050c4; do
 	level=$((level + 1))
 	mkdir "$work/$level"
 	git -C "$(git -C "$here" rev-parse --show-toplevel)" archive "$commit" | tar -x -C "$work/$level"
