@@ -141,6 +141,8 @@ func (p *picker) take(e *entry) bool {
 	if q.Raw {
 		p.needsDisk = p.needsDisk || p.stored && p.buf.needsDisk(e)
 		d = p.buf.forResume(e)
+	} else if p.onlyInStream(e) {
+		d = e.delivery()
 	} else {
 		d = p.buf.current(e)
 	}
@@ -162,6 +164,13 @@ func (p *picker) take(e *entry) bool {
 	}
 	p.r.Deliveries = append(p.r.Deliveries, d)
 	return true
+}
+
+// onlyInStream reports whether an entry is the closing update of a streamed reply that has left the buffer. A stream keeps that
+// update in place of the reply.
+func (p *picker) onlyInStream(e *entry) bool {
+	receipt := e.kept.Receipt
+	return !p.stored && e.edits() && receipt != nil && receipt.Role == frame.RoleClose && p.buf.at(e.stamp) == nil
 }
 
 // summarizeOnce keeps a message's summary only on its latest annotation in the result. The summary is the same for all, and may be long.
