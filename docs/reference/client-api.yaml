@@ -1653,6 +1653,12 @@ paths:
         and can overlap. They count toward apiRequestRate, but a worker that has joined can always make four in each eighth of its lease.
       parameters:
       - {name: receipts, in: query, schema: {type: boolean}, description: 'The jobs record their positions. Otherwise, later jobs skip the messages from their time.'}
+      - name: finish_ms
+        in: query
+        schema: {type: integer, minimum: 0}
+        description: >-
+          With receipts, for how long the jobs finish their messages after a stop. The worker then accepts follow-up jobs. Values above a day count as a day.
+      - {name: reads, in: query, schema: {type: boolean}, description: 'With finish_ms, the handler reads messages, so vacated channels need follow-up jobs until they are settled.'}
       requestBody:
         content:
           application/json:
@@ -1688,6 +1694,7 @@ paths:
                       error: {type: string, description: The first 256 bytes are kept.}
                       progress: {type: boolean, description: 'The job has acknowledged a message, which resets the backoff. Only for assignments with receipts.'}
                       blocked: {type: boolean, description: 'The last write was not confirmed, so the attempt that the job has recorded does not count.'}
+                      settled: {type: boolean, description: 'The job leaves no message unanswered, which finished implies. Send it only after a response with finishing.'}
             example: {prefix: 'feed:', capacity: 50, cursor: 0, wait: true}
       responses:
         '200':
@@ -1702,6 +1709,7 @@ paths:
                   lease_ms: {type: integer, description: Counts from when the request was sent.}
                   start: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
                   stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}, description: Their tokens stay valid until they are released.}
+                  finishing: {type: boolean, description: 'The cluster has accepted finish_ms, which needs version 0.8 on all nodes.'}
                   notice: {type: string, description: 'A warning to show to the operator, in the response to cursor 0.'}
                   nodes: {type: array, items: {type: string}, description: 'The client addresses of all nodes, if the request was sent directly to one of them.'}
         '404':
@@ -1783,7 +1791,8 @@ paths:
       summary: Reply, publish and record positions for several jobs
       description: >-
         Requires the API key that has received the assignments. The writes run concurrently. Each gets one line with its id, and either an error or the
-        next position. For open, gap says that messages may have expired while the channel had no job. Messages count toward the message rates,
+        next position. For open, gap says that messages may have expired while the channel had no job. For append, lost says that the draft is gone and
+        nothing was written; send begin with the whole text. Code 40009 means that the message exceeds messageSize. Messages count toward the message rates,
         and the request does not count toward apiRequestRate. Retry an error with the status 429 or 5xx, which here includes unavailable hooks and monthly quotas.
       requestBody:
         content:
@@ -1802,9 +1811,9 @@ paths:
                         type: string
                         enum: [open, save, publish, begin, append, reply, cancel, interrupt, fail]
                         description: >-
-                          save only records the position, and publish uses only its origin. begin creates or restarts a draft. reply has the whole text, and
+                          save only records the position, and publish uses only its question and origin. begin creates or restarts a draft. reply has the whole text, and
                           closes the draft if there is one. cancel and interrupt close it as it is. fail publishes a notice.
-                          reply, cancel and fail acknowledge the question.
+                          reply, cancel and fail acknowledge the question. If the draft is gone, begin, reply, cancel and interrupt create a message that replaces it.
                       id: {type: string, maxLength: 64, description: 'Random, and the same in a retry.'}
                       token: {type: string, description: That of the assignment.}
                       overdue: {type: boolean, description: Requests priority after two seconds of retries.}
@@ -1815,6 +1824,7 @@ paths:
                           question: {type: string}
                           attempts: {type: integer}
                           draft: {type: string}
+                          replaces: {type: string, description: The lost message that the draft replaces.}
                           origin: {type: string, description: 'That of the question, so that erasing it also erases this write.'}
                       name: {type: string}
                       data: {type: string}
@@ -1826,6 +1836,51 @@ paths:
           content:
             application/x-ndjson:
               schema: {type: string}
+        default:
+          $ref: '#/components/responses/Error'
+  /jobs/turns:
+    post:
+      operationId: listJobTurns
+      summary: Read the questions before a message, with their final replies
+      description: >-
+        Requires the API key that has received the assignment, with subscribe on its channel. The request counts toward apiRequestRate with
+        priority, and the returned messages count as history. Nodes before version 0.8 return 404.
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [token, before]
+              properties:
+                token: {type: string, description: That of the assignment.}
+                before: {type: string, description: The serial of the current message.}
+                names: {type: array, maxItems: 32, items: {type: string}, description: The names of questions. The default is all names.}
+                cancel: {type: string, description: A name that is never a question.}
+                limit: {type: integer, default: 20, minimum: 1, maximum: 1000, description: The newest turns are returned.}
+            example: {token: from-the-assignment, before: '01797610919000-000@abcdefghij:000', names: [question], limit: 20}
+      responses:
+        '200':
+          description: Success.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [turns, more, expired]
+                properties:
+                  turns:
+                    type: array
+                    description: Oldest first. Deleted and erased messages are omitted.
+                    items:
+                      type: object
+                      required: [question, status]
+                      properties:
+                        question: {type: object, description: 'A message as in /jobs/stream, without reader and origin.'}
+                        status: {type: string, enum: [complete, cancelled, failed, unanswered]}
+                        reply: {type: object, description: 'Likewise. A cancelled turn has the partial text, and a failed one has no reply.'}
+                  more: {type: boolean, description: 'Older turns may exist beyond limit, beyond 4 MiB, or behind 32 pages of history.'}
+                  expired: {type: boolean, description: 'The history has ended, and older messages are known to have expired or exceeded a limit.'}
+        '401':
+          description: The token is invalid.
         default:
           $ref: '#/components/responses/Error'
 components:
@@ -1969,6 +2024,8 @@ components:
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
         receipts: {type: boolean, description: The token is valid for /jobs/write.}
         failures: {type: integer, description: How many jobs of the channel have failed or were lost in a row.}
+        vacated: {type: boolean, description: 'A follow-up job. The channel is vacant, so the job must answer the remaining messages and end. Only in start.'}
+        reoccupied: {type: boolean, description: 'The channel is occupied again, and another job follows the release. Only in stop, and with finishing.'}
     Message:
       type: object
       properties:

@@ -310,6 +310,7 @@ func (v *visit) restAPI() {
 		client DELETE /worker-groups/{group}/workers/{worker}
 		client DELETE /worker-groups/{group}`)
 	v.request("client POST /jobs/attach", `{"session":"ended"}`, 404)
+	v.request("client POST /jobs/turns", `{}`, 400)
 	v.capture("{serial}", "serial", v.request("client POST /chat/v4/rooms/{room}/messages", `{"text":"x"}`))
 	v.requests(`
 		client GET /chat/v4/rooms/{room}/messages

@@ -148,7 +148,7 @@ func (c *chatApp) visit() *nodetest.Session {
 type chatMessage struct {
 	Name, Data, Serial string
 	Extras             struct {
-		Headers struct{ Question, Status string }
+		Headers struct{ Question, Status, Replaces string }
 	}
 }
 
