@@ -147,13 +147,20 @@ export async function oneAnswerEach(scene) {
 /** @param {Scene} scene */
 export async function eachMessage(scene) {
   const script = 'q=$(cat); case $q in bad) exit 3;; silent) ;; slow|hang) echo "$q" >&2; sleep "$(test "$q" = slow && echo 1 || echo 600)"; echo done;; *) echo "$q" | tr a-z A-Z;; esac';
-  const flags = ['--group', 'each-cli', '--prefix', 'each-cli:', '--each', 'question', '--cancel', 'cancel', '--max-attempts', '2', '--drain-timeout', '10m', '--lease', '24s'];
+  const flags = ['--group', 'each-cli', '--prefix', 'each-cli:', '--each', 'question', '--cancel', 'cancel', '--cancel-own', '--vacated-timeout', '1s', '--max-attempts', '2', '--drain-timeout', '10m', '--lease', '24s'];
   const worker = startWorker(scene, 'cli', [binary, 'work', ...flags, '--', 'sh', '-c', script]), chat = new Chat(scene, `${worker.prefix}a`);
   await joined(scene, [worker]);
   await chat.subscribe();
   for (const question of ['why $(not)', 'bad', 'silent', 'hang']) await chat.ask(question);
   await scene.each([worker], () => assert.match(worker.stderr, /\] hang/));
   await chat.ask('', { name: 'cancel' });
+  const abandoned = new Chat(scene, `${worker.prefix}b`);
+  await abandoned.subscribe();
+  await abandoned.ask('hang', { clientId: 'ann' });
+  await scene.each([worker], () => assert.match(worker.stderr, /:b\] hang/));
+  await abandoned.ask('', { name: 'cancel', clientId: 'bob' });
+  await abandoned.channel.detach();
+  await scene.each([worker], async () => assert.match((await scene.get(`/channels/${abandoned.name}/messages`))[0].data, /"reason":"timeout"/));
   await chat.ask('slow');
   await scene.each([worker], () => assert.match(worker.stderr, /\] slow/));
   worker.signal('SIGTERM');

@@ -22,6 +22,9 @@ import (
 // maxReplyBytes bounds the output that is kept of one process. The app's limit on messages is usually much lower.
 const maxReplyBytes = 16 << 20
 
+// maxVacatedTimeout is the longest that the library accepts.
+const maxVacatedTimeout = 24 * time.Hour
+
 // workOnMessages is backend.Work for --each. Jobs keep no state between messages, so a drain waits only for the running processes. Those
 // are stopped when abort ends.
 func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) error {
@@ -30,6 +33,8 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 	ctx, shutDown := context.WithCancel(abort)
 	defer shutDown()
 	cfg.FinishTimeout, cfg.FinalRunTimeout = backend.NoTimeout, r.cmd.FinalRunTimeout
+	cfg.VacatedTimeout = max(r.cmd.VacatedTimeout, time.Nanosecond) // the library takes zero for its default
+	options := backend.MessageOptions{Names: r.cmd.Each, Cancel: r.cmd.Cancel, CancelOwn: r.cmd.CancelOwn, MaxAttempts: r.cmd.MaxAttempts}
 	wg.Go(func() {
 		select {
 		case <-cfg.Drain:
@@ -43,7 +48,7 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 		}
 		r.tokens.Store(job.Token, nil)
 		defer r.tokens.Delete(job.Token)
-		for m, err := range job.Messages(ctx, backend.MessageOptions{Names: r.cmd.Each, Cancel: r.cmd.Cancel, MaxAttempts: r.cmd.MaxAttempts}) {
+		for m, err := range job.Messages(ctx, options) {
 			if err == nil {
 				err = r.answer(abort, job, m)
 			}

@@ -51,7 +51,9 @@ type Cmd struct {
 	FinalRunTimeout time.Duration `default:"1m" placeholder:"DURATION" help:"How long a final run may take before it receives SIGTERM. Default: ${default}."`
 	Each            []string      `placeholder:"NAME" help:"Run the command once for each message with this name, instead of once for each channel. It reads the data from standard input, and its output is the reply."`
 	Reply           string        `default:"answer" placeholder:"NAME" help:"With --each, the name of the replies. Default: ${default}."`
-	Cancel          string        `placeholder:"NAME" help:"With --each, the name of the message with which a user cancels all earlier ones."`
+	Cancel          string        `placeholder:"NAME" help:"With --each, the name of the message with which a user cancels the question that it names, or else all earlier ones."`
+	CancelOwn       bool          `help:"With --cancel, a cancel that names no question applies only to the messages with the same client ID."`
+	VacatedTimeout  time.Duration `default:"5m" placeholder:"DURATION" help:"With --each, how long messages are still handled after their channel was vacated. The remaining ones then fail. With 0s, the process is stopped immediately, and they stay unanswered. Default: ${default}."`
 	MaxAttempts     int           `default:"3" placeholder:"N" help:"With --each, how often the command may fail for one message before that is skipped. Default: ${default}."`
 	Command         []string      `arg:"" passthrough:"partial" help:"The command and its arguments, after --. It runs without a shell."`
 }
@@ -91,6 +93,10 @@ func (c *Cmd) check() error {
 		return fmt.Errorf("--max-attempts is %d; it must be at least 1", c.MaxAttempts)
 	case c.Cancel != "" && len(c.Each) == 0:
 		return errors.New("--cancel needs --each, as in: --each question --cancel cancel")
+	case c.CancelOwn && c.Cancel == "":
+		return errors.New("--cancel-own needs --cancel, as in: --each question --cancel cancel --cancel-own")
+	case c.VacatedTimeout < 0 || c.VacatedTimeout > maxVacatedTimeout:
+		return fmt.Errorf("--vacated-timeout is %v; it must be from 0s to %v", c.VacatedTimeout, maxVacatedTimeout)
 	case c.FinalRunTimeout <= 0:
 		return fmt.Errorf("--final-run-timeout is %v; it must be positive", c.FinalRunTimeout)
 	}
