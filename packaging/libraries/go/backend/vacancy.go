@@ -43,7 +43,7 @@ func (v *vacancy) report(userIsBack bool, limit time.Duration) {
 	v.wake.ring()
 }
 
-// begin starts the limit anew.
+// begin starts the limit again.
 func (v *vacancy) begin(limit time.Duration) {
 	v.stopTimer()
 	v.state.Store(vacant)

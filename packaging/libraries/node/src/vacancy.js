@@ -34,7 +34,7 @@ export class Vacancy {
     else this.#run.stop('vacated');
   }
 
-  /** Starts the limit anew. */
+  /** Starts the limit again. */
   begin() {
     this.clearTimer();
     this.state = 'vacant';

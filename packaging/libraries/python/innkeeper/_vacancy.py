@@ -32,7 +32,7 @@ class Vacancy:
             self._run.stop("vacated")
 
     def begin(self) -> None:
-        """Start the limit anew."""
+        """Start the limit again."""
         self.cancel_timer()
         self.state = "vacant"
         if not self._run.reason:
