@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	jobSeeds     = flag.Int("job-seeds", 4, "number of seeds for TestJobsUnderFaults")
+	jobSeeds     = flag.Int("job-seeds", 4, "number of seeds for TestJobsUnderFaults, of which TestJobsWhileUsersLeave runs half")
 	firstJobSeed = flag.Int("first-job-seed", 1, "the first of them")
 )
 
@@ -31,12 +31,16 @@ var (
 type jobSimulation struct {
 	*chatApp
 	persisted bool
+	leaving   bool // the users leave and return, and the vacate delay is the default
+	chats     []string
 	calm      atomic.Bool
 	tasks     sync.WaitGroup
 	// victims passes a write to the test's goroutine, if that is not busy with the previous fault and waits for this kind of write.
 	victims map[string]chan jobWrite
 	// channels maps the tokens of jobs to their channels.
 	channels sync.Map
+	// started is the set of the questions that a handler has received, each as a channel with a serial.
+	started sync.Map
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -92,7 +96,11 @@ func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 		time.Sleep(time.Duration(w.roll(15_000)) * time.Millisecond)
 		deliver()
 	}
-	switch dice := w.roll(80); {
+	sides := 80
+	if w.leaving {
+		sides = 200 // its answers are longer, and some must finish undisturbed
+	}
+	switch dice := w.roll(sides); {
 	case dice < 3:
 		w.count("worker killed at " + write.Op)
 		w.kill()
@@ -120,6 +128,8 @@ const poisonedChannel = "private:poisoned"
 
 var simulatedChats = []string{"private:a", "private:b", "private:c", poisonedChannel}
 
+var leavingChats = []string{"private:a", "private:b", "private:c", "private:d", "private:e", "private:f", "private:g", "private:h"}
+
 // keepWorking replaces a worker when it was killed, and sometimes deploys a new one.
 func (s *jobSimulation) keepWorking(ctx context.Context) {
 	for ctx.Err() == nil {
@@ -130,7 +140,7 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 			if job.Channel == poisonedChannel {
 				return answerQuestions(2)(ctx, job)
 			}
-			return answerQuestions(1000)(ctx, job)
+			return answerObserved(1000, func(m *backend.Message) { s.started.Store(job.Channel+" "+m.Serial, nil) })(ctx, job)
 		})
 		select {
 		case <-w.alive.Done():
@@ -197,18 +207,53 @@ func (s *jobSimulation) askQuestions(channel string) (i int) {
 	return i
 }
 
+// leaveAndReturn is askQuestions for a user who leaves before most answers end. Some absences exceed the minute that a new job looks back.
+func (s *jobSimulation) leaveAndReturn(channel string) (i int) {
+	for !s.calm.Load() {
+		user, err := s.On(s.roll(3)).Open("ably/websocket", nodetest.Ann, channel)
+		if err != nil {
+			time.Sleep(time.Second)
+			continue
+		}
+		s.tasks.Go(func() {
+			for range user.Messages {
+			}
+		})
+		for range 1 + s.roll(2) {
+			s.send(channel, "question", fmt.Sprint(i, strings.Repeat(" word", s.roll(16))))
+			i++
+		}
+		time.Sleep(time.Duration(s.roll(3000)) * time.Millisecond)
+		user.Goodbye()
+		s.count("user left")
+		time.Sleep(time.Duration([]int{3, 8, 12, 20, 75}[s.roll(5)]) * time.Second)
+	}
+	return i
+}
+
+// isOwed reports whether G15 promises a reply. A user's connection can fail before the question arrives, which then never has a job.
+func (s *jobSimulation) isOwed(channel string, question chatMessage) bool {
+	_, started := s.started.Load(channel + " " + question.Serial)
+	return started || !s.leaving
+}
+
 // check judges G15 on one channel. Centrifugo's stream also shows a draft that was closed twice.
 func (s *jobSimulation) check(channel string, asked int) error {
 	var questions, replies []chatMessage
+	unstarted := 0
+	mayInterrupt := channel == poisonedChannel || s.leaving // a job that ends for a returning user closes its predecessor's draft
 	for _, m := range s.history(channel) {
-		if m.Name == "question" {
+		switch {
+		case m.Name == "question" && s.isOwed(channel, m):
 			questions = append(questions, m)
-		} else if m.Extras.Headers.Status != "interrupted" || channel != poisonedChannel {
+		case m.Name == "question":
+			unstarted++
+		case m.Extras.Headers.Status != "interrupted" || !mayInterrupt:
 			replies = append(replies, m)
 		}
 	}
-	if len(replies) != len(questions) || len(questions) != asked {
-		return fmt.Errorf("of %d questions, the history has %d, with %d replies: %v", asked, len(questions), len(replies), replies)
+	if len(replies) != len(questions) || len(questions)+unstarted != asked {
+		return fmt.Errorf("of %d questions, the history has %d and %d unstarted ones, with %d replies: %v", asked, len(questions), unstarted, len(replies), replies)
 	}
 	stream, err := s.CentrifugoAPI("history", `{"channel":"`+channel+`","limit":-1}`)
 	for i, q := range questions {
@@ -230,15 +275,19 @@ func (s *jobSimulation) run() {
 	defer cancel()
 	defer s.calm.Store(true)
 	s.rest("PUT", "/worker-groups/agents", `{"prefix":"private:"}`)
-	s.MustOpen("ably/websocket", nodetest.Ann, simulatedChats...).Close() // the vacate delay outlasts the run
+	converse := s.leaveAndReturn
+	if !s.leaving {
+		converse = s.askQuestions
+		s.MustOpen("ably/websocket", nodetest.Ann, s.chats...).Close() // the vacate delay outlasts the run
+	}
 	s.Network.DefaultDelay(time.Millisecond, time.Millisecond)
 	for range 2 {
 		s.tasks.Go(func() { s.keepWorking(ctx) })
 	}
 	var users sync.WaitGroup
-	asked := make([]int, len(simulatedChats))
-	for i, channel := range simulatedChats {
-		users.Go(func() { asked[i] = s.askQuestions(channel) })
+	asked := make([]int, len(s.chats))
+	for i, channel := range s.chats {
+		users.Go(func() { asked[i] = converse(channel) })
 	}
 	for end := time.After(time.Minute); !s.calm.Load(); {
 		select {
@@ -252,7 +301,7 @@ func (s *jobSimulation) run() {
 	users.Wait()
 	time.Sleep(15 * time.Second) // for the delayed requests
 	deadline := time.Now().Add(2 * time.Minute)
-	for i, channel := range simulatedChats {
+	for i, channel := range s.chats {
 		for err := s.check(channel, asked[i]); err != nil; err = s.check(channel, asked[i]) {
 			if time.Now().After(deadline) {
 				s.Fatalf("G15: %s: %v", channel, err)
@@ -264,11 +313,22 @@ func (s *jobSimulation) run() {
 
 func TestJobsUnderFaults(t *testing.T) {
 	t.Parallel()
-	for seed := *firstJobSeed; seed < *firstJobSeed+*jobSeeds; seed++ {
+	simulateJobs(t, *jobSeeds, simulatedChats, false)
+}
+
+func TestJobsWhileUsersLeave(t *testing.T) {
+	t.Parallel()
+	simulateJobs(t, (*jobSeeds+1)/2, leavingChats, true)
+}
+
+func simulateJobs(t *testing.T, seeds int, chats []string, leaving bool) {
+	for seed := *firstJobSeed; seed < *firstJobSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := &jobSimulation{persisted: seed%2 == 0, random: rand.New(rand.NewPCG(uint64(seed), 0)), faults: map[string]int{}}
+			s := &jobSimulation{persisted: seed%2 == 0, leaving: leaving, chats: chats, random: rand.New(rand.NewPCG(uint64(seed), 0)), faults: map[string]int{}}
 			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: seed / 2 % 2, Configure: func(cfg *config.Config) {
-				cfg.StateEvents.VacatedDelay = 10 * time.Minute
+				if !leaving {
+					cfg.StateEvents.VacatedDelay = 10 * time.Minute
+				}
 				if !s.persisted {
 					cfg.Channels.Retention = 10 * time.Minute // the checker reads the history
 				}
@@ -279,7 +339,14 @@ func TestJobsUnderFaults(t *testing.T) {
 				}
 				s.chatApp = newChatApp(c.App(), map[bool]string{true: `,"persist":"1h"`}[s.persisted])
 				s.run()
-				c.T.Logf("%d questions; %v", s.asked.Load(), s.faults)
+				started := 0
+				for range s.started.Range {
+					started++
+				}
+				if leaving && 2*started < int(s.asked.Load()) {
+					s.Fatalf("only %d of %d questions were started, so the run shows little", started, s.asked.Load())
+				}
+				c.T.Logf("%d questions; %d started; %v", s.asked.Load(), started, s.faults)
 			})
 		})
 	}

@@ -79,8 +79,16 @@ func (c *chatApp) reported() (all string) {
 
 // answerQuestions repeats each question. It streams those with several words, one word per second, and fails at the word "poison".
 func answerQuestions(maxAttempts int) backend.Handler {
+	return answerObserved(maxAttempts, func(*backend.Message) {})
+}
+
+// answerObserved is answerQuestions, and calls started before each attempt.
+func answerObserved(maxAttempts int, started func(*backend.Message)) backend.Handler {
 	return func(ctx context.Context, job *backend.Job) error {
 		for m, err := range job.Messages(ctx, backend.MessageOptions{Names: []string{"question"}, Cancel: "cancel", MaxAttempts: maxAttempts}) {
+			if err == nil {
+				started(m)
+			}
 			switch {
 			case err != nil, m.Text() == "ignore":
 			case strings.Contains(m.Text(), " "):
@@ -258,8 +266,8 @@ var jobCases = map[string]func(*chatApp){
 		defer c.agent()()
 		c.expectReplies("complete: sorry", "complete: a b c")
 	},
-	"a final run answers a user who has left": func(c *chatApp) {
-		defer c.work(backend.WorkConfig{FinalRuns: true}, answerQuestions(0))()
+	"without time to finish, a final run answers a user who has left": func(c *chatApp) {
+		defer c.work(backend.WorkConfig{FinalRuns: true, VacatedTimeout: time.Nanosecond}, answerQuestions(0))()
 		user := c.visit()
 		c.ask("a b c d e f g h")
 		time.Sleep(500 * time.Millisecond)

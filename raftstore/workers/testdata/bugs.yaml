@@ -73,3 +73,17 @@
   run: TestRewinds/1
   in: ./cmd/node/wholenode
   says: 'G18: the worker'
+- name: a job that ends early on a vacant channel gets no successor
+  file: followup.go
+  old: 't.Unsaved || t.Unanswered && g.Reads'
+  new: 't.Unsaved'
+  run: TestJobsWhileUsersLeave/1
+  in: ./cmd/node/wholenode
+  says: 'G15: '
+- name: a worker does not learn that the user has returned
+  file: state.go
+  old: 't.Phase == FinalRunning || t.worker.finishes()'
+  new: 't.Phase == FinalRunning'
+  run: TestAnswersOutlastTheirUsers
+  in: ./cmd/node/wholenode
+  says: 'G15: '
