@@ -129,7 +129,11 @@ if (long) {
       const source = await readFile(path, 'utf8');
       assert.ok(source.includes(correct), `${file} no longer contains ${correct}`);
       await writeFile(path, source.replace(correct, wrong));
-      const planted = { ...node, driver: [process.execPath, join(copy, 'driver.mjs')] };
+      const build = async (name, text) => {
+        await writeFile(join(copy, `${name}.mjs`), text);
+        return [process.execPath, join(copy, `${name}.mjs`)];
+      };
+      const planted = { ...node, build, driver: [process.execPath, join(copy, 'driver.mjs')] };
       await assert.rejects(play(`planted${i}`, steps, t, { libraries: [planted], patience: 20_000 }), failure);
     });
   }
