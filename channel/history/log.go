@@ -150,7 +150,7 @@ func (l *Log) Expire(env *Env) {
 	}
 	b.expireStream(env.UnixMs)
 	if b.stream.schedule(env); b.empty() {
-		l.dropped, l.buf = l.hasDropped(), nil
+		l.dropped, l.buf = l.dropped || b.dropped, nil
 	}
 }
 
@@ -182,9 +182,6 @@ func (l *Log) Clear() {
 		l.expired, l.buf, l.dropped = serial.Max(l.expired, l.buf.last), nil, true
 	}
 }
-
-// hasDropped reports whether a message is known to have left memory.
-func (l *Log) hasDropped() bool { return l.dropped || l.buf != nil && l.buf.dropped }
 
 // Forget erases messages.
 func (l *Log) Forget(f *Forgotten) {

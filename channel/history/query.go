@@ -27,7 +27,8 @@ func (l *Log) Query(env *Env, q *frame.History, page *Page) (*frame.HistoryResul
 	after, memoryAfter := serial.Parse(q.After), serial.Max(l.completeAfter, l.expired)
 	complete := q.After == "" || !after.IsZero() && !after.Less(memoryAfter) && (q.Backwards || l.canResumeFrom(after))
 	if q.Losses && env.Disk == nil {
-		complete = complete && !l.hasDropped()
+		dropped := l.dropped || l.buf != nil && l.buf.dropped
+		complete = complete && !dropped
 	}
 	r := &frame.HistoryResult{Req: q.Req, Serial: l.highWatermark.Format(env.Series), Complete: complete}
 	pick := picker{q: q, after: after, until: serial.Parse(q.Until), r: r}

@@ -2009,7 +2009,7 @@ components:
         finished: {type: integer, description: Occupied channels whose job has finished.}
         failed: {type: integer, description: Failed jobs and expired leases so far.}
         limited_by: {type: string, description: The app or account whose limit on assignments makes channels wait., examples: [app/demo]}
-        final_runs: {type: integer, description: The part of total that consists of final runs. Absent if 0.}
+        final_runs: {type: integer, description: The part of total that consists of final runs and follow-up jobs. Absent if 0.}
         failing_workers: {type: integer, description: Workers on which new jobs keep failing. Absent if 0.}
         failed_saves: {type: integer, description: The part of failed that happened during a stop or a final run. Absent if 0.}
     Assignment:

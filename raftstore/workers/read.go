@@ -55,7 +55,6 @@ type Group struct {
 	FailingWorkers int    `json:"failing_workers,omitempty"` // the part of Workers that gets only trials
 	FailedSaves    uint64 `json:"failed_saves,omitempty"`    // the part of Failed that happened while stopping or in a final run
 
-	Reads   bool    `json:"-"` // its handler reads messages
 	Held    int     `json:"-"` // assignments that have not been released
 	Quotas  []Quota `json:"-"`
 	RetryMs int64   `json:"-"` // when OpRetry is next due; 0 is never
@@ -71,7 +70,7 @@ func (g *group) summary() Group {
 	finalsWaiting := g.counts[FinalWaiting] + g.counts[FinalBackoff]
 	sum.Assigned, sum.Waiting = sum.Assigned+g.counts[FinalRunning], sum.Waiting+finalsWaiting
 	sum.FinalRuns, sum.FailedSaves = g.counts[FinalRunning]+finalsWaiting, g.FailedSaves
-	sum.ErasedVersion, sum.Reads = g.ErasedVersion, g.Reads
+	sum.ErasedVersion = g.ErasedVersion
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
 		if !w.Draining {
@@ -130,15 +129,16 @@ type Worker struct {
 	FinalRun bool   `json:"final_run,omitempty"`
 	Failing  bool   `json:"failing,omitempty"`
 
-	Session  uint64 `json:"-"`
-	Receipts bool   `json:"-"`
-	FinishMs int64  `json:"-"`
+	Session    uint64 `json:"-"`
+	Receipts   bool   `json:"-"`
+	FinishMs   int64  `json:"-"`
+	GroupReads bool   `json:"-"` // the handler of its group reads messages
 }
 
-func (w *worker) describe() Worker {
+func (w *worker) describe(g *group) Worker {
 	return Worker{
 		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
-		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs,
+		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs, GroupReads: g.Reads,
 	}
 }
 
@@ -147,7 +147,7 @@ func (s *State) Workers(app, id string) []Worker {
 	list := []Worker{}
 	if g := s.group(app, id); g != nil {
 		for _, w := range g.workers {
-			list = append(list, w.describe())
+			list = append(list, w.describe(g))
 		}
 	}
 	return list
@@ -160,7 +160,7 @@ func (s *State) Worker(app, group, id string) (w Worker, prefix string, err erro
 		return w, "", NoGroup(group)
 	}
 	if found := g.worker(id); found != nil {
-		return found.describe(), g.Prefix, nil
+		return found.describe(g), g.Prefix, nil
 	}
 	return w, g.Prefix, ErrNoSession
 }

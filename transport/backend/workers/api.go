@@ -52,8 +52,7 @@ type call struct {
 	group, worker string
 	prefixes      []string        // for which the request has used its permission; see permitted
 	overLimit     *limits.Refusal // the app's request rate; see admit
-	receipts      bool            // see declaresReceipts
-	finishing     finishing
+	declared      declaration
 }
 
 // routes are keyed by method and pattern.
@@ -133,7 +132,7 @@ func errBadID(kind, id string) error {
 // apply commits a command, unless it would change nothing or be refused.
 func (c *call) apply(command workers.Command) (err error) {
 	command.App, command.Group, command.Worker = c.id.App, c.group, c.worker
-	command.Receipts, command.FinishMs, command.Reads = c.receipts, c.finishing.limitMs, c.finishing.reads
+	command.Receipts, command.FinishMs, command.Reads = c.declared.receipts, c.declared.finishMs, c.declared.reads
 	var preview workers.Preview
 	c.cfg.Log.Read(func(s *workers.State) { preview, err = s.Prepare(&command) })
 	if err != nil || !preview.Changes {
@@ -222,7 +221,7 @@ func (c *call) putGroup() (any, error) {
 	if body.Prefix == nil {
 		return nil, errcode.Errorf(errcode.BadBody, `the body has no prefix; send one like {"prefix": "feed:"}`)
 	}
-	c.receipts = c.cfg.Features.Check(protocol.JobReceipts).Usable() // its first worker may start only when a question is waiting
+	c.declared.receipts = c.cfg.Features.Check(protocol.JobReceipts).Usable() // its first worker may start only when a question is waiting
 	if err := c.ensureGroup(*body.Prefix); err != nil {
 		return nil, err
 	}

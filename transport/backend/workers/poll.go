@@ -117,12 +117,11 @@ func (c *call) poll() (any, error) {
 		return nil, err
 	}
 	demoted := p.demoteFinished()
-	c.receipts = c.declaresReceipts(p.Cursor == 0)
-	finishing, err := c.declaresFinishing(p.Cursor == 0)
+	declared, err := readDeclaration(c.ctx, c.r.URL.Query(), c.cfg.Features, p.Cursor == 0)
 	if err != nil {
 		return nil, err
 	}
-	c.finishing = finishing
+	c.declared = declared
 	w, err := c.session(&p)
 	if err != nil {
 		return nil, err
@@ -130,7 +129,7 @@ func (c *call) poll() (any, error) {
 	if err := c.renew(c.ctx, c.term, w.Session); err != nil {
 		return nil, err
 	}
-	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining || c.redeclares(w) {
+	if capacity := cmp.Or(p.Capacity, w.Capacity); len(p.Release) > 0 || capacity != w.Capacity || p.Draining && !w.Draining || !declared.isRecorded(w) {
 		err := c.apply(workers.Command{Op: workers.OpUpdate, Session: w.Session, Capacity: capacity, Draining: p.Draining, Releases: p.Release})
 		if err != nil {
 			return nil, err
@@ -145,19 +144,6 @@ func (c *call) poll() (any, error) {
 		u.Notice = c.notice(&p, w, demoted)
 	}
 	return u, err
-}
-
-// redeclares reports whether the query of a poll differs from what the log has recorded.
-func (c *call) redeclares(w workers.Worker) bool {
-	if c.receipts != w.Receipts || c.finishing.limitMs != w.FinishMs {
-		return true
-	}
-	if !c.finishing.reads {
-		return false
-	}
-	var g workers.Group
-	c.cfg.Log.Read(func(s *workers.State) { g, _ = s.Group(c.id.App, c.group) }) // without a group, the update is refused
-	return !g.Reads
 }
 
 // session returns the worker of a poll. With cursor 0, it creates the group and the session as needed.
@@ -252,7 +238,7 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 	if !ok {
 		return nil, errcode.New(errcode.KeyRevoked)
 	}
-	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}, Finishing: c.finishing.limitMs > 0}
+	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}, Finishing: c.declared.finishMs > 0}
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
 		claims := c.claims(ch)

@@ -1,0 +1,61 @@
+package workers
+
+import (
+	"context"
+	"net/url"
+	"strconv"
+	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/raftstore/workers"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
+
+// maxFinish bounds the parameter finish_ms.
+const maxFinish = 24 * time.Hour
+
+// declaration is what a worker says about its jobs, as far as the cluster supports that. It is sent in the query, because older nodes
+// refuse unknown fields in the body.
+type declaration struct {
+	receipts bool  // they record their positions
+	finishMs int64 // for how long they finish their messages after a channel is vacated
+	reads    bool  // its handler has begun to read messages
+}
+
+// readDeclaration waits for nodes that are starting only if the worker joins, because a renewal must not be delayed.
+func readDeclaration(ctx context.Context, query url.Values, features protocol.Gate, joining bool) (d declaration, err error) {
+	var finishMs int64
+	if text := query.Get("finish_ms"); text != "" {
+		finishMs, err = strconv.ParseInt(text, 10, 64)
+		if err != nil || finishMs < 0 {
+			return d, errcode.Errorf(errcode.BadParamValue, "parameter finish_ms is %.40q; it must be a whole number of milliseconds", text)
+		}
+	}
+	usable := func(f protocol.Feature) bool {
+		if features.Active(f) {
+			return true
+		}
+		support := features.Check(f)
+		return support.Usable() || joining && support.Pending() && features.Require(ctx, f) == nil
+	}
+	d.receipts = query.Get("receipts") == "true" && usable(protocol.JobReceipts)
+	if d.receipts && finishMs > 0 && usable(protocol.JobFollowUps) {
+		d.finishMs, d.reads = min(finishMs, maxFinish.Milliseconds()), query.Get("reads") == "true"
+	}
+	return d, nil
+}
+
+// isRecorded reports whether the log already has the declaration.
+func (d declaration) isRecorded(w workers.Worker) bool {
+	return d.receipts == w.Receipts && d.finishMs == w.FinishMs && (w.GroupReads || !d.reads)
+}
+
+// claims returns what the token of an assignment states.
+func (c *call) claims(ch workers.Channel) auth.Assignment {
+	a := auth.Assignment{Channel: ch.Name, Fence: ch.Token}
+	if ch.Start.FloorMs != 0 {
+		a.Group, a.FloorMs, a.UnservedMs, a.Blocked = c.group, ch.Start.FloorMs, ch.Start.UnservedMs, ch.Start.Blocked
+	}
+	return a
+}
