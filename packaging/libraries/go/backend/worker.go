@@ -34,19 +34,19 @@ type worker struct {
 
 	configured int // how many of URLs come from the configuration; learned ones follow
 
-	node       int // index in URLs
-	cursor     uint64
-	epoch      int // counts the resets of the cursor; answers from earlier ones are ignored
-	jobs       map[uint64]*running
-	releases   []release
-	skipped    map[uint64]bool // released ahead of the cursor, so a late answer can still list them as starts
-	draining   bool
-	announce   bool        // the cluster has yet to learn of the drain
-	readsKnown bool        // the cluster has learned that the handler reads messages
-	stopTimer  *time.Timer // fires shortly before the lease ends
-	stopAt     time.Time   // zero without a lease
-	healthy    bool        // the last request succeeded in time
-	answered   time.Time   // when a request last succeeded or failed
+	node      int // index in URLs
+	cursor    uint64
+	epoch     int // counts the resets of the cursor; answers from earlier ones are ignored
+	jobs      map[uint64]*running
+	releases  []release
+	skipped   map[uint64]bool // released ahead of the cursor, so a late answer can still list them as starts
+	draining  bool
+	announce  bool        // the cluster has yet to learn of the drain
+	readsSent bool        // a request has declared that the handler reads messages
+	stopTimer *time.Timer // fires shortly before the lease ends
+	stopAt    time.Time   // zero without a lease
+	healthy   bool        // the last request succeeded in time
+	answered  time.Time   // when a request last succeeded or failed
 
 	// One request waits for changes, and another carries releases meanwhile.
 	polling, releasing lane
@@ -77,7 +77,6 @@ type lane struct {
 
 type request struct {
 	poll   poll
-	reads  bool
 	epoch  int
 	node   int
 	sent   time.Time
@@ -171,7 +170,7 @@ func (w *worker) send(ctx context.Context) {
 	if w.polling.request == nil {
 		w.polling = w.start(ctx, poll{Wait: w.healthy}) // after a failure, an immediate answer renews the lease sooner
 	}
-	hasNews := len(w.releases) > 0 || w.announce || w.reads() && !w.readsKnown
+	hasNews := len(w.releases) > 0 || w.announce || w.reads() && !w.readsSent
 	if w.releasing.request == nil && w.cursor != 0 && hasNews {
 		w.releasing = w.start(ctx, poll{Release: w.forCluster(w.releases[:min(len(w.releases), maxReleases)])})
 	}
@@ -204,8 +203,9 @@ func (w *worker) start(ctx context.Context, p poll) lane {
 		due += w.Lease / renewalsPerLease
 	}
 	limited, cancel := context.WithTimeout(ctx, due+maxOpenTime)
-	r := &request{poll: p, reads: w.reads(), epoch: w.epoch, node: w.node, sent: time.Now(), cancel: cancel}
+	r := &request{poll: p, epoch: w.epoch, node: w.node, sent: time.Now(), cancel: cancel}
 	w.open = append(w.open, r)
+	w.readsSent = w.reads() // every later request repeats it, so it needs no retry of its own
 	address := w.address(w.node)
 	body, _ := json.Marshal(p)
 	w.requests.Go(func() {
@@ -278,7 +278,6 @@ func (w *worker) receive(ctx context.Context, r *request) error {
 		return refusal
 	case r.err == nil:
 		w.healthy, w.answered, w.announce = true, time.Now(), w.announce && !r.poll.Draining
-		w.readsKnown = w.readsKnown || r.reads
 		if len(r.poll.Release) > 0 {
 			done := tokensOf(r.poll.Release)
 			w.releases = slices.DeleteFunc(w.releases, func(r release) bool { return done[r.Token] })
@@ -437,7 +436,6 @@ func (w *worker) reset() {
 	}
 	w.stopTimer.Stop()
 	w.cursor, w.stopAt, w.healthy = 0, time.Time{}, false
-	w.readsKnown = false
 	w.messaging.followUps.Store(false)
 	w.epoch++
 	clear(w.skipped)

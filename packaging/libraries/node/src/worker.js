@@ -25,7 +25,6 @@ import { Writer } from './writer.js';
  * @property {number} epoch
  * @property {number} cursor
  * @property {boolean} draining
- * @property {boolean} reads
  * @property {Release[]} releases
  * @property {number} sent
  * @property {AbortController} controller
@@ -238,9 +237,10 @@ class Worker {
     const due = this.#lease * (wait ? RENEWAL + HEDGE : HEDGE);
     /** @type {Poll} */
     const poll = {
-      lane, releases, url: this.#client.url, epoch: this.#epoch, cursor: this.#cursor, draining: this.#draining, reads: this.#reads,
+      lane, releases, url: this.#client.url, epoch: this.#epoch, cursor: this.#cursor, draining: this.#draining,
       sent: performance.now(), controller: new AbortController(), lateTimer: setTimeout(() => this.#hedge(poll), due),
     };
+    this.#readsAnnounced = this.#reads; // every later request repeats it, so it needs no retry of its own
     this.#lanes.set(lane, poll);
     this.#open.add(poll);
     // Nodes reject fields that they do not know, so unused ones are omitted.
@@ -307,7 +307,6 @@ class Worker {
       this.#healthy = true;
       this.#answeredAt = performance.now();
       this.#drainAnnounced ||= poll.draining;
-      this.#readsAnnounced ||= poll.reads;
       for (const { fencing_token: token } of poll.releases) {
         this.#releases.delete(token);
         if (token > this.#cursor) this.#skipped.add(token);
@@ -426,7 +425,7 @@ class Worker {
     const hadLease = this.#cursor !== 0;
     clearTimeout(this.#stopTimer);
     this.#cursor = this.#stopAt = 0;
-    this.#healthy = this.#readsAnnounced = this.#environment.followUps = false;
+    this.#healthy = this.#environment.followUps = false;
     this.#epoch++;
     this.#skipped.clear();
     this.#wake();

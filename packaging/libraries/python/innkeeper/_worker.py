@@ -119,7 +119,6 @@ class Poll:
     epoch: int
     cursor: int
     draining: bool
-    reads: bool
     late_at: float
     sent: float = field(default_factory=time.monotonic)
 
@@ -256,13 +255,14 @@ class Worker:
             self._open.pop(next(iter(self._open))).cancel()
         wait = lane == "polling" and self._healthy  # after a failure, an immediate response renews the lease sooner
         due = self._lease * (RENEWAL + HEDGE if wait else HEDGE)
-        poll = Poll(lane, releases, self._client.url, self._epoch, self._cursor, self._draining, self._reads, time.monotonic() + due)
+        poll = Poll(lane, releases, self._client.url, self._epoch, self._cursor, self._draining, time.monotonic() + due)
         body: dict[str, object] = {"cursor": poll.cursor, "capacity": self._settings.capacity, "lease_ms": round(self._lease * 1000)}
         # Nodes reject fields that they do not know, so unused ones are omitted.
         optional = {"wait": wait, "draining": poll.draining, "final_run": self._settings.final_runs, "release": releases}
         body.update((name, value) for name, value in optional.items() if value)
         if poll.cursor == 0 and self._settings.prefix is not None:
             body["prefix"] = self._settings.prefix
+        self._reads_announced = self._reads  # every later request repeats it, so it needs no retry of its own
         self._lanes[lane] = poll
         self._open[poll] = asyncio.create_task(self._exchange(poll, body, due + MAX_OPEN_TIME))
 
@@ -292,7 +292,6 @@ class Worker:
         if not isinstance(result, Exception):
             self._healthy, self._answered_at = True, time.monotonic()
             self._drain_announced |= poll.draining
-            self._reads_announced |= poll.reads
             for release in poll.releases:
                 self._releases.pop(release["fencing_token"], None)
                 if release["fencing_token"] > self._cursor:
@@ -370,7 +369,7 @@ class Worker:
         if self._cursor != 0:
             self._client.report(ConnectionError(f"the worker has lost its lease and stops its jobs, because {cause}"))
         self._cursor, self._stop_at, self._healthy = 0, None, False
-        self._reads_announced = self._environment.follow_ups = False
+        self._environment.follow_ups = False
         self._epoch += 1
         self._skipped.clear()
         self._stop_jobs("lease-lost")
