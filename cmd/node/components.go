@@ -191,7 +191,7 @@ func (b *boot) addReconciler() error {
 	})
 	b.group.Go(b.reconciler.Run)
 	b.accounting.Bind(accounting.Sources{
-		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Ably.REST.Requests, LimitsChanged: b.reconciler.SettingsChanged,
+		Host: b.plane.Host, Gateway: b.plane.Gateway, Requests: b.dialects.Requests.Read, LimitsChanged: b.reconciler.SettingsChanged,
 		Deliveries: b.delivery.Memory, WorkerApps: func() []string { return b.workers.ActiveApps() },
 	})
 	erasers := appdata.Erasers{Messages: b.storage.Messages.ApplyDeletions, Attempts: b.delivery.ApplyDeletions}

@@ -9,11 +9,11 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/internal/filter"
+	"innkeeper/transport/internal/timestamp"
 )
 
 // past is a page of a channel's history, as its links carry it.
@@ -215,7 +215,7 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 func (c *call) instant(key string) (int64, *errcode.Error) {
 	const latest = 1 << 53
 	text := c.query.Get(key)
-	if ms, ok := meter.ParseTimestamp(text); ok {
+	if ms, ok := timestamp.Parse(text); ok {
 		return max(ms, 1), nil // 0 would mean that there is no bound
 	}
 	ms, err := c.number(key, 0, 0, latest)

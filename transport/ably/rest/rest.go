@@ -15,7 +15,6 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
-	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/channelname"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -68,10 +67,12 @@ type Config struct {
 	Standing func() standing.Standing
 	// Watch ends requests that wait for a cluster from which this node is cut off; nil: they wait.
 	Watch *standing.Watch
-	// Stats answers GET /stats; nil does not serve it.
-	Stats interface {
-		Find(meter.Query) (entries []meter.Entry, more bool, err error)
-	}
+	// Stats returns one page of GET /stats for an authorized client of a protocol version, and passes the queries of related pages to link.
+	// Its errors are those of a Backend. If it is nil, the route does not exist.
+	Stats func(app string, query url.Values, version int, nowMs int64, link func(rel string, q url.Values)) (page any, err error)
+
+	// Count adds a request to the app's usage. limited means that apiRequestRate refused it. It must not block. May be nil.
+	Count func(app string, forToken, failed, limited bool)
 
 	// Observe is told of each request of an app when it was served; err is nil when it succeeded. It must not block. May be nil.
 	Observe func(r *http.Request, app string, err *errcode.Error)
@@ -86,8 +87,8 @@ type Config struct {
 	// Explain returns a JSON object that says why a channel is occupied. It omits the clients unless withClients is set. May be nil.
 	Explain func(ctx context.Context, app, channel string, withClients bool) []byte
 
-	// Fixtures serves POST /stats, for tests of clients; nil does not.
-	Fixtures Fixtures
+	// Fixtures stores the JSON body of POST /stats, for tests of clients. If it is nil, the route does not exist.
+	Fixtures func(ctx context.Context, app string, body []byte) error
 
 	// Tracer continues the traces of callers; nil: nothing is traced.
 	Tracer *tracing.Tracer
@@ -108,7 +109,6 @@ type Stats struct {
 type Handler struct {
 	cfg                         Config
 	requests, failed, published atomic.Uint64
-	byApp                       requestsByApp
 }
 
 // New makes a Handler.
@@ -374,6 +374,42 @@ func (h *Handler) identify(r *http.Request, query url.Values) (auth.Identity, *e
 		return auth.Identity{}, err
 	}
 	return h.cfg.Keys.AuthenticateREST(credentials)
+}
+
+// identify says who sends the request, and so for whom it is counted.
+func (c *call) identify(r *http.Request, query url.Values) (auth.Identity, *errcode.Error) {
+	id, err := c.Handler.identify(r, query)
+	if err == nil {
+		c.bind(r, &c.grant, id)
+	}
+	if err == nil && c.app == "" {
+		c.app = id.App
+		err = c.spend()
+	}
+	return id, err
+}
+
+// spend takes the request off what its app and account may ask for per second.
+func (c *call) spend() *errcode.Error {
+	r := c.cfg.Limiters.Of(c.app).Spend(limits.APIRequestRate, 1)
+	if r == nil {
+		return nil
+	}
+	c.over = true
+	return r.Info()
+}
+
+// served counts a request that has its answer.
+func (c *call) served(err *errcode.Error) {
+	if c.app == "" {
+		return
+	}
+	if c.cfg.Count != nil {
+		c.cfg.Count(c.app, c.forToken, err != nil, c.over)
+	}
+	if c.cfg.Observe != nil {
+		c.cfg.Observe(c.r, c.app, err)
+	}
 }
 
 // allowed says who sends the request, if op is allowed on the channel.

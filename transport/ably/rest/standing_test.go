@@ -2,6 +2,7 @@ package rest
 
 import (
 	"net/http"
+	"net/url"
 	"testing"
 
 	"innkeeper/transport/auth"
@@ -12,7 +13,8 @@ import (
 // good, nor what was measured while it cannot know.
 func TestStanding(t *testing.T) {
 	now := standing.Behind
-	h := New(Config{Backend: &fakeBackend{}, Stats: &archive{}, Authority: &fakeAuthority{}, Standing: func() standing.Standing { return now }, Keys: auth.NewKeys([]auth.Key{
+	noStats := func(string, url.Values, int, int64, func(string, url.Values)) (any, error) { return []any{}, nil }
+	h := New(Config{Backend: &fakeBackend{}, Stats: noStats, Authority: &fakeAuthority{}, Standing: func() standing.Standing { return now }, Keys: auth.NewKeys([]auth.Key{
 		{App: "demo", ID: "root", Secret: "secret", Capability: auth.AllowAll()},
 	})})
 	for _, tc := range []struct {

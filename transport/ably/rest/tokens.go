@@ -32,6 +32,16 @@ func (c *call) keys(rest string) *errcode.Error {
 	return c.notFound()
 }
 
+// countToken counts the request as one for a token. Keys that do not exist have nobody to count for. What the app may ask for
+// per second is spent later, by requests that prove to have the key: its name is no secret.
+func (c *call) countToken(keyName string) {
+	c.forToken = true
+	app, id, _ := strings.Cut(keyName, ".")
+	if _, ok := c.cfg.Keys.Lookup(app, id); ok {
+		c.app = app
+	}
+}
+
 // document reads the request's body as JSON, whatever its format.
 func (c *call) document() ([]byte, *errcode.Error) { return c.asDocument(c.body(c.cfg.MaxBodyBytes)) }
 

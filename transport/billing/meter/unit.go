@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"innkeeper/transport/internal/timestamp"
 )
 
 // Unit is a length of time that rows are made for.
@@ -84,7 +86,7 @@ func ParseTime(text string) (first, last int64, err error) {
 			return first, Unit(u).End(first) - 1, nil
 		}
 	}
-	if ms, ok := ParseTimestamp(text); ok {
+	if ms, ok := timestamp.Parse(text); ok {
 		return ms, ms, nil
 	}
 	ms, err := strconv.ParseInt(text, 10, 64)
@@ -95,4 +97,4 @@ func ParseTime(text string) (first, last int64, err error) {
 }
 
 // maxMs is the end of the year 9999.
-const maxMs = 253402300799999
+const maxMs = timestamp.MaxMs

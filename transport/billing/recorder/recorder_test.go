@@ -248,11 +248,8 @@ func TestLastReportOfADeadBootIsRelayed(t *testing.T) {
 
 func TestMadeUpMinutes(t *testing.T) {
 	all := start(1)
-	entries, err := meter.ParseFixtures([]byte(`[{"intervalId":"2024-02-03:15:05","inbound":{"realtime":{"messages":{"count":50,"data":5000}}}}]`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := all.list[0].AddStats(t.Context(), "shop", entries); err != nil {
+	body := []byte(`[{"intervalId":"2024-02-03:15:05","inbound":{"realtime":{"messages":{"count":50,"data":5000}}}}]`)
+	if err := all.list[0].AddStats(t.Context(), "shop", body); err != nil {
 		t.Fatal(err)
 	}
 	if list := all.find(t, "shop"); len(list) != 1 || list[0].Row.Counters[meter.InboundRealtime] != 50 {

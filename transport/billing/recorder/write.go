@@ -11,6 +11,7 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/errcode"
 )
 
 // write commits what is due, and takes over from the last leader, until ctx ends. A batch that has begun is finished.
@@ -148,8 +149,12 @@ func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
 	}
 }
 
-// AddStats implements rest.Fixtures. Whichever node is asked next has the intervals, and adds to them.
-func (r *Recorder) AddStats(ctx context.Context, app string, minutes []meter.Entry) error {
+// AddStats implements rest.Config.Fixtures. Whichever node is asked next has the intervals, and adds to them.
+func (r *Recorder) AddStats(ctx context.Context, app string, body []byte) error {
+	minutes, err := meter.ParseFixtures(body)
+	if err != nil {
+		return errcode.Errorf(errcode.BadBody, "%v", err)
+	}
 	puts, err := r.Fixtures(meter.AppSeries(app), minutes, r.c.Clock.Earliest().UnixMilli())
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package dialects
 
 import (
+	"context"
 	"net/http"
 
 	"innkeeper/cmd/node/internal/apps"
@@ -10,6 +11,8 @@ import (
 	"innkeeper/transport/ably/eventstream"
 	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
+	"innkeeper/transport/billing/recorder"
+	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/errcode"
 	pusherwire "innkeeper/transport/pusher/wire"
 	"innkeeper/transport/web/handshake"
@@ -23,17 +26,18 @@ type Ably struct {
 	cometConnect, cometRequest http.HandlerFunc
 }
 
-func newAbly(env *component.Env, cfg Config) *Ably {
+func newAbly(env *component.Env, cfg Config, requests *recorder.Requests) *Ably {
 	view, keys, guard, appsAPI := cfg.View, cfg.Catalog.Keys, env.Resources, env.Config.Auth.AppsAPI
-	var fixtures rest.Fixtures
+	var fixtures func(ctx context.Context, app string, body []byte) error
 	if appsAPI {
-		fixtures = cfg.Accounting.Meter
+		fixtures = cfg.Accounting.Meter.AddStats
 	}
 	handler := rest.New(rest.Config{
 		Backend: cfg.Gateway.ChannelsFor(ably.Protocol), Admission: cfg.Gateway.Admission(), Observe: cfg.Gateway.AnnounceRequest,
 		Refused: reportREST(cfg.Gateway, keys), Keys: keys, Apps: appsAPI, Fixtures: fixtures,
 		Authority: apps.Sandbox{Authority: cfg.Catalog.Authority, Catalog: cfg.Catalog, Limits: cfg.Accounting.Limits, Gateway: cfg.Gateway},
-		Stats:     cfg.Accounting.Statistics(), Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
+		Stats:     usage.AblyStats(cfg.Accounting.Statistics().Find).Page, Count: requests.Count,
+		Limiters: cfg.Accounting.Limits.Limiters, Standing: view.Standing, Watch: view.Lease.Watch,
 		ServerID: env.NodeID, Logger: env.Logger, Tracer: env.Tracer, Incarnation: cfg.incarnation,
 		ForeignConnection: pusherwire.ConnectionID, Explain: cfg.Overview.Explain,
 	})

@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/backend/workers/jobs"
+	"innkeeper/transport/billing/recorder"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/gateway/peraddress"
 	"innkeeper/transport/pusher/httpapi"
@@ -45,14 +46,16 @@ type Set struct {
 	Centrifugo *Centrifugo
 	Pusher     *Pusher
 	Outboxes   *outbox.Set // only core nodes run it
+	Requests   recorder.Requests
 
 	withOutboxes map[string]definition.DialectApp // by ID; used only by Update
 }
 
-// New returns a Set without Centrifugo or Pusher apps. Ably's REST handler counts the HTTP requests of all dialects.
+// New returns a Set without Centrifugo or Pusher apps.
 func New(env *component.Env, cfg Config) *Set {
-	native := newAbly(env, cfg)
-	s := &Set{Ably: native, Centrifugo: newCentrifugo(env, cfg, native.REST.CountRequest), Pusher: newPusher(env, cfg, native.REST.CountRequest)}
+	s := &Set{}
+	count := func(app string, failed, limited bool) { s.Requests.Count(app, false, failed, limited) }
+	s.Ably, s.Centrifugo, s.Pusher = newAbly(env, cfg, &s.Requests), newCentrifugo(env, cfg, count), newPusher(env, cfg, count)
 	s.Outboxes, s.withOutboxes = newOutboxes(s.Centrifugo), map[string]definition.DialectApp{}
 	return s
 }

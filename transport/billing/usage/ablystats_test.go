@@ -1,4 +1,4 @@
-package rest
+package usage
 
 import (
 	"net/http"
@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"innkeeper/transport/ably/rest"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/billing/recorder"
 )
 
 // archive answers what it was asked with entries that it makes up: one per minute of the question.
@@ -31,7 +33,8 @@ func TestStats(t *testing.T) {
 		{App: "app", ID: "root", Secret: "s", Capability: everything}, {App: "app", ID: "little", Secret: "s", Capability: little},
 	})
 	a := &archive{}
-	h := New(Config{Keys: keys, Stats: a})
+	var requests recorder.Requests
+	h := rest.New(rest.Config{Keys: keys, Stats: AblyStats(a.Find).Page, Count: requests.Count})
 	get := func(key, query, version string) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(http.MethodGet, "/stats?"+query, nil)
 		r.SetBasicAuth(key, "s")
@@ -58,7 +61,7 @@ func TestStats(t *testing.T) {
 	if !strings.Contains(w.Body.String(), "15:03") || strings.Contains(w.Body.String(), "15:04") || len(w.Header().Values("Link")) != 2 {
 		t.Errorf("last page: %s, links %s", w.Body, w.Header().Values("Link"))
 	}
-	first := relations(w.Header())["first"]
+	first, _, _ := strings.Cut(strings.TrimPrefix(w.Header().Get("Link"), "<"), `>; rel="first"`)
 	if w = get("app.root", strings.TrimPrefix(first, "./stats?"), "6"); !strings.Contains(w.Body.String(), "15:05") || strings.Contains(w.Body.String(), "15:03") {
 		t.Errorf("the first page, from the last one: %s gave %s", first, w.Body)
 	}
@@ -76,7 +79,7 @@ func TestStats(t *testing.T) {
 			t.Errorf("%s: %d %s", bad, w.Code, w.Body)
 		}
 	}
-	if n := h.Requests()["app"]; n.Others == 0 || n.OthersFailed != 10 {
+	if n := requests.Read()["app"]; n.Others == 0 || n.OthersFailed != 10 {
 		t.Errorf("counted %+v, want 10 failed", n)
 	}
 }
