@@ -47,8 +47,11 @@ type keyReply struct {
 	Revocable  bool   `json:"revocableTokens,omitempty"`
 }
 
+// appAPI creates and deletes the apps of test suites.
+type appAPI struct{ *call }
+
 // createApp serves POST /apps. It asks for no credentials: whether there is such a thing is the operator's choice.
-func (c *call) createApp() *errcode.Error {
+func (c appAPI) createApp() *errcode.Error {
 	exchange.Exempt(c.r.Context())
 	text, err := c.document()
 	if err != nil {
@@ -107,7 +110,7 @@ func servedAt(host string, secure bool) (endpoint string, port int) {
 }
 
 // deleteApp serves DELETE /apps/{appId}, for whoever has a key of that app.
-func (c *call) deleteApp(escaped string) *errcode.Error {
+func (c appAPI) deleteApp(escaped string) *errcode.Error {
 	app, bad := url.PathUnescape(escaped)
 	if bad != nil {
 		return c.notFound()

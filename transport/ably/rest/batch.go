@@ -22,8 +22,11 @@ const (
 	batchAtOnce = 16
 )
 
+// batchAPI publishes to several channels in one request.
+type batchAPI struct{ *call }
+
 // batch serves POST /messages: some messages for some channels, or several such. Each channel has its own outcome.
-func (c *call) batch() *errcode.Error {
+func (c batchAPI) batch() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -101,11 +104,11 @@ func checkBatch(specs []wire.BatchSpec) *errcode.Error {
 }
 
 // publishBatch publishes everything that can be. Two specs for one channel keep their order.
-func (c *call) publishBatch(id auth.Identity, specs []wire.BatchSpec) [][]wire.BatchResult {
+func (c batchAPI) publishBatch(id auth.Identity, specs []wire.BatchSpec) [][]wire.BatchResult {
 	results := make([][]wire.BatchResult, len(specs))
 	var sent []*wire.BatchResult
 	pipeline := gateway.NewPipeline(c.r.Context(), c.cfg.Backend, id.App, func(i int, answer frame.Published, err error) {
-		sent[i].ChannelSerial, sent[i].Error = answer.Serial, c.outcome(sent[i].Messages, err)
+		sent[i].ChannelSerial, sent[i].Error = answer.Serial, c.publisher().outcome(sent[i].Messages, err)
 	})
 	defer pipeline.Wait()
 	var publishes [batchAtOnce]frame.Publish
@@ -126,7 +129,7 @@ func (c *call) publishBatch(id auth.Identity, specs []wire.BatchSpec) [][]wire.B
 }
 
 // admitSome fills results and publishes for the first channels. The hooks of different channels run concurrently.
-func (c *call) admitSome(id auth.Identity, spec *wire.BatchSpec, channels []string, results []wire.BatchResult, publishes []frame.Publish) {
+func (c batchAPI) admitSome(id auth.Identity, spec *wire.BatchSpec, channels []string, results []wire.BatchResult, publishes []frame.Publish) {
 	var hooks sync.WaitGroup
 	defer hooks.Wait()
 	for i := range results {
@@ -147,9 +150,9 @@ func (c *call) admitSome(id auth.Identity, spec *wire.BatchSpec, channels []stri
 	}
 }
 
-func (c *call) admitOne(id auth.Identity, spec *wire.BatchSpec, name channelname.Name, r *wire.BatchResult, p *frame.Publish) {
-	if *p, r.Error = c.readPublish(id, name, spec.Messages, spec.TooMany); r.Error == nil {
+func (c batchAPI) admitOne(id auth.Identity, spec *wire.BatchSpec, name channelname.Name, r *wire.BatchResult, p *frame.Publish) {
+	if *p, r.Error = c.publisher().readPublish(id, name, spec.Messages, spec.TooMany); r.Error == nil {
 		r.MessageID, r.Messages = p.ID, len(p.Messages)
-		r.Error = c.address(id, name, p)
+		r.Error = c.publisher().address(id, name, p)
 	}
 }

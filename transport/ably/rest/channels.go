@@ -19,8 +19,11 @@ const (
 	limitMax     = 1000
 )
 
+// channelAPI lists channels and reports their occupancy.
+type channelAPI struct{ *call }
+
 // details serves GET /channels/{c}.
-func (c *call) details(given string, name channelname.Name) *errcode.Error {
+func (c channelAPI) details(given string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
 	if err != nil {
 		return err
@@ -50,7 +53,7 @@ type page struct {
 }
 
 // list serves GET /channels.
-func (c *call) list() *errcode.Error {
+func (c channelAPI) list() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -98,7 +101,7 @@ var bodies = sync.Pool{New: func() any { return new([]byte) }}
 
 const bodyKeep = 1 << 20
 
-func (c *call) readPage(app string) (p page, err *errcode.Error) {
+func (c channelAPI) readPage(app string) (p page, err *errcode.Error) {
 	p = page{limit: limitDefault, by: c.query.Get("by"), prefix: c.query.Get("prefix")}
 	if text := c.query.Get("limit"); text != "" {
 		n, bad := strconv.Atoi(text)
@@ -124,7 +127,7 @@ func (c *call) readPage(app string) (p page, err *errcode.Error) {
 }
 
 // pageLink adds the link to the part of an enumeration behind a position.
-func (c *call) pageLink(rel string, p page, after frame.Position) {
+func (c channelAPI) pageLink(rel string, p page, after frame.Position) {
 	q := url.Values{"limit": {strconv.Itoa(p.limit)}, "by": {p.by}}
 	if p.prefix != "" {
 		q.Set("prefix", p.prefix)

@@ -21,8 +21,11 @@ import (
 // chatVersion is the version of that API in which messages are served. Occupancy is the same in all.
 const chatVersion = "4"
 
+// chatAPI serves the rooms of Ably Chat.
+type chatAPI struct{ *call }
+
 // serveChat serves what is below /chat/v: {N}/rooms/{room}/….
-func (c *call) serveChat(path string) *errcode.Error {
+func (c chatAPI) serveChat(path string) *errcode.Error {
 	get := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead
 	version, rest, ok := strings.Cut(path, "/rooms/")
 	if !ok || version == "" || strings.Trim(version, "0123456789") != "" {
@@ -59,7 +62,7 @@ func (c *call) serveChat(path string) *errcode.Error {
 }
 
 // ofRoomMessage is what serves a path below a message of a room, nil for nothing.
-func (c *call) ofRoomMessage(last string) func(serial string, name channelname.Name) *errcode.Error {
+func (c chatAPI) ofRoomMessage(last string) func(serial string, name channelname.Name) *errcode.Error {
 	method := c.r.Method
 	if method == http.MethodHead {
 		method = http.MethodGet
@@ -88,7 +91,7 @@ func (c *call) ofRoomMessage(last string) func(serial string, name channelname.N
 }
 
 // inRoom runs do for the channel of a room with an escaped name.
-func (c *call) inRoom(escaped string, do func(channelname.Name) *errcode.Error) *errcode.Error {
+func (c chatAPI) inRoom(escaped string, do func(channelname.Name) *errcode.Error) *errcode.Error {
 	room, bad := url.PathUnescape(escaped)
 	if bad != nil {
 		return errcode.Errorf(errcode.BadRoomName, "invalid room name: %v", bad)
@@ -102,7 +105,7 @@ func (c *call) inRoom(escaped string, do func(channelname.Name) *errcode.Error) 
 
 // roomOccupancy serves GET /chat/v{N}/rooms/{room}/occupancy, which Chat SDKs ask when a program wants the numbers without
 // attaching to the room.
-func (c *call) roomOccupancy(name channelname.Name) *errcode.Error {
+func (c chatAPI) roomOccupancy(name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.ChannelMetadata, name.Resource())
 	if err != nil {
 		return err
@@ -121,8 +124,8 @@ func (c *call) roomOccupancy(name channelname.Name) *errcode.Error {
 }
 
 // roomHistory serves GET /chat/v4/rooms/{room}/messages.
-func (c *call) roomHistory(name channelname.Name) *errcode.Error {
-	items, err := c.pastPage("messages", name, frame.OnlyMessages, chat.Of)
+func (c chatAPI) roomHistory(name channelname.Name) *errcode.Error {
+	items, err := historyAPI{c.call}.pastPage("messages", name, frame.OnlyMessages, chat.Of)
 	if err != nil {
 		return err
 	}
@@ -134,7 +137,7 @@ func (c *call) roomHistory(name channelname.Name) *errcode.Error {
 }
 
 // sendToRoom serves POST /chat/v4/rooms/{room}/messages.
-func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
+func (c chatAPI) sendToRoom(name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.Publish, name.Resource())
 	if err != nil {
 		return err
@@ -150,11 +153,11 @@ func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 	if key := c.query.Get("idempotencyKey"); key != "" {
 		m.ID = frame.MessageID(key, 0)
 	}
-	p, err := c.readPublish(id, name, []wire.Message{m}, false)
+	p, err := c.publisher().readPublish(id, name, []wire.Message{m}, false)
 	if err != nil {
 		return err
 	}
-	serial, err := c.put(id, name, p)
+	serial, err := c.publisher().put(id, name, p)
 	if err != nil {
 		return err
 	}
@@ -166,7 +169,7 @@ func (c *call) sendToRoom(name channelname.Name) *errcode.Error {
 // versionTime returns the timestamp that subscribers and history see for a version of a message that was just published.
 // Serials only increase, so the time in a serial can be later than that timestamp. It serves as a fallback, because the
 // publish has succeeded and must not be reported as failed.
-func (c *call) versionTime(id auth.Identity, name channelname.Name, serial, version string) int64 {
+func (c chatAPI) versionTime(id auth.Identity, name channelname.Name, serial, version string) int64 {
 	stored, err := c.inRoomNow(id, serial, name)
 	switch {
 	case err == nil && version == serial:
@@ -185,7 +188,7 @@ func serialTime(serial string) int64 {
 }
 
 // changeInRoom serves PUT /chat/v4/rooms/{room}/messages/{serial} and POST …/delete, for clients with one of ops.
-func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet, read func(body []byte, serial string) (wire.Message, *errcode.Error)) *errcode.Error {
+func (c chatAPI) changeInRoom(serial string, name channelname.Name, ops auth.OpSet, read func(body []byte, serial string) (wire.Message, *errcode.Error)) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -201,7 +204,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 	if err != nil {
 		return err
 	}
-	p, err := c.readPublish(id, name, []wire.Message{m}, false)
+	p, err := c.publisher().readPublish(id, name, []wire.Message{m}, false)
 	if err != nil {
 		return err
 	}
@@ -214,7 +217,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 		return err
 	}
 	change := &p.Messages[0]
-	version, err := c.put(id, name, p)
+	version, err := c.publisher().put(id, name, p)
 	if err != nil {
 		return err
 	}
@@ -223,7 +226,7 @@ func (c *call) changeInRoom(serial string, name channelname.Name, ops auth.OpSet
 }
 
 // inRoomNow is a message of a room as it is now.
-func (c *call) inRoomNow(id auth.Identity, serial string, name channelname.Name) (chat.Message, *errcode.Error) {
+func (c chatAPI) inRoomNow(id auth.Identity, serial string, name channelname.Name) (chat.Message, *errcode.Error) {
 	d, err := c.lookupInRoom(id, serial, name)
 	if err != nil {
 		return chat.Message{}, err
@@ -231,7 +234,7 @@ func (c *call) inRoomNow(id auth.Identity, serial string, name channelname.Name)
 	return chat.Read(d, 0), nil
 }
 
-func (c *call) lookupInRoom(id auth.Identity, serial string, name channelname.Name) (*frame.Delivery, *errcode.Error) {
+func (c chatAPI) lookupInRoom(id auth.Identity, serial string, name channelname.Name) (*frame.Delivery, *errcode.Error) {
 	r, failure := c.cfg.Backend.Lookup(c.r.Context(), id.App, name.Channel(), frame.Lookup{What: frame.LookupMessage, Serial: serial})
 	if failure != nil {
 		return nil, c.backendError("look up a message", failure)
@@ -246,7 +249,7 @@ func (c *call) lookupInRoom(id auth.Identity, serial string, name channelname.Na
 }
 
 // roomMessage serves GET /chat/v4/rooms/{room}/messages/{serial}.
-func (c *call) roomMessage(serial string, name channelname.Name) *errcode.Error {
+func (c chatAPI) roomMessage(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.History, name.Resource())
 	if err != nil {
 		return err
@@ -255,13 +258,13 @@ func (c *call) roomMessage(serial string, name channelname.Name) *errcode.Error 
 	if err != nil {
 		return err
 	}
-	c.countLookup(d)
+	historyAPI{c.call}.countLookup(d)
 	return c.replyDocument(http.StatusOK, chat.Read(d, 0))
 }
 
 // roomMessageVersions serves GET /chat/v4/rooms/{room}/messages/{serial}/versions.
-func (c *call) roomMessageVersions(serial string, name channelname.Name) *errcode.Error {
-	r, err := c.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
+func (c chatAPI) roomMessageVersions(serial string, name channelname.Name) *errcode.Error {
+	r, err := messageAPI{c.call}.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
 	if err != nil {
 		return err
 	}
@@ -273,7 +276,7 @@ func (c *call) roomMessageVersions(serial string, name channelname.Name) *errcod
 }
 
 // react serves POST /chat/v4/rooms/{room}/messages/{serial}/reactions.
-func (c *call) react(serial string, name channelname.Name) *errcode.Error {
+func (c chatAPI) react(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
 	if err != nil {
 		return err
@@ -290,7 +293,7 @@ func (c *call) react(serial string, name channelname.Name) *errcode.Error {
 }
 
 // unreact serves DELETE /chat/v4/rooms/{room}/messages/{serial}/reactions.
-func (c *call) unreact(serial string, name channelname.Name) *errcode.Error {
+func (c chatAPI) unreact(serial string, name channelname.Name) *errcode.Error {
 	id, err := c.allowed(auth.AnnotationPublish, name.Resource())
 	if err != nil {
 		return err
@@ -302,14 +305,14 @@ func (c *call) unreact(serial string, name channelname.Name) *errcode.Error {
 	return c.putReaction(id, name, m, http.StatusOK)
 }
 
-func (c *call) putReaction(id auth.Identity, name channelname.Name, m wire.Message, status int) *errcode.Error {
+func (c chatAPI) putReaction(id auth.Identity, name channelname.Name, m wire.Message, status int) *errcode.Error {
 	if key := c.query.Get("idempotencyKey"); key != "" {
 		m.ID = frame.MessageID(key, 0)
 	}
 	if err := checkText(&m); err != nil { // a removal is a query
 		return err
 	}
-	_, at, err := c.putAnnotations(id, name, []wire.Message{m}, false)
+	_, at, err := messageAPI{c.call}.putAnnotations(id, name, []wire.Message{m}, false)
 	if err != nil {
 		return err
 	}
@@ -317,8 +320,8 @@ func (c *call) putReaction(id auth.Identity, name channelname.Name, m wire.Messa
 }
 
 // reactionsOfClient serves GET /chat/v4/rooms/{room}/messages/{serial}/client-reactions.
-func (c *call) reactionsOfClient(serial string, name channelname.Name) *errcode.Error {
-	part, err := c.partOfClient(serial, name)
+func (c chatAPI) reactionsOfClient(serial string, name channelname.Name) *errcode.Error {
+	part, err := messageAPI{c.call}.partOfClient(serial, name)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 // clientSummary serves GET /channels/{c}/messages/{serial}/client-summary: of the summary of a message's annotations what one
 // client has a part in. The totals are those of all clients. It is how a client finds itself where the summary lists only some.
-func (c *call) clientSummary(serial string, name channelname.Name) *errcode.Error {
+func (c messageAPI) clientSummary(serial string, name channelname.Name) *errcode.Error {
 	part, err := c.partOfClient(serial, name)
 	if err != nil {
 		return err
@@ -23,7 +23,7 @@ func (c *call) clientSummary(serial string, name channelname.Name) *errcode.Erro
 }
 
 // partOfClient is that part of a summary, by the type of the annotations.
-func (c *call) partOfClient(serial string, name channelname.Name) (map[string]any, *errcode.Error) {
+func (c messageAPI) partOfClient(serial string, name channelname.Name) (map[string]any, *errcode.Error) {
 	id, err := c.allowed(auth.Subscribe, name.Resource())
 	if err != nil {
 		return nil, err

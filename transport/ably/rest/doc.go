@@ -5,8 +5,8 @@
 // the Backend's business, what a cluster agrees on about credentials an Authority's.
 //
 // Types in reading order: Backend, what it needs; Config; Handler, the http.Handler. A request goes through
-// Handler.ServeHTTP (CORS, reply format, route), a method per route, and reply.go, where every reply and every error is
-// written. Credentials are checked per request by package auth, capabilities before the Backend is asked.
+// Handler.ServeHTTP (CORS, reply format), the router, one type per resource (such as historyAPI), and reply.go, where every
+// reply and every error is written. Credentials are checked per request by package auth, capabilities before the Backend is asked.
 //
 // Routes are told apart on the escaped path by hand instead of by http.ServeMux: a channel name may hold any character,
 // slashes, dots and percent signs included, and a mux redirects paths it thinks unclean. "%2F" and "/" in a name are the

@@ -19,9 +19,12 @@ import (
 	"innkeeper/transport/gateway"
 )
 
+// messageAPI reads, edits and annotates a message by its serial.
+type messageAPI struct{ *call }
+
 // ofMessage serves what stands below a message: /channels/{c}/messages/{serial}, …/versions, …/annotations and
 // …/client-summary. rest is what follows /messages/.
-func (c *call) ofMessage(rest string) (serve func(given string, name channelname.Name) *errcode.Error, ok bool) {
+func (c messageAPI) ofMessage(rest string) (serve func(given string, name channelname.Name) *errcode.Error, ok bool) {
 	escaped, last, below := strings.Cut(rest, "/")
 	serial, bad := url.PathUnescape(escaped)
 	if bad != nil || serial == "" {
@@ -53,7 +56,7 @@ func (c *call) ofMessage(rest string) (serve func(given string, name channelname
 }
 
 // lookup asks for a message. op is what the capability has to allow.
-func (c *call) lookup(name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (frame.HistoryResult, *errcode.Error) {
+func (c messageAPI) lookup(name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (frame.HistoryResult, *errcode.Error) {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return frame.HistoryResult{}, err
@@ -73,7 +76,7 @@ func (c *call) lookup(name channelname.Name, q frame.Lookup, ops ...auth.OpSet) 
 }
 
 // message serves GET /channels/{c}/messages/{serial}.
-func (c *call) message(serial string, name channelname.Name) *errcode.Error {
+func (c messageAPI) message(serial string, name channelname.Name) *errcode.Error {
 	r, err := c.lookup(name, frame.Lookup{What: frame.LookupMessage, Serial: serial}, auth.History)
 	switch {
 	case err != nil:
@@ -81,7 +84,7 @@ func (c *call) message(serial string, name channelname.Name) *errcode.Error {
 	case len(r.Deliveries) == 0:
 		return errcode.Refused(frame.NotFound)
 	}
-	c.countLookup(r.Deliveries[0])
+	historyAPI{c.call}.countLookup(r.Deliveries[0])
 	appendOne := wire.AppendOne
 	if c.v3 {
 		appendOne = wire.AppendOneV3
@@ -91,7 +94,7 @@ func (c *call) message(serial string, name channelname.Name) *errcode.Error {
 }
 
 // versions serves GET /channels/{c}/messages/{serial}/versions.
-func (c *call) versions(serial string, name channelname.Name) *errcode.Error {
+func (c messageAPI) versions(serial string, name channelname.Name) *errcode.Error {
 	r, err := c.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
 	if err != nil {
 		return err
@@ -100,12 +103,12 @@ func (c *call) versions(serial string, name channelname.Name) *errcode.Error {
 	for i, d := range r.Deliveries {
 		items[i] = wire.Past{Of: d}
 	}
-	c.replyPast(items)
+	historyAPI{c.call}.replyPast(items)
 	return nil
 }
 
 // annotations serves GET /channels/{c}/messages/{serial}/annotations.
-func (c *call) annotations(serial string, name channelname.Name) *errcode.Error {
+func (c messageAPI) annotations(serial string, name channelname.Name) *errcode.Error {
 	q := frame.Lookup{What: frame.LookupAnnotations, Serial: serial}
 	r, err := c.listOf("annotations", name, q, auth.AnnotationSubscribe, auth.History)
 	if err != nil {
@@ -116,7 +119,7 @@ func (c *call) annotations(serial string, name channelname.Name) *errcode.Error 
 }
 
 // listOf asks for a page of what belongs to a message, the oldest first, and sets the links.
-func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (r frame.HistoryResult, err *errcode.Error) {
+func (c messageAPI) listOf(last string, name channelname.Name, q frame.Lookup, ops ...auth.OpSet) (r frame.HistoryResult, err *errcode.Error) {
 	if q.Limit, err = c.number("limit", limitDefault, 1, limitMax); err != nil {
 		return r, err
 	}
@@ -129,7 +132,7 @@ func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ..
 	if r, err = c.lookup(name, q, ops...); err != nil {
 		return r, err
 	}
-	c.countLookup(r.Deliveries...)
+	historyAPI{c.call}.countLookup(r.Deliveries...)
 	link := func(rel string, after int) {
 		v := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 		if after > 0 {
@@ -149,7 +152,7 @@ func (c *call) listOf(last string, name channelname.Name, q frame.Lookup, ops ..
 //
 // Up to 2.16, ably-js names no action but the serial: it sends updates there, and deletes as POST to …/delete. unnamed is the
 // action of such a message.
-func (c *call) change(serial string, name channelname.Name, unnamed wire.MessageAction) *errcode.Error {
+func (c messageAPI) change(serial string, name channelname.Name, unnamed wire.MessageAction) *errcode.Error {
 	id, body, format, err := c.toPublish(name, changeOps)
 	if err != nil {
 		return err
@@ -173,11 +176,11 @@ func (c *call) change(serial string, name channelname.Name, unnamed wire.Message
 	}
 	draft := ably.MessagesDraft(name.Channel(), in, false)
 	draft.Kind = gateway.KindEdit // also if the action could not be read
-	p, err := c.admit(id, draft)
+	p, err := c.publisher().admit(id, draft)
 	if err != nil {
 		return err
 	}
-	at, err := c.put(id, name, p)
+	at, err := c.publisher().put(id, name, p)
 	if err != nil {
 		return err
 	}
@@ -185,35 +188,8 @@ func (c *call) change(serial string, name channelname.Name, unnamed wire.Message
 	return nil
 }
 
-// put publishes what passed all checks.
-func (c *call) put(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
-	if err := c.address(id, name, &p); err != nil {
-		return "", err
-	}
-	published, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
-	return published.Serial, c.outcome(len(p.Messages), failure)
-}
-
-// address completes a publish for the Backend.
-func (c *call) address(id auth.Identity, name channelname.Name, p *frame.Publish) *errcode.Error {
-	if c.query.Get("_forceNack") == "true" {
-		return errcode.New(errcode.ForcedNack)
-	}
-	p.App, p.Name, p.Trace = id.App, name.Channel(), c.cfg.Tracer.Caller(c.r.Header)
-	return nil
-}
-
-// outcome counts the messages of a publish, or returns its error.
-func (c *call) outcome(messages int, failure error) *errcode.Error {
-	if failure != nil {
-		return c.backendError("publish", failure)
-	}
-	c.published.Add(uint64(messages))
-	return nil
-}
-
 // annotate serves POST /channels/{c}/messages/{serial}/annotations: the body is an array of annotations.
-func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
+func (c messageAPI) annotate(serial string, name channelname.Name) *errcode.Error {
 	id, body, format, err := c.toPublish(name, auth.AnnotationPublish)
 	if err != nil {
 		return err
@@ -231,16 +207,16 @@ func (c *call) annotate(serial string, name channelname.Name) *errcode.Error {
 }
 
 // putAnnotations publishes annotations, and gives the channelSerial they got.
-func (c *call) putAnnotations(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (p frame.Publish, serial string, err *errcode.Error) {
+func (c messageAPI) putAnnotations(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (p frame.Publish, serial string, err *errcode.Error) {
 	draft := ably.AnnotationsDraft(name.Channel(), in, tooMany)
 	hasID := draft.Publish.ID != ""
-	if p, err = c.admit(id, draft); err != nil {
+	if p, err = c.publisher().admit(id, draft); err != nil {
 		return p, "", err
 	}
 	if !hasID {
 		p.ID = cmp.Or(removalID(in, p.Messages), p.ID)
 	}
-	serial, err = c.put(id, name, p)
+	serial, err = c.publisher().put(id, name, p)
 	return p, serial, err
 }
 
@@ -260,7 +236,7 @@ func removalID(in []wire.Message, canonical []frame.Message) string {
 }
 
 // toPublish reads who sends something to be published, and the body if the sender has one of ops.
-func (c *call) toPublish(name channelname.Name, ops auth.OpSet) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
+func (c messageAPI) toPublish(name channelname.Name, ops auth.OpSet) (id auth.Identity, body []byte, format wire.Format, err *errcode.Error) {
 	if id, err = c.identify(c.r, c.query); err != nil {
 		return
 	}

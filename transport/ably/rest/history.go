@@ -29,8 +29,11 @@ type past struct {
 	skip   int
 }
 
+// historyAPI reads the history of a channel, and counts that usage.
+type historyAPI struct{ *call }
+
 // history serves GET /channels/{c}/messages, /history and /presence/history; last is the last segment.
-func (c *call) history(last string, name channelname.Name, of frame.Of) *errcode.Error {
+func (c historyAPI) history(last string, name channelname.Name, of frame.Of) *errcode.Error {
 	var keep func(*frame.Message) bool
 	if name.Qualifier == channelname.QualifierFilter && of == frame.OnlyMessages {
 		f, bad := filter.Decode(name.Filter)
@@ -50,7 +53,7 @@ func (c *call) history(last string, name channelname.Name, of frame.Of) *errcode
 }
 
 // replyPast answers with messages, in the form that the client knows.
-func (c *call) replyPast(items []wire.Past) {
+func (c historyAPI) replyPast(items []wire.Past) {
 	appendHistory := wire.AppendHistory
 	if c.v3 {
 		appendHistory = wire.AppendHistoryV3
@@ -64,7 +67,7 @@ const selectRounds = 20
 
 // pastPage is the page of a channel's history that the query asks for, and sets its links. keep selects messages; nil takes
 // all.
-func (c *call) pastPage(last string, name channelname.Name, of frame.Of, keep func(*frame.Message) bool) ([]wire.Past, *errcode.Error) {
+func (c historyAPI) pastPage(last string, name channelname.Name, of frame.Of, keep func(*frame.Message) bool) ([]wire.Past, *errcode.Error) {
 	id, err := c.allowed(auth.History, name.Resource())
 	if err != nil {
 		return nil, err
@@ -105,7 +108,7 @@ func (c *call) pastPage(last string, name channelname.Name, of frame.Of, keep fu
 }
 
 // countPast bills the messages or presence events of a response.
-func (c *call) countPast(items []wire.Past) {
+func (c historyAPI) countPast(items []wire.Past) {
 	bytes := 0
 	for _, item := range items {
 		if item.Of.Presence != nil {
@@ -118,7 +121,7 @@ func (c *call) countPast(items []wire.Past) {
 }
 
 // countLookup bills the result of a lookup that is returned to the client.
-func (c *call) countLookup(found ...*frame.Delivery) {
+func (c historyAPI) countLookup(found ...*frame.Delivery) {
 	for _, d := range found {
 		c.cfg.Backend.CountHistory(c.app, len(d.Messages), frame.Size(d.Messages))
 	}
@@ -176,7 +179,7 @@ func (p past) behind(d *frame.Delivery) *past {
 	return &p
 }
 
-func (c *call) readPast() (p past, err *errcode.Error) {
+func (c historyAPI) readPast() (p past, err *errcode.Error) {
 	p.limit = limitDefault
 	if p.limit, err = c.number("limit", limitDefault, 1, limitMax); err != nil {
 		return p, err
@@ -212,7 +215,7 @@ func (c *call) readPast() (p past, err *errcode.Error) {
 }
 
 // instant reads a parameter that is a time, in Unix milliseconds or in ISO 8601. It returns 0 if the parameter is absent.
-func (c *call) instant(key string) (int64, *errcode.Error) {
+func (c historyAPI) instant(key string) (int64, *errcode.Error) {
 	const latest = 1 << 53
 	text := c.query.Get(key)
 	if ms, ok := timestamp.Parse(text); ok {
@@ -240,7 +243,7 @@ func (c *call) number(key string, missing, least, most int) (int, *errcode.Error
 }
 
 // pastLink adds the link to a page of history.
-func (c *call) pastLink(rel, last string, p past) {
+func (c historyAPI) pastLink(rel, last string, p past) {
 	direction := "backwards"
 	if p.forwards {
 		direction = "forwards"

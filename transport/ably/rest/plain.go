@@ -12,7 +12,7 @@ import (
 
 // plain reads the message of a publish with enveloped=false: the body is its data; its other fields are headers or parameters.
 // It is for webhooks of other services, whose bodies are as they are.
-func (c *call) plain(app string) (wire.Message, *errcode.Error) {
+func (c publishAPI) plain(app string) (wire.Message, *errcode.Error) {
 	field := func(header, param string) string {
 		if v := c.r.Header.Get(header); v != "" {
 			return v

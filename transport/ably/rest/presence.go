@@ -41,8 +41,11 @@ type roster struct {
 	after            [2]string // connection and client of the last member before
 }
 
+// presenceAPI reads the members of channels.
+type presenceAPI struct{ *call }
+
 // presence serves GET /channels/{c}/presence.
-func (c *call) presence(_ string, name channelname.Name) *errcode.Error {
+func (c presenceAPI) presence(_ string, name channelname.Name) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -80,7 +83,7 @@ func (c *call) presence(_ string, name channelname.Name) *errcode.Error {
 
 // members gathers one page. Owners may answer with less than was asked for. room is how many bytes the members may still
 // have; they are taken off it.
-func (c *call) members(ctx context.Context, app, name string, p roster, room *int) (members []frame.Member, more bool, err *errcode.Error) {
+func (c presenceAPI) members(ctx context.Context, app, name string, p roster, room *int) (members []frame.Member, more bool, err *errcode.Error) {
 	for more = true; more && len(members) < p.limit; {
 		page, failure := c.cfg.Backend.Presence(ctx, app, name, frame.PresenceQuery{
 			AfterConn: p.after[0], After: p.after[1], Limit: p.limit - len(members), ClientID: p.clientID, ConnID: p.connID,
@@ -105,7 +108,7 @@ func (c *call) members(ctx context.Context, app, name string, p roster, room *in
 }
 
 // rosterLink adds the link to a page of members.
-func (c *call) rosterLink(rel string, p roster) {
+func (c presenceAPI) rosterLink(rel string, p roster) {
 	q := url.Values{"limit": {strconv.Itoa(p.limit)}}
 	set := func(key, value string) {
 		if value != "" {
@@ -134,7 +137,7 @@ func parseMember(text string) (after [2]string, err *errcode.Error) {
 
 // presenceBatch serves GET /presence?channels=a,b: the members of several channels at once. Clients of version 2 expect
 // an error when one of them fails.
-func (c *call) presenceBatch() *errcode.Error {
+func (c presenceAPI) presenceBatch() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -183,7 +186,7 @@ func distinct(names []string) []string {
 }
 
 // presenceOf is one channel's part of a batch: all of its members, if there is still room for them.
-func (c *call) presenceOf(id *auth.Identity, given string, room *int) (r wire.PresenceOf) {
+func (c presenceAPI) presenceOf(id *auth.Identity, given string, room *int) (r wire.PresenceOf) {
 	r.Channel = given
 	name, err := channelname.Parse(given)
 	if err == nil {

@@ -12,8 +12,13 @@ import (
 	"innkeeper/transport/gateway"
 )
 
+// publishAPI checks messages and publishes them to one channel. The other resources publish through it.
+type publishAPI struct{ *call }
+
+func (c *call) publisher() publishAPI { return publishAPI{c} }
+
 // publish serves POST /channels/{c}/messages.
-func (c *call) publish(given string, name channelname.Name) *errcode.Error {
+func (c publishAPI) publish(given string, name channelname.Name) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -64,7 +69,7 @@ func mayBePublishedOn(name channelname.Name) *errcode.Error {
 }
 
 // messages reads what is to be published: a message or several as JSON, msgpack or a form, or the data alone.
-func (c *call) messages(app string) (in []wire.Message, tooMany bool, err *errcode.Error) {
+func (c publishAPI) messages(app string) (in []wire.Message, tooMany bool, err *errcode.Error) {
 	if c.query.Get("enveloped") == "false" {
 		m, err := c.plain(app)
 		return []wire.Message{m}, false, err
@@ -89,7 +94,7 @@ func (c *call) messages(app string) (in []wire.Message, tooMany bool, err *errco
 const changeOps = auth.MessageUpdateOwn | auth.MessageUpdateAny | auth.MessageDeleteOwn | auth.MessageDeleteAny
 
 // readPublish makes an admitted publish of messages that were read, for one channel.
-func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (frame.Publish, *errcode.Error) {
+func (c publishAPI) readPublish(id auth.Identity, name channelname.Name, in []wire.Message, tooMany bool) (frame.Publish, *errcode.Error) {
 	draft := ably.MessagesDraft(name.Channel(), in, tooMany)
 	p := draft.Publish
 	p.MsgSerial, p.Ephemeral = frame.NoSerial, c.query.Get("ephemeral") == "true"
@@ -101,7 +106,7 @@ func (c *call) readPublish(id auth.Identity, name channelname.Name, in []wire.Me
 }
 
 // admit applies the gateway's checks. Messages without IDs get a random base, so that the reply can name it.
-func (c *call) admit(id auth.Identity, draft gateway.Draft) (frame.Publish, *errcode.Error) {
+func (c publishAPI) admit(id auth.Identity, draft gateway.Draft) (frame.Publish, *errcode.Error) {
 	draft.Context = c.r.Context()
 	err := c.cfg.Admission.Admit(&id, draft)
 	if err == nil && draft.Publish.ID == "" {
@@ -112,7 +117,7 @@ func (c *call) admit(id auth.Identity, draft gateway.Draft) (frame.Publish, *err
 
 // onBehalf is the connection that a publish is for, "" where it is for none, and who publishes then: the client of that
 // connection. All messages name the same one, or none does; a connectionId beside the key is its.
-func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, string, *errcode.Error) {
+func (c publishAPI) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, string, *errcode.Error) {
 	key := ""
 	for i := range in {
 		if i > 0 && in[i].ConnectionKey != key {
@@ -144,4 +149,31 @@ func (c *call) onBehalf(id auth.Identity, in []wire.Message) (auth.Identity, str
 		return id, "", errcode.Errorf(errcode.BadClientID, "connectionKey belongs to another client")
 	}
 	return id, of.ID, nil
+}
+
+// put publishes what passed all checks.
+func (c publishAPI) put(id auth.Identity, name channelname.Name, p frame.Publish) (serial string, err *errcode.Error) {
+	if err := c.address(id, name, &p); err != nil {
+		return "", err
+	}
+	published, failure := c.cfg.Backend.Publish(c.r.Context(), p.App, p.Name, p)
+	return published.Serial, c.outcome(len(p.Messages), failure)
+}
+
+// address completes a publish for the Backend.
+func (c publishAPI) address(id auth.Identity, name channelname.Name, p *frame.Publish) *errcode.Error {
+	if c.query.Get("_forceNack") == "true" {
+		return errcode.New(errcode.ForcedNack)
+	}
+	p.App, p.Name, p.Trace = id.App, name.Channel(), c.cfg.Tracer.Caller(c.r.Header)
+	return nil
+}
+
+// outcome counts the messages of a publish, or returns its error.
+func (c publishAPI) outcome(messages int, failure error) *errcode.Error {
+	if failure != nil {
+		return c.backendError("publish", failure)
+	}
+	c.handler.published.Add(uint64(messages))
+	return nil
 }

@@ -130,7 +130,7 @@ func (c *call) failWith(err *errcode.Error, body func(wire.Format) []byte) {
 	if c.r.Header.Get("Origin") != "" {
 		c.format = wire.JSON
 	}
-	c.failed.Add(1)
+	c.handler.failed.Add(1)
 	head := c.w.Header()
 	head.Set("X-Ably-Errorcode", strconv.Itoa(err.Code))
 	head.Set("X-Ably-Errormessage", headerText(err.Message))
@@ -149,7 +149,7 @@ func (h *Handler) Fail(w http.ResponseWriter, r *http.Request, err *errcode.Erro
 		return
 	}
 	format := replyFormat(r.Header.Values("Accept"), r.URL.Query().Get("format"))
-	(&call{Handler: h, w: w, r: r, format: format}).fail(err)
+	(&call{handler: h, cfg: &h.cfg, w: w, r: r, format: format}).fail(err)
 }
 
 // headerText is text as a header can hold it: short, printable, ASCII.

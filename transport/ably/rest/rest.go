@@ -140,9 +140,10 @@ func (h *Handler) Stats() Stats {
 	return Stats{Requests: h.requests.Load(), Failed: h.failed.Load(), Published: h.published.Load()}
 }
 
-// call is one request on its way.
+// call is one request on its way. It has what all resources share: credentials, parameters, the body and the reply.
 type call struct {
-	*Handler
+	handler *Handler
+	cfg     *Config
 	w       http.ResponseWriter
 	r       *http.Request
 	query   url.Values
@@ -165,14 +166,14 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	h.requests.Add(1)
 	c, err := h.newCall(w, r)
-	if err == nil && !c.time() {
+	if err == nil && !(router{c}).time() {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			exchange.Acknowledge(r.Context())
 		}
 		ctx, done := h.cfg.Watch.Context(r.Context())
 		defer done()
 		c.r = r.WithContext(ctx)
-		err = standing.Explain(ctx, h.trusted(c.route))
+		err = standing.Explain(ctx, h.trusted(router{c}.route))
 	}
 	c.served(err)
 	if err != nil {
@@ -193,7 +194,7 @@ func (h *Handler) newCall(w http.ResponseWriter, r *http.Request) (*call, *errco
 	if r.URL.RawQuery != "" {
 		query, bad = url.ParseQuery(r.URL.RawQuery)
 	}
-	c := &call{Handler: h, w: w, r: r, query: query}
+	c := &call{handler: h, cfg: &h.cfg, w: w, r: r, query: query}
 	c.format = replyFormat(r.Header.Values("Accept"), query.Get("format"))
 	if text := query.Get("envelope"); text != "" {
 		if f, ok := wire.ParseFormat(text); ok {
@@ -243,8 +244,11 @@ func clientVersion(header, param string) (int, *errcode.Error) {
 	return v, nil
 }
 
+// router finds the resource that a request is for.
+type router struct{ *call }
+
 // time answers GET /time, which nobody has to be trusted for; false: something else was asked.
-func (c *call) time() bool {
+func (c router) time() bool {
 	if c.r.URL.EscapedPath() != "/time" || c.r.Method != http.MethodGet && c.r.Method != http.MethodHead {
 		return false
 	}
@@ -257,52 +261,52 @@ func (c *call) time() bool {
 var subresources = map[string]bool{"messages": true, "history": true, "presence": true, "objects": true, "object": true}
 
 // route finds what the request is for. A known path with another method is not found either.
-func (c *call) route() *errcode.Error {
+func (c router) route() *errcode.Error {
 	get := c.r.Method == http.MethodGet || c.r.Method == http.MethodHead
 	path := c.r.URL.EscapedPath()
 	switch {
 	case path == "/channels" && get:
-		return c.list()
+		return channelAPI{c.call}.list()
 	case path == "/presence" && get:
-		return c.presenceBatch()
+		return presenceAPI{c.call}.presenceBatch()
 	case path == "/messages" && c.r.Method == http.MethodPost:
-		return c.batch()
+		return batchAPI{c.call}.batch()
 	case path == "/stats" && get && c.cfg.Stats != nil:
-		return c.stats()
+		return statsAPI{c.call}.stats()
 	case path == "/stats" && c.r.Method == http.MethodPost && c.cfg.Fixtures != nil:
-		return c.addStats()
+		return statsAPI{c.call}.addStats()
 	case path == "/apps" && c.r.Method == http.MethodPost && c.cfg.Apps:
-		return c.createApp()
+		return appAPI{c.call}.createApp()
 	}
 	if rest, ok := strings.CutPrefix(path, "/keys/"); ok {
-		return c.keys(rest)
+		return tokenAPI{c.call}.keys(rest)
 	}
 	if rest, ok := strings.CutPrefix(path, "/apps/"); ok && c.r.Method == http.MethodDelete && c.cfg.Apps {
-		return c.deleteApp(rest)
+		return appAPI{c.call}.deleteApp(rest)
 	}
 	if rest, ok := strings.CutPrefix(path, "/chat/v"); ok {
-		return c.serveChat(rest)
+		return chatAPI{c.call}.serveChat(rest)
 	}
 	rest, ok := strings.CutPrefix(path, "/channels/")
 	if !ok || rest == "" {
 		return c.notFound()
 	}
 	if name, ok := strings.CutSuffix(rest, "/messages"); ok && c.r.Method == http.MethodPost {
-		return c.onChannel(name, c.publish)
+		return c.onChannel(name, publishAPI{c.call}.publish)
 	}
 	if name, ok := strings.CutSuffix(rest, "/publish"); ok && c.r.Method == http.MethodPost && !hasSubresource(name) {
-		return c.onChannel(name, c.publish) // the path that the Ruby SDK uses
+		return c.onChannel(name, publishAPI{c.call}.publish) // the path that the Ruby SDK uses
 	}
 	if name, ok := strings.CutSuffix(rest, "/presence/history"); ok && get && !hasSubresource(name) {
 		return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
-			return c.history("history", name, frame.OnlyPresence)
+			return historyAPI{c.call}.history("history", name, frame.OnlyPresence)
 		})
 	}
 	if name, ok := strings.CutSuffix(rest, "/presence"); ok && get && !hasSubresource(name) {
-		return c.onChannel(name, c.presence)
+		return c.onChannel(name, presenceAPI{c.call}.presence)
 	}
 	if name, below, ok := strings.Cut(rest, "/messages/"); ok && name != "" {
-		if serve, ok := c.ofMessage(below); ok {
+		if serve, ok := (messageAPI{c.call}).ofMessage(below); ok {
 			return c.onChannel(name, serve)
 		}
 		return c.notFound()
@@ -310,12 +314,12 @@ func (c *call) route() *errcode.Error {
 	for _, last := range []string{"messages", "history"} {
 		if name, ok := strings.CutSuffix(rest, "/"+last); ok && get && !hasSubresource(name) {
 			return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
-				return c.history(last, name, frame.OnlyMessages)
+				return historyAPI{c.call}.history(last, name, frame.OnlyMessages)
 			})
 		}
 	}
 	if get && !hasSubresource(rest) {
-		return c.onChannel(rest, c.details)
+		return c.onChannel(rest, channelAPI{c.call}.details)
 	}
 	return c.notFound()
 }
@@ -336,7 +340,7 @@ func (c *call) notFound() *errcode.Error {
 }
 
 // onChannel runs do for the channel that an escaped name means.
-func (c *call) onChannel(escaped string, do func(given string, name channelname.Name) *errcode.Error) *errcode.Error {
+func (c router) onChannel(escaped string, do func(given string, name channelname.Name) *errcode.Error) *errcode.Error {
 	given, bad := url.PathUnescape(escaped)
 	if bad != nil {
 		return errcode.Errorf(errcode.BadChannelName, "invalid channel name: %v", bad)
@@ -378,9 +382,9 @@ func (h *Handler) identify(r *http.Request, query url.Values) (auth.Identity, *e
 
 // identify says who sends the request, and so for whom it is counted.
 func (c *call) identify(r *http.Request, query url.Values) (auth.Identity, *errcode.Error) {
-	id, err := c.Handler.identify(r, query)
+	id, err := c.handler.identify(r, query)
 	if err == nil {
-		c.bind(r, &c.grant, id)
+		c.handler.bind(r, &c.grant, id)
 	}
 	if err == nil && c.app == "" {
 		c.app = id.App

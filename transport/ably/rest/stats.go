@@ -8,8 +8,11 @@ import (
 	"innkeeper/transport/errcode"
 )
 
+// statsAPI authorizes requests for usage statistics.
+type statsAPI struct{ *call }
+
 // stats serves GET /stats: what the app had open and did, per minute or a longer unit.
-func (c *call) stats() *errcode.Error {
+func (c statsAPI) stats() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	if err != nil {
 		return err
@@ -29,7 +32,7 @@ func (c *call) stats() *errcode.Error {
 }
 
 // addStats serves POST /stats: intervals that the test of a client wants to read back.
-func (c *call) addStats() *errcode.Error {
+func (c statsAPI) addStats() *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	switch {
 	case err != nil:

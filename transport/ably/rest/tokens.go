@@ -16,8 +16,11 @@ import (
 // nonceLeeway is how much longer than needed a nonce is remembered: clocks of nodes differ.
 const nonceLeeway = time.Minute
 
+// tokenAPI issues and revokes tokens.
+type tokenAPI struct{ *call }
+
 // keys serves POST /keys/{keyName}/requestToken and …/revokeTokens.
-func (c *call) keys(rest string) *errcode.Error {
+func (c tokenAPI) keys(rest string) *errcode.Error {
 	escaped, action, _ := strings.Cut(rest, "/")
 	keyName, bad := url.PathUnescape(escaped)
 	if bad != nil || c.r.Method != http.MethodPost || c.cfg.Authority == nil {
@@ -34,7 +37,7 @@ func (c *call) keys(rest string) *errcode.Error {
 
 // countToken counts the request as one for a token. Keys that do not exist have nobody to count for. What the app may ask for
 // per second is spent later, by requests that prove to have the key: its name is no secret.
-func (c *call) countToken(keyName string) {
+func (c tokenAPI) countToken(keyName string) {
 	c.forToken = true
 	app, id, _ := strings.Cut(keyName, ".")
 	if _, ok := c.cfg.Keys.Lookup(app, id); ok {
@@ -71,7 +74,7 @@ func (c *call) replyDocument(status int, v any) *errcode.Error {
 	return nil
 }
 
-func (c *call) requestToken(keyName string) *errcode.Error {
+func (c tokenAPI) requestToken(keyName string) *errcode.Error {
 	c.countToken(keyName)
 	text, err := c.document()
 	if err != nil {
@@ -137,7 +140,7 @@ type resultError struct {
 	StatusCode int    `json:"statusCode"`
 }
 
-func (c *call) revokeTokens(keyName string) *errcode.Error {
+func (c tokenAPI) revokeTokens(keyName string) *errcode.Error {
 	if err := c.mayRevoke(keyName); err != nil {
 		return err
 	}
@@ -192,7 +195,7 @@ func (c *call) revokeTokens(keyName string) *errcode.Error {
 }
 
 // mayRevoke asks for the key itself, and that its tokens can be revoked.
-func (c *call) mayRevoke(keyName string) *errcode.Error {
+func (c tokenAPI) mayRevoke(keyName string) *errcode.Error {
 	id, err := c.identify(c.r, c.query)
 	switch {
 	case err != nil:
