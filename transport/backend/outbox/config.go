@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
-	"regexp"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,7 +15,7 @@ import (
 const (
 	DefaultBatchSize    = 1000
 	DefaultPollInterval = 300 * time.Millisecond
-	MaxBatchSize        = 10_000
+	MaxBatchSize        = pgclient.MaxOutboxBatch
 	MaxPartitions       = 4096
 )
 
@@ -39,17 +38,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-const identifier = `(?:[\pL_][\pL\pN_$]*|"(?:[^"\x00]|"")+")`
-
-var tableForm = regexp.MustCompile(`^` + identifier + `(?:\.` + identifier + `){0,2}$`)
-
-// CheckTable reports whether a name can be placed in a statement. As in SQL, a name without quotes is folded to lower case.
-func CheckTable(name string) error {
-	if !tableForm.MatchString(name) {
-		return fmt.Errorf(`%q is not a table name; it must look like outbox, app.outbox or "Outbox"`, name)
-	}
-	return nil
-}
+// CheckTable reports whether a name can be placed in a statement.
+func CheckTable(name string) error { return pgclient.CheckTable(name) }
 
 // CheckDSN reports what is wrong with a connection string, without repeating it.
 func CheckDSN(dsn string) error {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/centrifugo/settings"
+	"innkeeper/transport/internal/pgclient"
 )
 
 type consumer struct {
@@ -44,15 +44,15 @@ func (c *conversion) outboxes(consumers []consumer) (list []any) {
 
 func (c *conversion) outbox(key string, from consumer) map[string]any {
 	p := from.Postgres
-	if err := outbox.CheckDSN(p.DSN); err != nil {
+	if _, err := pgclient.ParseDSN(p.DSN); err != nil {
 		c.refuse(key+".dsn", "%v", err)
 	}
-	if err := outbox.CheckTable(p.Table); err != nil {
+	if err := pgclient.CheckTable(p.Table); err != nil {
 		c.refuse(key+".outbox_table_name", "%v", err)
 	}
 	o := map[string]any{"id": from.Name, "dsn": p.DSN, "table": p.Table}
 	for name, value := range map[string]any{
-		"partitions": p.Partitions, "batch_size": min(p.SelectLimit, outbox.MaxBatchSize), "poll_interval": p.PollInterval.String(),
+		"partitions": p.Partitions, "batch_size": min(p.SelectLimit, pgclient.MaxOutboxBatch), "poll_interval": p.PollInterval.String(),
 		"notification_channel": p.NotificationChannel, "notification_dsn": p.NotificationDSN,
 	} {
 		if value != 0 && value != "" && value != "0s" {
