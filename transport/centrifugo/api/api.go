@@ -19,9 +19,9 @@ import (
 	"innkeeper/transport/centrifugo/codes"
 	"innkeeper/transport/centrifugo/grant"
 	"innkeeper/transport/centrifugo/pbstruct"
+	"innkeeper/transport/centrifugo/publication"
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/centrifugo/streams"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/exchange"
@@ -40,7 +40,7 @@ const (
 
 // Channels asks the owners of channels. *gateway.Channels implements it.
 type Channels interface {
-	streams.Channels
+	publication.Channels
 	Publish(ctx context.Context, app, name string, p frame.Publish) (frame.Published, error)
 	StartPublish(ctx context.Context, app, name string, p frame.Publish) (wait func() (frame.Published, error), err error)
 	List(ctx context.Context, app string, after frame.Position, prefix string, limit int) ([]frame.Listed, *frame.Position, error)

@@ -16,7 +16,6 @@ import (
 	"innkeeper/transport/centrifugo/permission"
 	"innkeeper/transport/centrifugo/publication"
 	"innkeeper/transport/centrifugo/settings"
-	"innkeeper/transport/centrifugo/streams"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/inflight"
 )
@@ -45,7 +44,9 @@ func (s scope) options(channel string, enabled func(*settings.ChannelOptions) bo
 
 func hasPresence(o *settings.ChannelOptions) bool { return o.Presence }
 
-func (s scope) reader() streams.Reader { return streams.Reader{Channels: s.Channels, App: s.ID} }
+func (s scope) reader() publication.Reader {
+	return publication.Reader{Channels: s.Channels, App: s.ID}
+}
 
 // decodeBytes returns the base64 variant of a field if it is set, and otherwise the plain one.
 func decodeBytes(plain []byte, encoded string) ([]byte, error) {
@@ -139,7 +140,7 @@ func history(ctx context.Context, s scope, r *historyRequest) (*historyResult, e
 	if _, err := s.options(r.Channel, (*settings.ChannelOptions).HasHistory); err != nil {
 		return nil, err
 	}
-	found, err := s.reader().History(ctx, r.Channel, streams.Query{Since: r.Since.toProtocol(), Limit: int(r.Limit), Reverse: r.Reverse}, s.forJSON)
+	found, err := s.reader().History(ctx, r.Channel, publication.Query{Since: r.Since.toProtocol(), Limit: int(r.Limit), Reverse: r.Reverse}, s.forJSON)
 	if err != nil {
 		return nil, err
 	}

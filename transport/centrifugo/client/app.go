@@ -14,7 +14,6 @@ import (
 
 	"innkeeper/transport/auth/issuers"
 	"innkeeper/transport/centrifugo/codes"
-	"innkeeper/transport/centrifugo/origins"
 	"innkeeper/transport/centrifugo/proxy"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/token"
@@ -51,7 +50,7 @@ type policy struct {
 
 	settings           *settings.Settings
 	proxies            *proxy.Set
-	origins            origins.List
+	origins            settings.Origins
 	connectionTokens   *token.Verifier
 	subscriptionTokens *token.Verifier
 	routes             map[string]route
@@ -91,7 +90,7 @@ func (a *App) Update(s *settings.Settings, proxies *proxy.Set) error {
 
 func newPolicy(s *settings.Settings, keys *token.RemoteKeys) (p *policy, err error) {
 	p = &policy{settings: s}
-	if p.origins, err = origins.Compile(s.Client.AllowedOrigins); err != nil {
+	if p.origins, err = settings.CompileOrigins(s.Client.AllowedOrigins); err != nil {
 		return nil, err
 	}
 	if p.connectionTokens, p.subscriptionTokens, err = token.NewVerifiers(s, keys); err != nil {

@@ -6,7 +6,7 @@ import (
 	"github.com/centrifugal/protocol"
 
 	"innkeeper/transport/centrifugo/permission"
-	"innkeeper/transport/centrifugo/streams"
+	"innkeeper/transport/centrifugo/publication"
 )
 
 func checkPresenceAccess(x exchange, channel string) error {
@@ -26,7 +26,7 @@ func presence(x exchange, r *protocol.PresenceRequest) error {
 	if err := checkPresenceAccess(x, r.Channel); err != nil {
 		return err
 	}
-	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+	read(x, func(ctx context.Context, channels publication.Reader) (*protocol.Reply, error) {
 		clients, err := channels.Presence(ctx, r.Channel, !x.codec.Protobuf)
 		return &protocol.Reply{Presence: &protocol.PresenceResult{Presence: clients}}, err
 	})
@@ -37,7 +37,7 @@ func presenceStats(x exchange, r *protocol.PresenceStatsRequest) error {
 	if err := checkPresenceAccess(x, r.Channel); err != nil {
 		return err
 	}
-	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+	read(x, func(ctx context.Context, channels publication.Reader) (*protocol.Reply, error) {
 		stats, err := channels.PresenceStats(ctx, r.Channel)
 		return &protocol.Reply{PresenceStats: stats}, err
 	})
@@ -54,11 +54,11 @@ func history(x exchange, r *protocol.HistoryRequest) error {
 	case !ch.MayReadHistory(x.client(ch.Name, x.subscription(ch.Name))):
 		return errMayNotReadHistory
 	}
-	q := streams.Query{Since: r.Since, Limit: int(r.Limit), Reverse: r.Reverse}
+	q := publication.Query{Since: r.Since, Limit: int(r.Limit), Reverse: r.Reverse}
 	if limit := x.settings.Client.HistoryMaxPublicationLimit; limit > 0 && (q.Limit < 0 || q.Limit > limit) {
 		q.Limit = limit
 	}
-	read(x, func(ctx context.Context, channels streams.Reader) (*protocol.Reply, error) {
+	read(x, func(ctx context.Context, channels publication.Reader) (*protocol.Reply, error) {
 		result, err := channels.History(ctx, ch.Name, q, !x.codec.Protobuf)
 		return &protocol.Reply{History: result}, err
 	})
@@ -77,13 +77,13 @@ func rpc(x exchange, r *protocol.RPCRequest) {
 }
 
 // read answers a command from the owner of a channel.
-func read(x exchange, f func(context.Context, streams.Reader) (*protocol.Reply, error)) {
+func read(x exchange, f func(context.Context, publication.Reader) (*protocol.Reply, error)) {
 	answer(x, func() (*protocol.Reply, error) {
 		ctx, cancel := context.WithTimeout(x.app.ctx, clusterTimeout)
 		defer cancel()
 		ctx, end := x.app.cfg.Gateway.Config().Inflight.Begin(ctx)
 		defer end()
-		return f(ctx, streams.Reader{Channels: x.app.cfg.Gateway.Channels(), App: x.app.cfg.App})
+		return f(ctx, publication.Reader{Channels: x.app.cfg.Gateway.Channels(), App: x.app.cfg.App})
 	})
 }
 

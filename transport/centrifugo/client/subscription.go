@@ -12,7 +12,6 @@ import (
 	"innkeeper/transport/centrifugo/grant"
 	"innkeeper/transport/centrifugo/permission"
 	"innkeeper/transport/centrifugo/publication"
-	"innkeeper/transport/centrifugo/tagfilter"
 	"innkeeper/transport/centrifugo/wire"
 	"innkeeper/transport/gateway"
 )
@@ -102,11 +101,11 @@ func planSubscription(x exchange, p subscriptionPlan) (gateway.AttachRequest, er
 	}
 	options := &gateway.AttachOptions{NoMemberSync: true, Data: sub, Recovery: planRecovery(x, p, sub)}
 	if r.Tf != nil {
-		filter, err := tagfilter.Compile(r.Tf)
+		filter, err := compileTagFilter(r.Tf)
 		if err != nil || !ch.AllowTagsFilter {
 			return attach, codes.BadRequest
 		}
-		options.Selector = &tagfilter.Selector{Filter: filter}
+		options.Selector = &tagSelector{filter}
 	}
 	options.Deltas = r.Tf == nil && r.Delta == "fossil" && slices.Contains(ch.AllowedDeltaTypes, r.Delta)
 	if options.OnThrottle = gateway.LossDetach; sub.ServerSide { // only a reconnect restores it

@@ -1,5 +1,5 @@
 // Package publication converts between Centrifugo's publications and client information and the messages and members that all
-// dialects share.
+// dialects share. Its Reader reads a channel's history and presence in that form, for clients and for the server API.
 //
 // Tags are stored as extras.headers. What only the server may state, such as a publisher's connection info, is stored below
 // extras.privileged, which clients of other dialects cannot set without the matching capability.

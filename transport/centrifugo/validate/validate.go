@@ -3,7 +3,6 @@
 package validate
 
 import (
-	"innkeeper/transport/centrifugo/origins"
 	"innkeeper/transport/centrifugo/proxy"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/token"
@@ -14,7 +13,7 @@ func Settings(s *settings.Settings) error {
 	if _, err := proxy.New(s, proxy.Options{}); err != nil {
 		return err
 	}
-	if _, err := origins.Compile(s.Client.AllowedOrigins); err != nil {
+	if _, err := settings.CompileOrigins(s.Client.AllowedOrigins); err != nil {
 		return err
 	}
 	_, _, err := token.NewVerifiers(s, nil)

@@ -5,7 +5,6 @@ import (
 	"github.com/centrifugal/protocol/cfjson"
 
 	"innkeeper/channel/frame"
-	"innkeeper/transport/centrifugo/fossil"
 	"innkeeper/transport/centrifugo/publication"
 	"innkeeper/transport/gateway"
 )
@@ -67,7 +66,7 @@ func (s *publicationSequence) append(dst []*protocol.Publication, d *frame.Deliv
 func (s *publicationSequence) compress(p *protocol.Publication, asDelta bool) {
 	whole := p.Data
 	if asDelta && s.base != nil {
-		if delta := fossil.Create(s.base, whole, s.json); delta != nil {
+		if delta := fossilDelta(s.base, whole, s.json); delta != nil {
 			p.Data, p.Delta = delta, true
 		}
 	}

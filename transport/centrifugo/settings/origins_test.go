@@ -1,9 +1,9 @@
-package origins
+package settings
 
 import "testing"
 
 func TestOrigins(t *testing.T) {
-	origins, err := Compile([]string{"https://*.Example.com", "http://localhost:{3000,808?}", "https://node[1-3].test"})
+	origins, err := CompileOrigins([]string{"https://*.Example.com", "http://localhost:{3000,808?}", "https://node[1-3].test"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -15,7 +15,7 @@ func TestOrigins(t *testing.T) {
 			t.Errorf("%q: want %v", origin, want)
 		}
 	}
-	if _, err := Compile([]string{"https://{a"}); err == nil {
+	if _, err := CompileOrigins([]string{"https://{a"}); err == nil {
 		t.Error("an unbalanced pattern was accepted")
 	}
 }

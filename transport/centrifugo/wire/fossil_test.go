@@ -1,4 +1,4 @@
-package fossil
+package wire
 
 import (
 	"bytes"
@@ -16,10 +16,10 @@ func TestCutsAreAligned(t *testing.T) {
 	if utf8.Valid(fdelta.Create(base, target)) {
 		t.Fatal("the example no longer cuts a character")
 	}
-	if delta := Create(base, target, true); delta == nil || !utf8.Valid(delta) {
+	if delta := fossilDelta(base, target, true); delta == nil || !utf8.Valid(delta) {
 		t.Errorf("delta %q", delta)
 	}
-	if delta := Create(base, []byte("1"), true); delta != nil {
+	if delta := fossilDelta(base, []byte("1"), true); delta != nil {
 		t.Errorf("delta %q is longer than its target", delta)
 	}
 }
@@ -30,7 +30,7 @@ func FuzzTextDelta(f *testing.F) {
 	f.Add("ą", "Ѕ") // they differ only in the first byte
 	f.Fuzz(func(t *testing.T, a, b string) {
 		base, target := []byte(padding+a+padding+b), []byte(strings.ToValidUTF8(padding+b+padding+a+padding, "?"))
-		delta := Create(base, target, true)
+		delta := fossilDelta(base, target, true)
 		if delta == nil {
 			return
 		}

@@ -1,34 +1,38 @@
-// Package tagfilter evaluates the filters with which subscribers select publications by their tags.
-package tagfilter
+package client
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"math/big"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/centrifugal/protocol"
 
 	"innkeeper/actor/std/plural"
+	"innkeeper/channel/frame"
+	"innkeeper/transport/centrifugo/publication"
 )
 
-// MaxNodes bounds the size of a filter, because a shard evaluates it for every publication.
-const MaxNodes = 256
+// maxFilterNodes bounds the size of a filter, because a shard evaluates it for every publication.
+const maxFilterNodes = 256
 
-// Filter reports whether a publication with the given tags is delivered.
-type Filter func(tags map[string]string) bool
+// tagFilter reports whether a publication with the given tags is delivered.
+type tagFilter func(tags map[string]string) bool
 
-// Compile validates a filter.
-func Compile(root *protocol.FilterNode) (Filter, error) {
-	budget := MaxNodes
-	return compile(root, &budget)
+// compileTagFilter validates a filter.
+func compileTagFilter(root *protocol.FilterNode) (tagFilter, error) {
+	budget := maxFilterNodes
+	return compileFilterNode(root, &budget)
 }
 
-func compile(n *protocol.FilterNode, budget *int) (Filter, error) {
+func compileFilterNode(n *protocol.FilterNode, budget *int) (tagFilter, error) {
 	if *budget--; *budget < 0 {
-		return nil, fmt.Errorf("the filter has more than %d nodes", MaxNodes)
+		return nil, fmt.Errorf("the filter has more than %d nodes", maxFilterNodes)
 	}
 	if n == nil {
 		return nil, errors.New("a node is null")
@@ -36,10 +40,10 @@ func compile(n *protocol.FilterNode, budget *int) (Filter, error) {
 	if n.Op == "" {
 		return compileComparison(n)
 	}
-	children := make([]Filter, len(n.Nodes))
+	children := make([]tagFilter, len(n.Nodes))
 	for i, child := range n.Nodes {
 		var err error
-		if children[i], err = compile(child, budget); err != nil {
+		if children[i], err = compileFilterNode(child, budget); err != nil {
 			return nil, err
 		}
 	}
@@ -68,7 +72,7 @@ var textComparisons = map[string]func(tag, operand string) bool{
 // numberComparisons lists the accepted results of big.Rat.Cmp.
 var numberComparisons = map[string][]int{"gt": {1}, "gte": {0, 1}, "lt": {-1}, "lte": {-1, 0}}
 
-func compileComparison(n *protocol.FilterNode) (Filter, error) {
+func compileComparison(n *protocol.FilterNode) (tagFilter, error) {
 	key, operand, operands := n.Key, n.Val, n.Vals
 	takesList, takesNothing := n.Cmp == "in" || n.Cmp == "nin", n.Cmp == "ex" || n.Cmp == "nex"
 	if takesList != (len(operands) > 0) || (takesList || takesNothing) != (operand == "") || key == "" && !takesNothing {
@@ -113,4 +117,32 @@ func parseDecimal(text string) *big.Rat {
 	}
 	value, _ := new(big.Rat).SetString(text)
 	return value
+}
+
+// tagSelector applies a filter to messages. It implements gateway.Selector.
+type tagSelector struct{ filter tagFilter }
+
+// Selects reports whether the filter matches the tags of a message.
+func (s *tagSelector) Selects(m *frame.Message) bool { return s.filter(tagsOf(m)) }
+
+// recentTags holds the tags of the latest messages, because every subscriber with a filter examines the same message in turn.
+var (
+	recentTags [32]atomic.Pointer[parsedTags]
+	tagsSeed   = maphash.MakeSeed()
+)
+
+type parsedTags struct {
+	name   string
+	extras []byte
+	tags   map[string]string
+}
+
+func tagsOf(m *frame.Message) map[string]string {
+	slot := &recentTags[maphash.Bytes(tagsSeed, m.Extras)%uint64(len(recentTags))]
+	p := slot.Load()
+	if p == nil || p.name != m.Name || !bytes.Equal(p.extras, m.Extras) {
+		p = &parsedTags{m.Name, bytes.Clone(m.Extras), publication.Tags(m)}
+		slot.Store(p)
+	}
+	return p.tags
 }

@@ -1,5 +1,4 @@
-// Package fossil creates deltas in Fossil's format that can travel in JSON strings.
-package fossil
+package wire
 
 import (
 	"bytes"
@@ -9,9 +8,9 @@ import (
 	"github.com/centrifugal/fdelta"
 )
 
-// Create returns a delta from base to target, or nil if it would not be shorter than target. If text is set, target must be valid
-// UTF-8, and so is the delta.
-func Create(base, target []byte, text bool) []byte {
+// fossilDelta returns a delta in Fossil's format from base to target, or nil if it would not be shorter than target. If text is set,
+// target must be valid UTF-8, and so is the delta, which can then travel in a JSON string.
+func fossilDelta(base, target []byte, text bool) []byte {
 	delta := fdelta.Create(base, target)
 	if text && !utf8.Valid(delta) {
 		delta = alignCuts(delta, target)

@@ -1,5 +1,4 @@
-// Package streams reads the history and the presence of channels, for clients and for the server API.
-package streams
+package publication
 
 import (
 	"context"
@@ -9,7 +8,6 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/transport/centrifugo/codes"
-	"innkeeper/transport/centrifugo/publication"
 )
 
 // maxHistorySize bounds the publications of one history result.
@@ -25,7 +23,7 @@ type Channels interface {
 	PresenceCounts(ctx context.Context, app, name string) (frame.PresenceCounts, error)
 }
 
-// Reader reads the channels of one app. Its errors are of type *codes.Error. For forJSON, see publication.Decode.
+// Reader reads the channels of one app. Its errors are of type *codes.Error. For forJSON, see Decode.
 type Reader struct {
 	Channels Channels
 	App      string
@@ -65,7 +63,7 @@ func (r Reader) History(ctx context.Context, channel string, q Query, forJSON bo
 			if size += frame.Size(d.Messages); size > maxHistorySize {
 				return nil, errHistoryTooLarge
 			}
-			batch := publication.From(d, forJSON)
+			batch := From(d, forJSON)
 			if q.Reverse {
 				slices.Reverse(batch)
 			}
@@ -88,7 +86,7 @@ func (r Reader) Presence(ctx context.Context, channel string, forJSON bool) (map
 	}
 	clients := make(map[string]*protocol.ClientInfo, len(members))
 	for i := range members {
-		member := publication.Info(&members[i], forJSON)
+		member := Info(&members[i], forJSON)
 		if !member.Listed {
 			continue
 		}

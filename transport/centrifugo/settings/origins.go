@@ -1,5 +1,4 @@
-// Package origins matches the Origin header against the patterns of a Centrifugo app.
-package origins
+package settings
 
 import (
 	"fmt"
@@ -8,15 +7,15 @@ import (
 	"strings"
 )
 
-// List is the compiled client.allowed_origins.
-type List []*regexp.Regexp
+// Origins is the compiled client.allowed_origins.
+type Origins []*regexp.Regexp
 
 // globSyntax translates *, ?, {a,b}, [a-z] and [!a-z] after regexp.QuoteMeta.
 var globSyntax = strings.NewReplacer(`\*`, `.*`, `\?`, `.`, `\{`, `(?:`, `\}`, `)`, `,`, `|`, `\[!`, `[^`, `\[`, `[`, `\]`, `]`)
 
-// Compile compiles glob patterns, which ignore case.
-func Compile(patterns []string) (List, error) {
-	var list List
+// CompileOrigins compiles glob patterns, which ignore case.
+func CompileOrigins(patterns []string) (Origins, error) {
+	var list Origins
 	for _, pattern := range patterns {
 		compiled, err := regexp.Compile(`(?i)^(?:` + globSyntax.Replace(regexp.QuoteMeta(pattern)) + `)$`)
 		if err != nil {
@@ -28,6 +27,6 @@ func Compile(patterns []string) (List, error) {
 }
 
 // Allows reports whether a request with this Origin header may connect. Clients other than browsers send none.
-func (l List) Allows(origin string) bool {
+func (l Origins) Allows(origin string) bool {
 	return origin == "" || slices.ContainsFunc(l, func(pattern *regexp.Regexp) bool { return pattern.MatchString(origin) })
 }

@@ -1,4 +1,4 @@
-package tagfilter
+package client
 
 import (
 	"strings"
@@ -12,12 +12,12 @@ import (
 
 var tags = map[string]string{"s": "hello", "n": "9007199254740993"}
 
-func parse(text string) (Filter, error) {
+func parse(text string) (tagFilter, error) {
 	var root protocol.FilterNode
 	if err := cfjson.Unmarshal([]byte(text), &root, 0); err != nil {
 		return nil, err
 	}
-	return Compile(&root)
+	return compileTagFilter(&root)
 }
 
 func TestMatching(t *testing.T) {
@@ -44,7 +44,7 @@ func TestMatching(t *testing.T) {
 		`{"op":"not","nodes":[` + no + `]}`:                true,
 	} {
 		filter, err := parse(text)
-		if err != nil || (&Selector{filter}).Selects(&message) != want {
+		if err != nil || (&tagSelector{filter}).Selects(&message) != want {
 			t.Errorf("%s: %v, want %v", text, err, want)
 		}
 	}
@@ -55,7 +55,7 @@ func TestInvalidFilters(t *testing.T) {
 	for _, text := range []string{
 		`{}`, `{"key":"s","cmp":"eq"}`, `{"cmp":"eq","val":"a"}`, `{"key":"s","cmp":"in"}`, `{"key":"s","cmp":"ex","val":"a"}`,
 		`{"key":"s","cmp":"like","val":"a"}`, `{"op":"and"}`, `{"op":"xor","nodes":[` + leaf + `]}`, `{"op":"not","nodes":[null]}`,
-		`{"op":"or","nodes":[` + strings.Repeat(leaf+",", MaxNodes) + leaf + `]}`,
+		`{"op":"or","nodes":[` + strings.Repeat(leaf+",", maxFilterNodes) + leaf + `]}`,
 	} {
 		if _, err := parse(text); err == nil {
 			t.Errorf("%.80s was accepted", text)
