@@ -1,45 +1,10 @@
 package ably
 
 import (
-	"fmt"
 	"testing"
 
-	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 )
-
-// Whatever numbers a hand-written client gives to different messages, each is published under its own ID and acknowledged.
-func TestReusedMsgSerialsLoseNothing(t *testing.T) {
-	counter := make([]int64, 3*maxRecentFrames)
-	for i := range counter {
-		counter[i] = int64(i % (2 * maxRecentFrames))
-	}
-	for name, numbers := range map[string][]int64{
-		"always 0": {0, 0, 0, 0, 0}, "always 7": {7, 7, 7}, "decreasing": {5, 3, 1}, "restarting": {0, 1, 2, 1, 2, 3}, "wrapping": counter,
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble(t, func(t *testing.T, w *world, format string) {
-				c := w.connect(format)
-				defer c.close()
-				for i, msgSerial := range numbers {
-					c.publish("room", msgSerial, fmt.Sprint("message ", i))
-					if pm := c.expect(wire.ActionAck); pm.MsgSerial != msgSerial || pm.Count != 1 {
-						t.Errorf("message %d is answered with %d, %d", i, pm.MsgSerial, pm.Count)
-					}
-				}
-				published := heardOf[*frame.Publish](w.owner)
-				if len(published) != len(numbers) {
-					t.Fatalf("%d of %d are published", len(published), len(numbers))
-				}
-				for i := 1; i < len(published); i++ {
-					if before, p := published[i-1], published[i]; p.MsgSerial <= before.MsgSerial || p.ID == before.ID {
-						t.Errorf("an owner would drop %s (%d) after %s (%d)", p.ID, p.MsgSerial, before.ID, before.MsgSerial)
-					}
-				}
-			})
-		})
-	}
-}
 
 func TestMsgSerialsThatAreTrusted(t *testing.T) {
 	type step struct {

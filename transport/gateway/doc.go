@@ -90,8 +90,8 @@
 //
 // # Tests
 //
-// transport/gateway tests its interface through a test dialect, and transport/ably tests its behavior in depth with a fake owner. To
-// measure a change, run scripts/bench compare --baseline PROGRAM or go test -run '^$' -bench 'Fanout|IdleConnection' ./transport/ably.
+// transport/gateway tests its interface through a test dialect, and cmd/internal/testkit/gatewaytest tests it in depth with a fake owner. To
+// measure a change, run scripts/bench compare --baseline PROGRAM, or go test -run '^$' -bench 'Fanout|IdleConnection' in that package.
 //
 // # Adding a dialect
 //

@@ -1,5 +1,5 @@
-// Package wholenode tests that the same rules hold in every dialect and on every transport. It also tests Centrifugo's client protocol
-// frame by frame. It runs whole nodes on an in-memory network with fake time.
+// Package wholenode tests features end to end, on whole nodes with an in-memory network and fake time. It covers apps, billing, backups,
+// workers, Centrifugo's client protocol, and the rules that hold in every dialect and on every transport.
 //
 // # Longer runs
 //
