@@ -87,7 +87,7 @@ func (s *Store) reportDamage(e *engine, cause error) {
 	s.mu.Unlock()
 	if first {
 		s.opt.Log.Error("message store: corruption detected; rebuilding the store from its readable data and from replicas", "dir", s.opt.Dir, "err", cause.Error())
-		s.rouse()
+		s.wake.Raise()
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 // A deletion in Pebble only adds a tombstone. The deleted value stays in its table until a compaction rewrites that table, which may
@@ -225,9 +227,7 @@ func (e *engine) awaitRemovals(ctx context.Context) error {
 		if len(obsolete) == 0 {
 			return syncDir(e.files, e.files.opt.Dir)
 		}
-		select {
-		case <-time.After(removalPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, removalPoll) {
 			return ctx.Err()
 		}
 	}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"innkeeper/actor/std/wakeup"
 )
 
 // format is that of the rows. An archive of another one is refused.
@@ -61,7 +63,7 @@ type Store struct {
 	lock    *pebble.Lock  // of the directory
 	closing chan struct{} // closed by Close
 	ended   chan error    // receives the result of closing the database when the writer has ended
-	wake    chan struct{} // holds one token when there is something for the writer
+	wake    wakeup.Signal // holds one token when there is something for the writer
 
 	commitBegan  atomic.Pointer[time.Time] // nil while the writer is idle
 	stored       atomic.Bool               // publishes were written since the last Reclaim
@@ -119,7 +121,7 @@ func Open(opt Options) (*Store, error) {
 		opt.Fatal = func(err error) { panic(err) }
 	}
 	s := &Store{
-		opt: opt, closing: make(chan struct{}), ended: make(chan error, 1), wake: make(chan struct{}, 1), reclaiming: make(semaphore, 1),
+		opt: opt, closing: make(chan struct{}), ended: make(chan error, 1), wake: wakeup.New(), reclaiming: make(semaphore, 1),
 		groups: map[string]Usage{}, marks: map[string][]byte{},
 	}
 	err := opt.FS.MkdirAll(opt.Dir, 0o700) // Pebble would let other users read it
@@ -150,15 +152,8 @@ func (s *Store) Close() error {
 		return ErrClosed
 	}
 	close(s.closing)
-	s.rouse()
+	s.wake.Raise()
 	return errors.Join(<-s.ended, s.lock.Close())
-}
-
-func (s *Store) rouse() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
 }
 
 // Range is a part of a channel's publishes. The zero Range is all of them.

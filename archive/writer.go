@@ -93,7 +93,7 @@ func (s *Store) enqueue(o op) error {
 	}
 	s.queue = append(s.queue, o)
 	s.waiting += o.size
-	s.rouse()
+	s.wake.Raise()
 	return nil
 }
 

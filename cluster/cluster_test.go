@@ -248,7 +248,7 @@ func TestSilentLeaderCostsNoOther(t *testing.T) {
 		w.net.Isolate(w.nodes[victim].host.IP())
 		for range 2 * asksMax {
 			for _, id := range rest {
-				w.nodes[id].renew.leaderChanged.poke() // each time that raft changes its mind
+				w.nodes[id].renew.leaderChanged.Raise() // each time that raft changes its mind
 			}
 			time.Sleep(retryEvery)
 		}

@@ -25,7 +25,7 @@ func newCoreNode(e *env, self *localMember) (*coreNode, error) {
 	agent, err := gossip.New(gossip.Config{
 		Self: link.Peer(e.me), Advertise: e.cfg.GossipAdvertise, Listener: e.cfg.GossipListener, Packets: e.cfg.GossipPacket,
 		Net: e.cfg.Net, Logger: e.log, Seeds: e.cfg.Join, Members: n.memberAddrs, RejoinEvery: e.cfg.RejoinEvery,
-		ClusterID: self.clusterID, Changed: e.wake.reconciler.poke,
+		ClusterID: self.clusterID, Changed: e.wake.reconciler.Raise,
 	})
 	if err != nil {
 		return nil, err

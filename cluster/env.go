@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/protocol"
 )
@@ -20,7 +21,7 @@ type env struct {
 	count counters
 
 	// wake has the signal of each component's loop.
-	wake struct{ reconciler, coordinator, renewer, notifier nudge }
+	wake struct{ reconciler, coordinator, renewer, notifier wakeup.Signal }
 
 	ctx   context.Context // ends with Stop
 	tasks sync.WaitGroup  // Stop waits for them
@@ -30,15 +31,15 @@ type env struct {
 
 func newEnv(ctx context.Context, cfg Config) *env {
 	e := &env{cfg: cfg, me: Peer{cfg.NodeID, cfg.BootID}, log: cfg.Logger, ctx: ctx}
-	e.wake.reconciler, e.wake.coordinator, e.wake.renewer, e.wake.notifier = newNudge(), newNudge(), newNudge(), newNudge()
+	e.wake.reconciler, e.wake.coordinator, e.wake.renewer, e.wake.notifier = wakeup.New(), wakeup.New(), wakeup.New(), wakeup.New()
 	return e
 }
 
 // stateChanged wakes the loops that act on the links and on the view.
 func (e *env) stateChanged() {
-	e.wake.notifier.poke()
-	e.wake.renewer.poke()
-	e.wake.coordinator.poke()
+	e.wake.notifier.Raise()
+	e.wake.renewer.Raise()
+	e.wake.coordinator.Raise()
 }
 
 // server is this node as a Raft server.

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/protocol"
 )
@@ -91,10 +92,7 @@ func (g *gatewayNode) follow() {
 		}
 		g.turn.Add(1)
 		g.failure.Store(new(err.Error()))
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryEvery):
-		}
+		sleep.For(ctx, retryEvery)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 const (
@@ -25,9 +27,6 @@ func awaitIdleLinks(ctx context.Context, nodes []string, queueDelay func(ctx con
 		} else if needed--; needed == 0 {
 			return
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
+		sleep.Until(ctx, tick.C)
 	}
 }

@@ -3,7 +3,8 @@ package cluster
 import (
 	"context"
 	"slices"
-	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 // leave has this boot's death committed, and then transfers leadership if this node leads. It takes at most LeaveTimeout.
@@ -15,10 +16,7 @@ func (r *renewer) leave() {
 		if err == nil && (a.verdict == verdictGranted || a.verdict == verdictDead) {
 			break
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(retryEvery):
-		}
+		sleep.For(ctx, retryEvery)
 	}
 	others := slices.DeleteFunc(r.cfg.Log.View().core().live(), func(p Peer) bool { return p.Node == r.me.Node })
 	if ctx.Err() == nil && r.cfg.Log.IsLeader() && len(others) > 0 {

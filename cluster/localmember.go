@@ -67,7 +67,7 @@ func (m *localMember) leaseHeld() bool {
 // endLease gives up the lease permanently.
 func (m *localMember) endLease() {
 	m.lease.end()
-	m.wake.notifier.poke()
+	m.wake.notifier.Raise()
 }
 
 // markDead records that this boot's membership is over.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/wire"
 )
@@ -102,10 +103,7 @@ func (p progress) awaitAll(ctx context.Context, questions map[string]*question) 
 				if _, err := p.links.Request(ctx, node, kindReady, body); err == nil {
 					return
 				}
-				select {
-				case <-ctx.Done():
-				case <-time.After(retryEvery):
-				}
+				sleep.For(ctx, retryEvery)
 			}
 		})
 	}

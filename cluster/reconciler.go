@@ -42,7 +42,7 @@ func (r *reconciler) run() {
 		case <-r.wake.reconciler:
 		case <-r.cfg.Log.Changed():
 		case <-r.cfg.Log.LeaderChanged():
-			r.renew.leaderChanged.poke()
+			r.renew.leaderChanged.Raise()
 		case <-ticks:
 			ticks = ticker.Next()
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/protocol"
 )
@@ -26,7 +27,7 @@ type renewer struct {
 	policy leasePolicy
 	twins  *twinDetector
 
-	leaderChanged nudge
+	leaderChanged wakeup.Signal
 	results       chan renewed
 
 	// Owned by run.
@@ -64,7 +65,7 @@ type renewed struct {
 func newRenewer(e *env, self *localMember, policy leasePolicy, twins *twinDetector) *renewer {
 	return &renewer{
 		env: e, self: self, policy: policy, twins: twins,
-		leaderChanged: newNudge(), results: make(chan renewed, asksMax), asking: map[string]int{},
+		leaderChanged: wakeup.New(), results: make(chan renewed, asksMax), asking: map[string]int{},
 	}
 }
 
@@ -167,7 +168,7 @@ func (r *renewer) giveBack() {
 	r.urgent.on = false
 	r.log.Warn("lease released: most members refuse this node")
 	r.self.lease.giveBack(r.cfg.Boottime())
-	r.wake.notifier.poke()
+	r.wake.notifier.Raise()
 	r.soon(retryEvery)
 }
 
@@ -331,6 +332,6 @@ func (r *renewer) granted(res renewed) {
 		r.self.returned.Store(new(time.Now())) // before anybody sees the lease
 	}
 	if r.self.lease.grant(res.ticket, min(a.ttl, r.cfg.LeaseTTL)) {
-		r.wake.notifier.poke()
+		r.wake.notifier.Raise()
 	}
 }

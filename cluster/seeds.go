@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/gossip"
 )
 
@@ -40,7 +41,7 @@ func (d *seedDirectory) run(self *localMember, obstacle func() string) {
 		}
 		found.nodes = gossip.WithoutForeign(found.nodes, self.clusterID())
 		if was := d.latest.Swap(&found); !slices.Equal(was.nodes, found.nodes) {
-			self.wake.reconciler.poke()
+			self.wake.reconciler.Raise()
 		}
 		if time.Now().After(warnAt) && self.ctx.Err() == nil {
 			warnAt = time.Now().Add(gossip.WarnEvery)
@@ -51,10 +52,8 @@ func (d *seedDirectory) run(self *localMember, obstacle func() string) {
 				self.log.Warn("this gateway node cannot join the cluster", "reason", reason)
 			}
 		}
-		select {
-		case <-self.ctx.Done():
+		if !sleep.Until(self.ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }

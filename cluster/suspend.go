@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 // reasonMax bounds the reason that a suspended node gives the leader.
@@ -26,10 +28,8 @@ func (c *Cluster) Suspend(ctx context.Context, reason string) {
 	defer tick.Stop()
 	for {
 		fenced := !c.self.observedLease.Load() // one more tick follows, in which the clients are sent away
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 		if fenced && c.renew.resign(ctx, reason) {
 			return
@@ -40,5 +40,5 @@ func (c *Cluster) Suspend(ctx context.Context, reason string) {
 // Rejoin ends a suspension: the observer is told DeclaredDead, and the node starts again under a new boot id.
 func (c *Cluster) Rejoin() {
 	c.self.suspension.Store(nil)
-	c.wake.notifier.poke()
+	c.wake.notifier.Raise()
 }

@@ -103,7 +103,7 @@ func (t *twinDetector) probe() {
 		t.mu.Lock()
 		t.asking = false
 		t.mu.Unlock()
-		t.wake.renewer.poke()
+		t.wake.renewer.Raise()
 	})
 }
 

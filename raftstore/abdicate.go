@@ -47,7 +47,7 @@ func (s *Store) abdicate(reason abdication, successors []string) (successor stri
 		return ""
 	}
 	s.gate.closing.fire()
-	nudge(s.leaderMoved)
+	s.leaderMoved.Raise()
 	var best raft.Server
 	term := s.Term()
 	for _, voter := range s.node.OtherVoters() {
@@ -72,7 +72,7 @@ func (s *Store) Reinstate() { s.reinstate(badDisk) }
 func (s *Store) reinstate(reason abdication) {
 	before := s.gate.closed.bits.And(^uint32(reason))
 	if before == uint32(reason) {
-		nudge(s.leaderMoved)
+		s.leaderMoved.Raise()
 	}
 }
 

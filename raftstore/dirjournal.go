@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"innkeeper/actor/std/durable"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
@@ -103,7 +104,7 @@ func (j *dirJournal) create() error {
 	}
 	w, err := journal.Create(file)
 	if err == nil {
-		err = syncDir(filepath.Dir(j.path))
+		err = durable.SyncDir(filepath.Dir(j.path))
 	}
 	if err == nil {
 		err = j.update(func(tx *bbolt.Tx) error { return putJournalKey(tx, w.Key(), true) })

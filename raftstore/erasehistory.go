@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/raftstore/internal/boltfile"
 )
 
@@ -49,9 +50,7 @@ func compactBefore(ctx context.Context, s *Store, index uint64) error {
 	usual := s.raft.ReloadableConfig()
 	defer s.raft.ReloadConfig(usual) // it is valid
 	for range snapshotsKept {
-		select {
-		case <-time.After(compactDelay):
-		case <-ctx.Done():
+		if !sleep.For(ctx, compactDelay) {
 			return ctx.Err()
 		}
 		short := usual

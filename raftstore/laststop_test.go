@@ -6,13 +6,15 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/actor/std/wakeup"
 )
 
 // slowDisk writes no part of a snapshot before the Store is cut off.
 type slowDisk struct {
 	*MemDisk
 	store *Store
-	began chan struct{} // cap 1
+	began wakeup.Signal
 }
 
 type slowSession struct {
@@ -36,14 +38,14 @@ func (s *slowSession) Create(version raft.SnapshotVersion, index, term uint64, c
 }
 
 func (k *slowSink) Write(b []byte) (int, error) {
-	nudge(k.disk.began)
+	k.disk.began.Raise()
 	<-k.disk.store.stream.Done()
 	return k.SnapshotSink.Write(b)
 }
 
 // A stop does not wait for a snapshot that takes long, and is no failure of the disk.
 func TestStopDuringSnapshot(t *testing.T) {
-	disk := &slowDisk{MemDisk: NewMemDisk(), began: make(chan struct{}, 1)}
+	disk := &slowDisk{MemDisk: NewMemDisk(), began: wakeup.New()}
 	s := openOne(t, disk, testPartitions)
 	disk.store = s
 	ctx, cancel := context.WithCancel(t.Context())

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -27,7 +28,7 @@ type Levels struct {
 	stored  Level         // in force according to the disk; constant after the start
 	seen    Level         // in force at the last call of applied; owned by Raft's FSM goroutine
 	fallen  bool          // the row was below that level; owned by the same goroutine
-	changed chan struct{} // cap 1, for run: the members or the level in force changed
+	changed wakeup.Signal // cap 1, for run: the members or the level in force changed
 }
 
 // InForce is the level in force, as far as this node knows.
@@ -143,7 +144,7 @@ func (l *Levels) applied() {
 	fallen := recorded < int(view.Level)
 	if fallen && !l.fallen {
 		l.store.log.Warn("feature level was lowered in the partition log; this node keeps the higher one", "lowered_to", recorded, "feature_level", int(view.Level))
-		nudge(l.changed)
+		l.changed.Raise()
 	}
 	l.fallen = fallen
 	if view.Level <= l.seen {
@@ -155,7 +156,7 @@ func (l *Levels) applied() {
 		return
 	}
 	l.store.stream.CloseOlder(int(view.Level))
-	nudge(l.changed)
+	l.changed.Raise()
 }
 
 // run announces this node, keeps the level in force on its disk and in the log, and on the leader forgets nodes that are gone.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/ring"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -175,11 +176,7 @@ func (m *Membership) found(init []byte) {
 			}
 			m.store.log.Debug("feature level of the new cluster not committed yet", "error", err)
 		}
-		t := time.NewTimer(foundEvery)
-		select {
-		case <-t.C:
-		case <-m.store.ctx.Done():
-			t.Stop()
+		if !sleep.For(m.store.ctx, foundEvery) {
 			return
 		}
 	}

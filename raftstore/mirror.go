@@ -57,6 +57,6 @@ func (m *Mirroring) install(fetched *fsm.Image) {
 		s.onApplied(notes{placement: changes.Placement, tables: changes.Tables})
 	}
 	if changes.Leader {
-		nudge(s.leaderMoved)
+		s.leaderMoved.Raise()
 	}
 }

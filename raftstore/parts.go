@@ -1,11 +1,13 @@
 package raftstore
 
+import "innkeeper/actor/std/wakeup"
+
 func (s *Store) initParts() {
 	s.channels = Channels{store: s}
 	s.events = Events{store: s}
-	s.tables = Tables{store: s, changed: make(chan struct{}, 1)}
+	s.tables = Tables{store: s, changed: wakeup.New()}
 	s.membership = Membership{store: s, transferring: make(chan struct{}, 1)}
-	s.levels = Levels{store: s, changed: make(chan struct{}, 1)}
+	s.levels = Levels{store: s, changed: wakeup.New()}
 	s.workers = WorkerLog{store: s}
 	s.mirroring = Mirroring{store: s}
 	s.trimmer = trimmer{store: s}

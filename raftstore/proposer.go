@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/event"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -42,8 +43,8 @@ type proposer struct {
 	spawn func(fn func())
 	stats *counters
 
-	wake  chan struct{} // cap 1: there is something to send
-	moved chan struct{} // cap 1: leader or table changed, a retry may do better now
+	wake  wakeup.Signal // cap 1: there is something to send
+	moved wakeup.Signal // cap 1: leader or table changed, a retry may do better now
 
 	mu     sync.Mutex
 	parts  map[uint32]*queue // guarded by mu, as all below
@@ -79,7 +80,7 @@ type draft struct {
 }
 
 func (p *proposer) init() {
-	p.wake, p.moved = make(chan struct{}, 1), make(chan struct{}, 1)
+	p.wake, p.moved = wakeup.New(), wakeup.New()
 	p.parts = map[uint32]*queue{}
 }
 
@@ -125,7 +126,7 @@ func (p *proposer) propose(part uint32, epoch uint64, t event.Transition, done f
 	wake := first || p.urgent
 	p.mu.Unlock()
 	if wake {
-		nudge(p.wake)
+		p.wake.Raise()
 	}
 	if len(over) > 0 {
 		p.spawn(func() { p.finish(over, ErrEpochOver) })
@@ -203,7 +204,7 @@ func (p *proposer) expedite() {
 	p.mu.Lock()
 	p.urgent = true
 	p.mu.Unlock()
-	nudge(p.wake)
+	p.wake.Raise()
 }
 
 // take makes a batch: one record of what waits in each partition, up to the size of a batch.
@@ -357,7 +358,7 @@ func (p *proposer) leaderMoved() {
 		p.abort()
 	}
 	p.mu.Unlock()
-	nudge(p.moved)
+	p.moved.Raise()
 }
 
 // expire tells those that wait under an epoch which is over by the table applied here.
@@ -375,7 +376,7 @@ func (p *proposer) expire() {
 		}
 		p.expirePart(part, current)
 	}
-	nudge(p.moved)
+	p.moved.Raise()
 }
 
 // expirePart ends the epochs of part before current.
@@ -388,12 +389,4 @@ func (p *proposer) expirePart(part uint32, current uint64) {
 	}
 	p.mu.Unlock()
 	p.finish(items, ErrEpochOver)
-}
-
-// nudge sends without waiting: whoever reads c will look again anyway if it is full.
-func nudge(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"innkeeper/actor/std/durable"
 )
 
 // keyDiscarded of the stable store holds the reason why the Raft state was discarded, until the node has caught up with a leader.
@@ -107,7 +109,7 @@ func replaceState(path string, m manifest, fill func(Disk) error) error {
 	staging := filepath.Join(path, stagingDir)
 	err := stageState(staging, m, fill)
 	if err == nil && exists(filepath.Join(path, journalFile)) {
-		err = errors.Join(enableJournal(staging), syncDir(staging))
+		err = errors.Join(enableJournal(staging), durable.SyncDir(staging))
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(staging))
@@ -115,7 +117,7 @@ func replaceState(path string, m manifest, fill func(Disk) error) error {
 	if err := os.Rename(staging, filepath.Join(path, pendingDir)); err != nil {
 		return err
 	}
-	if err := syncDir(path); err != nil {
+	if err := durable.SyncDir(path); err != nil {
 		return err
 	}
 	return finishReplacement(path)
@@ -156,11 +158,11 @@ func finishReplacement(path string) error {
 	}
 	if exists(old) {
 		replaced, older := filepath.Join(path, replacedDir), filepath.Join(path, olderDir)
-		if err := errors.Join(syncDir(old), os.RemoveAll(older), renameIfExists(replaced, older), os.Rename(old, replaced)); err != nil {
+		if err := errors.Join(durable.SyncDir(old), os.RemoveAll(older), renameIfExists(replaced, older), os.Rename(old, replaced)); err != nil {
 			return err
 		}
 	}
-	if err := syncDir(path); err != nil {
+	if err := durable.SyncDir(path); err != nil {
 		return err
 	}
 	return os.RemoveAll(pending)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"innkeeper/actor/std/durable"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -173,7 +174,7 @@ func restoreInto(read func(tmp string) (*fsm.State, error), dir string, add Addi
 		err = os.RemoveAll(tmp)
 	}
 	if err == nil {
-		err = syncDir(dir)
+		err = durable.SyncDir(dir)
 	}
 	return node, s.Cluster().ID, err
 }
@@ -203,7 +204,7 @@ func moveAll(from, to string) error {
 		}
 	}
 	if err == nil {
-		err = syncDir(to)
+		err = durable.SyncDir(to)
 	}
 	if err == nil {
 		err = os.Rename(filepath.Join(from, nodeFile), filepath.Join(to, nodeFile))

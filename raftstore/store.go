@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/internal/leadership"
 	"innkeeper/raftstore/internal/observe"
@@ -55,11 +56,11 @@ type Store struct {
 	trimmer    trimmer
 	reads      reads
 
-	leaderChanged  chan struct{} // cap 1, for LeaderChanged
-	changed        chan struct{} // cap 1, for Changed
-	membersChanged chan struct{} // cap 1, from the FSM to saveRepairState
-	leaderMoved    chan struct{} // cap 1, from raft's observer to watch
-	placed         chan struct{} // cap 1, from the FSM to watch
+	leaderChanged  wakeup.Signal // cap 1, for LeaderChanged
+	changed        wakeup.Signal // cap 1, for Changed
+	membersChanged wakeup.Signal // cap 1, from the FSM to saveRepairState
+	leaderMoved    wakeup.Signal // cap 1, from raft's observer to watch
+	placed         wakeup.Signal // cap 1, from the FSM to watch
 	advanced       signal        // an entry was applied
 
 	ctx     context.Context // ends when stopping begins
@@ -87,8 +88,8 @@ func Open(config Config) (*Store, error) {
 	}
 	s := &Store{
 		config: config, log: config.Logger,
-		leaderChanged: make(chan struct{}, 1), changed: make(chan struct{}, 1),
-		leaderMoved: make(chan struct{}, 1), placed: make(chan struct{}, 1), membersChanged: make(chan struct{}, 1),
+		leaderChanged: wakeup.New(), changed: wakeup.New(),
+		leaderMoved: wakeup.New(), placed: wakeup.New(), membersChanged: wakeup.New(),
 		stopped: make(chan struct{}), calls: raftnet.NewQuietTransport(config.CommitTimeout),
 	}
 	s.initParts()
@@ -233,11 +234,11 @@ func (s *Store) startRaft() error {
 		switch o.Data.(type) {
 		case raft.RaftState, raft.LeaderObservation:
 			s.calls.Release()
-			nudge(s.leaderMoved)
+			s.leaderMoved.Raise()
 		}
 		return false
 	}))
-	nudge(s.leaderMoved) // what happened before the observer was there
+	s.leaderMoved.Raise() // what happened before the observer was there
 	s.started.Store(true)
 	return nil
 }

@@ -137,7 +137,7 @@ func (v survey) run(ctx context.Context) {
 }
 
 func (v survey) finish(lost bool) {
-	nudge(v.store.membersChanged)
+	v.store.membersChanged.Raise()
 	if v.discarded != "" {
 		_ = v.store.disk.Set(keyDiscarded, nil) // a failure stops the store
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -17,7 +18,7 @@ type Tables struct {
 	store   *Store
 	clock   logClock
 	applied signal        // fired after each batch with table commands
-	changed chan struct{} // cap 1, for Changed
+	changed wakeup.Signal // cap 1, for Changed
 }
 
 // ErrExists refuses a Put with IfAbsent.

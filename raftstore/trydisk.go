@@ -1,6 +1,10 @@
 package raftstore
 
-import "time"
+import (
+	"time"
+
+	"innkeeper/actor/std/sleep"
+)
 
 // triesPerTimeout is how often, per Config.DiskTimeout, a leader looks whether it has to try its disk.
 const triesPerTimeout = 5
@@ -16,10 +20,8 @@ func (s *Store) tryDisk() {
 	tick := time.NewTicker(s.config.DiskTimeout / triesPerTimeout)
 	defer tick.Stop()
 	for last := uint64(0); ; last = s.raft.LastIndex() {
-		select {
-		case <-s.ctx.Done():
+		if !sleep.Until(s.ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 		if s.IsLeader() && s.raft.CommitIndex() < last {
 			_ = s.writeProbe() // a failure stops the node

@@ -44,17 +44,17 @@ func (s *Store) onApplied(n notes) {
 	s.stats.entries.Add(n.entries)
 	s.stats.bytes.Add(n.bytes)
 	if n.placement {
-		nudge(s.placed)
-		nudge(s.levels.changed)
+		s.placed.Raise()
+		s.levels.changed.Raise()
 	}
 	if n.placement || n.servers {
-		nudge(s.membersChanged)
+		s.membersChanged.Raise()
 	}
 	if n.tables {
 		s.tables.clock.saw(s.tables.clockMs(), time.Now())
 		s.levels.applied()
 		s.tables.applied.fire()
-		nudge(s.tables.changed)
+		s.tables.changed.Raise()
 	}
 	if n.placement || n.tables {
 		s.mirroring.wake()
@@ -91,11 +91,11 @@ func (s *Store) watch(known string) {
 			}
 			s.channels.proposer.leaderMoved()
 			s.mirroring.changed.fire()
-			nudge(s.leaderChanged)
+			s.leaderChanged.Raise()
 		case <-s.placed:
 			known = s.remember(known, s.View().ClusterID)
 			s.channels.proposer.expire()
-			nudge(s.changed)
+			s.changed.Raise()
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/archive"
 )
 
@@ -230,9 +231,7 @@ func (t *transfer) flush() error {
 		if !errors.Is(err, archive.ErrBusy) {
 			return err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-t.ctx.Done():
+		if !sleep.For(t.ctx, 10*time.Millisecond) {
 			return t.ctx.Err()
 		}
 	}

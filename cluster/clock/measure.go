@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 const (
@@ -23,12 +25,7 @@ const (
 func (c *Clock) Run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for sleep.Until(ctx, timer.C) {
 		c.measure(ctx)
 		if c.Settled() {
 			timer.Reset(measureEvery)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"innkeeper/actor/std/parallel"
 )
 
 // reportTTL is how long a peer's report counts. A node repeats its report every second while it has a problem, and for as long again
@@ -78,25 +80,13 @@ func decodeMessage(b []byte) (message, error) {
 
 // exchange sends a request to all nodes and returns the conditions of those that respond before ctx ends.
 func exchange(ctx context.Context, ask AskFunc, nodes []string, request message) map[string]Condition {
-	var (
-		mu        sync.Mutex
-		all       sync.WaitGroup
-		responses = map[string]Condition{}
-	)
-	for _, node := range nodes {
-		all.Go(func() {
-			body, err := ask(ctx, node, request.encode())
-			if err != nil {
-				return
-			}
-			if response, err := decodeMessage(body); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				responses[node] = response.condition
-			}
-		})
+	bodies, errs := parallel.Map(nodes, func(node string) ([]byte, error) { return ask(ctx, node, request.encode()) })
+	responses := map[string]Condition{}
+	for i, node := range nodes {
+		if response, err := decodeMessage(bodies[i]); errs[i] == nil && err == nil {
+			responses[node] = response.condition
+		}
 	}
-	all.Wait()
 	return responses
 }
 

@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"innkeeper/actor/std/sleep"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/secure"
 )
@@ -62,7 +64,7 @@ type Agent struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	tasks  sync.WaitGroup
-	wake   chan struct{} // capacity 1: there are events, or the metadata has changed
+	wake   wakeup.Signal // capacity 1: there are events, or the metadata has changed
 
 	addr       atomic.Pointer[netip.AddrPort]
 	meta       atomic.Pointer[Meta]
@@ -85,7 +87,7 @@ func New(cfg Config) (*Agent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cluster: gossip address to advertise: %w", err)
 	}
-	a := &Agent{cfg: cfg, wake: make(chan struct{}, 1), events: map[string]*Node{}, foreign: map[string]bool{}}
+	a := &Agent{cfg: cfg, wake: wakeup.New(), events: map[string]*Node{}, foreign: map[string]bool{}}
 	a.ctx, a.cancel = context.WithCancel(context.Background())
 	a.addr.Store(&addrs[0])
 	a.nodes.Store(new([]Node))
@@ -133,7 +135,7 @@ func (a *Agent) Addr() netip.AddrPort { return *a.addr.Load() }
 // Announce replaces this node's metadata.
 func (a *Agent) Announce(m Meta) {
 	if *a.meta.Swap(&m) != m {
-		a.signal()
+		a.wake.Raise()
 	}
 }
 
@@ -161,13 +163,6 @@ func (a *Agent) Unanswered() []string {
 // Stats reads the counters.
 func (a *Agent) Stats() Stats {
 	return Stats{Foreign: a.count.foreign.Load(), Packets: a.count.packets.Load(), SendErrors: a.count.sendErrors.Load()}
-}
-
-func (a *Agent) signal() {
-	select {
-	case a.wake <- struct{}{}:
-	default:
-	}
 }
 
 // openList creates a memberlist for the current address. Except in Start, listMu is held.
@@ -246,12 +241,7 @@ func (a *Agent) run(announced Meta) {
 func (a *Agent) followName() {
 	tick := time.NewTicker(resolveEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-a.ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for sleep.Until(a.ctx, tick.C) {
 		ctx, cancel := context.WithTimeout(a.ctx, resolveTimeout)
 		addrs, err := resolve(ctx, a.cfg.Advertise)
 		cancel()
@@ -285,5 +275,5 @@ func (a *Agent) moveTo(addr netip.AddrPort) {
 	for _, n := range nodes {
 		a.tasks.Go(func() { a.join(n.Gossip) }) // joinMissing retries those that fail
 	}
-	a.signal()
+	a.wake.Raise()
 }

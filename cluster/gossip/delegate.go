@@ -60,7 +60,7 @@ func (d *delegate) enqueue(name string, node *Node) {
 	a.mu.Lock()
 	a.events[name] = node
 	a.mu.Unlock()
-	a.signal()
+	a.wake.Raise()
 }
 
 func (d *delegate) NotifyJoin(n *memberlist.Node) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/link"
 )
 
@@ -172,11 +173,4 @@ func (t *transport) readPackets() {
 }
 
 // pause delays the retry after an error. It returns false if the transport is closed.
-func (t *transport) pause() bool {
-	select {
-	case <-t.ctx.Done():
-		return false
-	case <-time.After(50 * time.Millisecond):
-		return true
-	}
-}
+func (t *transport) pause() bool { return sleep.For(t.ctx, 50*time.Millisecond) }

@@ -110,7 +110,7 @@ func (p *peerLink) ponged(out *outbound, pongs int) {
 	p.behind.Store(len(out.meter.marks) > 0 || out.meter.paused(now))
 	control := p.control
 	p.mu.Unlock()
-	p.drained.poke()
+	p.drained.Raise()
 	if control != nil {
 		control.compare(pinged)
 	}

@@ -62,13 +62,3 @@ type Config struct {
 	QueueBytes int           // bounds the frames that wait for one peer
 	FrameMax   int           // larger messages are sent in chunks
 }
-
-// signal wakes a goroutine. It has a capacity of one, so signals coalesce.
-type signal chan struct{}
-
-func (s signal) poke() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}

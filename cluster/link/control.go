@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 )
 
@@ -29,7 +31,7 @@ const (
 type controlConn struct {
 	conn  net.Conn
 	links *Manager
-	wake  signal
+	wake  wakeup.Signal
 
 	mu     sync.Mutex
 	queue  []byte
@@ -64,7 +66,7 @@ func (s controlService) connFor(node string, kind byte) *controlConn {
 func (p *peerLink) keepControl(session context.Context, boot string) {
 	for {
 		if conn, err := p.dialControl(session, boot); err == nil {
-			c := &controlConn{conn: conn, links: p.links, wake: make(signal, 1)}
+			c := &controlConn{conn: conn, links: p.links, wake: wakeup.New()}
 			p.mu.Lock()
 			if session.Err() == nil {
 				p.control = c
@@ -82,10 +84,8 @@ func (p *peerLink) keepControl(session context.Context, boot string) {
 			p.mu.Unlock()
 			p.links.requests.drop(ErrDown, func(call *call) bool { return call.control == c })
 		}
-		select {
-		case <-session.Done():
+		if !sleep.For(session, controlRetry) {
 			return
-		case <-time.After(controlRetry):
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (s controlService) accept(conn net.Conn) {
 	conn.SetDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(session)
 	defer cancel()
-	c := &controlConn{conn: conn, links: l, wake: make(signal, 1)}
+	c := &controlConn{conn: conn, links: l, wake: wakeup.New()}
 	c.run(ctx, func(f frame) {
 		if f.typ == frameRequest {
 			l.requests.runHandler(ctx, from, f, func(_ context.Context, status byte, prefix, body []byte) {
@@ -211,7 +211,7 @@ func (c *controlConn) send(typ frameType, kind byte, prefix, payload []byte) boo
 	if typ != framePing {
 		c.links.count.framesSent.Add(1)
 	}
-	c.wake.poke()
+	c.wake.Raise()
 	return true
 }
 

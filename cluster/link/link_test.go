@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/memnet"
 	"innkeeper/cluster/secure"
 )
@@ -29,7 +30,7 @@ type pair struct {
 type end struct {
 	*Manager
 	host *memnet.Host
-	news signal
+	news wakeup.Signal
 }
 
 func newPair(t *testing.T) *pair {
@@ -43,9 +44,9 @@ func ipOf(id string) string { return "10.0.0." + id[1:] }
 
 // newEnd returns a Manager with the default settings of a node.
 func newEnd(self Peer, clusterID string, network Net, ln net.Listener, began time.Time, tweak func(*Config)) *end {
-	e := &end{news: make(signal, 1)}
+	e := &end{news: wakeup.New()}
 	cfg := Config{
-		Self: self, Addr: ln.Addr().String(), ClusterID: func() string { return clusterID }, Net: network, Changed: e.news.poke,
+		Self: self, Addr: ln.Addr().String(), ClusterID: func() string { return clusterID }, Net: network, Changed: e.news.Raise,
 		Logger: slog.New(slog.DiscardHandler), Boottime: func() time.Duration { return time.Since(began) }, CanRelay: func(string) bool { return true },
 		IsCore: func(string) bool { return true }, IsControl: func(kind byte) bool { return kind >= KindReserved },
 		PingEvery: time.Second, Timeout: 5 * time.Second, QueueBytes: 64 << 20, FrameMax: 16 << 20,

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/actor/turn"
 	"innkeeper/cluster/protocol"
 )
@@ -193,7 +194,7 @@ func (l *Manager) find(node string, addrs []string) *peerLink {
 		return p
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
-	p := &peerLink{links: l, node: node, stop: cancel, wake: make(chan struct{}, 1), addrs: addrs, bulk: make(chan struct{}, 1), drained: make(signal, 1)}
+	p := &peerLink{links: l, node: node, stop: cancel, wake: wakeup.New(), addrs: addrs, bulk: make(chan struct{}, 1), drained: wakeup.New()}
 	peers := maps.Clone(*l.peers.Load())
 	peers[node] = p
 	l.peers.Store(&peers)
@@ -341,7 +342,7 @@ func (p *peerLink) took(in *inbound) {
 			down := p.out == nil
 			p.mu.Unlock()
 			if down {
-				p.nudge() // it lives: no need to wait for the next attempt
+				p.wake.Raise() // it lives: no need to wait for the next attempt
 			}
 			p.links.changed()
 			return

@@ -90,7 +90,7 @@ func (p *peerLink) setPath(via []string, rejected bool) {
 	for _, conn := range conns {
 		conn.Conn.Close()
 	}
-	p.nudge()
+	p.wake.Raise()
 }
 
 // setSearching records whether the relaySelector is looking for a path.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 )
@@ -49,7 +50,7 @@ type peerLink struct {
 	links *Manager
 	node  string
 	stop  context.CancelFunc
-	wake  chan struct{} // cap 1: dial now
+	wake  wakeup.Signal // cap 1: dial now
 
 	admitting int // inbound connections that are about to be installed; guarded by links.mu
 
@@ -76,7 +77,7 @@ type peerLink struct {
 
 	behind  atomic.Bool   // a ping on out is unanswered or pages pause, so there may be a backlog
 	bulk    chan struct{} // static, cap 1: held by the one bulk frame that is next; see sendPaced
-	drained signal        // static: the backlog has shrunk
+	drained wakeup.Signal // static: the backlog has shrunk
 
 	keepUntil   time.Time // until then, the link stays although it is not wanted
 	unusedSince time.Time // since when neither end has wanted the link; zero while one does
@@ -103,7 +104,7 @@ type outbound struct {
 	meter   meter
 
 	socket *rawsocket.Conn // static; nil if turns cannot write to it
-	wake   chan struct{}   // cap 1
+	wake   wakeup.Signal   // cap 1
 	heard  atomic.Int64    // boottime of the last pong
 	once   sync.Once
 	done   chan struct{} // closed by fail
@@ -121,14 +122,6 @@ func (o *outbound) fail(err error) {
 
 // waiting returns the bytes that count toward Config.QueueBytes. The caller holds the link's mutex.
 func (o *outbound) waiting() int { return len(o.queue) + o.taken - o.large - o.carried }
-
-// poke wakes the writer.
-func (o *outbound) poke() {
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
-}
 
 // send queues a frame. prefix goes before the payload. session 0 means whichever there is.
 func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payload []byte) bool {
@@ -181,7 +174,7 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	}
 	p.mu.Unlock()
 	if wake {
-		out.poke()
+		out.wake.Raise()
 	}
 	return true
 }
@@ -258,22 +251,15 @@ func (p *peerLink) aim(addrs []string) {
 	}
 	p.mu.Unlock()
 	if !same {
-		p.nudge()
+		p.wake.Raise()
 	}
 }
 
 // rethink ends a dial under way, which may wait for an address that the peer has left. Called with mu held; the caller calls
-// nudge.
+// wake.Raise.
 func (p *peerLink) rethink() {
 	if p.redial != nil {
 		p.redial()
-	}
-}
-
-func (p *peerLink) nudge() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
 	}
 }
 
@@ -390,7 +376,7 @@ func (p *peerLink) dialAddrs(ctx context.Context, addrs []string) (out *outbound
 		conn.Close()
 		return nil, at, err
 	}
-	out = &outbound{conn: conn, addr: at, boot: h.from.Boot, cluster: h.clusterID, socket: socketOf(conn), wake: make(chan struct{}, 1), done: make(chan struct{})}
+	out = &outbound{conn: conn, addr: at, boot: h.from.Boot, cluster: h.clusterID, socket: socketOf(conn), wake: wakeup.New(), done: make(chan struct{})}
 	out.heard.Store(int64(p.links.now()))
 
 	p.mu.Lock()
@@ -442,7 +428,7 @@ func (p *peerLink) serve(ctx context.Context, out *outbound) error {
 
 	p.mu.Lock()
 	p.out = nil
-	p.drained.poke()
+	p.drained.Raise()
 	p.health.broke()
 	p.settle(true)
 	p.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/backoff"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/protocol"
 )
@@ -60,12 +61,7 @@ type pathWatch struct {
 func runRelaySelector(l *Manager) {
 	f := relaySelector{links: l, peers: map[*peerLink]*pathWatch{}}
 	ticker := tick.Every(pathTick)
-	for {
-		select {
-		case <-l.ctx.Done():
-			return
-		case <-ticker.Next():
-		}
+	for sleep.Until(l.ctx, ticker.Next()) {
 		current := *l.peers.Load()
 		maps.DeleteFunc(f.peers, func(p *peerLink, _ *pathWatch) bool { return current[p.node] != p })
 		for _, p := range current {

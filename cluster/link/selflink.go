@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+
+	"innkeeper/actor/std/wakeup"
 )
 
 // selfLink brings this node's messages to itself: in order, on a goroutine of their own, with nothing encoded. It keeps
@@ -11,7 +13,7 @@ import (
 type selfLink struct {
 	links   *Manager
 	session atomic.Uint64
-	wake    signal
+	wake    wakeup.Signal
 
 	mu    sync.Mutex
 	queue []selfMessage
@@ -28,7 +30,7 @@ type selfMessage struct {
 const selfMessageCost = 32
 
 func newSelfLink(l *Manager) *selfLink {
-	s := &selfLink{links: l, wake: make(signal, 1)}
+	s := &selfLink{links: l, wake: wakeup.New()}
 	s.session.Store(l.session.Add(1))
 	return s
 }
@@ -59,7 +61,7 @@ func (s *selfLink) send(session uint64, kind byte, payload []byte) bool {
 	first := len(s.queue) == 1
 	s.mu.Unlock()
 	if first {
-		s.wake.poke()
+		s.wake.Raise()
 	}
 	return true
 }

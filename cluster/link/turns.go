@@ -60,7 +60,7 @@ func (l *Manager) Wake() {
 		}
 		p.mu.Unlock()
 		if wake {
-			out.poke()
+			out.wake.Raise()
 		}
 	}
 }
@@ -96,7 +96,7 @@ func (p *peerLink) writeLeft() bool {
 	wake := !out.idle
 	p.mu.Unlock()
 	if wake {
-		out.poke()
+		out.wake.Raise()
 	}
 	return true
 }

@@ -9,6 +9,9 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"innkeeper/actor/std/sleep"
+	"innkeeper/actor/std/wakeup"
 )
 
 // A feed is a one-way connection from a forwarder to another node of its region. It is separate from links, which gateway nodes do not
@@ -99,7 +102,7 @@ type feeds struct {
 type feed struct {
 	queue []record
 	bytes int // in queue
-	wake  chan struct{}
+	wake  wakeup.Signal
 }
 
 func (fs *feeds) init(log *slog.Logger) {
@@ -123,7 +126,7 @@ func (fs *feeds) send(to Peer, r record) {
 		if fs.ctx.Err() != nil {
 			return
 		}
-		f = &feed{wake: make(chan struct{}, 1)}
+		f = &feed{wake: wakeup.New()}
 		fs.byPeer[to] = f
 		fs.wg.Go(func() { fs.run(to, f) })
 	}
@@ -132,10 +135,7 @@ func (fs *feeds) send(to Peer, r record) {
 		return
 	}
 	f.queue, f.bytes = append(f.queue, r), f.bytes+cost
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
+	f.wake.Raise()
 }
 
 // run serves a feed until it fails or is idle, and removes it.
@@ -145,10 +145,7 @@ func (fs *feeds) run(to Peer, f *feed) {
 		return
 	}
 	fs.log.Debug("connection for forwarded messages failed", "peer", to.Node, "reason", err)
-	select {
-	case <-time.After(feedPause):
-	case <-fs.ctx.Done():
-	}
+	sleep.For(fs.ctx, feedPause)
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	delete(fs.byPeer, to)

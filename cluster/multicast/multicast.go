@@ -12,6 +12,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 // tickEvery is the interval of acknowledgments, and the unit of all timeouts. Counting ticks instead of reading a clock keeps a sender
@@ -98,9 +100,7 @@ func (n *Node) Run(ctx context.Context) {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
 	for now := ticks(1); ; now++ {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !sleep.Until(ctx, ticker.C) {
 			return
 		}
 		n.sender.tick(now)

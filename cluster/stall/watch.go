@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 )
 
@@ -59,10 +60,8 @@ func (w *Watch) Run(ctx context.Context) {
 	defer w.look.Store(0)
 	for {
 		w.look.Store(int64(clock))
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, timer.C) {
 			return
-		case <-timer.C:
 		}
 		now, boot := time.Now(), boottime()
 		g := Gap{Asked: asked, Awake: now.Sub(before), Real: boot - clock, CPUs: runtime.GOMAXPROCS(0)}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 const (
@@ -101,10 +103,8 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		k.look(time.Now())
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return
-		case <-tick.C:
 		}
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"sync"
+
+	"innkeeper/actor/std/parallel"
 )
 
 // CountConnections returns the number of an app's open connections on all nodes.
@@ -15,12 +16,7 @@ func (r *Relay) CountConnections(ctx context.Context, app string) (int64, error)
 	if nodes != nil {
 		boots = nodes.Others()
 	}
-	counts, errs := make([]int64, len(boots)), make([]error, len(boots))
-	var asking sync.WaitGroup
-	for i, boot := range boots {
-		asking.Go(func() { counts[i], errs[i] = askForCount(ctx, nodes, boot, app) })
-	}
-	asking.Wait()
+	counts, errs := parallel.Map(boots, func(boot uint64) (int64, error) { return askForCount(ctx, nodes, boot, app) })
 	total := r.g.ConnectionsOfApp(app)
 	for _, n := range counts {
 		total += n

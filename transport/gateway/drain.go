@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/errcode"
 )
 
@@ -49,10 +50,8 @@ func (g *Gateway) Drain(ctx context.Context, spread time.Duration) error {
 		} else if g.hub.fenced.Load() || g.hub.departuresConfirmed() || time.Since(lastSeen) > departureTimeout {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.Until(ctx, ticker.C) {
 			return fmt.Errorf("gateway: drain: %w", ctx.Err())
-		case <-ticker.C:
 		}
 	}
 }

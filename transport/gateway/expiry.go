@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 )
@@ -24,7 +25,7 @@ func renewAt(now, expires int64) int64 {
 // tokenExpiry asks clients to renew their tokens, and closes connections whose token has ended. It uses one timer for all of them.
 type tokenExpiry struct {
 	keys *auth.Keys
-	wake chan struct{} // signals that the earliest deadline may have changed
+	wake wakeup.Signal // signals that the earliest deadline may have changed
 
 	mu   sync.Mutex
 	heap expiryHeap
@@ -96,10 +97,7 @@ func (t *tokenExpiry) watch(c *Conn) {
 		heap.Fix(&t.heap, int(e.index-1))
 	}
 	if e.index == 1 {
-		select {
-		case t.wake <- struct{}{}:
-		default:
-		}
+		t.wake.Raise()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/errcode"
 )
@@ -124,12 +125,7 @@ func (f *flowControl) startRegulator(w *ownerWindow) {
 		return
 	}
 	f.regulators.Go(func() {
-		for {
-			select {
-			case <-f.ctx.Done():
-				return
-			case <-time.After(adjustEvery):
-			}
+		for sleep.For(f.ctx, adjustEvery) {
 			if !w.adjust(f.delayTo(w.node)) {
 				return
 			}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/ws"
 )
@@ -61,7 +62,7 @@ func New(cfg Config) *Gateway {
 		admission: Admission{Limiters: cfg.Limiters, MaxMessageSize: cfg.MaxMessageSize, Hooks: cfg.Hooks, AppendRollup: cfg.AppendRollup},
 		sockets:   ws.Server{MaxMessageSize: cfg.MaxFrameSize, Brake: cfg.Brake, Charge: chargeFrames(cfg.Inflight)},
 		outboxes:  ws.Group{Limit: cfg.OutboxBytes},
-		expiry:    tokenExpiry{keys: cfg.Auth, wake: make(chan struct{}, 1)},
+		expiry:    tokenExpiry{keys: cfg.Auth, wake: wakeup.New()},
 		refusing:  make(chan struct{}),
 		stop:      make(chan struct{}),
 	}

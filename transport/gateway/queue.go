@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/actor/turn"
 	"innkeeper/channel/frame"
 )
@@ -49,7 +50,7 @@ func (c *command) fitsTurn() bool {
 
 // commandQueue is a shard's bounded input queue.
 type commandQueue struct {
-	wake  chan struct{} // signals the shard's goroutine
+	wake  wakeup.Signal // signals the shard's goroutine
 	turns *turn.Turns
 	shed  atomic.Uint64
 
@@ -63,7 +64,7 @@ type commandQueue struct {
 }
 
 func newCommandQueue(turns *turn.Turns) *commandQueue {
-	return &commandQueue{wake: make(chan struct{}, 1), turns: turns}
+	return &commandQueue{wake: wakeup.New(), turns: turns}
 }
 
 // offer queues a frame from an owner without blocking. It returns false if the queue is full or closed.
@@ -103,7 +104,7 @@ func (q *commandQueue) shedLoad(c *command) bool {
 	c.payload = notice
 	q.skipped[channelKey{notice.App, notice.Name}] = *c
 	q.shed.Add(1)
-	q.signal()
+	q.wake.Raise()
 	return false
 }
 
@@ -165,7 +166,7 @@ func (q *commandQueue) pushBatched(c command) {
 		q.push(c)
 	} else if first {
 		runtime.Gosched()
-		q.signal()
+		q.wake.Raise()
 	}
 }
 
@@ -174,14 +175,7 @@ func (q *commandQueue) append(c command) {
 	q.items = append(q.items, c)
 	q.forTurn = (q.forTurn || len(q.items) == 1) && len(q.items) <= maxTurnCommands && c.fitsTurn() && q.turns.Soon()
 	if !q.forTurn {
-		q.signal()
-	}
-}
-
-func (q *commandQueue) signal() {
-	select {
-	case q.wake <- struct{}{}:
-	default:
+		q.wake.Raise()
 	}
 }
 
@@ -207,7 +201,7 @@ func (q *commandQueue) takeForTurn(spare []command, tooLong func(*command) bool)
 	for i := range q.items {
 		if tooLong(&q.items[i]) {
 			q.forTurn = false
-			q.signal()
+			q.wake.Raise()
 			return nil, false
 		}
 	}
@@ -220,7 +214,7 @@ func (q *commandQueue) handOver() {
 	defer q.mu.Unlock()
 	if q.forTurn {
 		q.forTurn = false
-		q.signal()
+		q.wake.Raise()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 )
@@ -39,7 +40,7 @@ type Client struct {
 	lock chan struct{} // no mutex: goroutines that wait for one stop the fake time of testing/synctest
 
 	online   bool
-	wake     chan struct{} // of cap 1: online has changed
+	wake     wakeup.Signal // of cap 1: online has changed
 	conn     *Conn         // nil while disconnected
 	id, key  string        // of the connection
 	lost     time.Time     // when the last connection ended
@@ -89,7 +90,7 @@ type Publish struct {
 
 // New returns a client that is offline.
 func New(o Options) *Client {
-	return &Client{Options: o, lock: make(chan struct{}, 1), wake: make(chan struct{}, 1), channels: make(map[string]*Channel)}
+	return &Client{Options: o, lock: make(chan struct{}, 1), wake: wakeup.New(), channels: make(map[string]*Channel)}
 }
 
 // Lock acquires the client's lock.
@@ -101,10 +102,7 @@ func (c *Client) Unlock() { <-c.lock }
 // Connect brings the client online.
 func (c *Client) Connect() {
 	c.online = true
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	c.wake.Raise()
 }
 
 // Drop closes the socket without a closing handshake. The client comes back if again is set, and else stays offline.

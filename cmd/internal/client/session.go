@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/ably/wire"
 )
 
@@ -25,12 +26,7 @@ func (c *Client) Run(ctx context.Context) {
 			}
 			continue
 		}
-		timer := time.NewTimer(c.Retry(c.session(ctx)))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		timer.Stop()
+		sleep.For(ctx, c.Retry(c.session(ctx)))
 	}
 }
 
@@ -111,12 +107,7 @@ func (c *Client) receive(ctx context.Context, conn *Conn) bool {
 func (c *Client) check(ctx context.Context, conn *Conn) {
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, tick.C) {
 		c.Lock()
 		if c.conn == conn {
 			c.repeat(time.Now())

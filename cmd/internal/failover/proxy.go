@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 )
@@ -161,12 +162,7 @@ func (p *Proxy) send(r request, n *node) (_ *http.Response, sent bool, err error
 
 // watch probes the current node and those with open requests.
 func (p *Proxy) watch(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(probeEvery):
-		}
+	for sleep.For(ctx, probeEvery) {
 		var probes sync.WaitGroup
 		p.mu.Lock()
 		for i, n := range p.nodes {

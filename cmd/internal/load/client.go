@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"innkeeper/actor/std/plural"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cmd/internal/socket"
 )
 
@@ -51,7 +52,7 @@ type Client struct {
 	replies    chan int               // attached and detached, one for each command
 	detachedBy atomic.Pointer[string] // the last DETACHED with an error
 	acked      atomic.Int64           // publishes acknowledged
-	room       chan struct{}          // cap 1: a nudge for each acknowledgement
+	room       wakeup.Signal          // cap 1: a nudge for each acknowledgement
 	done       chan struct{}          // closed when the reader has ended
 	err        error                  // why, after done
 
@@ -69,7 +70,7 @@ func Connect(ctx context.Context, to Node, buffer int, onMessage func(payload []
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{conn: conn, onMessage: onMessage, replies: make(chan int, 1), room: make(chan struct{}, 1), done: make(chan struct{})}
+	c := &Client{conn: conn, onMessage: onMessage, replies: make(chan int, 1), room: wakeup.New(), done: make(chan struct{})}
 	connected := make(chan struct{})
 	go func() {
 		defer close(c.done)
@@ -122,10 +123,7 @@ func (c *Client) frame(op byte, payload []byte, connected chan struct{}) error {
 		}
 	case actionAck:
 		c.acked.Add(ackCount(payload))
-		select {
-		case c.room <- struct{}{}:
-		default:
-		}
+		c.room.Raise()
 	case actionConnected:
 		select {
 		case <-connected:

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"innkeeper/actor/std/sleep"
 )
 
 // Counters counts what each connection received. Each has a cache line of its own: they are written by as many
@@ -56,9 +58,7 @@ func (c Counters) Await(ctx context.Context, n int64, broken func() error) error
 				}
 			}
 		}
-		select {
-		case <-time.After(500 * time.Microsecond):
-		case <-ctx.Done():
+		if !sleep.For(ctx, 500*time.Microsecond) {
 			return fmt.Errorf("the slowest connection has %d of %d: %w", c.Least(), n, ctx.Err())
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/actor/std/sleep"
 )
 
 const (
@@ -56,14 +58,7 @@ func (w StallWatch) Run() {
 }
 
 // nextCheck waits for the next check, and returns false when the server stops.
-func (w StallWatch) nextCheck() bool {
-	select {
-	case <-w.Life.Done():
-		return false
-	case <-w.ticker.C:
-		return true
-	}
-}
+func (w StallWatch) nextCheck() bool { return sleep.Until(w.Life, w.ticker.C) }
 
 // sample takes no lock that Raft or the state machine could hold for long.
 func (w StallWatch) sample(pings <-chan pingResult) leaderSample {

@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/actor/std/backoff"
 	"innkeeper/actor/std/plural"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/channelname"
@@ -170,14 +171,7 @@ func wait(ctx context.Context, d time.Duration) bool {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) <= d {
 		return false
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return sleep.For(ctx, d)
 }
 
 // test asks for a verdict on a sample message, which is not published.

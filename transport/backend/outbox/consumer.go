@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"innkeeper/actor/std/wakeup"
 )
 
 const (
@@ -74,7 +76,7 @@ type consumer struct {
 	monitor *monitor
 	memory  *memory
 	log     *slog.Logger
-	wake    []chan struct{} // by partition
+	wake    []wakeup.Signal // by partition
 
 	mu     sync.Mutex
 	warned map[string]time.Time // by message
@@ -83,7 +85,7 @@ type consumer struct {
 func newConsumer(cfg Config, host Host, s store, m *monitor, memory *memory) *consumer {
 	c := &consumer{cfg: cfg, host: host, store: s, monitor: m, memory: memory, log: host.Logger.With("app", cfg.App, "outbox", cfg.ID), warned: map[string]time.Time{}}
 	for range cfg.Partitions {
-		c.wake = append(c.wake, make(chan struct{}, 1))
+		c.wake = append(c.wake, wakeup.New())
 	}
 	return c
 }
@@ -125,7 +127,7 @@ func (c *consumer) watch(ctx context.Context) {
 
 func (c *consumer) wakeAll() {
 	for _, wake := range c.wake {
-		signal(wake)
+		wake.Raise()
 	}
 }
 
@@ -133,7 +135,7 @@ func (c *consumer) listen(ctx context.Context) {
 	for {
 		err := c.store.listen(ctx, func(payload string) {
 			if n, err := strconv.Atoi(payload); err == nil && n >= 0 && n < len(c.wake) {
-				signal(c.wake[n])
+				c.wake[n].Raise()
 				return
 			}
 			c.wakeAll()

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits/inflight"
@@ -59,7 +60,7 @@ type name struct{ app, id string }
 // Set runs the consumers of a node. It is safe for concurrent use.
 type Set struct {
 	host    Host
-	changed chan struct{}
+	changed wakeup.Signal
 
 	mu       sync.Mutex
 	wanted   []Config
@@ -67,7 +68,7 @@ type Set struct {
 }
 
 // NewSet returns a Set that does nothing until Run is called.
-func NewSet(h Host) *Set { return &Set{host: h, changed: make(chan struct{}, 1)} }
+func NewSet(h Host) *Set { return &Set{host: h, changed: wakeup.New()} }
 
 // Apply replaces the outboxes. It does not block. Consumers whose Config is unchanged keep running.
 func (s *Set) Apply(configs []Config) {
@@ -78,7 +79,7 @@ func (s *Set) Apply(configs []Config) {
 		kept[name{c.App, c.ID}] = cmp.Or(s.monitors[name{c.App, c.ID}], new(monitor))
 	}
 	s.wanted, s.monitors = configs, kept
-	signal(s.changed)
+	s.changed.Raise()
 }
 
 // Stats lists the outboxes.
@@ -136,13 +137,6 @@ func consumeTable(ctx context.Context, cfg Config, host Host, m *monitor, memory
 	c := newConsumer(cfg, host, db, m, memory)
 	c.log.Info("consuming an outbox", "table", cfg.Table, "database", Describe(cfg.DSN), "partitions", cfg.Partitions)
 	c.run(ctx)
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // hasOlderNode reports whether a member is known to lack checkpoints. Rows then keep the keys that such a node gives them, and checkpoints

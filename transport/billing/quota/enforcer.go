@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
@@ -98,28 +99,21 @@ type Enforcer struct {
 
 	leader  leader
 	monthly *monthly
-	urgent  chan struct{} // capacity 1: a report is due
+	urgent  wakeup.Signal // capacity 1: a report is due
 
 	refusedChannels sync.Map // app → *atomic.Uint64: channels that were not opened
 }
 
 // New returns an Enforcer that knows only the declared limits.
 func New(c Config) *Enforcer {
-	e := &Enforcer{Config: c, policy: newPolicy(c.Logger), Limiters: limits.NewLimiters(), urgent: make(chan struct{}, 1)}
+	e := &Enforcer{Config: c, policy: newPolicy(c.Logger), Limiters: limits.NewLimiters(), urgent: wakeup.New()}
 	e.store = &store{&e.Config, e.policy}
 	e.leader = leader{c: &e.Config, limiters: e.Limiters}
 	e.monthly = newMonthly(&e.Config, e.Limiters)
 	e.levels = &levels{c: &e.Config, limiters: e.Limiters, leader: &e.leader, monthly: e.monthly}
-	e.Quotas = limits.NewQuotas(e.Limiters, e.openHere, func() { signal(e.urgent) })
+	e.Quotas = limits.NewQuotas(e.Limiters, e.openHere, e.urgent.Raise)
 	e.replace(tables.Changes{Complete: true})
 	return e
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 func (e *Enforcer) openHere(n limits.Name, app string) int64 {
@@ -131,7 +125,7 @@ func (e *Enforcer) openHere(n limits.Name, app string) int64 {
 
 // Update applies changes of Table. If they are complete, it also applies what the configuration declares.
 func (e *Enforcer) Update(changes tables.Changes) {
-	defer signal(e.urgent) // the leader grants nothing under a new limit until every node knows it
+	defer e.urgent.Raise() // the leader grants nothing under a new limit until every node knows it
 	if changes.Complete {
 		e.replace(changes)
 		e.Changed()
@@ -240,7 +234,7 @@ func (e *Enforcer) Run(ctx context.Context) {
 	// Levels have their own goroutines, so that a burst of events does not delay the reports.
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	measure := make(chan struct{}, 1)
+	measure := wakeup.New()
 	tasks.Go(func() { e.monthly.run(ctx) })
 	tasks.Go(func() { e.levels.run(ctx, measure) })
 	defer e.Quotas.Close()
@@ -265,7 +259,7 @@ func (e *Enforcer) Run(ctx context.Context) {
 		if e.Limiters.Any() || e.declares() || e.Quotas.Waiting() {
 			e.report(ctx, kind)
 			if kind == reportWithRates {
-				signal(measure)
+				measure.Raise()
 			}
 		}
 		if e.Quotas.Waiting() {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/meter"
@@ -154,12 +155,7 @@ func (m *monthly) used(k limits.Key, monthMs int64) int64 {
 // run checks the limits until ctx ends.
 func (m *monthly) run(ctx context.Context) {
 	ticker := tick.Every(reportInterval)
-	for {
-		select {
-		case <-ticker.Next():
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, ticker.Next()) {
 		if err := m.check(ctx); err != nil && ctx.Err() == nil {
 			m.c.Logger.Warn("cannot record the level of a monthly limit; retrying", "err", err)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"unsafe"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/gateway"
@@ -25,7 +26,7 @@ type announcer struct {
 	gateway      func() Gateway
 	incarnations meter.Incarnations
 	logger       *slog.Logger
-	due          chan struct{} // capacity 1
+	due          wakeup.Signal // capacity 1
 
 	mu      sync.Mutex
 	waiting []meter.Entry
@@ -43,7 +44,7 @@ func (a *announcer) add(minutes []meter.Entry) {
 		minutes = minutes[:room]
 	}
 	a.waiting = append(a.waiting, minutes...)
-	signal(a.due)
+	a.due.Raise()
 }
 
 // run publishes until ctx ends. Each app's minutes stay in order.

@@ -58,7 +58,7 @@ func (r *Recorder) correctClock(t *term, clock clockState) (handled bool, err er
 	if corrected {
 		r.c.Logger.Warn("the clock was ahead; the usage of that time moves to the current minute, and its periods are marked as incomplete", "reached", reached)
 		r.endTerm()
-		signal(r.due)
+		r.due.Raise()
 	} else {
 		r.c.Logger.Warn("the clock is behind the recorded usage; new usage is dated at that time until the clock reaches it", "reached", reached)
 		t.clock.undecided = false

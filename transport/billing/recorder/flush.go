@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/parallel"
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/meter"
 )
@@ -120,17 +121,8 @@ func (f *Flusher) noteMissing(reports []*meter.Report) {
 func (c *Config) sendToCoreNodes(ctx context.Context, request []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, collectTimeout)
 	defer cancel()
-	var requests sync.WaitGroup
-	var accepted atomic.Bool
-	for _, node := range c.OtherCoreNodes() {
-		requests.Go(func() {
-			if _, err := c.Ask(ctx, node, request); err == nil { // that node may have stopped
-				accepted.Store(true)
-			}
-		})
-	}
-	requests.Wait()
-	return accepted.Load()
+	_, errs := parallel.Map(c.OtherCoreNodes(), func(node string) ([]byte, error) { return c.Ask(ctx, node, request) })
+	return slices.Contains(errs, nil) // the others may have stopped
 }
 
 func (f *Flusher) report(ctx context.Context) error {

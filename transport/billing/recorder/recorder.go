@@ -22,6 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
@@ -116,8 +118,8 @@ type Recorder struct {
 	Joins   Joins
 
 	c               Config
-	due             chan struct{} // capacity 1: there may be something to write
-	attributionsDue chan struct{} // capacity 1
+	due             wakeup.Signal // capacity 1: there may be something to write
+	attributionsDue wakeup.Signal // capacity 1
 	local           localApps
 	announcer       announcer
 	reports         reportPool
@@ -137,15 +139,15 @@ type Recorder struct {
 
 // New makes a Recorder that has heard of nothing.
 func New(c Config) *Recorder {
-	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: make(chan struct{}, 1), board: meter.NewBoard(), inbox: meter.NewBoard()}
-	r.Incarnations, r.attributionsDue = c.Incarnations, make(chan struct{}, 1)
+	r := &Recorder{Archive: meter.NewArchive(archiveLog{c.Log}), c: c, due: wakeup.New(), board: meter.NewBoard(), inbox: meter.NewBoard()}
+	r.Incarnations, r.attributionsDue = c.Incarnations, wakeup.New()
 	r.Flusher = &Flusher{r: r, sampling: make(chan func(context.Context)), writing: make(chan func(context.Context))}
-	r.Flusher.saved = savedReports{r: r, due: make(chan struct{}, 1)}
+	r.Flusher.saved = savedReports{r: r, due: wakeup.New()}
 	r.Flusher.saved.load()
 	r.marker.load(r)
 	r.Joins.c = &r.c
 	r.local.byID, r.seen, r.counted = map[string]*localApp{}, map[string]struct{}{}, map[string]struct{}{}
-	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: make(chan struct{}, 1)}
+	r.announcer = announcer{gateway: c.Gateway, incarnations: c.Incarnations, logger: c.Logger, due: wakeup.New()}
 	if c.History != nil {
 		r.ReadFile, r.OpenFile = c.History.Files().Read, c.History.Files().OpenLocal
 	}
@@ -213,15 +215,13 @@ func (r *Recorder) Run(ctx context.Context) {
 			return
 		}
 		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
-		signal(r.attributionsDue) // before the sample, which follows what is committed
+		r.attributionsDue.Raise() // before the sample, which follows what is committed
 		if bounded && r.c.founding() {
-			signal(r.due)
+			r.due.Raise()
 		}
 		r.report()
 		timer.Reset(hearing)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
+		if !sleep.Until(ctx, timer.C) {
 			return
 		}
 		if bounded { // a leader neither takes over nor samples before that
@@ -371,14 +371,7 @@ func (r *Recorder) sample(nowMs int64) {
 			r.counted[app] = struct{}{}
 		}
 	}
-	signal(r.due)
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	r.due.Raise()
 }
 
 // seenEvery is after how many reports the reported apps are noted. Each app is reported for longer than that.

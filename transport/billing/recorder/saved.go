@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/usagefiles"
 )
@@ -19,7 +20,7 @@ type Memory struct{ file []byte }
 // leaves a report when its counters are committed, or when a gap records that they cannot be.
 type savedReports struct {
 	r   *Recorder
-	due chan struct{} // capacity 1: some loaded reports are not settled
+	due wakeup.Signal // capacity 1: some loaded reports are not settled
 
 	mu        sync.Mutex
 	clusterID string          // of the file that was loaded
@@ -86,7 +87,7 @@ func (s *savedReports) deliver() {
 		_ = s.store(nil) // if it remains, the next boot delivers it again
 		return
 	}
-	signal(s.due)
+	s.due.Raise()
 }
 
 // adopt takes over the reports of a gateway node.

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/accounts"
@@ -98,12 +99,7 @@ type examined struct {
 func (is *Issuer) Run(ctx context.Context) {
 	timer := time.NewTimer(stepEvery)
 	defer timer.Stop()
-	for {
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, timer.C) {
 		delay := stepEvery
 		is.Delay.begin()
 		err := is.Step(ctx)

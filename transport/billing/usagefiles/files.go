@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/durable"
 	"innkeeper/transport/billing/meter"
 )
 
@@ -171,7 +171,7 @@ func (f *Files) open() error {
 		return err
 	}
 	entries, err := os.ReadDir(f.dir)
-	if err = errors.Join(err, syncDir(filepath.Dir(f.dir))); err != nil {
+	if err = errors.Join(err, durable.SyncDir(filepath.Dir(f.dir))); err != nil {
 		return err
 	}
 	held := make(map[meter.BlockFile]struct{}, len(entries))
@@ -213,7 +213,7 @@ func ReplaceFile(path, temporary string, content []byte) error {
 	if err := os.Rename(temporary, path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(path))
+	return durable.SyncDir(filepath.Dir(path))
 }
 
 // removeExpired deletes the files that have expired both by the clock and in the log. Neither is enough: the clock may be wrong, and a
@@ -243,15 +243,4 @@ func (f *Files) removeExpired(nowMs int64, blocks []block) error {
 		}
 	}
 	return nil
-}
-
-func syncDir(path string) error {
-	if runtime.GOOS == "windows" { // it cannot sync directories
-		return nil
-	}
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/billing/meter"
 )
 
@@ -28,10 +29,7 @@ func (k *Keeper) AwaitCopies(ctx context.Context) {
 	tick := time.NewTicker(copiesPoll)
 	defer tick.Stop()
 	for progressed := time.Now(); ctx.Err() == nil && time.Since(progressed) < copiesPatience; {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
+		sleep.Until(ctx, tick.C)
 		switch n := k.missingCopies(ctx); {
 		case ctx.Err() != nil: // requests were canceled, so n is too low
 		case n == 0:

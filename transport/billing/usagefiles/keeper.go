@@ -10,10 +10,11 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/parallel"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -109,12 +110,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer tick.Stop()
 	var warned time.Time
 	var steady steadyClock
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, tick.C) {
 		now := k.c.Clock.Earliest()
 		k.keepExpired = !steady.observe(now, time.Now())
 		if err := k.Step(ctx, now); err != nil && ctx.Err() == nil && time.Since(warned) > 10*time.Minute {
@@ -303,13 +299,7 @@ func (k *Keeper) rows(table string) []meter.Stored {
 // inParallel calls write for each item, and stops after the first group with an error.
 func inParallel[T any](items []T, write func(T) error) error {
 	for some := range slices.Chunk(items, writers) {
-		errs := make([]error, len(some))
-		var all sync.WaitGroup
-		for i, item := range some {
-			all.Go(func() { errs[i] = write(item) })
-		}
-		all.Wait()
-		if err := cmp.Or(errs...); err != nil {
+		if err := cmp.Or(parallel.Each(some, write)...); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 )
@@ -48,7 +49,7 @@ type Config struct {
 // Orderer orders certificates that are missing or due for renewal, one after the other.
 type Orderer struct {
 	Config
-	changed chan struct{} // nudge
+	changed wakeup.Signal // nudge
 
 	// Of Run.
 	members []tables.Member
@@ -56,15 +57,10 @@ type Orderer struct {
 }
 
 // New makes an Orderer that has ordered nothing.
-func New(c Config) *Orderer { return &Orderer{Config: c, changed: make(chan struct{}, 1)} }
+func New(c Config) *Orderer { return &Orderer{Config: c, changed: wakeup.New()} }
 
 // Changed has it look at Table again. It never waits.
-func (o *Orderer) Changed() {
-	select {
-	case o.changed <- struct{}{}:
-	default:
-	}
-}
+func (o *Orderer) Changed() { o.changed.Raise() }
 
 // Run orders until ctx ends. It is called once.
 func (o *Orderer) Run(ctx context.Context) {

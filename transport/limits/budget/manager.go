@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/history"
@@ -238,9 +239,7 @@ func (m *Manager) Run(ctx context.Context, host Host) {
 		if now := time.Now(); p.due(now) {
 			p.renew(now)
 		}
-		select {
-		case <-ticker.Next():
-		case <-ctx.Done():
+		if !sleep.Until(ctx, ticker.Next()) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/transport/limits/inflight"
 )
@@ -205,12 +206,7 @@ func (g *Guard) Run(ctx context.Context) {
 	var pause time.Duration
 	reports := [2]report{{what: "file descriptors"}, {what: "memory"}}
 	ticker := tick.Every(memoryEvery)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.Next():
-		}
+	for sleep.Until(ctx, ticker.Next()) {
 		u, last := r.read(), g.memory.last
 		now := time.Now()
 		if u.collections != last.collections {

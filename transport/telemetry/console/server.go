@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/errcode"
 )
 
@@ -74,9 +75,7 @@ func (s *Server) Stream(w http.ResponseWriter, r *http.Request) {
 				return
 			}
 		}
-		select {
-		case <-time.After(v.pause()):
-		case <-ctx.Done():
+		if !sleep.For(ctx, v.pause()) {
 			return
 		}
 	}

@@ -7,8 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"sync"
 	"time"
+
+	"innkeeper/actor/std/parallel"
 )
 
 const (
@@ -108,25 +109,18 @@ func (v *viewer) ask(ctx context.Context, nodes []string) ([]sample, []error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	request, _ := json.Marshal(v.request) // plain data
-	samples, errs := make([]sample, len(nodes)), make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
+	return parallel.Map(nodes, func(node string) (s sample, err error) {
 		if v.cluster.TooOld(node) {
-			errs[i] = errOlderNode
-			continue
+			return s, errOlderNode
 		}
-		asking.Go(func() {
-			answer, err := v.cluster.Ask(ctx, node, request)
-			if err == nil {
-				err = json.Unmarshal(answer, &samples[i])
-			} else if ctx.Err() != nil {
-				err = errors.New("it did not answer in time")
-			}
-			errs[i] = err
-		})
-	}
-	asking.Wait()
-	return samples, errs
+		answer, err := v.cluster.Ask(ctx, node, request)
+		if err == nil {
+			err = json.Unmarshal(answer, &s)
+		} else if ctx.Err() != nil {
+			err = errors.New("it did not answer in time")
+		}
+		return s, err
+	})
 }
 
 func (v *viewer) pause() time.Duration {

@@ -10,11 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/durable"
 	"innkeeper/actor/std/plural"
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
-	"innkeeper/cmd/internal/backupfile"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
@@ -116,15 +116,15 @@ func (c BackupCmd) runOnce(ctx context.Context, env terminal.Env, client backupC
 		if err := name(taken.messages, c.Messages); err != nil {
 			return err
 		}
-		backupfile.SyncDir(filepath.Dir(c.Messages))
-		saved.CoversMessages = false // they get their own line
+		_ = durable.SyncDir(filepath.Dir(c.Messages)) // some network file systems cannot sync directories
+		saved.CoversMessages = false                  // they get their own line
 	}
 	if state != "" {
 		if err := name(state, c.File); err != nil {
 			os.Remove(c.Messages)
 			return err
 		}
-		backupfile.SyncDir(filepath.Dir(c.File))
+		_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems cannot sync directories
 		fmt.Fprintf(env.Stdout, "%s: %s\n", c.File, describeBackup(saved))
 	}
 	if c.Messages != "" {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/plural"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 )
@@ -48,10 +49,7 @@ func (c backupClient) take(ctx context.Context, path, messages string) (takenBac
 		repeatable := !stdout.written && started.Sub(began) < retakePeriod && time.Since(started) < quickBackup
 		if err == nil && taken.contents.Messages.Unowned > 0 && repeatable {
 			taken.remove()
-			select {
-			case <-time.After(retakeDelay):
-			case <-ctx.Done(): // the next attempt fails
-			}
+			sleep.For(ctx, retakeDelay) // if ctx ends, the next attempt fails
 			continue
 		}
 		if err == nil {

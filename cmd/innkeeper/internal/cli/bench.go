@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/plural"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/load"
@@ -240,7 +241,7 @@ func (b *benchRun) publisher(ctx context.Context, p int) error {
 	for n := 0; ctx.Err() == nil; n++ {
 		ch := mine[n%len(mine)]
 		if every > 0 {
-			if !pause(ctx, time.Until(b.start.Add(offset+time.Duration(n)*every))) {
+			if !sleep.For(ctx, time.Until(b.start.Add(offset+time.Duration(n)*every))) {
 				return nil
 			}
 		} else if !b.room(ctx, ch) {

@@ -16,6 +16,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
@@ -64,7 +65,7 @@ func (f watchFlags) run(env terminal.Env, draw func(ctx context.Context, out io.
 		if err != nil {
 			fmt.Fprintf(env.Stderr, "innkeeper: %v\n", err)
 		}
-		if !pause(ctx, f.Every) {
+		if !sleep.For(ctx, f.Every) {
 			return nil
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/telemetry/console"
@@ -86,9 +87,7 @@ func (c DebugCmd) Run(env terminal.Env) error {
 			fmt.Fprintf(env.Stderr, "connection lost: %v; reconnecting, and entries until then are not shown\n", err)
 			p.live = false
 		}
-		select {
-		case <-time.After(debugRetry):
-		case <-ctx.Done():
+		if !sleep.For(ctx, debugRetry) {
 			return nil
 		}
 	}

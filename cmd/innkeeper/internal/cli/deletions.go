@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
@@ -82,9 +83,7 @@ func (c messagesDeleteCmd) awaitErasure(env terminal.Env) error {
 			reported = state
 			fmt.Fprintf(env.Stderr, "innkeeper: erasure is %s\n", state)
 		}
-		select {
-		case <-time.After(erasurePoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, erasurePoll) {
 			return fmt.Errorf("erasure is still %s; check it later with innkeeper messages deletions", reported)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"innkeeper/actor/std/plural"
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -98,10 +99,7 @@ func (d *drainWatch) follow(ctx context.Context, base apiclient.Client) error {
 		case time.Since(heard) > drainPatience:
 			return fmt.Errorf("it no longer responds, and it had %s left when last seen: %w", plural.Count(d.left, "partition"), err)
 		}
-		select {
-		case <-time.After(drainPoll):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, drainPoll)
 	}
 }
 

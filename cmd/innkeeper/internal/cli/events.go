@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/dispatch"
@@ -82,9 +83,7 @@ func (t *tail) follow(ctx context.Context) error {
 			return err
 		}
 		fmt.Fprintf(t.env.Stderr, "innkeeper: the stream ended (%v); trying again\n", err)
-		select {
-		case <-time.After(again):
-		case <-ctx.Done():
+		if !sleep.For(ctx, again) {
 			return nil
 		}
 	}

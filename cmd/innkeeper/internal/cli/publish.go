@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 )
@@ -106,7 +107,7 @@ type publisher struct {
 // repeat publishes the same data as often as asked for.
 func (p *publisher) repeat(ctx context.Context, data []byte) error {
 	for i := range p.cmd.Count {
-		if i > 0 && !pause(ctx, p.cmd.Every) {
+		if i > 0 && !sleep.For(ctx, p.cmd.Every) {
 			return nil
 		}
 		b := data
@@ -127,22 +128,12 @@ func (p *publisher) lines(ctx context.Context) error {
 	}
 	first := true
 	return p.env.EachLine(ctx, stdinMax, func(line []byte) error {
-		if !first && !pause(ctx, p.cmd.Every) {
+		if !first && !sleep.For(ctx, p.cmd.Every) {
 			return ctx.Err()
 		}
 		first = false
 		return p.publish(ctx, line)
 	})
-}
-
-// pause waits. It returns false when ctx ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // publish sends one message and waits until it is confirmed.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 )
 
@@ -117,9 +118,7 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 			reported = list[i].Progress
 			fmt.Fprintf(env.Stderr, "innkeeper: %s\n", terminal.Printable(reported.String()))
 		}
-		select {
-		case <-time.After(removalPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, removalPoll) {
 			return fmt.Errorf("the removal of app %s continues; check it later with innkeeper apps removals", terminal.Printable(app))
 		}
 	}

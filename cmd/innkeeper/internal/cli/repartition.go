@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/admin"
@@ -74,9 +75,7 @@ func (c clusterRepartitionCmd) follow(env terminal.Env, began time.Time) error {
 				return nil
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if !sleep.Until(ctx, tick.C) {
 			return terminal.WithExitCode(terminal.ExitRefused, c.unfinished(open, last))
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/billing/usage"
@@ -119,7 +120,7 @@ func (c UsageCmd) await(env terminal.Env) (body []byte, report usage.Report, err
 func awaitNextPoll(env terminal.Env) error {
 	ctx, cancel := env.UntilSignal()
 	defer cancel()
-	if !pause(ctx, finalPoll) {
+	if !sleep.For(ctx, finalPoll) {
 		return errors.New("interrupted before the period was final")
 	}
 	return nil

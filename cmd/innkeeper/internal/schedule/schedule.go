@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"innkeeper/actor/std/backoff"
-	"innkeeper/cmd/internal/backupfile"
+	"innkeeper/actor/std/durable"
+	"innkeeper/actor/std/sleep"
 )
 
 const (
@@ -71,10 +72,7 @@ func (s *Schedule) Run(ctx context.Context) error {
 		} else {
 			retry = 0
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, wait)
 	}
 	return nil
 }
@@ -135,7 +133,7 @@ func (s *Schedule) backUp(ctx context.Context) error {
 	if err := os.Rename(saved.File, path); err != nil {
 		return errors.Join(err, os.Remove(saved.File))
 	}
-	backupfile.SyncDir(s.Dir) // before older archives are deleted
+	_ = durable.SyncDir(s.Dir) // before older archives are deleted; some network file systems cannot sync directories
 	s.Logger.Info("backup written and verified", "file", path, "contents", saved.Contents, "duration", time.Since(began).Round(time.Millisecond))
 	if saved.Incomplete != nil {
 		s.Logger.Warn("backup is incomplete", "file", path, "err", saved.Incomplete)

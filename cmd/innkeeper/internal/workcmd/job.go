@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/subprocess"
@@ -103,10 +104,7 @@ func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 		return err
 	})
 	if e.cause == nil && e.startErr == nil {
-		select {
-		case <-time.After(signalDelay):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, signalDelay)
 		if at := r.terminated.Load(); r.supervisor.Broadcasts() != broadcasts || at != nil && exited.Sub(*at) < signalWindow {
 			e.cause = errSignalled
 		} else if cause := context.Cause(ctx); cause == backend.ErrLeaseLost {

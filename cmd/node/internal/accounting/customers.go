@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/tenancy"
@@ -135,9 +136,7 @@ func (c *Customers) AwaitRecorded(ctx context.Context, scope limits.Scope) {
 	poll := time.NewTicker(recordingPoll)
 	defer poll.Stop()
 	for c.CatchUp(); c.planPending(scopeSubject(string(scope))); {
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
+		if !sleep.Until(ctx, poll.C) {
 			c.logger.Warn("the usage records do not have the latest plan yet, so exports can show the previous one after this deletion", "scope", scope)
 			return
 		}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
+	"innkeeper/actor/std/parallel"
 	"innkeeper/actor/std/plural"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
@@ -85,12 +85,7 @@ func (s *surveyor) ask(ctx context.Context, node, app string) (r report, err err
 // before they serve again.
 func (s *surveyor) survey(ctx context.Context, app string) (tenancy.Activity, error) {
 	nodes := append(s.cfg.View.Others(), s.env.NodeID)
-	reports, errs := make([]report, len(nodes)), make([]error, len(nodes))
-	var asking sync.WaitGroup
-	for i, node := range nodes {
-		asking.Go(func() { reports[i], errs[i] = s.ask(ctx, node, app) })
-	}
-	asking.Wait()
+	reports, errs := parallel.Map(nodes, func(node string) (report, error) { return s.ask(ctx, node, app) })
 	activity := tenancy.Activity{EarliestMs: math.MaxInt64}
 	for i, r := range reports {
 		if errs[i] != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 )
@@ -30,9 +31,7 @@ func (o Owners) Await(ctx context.Context) error {
 		if !files.Agreed && time.Since(began) >= disputedWait {
 			return fmt.Errorf("the leader has not recorded the account of app %q; give all nodes the same apps with: innkeeper config apply", app)
 		}
-		select {
-		case <-time.After(ownersPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, ownersPoll) {
 			return fmt.Errorf("the leader has not recorded the account of app %q in time; take another backup", app)
 		}
 	}

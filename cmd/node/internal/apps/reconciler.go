@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/channel/host"
@@ -65,8 +66,8 @@ type Reconciler struct {
 
 	env          *component.Env
 	cfg          ReconcilerConfig
-	usageChanged component.Signal
-	reloaded     component.Signal
+	usageChanged wakeup.Signal
+	reloaded     wakeup.Signal
 	onConfig     []func()
 
 	configuring sync.Mutex // held while the configuration is applied
@@ -77,7 +78,7 @@ type Reconciler struct {
 
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
-	r := &Reconciler{env: env, cfg: cfg, usageChanged: component.NewSignal(), reloaded: component.NewSignal()}
+	r := &Reconciler{env: env, cfg: cfg, usageChanged: wakeup.New(), reloaded: wakeup.New()}
 	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Activated: r.reconfigureChannels, Wants: func(app string) bool {
 		return cfg.Catalog.Apps.App(app).MemberEvents || cfg.Rules.HasMemberRule(app)
 	}}

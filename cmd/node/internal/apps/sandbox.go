@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -91,9 +92,7 @@ func (a Sandbox) present(ctx context.Context, app string, fixtures []auth.Channe
 			if err == nil && len(page.Members) > 0 {
 				break
 			}
-			select {
-			case <-time.After(presentAgain):
-			case <-ctx.Done():
+			if !sleep.For(ctx, presentAgain) {
 				a.Catalog.env.Logger.Warn("presence members of a new app are delayed", "app", app, "channel", f.Name, "err", err)
 				return
 			}

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
-	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
@@ -28,7 +28,7 @@ import (
 //
 // If the file was replaced before this node was running, the stored object has returned, and may be in use. It is then only reported.
 type Takeovers struct {
-	planned component.Signal
+	planned wakeup.Signal
 
 	mu          sync.Mutex
 	caughtUp    bool // later states were committed while this node was running
@@ -51,7 +51,7 @@ type takeover struct {
 
 // NewTakeovers returns Takeovers that have observed nothing.
 func NewTakeovers() *Takeovers {
-	return &Takeovers{planned: component.NewSignal(), byApp: map[string]takeover{}, noted: map[string][]string{}}
+	return &Takeovers{planned: wakeup.New(), byApp: map[string]takeover{}, noted: map[string][]string{}}
 }
 
 // Tables implements raftstore.TableObserver.

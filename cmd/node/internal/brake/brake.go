@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/node/internal/clusterview"
@@ -76,12 +77,7 @@ func (c *Controller) Run(ctx context.Context) {
 	defer timer.Stop()
 	defer c.Brake.Set(false)
 	var p policy
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
+	for sleep.Until(ctx, timer.C) {
 		lost := c.cpu.Within(starvedWindow).Lost
 		on := p.next(time.Now(), c.view.Lease.CaughtUp() && c.view.Cluster.LeaseOverdue(), lost >= starvedFor)
 		c.Brake.Set(on)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
@@ -35,7 +36,7 @@ type Config struct {
 
 // Open creates the cluster without starting it, and opens the partition log. The caller stops View.Cluster and then closes View.Store.
 func Open(env *component.Env, cfg Config) (*View, error) {
-	v := &View{env: env, Membership: logadapter.NewMembership(env.BootID), Lease: newLease(), leaseChanged: component.NewSignal()}
+	v := &View{env: env, Membership: logadapter.NewMembership(env.BootID), Lease: newLease(), leaseChanged: wakeup.New()}
 	cfg.Cluster.Log, cfg.Cluster.Mirror = v.Membership, v.Membership
 	cfg.Cluster.Permissions = permissions{v, cfg.PermissionTables}
 	var err error

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
@@ -28,7 +29,7 @@ type View struct {
 	Lease      *Lease
 
 	env          *component.Env
-	leaseChanged component.Signal
+	leaseChanged wakeup.Signal
 	onLeadership []func(leads bool)
 }
 

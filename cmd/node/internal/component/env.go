@@ -46,17 +46,3 @@ func (e *Env) Stalled(d time.Duration) (lost time.Duration, why string) {
 	s := e.CPU.Within(d)
 	return s.Lost, s.Cause.String()
 }
-
-// Signal wakes one waiting goroutine. Signals that arrive while no goroutine waits are merged into one.
-type Signal chan struct{}
-
-// NewSignal returns a Signal that has not been raised.
-func NewSignal() Signal { return make(Signal, 1) }
-
-// Raise never blocks.
-func (s Signal) Raise() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}

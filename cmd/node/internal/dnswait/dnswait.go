@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/internal/neterr"
 )
 
@@ -104,10 +105,8 @@ func (e *Error) Wait(ctx context.Context, log *slog.Logger) bool {
 			told = time.Now()
 			log.Warn("waiting for this node's advertised host names to resolve", "names", e.addrs(), "since", e.since, "reason", e.reason())
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, every) {
 			return false
-		case <-time.After(every):
 		}
 		missing := slices.ContainsFunc(e.names, func(n name) bool { return passing(n.addr, n.try(ctx)) })
 		if ctx.Err() != nil {

@@ -6,10 +6,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster"
 	"innkeeper/cluster/clock"
 	"innkeeper/cmd/node/internal/attributes"
-	"innkeeper/cmd/node/internal/component"
 	"innkeeper/raftstore"
 )
 
@@ -17,7 +17,7 @@ import (
 // so Bind must be called before the cluster starts.
 type Membership struct {
 	boot          string
-	leaderChanged component.Signal
+	leaderChanged wakeup.Signal
 
 	store *raftstore.Store
 	clock *clock.Clock
@@ -35,7 +35,7 @@ type cachedView struct {
 
 // NewMembership returns the adapter for a boot.
 func NewMembership(boot string) *Membership {
-	return &Membership{boot: boot, leaderChanged: component.NewSignal()}
+	return &Membership{boot: boot, leaderChanged: wakeup.New()}
 }
 
 // Bind completes the adapter.

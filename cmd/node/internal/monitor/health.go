@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/transport/admin"
@@ -64,12 +65,7 @@ func (m *Monitor) localHealth() admin.Health {
 func (m *Monitor) Run(ctx context.Context) {
 	tick := time.NewTicker(sampleEvery)
 	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, tick.C) {
 		overload, log := m.overload(), m.cfg.View.Store.Stats()
 		corruptions, _ := m.cfg.Storage.Messages.Damage()
 		m.shed.observe(overload.PublishesRejected + overload.DeliveriesSkipped)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore"
@@ -55,7 +56,7 @@ type Config struct {
 // Guard implements pusher.PublicGuard. It is safe for concurrent use.
 type Guard struct {
 	cfg      Config
-	wake     chan struct{}
+	wake     wakeup.Signal
 	deciding chan struct{} // a semaphore: one scan of the log at a time
 	results  sync.Map      // app ID to the value of its row, which stays until the app is deleted
 
@@ -73,7 +74,7 @@ type enabling struct {
 
 // New returns a Guard without apps.
 func New(cfg Config) *Guard {
-	return &Guard{cfg: cfg, wake: make(chan struct{}, 1), deciding: make(chan struct{}, 1), enabled: map[string]enabling{}, conflicts: map[string]string{}}
+	return &Guard{cfg: cfg, wake: wakeup.New(), deciding: make(chan struct{}, 1), enabled: map[string]enabling{}, conflicts: map[string]string{}}
 }
 
 // Watch implements pusher.PublicGuard. It logs a warning if an app's settings have newly turned its public channels off.
@@ -90,10 +91,7 @@ func (g *Guard) Watch(app string, guarded bool, conflict string) {
 		delete(g.enabled, app)
 	} else if !known {
 		g.enabled[app], g.undecided = enabling{g.cfg.Now().UnixMilli(), g.cfg.Serving()}, append(g.undecided, app)
-		select {
-		case g.wake <- struct{}{}:
-		default:
-		}
+		g.wake.Raise()
 	}
 }
 

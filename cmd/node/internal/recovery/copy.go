@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/raftstore"
 	"innkeeper/transport/egress"
 )
@@ -69,9 +70,7 @@ func (d *CopyDetector) IsCopy(ctx context.Context) (bool, error) {
 		if isCopy, known := d.answer(); known {
 			return isCopy, nil
 		}
-		select {
-		case <-time.After(joinPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, joinPoll) {
 			return false, errors.New("this node opens no outgoing connections until it has joined a cluster; for the reason, run: innkeeper health")
 		}
 	}

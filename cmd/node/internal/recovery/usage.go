@@ -4,8 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 
+	"innkeeper/actor/std/durable"
 	"innkeeper/raftstore"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/usagefiles"
@@ -36,14 +36,10 @@ func (u *UsageExtractor) Value(dataDir, table string, row raftstore.Row) ([]byte
 
 // Sync makes the names of the files durable.
 func (u *UsageExtractor) Sync(dataDir string) error {
-	if u.Files == 0 || runtime.GOOS == "windows" { // it cannot sync directories
+	if u.Files == 0 {
 		return nil
 	}
-	dir, err := os.Open(filepath.Join(dataDir, usagefiles.DirName))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return durable.SyncDir(filepath.Join(dataDir, usagefiles.DirName))
 }
 
 func writeDurably(path string, content []byte) error {

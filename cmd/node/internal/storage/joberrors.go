@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/cluster/protocol"
@@ -41,22 +42,12 @@ func (e *JobErrorEraser) pending(version uint64) (pending bool) {
 func (e *JobErrorEraser) Run(ctx context.Context) {
 	for {
 		version := e.view.Log.TableVersion(stored.TableDeletions)
-		if !sleep(ctx, deletionsEvery) {
+		if !sleep.For(ctx, deletionsEvery) {
 			return
 		}
 		if e.erase(ctx, version) {
-			sleep(ctx, compactionPause)
+			sleep.For(ctx, compactionPause)
 		}
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/tenancy"
@@ -284,9 +285,7 @@ func (s accountOps) awaitNoApps(ctx context.Context, id string) error {
 		case time.Now().After(deadline):
 			return control.Conflict("the data of app %q is still being removed; retry when innkeeper apps removals no longer lists it", removing)
 		}
-		select {
-		case <-time.After(removalPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, removalPoll) {
 			return ctx.Err()
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/dispatch"
@@ -71,9 +72,7 @@ func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error
 		if len(inLog)+len(onOwners) == 0 {
 			return s.leftUndelivered(ctx, app, nil), nil
 		}
-		select {
-		case <-time.After(retirePoll):
-		case <-waiting.Done():
+		if !sleep.For(waiting, retirePoll) {
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}

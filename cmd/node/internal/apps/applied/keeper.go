@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -61,7 +62,7 @@ type Config struct {
 // Keeper takes up the file of this node. It is safe for concurrent use.
 type Keeper struct {
 	Config
-	look  chan struct{}
+	look  wakeup.Signal
 	first string // digest of the file at the start, which it is compared with until the log has one
 	last  atomic.Pointer[State]
 
@@ -81,18 +82,13 @@ func New(c Config) *Keeper {
 	if c.LastFile == nil {
 		c.LastFile = c.File
 	}
-	k := &Keeper{Config: c, look: make(chan struct{}, 1), first: cmp.Or(c.File().Digest, noApps)}
+	k := &Keeper{Config: c, look: wakeup.New(), first: cmp.Or(c.File().Digest, noApps)}
 	k.handled.Store(&progress{outdated: make(chan struct{})})
 	return k
 }
 
 // Look has Run look at the file and the log again.
-func (k *Keeper) Look() {
-	select {
-	case k.look <- struct{}{}:
-	default:
-	}
-}
+func (k *Keeper) Look() { k.look.Raise() }
 
 // Reloaded tells the Keeper that the operator had the file read again. File must return the new file by then.
 func (k *Keeper) Reloaded() {

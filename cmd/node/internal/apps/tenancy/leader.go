@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
 	"innkeeper/cluster/protocol"
 )
@@ -52,12 +53,7 @@ type absence struct {
 func (s *Service) Run(ctx context.Context) {
 	var l *leader
 	ticker := tick.Every(passInterval)
-	for {
-		select {
-		case <-ticker.Next():
-		case <-ctx.Done():
-			return
-		}
+	for sleep.Until(ctx, ticker.Next()) {
 		s.noteOlderMembers(ctx)
 		if !s.cfg.Leads() {
 			l = nil

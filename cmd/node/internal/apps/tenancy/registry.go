@@ -1,12 +1,13 @@
 package tenancy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
+	"innkeeper/actor/std/parallel"
 	"innkeeper/actor/std/plural"
 	"innkeeper/cluster/tables"
 )
@@ -45,14 +46,12 @@ func (r Removal) DeleteRows(ctx context.Context, log tables.Log, table string, r
 	}
 	left := len(rows)
 	for batch := range slices.Chunk(rows, concurrentDeletes) {
-		errs := make([]error, len(batch))
-		var deleting sync.WaitGroup
-		for i, row := range batch {
-			deleting.Go(func() { _, errs[i] = log.Swap(ctx, tables.Put{Table: table, Key: row.Key}, row.Version, true) })
-		}
-		deleting.Wait()
-		if i := slices.IndexFunc(errs, func(err error) bool { return err != nil }); i >= 0 {
-			return fmt.Errorf("%s left: %w", plural.Count(left, "row"), errs[i])
+		errs := parallel.Each(batch, func(row tables.Row) error {
+			_, err := log.Swap(ctx, tables.Put{Table: table, Key: row.Key}, row.Version, true)
+			return err
+		})
+		if err := cmp.Or(errs...); err != nil {
+			return fmt.Errorf("%s left: %w", plural.Count(left, "row"), err)
 		}
 		left -= len(batch)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
@@ -151,9 +152,7 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 				return err
 			}
 		}
-		select {
-		case <-time.After(admitPoll):
-		case <-ctx.Done():
+		if !sleep.For(ctx, admitPoll) {
 			return ctx.Err()
 		}
 	}
