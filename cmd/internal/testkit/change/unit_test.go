@@ -11,7 +11,7 @@ import (
 
 // TestCoreStep runs the README's test command on a module with one test.
 func TestCoreStep(t *testing.T) {
-	const checkout = `mkdir -p "$1"/{scripts,cmd,bin,actor,channel,cluster,raftstore} "$1"/transport/{gateway,ably,centrifugo,pusher,dispatch,billing}
+	const checkout = `mkdir -p "$1"/{scripts,cmd/internal/testkit/gatewaytest,bin,actor,channel,cluster,raftstore} "$1"/transport/{gateway,ably,centrifugo,pusher,dispatch,billing}
 		cp -R ../../../../scripts/{test,toolchain,lib} "$1/scripts"
 		cd "$1"
 		echo 'module innkeeper' >go.mod
