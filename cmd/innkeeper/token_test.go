@@ -84,19 +84,24 @@ func serveOn(t *testing.T, host string, h http.Handler) *httptest.Server {
 // TestTokenGoesToTheLeader: the node that is asked sends the command to the leader, which is another host.
 func TestTokenGoesToTheLeader(t *testing.T) {
 	access := control.Access{Tokens: []string{adminToken}}
-	leader := serveOn(t, "127.0.0.2", access.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	guard := func(next http.HandlerFunc) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			access.Guard(control.Route{Role: control.Operator, Handler: next}, w, r)
+		}
+	}
+	leader := serveOn(t, "127.0.0.2", guard(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/echo" {
 			io.Copy(w, r.Body)
 			return
 		}
 		fmt.Fprint(w, `{"leader":"n2","removed":"n3"}`)
-	})))
+	}))
 	sendTo := func(at string) http.Handler {
-		return access.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		return guard(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Location", at+r.URL.RequestURI())
 			w.WriteHeader(http.StatusTemporaryRedirect)
 			fmt.Fprint(w, `{"error":{"message":"only the leader can do this, at `+at+`","statusCode":307}}`)
-		}))
+		})
 	}
 	sendOn := sendTo(leader.URL)
 	variable := "INNKEEPER_ADMIN_TOKEN=" + adminToken

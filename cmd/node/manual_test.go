@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -24,8 +25,7 @@ import (
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/health"
-	"innkeeper/cmd/node/internal/server"
-	"innkeeper/transport/admin"
+	"innkeeper/transport/control"
 )
 
 // apiDescription is the part of an OpenAPI document that the tests use.
@@ -219,33 +219,47 @@ func TestOpenAPIClient(t *testing.T) {
 	}
 }
 
-// TestOpenAPIAdmin compares admin-api.yaml with the node's own list of routes, and calls every GET operation.
+// TestOpenAPIAdmin compares admin-api.yaml with the node's table of routes, and calls every GET operation.
 func TestOpenAPIAdmin(t *testing.T) {
 	t.Parallel()
 	d := readDescription(t, "admin-api.yaml")
-	base := "http://" + manualNode(t).AdminAddr()
-	var index struct{ Endpoints []admin.Endpoint }
-	if _, body := request(t, "GET", base+"/", "", "", nil); json.Unmarshal(body, &index) != nil {
-		t.Fatalf("invalid index: %s", body)
-	}
-	listed := map[string]bool{"get /": true, "post /session": true, "delete /session": true} // the index has one entry for /session
-	for _, e := range index.Endpoints {
-		method := strings.ToLower(cmp.Or(e.Method, "GET"))
-		listed[method+" "+e.Path] = true
-		describedElsewhere := strings.HasPrefix(e.Path, "/v1/") || strings.HasPrefix(e.Path, server.ClientAPIPath)
-		if _, ok := d.Paths[e.Path].Operations[method]; !ok && !describedElsewhere {
-			t.Errorf("%s %s is missing from docs/reference/admin-api.yaml", method, e.Path)
+	controlAPI := readDescription(t, "../../transport/control/openapi.json")
+	n := manualNode(t)
+	table := n.adminTable()
+	for _, route := range table.Routes {
+		operation := route
+		operation.Path = strings.TrimPrefix(route.Path, control.Prefix)
+		if !d.describes(route) && (operation.Path == route.Path || !controlAPI.describes(operation)) {
+			t.Errorf("%s %s is in neither docs/reference/admin-api.yaml nor openapi.json", route.Method, route.Path)
 		}
 	}
 	for route, item := range d.Paths {
 		for method := range item.Operations {
-			if !listed[method+" "+route] {
+			target := strings.NewReplacer("{", "", "}", "").Replace(route)
+			found := table.Find(httptest.NewRequest(strings.ToUpper(method), target, nil))
+			disabled := route == control.SignOnPath || route == control.SignedOnPath
+			if found.Path == "" && !disabled {
 				t.Errorf("%s %s is described but is not a route", method, route)
 			} else if method == "get" {
-				d.verify(t, base, method, route, nil)
+				d.verify(t, "http://"+n.AdminAddr(), method, route, nil)
 			}
 		}
 	}
+}
+
+// describes reports whether a route has an operation. One operation may stand for a directory, its files, and the redirect to it.
+func (d apiDescription) describes(route control.Route) bool {
+	name := strings.TrimSuffix(route.Path, "{$}")
+	directory, _ := path.Split(name)
+	for described, item := range d.Paths {
+		parent, parameter := path.Split(described)
+		file := parent == directory && strings.HasPrefix(parameter, "{")
+		_, hasMethod := item.Operations[strings.ToLower(cmp.Or(route.Method, "GET"))]
+		if hasMethod && (described == name || described == name+"/" || file) {
+			return true
+		}
+	}
+	return false
 }
 
 // TestManualRequests runs the manual's curl examples that address a local node, except for streams.

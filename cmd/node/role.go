@@ -45,6 +45,6 @@ func addGatewayComponents(b *boot) error {
 	view.Cluster.ForwardListener().Close()
 	b.group.Go(b.monitor.Run)
 	b.server.WrapNative(func(local http.Handler) http.Handler { return gatewaynode.Forward(view.Cluster, local, fail, logger) })
-	b.server.WrapAdmin(func(all http.Handler) http.Handler { return gatewaynode.Admin(all, view.CoreAdminAddrs) })
+	b.server.ServeGatewayRoutes(gatewaynode.RefuseAdmin(view.CoreAdminAddrs))
 	return nil
 }

@@ -3,7 +3,7 @@ info:
   title: Innkeeper admin API
   version: '1'
   description: The API on node.admin_listen. Operations that must run on another node respond with a redirect. The control API under /v1 is described
-    by /openapi.json. GET requests under /client/ are passed to the client API for the dashboard.
+    by /openapi.json.
 servers:
 - url: http://127.0.0.1:8180
 security:
@@ -795,10 +795,47 @@ paths:
           description: Success.
         default:
           $ref: '#/components/responses/Error'
+  /sign-on:
+    get:
+      operationId: startSignOn
+      summary: Send a browser to the identity provider
+      security: []
+      responses:
+        '302':
+          description: A redirect to the next step.
+        '404':
+          description: admin.oidc is not configured.
+        default:
+          description: The reason, as text.
+  /signed-on:
+    get:
+      operationId: finishSignOn
+      summary: Start a dashboard session for a browser that returns from the identity provider
+      security: []
+      responses:
+        '302':
+          description: A redirect to the next step.
+        '404':
+          description: admin.oidc is not configured.
+        default:
+          description: The reason, as text.
+  /client/{path}:
+    get:
+      operationId: readClientAPI
+      summary: Pass a read or a WebSocket to the client API, for the dashboard
+      description: The request also needs the key or token that the client API requires.
+      parameters:
+      - {name: path, in: path, required: true, description: A path of the client API. It may contain slashes., schema: {type: string}, example: time}
+      responses:
+        '200':
+          description: The response of the client API.
+        default:
+          $ref: '#/components/responses/Error'
   /dashboard/:
     get:
       operationId: getDashboard
       summary: Open the dashboard
+      description: The dashboard's files are below this path.
       responses:
         '200':
           description: Success.
@@ -832,6 +869,18 @@ paths:
             text/html:
               schema:
                 type: string
+        default:
+          $ref: '#/components/responses/Error'
+  /debug/pprof/{profile}:
+    get:
+      operationId: getProfile
+      summary: Take a Go runtime profile
+      description: The parameters are those of Go's package net/http/pprof. go tool pprof also sends POST requests to the profile symbol.
+      parameters:
+      - {name: profile, in: path, required: true, description: "A profile such as heap or goroutine, or one of profile (CPU), trace and symbol.", schema: {type: string}, example: threadcreate}
+      responses:
+        '200':
+          description: The profile.
         default:
           $ref: '#/components/responses/Error'
 components:

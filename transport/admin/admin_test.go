@@ -33,7 +33,7 @@ func ask(t *testing.T, c Config, method, target string, status int) map[string]a
 		c.Gatherer = prometheus.NewRegistry()
 	}
 	w := httptest.NewRecorder()
-	New(c).ServeHTTP(w, httptest.NewRequest(method, target, nil))
+	newHandler(c).ServeHTTP(w, httptest.NewRequest(method, target, nil))
 	if w.Code != status {
 		t.Errorf("%s %s answers %d, want %d: %s", method, target, w.Code, status, w.Body)
 	}
@@ -99,7 +99,7 @@ func TestReadyInOrder(t *testing.T) {
 
 func TestIndexNamesWhatExists(t *testing.T) {
 	c := Config{
-		Version: "1.2", Ready: func() Readiness { return Readiness{} },
+		Ready:   func() Readiness { return Readiness{} },
 		Cluster: func() any { return map[string]any{"leader": "n1"} },
 		Rules:   func(context.Context, RulesQuery) (any, string) { return map[string]any{"leading": true}, "" },
 		List: func(context.Context, string, frame.Position, string, int) ([]frame.Listed, *frame.Position, error) {
@@ -167,7 +167,7 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			method = "GET"
 		}
 		w := httptest.NewRecorder()
-		New(c).ServeHTTP(w, httptest.NewRequest(method, path, nil))
+		newHandler(c).ServeHTTP(w, httptest.NewRequest(method, path, nil))
 		if w.Code == 404 {
 			t.Errorf("the index names %s, which is not there", path)
 		}
@@ -316,7 +316,7 @@ func TestAbortedRequestIsNoWarning(t *testing.T) {
 	cancel()
 	for ctx, warns := range map[context.Context]bool{gone: false, t.Context(): true} {
 		log.Reset()
-		New(c).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/channels?contains=x", nil))
+		newHandler(c).ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, "GET", "/channels?contains=x", nil))
 		if (log.Len() > 0) != warns {
 			t.Errorf("a client that is gone: %v; the log says %q", !warns, log.String())
 		}
@@ -387,7 +387,7 @@ func TestMetrics(t *testing.T) {
 		Traffic: func() TrafficStats { return filled[TrafficStats]() },
 	}))
 	w := httptest.NewRecorder()
-	New(Config{Gatherer: registry}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	newHandler(Config{Gatherer: registry}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if *update {
 		if err := os.WriteFile("testdata/metrics.txt", w.Body.Bytes(), 0o644); err != nil {
 			t.Fatal(err)

@@ -30,11 +30,8 @@ func (h *handler) recordSchedule(w http.ResponseWriter, r *http.Request) {
 		}
 		report.Age = &age
 	}
-	if err := h.RecordSchedule(r.Context(), report); err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, map[string]any{"every": every.String()})
+	err = h.RecordSchedule(r.Context(), report)
+	h.report(w, r, map[string]any{"every": every.String()}, err)
 }
 
 // LastBackup exports the time of the newest scheduled backup.

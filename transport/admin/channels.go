@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"innkeeper/channel/frame"
+	"innkeeper/transport/control"
 	"innkeeper/transport/internal/opaque"
 	"innkeeper/transport/pusher/names"
 )
@@ -72,14 +73,9 @@ func occupancyOf(c frame.Counts) occupancy {
 
 func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	limit := limitDefault
-	if text := q.Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > limitMost {
-			refuse(w, http.StatusBadRequest, "parameter limit is %.100q; it must be a whole number from 1 to %d", text, limitMost)
-			return
-		}
-		limit = n
+	limit, ok := limitOf(w, r, limitMost)
+	if !ok {
+		return
 	}
 	by, contains := q.Get("sort"), strings.ToLower(q.Get("contains"))
 	if _, ok := sorts[by]; by != "" && !ok {
@@ -141,7 +137,7 @@ func (h *handler) channels(w http.ResponseWriter, r *http.Request) {
 	if next != nil {
 		answer.Next = cursorText(version, *next)
 	}
-	respondText(w, http.StatusOK, answer.appendJSON(make([]byte, 0, 64+512*len(listed))))
+	control.ReplyText(w, http.StatusOK, answer.appendJSON(make([]byte, 0, 64+512*len(listed))))
 }
 
 func (h *handler) occupied(l *frame.Listed) bool {

@@ -3,7 +3,6 @@ package admin
 import (
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 
 	"innkeeper/transport/gateway"
@@ -34,14 +33,9 @@ type connectionsPage struct {
 // connections answers GET /connections?app=…&client_id=…&contains=…&limit=100.
 func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	limit := limitDefault
-	if text := q.Get("limit"); text != "" {
-		n, err := strconv.Atoi(text)
-		if err != nil || n < 1 || n > connectionsMost {
-			refuse(w, http.StatusBadRequest, "parameter limit is %.100q; it must be a whole number from 1 to %d", text, connectionsMost)
-			return
-		}
-		limit = n
+	limit, ok := limitOf(w, r, connectionsMost)
+	if !ok {
+		return
 	}
 	page := connectionsPage{Node: h.Connections.Node, Connections: []gateway.ConnectionInfo{}}
 	app, client, text := q.Get("app"), q.Get("client_id"), strings.ToLower(q.Get("contains"))
@@ -57,7 +51,7 @@ func (h *handler) connections(w http.ResponseWriter, r *http.Request) {
 	if add := h.Connections.AddChannels; add != nil {
 		add(page.Connections[:min(len(page.Connections), connectionsWithChannels)])
 	}
-	respond(w, http.StatusOK, page)
+	respond(w, page)
 }
 
 // endConnection answers POST /connections/{id}/end?reconnect=false.
@@ -69,6 +63,6 @@ func (h *handler) endConnection(w http.ResponseWriter, r *http.Request) {
 	case !h.Connections.End(id, again == "true"):
 		refuse(w, http.StatusNotFound, "node %s has no connection %.100q", h.Connections.Node, id)
 	default:
-		respond(w, http.StatusOK, map[string]any{"ended": id})
+		respond(w, map[string]any{"ended": id})
 	}
 }

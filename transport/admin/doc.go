@@ -6,10 +6,10 @@
 //
 // # Reading order
 //
-// [New] with [Config] (the handler), ready.go, channels.go, replay.go and operate.go (what operators
+// [Routes] with [Config], ready.go, channels.go, replay.go and operate.go (what operators
 // have the cluster do), [Collector] with its input structs (metrics).
 //
-// What the dashboard needs beyond that is a handler of its own: [NewLive] with [LiveConfig], in live.go (a stream of
+// What the dashboard needs beyond that is [LiveRoutes] with [LiveConfig], in live.go (a stream of
 // summaries and events, one channel) and meter.go (what was open in the past).
 //
 // # Goroutines, order, failure

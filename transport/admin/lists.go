@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 
@@ -16,10 +17,20 @@ func pageQuery(w http.ResponseWriter, r *http.Request) (q paging.Query, ok bool)
 	return q, err == nil
 }
 
+// limitOf reads the parameter limit, or refuses the request.
+func limitOf(w http.ResponseWriter, r *http.Request, most int) (limit int, ok bool) {
+	text := cmp.Or(r.URL.Query().Get("limit"), strconv.Itoa(limitDefault))
+	limit, err := strconv.Atoi(text)
+	if ok = err == nil && limit >= 1 && limit <= most; !ok {
+		refuse(w, http.StatusBadRequest, "parameter limit is %.100q; it must be a whole number from 1 to %d", text, most)
+	}
+	return limit, ok
+}
+
 // respondPage writes a page, whose body also has the cursor as next.
 func respondPage(w http.ResponseWriter, r *http.Request, body any, next string) {
 	paging.Link(w.Header(), r.URL.Query(), next)
-	respond(w, http.StatusOK, body)
+	respond(w, body)
 }
 
 // RulesQuery selects the rules of GET /rules. The zero value selects all. The ID of a rule is APP/RULE.

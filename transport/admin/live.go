@@ -14,6 +14,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/topology"
 	"innkeeper/raftstore/workers"
+	"innkeeper/transport/control"
 	"innkeeper/transport/web/standing"
 )
 
@@ -27,14 +28,6 @@ const (
 	channelDepth = 10_000           // events looked through for those of one channel
 	channelTold  = 50               // of which so many are told
 )
-
-// LiveEndpoints are what NewLive serves, for Config.Beside.
-var LiveEndpoints = []Endpoint{
-	{Path: "/live", Is: "a summary of the cluster each second, and events as they happen, as server-sent events"},
-	{Path: "/channel", Is: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
-	{Path: "/meter", Is: "usage in recent intervals; parameters unit (minute, hour, day or month), one of app, account and scope=cluster, and consistency: stale to read this node's copy without a quorum"},
-	{Path: "/recent", Is: "open channels, connections and messages per second of the last ten minutes"},
-}
 
 // LiveConfig is what the live API shows. All functions may be called from many goroutines at once.
 type LiveConfig struct {
@@ -205,12 +198,12 @@ type shared struct {
 	event []byte
 }
 
-// NewLive returns the handler of what pages that people look at need: GET /live, a stream of server-sent events, and GET
+// LiveRoutes returns the routes of what pages that people look at need: GET /live, a stream of server-sent events, and GET
 // /channel, one channel, and GET /meter, what was open in the past. On the stream comes once a second an event "summary" with a Summary, and after it an event
 // "events" with {"events": […], "skipped": N} when there are new ones; the first of these tells the newest of the past,
 // or what came after parameter after, a seq.
 // Events that came faster than a person reads are skipped, and counted.
-func NewLive(c LiveConfig) http.Handler {
+func LiveRoutes(c LiveConfig) []control.Route {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -219,12 +212,16 @@ func NewLive(c LiveConfig) http.Handler {
 	}
 	h := &live{LiveConfig: c, latest: make(chan shared, 1)}
 	h.latest <- shared{}
-	mux := http.NewServeMux()
-	mux.HandleFunc("/live", only(h.stream, http.MethodGet))
-	mux.HandleFunc("/channel", only(h.channel, http.MethodGet, http.MethodHead))
-	mux.HandleFunc("/meter", only(h.meter, http.MethodGet, http.MethodHead))
-	mux.HandleFunc("/recent", only(h.recent, http.MethodGet, http.MethodHead))
-	return mux
+	return []control.Route{
+		{Method: "GET", Path: "/live", Role: control.Viewer, Traits: control.Stream, Handler: h.stream,
+			Summary: "a summary of the cluster each second, and events as they happen, as server-sent events"},
+		{Method: "GET", Path: "/channel", Role: control.Viewer, Handler: h.channel,
+			Summary: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
+		{Method: "GET", Path: "/meter", Role: control.Viewer, Handler: h.meter,
+			Summary: "usage in recent intervals; parameters unit (minute, hour, day or month), one of app, account and scope=cluster, and consistency: stale to read this node's copy without a quorum"},
+		{Method: "GET", Path: "/recent", Role: control.Viewer, Handler: h.recent,
+			Summary: "open channels, connections and messages per second of the last ten minutes"},
+	}
 }
 
 // stream tells until the reader or the node is gone.
@@ -359,7 +356,7 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 	if h.Jobs != nil {
 		answer.Jobs = h.Jobs(answer.App, answer.Channel)
 	}
-	respond(w, http.StatusOK, answer)
+	respond(w, answer)
 }
 
 // past looks for the newest events of a channel.

@@ -95,7 +95,7 @@ func TestLiveTellsOncePerSecond(t *testing.T) {
 		log := &tape{first: 1}
 		log.add(150, "past")
 		var ended atomic.Bool
-		h := NewLive(LiveConfig{Summary: func(context.Context) Summary { return Summary{} }, Events: log.events, Ended: ended.Load})
+		h := newLive(LiveConfig{Summary: func(context.Context) Summary { return Summary{} }, Events: log.events, Ended: ended.Load})
 		p := &pipe{head: http.Header{}, out: make(chan string)}
 		done := make(chan struct{})
 		go func() {
@@ -144,7 +144,7 @@ func TestLiveGoesOnBehindASeq(t *testing.T) {
 	log.add(150, "past")
 	for after, want := range map[string]string{"148": `"skipped":0`, "150": "", "999": `"seq":51,`, "x": `"seq":51,`} {
 		var asked int
-		h := NewLive(LiveConfig{
+		h := newLive(LiveConfig{
 			Summary: func(context.Context) Summary { return Summary{} }, Events: log.events,
 			Ended: func() bool { asked++; return asked > 1 },
 		})
@@ -162,7 +162,7 @@ func TestLiveGoesOnBehindASeq(t *testing.T) {
 func TestLiveBoundsItsReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &tape{first: 1}
-		h := NewLive(LiveConfig{Summary: func(context.Context) Summary { return Summary{} }, Events: log.events, Ended: func() bool { return false }})
+		h := newLive(LiveConfig{Summary: func(context.Context) Summary { return Summary{} }, Events: log.events, Ended: func() bool { return false }})
 		ctx, cancel := context.WithCancel(t.Context())
 		var all sync.WaitGroup
 		for range liveReaders {
@@ -193,7 +193,7 @@ func TestLiveReadersShareSummaries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &tape{first: 1}
 		var gathered atomic.Int32
-		h := NewLive(LiveConfig{
+		h := newLive(LiveConfig{
 			Summary: func(context.Context) Summary {
 				gathered.Add(1)
 				time.Sleep(800 * time.Millisecond)
@@ -221,7 +221,7 @@ func TestLiveReadersShareSummaries(t *testing.T) {
 func TestMeterNamesTheAccountUntilTheClusterIsRecorded(t *testing.T) {
 	for recorded, want := range map[bool]MeterScope{true: {Cluster: true}, false: {Account: "default"}} {
 		var got MeterScope
-		h := NewLive(LiveConfig{
+		h := newLive(LiveConfig{
 			MetersCluster: func() bool { return recorded },
 			Meter: func(of MeterScope, _ string, _ int) ([]MeterRow, error) {
 				got = of
@@ -237,7 +237,7 @@ func TestMeterNamesTheAccountUntilTheClusterIsRecorded(t *testing.T) {
 }
 
 func TestMeter(t *testing.T) {
-	h := NewLive(LiveConfig{Meter: func(of MeterScope, unit string, limit int) ([]MeterRow, error) {
+	h := newLive(LiveConfig{Meter: func(of MeterScope, unit string, limit int) ([]MeterRow, error) {
 		switch app := of.App; {
 		case app == "broken":
 			return nil, errors.New("broken")
@@ -276,7 +276,7 @@ func TestMeter(t *testing.T) {
 // GET /occupied does.
 func TestMeterOfWhoCannotKnow(t *testing.T) {
 	for stands, want := range map[standing.Standing][2]int{standing.Behind: {503, 503}, standing.CutOff: {503, 200}, standing.InTouch: {200, 200}} {
-		h := NewLive(LiveConfig{
+		h := newLive(LiveConfig{
 			Standing: func() standing.Standing { return stands },
 			Meter:    func(MeterScope, string, int) ([]MeterRow, error) { return []MeterRow{{StartMs: 1}}, nil },
 		})
@@ -308,7 +308,7 @@ func TestOneChannel(t *testing.T) {
 	log.add(2500, "x")
 	log.add(60, name)
 	log.add(9000, "x")
-	h := NewLive(LiveConfig{Events: log.events, Query: func(_ context.Context, app, name string) (bool, frame.Counts, error) {
+	h := newLive(LiveConfig{Events: log.events, Query: func(_ context.Context, app, name string) (bool, frame.Counts, error) {
 		if name == "lost" {
 			return false, frame.Counts{}, errors.New("no owner")
 		}

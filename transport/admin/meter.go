@@ -77,5 +77,5 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	if stale != "" {
 		answer["stale"] = stale
 	}
-	respond(w, http.StatusOK, answer)
+	respond(w, answer)
 }

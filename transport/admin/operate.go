@@ -34,11 +34,7 @@ type Operations struct {
 // transfer answers POST /cluster/leader/transfer.
 func (h *handler) transfer(w http.ResponseWriter, r *http.Request) {
 	leader, err := h.Transfer(r.Context())
-	if err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, map[string]any{"leader": leader})
+	h.report(w, r, map[string]any{"leader": leader}, err)
 }
 
 // remove answers POST /cluster/members/{node}/remove?force=true.
@@ -48,28 +44,20 @@ func (h *handler) remove(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, "parameter force is %.100q; it must be true or false", force)
 		return
 	}
-	if err := h.Remove(r.Context(), node, force == "true"); err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, map[string]any{"removed": node})
+	err := h.Remove(r.Context(), node, force == "true")
+	h.report(w, r, map[string]any{"removed": node}, err)
 }
 
 // drain answers POST /cluster/drain and POST /cluster/members/{node}/drain.
 func (h *handler) drain(w http.ResponseWriter, r *http.Request) {
 	node, err := h.Drain(r.Context(), r.PathValue("node"))
-	if err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, map[string]any{"draining": node})
+	h.report(w, r, map[string]any{"draining": node}, err)
 }
 
 // StaleHeader says, with a backup, why it may lack what was agreed on.
 const StaleHeader = "Innkeeper-Stale"
 
-// backup answers GET /backup?consistency=leader. What breaks off in the middle ends the connection: the client must not
-// take it for whole.
+// backup answers GET /backup?consistency=leader.
 func (h *handler) backup(w http.ResponseWriter, r *http.Request) {
 	consistency := r.URL.Query().Get("consistency")
 	if consistency != "" && consistency != "leader" && consistency != "stale" {
@@ -86,13 +74,18 @@ func (h *handler) backup(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(StaleHeader, why)
 		}
 	}
+	h.download(w, r, "backup aborted", write)
+}
+
+// download sends a backup. An error ends the connection, so that the client does not take a part for the whole.
+func (h *handler) download(w http.ResponseWriter, r *http.Request, aborted string, write func(io.Writer) error) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	if r.Method == http.MethodHead {
 		return
 	}
 	if err := write(w); err != nil {
-		h.Logger.Warn("backup aborted", "err", err)
+		h.Logger.Warn(aborted, "err", err)
 		panic(http.ErrAbortHandler)
 	}
 }

@@ -44,7 +44,7 @@ func TestOperations(t *testing.T) {
 			return func(w io.Writer) error { _, err := io.WriteString(w, "all"); return err }, nil
 		},
 	}}
-	h := New(c)
+	h := newHandler(c)
 	for _, test := range []struct {
 		method, path string
 		origin       string
@@ -94,7 +94,7 @@ func TestOperations(t *testing.T) {
 
 // TestBackupThatMayLackTheNewest says so, to who asked for no more than that.
 func TestBackupThatMayLackTheNewest(t *testing.T) {
-	h := New(Config{Stale: func() string { return "cut off" }, Operations: Operations{
+	h := newHandler(Config{Stale: func() string { return "cut off" }, Operations: Operations{
 		Backup: func(context.Context, bool) (func(io.Writer) error, error) {
 			return func(io.Writer) error { return nil }, nil
 		},
@@ -110,7 +110,7 @@ func TestBackupThatMayLackTheNewest(t *testing.T) {
 
 // TestBackupThatBreaksOff: the client sees that it is not whole.
 func TestBackupThatBreaksOff(t *testing.T) {
-	server := httptest.NewServer(New(Config{Gatherer: prometheus.NewRegistry(), Operations: Operations{
+	server := httptest.NewServer(newHandler(Config{Gatherer: prometheus.NewRegistry(), Operations: Operations{
 		Backup: func(context.Context, bool) (func(io.Writer) error, error) {
 			return func(w io.Writer) error { io.WriteString(w, "half"); return errors.New("no more") }, nil
 		},

@@ -16,7 +16,7 @@ func TestPagesAreWrittenAsAnyReply(t *testing.T) {
 		"odd name": {Channels: []item{{Channel: "a\"b\\c<&>\n\x7f\xff é \u2028 日本"}}},
 	} {
 		w := httptest.NewRecorder()
-		respond(w, 200, p)
+		respond(w, p)
 		if got, want := string(p.appendJSON(nil)), w.Body.String(); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", name, got, want)
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+
+	"innkeeper/transport/control"
 )
 
 // Readiness is what decides whether a node may serve clients.
@@ -108,5 +110,5 @@ func (h *handler) readyz(w http.ResponseWriter, _ *http.Request) {
 	if !ready {
 		status = http.StatusServiceUnavailable
 	}
-	respond(w, status, map[string]any{"ready": ready, "reasons": reasons})
+	control.Reply(w, status, map[string]any{"ready": ready, "reasons": reasons})
 }

@@ -17,5 +17,5 @@ func (h *live) recent(w http.ResponseWriter, _ *http.Request) {
 	if h.Recent != nil {
 		samples = append(samples, h.Recent()...)
 	}
-	respond(w, http.StatusOK, map[string]any{"samples": samples})
+	respond(w, map[string]any{"samples": samples})
 }

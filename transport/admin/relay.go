@@ -2,13 +2,16 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"net/http"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
+
+	"innkeeper/transport/control"
 )
 
 // relayTimeout is how long a request waits for another node.
@@ -21,22 +24,23 @@ type Relay struct {
 	// Ask calls Answer on another node.
 	Ask func(ctx context.Context, node string, request []byte) ([]byte, error)
 
-	routes   http.ServeMux // those that may be relayed
-	handlers sync.Map      // pattern → the newest http.HandlerFunc; a reload replaces it
+	routes atomic.Pointer[http.ServeMux] // those that may be relayed; a reload replaces them
 }
 
-// route makes a route available to other nodes, and returns its handler for this node's listener. A nil Relay relays nothing.
-func (rl *Relay) route(pattern string, local http.HandlerFunc) (string, http.HandlerFunc) {
-	if rl == nil {
-		return pattern, local
+// Offer makes the routes with the trait Relayed available to other nodes, and changes their handlers to follow the parameter node.
+func (rl *Relay) Offer(routes []control.Route) {
+	mux := http.NewServeMux()
+	for i, route := range routes {
+		if route.Has(control.Relayed) {
+			mux.Handle(route.Method+" "+route.Path, route.Handler)
+			routes[i].Handler = rl.forward(route.Handler)
+		}
 	}
-	if _, known := rl.handlers.Swap(pattern, local); !known {
-		rl.routes.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			newest, _ := rl.handlers.Load(pattern)
-			newest.(http.HandlerFunc)(w, r)
-		})
-	}
-	return pattern, func(w http.ResponseWriter, r *http.Request) {
+	rl.routes.Store(mux)
+}
+
+func (rl *Relay) forward(local http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		node := r.URL.Query().Get("node")
 		if node == "" || node == rl.Self {
 			local(w, r)
@@ -49,10 +53,7 @@ func (rl *Relay) route(pattern string, local http.HandlerFunc) (string, http.Han
 			refuse(w, http.StatusServiceUnavailable, "node %.100q did not answer: %v; it must be the id of a running node of this version", node, err)
 			return
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("Cache-Control", "no-store")
-		w.WriteHeader(int(binary.BigEndian.Uint16(answer)))
-		w.Write(answer[2:])
+		control.ReplyText(w, int(binary.BigEndian.Uint16(answer)), answer[2:])
 	}
 }
 
@@ -63,11 +64,12 @@ func (rl *Relay) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, pattern := rl.routes.Handler(r); pattern == "" {
+	mux := cmp.Or(rl.routes.Load(), http.NewServeMux()) // other nodes may ask before Offer is called
+	if _, pattern := mux.Handler(r); pattern == "" {
 		return nil, errors.New("this route is not relayed")
 	}
 	w := &recordedResponse{header: http.Header{}, status: http.StatusOK}
-	rl.routes.ServeHTTP(w, r)
+	mux.ServeHTTP(w, r)
 	return append(binary.BigEndian.AppendUint16(nil, uint16(w.status)), w.Bytes()...), nil
 }
 

@@ -22,7 +22,7 @@ func relayedNodes() *Relay {
 			}
 			return relays[to].Answer(ctx, request)
 		}}
-		New(Config{Relay: relays[node], Gatherer: prometheus.NewRegistry(), Stored: &Stored{Node: node, List: func(string) *StoredStats { return &StoredStats{Sums: sums} }}})
+		relays[node].Offer(Routes(Config{Gatherer: prometheus.NewRegistry(), Stored: &Stored{Node: node, List: func(string) *StoredStats { return &StoredStats{Sums: sums} }}}))
 	}
 	return relays["a"]
 }

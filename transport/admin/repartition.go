@@ -13,21 +13,16 @@ type Partitioning struct {
 	Since      uint64 `json:"epoch"`  // that the last change gave to all partitions
 }
 
-// repartition answers POST /cluster/repartition?partitions=N with what is to become of it; GET says how far it is.
+func (h *handler) partitioning(w http.ResponseWriter, _ *http.Request) { respond(w, h.Partitioning()) }
+
+// repartition answers POST /cluster/repartition?partitions=N with what is to become of it.
 func (h *handler) repartition(w http.ResponseWriter, r *http.Request) {
-	if r.Method != http.MethodPost {
-		respond(w, http.StatusOK, h.Partitioning())
-		return
-	}
 	text := r.URL.Query().Get("partitions")
 	n, err := strconv.Atoi(text)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, "parameter partitions is %.100q; it must be a whole number", text)
 		return
 	}
-	if err := h.Repartition(r.Context(), n); err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, h.Partitioning())
+	err = h.Repartition(r.Context(), n)
+	h.report(w, r, h.Partitioning(), err)
 }

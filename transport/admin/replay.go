@@ -37,11 +37,17 @@ func (h *handler) replay(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	app, rule := r.PathValue("app"), r.PathValue("rule")
-	if err := h.Replay(r.Context(), app, rule, from); err != nil {
+	err = h.Replay(r.Context(), app, rule, from)
+	h.report(w, r, map[string]any{"app": app, "rule": rule, "from": from}, err)
+}
+
+// report answers a request for a change with its result, or with its error.
+func (h *handler) report(w http.ResponseWriter, r *http.Request, result any, err error) {
+	if err != nil {
 		h.refuseChange(w, r, err)
 		return
 	}
-	respond(w, http.StatusOK, map[string]any{"app": app, "rule": rule, "from": from})
+	respond(w, result)
 }
 
 // refuseChange says why a change was not made, or where it can be: a client that follows redirects is none the wiser.

@@ -57,12 +57,12 @@ func TestReplayIsRedirectedToTheLeader(t *testing.T) {
 
 func testRedirect(t *testing.T, serve func(http.Handler) *httptest.Server) {
 	asked := make(chan string, 1)
-	leader := serve(New(Config{Gatherer: prometheus.NewRegistry(), Replay: func(_ context.Context, app, rule string, from uint64) error {
+	leader := serve(newHandler(Config{Gatherer: prometheus.NewRegistry(), Replay: func(_ context.Context, app, rule string, from uint64) error {
 		asked <- fmt.Sprint(app, " ", rule, " ", from)
 		return nil
 	}}))
 	defer leader.Close()
-	other := serve(New(Config{Gatherer: prometheus.NewRegistry(), Replay: func(context.Context, string, string, uint64) error {
+	other := serve(newHandler(Config{Gatherer: prometheus.NewRegistry(), Replay: func(context.Context, string, string, uint64) error {
 		return &Elsewhere{Leader: "n2", Admin: leader.Listener.Addr().String()}
 	}}))
 	defer other.Close()
@@ -77,7 +77,7 @@ func testRedirect(t *testing.T, serve func(http.Handler) *httptest.Server) {
 }
 
 func TestWebPagesChangeNothing(t *testing.T) {
-	h := New(Config{Gatherer: prometheus.NewRegistry(), Replay: func(context.Context, string, string, uint64) error {
+	h := newHandler(Config{Gatherer: prometheus.NewRegistry(), Replay: func(context.Context, string, string, uint64) error {
 		t.Error("the change was made")
 		return nil
 	}})

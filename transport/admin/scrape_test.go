@@ -18,7 +18,7 @@ func TestOneBadMetricHidesNoOther(t *testing.T) {
 	}))
 	var log strings.Builder
 	w := httptest.NewRecorder()
-	New(Config{Gatherer: reg, Logger: slog.New(slog.NewTextHandler(&log, nil))}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	newHandler(Config{Gatherer: reg, Logger: slog.New(slog.NewTextHandler(&log, nil))}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, want := range []string{"innkeeper_lease_held 1", `innkeeper_link_up{node="n2"} 1`, `innkeeper_link_up{node="n3"} 0`} {
 		if w.Code != 200 || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("status %d, without %s", w.Code, want)
@@ -36,7 +36,7 @@ func TestLagOfRules(t *testing.T) {
 		return []RuleStats{{App: "demo", Rule: "state", Events: true, Leading: true}, {App: "demo", Rule: "messages", InBackoff: true}}
 	}}))
 	w := httptest.NewRecorder()
-	New(Config{Gatherer: reg}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	newHandler(Config{Gatherer: reg}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for line, want := range map[string]bool{
 		`innkeeper_rule_lag_seconds{app="demo",rule="state"} 0`: true, `innkeeper_rule_lag_seconds{app="demo",rule="messages"}`: false,
 		`innkeeper_rule_lag_events{app="demo",rule="state"} 0`: true, `innkeeper_rule_lag_events{app="demo",rule="messages"}`: false,

@@ -136,11 +136,8 @@ func (h *handler) deleteStored(w http.ResponseWriter, r *http.Request) {
 			app, cmp.Or(strings.Join(h.Apps(), ", "), "none"))
 		return
 	}
-	if err := h.Stored.Delete(r.Context(), app, channel, client); err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, map[string]any{"deleted": map[string]string{"app": app, "channel": channel, "client_id": client}})
+	err := h.Stored.Delete(r.Context(), app, channel, client)
+	h.report(w, r, map[string]any{"deleted": map[string]string{"app": app, "channel": channel, "client_id": client}}, err)
 }
 
 // knows reports whether an app exists, or existed and left messages here. A node that is cut off may not know new ones, and refuses none.
@@ -152,20 +149,12 @@ func (h *handler) knows(app string) bool {
 	return s != nil && slices.ContainsFunc(s.Sums, func(sum StoredSum) bool { return sum.App == app })
 }
 
-// backupStored answers GET /backup/messages. What breaks off in the middle ends the connection, as a backup does.
+// backupStored answers GET /backup/messages.
 func (h *handler) backupStored(w http.ResponseWriter, r *http.Request) {
 	write, err := h.Stored.Backup(r.Context())
 	if err != nil {
 		h.refuseChange(w, r, err)
 		return
 	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	if r.Method == http.MethodHead {
-		return
-	}
-	if err := write(w); err != nil {
-		h.Logger.Warn("backup of messages aborted", "err", err)
-		panic(http.ErrAbortHandler)
-	}
+	h.download(w, r, "backup of messages aborted", write)
 }

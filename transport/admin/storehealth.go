@@ -97,5 +97,5 @@ func (h *handler) acceptLoss(w http.ResponseWriter, _ *http.Request) {
 		refuse(w, http.StatusConflict, "%v", err)
 		return
 	}
-	respond(w, http.StatusOK, AcceptedLoss{h.Stored.Node, partitions})
+	respond(w, AcceptedLoss{h.Stored.Node, partitions})
 }

@@ -9,9 +9,5 @@ type AcceptedUsageLoss struct {
 
 func (h *handler) acceptUsageLoss(w http.ResponseWriter, r *http.Request) {
 	lost, err := h.AcceptUsageLoss(r.Context())
-	if err != nil {
-		h.refuseChange(w, r, err)
-		return
-	}
-	respond(w, http.StatusOK, AcceptedUsageLoss{append([]string{}, lost...)})
+	h.report(w, r, AcceptedUsageLoss{append([]string{}, lost...)}, err)
 }

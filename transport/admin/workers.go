@@ -6,11 +6,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/raftstore/workers"
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 )
-
-// WorkersEndpoint is the route of Workers.
-var WorkersEndpoint = Endpoint{Path: "/workers", Is: "the worker groups of all apps; parameters app, search, limit, after; with the parameters app and group, one group in detail, and with channel, only that channel of it"}
 
 // channelsShown is how many assigned and how many waiting channels the details of a group list.
 const channelsShown = 100
@@ -24,8 +22,13 @@ type Workers struct {
 	Leads   func() bool
 }
 
-// ServeHTTP serves GET /workers.
-func (h Workers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+// Route returns GET /workers.
+func (h Workers) Route() control.Route {
+	return control.Route{Method: "GET", Path: "/workers", Role: control.Viewer, Traits: control.No405, Handler: h.list,
+		Summary: "the worker groups of all apps; parameters app, search, limit, after; with the parameters app and group, one group in detail, and with channel, only that channel of it"}
+}
+
+func (h Workers) list(w http.ResponseWriter, r *http.Request) {
 	var answer struct {
 		Groups  []workers.Group  `json:"groups"`
 		Details *workers.Details `json:"details,omitempty"`

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"net/netip"
@@ -169,45 +168,43 @@ func checkLoopback(r *http.Request) error {
 	return nil
 }
 
-// Guard asks for the role that a request needs, before anything is changed or read. Without tokens, and with reading open, all that
-// is not the control API is open to whoever gets here.
-func (a *Access) Guard(next http.Handler) http.Handler {
-	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if public(r) {
-			if !strings.HasPrefix(r.URL.Path, Prefix+"/") {
-				exchange.Exempt(r.Context())
-			}
-			next.ServeHTTP(w, r)
-			return
-		}
-		who, err := a.admit(r)
-		if err != nil {
-			h.fail(w, err)
-			return
-		}
-		a.bind(r, who, func(current *Access) error {
-			_, err := current.admit(r)
-			return err
-		})
-		if who.Until.IsZero() {
-			next.ServeHTTP(w, r)
-			return
-		}
-		ctx, cancel := context.WithDeadline(r.Context(), who.Until) // ends streams as well
+// identityKey is the context key of the Identity that Guard has admitted.
+type identityKey struct{}
+
+// Guard calls the handler of a route if the request has the route's role.
+func (a *Access) Guard(route Route, w http.ResponseWriter, r *http.Request) {
+	if route.Role == Public {
+		exchange.Exempt(r.Context())
+		route.Handler(w, r)
+		return
+	}
+	who, err := a.admit(route, r)
+	if err != nil {
+		Answer(w, nil, err)
+		return
+	}
+	a.bind(r, who, func(current *Access) error {
+		_, err := current.admit(route, r)
+		return err
+	})
+	ctx := context.WithValue(r.Context(), identityKey{}, who)
+	if !who.Until.IsZero() {
+		var cancel func()
+		ctx, cancel = context.WithDeadline(ctx, who.Until) // ends streams as well
 		defer cancel()
-		if a.SignedOut != nil && r.URL.Path == livePath {
+		if a.SignedOut != nil && route.Has(Stream) {
 			defer a.watch(ctx, cancel, who.session)()
 		}
-		next.ServeHTTP(w, r.WithContext(ctx))
-	})
+	}
+	route.Handler(w, r.WithContext(ctx))
 }
 
 // admit checks a request that is not public. It returns the zero Identity if anonymous clients may make it.
-func (a *Access) admit(r *http.Request) (Identity, error) {
-	role := needed(r)
-	if role == Viewer && a.Anonymous.open(r) || !a.HasTokens() && a.Anonymous == AnonymousViewer && r.URL.Path != AuditPath && !isConsole(r) {
+func (a *Access) admit(route Route, r *http.Request) (Identity, error) {
+	readable := a.Anonymous == AnonymousViewer || a.Anonymous == AnonymousMetrics && route.Has(Metrics)
+	unprotected := a.Anonymous == AnonymousViewer && !a.HasTokens()
+	if !route.Has(Private) && (unprotected || readable && route.Role == Viewer) {
 		return Identity{}, nil
 	}
-	return a.require(r, role)
+	return a.require(r, route.Role)
 }

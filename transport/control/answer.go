@@ -8,16 +8,26 @@ import (
 
 // Answer writes the result of an operation that reads, for a handler that serves it outside the control API.
 func Answer(w http.ResponseWriter, answer any, err error) {
-	h := &handler{Config: Config{Logger: slog.New(slog.DiscardHandler)}}
 	if slow, ok := answer.(Slow); ok {
 		w, answer, err = slow.await(w)
 	}
+	(&handler{logger: slog.New(slog.DiscardHandler)}).answer(w, answer, err)
+}
+
+func (h *handler) answer(w http.ResponseWriter, answer any, err error) {
 	if err != nil {
 		h.fail(w, err)
-	} else if file, ok := answer.(Download); ok {
-		h.send(w, file)
-	} else {
-		reply(w, http.StatusOK, answer)
+		return
+	}
+	switch a := answer.(type) {
+	case Download:
+		h.send(w, a)
+	case created:
+		Reply(w, http.StatusCreated, a.body)
+	case noContent:
+		w.WriteHeader(http.StatusNoContent)
+	default:
+		Reply(w, http.StatusOK, answer)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"net/http"
@@ -27,7 +28,7 @@ func document(t *testing.T) map[string]any {
 // stub does every operation of the document.
 func stub(t *testing.T, do Op) map[string]Op {
 	t.Helper()
-	list, err := routes(OpenAPI)
+	list, err := documentedRoutes()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,15 +42,39 @@ func stub(t *testing.T, do Op) map[string]Op {
 	return ops
 }
 
-func serve(t *testing.T, c Config, r *http.Request) *httptest.ResponseRecorder {
+// guarded serves the control API and one route for each way in which other routes are protected. Those answer with status 200.
+func guarded(t *testing.T, access *Access, ops map[string]Op) http.Handler {
 	t.Helper()
-	h, err := New(c)
+	routes, err := Routes(ops, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
+	table, err := NewTable(append(routes,
+		Route{Method: "GET", Path: "/healthz", Role: Public, Handler: next},
+		Route{Method: "GET", Path: "/metrics", Role: Viewer, Traits: Metrics, Handler: next},
+		Route{Method: "GET", Path: "/cluster", Role: Viewer, Handler: next},
+		Route{Method: "GET", Path: "/audit", Role: Viewer, Traits: Private, Handler: next},
+		Route{Method: "GET", Path: "/debug/pprof/", Role: Operator, Handler: next},
+		Route{Method: "POST", Path: "/cluster/drain", Role: Operator, Handler: next},
+		Route{Method: "GET", Path: "/backup", Role: Admin, Handler: next},
+		Route{Path: SessionPath, Role: Public, Handler: access.Session}), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return Limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { access.Guard(table.Find(r), w, r) }))
+}
+
+func serve(t *testing.T, access *Access, ops map[string]Op, r *http.Request) *httptest.ResponseRecorder {
+	t.Helper()
 	w := httptest.NewRecorder()
-	h.ServeHTTP(w, r)
+	guarded(t, access, ops).ServeHTTP(w, r)
 	return w
+}
+
+// request is serve with operations that all succeed.
+func request(t *testing.T, access *Access, r *http.Request) *httptest.ResponseRecorder {
+	t.Helper()
+	return serve(t, access, stub(t, func(*Request) (any, error) { return map[string]any{}, nil }), r)
 }
 
 func local(method, target, body string) *http.Request {
@@ -66,25 +91,25 @@ func TestEveryOperationIsServed(t *testing.T) {
 	}
 	list, _ := routes(OpenAPI)
 	for _, r := range list {
-		path := regexp.MustCompile(`\{[a-z]+\}`).ReplaceAllString(r.path, "x")
+		path := regexp.MustCompile(`\{[a-z]+\}`).ReplaceAllString(r.Path, "x")
 		done = ""
-		w := serve(t, Config{Access: &Access{}, Ops: ops}, local(r.method, Prefix+path, "{}"))
+		w := serve(t, &Access{}, ops, local(r.Method, path, "{}"))
 		if w.Code != 200 || done != r.id {
-			t.Errorf("%s %s: %d by %q, want %q", r.method, r.path, w.Code, done, r.id)
+			t.Errorf("%s %s: %d by %q, want %q", r.Method, r.Path, w.Code, done, r.id)
 		}
-		if w := serve(t, Config{Access: &Access{}, Ops: ops}, local("TRACE", Prefix+path, "")); w.Code != 405 || w.Header().Get("Allow") == "" {
-			t.Errorf("TRACE %s: %d, Allow %q", r.path, w.Code, w.Header().Get("Allow"))
+		if w := serve(t, &Access{}, ops, local("TRACE", path, "")); w.Code != 405 || w.Header().Get("Allow") == "" {
+			t.Errorf("TRACE %s: %d, Allow %q", r.Path, w.Code, w.Header().Get("Allow"))
 		}
 	}
-	if w := serve(t, Config{Access: &Access{}, Ops: ops}, local("GET", "/openapi.json", "")); w.Code != 200 || !json.Valid(w.Body.Bytes()) {
+	if w := serve(t, &Access{}, ops, local("GET", "/openapi.json", "")); w.Code != 200 || !json.Valid(w.Body.Bytes()) {
 		t.Errorf("/openapi.json: %d", w.Code)
 	}
 	delete(ops, "me")
-	if _, err := New(Config{Access: &Access{}, Ops: ops}); err == nil || !strings.Contains(err.Error(), `"me"`) {
+	if _, err := Routes(ops, nil); err == nil || !strings.Contains(err.Error(), `"me"`) {
 		t.Errorf("an operation that nobody does: %v", err)
 	}
 	ops["me"], ops["more"] = ops["listApps"], ops["listApps"]
-	if _, err := New(Config{Access: &Access{}, Ops: ops}); err == nil || !strings.Contains(err.Error(), `"more"`) {
+	if _, err := Routes(ops, nil); err == nil || !strings.Contains(err.Error(), `"more"`) {
 		t.Errorf("an operation that is not in the document: %v", err)
 	}
 }
@@ -279,7 +304,7 @@ func TestWhoIsLetIn(t *testing.T) {
 		r := local("POST", Prefix+"/accounts/default/apps", "{}")
 		c.bend(r)
 		ran := false
-		w := serve(t, Config{Access: c.access, Ops: stub(t, func(*Request) (any, error) { ran = true; return map[string]any{}, nil })}, r)
+		w := serve(t, c.access, stub(t, func(*Request) (any, error) { ran = true; return map[string]any{}, nil }), r)
 		if w.Code != c.want || ran != (c.want == 200) {
 			t.Errorf("%s: %d, done %v; want %d: %s", c.name, w.Code, ran, c.want, w.Body)
 		}
@@ -290,15 +315,12 @@ func TestWhoIsLetIn(t *testing.T) {
 }
 
 func TestGuardedEndpoints(t *testing.T) {
-	next := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(200) })
-	h := (&Access{Tokens: []string{"a-token-that-is-long"}}).Guard(next)
 	for target, want := range map[string]int{
-		"GET /healthz": 200, "GET /metrics": 200, "GET /cluster": 200, "GET /live": 200,
-		"GET /backup": 401, "GET /debug/pprof/": 401, "POST /cluster/leader/transfer": 401, "POST /rules/a/b/replay": 401,
+		"GET /healthz": 200, "GET /metrics": 200, "GET /cluster": 200,
+		"GET /backup": 401, "GET /debug/pprof/": 401, "POST /cluster/drain": 401,
 	} {
 		method, path, _ := strings.Cut(target, " ")
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, local(method, path, ""))
+		w := request(t, &Access{Tokens: []string{"a-token-that-is-long"}}, local(method, path, ""))
 		if w.Code != want {
 			t.Errorf("%s: %d, want %d", target, w.Code, want)
 		}
@@ -337,7 +359,7 @@ func TestBadBodies(t *testing.T) {
 		if c.contentType == "" {
 			r.Header.Del("Content-Type")
 		}
-		w := serve(t, Config{Access: &Access{}, Ops: stub(t, decode)}, r)
+		w := serve(t, &Access{}, stub(t, decode), r)
 		if w.Code != c.want || !strings.Contains(w.Body.String(), c.says) {
 			t.Errorf("%.40s (%s): %d %s; want %d with %s", c.body, c.contentType, w.Code, w.Body, c.want, c.says)
 		}
@@ -350,7 +372,7 @@ func TestLargeConfiguration(t *testing.T) {
 	read := func(r *Request) (any, error) { return r.Map() }
 	for _, target := range []string{"PUT /configuration", "POST /configuration/changes"} {
 		method, path, _ := strings.Cut(target, " ")
-		if w := serve(t, Config{Access: &Access{}, Ops: stub(t, read)}, local(method, Prefix+path, body)); w.Code != 200 {
+		if w := serve(t, &Access{}, stub(t, read), local(method, Prefix+path, body)); w.Code != 200 {
 			t.Errorf("%s of %d bytes: %d %.200s", target, len(body), w.Code, w.Body)
 		}
 	}

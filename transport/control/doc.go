@@ -1,10 +1,10 @@
 // Package control is the control API: apps, keys, namespaces, rules and limits, as operators and their programs change them
 // while the cluster runs. It stands on the admin listener, under /v1, and follows the resources of Ably's control API.
 //
-// The package is the HTTP side only: who may do what on the admin listener ([Access], with the roles of role.go and the browser
-// sessions of session.go), routes, bodies and errors. What is done is an [Op] for each
-// operation of openapi.json, which is the one list of what there is: a route that has no operation, or the other way round,
-// is found when the handler is made.
+// The package also decides who may do what on the whole admin listener. Every route is a [Route] in one [Table], and [Access.Guard]
+// checks its role (role.go has the roles, and session.go the browser sessions). [Routes] returns the routes of the control API: one for
+// each operation of openapi.json, which declares its role (x-role, admin by default) and its auditing (x-audit). An operation without an
+// [Op], or the other way round, is an error.
 //
 // Errors are {"error": {"message", "code", "statusCode", "details": [{"field", "message"}]}}. A body that is wrong is told
 // with all that is wrong in it, each with the field, its value and the remedy.

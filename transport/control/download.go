@@ -33,7 +33,7 @@ func (h *handler) send(w http.ResponseWriter, file Download) {
 	case !out.begun:
 		h.fail(w, err)
 	default:
-		h.Logger.Warn("a download was aborted", "file", file.Name, "err", err)
+		h.logger.Warn("a download was aborted", "file", file.Name, "err", err)
 		panic(http.ErrAbortHandler)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAFailedDownloadNeverLooksComplete(t *testing.T) {
-	h := &handler{Config: Config{Logger: slog.New(slog.DiscardHandler)}}
+	h := &handler{logger: slog.New(slog.DiscardHandler)}
 	for _, c := range []struct {
 		bytes   int
 		err     error

@@ -2,6 +2,7 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,6 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/internal/jsonscan"
-	"innkeeper/transport/web/redact"
 )
 
 // Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
@@ -112,7 +112,9 @@ func CreatedBody(answer any) any {
 }
 
 // NoContent is the answer of an operation with nothing to say.
-var NoContent any = struct{ noContent bool }{}
+var NoContent any = noContent{}
+
+type noContent struct{}
 
 // OpenAPI is the description of the API, OpenAPI 3.1 as JSON.
 //
@@ -122,11 +124,16 @@ var OpenAPI []byte
 // Prefix begins the paths of all operations.
 const Prefix = "/v1"
 
-// ComparePath takes a POST that changes nothing.
-const ComparePath = Prefix + "/configuration/changes"
+const openAPIPath = "/openapi.json"
 
 // route is an operation of the document.
-type route struct{ method, path, id string }
+type route struct {
+	Route
+	id string
+}
+
+// auditTraits are the values of an operation's x-audit.
+var auditTraits = map[string]Traits{"": 0, "routine": Routine, "never": Unaudited, "read": AuditedRead}
 
 // routes reads the operations off the document.
 func routes(document []byte) ([]route, error) {
@@ -144,11 +151,20 @@ func routes(document []byte) ([]route, error) {
 			}
 			var op struct {
 				OperationID string `json:"operationId"`
+				Role        string `json:"x-role"`
+				Audit       string `json:"x-audit"`
+				Index       string `json:"x-index"`
 			}
-			if err := json.Unmarshal(doc.Paths[path][method], &op); err != nil {
+			err := json.Unmarshal(doc.Paths[path][method], &op)
+			role, roleErr := ParseRole(cmp.Or(op.Role, Admin.String()))
+			audit, known := auditTraits[op.Audit]
+			if !known {
+				err = fmt.Errorf("x-audit is %q; it must be routine, never or read", op.Audit)
+			}
+			if err = cmp.Or(err, roleErr); err != nil {
 				return nil, fmt.Errorf("control: openapi.json: %s %s: %w", method, path, err)
 			}
-			list = append(list, route{strings.ToUpper(method), path, op.OperationID})
+			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index}, op.OperationID})
 		}
 	}
 	return list, nil
@@ -157,125 +173,73 @@ func routes(document []byte) ([]route, error) {
 // documentedRoutes parses the document only once, because a node builds its handler again when its configuration changes.
 var documentedRoutes = sync.OnceValues(func() ([]route, error) { return routes(OpenAPI) })
 
-// Config is what a handler is made of.
-type Config struct {
-	Access *Access
-	Ops    map[string]Op // by operation id
-	Logger *slog.Logger  // nil discards
-}
-
 type handler struct {
-	Config
-	large chan struct{} // capacity 1: held while a body that may exceed bodyMax is read and processed
+	logger *slog.Logger
+	large  chan struct{} // capacity 1: held while a body that may exceed bodyMax is read and processed
 }
 
-// New makes the handler of /v1 and /openapi.json. It fails if operations and document do not agree.
-func New(c Config) (http.Handler, error) {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
-	h := &handler{c, make(chan struct{}, 1)}
+// Routes returns the routes of /v1 and /openapi.json. ops has the operations by ID, and must agree with the document.
+func Routes(ops map[string]Op, logger *slog.Logger) ([]Route, error) {
+	h := &handler{logger, make(chan struct{}, 1)}
 	list, err := documentedRoutes()
 	if err != nil {
 		return nil, err
 	}
-	mux := http.NewServeMux()
-	methods, there := map[string][]string{}, map[string]bool{}
+	var all []Route
+	unused := maps.Clone(ops)
 	for _, r := range list {
-		op := c.Ops[r.id]
-		if op == nil {
-			return nil, fmt.Errorf("control: openapi.json has the operation %q (%s %s), but it has no handler", r.id, r.method, r.path)
+		if ops[r.id] == nil {
+			return nil, fmt.Errorf("control: openapi.json has the operation %q (%s %s), but it has no handler", r.id, r.Method, r.Path)
 		}
-		there[r.id] = true
-		methods[r.path] = append(methods[r.path], r.method)
-		mux.Handle(r.method+" "+Prefix+r.path, h.serve(r, op))
+		delete(unused, r.id)
+		r.Handler = h.serve(r, ops[r.id])
+		all = append(all, r.Route)
 	}
-	for id := range c.Ops {
-		if !there[id] {
-			return nil, fmt.Errorf("control: the operation %q is not in openapi.json", id)
-		}
+	if len(unused) > 0 {
+		return nil, fmt.Errorf("control: the operations %q are not in openapi.json", slices.Sorted(maps.Keys(unused)))
 	}
-	for path, allowed := range methods {
-		mux.HandleFunc(Prefix+path, func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Allow", strings.Join(allowed, ", "))
-			if path == "/apps" && r.Method == http.MethodPost {
-				h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
-					Message: "an app belongs to an account; create it with POST /v1/accounts/{account}/apps, such as /v1/accounts/default/apps"})
-				return
-			}
-			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500,
-				Message: fmt.Sprintf("method %s is not allowed on %s; use %s", r.Method, redact.KeyPath(r.URL.Path), strings.Join(allowed, ", "))})
-		})
-	}
-	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "application/json")
-		w.Write(OpenAPI)
-	})
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		h.fail(w, &Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("%s was not found; /openapi.json describes the routes", redact.KeyPath(r.URL.Path))})
-	})
-	guard := http.NewCrossOriginProtection()
-	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300, Message: "cross-origin requests that change state are not allowed"})
-	}))
-	return guard.Handler(mux), nil
+	return append(all, Route{Method: "GET", Path: openAPIPath, Role: Viewer, Traits: No405, Handler: serveOpenAPI,
+		Summary: "the OpenAPI description of the control API"}), nil
 }
 
-func (h *handler) serve(route route, op Op) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		role := neededFor(route.method, route.path)
-		who, err := h.Access.require(r, role)
+func serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Write(OpenAPI)
+}
+
+func (h *handler) serve(route route, op Op) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		who, _ := r.Context().Value(identityKey{}).(Identity)
+		request := &Request{Request: r, Token: who.Name, Role: who.Role}
+		if strings.HasPrefix(who.Name, unnamed) {
+			request.Token = "token"
+		}
+		if route.bodyMax() > bodyMax && (r.ContentLength < 0 || r.ContentLength > bodyMax) {
+			select {
+			case h.large <- struct{}{}:
+				defer func() { <-h.large }()
+			case <-r.Context().Done():
+				return
+			}
+		}
 		var answer any
+		var err error
+		if request.body, err = readBody(r, route.bodyMax()); err == nil {
+			answer, err = op(request)
+		}
+		if slow, ok := answer.(Slow); ok {
+			w, answer, err = slow.await(w)
+		}
 		if err == nil {
-			h.Access.bind(r, who, func(current *Access) error {
-				_, err := current.require(r, role)
-				return err
-			})
-			request := &Request{Request: r, Token: who.Name, Role: who.Role}
-			if strings.HasPrefix(who.Name, unnamed) {
-				request.Token = "token"
-			}
-			if route.bodyMax() > bodyMax && (r.ContentLength < 0 || r.ContentLength > bodyMax) {
-				select {
-				case h.large <- struct{}{}:
-					defer func() { <-h.large }()
-				case <-r.Context().Done():
-					return
-				}
-			}
-			if request.body, err = readBody(r, route.bodyMax()); err == nil {
-				answer, err = op(request)
-			}
-			if slow, ok := answer.(Slow); ok {
-				w, answer, err = slow.await(w)
-			}
-			if err == nil && request.next != "" {
-				paging.Link(w.Header(), r.URL.Query(), request.next)
-			}
+			paging.Link(w.Header(), r.URL.Query(), request.next)
 		}
-		if err != nil {
-			h.fail(w, err)
-			return
-		}
-		if file, ok := answer.(Download); ok {
-			h.send(w, file)
-			return
-		}
-		status := http.StatusOK
-		if c, ok := answer.(created); ok {
-			status, answer = http.StatusCreated, c.body
-		}
-		if answer == NoContent {
-			w.WriteHeader(http.StatusNoContent)
-			return
-		}
-		reply(w, status, answer)
-	})
+		h.answer(w, answer, err)
+	}
 }
 
 // bodyMax is how many bytes a body of the operation has at most.
 func (r route) bodyMax() int64 {
-	if strings.HasPrefix(r.path, "/configuration") {
+	if strings.HasPrefix(r.Path, Prefix+"/configuration") {
 		return configurationMax
 	}
 	return bodyMax
@@ -312,38 +276,43 @@ func (h *handler) fail(w http.ResponseWriter, err error) {
 	}
 	e, ok := errors.AsType[*Error](err)
 	if !ok {
-		h.Logger.Warn("a request to the control API failed", "err", err)
+		h.logger.Warn("a request to the control API failed", "err", err)
 		e = &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf("outcome unknown: %v; check, and retry if needed", err)}
 	}
 	Refuse(w, e)
 }
 
-// Refuse answers with an error, for handlers that stand before this one.
+// Refuse answers with an error. Routes outside the control API leave out the code.
 func Refuse(w http.ResponseWriter, e *Error) {
 	if e.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="innkeeper"`)
 	}
 	type body struct {
 		Message    string    `json:"message"`
-		Code       int       `json:"code"`
+		Code       int       `json:"code,omitempty"`
 		StatusCode int       `json:"statusCode"`
 		Details    []Problem `json:"details,omitempty"`
 	}
-	reply(w, e.Status, map[string]body{"error": {e.Message, e.Code, e.Status, e.Details}})
+	Reply(w, e.Status, map[string]body{"error": {e.Message, e.Code, e.Status, e.Details}})
 }
 
-func reply(w http.ResponseWriter, status int, v any) {
+// Reply writes a response as indented JSON.
+func Reply(w http.ResponseWriter, status int, v any) {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
 	enc.SetEscapeHTML(false)
 	enc.SetIndent("", "  ")
 	if err := enc.Encode(v); err != nil {
-		status = http.StatusInternalServerError
-		b.Reset()
-		fmt.Fprintf(&b, `{"error":{"message":"cannot encode the response","code":50000,"statusCode":500}}`)
+		Refuse(w, &Error{Status: http.StatusInternalServerError, Code: 50000, Message: fmt.Sprintf("cannot encode the response: %v", err)})
+		return
 	}
+	ReplyText(w, status, b.Bytes())
+}
+
+// ReplyText writes a response that is JSON already.
+func ReplyText(w http.ResponseWriter, status int, text []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
-	w.Write(b.Bytes())
+	w.Write(text)
 }

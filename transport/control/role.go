@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 )
 
 // Role is how much a client of the admin listener may do. Each includes those before it.
@@ -16,6 +15,9 @@ const (
 	Operator                 // moves leadership, nodes and partitions, replays events, takes profiles, ends connections, blocks users, deletes stored messages
 	Admin                    // changes apps, keys, rules and limits, and reads secrets and messages
 )
+
+// Public is the role of routes that need no credentials, such as probes and the page on which operators sign in.
+const Public Role = -1
 
 // Roles are the names of roles in the configuration, the least one first.
 var Roles = []string{"viewer", "operator", "admin"}
@@ -64,61 +66,4 @@ const (
 	SignedOnPath = "/signed-on"
 )
 
-// AuditPath is where the audit log is read.
-const AuditPath = "/audit"
-
-// ConsolePath is the debug console. It shows messages, so it needs the same role as their backup.
-const ConsolePath = "/console"
-
-func isConsole(r *http.Request) bool {
-	return r.URL.Path == ConsolePath || strings.HasPrefix(r.URL.Path, ConsolePath+"/")
-}
-
-// public reports whether a request needs no role: probes have no tokens, and the pages of the dashboard, among them the one to sign
-// in, hold nothing of the cluster. The control API asks for the role of each operation itself.
-func public(r *http.Request) bool {
-	switch path := r.URL.Path; path {
-	case "/healthz", "/readyz", "/dashboard", SessionPath, SignOnPath, SignedOnPath:
-		return true
-	default:
-		return strings.HasPrefix(path, Prefix+"/") || strings.HasPrefix(path, "/dashboard/") && reads(r)
-	}
-}
-
-// needed is the role for any other request on the admin listener.
-func needed(r *http.Request) Role {
-	switch path := r.URL.Path; {
-	case path == "/backup", strings.HasPrefix(path, "/backup/"), isConsole(r):
-		return Admin
-	case !reads(r), strings.HasPrefix(path, "/debug/"):
-		return Operator
-	}
-	return Viewer
-}
-
-// neededFor is the role for an operation of the control API. Keys, rules and exports hold secrets.
-func neededFor(method, path string) Role {
-	if strings.Contains(path, "/rules/{rule}/") { // attempts, parked events and tests show no secrets
-		return Operator
-	}
-	if strings.HasSuffix(path, "/blocks/{user}") { // like ending a connection
-		return Operator
-	}
-	if method != http.MethodGet || path == "/apps/{app}/export" || path == "/configuration/effective" || strings.Contains(path, "/keys") || strings.Contains(path, "/rules") {
-		return Admin
-	}
-	return Viewer
-}
-
 func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
-
-// open reports whether a request for which a Viewer is needed is answered without a token.
-func (a Anonymous) open(r *http.Request) bool {
-	switch r.URL.Path {
-	case AuditPath:
-		return false
-	case "/metrics":
-		return a <= AnonymousMetrics
-	}
-	return a == AnonymousViewer
-}

@@ -35,22 +35,13 @@ func TestRoles(t *testing.T) {
 		operator  int
 	}{
 		"GET /healthz":                                {[3]int{200, 200, 200}, 200, 200},
-		"GET /readyz":                                 {[3]int{200, 200, 200}, 200, 200},
-		"GET /dashboard/sign-in.html":                 {[3]int{200, 200, 200}, 200, 200},
 		"GET /metrics":                                {[3]int{200, 200, 401}, 200, 200},
-		"GET /":                                       {[3]int{200, 401, 401}, 200, 200},
 		"GET /cluster":                                {[3]int{200, 401, 401}, 200, 200},
-		"GET /channels":                               {[3]int{200, 401, 401}, 200, 200},
-		"GET /live":                                   {[3]int{200, 401, 401}, 200, 200},
-		"GET /something/new":                          {[3]int{200, 401, 401}, 200, 200},
 		"GET /audit":                                  {[3]int{401, 401, 401}, 200, 200},
 		"GET /debug/pprof/heap":                       {[3]int{401, 401, 401}, 403, 200},
 		"POST /cluster/drain":                         {[3]int{401, 401, 401}, 403, 200},
-		"POST /rules/demo/r/replay":                   {[3]int{401, 401, 401}, 403, 200},
 		"GET /backup":                                 {[3]int{401, 401, 401}, 403, 403},
-		"GET /backup/messages":                        {[3]int{401, 401, 401}, 403, 403},
 		"HEAD /backup":                                {[3]int{401, 401, 401}, 403, 403},
-		"POST /dashboard/":                            {[3]int{401, 401, 401}, 403, 200},
 		"GET " + Prefix + "/apps":                     {[3]int{401, 401, 401}, 200, 200},
 		"GET " + Prefix + "/apps/keys/limits":         {[3]int{401, 401, 401}, 200, 200},
 		"GET " + Prefix + "/apps/demo/keys":           {[3]int{401, 401, 401}, 403, 403},
@@ -62,21 +53,11 @@ func TestRoles(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(target, " ")
 		ask := func(open Anonymous, token string) int {
-			access := withRoles(open)
-			api, err := New(Config{Access: access, Ops: stub(t, func(*Request) (any, error) { return map[string]any{}, nil })})
-			if err != nil {
-				t.Fatal(err)
-			}
-			mux := http.NewServeMux()
-			mux.Handle("/", next)
-			mux.Handle(Prefix+"/", api)
 			r := local(method, path, "{}")
 			if token != "" {
 				r.Header.Set("Authorization", "Bearer "+token)
 			}
-			w := httptest.NewRecorder()
-			access.Guard(mux).ServeHTTP(w, r)
-			return w.Code
+			return request(t, withRoles(open), r).Code
 		}
 		for open := range AnonymousNames {
 			got := [4]int{ask(Anonymous(open), ""), ask(Anonymous(open), viewerToken), ask(Anonymous(open), operatorToken), ask(Anonymous(open), adminToken)}
@@ -113,8 +94,7 @@ func TestWithoutTokens(t *testing.T) {
 		method, path, _ := strings.Cut(c.target, " ")
 		r := local(method, path, "")
 		r.RemoteAddr = c.remote
-		w := httptest.NewRecorder()
-		(&Access{Anonymous: c.open}).Guard(next).ServeHTTP(w, r)
+		w := request(t, &Access{Anonymous: c.open}, r)
 		if w.Code != c.want {
 			t.Errorf("%s from %s, anonymous %s: %d, want %d", c.target, c.remote, AnonymousNames[c.open], w.Code, c.want)
 		}
@@ -122,13 +102,11 @@ func TestWithoutTokens(t *testing.T) {
 }
 
 // signIn sends a token as the dashboard does.
-func signIn(a *Access, token, origin string) *httptest.ResponseRecorder {
+func signIn(t *testing.T, a *Access, token, origin string) *httptest.ResponseRecorder {
 	r := local("POST", SessionPath, url.Values{"token": {token}}.Encode())
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Origin", origin)
-	w := httptest.NewRecorder()
-	Limit(a.Guard(a.Session())).ServeHTTP(w, r)
-	return w
+	return request(t, a, r)
 }
 
 type endedSessions struct {
@@ -157,18 +135,18 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, ended := withRoles(AnonymousNone), &endedSessions{}
 		a.SignedOut = ended
-		r := local("GET", livePath, "")
+		r := local("GET", "/live", "")
 		cookie := newSession(viewerToken, "", time.Now().Add(time.Hour))
 		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: cookie})
 		began := time.Now()
-		a.Guard(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		a.Guard(Route{Role: Viewer, Traits: Stream, Handler: func(_ http.ResponseWriter, r *http.Request) {
 			time.Sleep(time.Minute)
 			if r.Context().Err() != nil {
 				t.Error("a stream ends before its session")
 			}
 			ended.Add(r.Context(), nameOf(cookie), time.Time{})
 			<-r.Context().Done()
-		})).ServeHTTP(httptest.NewRecorder(), r)
+		}}, httptest.NewRecorder(), r)
 		if lasted := time.Since(began); lasted > time.Minute+lookEvery {
 			t.Errorf("the stream lasted %v", lasted)
 		}
@@ -178,7 +156,7 @@ func TestStreamEndsWithItsSession(t *testing.T) {
 func TestSession(t *testing.T) {
 	a := withRoles(AnonymousNone)
 	here := "http://" + local("GET", "/", "").Host
-	w := signIn(a, adminToken, here)
+	w := signIn(t, a, adminToken, here)
 	cookies := w.Result().Cookies()
 	if w.Code != 204 || len(cookies) != 1 {
 		t.Fatalf("%d %v %s", w.Code, cookies, w.Body)
@@ -191,12 +169,7 @@ func TestSession(t *testing.T) {
 		r := local(method, path, "")
 		r.AddCookie(&http.Cookie{Name: cookie.Name, Value: value})
 		r.SetBasicAuth("of", "a proxy")
-		w := httptest.NewRecorder()
-		mux := http.NewServeMux()
-		mux.Handle("/", next)
-		mux.Handle(SessionPath, a.Session())
-		a.Guard(mux).ServeHTTP(w, r)
-		return w
+		return request(t, a, r)
 	}
 	for target, want := range map[string]int{"GET /cluster": 200, "GET /audit": 200, "GET /backup": 403, "POST /cluster/drain": 403} {
 		method, path, _ := strings.Cut(target, " ")
@@ -255,12 +228,7 @@ func TestPeople(t *testing.T) {
 	ask := func(method, path string) *httptest.ResponseRecorder {
 		r := local(method, path, "")
 		r.AddCookie(cookie)
-		w := httptest.NewRecorder()
-		mux := http.NewServeMux()
-		mux.Handle("/", next)
-		mux.Handle(SessionPath, a.Session())
-		a.Guard(mux).ServeHTTP(w, r)
-		return w
+		return request(t, a, r)
 	}
 	if !cookie.Secure || !cookie.HttpOnly || ask("GET", "/cluster").Code != 200 || ask("POST", "/cluster/drain").Code != 403 || ask("GET", "/backup").Code != 403 {
 		t.Errorf("cookie %v", cookie)
@@ -288,11 +256,11 @@ func TestSignInIsRefused(t *testing.T) {
 		"another origin":        {a, adminToken, "http://elsewhere.example", 403},
 		"nothing to sign in to": {&Access{}, adminToken, "http://" + host, 400},
 	} {
-		if w := signIn(c.access, c.token, c.origin); w.Code != c.want || len(w.Result().Cookies()) > 0 {
+		if w := signIn(t, c.access, c.token, c.origin); w.Code != c.want || len(w.Result().Cookies()) > 0 {
 			t.Errorf("%s: %d %s, want %d", about, w.Code, w.Body, c.want)
 		}
 	}
-	if w := signIn(a, viewerToken, "https://"+host); w.Code != 204 || !w.Result().Cookies()[0].Secure {
+	if w := signIn(t, a, viewerToken, "https://"+host); w.Code != 204 || !w.Result().Cookies()[0].Secure {
 		t.Errorf("over https: %d %v", w.Code, w.Result().Cookies())
 	}
 }

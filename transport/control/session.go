@@ -7,7 +7,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
@@ -39,9 +38,6 @@ type SignedOut interface {
 	// Add ends a session, which would end by itself at a time.
 	Add(ctx context.Context, session string, until time.Time) error
 }
-
-// livePath is a stream that goes on for as long as somebody looks.
-const livePath = "/live"
 
 // lookEvery is how often it is found out whether the one who looks has signed out.
 const lookEvery = 5 * time.Second
@@ -107,51 +103,48 @@ func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 
 // Session is the handler of SessionPath. POST with a token, in a form or as a Bearer token, signs in, DELETE signs out, and GET says
 // who is signed in and whether the dashboard may be read.
-func (a *Access) Session() http.Handler {
-	h := &handler{Config: Config{Access: a, Logger: slog.New(slog.DiscardHandler)}}
-	guard := http.NewCrossOriginProtection()
-	guard.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		h.fail(w, &Error{Status: http.StatusForbidden, Code: 40300,
+func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
+	if http.NewCrossOriginProtection().Check(r) != nil {
+		Refuse(w, &Error{Status: http.StatusForbidden, Code: 40300,
 			Message: "cross-origin sign-in is not allowed; a proxy in front of this node must forward the Host header or serve https"})
-	}))
-	return guard.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		value, age := "", -time.Second
-		switch r.Method {
-		case http.MethodGet, http.MethodHead:
-			who, _ := a.session(r, a.Clock.Now())
-			reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn})
-			return
-		case http.MethodPost:
-			who, err := a.Check(r)
-			if err != nil {
-				h.fail(w, err)
-				return
-			}
-			token := TokenOf(r)
-			if token == "" || !a.HasTokens() {
-				h.fail(w, &Error{Status: http.StatusBadRequest, Code: 40000, Message: "there is no need to sign in: " + who.Name + " may read the dashboard"})
-				return
-			}
-			value, age = newSession(token, "", a.Clock.Now().Add(sessionLength)), sessionLength
-		case http.MethodDelete:
-			// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
-			if who, ok := a.session(r, a.Clock.Now()); ok && a.SignedOut != nil {
-				if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil {
-					setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
-					h.fail(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
-						"this browser is signed out, but the cluster could not record it: a copy of its cookie is valid until %s (%v)", who.Until.UTC().Format(time.RFC3339), err)})
-					return
-				}
-			}
-		default:
-			w.Header().Set("Allow", "GET, HEAD, POST, DELETE")
-			h.fail(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500, Message: "method " + r.Method + " is not allowed on " + SessionPath + "; use POST to sign in and DELETE to sign out"})
+		return
+	}
+	value, age := "", -time.Second
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		who, _ := a.session(r, a.Clock.Now())
+		Reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn})
+		return
+	case http.MethodPost:
+		who, err := a.Check(r)
+		if err != nil {
+			Answer(w, nil, err)
 			return
 		}
-		setSession(w, value, age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")) // TLS may end at a proxy
-		w.Header().Set("Cache-Control", "no-store")
-		w.WriteHeader(http.StatusNoContent)
-	}))
+		token := TokenOf(r)
+		if token == "" || !a.HasTokens() {
+			Refuse(w, &Error{Status: http.StatusBadRequest, Code: 40000, Message: "there is no need to sign in: " + who.Name + " may read the dashboard"})
+			return
+		}
+		value, age = newSession(token, "", a.Clock.Now().Add(sessionLength)), sessionLength
+	case http.MethodDelete:
+		// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
+		if who, ok := a.session(r, a.Clock.Now()); ok && a.SignedOut != nil {
+			if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil {
+				setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
+				Refuse(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
+					"this browser is signed out, but the cluster could not record it: a copy of its cookie is valid until %s (%v)", who.Until.UTC().Format(time.RFC3339), err)})
+				return
+			}
+		}
+	default:
+		w.Header().Set("Allow", "GET, HEAD, POST, DELETE")
+		Refuse(w, &Error{Status: http.StatusMethodNotAllowed, Code: 40500, Message: "method " + r.Method + " is not allowed on " + SessionPath + "; use POST to sign in and DELETE to sign out"})
+		return
+	}
+	setSession(w, value, age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")) // TLS may end at a proxy
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(http.StatusNoContent)
 }
 
 func setSession(w http.ResponseWriter, value string, age time.Duration, secure bool) {

@@ -35,6 +35,7 @@ var uncheckedRoutes = map[string]string{
 
 	"admin GET /healthz": "public", "admin GET /readyz": "public", "admin GET /dashboard/": "public",
 	"admin GET /session": "signing in", "admin POST /session": "signing in", "admin DELETE /session": "signing in",
+	"admin GET /sign-on": "signing in", "admin GET /signed-on": "signing in",
 }
 
 // walkedRoute is one request for an entry of a route table.
@@ -106,7 +107,7 @@ func clientRoutes(a *nodetest.App) []walkedRoute {
 
 func adminRoutes(t *testing.T, token string) []walkedRoute {
 	base := "http://" + nodetest.NodeIP(0) + nodetest.AdminPort
-	routes := describedRoutes(t, "admin", "docs/reference/admin-api.yaml", base, nil)
+	routes := describedRoutes(t, "admin", "docs/reference/admin-api.yaml", base, map[string]string{"{path}": "time"})
 	for i := range routes {
 		routes[i].disrupts = routes[i].method != "GET"
 	}

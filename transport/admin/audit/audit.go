@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"path"
 	"strings"
 	"time"
 
@@ -56,6 +55,7 @@ type Config struct {
 	Logger *slog.Logger     // nil discards
 
 	NodeName string
+	Find     func(*http.Request) control.Route // control.Table.Find
 }
 
 // Trail is the audit log as one node writes and shows it. Make one with New.
@@ -76,35 +76,35 @@ func New(c Config) *Trail {
 }
 
 // recorded reports whether a request is one that changes something, or takes away all secrets.
-func recorded(r *http.Request) bool {
-	switch r.Method {
-	case http.MethodHead:
-		return false
-	case http.MethodGet:
-		return r.URL.Path == "/backup" || r.URL.Path == "/backup/messages" || isExport(r.URL.Path)
+func recorded(route control.Route, method string) bool {
+	if method == http.MethodGet {
+		return route.Has(control.AuditedRead)
 	}
-	return r.URL.Path != control.SessionPath && r.URL.Path != control.ComparePath && !strings.HasPrefix(r.URL.Path, "/debug/") // go tool pprof posts questions
+	return method != http.MethodHead && !route.Has(control.Unaudited)
 }
 
-func isExport(urlPath string) bool {
-	matches, _ := path.Match(control.Prefix+"/apps/*/export", urlPath) // the pattern is valid
-	return matches
+// important reports whether the Change of an entry is one that routine changes must never displace, such as a backup or a deletion.
+func (t *Trail) important(change string) bool {
+	method, target, _ := strings.Cut(change, " ")
+	r, err := http.NewRequestWithContext(context.Background(), method, target, nil)
+	return err != nil || !t.Find(r).Has(control.Routine)
 }
 
-// Record has next answer requests, and records those that changed something, with the name that who gives to a client. What was
-// refused has changed nothing and is left out, and so is what another node is asked to do instead.
-func (t *Trail) Record(who func(*http.Request) string, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet && r.URL.Path == control.ConsolePath {
-			w = &stream{w, func() {
+// Record returns the handler of a route, and records the requests that changed something, with the name that who gives to a client. What
+// was refused has changed nothing and is left out, and so is what another node is asked to do instead.
+func (t *Trail) Record(who func(*http.Request) string, route control.Route) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		answer := &answer{ResponseWriter: w, status: http.StatusOK}
+		if r.Method == http.MethodGet && route.Has(control.AuditedStart) {
+			answer.began = func() {
 				t.write(r.Context(), Entry{By: who(r), From: host(r.RemoteAddr), Change: change(r), Status: http.StatusOK})
-			}}
+			}
+			w = answer
 		}
-		if !recorded(r) {
-			next.ServeHTTP(w, r)
+		if !recorded(route, r.Method) {
+			route.Handler(w, r)
 			return
 		}
-		answer := &answer{ResponseWriter: w, status: http.StatusOK}
 		whole := false
 		defer func() { // a backup that breaks off panics
 			if answer.status >= 300 && answer.status < 500 {
@@ -117,14 +117,14 @@ func (t *Trail) Record(who func(*http.Request) string, next http.Handler) http.H
 			}
 			t.write(r.Context(), e)
 		}()
-		next.ServeHTTP(answer, r)
+		route.Handler(answer, r)
 		whole = true
-	})
+	}
 }
 
 // write logs an entry and puts it into the partition log.
 func (t *Trail) write(ctx context.Context, e Entry) {
-	e.TimeMs, e.Node, e.NodeName, e.Important = t.Now().UnixMilli(), t.Node, t.NodeName, important(e.Change)
+	e.TimeMs, e.Node, e.NodeName, e.Important = t.Now().UnixMilli(), t.Node, t.NodeName, t.important(e.Change)
 	t.Logger.Info("changed through the admin API", "change", e.Change, "made", e.Made, "by", e.By, "from", e.From, "status", e.Status, "problem", e.Problem)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
@@ -169,28 +169,12 @@ func host(address string) string {
 	return address
 }
 
-// stream records a response when it begins, because it may last for hours, and its node may not see the end.
-type stream struct {
-	http.ResponseWriter
-	record func()
-}
-
-// Unwrap is for http.ResponseController.
-func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
-
-// WriteHeader implements http.ResponseWriter.
-func (s *stream) WriteHeader(status int) {
-	if status == http.StatusOK {
-		s.record()
-	}
-	s.ResponseWriter.WriteHeader(status)
-}
-
 // answer notes what a request is answered: the id of what was made, and errors. The rest may hold secrets.
 type answer struct {
 	http.ResponseWriter
 	status int
 	body   bytes.Buffer
+	began  func() // optional; called when a successful response begins, because this node may not see its end
 }
 
 // Unwrap is for http.ResponseController.
@@ -198,6 +182,9 @@ func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // WriteHeader implements http.ResponseWriter.
 func (a *answer) WriteHeader(status int) {
+	if status == http.StatusOK && a.began != nil {
+		a.began()
+	}
 	a.status = status
 	a.ResponseWriter.WriteHeader(status)
 }

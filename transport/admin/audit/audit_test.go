@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,28 +17,55 @@ import (
 
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 )
+
+// routes has the control API, and one route for each of the other ways to be audited.
+var routes = func() *control.Table {
+	ops := map[string]control.Op{}
+	for _, match := range regexp.MustCompile(`"operationId": "(\w+)"`).FindAllSubmatch(control.OpenAPI, -1) {
+		ops[string(match[1])] = func(*control.Request) (any, error) { return nil, nil }
+	}
+	list, err := control.Routes(ops, nil)
+	if err != nil {
+		panic(err)
+	}
+	table, err := control.NewTable(append(list,
+		control.Route{Method: "GET", Path: "/backup", Role: control.Admin, Traits: control.AuditedRead, Handler: http.NotFound},
+		control.Route{Path: "/session", Role: control.Public, Traits: control.Unaudited, Handler: http.NotFound},
+		control.Route{Path: "/debug/pprof/", Role: control.Operator, Traits: control.Unaudited, Handler: http.NotFound}), nil)
+	if err != nil {
+		panic(err)
+	}
+	return table
+}()
+
+// record serves a request with a handler in place of that of its route.
+func record(t *Trail, r *http.Request, handler http.HandlerFunc) {
+	route := routes.Find(r)
+	route.Handler = handler
+	t.Record(func(*http.Request) string { return "ops" }, route)(httptest.NewRecorder(), r)
+}
 
 // trail is a Trail whose clock moves by a second with each entry.
 func trail(log tables.Log, node string, lines io.Writer) *Trail {
 	now := time.UnixMilli(1_700_000_000_000)
-	return New(Config{Log: log, Node: node, Logger: slog.New(slog.NewTextHandler(lines, nil)), Now: func() time.Time {
+	return New(Config{Log: log, Node: node, Find: routes.Find, Logger: slog.New(slog.NewTextHandler(lines, nil)), Now: func() time.Time {
 		now = now.Add(time.Second)
 		return now
 	}})
 }
 
 func send(t *Trail, method, target string, status int, body string) {
-	h := t.Record(func(*http.Request) string { return "ops" }, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	r := httptest.NewRequest(method, target, strings.NewReader(`{"key":"in-the-body"}`))
+	r.RemoteAddr = "[::ffff:203.0.113.5]:4000"
+	record(t, r, func(w http.ResponseWriter, _ *http.Request) {
 		if status != 200 {
 			w.WriteHeader(status)
 		}
 		io.WriteString(w, body)
-	}))
-	r := httptest.NewRequest(method, target, strings.NewReader(`{"key":"in-the-body"}`))
-	r.RemoteAddr = "[::ffff:203.0.113.5]:4000"
-	h.ServeHTTP(httptest.NewRecorder(), r)
+	})
 }
 
 func entries(t *testing.T, trail *Trail, query string) []Entry {
@@ -185,14 +213,13 @@ func TestNotWritten(t *testing.T) {
 
 func TestBrokenOff(t *testing.T) {
 	n := trail(tablestest.New(), "n1", io.Discard)
-	h := n.Record(func(*http.Request) string { return "ops" }, http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	func() {
 		defer func() {
 			if recover() != http.ErrAbortHandler {
 				t.Error("the server is not told to end the connection")
 			}
 		}()
-		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("GET", "/backup", nil))
+		record(n, httptest.NewRequest("GET", "/backup", nil), func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 	}()
 	if list := entries(t, n, ""); len(list) != 1 || list[0].Problem != "the response was interrupted" {
 		t.Errorf("entries %+v", list)

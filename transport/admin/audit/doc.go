@@ -3,13 +3,13 @@
 //
 // # Reading order
 //
-// [Trail.Record] wraps the admin API and writes an [Entry] for each request that changed something, or may have. [Trail.Serve] answers
+// [Trail.Record] wraps a route and writes an [Entry] for each request that changed something, or may have. [Trail.Serve] answers
 // GET /audit.
 //
 // # Bounds, failure
 //
 // Entries expire after [Age]. Nothing else removes an important entry, such as a backup or a deletion. Routine entries, which sign-ups
-// produce in bulk, are also limited to [RoutineKept] for each node; important.go lists them. An entry that cannot be written
+// produce in bulk, are also limited to [RoutineKept] for each node; their routes have the trait control.Routine. An entry that cannot be written
 // within [patience] is in the node's log only; the request is answered as it would be otherwise.
 //
 // # Goroutines

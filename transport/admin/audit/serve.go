@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 )
 
@@ -50,23 +51,14 @@ func (q query) accepts(e *Entry) bool {
 
 // Serve answers GET /audit.
 func (t *Trail) Serve(w http.ResponseWriter, r *http.Request) {
-	status := http.StatusOK
-	var body any
-	if q, err := parseQuery(r.URL.Query()); err != nil {
-		status = http.StatusBadRequest
-		body = map[string]any{"error": map[string]any{"statusCode": status, "message": err.Error()}}
-	} else {
-		page := t.page(q)
-		paging.Link(w.Header(), r.URL.Query(), page.Next)
-		body = page
+	q, err := parseQuery(r.URL.Query())
+	if err != nil {
+		control.Refuse(w, &control.Error{Status: http.StatusBadRequest, Message: err.Error()})
+		return
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(status)
-	out := json.NewEncoder(w)
-	out.SetEscapeHTML(false)
-	out.SetIndent("", "  ")
-	out.Encode(body)
+	page := t.page(q)
+	paging.Link(w.Header(), r.URL.Query(), page.Next)
+	control.Reply(w, http.StatusOK, page)
 }
 
 // page merges the first entries of each class with those of earlier releases, which are not in order.
@@ -76,7 +68,7 @@ func (t *Trail) page(q query) (page Page) {
 		if strings.HasPrefix(row.Key, classMark) {
 			break
 		}
-		if e, ok := decode(row); ok && q.accepts(&e) {
+		if e, ok := t.decode(row); ok && q.accepts(&e) {
 			found = append(found, e)
 		}
 	}
@@ -94,7 +86,7 @@ func (t *Trail) page(q query) (page Page) {
 // first returns the entries of a class that belong on a page, and one more if there is one.
 func (t *Trail) first(prefix string, q query) (list []Entry) {
 	for row := range t.rows(tables.Range{Prefix: prefix, After: prefix + q.After, Limit: q.Limit + 1}) {
-		if e, ok := decode(row); ok && q.accepts(&e) {
+		if e, ok := t.decode(row); ok && q.accepts(&e) {
 			if list = append(list, e); len(list) > q.Limit {
 				break
 			}
@@ -116,12 +108,12 @@ func (t *Trail) rows(r tables.Range) iter.Seq[tables.Row] {
 	}
 }
 
-func decode(row tables.Row) (e Entry, ok bool) {
+func (t *Trail) decode(row tables.Row) (e Entry, ok bool) {
 	if json.Unmarshal(row.Value, &e) != nil {
 		return e, false
 	}
 	if !strings.HasPrefix(row.Key, classMark) {
-		e.Important = important(e.Change)
+		e.Important = t.important(e.Change)
 	}
 	return e, true
 }

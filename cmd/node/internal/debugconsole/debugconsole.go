@@ -3,7 +3,6 @@ package debugconsole
 
 import (
 	"context"
-	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -56,10 +55,13 @@ func Register(env *component.Env, cfg Config) {
 			return func() bool { return !cfg.Stopping() && reflect.DeepEqual(env.Live.Load().Admin, settings) }
 		},
 	}
-	cfg.Server.HandleAdmin("GET "+control.ConsolePath, http.HandlerFunc(s.Stream),
-		admin.Endpoint{Path: control.ConsolePath, Is: "the debug console of one app, as lines of JSON; parameters app, channel, user, connection, type"})
-	cfg.Server.HandleAdmin("POST "+control.ConsolePath+"/publish", http.HandlerFunc(s.SendTestEvent),
-		admin.Endpoint{Path: control.ConsolePath + "/publish", Is: "publish a test event; parameters app, channel", Method: http.MethodPost})
+	// The console shows messages, so it needs the same role as their backup.
+	const traits = control.Private | control.No405
+	cfg.Server.HandleAdmin(
+		control.Route{Method: "GET", Path: "/console", Role: control.Admin, Traits: traits | control.AuditedStart, Handler: s.Stream,
+			Summary: "the debug console of one app, as lines of JSON; parameters app, channel, user, connection, type"},
+		control.Route{Method: "POST", Path: "/console/publish", Role: control.Admin, Traits: traits | control.Routine, Handler: s.SendTestEvent,
+			Summary: "publish a test event; parameters app, channel"})
 }
 
 func (c Config) lastSeq() uint64 {

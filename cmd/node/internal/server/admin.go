@@ -31,16 +31,6 @@ const (
 	ClientAPIPath = "/client/"
 )
 
-// endpoints lists the routes that RebuildAdmin adds to those of package admin.
-var endpoints = append(slices.Clip(admin.LiveEndpoints),
-	admin.Endpoint{Path: dashboardPath, Is: "the dashboard"},
-	admin.Endpoint{Path: control.Prefix + "/apps", Is: "the control API: manage apps, keys, namespaces, rules and limits at run time"},
-	admin.Endpoint{Path: "/openapi.json", Is: "the OpenAPI description of the control API"},
-	admin.Endpoint{Path: "/debug/pprof/", Is: "profiles of this process"},
-	admin.Endpoint{Path: ClientAPIPath + "time", Is: "below " + ClientAPIPath + ", the client API (WebSocket and reads) for the dashboard; needs a key or token"},
-	admin.Endpoint{Path: control.SessionPath, Is: "the dashboard session; POST with a token signs in, DELETE signs out"},
-)
-
 // RebuildAdmin replaces the admin handler with one for the configuration in effect.
 func (s *Server) RebuildAdmin() {
 	settings := s.env.Live.Load().Admin
@@ -49,28 +39,37 @@ func (s *Server) RebuildAdmin() {
 	access.Clock, access.SignedOut, access.Trusted = s.cfg.View.Clock, logadapter.SignedOut{Log: s.cfg.View.Log}, s.cfg.TrustAdmin || mutualTLS
 	access.Current = s.access.Load
 
-	mux, index := http.NewServeMux(), slices.Clip(endpoints)
-	for _, route := range s.adminRoutes {
-		mux.Handle(route.pattern, route.handler)
-		index = append(index, route.index...)
+	table, err := control.NewTable(s.allRoutes(access, settings), s.elsewhere)
+	if err != nil {
+		panic(err) // a route is declared wrongly
 	}
-	s.addControlAPI(mux, access)
-	s.addDashboard(mux, access, settings)
-	addProfiles(mux)
-	mux.Handle("/", s.adminAPI(index))
+	serve := func(w http.ResponseWriter, r *http.Request) {
+		route := table.Find(r)
+		route.Handler = s.audit.Record(access.NameOf, route)
+		access.Guard(route, w, r)
+	}
 
 	// The PROXY protocol is not accepted here, because a client on the proxy's machine would appear to be local. A request with proxy
 	// headers never does.
-	h := dashboard.Welcome(dashboardPath, s.env.Resources.OperatorBodies(access.Guard(s.audit.Record(access.NameOf, s.wrapAdmin(mux))), control.Fail))
+	h := dashboard.Welcome(dashboardPath, s.env.Resources.OperatorBodies(http.HandlerFunc(serve), control.Fail))
 	h = s.proxies.Handler(control.Limit(s.perAddress.Operators(access, h)))
 	if mutualTLS {
 		h = s.cfg.Certs.RequireClientCertificate(h)
 	}
 	s.access.Store(access)
+	s.Routes.Store(table)
 	s.admin.Store(&h)
 }
 
-func (s *Server) addControlAPI(mux *http.ServeMux, access *control.Access) {
+// allRoutes returns every route of the admin listener, in the order of the index.
+func (s *Server) allRoutes(access *control.Access, settings config.Admin) []control.Route {
+	routes := slices.Concat(s.clusterRoutes(), s.liveRoutes(settings), pageRoutes(access), s.controlRoutes(), profileRoutes,
+		s.browserRoutes(access, settings), s.adminRoutes)
+	s.cfg.Monitor.Relay.Offer(routes)
+	return append(routes, admin.Index(s.env.Release, routes))
+}
+
+func (s *Server) controlRoutes() []control.Route {
 	ops := map[string]control.Op{}
 	for _, extend := range s.extensions {
 		extend(ops)
@@ -78,12 +77,11 @@ func (s *Server) addControlAPI(mux *http.ServeMux, access *control.Access) {
 	for id, op := range ops {
 		ops[id] = s.whenCaughtUp(op)
 	}
-	handler, err := control.New(control.Config{Access: access, Ops: ops, Logger: s.env.Logger})
+	routes, err := control.Routes(ops, s.env.Logger)
 	if err != nil {
 		panic(err) // the operations do not match the embedded OpenAPI document
 	}
-	mux.Handle(control.Prefix+"/", handler)
-	mux.Handle("/openapi.json", handler)
+	return routes
 }
 
 // whenCaughtUp refuses reads until this node has caught up with the partition log. Writes go through the leader anyway.
@@ -96,46 +94,65 @@ func (s *Server) whenCaughtUp(op control.Op) control.Op {
 	}
 }
 
-func (s *Server) addDashboard(mux *http.ServeMux, access *control.Access, settings config.Admin) {
+func (s *Server) liveRoutes(settings config.Admin) []control.Route {
 	data := s.cfg.Monitor.Overview
-	live := admin.NewLive(admin.LiveConfig{
+	return admin.LiveRoutes(admin.LiveConfig{
 		Summary: data.Summary, Events: data.Events, Holders: data.Holders, Meter: data.MeterRows, Recent: data.Recent, Query: data.Query,
 		MetersCluster: func() bool { return s.cfg.View.Log.Active(protocol.ClusterUsage) },
 		Standing:      s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs,
 		// A stream ends when the admin settings change, because its reader may have lost access.
 		Ended: func() bool { return s.cfg.Health.Stopping() || !reflect.DeepEqual(s.env.Live.Load().Admin, settings) },
 	})
-	for _, path := range []string{"/live", "/channel", "/meter", "/recent"} {
-		mux.Handle(path, live)
+}
+
+// pageRoutes returns the files of the dashboard. They are public, because they hold no data and include the page for signing in.
+func pageRoutes(access *control.Access) []control.Route {
+	pages := dashboard.SignIn(dashboardPath, access.MayRead, dashboard.New(dashboardPath)).ServeHTTP
+	return []control.Route{
+		{Method: "GET", Path: dashboardPath, Role: control.Public, Handler: pages, Summary: "the dashboard"},
+		{Path: dashboardPath, Role: control.Operator, Handler: pages}, // the handler refuses other methods
+		{Path: "/dashboard", Role: control.Public, Handler: addSlash},
 	}
-	mux.Handle("GET "+ClientAPIPath, http.StripPrefix(strings.TrimSuffix(ClientAPIPath, "/"), s.clients))
+}
+
+// browserRoutes returns the client API and the sign-in for the dashboard.
+func (s *Server) browserRoutes(access *control.Access, settings config.Admin) []control.Route {
+	clients := http.StripPrefix(strings.TrimSuffix(ClientAPIPath, "/"), s.clients).ServeHTTP
+	var start, finish http.HandlerFunc
 	if provider := s.signOn(settings.OIDC, access); provider != nil {
-		mux.HandleFunc("GET "+control.SignOnPath, provider.Start)
-		mux.HandleFunc("GET "+control.SignedOnPath, provider.Finish)
+		start, finish = provider.Start, provider.Finish
 	}
-	mux.Handle(control.SessionPath, access.Session())
-	handleDirectory(mux, dashboardPath, dashboard.SignIn(dashboardPath, access.MayRead, dashboard.New(dashboardPath)))
+	return []control.Route{
+		{Method: "GET", Path: ClientAPIPath, Role: control.Viewer, Traits: control.No405, Handler: clients},
+		{Method: "GET", Path: ClientAPIPath + "time", Role: control.Viewer, Traits: control.No405, Handler: clients,
+			Summary: "below " + ClientAPIPath + ", the client API (WebSocket and reads) for the dashboard; needs a key or token"},
+		{Path: control.SessionPath, Role: control.Public, Traits: control.Unaudited, Handler: access.Session,
+			Summary: "the dashboard session; POST with a token signs in, DELETE signs out"},
+		{Method: "GET", Path: control.SignOnPath, Role: control.Public, Traits: control.No405, Handler: start},
+		{Method: "GET", Path: control.SignedOnPath, Role: control.Public, Traits: control.No405, Handler: finish},
+	}
 }
 
-func addProfiles(mux *http.ServeMux) {
-	handleDirectory(mux, "/debug/pprof/", http.HandlerFunc(pprof.Index))
-	mux.HandleFunc("/debug/pprof/profile", pprof.Profile)
-	mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	mux.HandleFunc("/debug/pprof/trace", pprof.Trace)
+// profiling are the traits of the profiles. go tool pprof uses POST to look up symbols.
+const profiling = control.Gateway | control.Unaudited
+
+var profileRoutes = []control.Route{
+	{Path: "/debug/pprof/", Role: control.Operator, Traits: profiling, Handler: pprof.Index, Summary: "profiles of this process"},
+	{Path: "/debug/pprof", Role: control.Operator, Traits: profiling, Handler: addSlash},
+	{Path: "/debug/pprof/profile", Role: control.Operator, Traits: profiling, Handler: pprof.Profile},
+	{Path: "/debug/pprof/symbol", Role: control.Operator, Traits: profiling, Handler: pprof.Symbol},
+	{Path: "/debug/pprof/trace", Role: control.Operator, Traits: profiling, Handler: pprof.Trace},
 }
 
-// handleDirectory also redirects the path without its trailing slash. The mux's own redirect would lose a prefix that a proxy has removed.
-func handleDirectory(mux *http.ServeMux, dir string, h http.Handler) {
-	mux.Handle(dir, h)
-	mux.HandleFunc(strings.TrimSuffix(dir, "/"), func(w http.ResponseWriter, r *http.Request) { dashboard.Redirect(w, r, dir) })
-}
+// addSlash redirects to a directory. The mux's own redirect would lose a prefix that a proxy has removed.
+func addSlash(w http.ResponseWriter, r *http.Request) { dashboard.Redirect(w, r, r.URL.Path+"/") }
 
-func (s *Server) adminAPI(index []admin.Endpoint) http.Handler {
+func (s *Server) clusterRoutes() []control.Route {
 	cfg, stale := s.cfg, s.cfg.Health.Stale
-	return admin.New(admin.Config{
-		Version: s.env.Release, Ready: cfg.Health.Probe, Stale: stale, Beside: index, Logger: s.env.Logger,
+	return admin.Routes(admin.Config{
+		Ready: cfg.Health.Probe, Stale: stale, Logger: s.env.Logger,
 		Gatherer: s.Metrics.All(), Active: func() prometheus.Gatherer { return s.Metrics.Selected(cfg.Monitor.ActiveApps()) },
-		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(), Relay: cfg.Monitor.Relay,
+		Replay: cfg.Operator.Replay, Operations: cfg.Operator.Operations(), Stored: cfg.Storage.Admin(),
 		List:   cfg.Gateway.InternalChannels().List,
 		HasApp: cfg.HasApp,
 		Occupied: func(app, channel string) bool {

@@ -57,6 +57,8 @@ type Config struct {
 type Server struct {
 	// Metrics is served at /metrics.
 	Metrics *admin.Registry
+	// Routes is the table of the admin listener, from Build on.
+	Routes atomic.Pointer[control.Table]
 
 	env        *component.Env
 	cfg        Config
@@ -65,10 +67,10 @@ type Server struct {
 	audit      *audit.Trail
 
 	clientRoutes []clientRoute
-	adminRoutes  []adminRoute
+	adminRoutes  []control.Route
 	extensions   []func(map[string]control.Op)
 	wrapNative   func(http.Handler) http.Handler
-	wrapAdmin    func(http.Handler) http.Handler
+	elsewhere    http.HandlerFunc // nil on a core node
 
 	clients http.Handler
 	admin   atomic.Pointer[http.Handler]
@@ -80,16 +82,10 @@ type clientRoute struct {
 	handler http.Handler
 }
 
-type adminRoute struct {
-	pattern string
-	handler http.Handler
-	index   []admin.Endpoint
-}
-
 // New returns a Server with the routes of the dialects and of the admin API.
 func New(env *component.Env, cfg Config) *Server {
 	unchanged := func(h http.Handler) http.Handler { return h }
-	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged, wrapAdmin: unchanged}
+	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged}
 	var err error
 	if s.proxies, err = forwarded.ParseTrusted(env.Config.Node.TrustedProxies); err != nil {
 		env.Logger.Error("node.trusted_proxies is ignored", "err", err)
@@ -102,15 +98,18 @@ func New(env *component.Env, cfg Config) *Server {
 		},
 	})
 	cfg.Keys.SetThrottle(s.perAddress)
-	s.audit = audit.New(audit.Config{Log: cfg.View.Log, Node: env.NodeID, NodeName: env.Name, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger})
+	s.audit = audit.New(audit.Config{
+		Log: cfg.View.Log, Node: env.NodeID, NodeName: env.Name, Stale: cfg.Health.Stale, Now: cfg.View.Clock.Now, Logger: env.Logger,
+		Find: func(r *http.Request) control.Route { return s.Routes.Load().Find(r) },
+	})
 	s.Metrics.MustRegister(append(cfg.Monitor.Collectors(), admin.AddressCollector(s.perAddress.Stats))...)
 	s.Metrics.MustRegisterPerApp(cfg.Monitor.AppCollectors()...)
 	s.HandleClient(Path(health.ClientPath), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		exchange.Exempt(r.Context())
 		cfg.Health.ServeHTTP(w, r)
 	}))
-	s.HandleAdmin("GET "+control.AuditPath, http.HandlerFunc(s.audit.Serve),
-		admin.Endpoint{Path: control.AuditPath, Is: "the audit log, newest entry first; parameters important, contains, limit, after"})
+	s.HandleAdmin(control.Route{Method: "GET", Path: "/audit", Role: control.Viewer, Traits: control.Private | control.No405, Handler: s.audit.Serve,
+		Summary: "the audit log, newest entry first; parameters important, contains, limit, after"})
 	return s
 }
 
@@ -136,9 +135,9 @@ func (s *Server) Exchange(h http.Handler) http.Handler {
 	return s.env.Resources.Bodies(h, s.cfg.Dialects.Ably.REST.Fail)
 }
 
-// HandleAdmin adds a route with a ServeMux pattern to the admin listener, behind its access control. GET / lists the index entries.
-func (s *Server) HandleAdmin(pattern string, h http.Handler, index ...admin.Endpoint) {
-	s.adminRoutes = append(s.adminRoutes, adminRoute{pattern, h, index})
+// HandleAdmin adds routes to the admin listener.
+func (s *Server) HandleAdmin(routes ...control.Route) {
+	s.adminRoutes = append(s.adminRoutes, routes...)
 }
 
 // ExtendControl registers functions that add operations to the control API, by operation ID. They are called again after each change of
@@ -150,8 +149,8 @@ func (s *Server) ExtendControl(extensions ...func(ops map[string]control.Op)) {
 // WrapNative sets a middleware around the client routes and the Ably dialect.
 func (s *Server) WrapNative(wrap func(http.Handler) http.Handler) { s.wrapNative = wrap }
 
-// WrapAdmin sets a middleware around the admin routes, inside their access control.
-func (s *Server) WrapAdmin(wrap func(http.Handler) http.Handler) { s.wrapAdmin = wrap }
+// ServeGatewayRoutes limits the admin listener to the routes with the trait control.Gateway. refuse answers all other requests.
+func (s *Server) ServeGatewayRoutes(refuse http.HandlerFunc) { s.elsewhere = refuse }
 
 // Build assembles the handlers. The admin handler is needed even without a listener, because other nodes relay requests to it.
 func (s *Server) Build() {

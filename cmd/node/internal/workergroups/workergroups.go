@@ -64,7 +64,7 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 		return list
 	}
 	operators := admin.Workers{Groups: groups, Apps: cfg.Apps, Details: s.Details, Stale: cfg.Stale, Leads: view.IsLeader}
-	cfg.Server.HandleAdmin("GET "+admin.WorkersEndpoint.Path, operators, admin.WorkersEndpoint)
+	cfg.Server.HandleAdmin(operators.Route())
 	cfg.Server.Metrics.MustRegisterPerApp(operators.Collector)
 	return s
 }

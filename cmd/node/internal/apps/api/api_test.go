@@ -153,10 +153,16 @@ func newWorld(t *testing.T) *world {
 			ops[id] = func(*control.Request) (any, error) { return control.NoContent, nil }
 		}
 	}
-	handler, err := control.New(control.Config{Access: &control.Access{Trusted: true}, Ops: ops, Logger: slog.New(slog.DiscardHandler)})
+	routes, err := control.Routes(ops, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
+	table, err := control.NewTable(routes, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	access := &control.Access{Trusted: true}
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { access.Guard(table.Find(r), w, r) })
 	return &world{t, log, handler}
 }
 

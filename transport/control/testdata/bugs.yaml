@@ -1,0 +1,8 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: unknown paths below a reserved path need only the role viewer
+  file: route.go
+  old: 'route.Role, route.Traits = area.Role, area.Traits'
+  new: 'route.Traits = area.Traits'
+  run: TestAdminRoutesMatchRelease
+  in: ./cmd/node
+  says: access differs from 0.7
