@@ -46,16 +46,12 @@ func UsageFilesMissing(count func() int64) prometheus.Collector {
 }
 
 // AppCollector exports what each app has open in the cluster, read at each scrape.
-type AppCollector func() (apps map[string]meter.Now, whole bool)
-
-// Describe implements prometheus.Collector. The apps are not known in advance.
-func (AppCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (open AppCollector) Collect(out chan<- prometheus.Metric) {
-	apps, _ := open()
-	for app, v := range apps {
-		out <- prometheus.MustNewConstMetric(appChannels, prometheus.GaugeValue, float64(v.Channels), app)
-		out <- prometheus.MustNewConstMetric(appConnections, prometheus.GaugeValue, float64(v.Connections), app)
-	}
+func AppCollector(read func() (apps map[string]meter.Now, whole bool)) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		apps, _ := read()
+		for app, v := range apps {
+			out <- prometheus.MustNewConstMetric(appChannels, prometheus.GaugeValue, float64(v.Channels), app)
+			out <- prometheus.MustNewConstMetric(appConnections, prometheus.GaugeValue, float64(v.Connections), app)
+		}
+	})
 }

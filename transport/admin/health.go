@@ -135,34 +135,30 @@ var (
 )
 
 // HealthCollector exports Health, read at each scrape.
-type HealthCollector func() Health
-
-// Describe implements prometheus.Collector. It sends nothing, because the problems vary.
-func (HealthCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read HealthCollector) Collect(out chan<- prometheus.Metric) {
-	h := read()
-	for _, status := range []string{Healthy, Degraded, Unavailable} {
-		gauge(out, healthStatus, one(h.Status == status), status)
-	}
-	type series struct {
-		desc   *prometheus.Desc
-		labels [5]string
-	}
-	seen := map[series]bool{}
-	export := func(d *prometheus.Desc, p Problem, subject string) {
-		if s := (series{d, [5]string{p.Kind, string(p.Severity), subject, p.App, p.Rule}}); !seen[s] {
-			seen[s] = true
-			gauge(out, d, 1, s.labels[:]...)
+func HealthCollector(read func() Health) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		h := read()
+		for _, status := range []string{Healthy, Degraded, Unavailable} {
+			gauge(out, healthStatus, one(h.Status == status), status)
 		}
-	}
-	for _, p := range h.Problems {
-		export(healthProblem, p, p.Node)
-	}
-	for _, group := range h.Customers {
-		for _, p := range group.Examples {
-			export(customerProblem, p, p.Account)
+		type series struct {
+			desc   *prometheus.Desc
+			labels [5]string
 		}
-	}
+		seen := map[series]bool{}
+		export := func(d *prometheus.Desc, p Problem, subject string) {
+			if s := (series{d, [5]string{p.Kind, string(p.Severity), subject, p.App, p.Rule}}); !seen[s] {
+				seen[s] = true
+				gauge(out, d, 1, s.labels[:]...)
+			}
+		}
+		for _, p := range h.Problems {
+			export(healthProblem, p, p.Node)
+		}
+		for _, group := range h.Customers {
+			for _, p := range group.Examples {
+				export(customerProblem, p, p.Account)
+			}
+		}
+	})
 }

@@ -13,18 +13,14 @@ var (
 )
 
 // MemoryCollector exports the memory of each app, read at each scrape.
-type MemoryCollector func() map[string]budget.AppStats
-
-// Describe implements prometheus.Collector. Nothing is checked in advance.
-func (MemoryCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read MemoryCollector) Collect(out chan<- prometheus.Metric) {
-	for app, s := range read() {
-		gauge(out, appMemory, s.Owned, app, "owner")
-		gauge(out, appMemory, s.Replica, app, "replica")
-		gauge(out, appMemory, s.Clients, app, "clients")
-		gauge(out, appMemoryFull, one(s.AtShare), app)
-		counter(out, appMemoryRefused, s.Refused, app)
-	}
+func MemoryCollector(read func() map[string]budget.AppStats) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		for app, s := range read() {
+			gauge(out, appMemory, s.Owned, app, "owner")
+			gauge(out, appMemory, s.Replica, app, "replica")
+			gauge(out, appMemory, s.Clients, app, "clients")
+			gauge(out, appMemoryFull, one(s.AtShare), app)
+			counter(out, appMemoryRefused, s.Refused, app)
+		}
+	})
 }

@@ -16,18 +16,12 @@ var (
 )
 
 // MulticastCollector exports MulticastStats, read at each scrape.
-type MulticastCollector func() MulticastStats
-
-// Describe implements prometheus.Collector.
-func (c MulticastCollector) Describe(out chan<- *prometheus.Desc) {
-	prometheus.DescribeByCollect(c, out)
-}
-
-// Collect implements prometheus.Collector.
-func (c MulticastCollector) Collect(out chan<- prometheus.Metric) {
-	s := c()
-	out <- prometheus.MustNewConstMetric(regionMessages, prometheus.CounterValue, float64(s.Messages))
-	out <- prometheus.MustNewConstMetric(regionCopies, prometheus.CounterValue, float64(s.Copies))
-	out <- prometheus.MustNewConstMetric(regionForwarded, prometheus.CounterValue, float64(s.Forwarded))
-	out <- prometheus.MustNewConstMetric(regionDirect, prometheus.GaugeValue, float64(s.Direct))
+func MulticastCollector(read func() MulticastStats) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		s := read()
+		out <- prometheus.MustNewConstMetric(regionMessages, prometheus.CounterValue, float64(s.Messages))
+		out <- prometheus.MustNewConstMetric(regionCopies, prometheus.CounterValue, float64(s.Copies))
+		out <- prometheus.MustNewConstMetric(regionForwarded, prometheus.CounterValue, float64(s.Forwarded))
+		out <- prometheus.MustNewConstMetric(regionDirect, prometheus.GaugeValue, float64(s.Direct))
+	})
 }

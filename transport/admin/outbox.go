@@ -14,23 +14,14 @@ var (
 )
 
 // OutboxCollector exports the counters of outboxes, read at each scrape.
-type OutboxCollector func() []outbox.Stats
-
-// Describe implements prometheus.Collector.
-func (OutboxCollector) Describe(out chan<- *prometheus.Desc) {
-	out <- outboxRows
-	out <- outboxErrors
-	out <- outboxAge
-	out <- outboxBytes
-}
-
-// Collect implements prometheus.Collector.
-func (c OutboxCollector) Collect(out chan<- prometheus.Metric) {
-	for _, s := range c() {
-		out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Executed), s.App, s.ID, "executed")
-		out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Discarded), s.App, s.ID, "discarded")
-		out <- prometheus.MustNewConstMetric(outboxErrors, prometheus.CounterValue, float64(s.Errors), s.App, s.ID)
-		gauge(out, outboxAge, s.OldestAge.Seconds(), s.App, s.ID)
-		gauge(out, outboxBytes, float64(s.Bytes), s.App, s.ID)
-	}
+func OutboxCollector(read func() []outbox.Stats) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		for _, s := range read() {
+			out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Executed), s.App, s.ID, "executed")
+			out <- prometheus.MustNewConstMetric(outboxRows, prometheus.CounterValue, float64(s.Discarded), s.App, s.ID, "discarded")
+			out <- prometheus.MustNewConstMetric(outboxErrors, prometheus.CounterValue, float64(s.Errors), s.App, s.ID)
+			gauge(out, outboxAge, s.OldestAge.Seconds(), s.App, s.ID)
+			gauge(out, outboxBytes, float64(s.Bytes), s.App, s.ID)
+		}
+	})
 }

@@ -25,6 +25,13 @@ func (s AppSelection) AppIDs() []string { return slices.Sorted(maps.Keys(s.Apps)
 // PerApp returns a collector that has series for only the selected apps and accounts.
 type PerApp func(AppSelection) prometheus.Collector
 
+// collectorFunc is an unchecked collector, because its series depend on what exists at the time of a scrape.
+type collectorFunc func(out chan<- prometheus.Metric)
+
+func (collectorFunc) Describe(chan<- *prometheus.Desc) {}
+
+func (f collectorFunc) Collect(out chan<- prometheus.Metric) { f(out) }
+
 // Registry holds the collectors of a node. All must be registered before the first scrape.
 type Registry struct {
 	all    *prometheus.Registry

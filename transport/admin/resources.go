@@ -18,38 +18,27 @@ var (
 
 var addressRefused = desc("address_refused_total", "Requests rejected by a per-address limit: sign_ins, connections or requests.", "limit")
 
-// AddressStats are refused requests by the limit of client addresses that they exceeded.
-type AddressStats = map[string]uint64
-
-// AddressCollector exports them, read at each scrape.
-type AddressCollector func() AddressStats
-
-// Describe implements prometheus.Collector. Nothing is checked in advance.
-func (AddressCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read AddressCollector) Collect(out chan<- prometheus.Metric) {
-	for limit, n := range read() {
-		counter(out, addressRefused, n, limit)
-	}
+// AddressCollector exports the refused requests by the limit of client addresses that they exceeded, read at each scrape.
+func AddressCollector(read func() map[string]uint64) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		for limit, n := range read() {
+			counter(out, addressRefused, n, limit)
+		}
+	})
 }
 
 // ResourceCollector exports what clients use of the machine, read at each scrape.
-type ResourceCollector func() resources.Stats
-
-// Describe implements prometheus.Collector. Nothing is checked in advance.
-func (ResourceCollector) Describe(chan<- *prometheus.Desc) {}
-
-// Collect implements prometheus.Collector.
-func (read ResourceCollector) Collect(out chan<- prometheus.Metric) {
-	s := read()
-	gauge(out, sockets, s.Sockets)
-	gauge(out, socketsMax, s.SocketsMax)
-	gauge(out, memoryUsed, s.MemoryUsed)
-	gauge(out, memoryLimit, s.MemoryLimit)
-	gauge(out, shortOf, one(s.ShortOfDescriptors), "descriptors")
-	gauge(out, shortOf, one(s.ShortOfMemory), "memory")
-	for kind, n := range s.Refused {
-		counter(out, shortageHit, n, kind)
-	}
+func ResourceCollector(read func() resources.Stats) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) {
+		s := read()
+		gauge(out, sockets, s.Sockets)
+		gauge(out, socketsMax, s.SocketsMax)
+		gauge(out, memoryUsed, s.MemoryUsed)
+		gauge(out, memoryLimit, s.MemoryLimit)
+		gauge(out, shortOf, one(s.ShortOfDescriptors), "descriptors")
+		gauge(out, shortOf, one(s.ShortOfMemory), "memory")
+		for kind, n := range s.Refused {
+			counter(out, shortageHit, n, kind)
+		}
+	})
 }

@@ -57,21 +57,11 @@ func (h Workers) list(w http.ResponseWriter, r *http.Request) {
 	respondPage(w, r, answer, answer.Next)
 }
 
-// Collector implements PerApp.
-func (h Workers) Collector(apps AppSelection) prometheus.Collector {
-	return workersCollector{h, apps}
-}
-
-type workersCollector struct {
-	Workers
-	apps AppSelection
-}
-
-func (h workersCollector) groups() (list []workers.Group) {
-	if h.apps.All {
+func (h Workers) groupsOf(apps AppSelection) (list []workers.Group) {
+	if apps.All {
 		return h.Groups("")
 	}
-	for app := range h.apps.Apps {
+	for app := range apps.Apps {
 		list = append(list, h.Groups(app)...)
 	}
 	return list
@@ -88,19 +78,16 @@ var (
 	groupFailing  = desc("worker_group_failing_workers", "Workers whose new jobs keep failing.", "app", "group")
 )
 
-// Describe implements prometheus.Collector.
-func (workersCollector) Describe(out chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{groupWorkers, groupCapacity, groupChannels, groupWaiting, groupFailures, groupSaves, groupFinals, groupFailing} {
-		out <- d
-	}
+// Collector implements PerApp. Only the leader reports, so a node that is cut off cannot mislead an autoscaler.
+func (h Workers) Collector(apps AppSelection) prometheus.Collector {
+	return collectorFunc(func(out chan<- prometheus.Metric) { h.collect(out, apps) })
 }
 
-// Collect implements prometheus.Collector. Only the leader reports, so a node that is cut off cannot mislead an autoscaler.
-func (h workersCollector) Collect(out chan<- prometheus.Metric) {
+func (h Workers) collect(out chan<- prometheus.Metric, apps AppSelection) {
 	if !h.Leads() {
 		return
 	}
-	for _, g := range h.groups() {
+	for _, g := range h.groupsOf(apps) {
 		for d, value := range map[*prometheus.Desc]int{
 			groupWorkers: g.Workers, groupCapacity: g.Capacity, groupChannels: g.Total, groupWaiting: g.Waiting, groupFinals: g.FinalRuns, groupFailing: g.FailingWorkers,
 		} {
