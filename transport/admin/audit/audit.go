@@ -85,9 +85,10 @@ func recorded(route control.Route, method string) bool {
 
 // important reports whether the Change of an entry is one that routine changes must never displace, such as a backup or a deletion.
 func (t *Trail) important(change string) bool {
-	method, target, _ := strings.Cut(change, " ")
-	r, err := http.NewRequestWithContext(context.Background(), method, target, nil)
-	return err != nil || !t.Find(r).Has(control.Routine)
+	request, _, _ := strings.Cut(change, "?")
+	method, path, _ := strings.Cut(request, " ")
+	// The path is not parsed, because it may have been cut within an escape.
+	return !t.Find(&http.Request{Method: method, URL: &url.URL{Path: path}}).Has(control.Routine)
 }
 
 // Record returns the handler of a route, and records the requests that changed something, with the name that who gives to a client. What

@@ -160,6 +160,17 @@ func TestRoutineChangesDisplaceOnlyEachOther(t *testing.T) {
 	}
 }
 
+func TestLongPathsStayRoutine(t *testing.T) {
+	n1 := trail(tablestest.New(), "n1", io.Discard)
+	for _, padding := range []string{"", "x", "xx"} { // the path is cut at each position of an escape
+		send(n1, "PUT", "/v1/apps/shop/blocks/"+padding+strings.Repeat("%C3%A9", textMax), 200, "{}")
+	}
+	list := entries(t, n1, "")
+	if len(list) != 3 || slices.ContainsFunc(list, func(e Entry) bool { return e.Important }) {
+		t.Errorf("got %+v, want three routine entries", list)
+	}
+}
+
 func TestPagesAndFilters(t *testing.T) {
 	log := tablestest.New()
 	released := `{"time_ms":1600000000000,"node":"n1","change":"GET /backup/messages","number":41}`
