@@ -22,6 +22,7 @@ func TestSelectTests(t *testing.T) {
 		{"raftstore/store.go", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"raftstore/testdata/bugs.yaml", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"transport/pusher/session.go packaging/helm/innkeeper/values.yaml", always + " " + node + " sdk helm", "innkeeper/cmd/node innkeeper/transport/pusher"},
+		{"transport/control/session.go", always + " " + node + " sdk", ""},
 		{"docs/concepts/glossary.md go.mod", everything, ""},
 		{"scripts/test", everything, ""},
 		{"go.mod raftstore/store.go", everything, "innkeeper/cmd/node innkeeper/raftstore"},
