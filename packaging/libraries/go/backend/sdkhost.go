@@ -7,8 +7,8 @@ import (
 )
 
 // Endpoint returns Host in the form that ably.WithEndpoint needs. That option turns a host without a dot into HOST.realtime.ably.net, so
-// Endpoint gives such a host a final dot. The resolver then uses no search domains, so configure a full name where those are needed, as in
-// Kubernetes.
+// Endpoint gives such a host a final dot. The resolver then uses neither search domains nor /etc/hosts, so configure a full name or an
+// address where those are needed, as in Kubernetes.
 func (j *Job) Endpoint() string {
 	if isShortHost(j.Host) {
 		return j.Host + "."
