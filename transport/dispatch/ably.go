@@ -124,7 +124,7 @@ func (ablyCodec) gap(r *Rule, channel, after, reason string) Item {
 	return it.details()
 }
 
-func (ablyCodec) batch(r *Rule, site string, items []Item) target.Record {
+func (ablyCodec) batch(r *Rule, site string, _ int64, items []Item) target.Record {
 	body, headers := AblyRequest(r, site, items)
 	return target.Record{Body: body, Headers: headers}
 }

@@ -20,8 +20,9 @@ type codec interface {
 	// gap reports that the publishes of a channel after a position were not delivered.
 	gap(r *Rule, channel, after, reason string) Item
 
-	// batch returns the HTTP or gRPC request for items. An empty content type means the rule's default.
-	batch(r *Rule, site string, items []Item) target.Record
+	// batch returns the HTTP or gRPC request for items. An empty content type means the rule's default. An empty ID means that the
+	// IDs of the events identify the request.
+	batch(r *Rule, site string, nowMs int64, items []Item) target.Record
 	// single sets the body of the record for one item, and its headers and content type if the format has any.
 	single(r *Rule, site string, it *Item, record *target.Record)
 }

@@ -101,7 +101,7 @@ func (it *Item) Rename(id string) {
 }
 
 // batch has events of one app only: a request for several apps would disclose one app's secrets to another.
-func (nativeCodec) batch(r *Rule, _ string, items []Item) target.Record {
+func (nativeCodec) batch(r *Rule, _ string, _ int64, items []Item) target.Record {
 	dst := appendString([]byte(`{"app":`), r.App)
 	dst = appendString(append(dst, `,"rule":`...), r.ID)
 	return target.Record{Body: append(appendItems(append(dst, `,"events":`...), items), '}')}
@@ -115,7 +115,7 @@ func (nativeCodec) single(r *Rule, _ string, it *Item, record *target.Record) {
 // cloudEventsCodec wraps each event of the innkeeper format in a CloudEvent.
 type cloudEventsCodec struct{ nativeCodec }
 
-func (cloudEventsCodec) batch(r *Rule, _ string, items []Item) target.Record {
+func (cloudEventsCodec) batch(r *Rule, _ string, _ int64, items []Item) target.Record {
 	body := []byte{'['}
 	for i := range items {
 		body = appendCloudEvent(appendComma(body, i), r, &items[i])
@@ -146,7 +146,7 @@ func (centrifugoCodec) event(r *Rule, e *Event, _ *frame.Counts) Item {
 	return dataItem(appendCentrifugo(nil, e))
 }
 
-func (centrifugoCodec) batch(r *Rule, _ string, items []Item) (record target.Record) {
+func (centrifugoCodec) batch(r *Rule, _ string, _ int64, items []Item) (record target.Record) {
 	if !r.grpc() {
 		return target.Record{Body: append(appendItems([]byte(`{"events":`), items), '}')}
 	}

@@ -1,6 +1,8 @@
 package dispatch
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"net/http"
 	"strconv"
 
@@ -43,13 +45,15 @@ func (pusherCodec) gap(r *Rule, channel, after, _ string) Item {
 	return it
 }
 
-// batch uses the time of the last event, so that a retry has the same body.
-func (pusherCodec) batch(r *Rule, _ string, items []Item) target.Record {
+// batch derives the ID from the body, because a late retry of the same events has another time_ms.
+func (pusherCodec) batch(r *Rule, _ string, nowMs int64, items []Item) target.Record {
 	events := make([][]byte, len(items))
 	for i := range items {
 		events[i] = items[i].Data
 	}
-	record := target.Record{Body: webhook.Body(items[len(items)-1].TimestampMs, events), Headers: map[string]string{}}
+	body := webhook.Body(webhook.RequestTime(items[len(items)-1].TimestampMs, nowMs), events)
+	digest := sha256.Sum256(append([]byte(r.Cursor()+"\x00"), body...))
+	record := target.Record{ID: "msg_" + hex.EncodeToString(digest[:16]), Body: body, Headers: map[string]string{}}
 	h := http.Header{}
 	r.Pusher.Sign(h, record.Body)
 	for name := range h {

@@ -194,8 +194,11 @@ func (s *Sink) Deliver(ctx context.Context, items []Item, ids []Event) (err erro
 // records converts items to what the target receives. See Rule.batched.
 func (s *Sink) records(items []Item, ids []Event) []target.Record {
 	if s.rule.batched() {
-		record := s.codec.batch(s.rule, s.site(), items)
-		record.ID, record.Source = batchID(s.rule.Cursor(), ids), s.rule.Source
+		record := s.codec.batch(s.rule, s.site(), s.config.Clock.Now().UnixMilli(), items)
+		record.Source = s.rule.Source
+		if record.ID == "" {
+			record.ID = batchID(s.rule.Cursor(), ids)
+		}
 		return []target.Record{record}
 	}
 	site, records := s.site(), make([]target.Record, len(items))

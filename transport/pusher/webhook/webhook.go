@@ -97,6 +97,16 @@ func (e Endpoint) Sign(h http.Header, body []byte) {
 	h.Set("X-Pusher-Signature", signature.Sign(e.Secret, string(body)))
 }
 
+// maxAgeMs is how far time_ms may be from the time of the request. Pusher's Python library rejects a difference of more than five minutes.
+// The remaining minute allows for the request's duration and for the receiver's clock.
+const maxAgeMs = 4 * 60 * 1000
+
+// RequestTime returns the time_ms of a request. A recent event keeps its own time. An older one gets the oldest time that is allowed, and
+// not the current time, because receivers that order by time_ms would otherwise discard the events that follow it.
+func RequestTime(eventMs, nowMs int64) int64 {
+	return min(max(eventMs, nowMs-maxAgeMs), nowMs+maxAgeMs)
+}
+
 // Body returns the body of a request.
 func Body(timeMs int64, items [][]byte) []byte {
 	b := strconv.AppendInt([]byte(`{"time_ms":`), timeMs, 10)
