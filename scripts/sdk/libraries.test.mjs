@@ -16,7 +16,7 @@ import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
 import * as recipes from './libraries/recipes.mjs';
 import * as replies from './libraries/replies.mjs';
-import { restarts, rewinds } from './libraries/rewinds.mjs';
+import { disabledApp, restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
@@ -88,6 +88,7 @@ describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 :
   scenario('rewind1', 'receivers, watchers and workers converge with one node', rewinds(1, longRewinds ? all : ['revert', 'restore'], channels));
   scenario('rewind3', 'they converge with three nodes', rewinds(3, longRewinds ? all : ['revert', 'recover'], channels));
   scenario('restarts', 'restarts cause no marker and no correction', restarts(longRewinds ? 20 : 2));
+  scenario('disabled', 'receivers whose key is refused still get vacated', disabledApp);
 });
 
 if (long) {

@@ -31,13 +31,25 @@ const steps = [
   { what: 'a rollback to an older release and its backup', log: { cluster: 'ff', ends: {}, occupied: {} }, send: 'gg-4+b ff-2-d ff-3+e', calls: '-d +e' },
   { what: 'a gap that an older node cannot correct', send: 'ff-gap-4-5', status: 500 },
   { what: 'that gap after the upgrade', log: { ends: { dd: 10, ff: 11 }, occupied: { [flaky]: 9 } }, send: 'ff-gap-4-5', calls: 'gap -e' },
+  { what: 'a gap while the account is suspended', log: { refusal: 40120, ends: {}, occupied: {} }, send: 'ff-gap-12-13', calls: 'gap' },
+  { what: 'the comparison that it has left', log: { ends: { dd: 10, ff: 15 }, occupied: { f: 12, g: 15 } }, send: 'ff-15+g', calls: `+f +g -${flaky}` },
+  { what: 'a restore while the key is revoked', log: { refusal: 40131, ends: {}, occupied: {} }, send: 'hh-13-f', calls: '-f' },
+  { what: 'its repetition', send: 'hh-13-f' },
+  { what: 'a key without the capability', log: { refusal: 40300, ends: {}, occupied: {} }, send: 'ii-16-g', calls: '-g' },
+  { what: 'a node that is overloaded', log: { refusal: 50300, ends: {}, occupied: {} }, send: 'jj-17+h', status: 500 },
 ];
 
 /**
  * Serves GET /occupied in pages of two channels.
- * @param {() => { cluster?: string, ends: Record<string, number>, occupied: Record<string, number> }} current
+ * @param {() => { cluster?: string, refusal?: number, ends: Record<string, number>, occupied: Record<string, number> }} current
  */
 export const scriptedCluster = (current) => listen((request, _, response) => {
+  const { refusal } = current();
+  if (refusal) {
+    const statusCode = Math.floor(refusal / 100);
+    response.writeHead(statusCode).end(JSON.stringify({ error: { code: refusal, statusCode, message: 'refused' } }));
+    return;
+  }
   const ended = Object.entries(current().ends).map(([id, last]) => ({ id, last })), { id, last } = ended.pop() ?? {};
   const all = Object.entries(current().occupied).map(([channel, seq]) => ({ channel, seq, since_ms: 1 }));
   const from = Number(new URLSearchParams(request.url.split('?')[1]).get('cursor')), next = from + 2 < all.length ? String(from + 2) : undefined;

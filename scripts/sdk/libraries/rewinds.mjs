@@ -11,11 +11,11 @@ import { secret } from './webhooks.mjs';
 const GRACE_SECONDS = 4;
 
 /**
- * Starts the cluster, and returns the receivers.
+ * Starts the cluster and the receivers. `redeploy` replaces them with new processes.
  * @param {Scene} scene
  * @param {number} nodes
  * @param {boolean} reconciles
- * @returns {Promise<Driver[]>}
+ * @returns {Promise<{ receivers: Driver[], redeploy: () => Promise<Driver[]> }>}
  */
 async function begin(scene, nodes, reconciles) {
   const proxies = await Promise.all(scene.libraries.map(() => proxy(0)));
@@ -26,10 +26,16 @@ async function begin(scene, nodes, reconciles) {
   scene.defer(scene.cluster.stop);
   scene.home = nodes - 1;
   const urls = Array.from({ length: nodes }, (_, i) => scene.url(i));
-  const receivers = scene.start('receive', () => ({ secrets: [secret], urls, reconcileKey: reconciles ? key : undefined }));
-  await scene.each(receivers, (receiver) => proxies[receivers.indexOf(receiver)].to(receiver.all('listening')[0].port));
+  let receivers = [];
+  const redeploy = async () => {
+    await Promise.all(receivers.map((receiver) => receiver.kill()));
+    receivers = scene.start('receive', () => ({ secrets: [secret], urls, reconcileKey: reconciles ? key : undefined }));
+    await scene.each(receivers, (receiver) => proxies[receivers.indexOf(receiver)].to(receiver.all('listening')[0].port));
+    return receivers;
+  };
+  await redeploy();
   await scene.until(async () => assert.ok((await scene.cluster.status()).level >= 7, 'the new cluster has not committed its feature level'));
-  return receivers;
+  return { receivers, redeploy };
 }
 
 /**
@@ -86,7 +92,7 @@ const save = { restore: 'backUp', revert: 'copyDisks', recover: 'copyDisks' };
  * @param {number} count
  */
 export const rewinds = (nodes, ways, count) => async (scene, t) => {
-  const receivers = await begin(scene, nodes, true);
+  const { receivers } = await begin(scene, nodes, true);
   scene.pause += count / 10; // each check reads all channels
   scene.watchers();
   scene.workers({ capacity: 2 * count });
@@ -117,7 +123,7 @@ export const rewinds = (nodes, ways, count) => async (scene, t) => {
  * @param {number} times
  */
 export const restarts = (times) => async (scene) => {
-  const receivers = await begin(scene, 1, true), watchers = scene.watchers();
+  const { receivers } = await begin(scene, 1, true), watchers = scene.watchers();
   scene.occupy('stays', 10);
   for (let i = 0; i < times; i++) {
     const users = scene.occupy(`visit${i}`, 5);
@@ -133,11 +139,33 @@ export const restarts = (times) => async (scene) => {
 };
 
 /**
+ * The first event of these receivers comes after their app has lost access, as when they were redeployed before a suspension.
+ * @param {Scene} scene
+ */
+export async function disabledApp(scene) {
+  const { receivers, redeploy } = await begin(scene, 1, true);
+  const users = scene.occupy('open', 5);
+  await converged(scene, receivers);
+  const redeployed = await redeploy();
+  const admin = `http://127.0.0.1:${scene.cluster.port(0) + 1}`;
+  const setStatus = async (status) => {
+    const response = await fetch(`${admin}/v1/apps/demo`, { method: 'PATCH', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ status }) });
+    assert.equal(response.status, 200, await response.text());
+  };
+  await setStatus('disabled');
+  await scene.each(redeployed, (receiver) => {
+    assertSame('events', receiver.all('handled').map(({ type, channel }) => `${type} ${channel}`), users.channels.map((channel) => `vacated ${channel}`));
+  });
+  users.leave();
+  await setStatus('enabled');
+}
+
+/**
  * Receivers without a key, such as those of 0.6, handle events that reuse a seq, and get the marker.
  * @param {Scene} scene
  */
 export async function withoutKey(scene) {
-  const receivers = await begin(scene, 1, false);
+  const { receivers } = await begin(scene, 1, false);
   await scene.cluster.backUp(); // first, because a node that is suspended for long refuses requests until it has rejoined
   await scene.cluster.copyDisks();
   scene.occupy('stays', 5);

@@ -30,6 +30,19 @@ func (e *olderNodeError) Error() string {
 	return fmt.Sprintf("the node at %s is older than version 0.7; upgrade it, or remove the receiver's Key", e.url)
 }
 
+// refusedKeyError means that the key or its app has lost access. The app's rules continue, and deliver its last vacated events.
+type refusedKeyError struct{ cause error }
+
+func (e *refusedKeyError) Error() string { return "the cluster refuses the key: " + e.cause.Error() }
+
+// markRefusal distinguishes a refused listing from the same error of a handler.
+func markRefusal(err error) error {
+	if e, ok := errors.AsType[*Error](err); ok && (e.StatusCode == http.StatusUnauthorized || e.StatusCode == http.StatusForbidden) {
+		return &refusedKeyError{err}
+	}
+	return err
+}
+
 // lister reads GET /occupied. It is not safe for concurrent use.
 type lister struct {
 	client *client

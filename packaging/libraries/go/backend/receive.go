@@ -51,7 +51,8 @@ type ReceiveConfig struct {
 	Logger *slog.Logger
 
 	// Key is an API key of the rule's app, with the operation "channel-metadata" on all channels. With it, the handler receives the
-	// occupied and vacated events that correct its state after a gap or a restore. It has no default.
+	// occupied and vacated events that correct its state after a gap or a restore. It has no default. While the cluster
+	// refuses the key, as for a suspended account, events are handled without corrections.
 	Key string
 	// URLs are where the key is used, with the default of WatchConfig.URLs.
 	URLs []string

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"net/url"
 	"regexp"
@@ -20,8 +21,11 @@ const (
 	// maxCauses is how many finished comparisons the store remembers for each rule, and maxRuns how many the process does in total.
 	maxCauses = 4
 	maxRuns   = 10_000
-	// postponement is how long events are handled without a comparison after a node older than version 0.7 has answered.
+	// postponement is how long events are handled without a comparison after the cluster has refused the key, or after a node older than
+	// version 0.7 has answered.
 	postponement = 10 * time.Second
+	// owed is stored among the finished causes while the comparison for a gap is postponed.
+	owed = "owed"
 )
 
 var logGapID = regexp.MustCompile(`^([0-9A-Za-z]{1,8})-gap-\d+-\d+$`)
@@ -116,19 +120,28 @@ func (c *comparison) once(ctx context.Context, timeline, cause string) error {
 	if !strings.HasPrefix(c.client.keyName, c.app+".") {
 		return fmt.Errorf("the key %s does not belong to the app %s, which has sent the request; use a key of that app", c.client.keyName, c.app)
 	}
-	if finished, err := c.record(ctx); err != nil || slices.Contains(finished, cause) {
+	finished, err := c.record(ctx, "")
+	isGap, isOwed := c.everything, slices.Contains(finished, owed)
+	if err != nil || slices.Contains(finished, cause) && !isOwed {
 		return err
 	}
+	c.everything = isGap || isOwed
 	// The scan precedes the listing, so the listing knows the timeline of every scanned event that has survived.
 	suspects, err := c.scan(ctx, timeline)
 	if err == nil && (c.everything || len(suspects) > 0) {
 		err = c.compare(ctx, suspects)
 	}
-	if older, ok := errors.AsType[*olderNodeError](err); ok && !c.everything {
-		c.mu.Lock()
-		defer c.mu.Unlock()
+	if older, ok := errors.AsType[*olderNodeError](err); ok && !isGap {
 		// On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
-		c.repeatAt, c.dropFloor = time.Now().Add(postponement), strings.HasPrefix(older.cluster, timeline)
+		c.postpone(strings.HasPrefix(older.cluster, timeline))
+		return nil
+	}
+	if _, refused := errors.AsType[*refusedKeyError](err); refused {
+		c.receiver.Logger.Warn("innkeeper events are handled without corrections", "app", c.app, "rule", c.rule, "err", err)
+		c.postpone(true) // the timeline may be that of a restore
+		if isGap {
+			return c.owe(ctx)
+		}
 		return nil
 	}
 	if err == nil {
@@ -137,10 +150,28 @@ func (c *comparison) once(ctx context.Context, timeline, cause string) error {
 	return err
 }
 
-// record adds to the rule's finished causes, and returns them.
-func (c *comparison) record(ctx context.Context, added ...string) (causes []string, err error) {
+// postpone lets events pass until the comparison is repeated.
+func (c *comparison) postpone(dropFloor bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.repeatAt, c.dropFloor = time.Now().Add(postponement), dropFloor
+}
+
+// owe makes a later event of the rule compare all channels, because the gap will not be delivered again.
+func (c *comparison) owe(ctx context.Context) error {
+	_, err := c.record(ctx, owed)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.runs, func(_ [3]string, other *comparison) bool { return other.scope == c.scope })
+	return err
+}
+
+// record adds a cause to the rule's finished ones, unless it is empty, and returns them.
+func (c *comparison) record(ctx context.Context, added string) (causes []string, err error) {
+	settlesDebt := added != "" && c.everything
 	err = c.receiver.update(ctx, "reconciled-"+c.scope, func(_ context.Context, stored string) (string, error) {
-		causes = slices.Concat(added, strings.Fields(stored))
+		kept := slices.DeleteFunc(strings.Fields(stored), func(cause string) bool { return cause == added || cause == owed && settlesDebt })
+		causes = slices.Concat(strings.Fields(added), kept)
 		return strings.Join(causes[:min(len(causes), maxCauses)], " "), nil
 	})
 	return causes, err
@@ -155,7 +186,7 @@ type suspect struct {
 func (c *comparison) scan(ctx context.Context, timeline string) (map[string]suspect, error) {
 	first, err := c.readPageFromAny(ctx, url.Values{"rule": {c.rule}, "limit": {"1"}})
 	if err != nil {
-		return nil, err
+		return nil, markRefusal(err)
 	}
 	log, suspects := historyOf(first), map[string]suspect{}
 	if _, known := log.ends[timeline]; !known {
@@ -173,7 +204,7 @@ func (c *comparison) scan(ctx context.Context, timeline string) (map[string]susp
 func (c *comparison) compare(ctx context.Context, suspects map[string]suspect) error {
 	listing, err := c.readAll(ctx, url.Values{"rule": {c.rule}})
 	if err != nil {
-		return err
+		return markRefusal(err)
 	}
 	for _, o := range listing.Channels {
 		key := positionKey(Event{App: c.app, Rule: c.rule, Channel: o.Channel})

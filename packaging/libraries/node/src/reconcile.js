@@ -1,6 +1,6 @@
 // Corrects a receiver from GET /occupied. After a gap marker, it compares all channels. On a new timeline, it compares only those whose
 // last event the cluster has lost, so an ordinary restart changes nothing.
-import { Client, isPermanent } from './client.js';
+import { Client, InnkeeperError, isPermanent } from './client.js';
 import { digest, enqueue, format, isState, parse, placeOf, withLatest } from './positions.js';
 
 /** @import { ConnectionOptions, Positions, WebhookEvent } from '../index.js' */
@@ -21,8 +21,13 @@ const REQUEST_TIMEOUT = 10_000;
 const CONCURRENCY = 16;
 const MAX_CAUSES = 4;
 const MAX_RUNS = 10_000;
-/** How long events are handled without a comparison after a node older than version 0.7 has answered. */
+/** How long events are handled without a comparison after the cluster has refused the key, or a node older than version 0.7 has answered. */
 const POSTPONEMENT = 10_000;
+/** Stored among the finished causes while the comparison for a gap is postponed. */
+const OWED = 'owed';
+
+/** The key or its app has lost access. The app's rules continue, and deliver its last vacated events. */
+class RefusedKeyError extends Error {}
 
 class OlderNodeError extends Error {
   /**
@@ -56,10 +61,18 @@ export async function reconcile(receiver, event) {
   if (!known.has(name)) {
     if (known.size >= MAX_RUNS) known.clear();
     known.set(name, new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
-      if (error instanceof OlderNodeError && isState(event)) {
+      const refused = error instanceof RefusedKeyError;
+      if (refused && !isState(event)) { // the next event must find that a comparison is owed
+        for (const other of known.keys()) {
+          if (other.startsWith(`${receiver.app}/${receiver.rule}/`)) known.delete(other);
+        }
+        return false;
+      }
+      if (refused || (error instanceof OlderNodeError && isState(event))) {
         setTimeout(() => known.delete(name), POSTPONEMENT).unref?.();
-        // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
-        return error.cluster.startsWith(timeline);
+        // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced. After a refusal, the
+        // timeline may be that of a restore.
+        return error instanceof OlderNodeError ? error.cluster.startsWith(timeline) : true;
       }
       known.delete(name);
       throw error;
@@ -113,6 +126,7 @@ function correction(position, scanned, listed, history) {
 class Run {
   #receiver;
   #timeline;
+  #isGap;
   #everything;
   #prefix;
   #client;
@@ -120,15 +134,16 @@ class Run {
   /**
    * @param {Receiver} receiver
    * @param {string} timeline of the event that causes the run
-   * @param {boolean} everything
+   * @param {boolean} isGap
    */
-  constructor(receiver, timeline, everything) {
+  constructor(receiver, timeline, isGap) {
     const { app, rule, connection } = receiver;
     this.#client = new Client(connection);
     if (!connection.key?.trim().startsWith(`${app}.`)) throw new TypeError(`the option reconcileKey does not belong to the app ${app}, which has sent the request; pass a key of that app`);
     this.#receiver = receiver;
     this.#timeline = timeline;
-    this.#everything = everything;
+    this.#isGap = isGap;
+    this.#everything = isGap;
     this.#prefix = `${app}/${rule}/`;
   }
 
@@ -137,9 +152,15 @@ class Run {
    * @param {string} cause
    */
   async once(cause) {
-    if ((await this.#record([])).includes(cause)) return;
+    const finished = await this.#record([]), isOwed = finished.includes(OWED);
+    if (finished.includes(cause) && !isOwed) return;
+    this.#everything ||= isOwed;
     try {
       await this.#compare();
+    } catch (error) {
+      if (error instanceof RefusedKeyError) this.#client.report(error);
+      if (error instanceof RefusedKeyError && this.#isGap) await this.#record([OWED]); // the gap will not be delivered again
+      throw error;
     } finally {
       this.#client.close();
     }
@@ -152,9 +173,11 @@ class Run {
    */
   async #record(added) {
     const key = `${this.#prefix}reconciled`;
+    const replaced = added.length > 0 && this.#everything ? [...added, OWED] : added;
     let causes = added;
     await enqueue(key, () => this.#receiver.positions.update(key, async (text) => {
-      causes = [...added, ...(text ? text.split(' ') : [])].slice(0, MAX_CAUSES);
+      const kept = (text ? text.split(' ') : []).filter((cause) => !replaced.includes(cause));
+      causes = [...added, ...kept].slice(0, MAX_CAUSES);
       return causes.join(' ');
     }));
     return causes;
@@ -229,7 +252,10 @@ class Run {
         if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
         return page;
       } catch (error) {
-        if (left === 1 || isPermanent(error) || (error instanceof OlderNodeError && !this.#everything)) throw error;
+        if (error instanceof InnkeeperError && [401, 403].includes(error.status)) {
+          throw new RefusedKeyError(`the events of ${this.#prefix.slice(0, -1)} are handled without corrections, because the cluster refuses the key: ${error.message}`);
+        }
+        if (left === 1 || isPermanent(error) || (error instanceof OlderNodeError && !this.#isGap)) throw error;
         client.avoid(client.url);
       }
     }

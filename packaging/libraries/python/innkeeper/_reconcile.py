@@ -24,7 +24,9 @@ CONCURRENCY = 16
 MAX_CAUSES = 4
 MAX_RUNS = 1000
 POSTPONEMENT = 10.0
-"""How long events are handled without a comparison after a node older than version 0.7 has answered."""
+"""How long events are handled without a comparison after the cluster has refused the key, or a node older than version 0.7 has answered."""
+OWED = "owed"
+"""Stored among the finished causes while the comparison for a gap is postponed."""
 
 Step = tuple[Position, dict[str, Any] | None]
 """The next position of a channel, and the fields of the event that leads there."""
@@ -34,6 +36,10 @@ class OlderNodeError(ConnectionError):
     def __init__(self, url: str, cluster: str) -> None:
         super().__init__(f"the node at {url} is older than version 0.7; upgrade it, or remove the argument key")
         self.cluster = cluster
+
+
+class RefusedKeyError(Exception):
+    """The key or its app has lost access. The app's rules continue, and deliver its last vacated events."""
 
 
 @dataclass(frozen=True)
@@ -121,13 +127,14 @@ async def _rows(store: Any, prefix: str) -> AsyncIterator[tuple[str, str | None]
 class Run:
     """One comparison. It has its own task, because some servers cancel a request when the node stops waiting."""
 
-    def __init__(self, receiver: Receiver, timeline: str, cause: str, everything: bool) -> None:
+    def __init__(self, receiver: Receiver, timeline: str, cause: str, is_gap: bool) -> None:
         if not (receiver.key or "").strip().startswith(f"{receiver.app}."):
             raise ValueError(f"the key does not belong to the app {receiver.app}, which has sent the request; pass a key of that app")
         self._client = Client(receiver.urls, receiver.key, None)
         self._receiver = receiver
         self._timeline = timeline
-        self._everything = everything
+        self._is_gap = is_gap
+        self._everything = is_gap
         self._prefix = f"{receiver.app}/{receiver.rule}/"
         self.repeat_at = math.inf
         self.drops_floor = False
@@ -144,13 +151,21 @@ class Run:
 
     async def _once(self, cause: str) -> None:
         """Do nothing if the store says that any process has finished a run with this cause."""
-        if cause in await self._record():
+        finished = await self._record()
+        if cause in finished and OWED not in finished:
             return
+        self._everything = self._is_gap or OWED in finished
         try:
             async with self._client:
                 await self._compare()
+        except RefusedKeyError as error:
+            self._client.report(error)
+            self.repeat_at = time.monotonic() + POSTPONEMENT
+            self.drops_floor = True  # the timeline may be that of a restore
+            if self._is_gap:
+                await self._owe()
         except OlderNodeError as error:
-            if self._everything:
+            if self._is_gap:
                 raise
             self.repeat_at = time.monotonic() + POSTPONEMENT
             # On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
@@ -158,12 +173,23 @@ class Run:
         else:
             await self._record(cause)
 
+    async def _owe(self) -> None:
+        """Make a later event of the rule compare all channels, because the gap will not be delivered again."""
+        await self._record(OWED)
+        scope = (id(self._receiver.positions), self._receiver.app, self._receiver.rule)
+        with _runs_lock:
+            for name, run in _runs.items():
+                if name[:3] == scope:
+                    run.repeat_at = -math.inf
+
     async def _record(self, *added: str) -> list[str]:
         """Add to the rule's finished causes, and return them."""
         causes: list[str] = []
+        replaced = (*added, OWED) if added and self._everything else added
 
         async def handle(text: str | None, *_: object) -> str:
-            causes[:] = [*added, *(text or "").split()][:MAX_CAUSES]
+            kept = [cause for cause in (text or "").split() if cause not in replaced]
+            causes[:] = [*added, *kept][:MAX_CAUSES]
             return " ".join(causes)
 
         key = self._prefix + "reconciled"
@@ -247,6 +273,11 @@ class Run:
                     raise OlderNodeError(client.url, page.get("cluster", ""))
                 return page
             except (InnkeeperError, ConnectionError) as error:
-                if left == 0 or is_permanent(error) or (isinstance(error, OlderNodeError) and not self._everything):
+                if isinstance(error, InnkeeperError) and error.status in (401, 403):
+                    rule = self._prefix.removesuffix("/")
+                    raise RefusedKeyError(
+                        f"the events of {rule} are handled without corrections, because the cluster refuses the key: {error}"
+                    ) from None
+                if left == 0 or is_permanent(error) or (isinstance(error, OlderNodeError) and not self._is_gap):
                     raise
                 client.avoid(client.url)
