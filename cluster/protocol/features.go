@@ -83,4 +83,6 @@ var (
 	OrderedTakeovers   = Feature{"deletion of objects that files replace", Level7}  // an older node commits the next file without it
 	EraseDelay         = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
 	NamespaceLossGrace = Feature{"namespaces with loss_grace", Level7}              // an older node ignores the whole namespace
+
+	WebhookIdentities = Feature{"Pusher webhooks that keep their progress when they change", Level8} // an older leader drops their cursors
 )

@@ -130,6 +130,7 @@ var ungated = map[string]string{
 	"table:blocked-users":          "the control API calls Require before it writes a row",
 	"table:incarnations":           "written only while all members support it, and a removal calls Require first",
 	"table:message-store":          "only makes a node open its store; an older node opens it when a namespace sets persist, as it always did",
+	"table:pusher-webhooks":        "the leader calls Require before it writes a row",
 	"table:pusher-public":          "matters only for Pusher apps, which are gated",
 	"table:centrifugo-revocations": "matters only for Centrifugo apps, which are gated",
 
