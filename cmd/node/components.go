@@ -142,6 +142,7 @@ func (b *boot) addChannels() error {
 		Console: b.console,
 		View:    b.view, Catalog: b.catalog, Settings: b.settings, Events: wrapped[dispatch.EventLog](hooks.events, logadapter.EventLog{Store: store}),
 	})
+	b.group.Go(b.delivery.Webhooks.Run)
 	b.brake = brake.New(b.env.CPU, b.view)
 	b.group.Go(b.brake.Run)
 	b.plane = channels.New(b.env, channels.Config{
@@ -227,7 +228,7 @@ func (b *boot) addServer() error {
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,
-		Reconciler: b.reconciler, Messages: b.storage.Messages, Reload: n.opts.Reload, Overridden: n.opts.Overridden,
+		Reconciler: b.reconciler, Messages: b.storage.Messages, Reload: n.opts.Reload, Overridden: n.opts.Overridden, WebhookRules: b.delivery.WebhookRules,
 	})
 	b.server.ExtendControl(controlAPI.Extend, b.delivery.Inspector.Extend)
 	b.server.HandleClient(portal.Serves, controlAPI.Portal())

@@ -32,7 +32,7 @@ type Pusher struct {
 
 // PusherWebhook is a receiver of Pusher's webhooks.
 type PusherWebhook struct {
-	URL               string            `koanf:"url" help:"Endpoint that receives the events: http:// or https://. Delivery progress is stored per URL." example:"https://backend.example.com/pusher" reload:"yes"`
+	URL               string            `koanf:"url" help:"Endpoint that receives the events: http:// or https://. If it changes, delivery continues where it was." example:"https://backend.example.com/pusher" reload:"yes"`
 	Events            []string          `koanf:"events" help:"Events to deliver: channel_occupied, channel_vacated, member_added, member_removed, client_event, cache_miss or subscription_count. Default: all." example:"[member_added, member_removed]" reload:"yes"`
 	ChannelPrefix     string            `koanf:"channel_prefix" help:"Deliver only the events of channels whose Pusher name starts with this text." example:"presence-" reload:"yes"`
 	ChannelSuffix     string            `koanf:"channel_suffix" help:"Deliver only the events of channels whose Pusher name ends with this text." example:"-eu" reload:"yes"`
@@ -54,15 +54,14 @@ func (w *PusherWebhook) Target() Target {
 	return t
 }
 
-// RulePrefix starts the IDs of the rules that serve the webhook. It follows from the URL and not from the position in the list, so
-// that removing one webhook does not hand its delivery progress to another.
+// RulePrefix starts the IDs of the rules that serve a new webhook. The rules keep their IDs if the URL changes later.
 func (w *PusherWebhook) RulePrefix() string {
 	digest := sha256.Sum256([]byte(w.URL))
 	return fmt.Sprintf("pusher-%x-", digest[:4])
 }
 
-// WebhookRulePrefix starts the IDs of the rules that serve Webhooks[i]. The first webhook with a URL has that URL's RulePrefix, so that
-// it keeps its progress when its filter changes. Further ones are told apart by their filters.
+// WebhookRulePrefix starts the IDs of the rules that serve Webhooks[i] if it is new. The first webhook with a URL has that URL's
+// RulePrefix. Further ones are told apart by their filters. Nodes before version 0.8 always use these IDs.
 func (p *Pusher) WebhookRulePrefix(i int) string {
 	w := &p.Webhooks[i]
 	if !slices.ContainsFunc(p.Webhooks[:i], func(earlier PusherWebhook) bool { return earlier.URL == w.URL }) {

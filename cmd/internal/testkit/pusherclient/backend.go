@@ -90,6 +90,9 @@ func (a App) ReadWebhook(r *http.Request) ([]WebhookEvent, error) {
 	if err := json.Unmarshal(body, &hook); err != nil || hook.TimeMs == 0 || len(hook.Events) == 0 {
 		return nil, fmt.Errorf("invalid webhook body %s: %v", body, err)
 	}
+	if age := time.Since(time.UnixMilli(hook.TimeMs)); age.Abs() > 300*time.Second {
+		return nil, fmt.Errorf("the Python library rejects the webhook %s, which is %v old", body, age)
+	}
 	for _, e := range hook.Events {
 		if e.Channel == "" || strings.HasPrefix(e.Channel, "private-encrypted-") && e.Data == "" {
 			return nil, fmt.Errorf("the PHP library throws on the webhook %s", body)

@@ -15,6 +15,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/publicguard"
+	"innkeeper/cmd/node/internal/pusherhooks"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/outbox"
 	"innkeeper/transport/billing/accounts"
@@ -79,6 +80,7 @@ var Registry = []Entry{
 	table("blocked users", authority.TableBlocks, prefixed(" ")),
 	table("Centrifugo revocations", revocation.Table, prefixed(" ")),
 	table("Pusher's public channels", publicguard.Table, isApp),
+	table("identities of Pusher webhooks", pusherhooks.Table, isApp),
 }
 
 // PermissionTables are the tables whose changes can take a permission away from clients.

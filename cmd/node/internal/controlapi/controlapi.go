@@ -9,10 +9,12 @@ import (
 	"innkeeper/cmd/node/internal/accounting"
 	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/apps/api"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/monitor"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/billing/statement"
 	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/control"
@@ -33,6 +35,8 @@ type Config struct {
 	Reload func() (changed, restart []string, err error)
 	// Undelivered implements api.Config.Undelivered.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
+	// WebhookRules implements api.Config.WebhookRules.
+	WebhookRules func(*definition.App) []terms.WebhookRule
 }
 
 // API provides the operations on apps, limits, usage and configuration files.
@@ -75,7 +79,7 @@ func (a *API) resources() api.Config {
 		Features: view.Log, KeptLimits: a.keptLimits, Retention: a.cfg.Accounting.Retention,
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
-		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered,
+		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered, WebhookRules: a.cfg.WebhookRules,
 		Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() },
 	}
 }

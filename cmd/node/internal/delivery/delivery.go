@@ -18,6 +18,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
+	"innkeeper/cmd/node/internal/pusherhooks"
 	"innkeeper/transport/backend/hook"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
@@ -44,6 +45,7 @@ type Delivery struct {
 	Hooks     *hook.Set
 	Rules     *rules.Set
 	Index     *Index
+	Webhooks  *pusherhooks.Keeper
 
 	// These are set by Bind.
 	Dispatcher *events.Dispatcher
@@ -61,6 +63,10 @@ type Delivery struct {
 func New(env *component.Env, cfg Config) *Delivery {
 	view := cfg.View
 	d := &Delivery{env: env, cfg: cfg, Index: newIndex(), source: &ruleSource{env: env, view: view, catalog: cfg.Catalog}}
+	d.Webhooks = pusherhooks.New(pusherhooks.Config{
+		Log: view.Log, Events: cfg.Events, Leads: view.Leads, Settled: d.source.settled, Clock: view.Clock, Logger: env.Logger,
+	})
+	d.source.webhooks = d.Webhooks
 	d.Lifecycle = &rules.Lifecycle{
 		Of: d.source.hasLifecycle, AppsAPI: env.Config.Auth.AppsAPI,
 		Gateway: func() rules.Gateway { return d.local.Client }, Site: view.Site,
@@ -83,7 +89,7 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	d.local = localChannels{plane.Client(), plane.Host}
 	var err error
 	d.Dispatcher, err = events.New(events.Config{
-		Log: d.cfg.Events, Parked: view.Log, Settled: d.source.settled, Keep: d.source.keepsCursor,
+		Log: d.cfg.Events, Parked: view.Log, Settled: d.beforeDroppingCursors, Keep: d.source.keepsCursor,
 		Counts: d.local.counts, Occupied: logadapter.EventLog{Store: view.Store}.OccupiedSnapshot, Report: d.Lifecycle.ReportRule,
 		Holds: view.Cluster.LeaseHeld, Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: d.cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
@@ -99,7 +105,8 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	}
 	view.Follow(tables.Handler{Table: messages.CountTable, Update: d.Messages.CountStoreChanged})
 	view.Follow(tables.Handler{Table: event.RestoreTable, Update: d.Messages.RestoresChanged})
-	view.OnLeadership(d.Dispatcher.Lead)
+	view.Follow(tables.Handler{Table: pusherhooks.Table, Update: d.webhooksChanged})
+	view.OnLeadership(d.lead)
 	d.Inspector = inspect.New(inspect.Config{
 		Dispatcher: d.Dispatcher, NodeRules: d.NodeRules(), Messages: d.Messages, Node: env.NodeID, Others: view.Others, Leader: view.Leader,
 		Ask: view.Requester(protocol.KindDelivery),

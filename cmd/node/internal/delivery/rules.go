@@ -13,6 +13,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/cmd/node/internal/component"
+	"innkeeper/cmd/node/internal/pusherhooks"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/backend/hook"
@@ -22,9 +23,10 @@ import (
 
 // ruleSource translates the rules of the apps in effect.
 type ruleSource struct {
-	env     *component.Env
-	view    *clusterview.View
-	catalog *apps.Catalog
+	env      *component.Env
+	view     *clusterview.View
+	catalog  *apps.Catalog
+	webhooks *pusherhooks.Keeper
 
 	ignored sync.Map // by cursor, the dispatch.RuleStatus of each rule that cannot run
 }
@@ -32,7 +34,10 @@ type ruleSource struct {
 // rulesOf implements rules.Config.RulesOf.
 func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
 	app := s.catalog.Apps.App(id)
-	list, unread := terms.ServedRules(app, s.env.Live.TargetTLS)
+	if s.retained(id, app) { // its webhooks keep their identities
+		return nil, true
+	}
+	list, unread := terms.ServedRules(app, s.webhooks.Serve(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
 	if unread != nil {
 		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "app", id, "err", unread)
 	}
@@ -43,7 +48,7 @@ func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
 			})
 		}
 	}
-	return list, s.retained(id, app)
+	return list, false
 }
 
 // hasLifecycle implements rules.Lifecycle.Of.
@@ -68,9 +73,10 @@ func (s *ruleSource) retained(id string, app *definition.App) bool {
 
 // keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
 func (s *ruleSource) keepsCursor(cursor string) bool {
-	app, _, _ := strings.Cut(cursor, "/")
-	rules, retained := s.rulesOf(app) // the app may have returned, and its rules are about to be served
-	return retained || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
+	id, _, _ := strings.Cut(cursor, "/")
+	app := s.catalog.Apps.App(id) // it may have returned, and its rules are about to be served
+	rules, _ := terms.ServedRules(app, s.webhooks.Rules(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
+	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
 }
 
 // keepsCounts reports whether an app has rules that may be served again, although this node does not serve them now.

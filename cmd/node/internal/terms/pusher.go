@@ -77,10 +77,17 @@ var pusherSources = []struct {
 // WebhookRule is one of the rules that serve a Pusher webhook.
 type WebhookRule struct {
 	config.Rule
+	Webhook int    // its index in the settings
+	Suffix  string // the end of the ID, which tells the rules of one webhook apart
+	// After and SinceMs are After and Since of dispatch.Rule.
+	After   uint64
+	SinceMs int64
+
 	endpoint webhook.Endpoint
 }
 
-// WebhookRules returns the rules that a Pusher section generates. p may be nil.
+// WebhookRules returns the rules that a Pusher section generates. p may be nil. Package pusherhooks decides their final IDs and
+// where they begin.
 func WebhookRules(p *config.Pusher) (rules []WebhookRule) {
 	for i, w := range orZero(p).Webhooks {
 		for _, s := range pusherSources {
@@ -90,7 +97,7 @@ func WebhookRules(p *config.Pusher) (rules []WebhookRule) {
 			}
 			rule := config.Rule{ID: p.WebhookRulePrefix(i) + s.suffix, Source: s.source, Channels: s.channels, Target: w.Target()}
 			rule.Target.Format = "pusher"
-			rules = append(rules, WebhookRule{rule, webhook.Endpoint{
+			rules = append(rules, WebhookRule{Rule: rule, Webhook: i, Suffix: s.suffix, endpoint: webhook.Endpoint{
 				Key: p.Key, Secret: p.Secret, Events: events, Encrypted: w.EncryptedChannels,
 				Prefix: w.ChannelPrefix, Suffix: w.ChannelSuffix, Soketi: p.Payloads == "soketi",
 			}})

@@ -75,7 +75,7 @@ func orZero[T any](p *T) (v T) {
 // its rules, because its targets must learn that its channels are vacated.
 //
 // A rule that cannot run is omitted if it has a cursor, which keeps its position. Any other gets a stand-in whose requests all fail.
-func ServedRules(app *definition.App, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
+func ServedRules(app *definition.App, webhooks []WebhookRule, read func(config.TLS) (*tls.Config, error)) (rules []dispatch.Rule, unread error) {
 	signers := app.Signers()
 	for _, r := range app.Rules {
 		if !r.Enabled() || r.Err != nil && !dispatch.OnEveryNode(r.Source) {
@@ -93,10 +93,10 @@ func ServedRules(app *definition.App, read func(config.TLS) (*tls.Config, error)
 		}
 		rules, unread = append(rules, out), errors.Join(unread, err)
 	}
-	for _, w := range WebhookRules(app.Dialects.Pusher) {
+	for _, w := range webhooks {
 		if !slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.ID }) {
 			out, err := dispatchRule(&signers, w.Rule, fmt.Sprintf("pusher webhook %s of app %s: ", redact.URL(w.Target.URL), app.ID), read)
-			out.Format, out.Pusher = dispatch.Pusher, w.endpoint
+			out.Format, out.Pusher, out.After, out.Since = dispatch.Pusher, w.endpoint, w.After, w.SinceMs
 			rules, unread = append(rules, out), errors.Join(unread, err)
 		}
 	}

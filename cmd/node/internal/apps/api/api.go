@@ -18,6 +18,7 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/quota"
@@ -93,6 +94,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
+	// WebhookRules returns the rules of an app's Pusher webhooks.
+	WebhookRules func(*definition.App) []terms.WebhookRule
 }
 
 // The handlers of the resources. They are safe for concurrent use.

@@ -21,6 +21,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/api"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
+	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/billing/meter"
@@ -125,7 +126,8 @@ func (noData) Reservations(context.Context) ([]tenancy.Reservation, error) { ret
 func newWorld(t *testing.T) *world {
 	log := &eventful{Log: tablestest.New(), cursors: map[string]uint64{}}
 	ops := api.Ops(api.Config{
-		Log: log, Apps: apps{log}, Limits: noLimits{log: log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
+		WebhookRules: func(app *definition.App) []terms.WebhookRule { return terms.WebhookRules(app.Dialects.Pusher) },
+		Log:          log, Apps: apps{log}, Limits: noLimits{log: log}, Stats: noStats{}, Tenancy: noData{}, Accounts: noApps{},
 		Features:    new(protocoltest.Gate),
 		Blocks:      auth.NewKeys(nil).Blocks,
 		Occupied:    func(string) bool { return false },

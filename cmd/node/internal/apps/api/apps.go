@@ -189,7 +189,7 @@ func (s removalOps) deleteApp(r *control.Request) (any, error) {
 	id := r.Path("app")
 	app, was, err := s.look(id)
 	var left []undelivered
-	if inLog, onOwners := deliveringRules(app); err == nil && app.File == nil && len(inLog)+len(onOwners) > 0 {
+	if inLog, onOwners := deliveringRules(app, s.c.WebhookRules(app)); err == nil && app.File == nil && len(inLog)+len(onOwners) > 0 {
 		left, err = s.retire(r.Context(), id)
 		if err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ func (s objects[Shown]) checkStored(app *definition.App, id string) error {
 		return nil
 	case origin == definition.FromFile:
 		return readOnly(string(s.kind), id)
-	case s.kind == definition.KindRule && dialectRule(app, id) != nil:
+	case s.kind == definition.KindRule && dialectRule(s.c.WebhookRules(app), id) != nil:
 		return control.Conflict("rule %q serves a Pusher webhook; change pusher.webhooks in the app's settings instead", id)
 	case s.kind == definition.KindKey:
 		id = redact.KeyName(id)

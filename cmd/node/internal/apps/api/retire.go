@@ -19,7 +19,7 @@ const (
 
 // deliveringRules lists the IDs of an app's enabled rules, including those that its dialect settings generate, by where their events wait:
 // in the partition log, or on the owners of channels.
-func deliveringRules(app *definition.App) (inLog, onOwners []string) {
+func deliveringRules(app *definition.App, webhooks []terms.WebhookRule) (inLog, onOwners []string) {
 	add := func(id, source string) {
 		if dispatch.IsTap(source) {
 			onOwners = append(onOwners, id)
@@ -32,7 +32,7 @@ func deliveringRules(app *definition.App) (inLog, onOwners []string) {
 			add(rule.ID, rule.Source)
 		}
 	}
-	for _, rule := range terms.WebhookRules(app.Dialects.Pusher) {
+	for _, rule := range webhooks {
 		add(rule.ID, rule.Source)
 	}
 	return inLog, onOwners
@@ -52,7 +52,7 @@ func (s removalOps) retire(ctx context.Context, id string) ([]undelivered, error
 	}
 	waiting, cancel := context.WithTimeout(ctx, retireTimeout)
 	defer cancel()
-	inLog, onOwners := deliveringRules(app)
+	inLog, onOwners := deliveringRules(app, s.c.WebhookRules(app))
 	var last uint64 // no event of the app follows it
 	for vacant := false; ; {
 		// The last presence leave is not in the log, and may follow the last vacated. The owners are therefore asked one poll later.
@@ -91,7 +91,7 @@ type undelivered struct {
 // leftUndelivered lists and logs the rules that still have events. A rule that is not among the unfinished ones can have parked events.
 func (s removalOps) leftUndelivered(ctx context.Context, app *definition.App, unfinished []string) (list []undelivered) {
 	counts, complete := s.c.Undelivered(ctx, app.ID)
-	inLog, onOwners := deliveringRules(app)
+	inLog, onOwners := deliveringRules(app, s.c.WebhookRules(app))
 	for _, rule := range inLog {
 		if counts[rule] > 0 || slices.Contains(unfinished, rule) {
 			list = append(list, undelivered{Rule: rule, Events: counts[rule]})

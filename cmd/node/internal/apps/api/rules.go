@@ -78,7 +78,7 @@ func (s ruleOps) listRules(r *control.Request, app *definition.App) (any, error)
 		list = append(list, showRule(app, app.Rules[i].ID))
 	}
 	if r.Query().Get("dialects") == "true" {
-		list = append(list, dialectRules(app)...)
+		list = append(list, dialectRules(s.c.WebhookRules(app))...)
 	}
 	return control.Page(r, list, partID)
 }
@@ -88,7 +88,7 @@ func (s ruleOps) getRule(r *control.Request, app *definition.App) (any, error) {
 	if app.Rule(id) != nil {
 		return showRule(app, id), nil
 	}
-	if one := dialectRule(app, id); one != nil {
+	if one := dialectRule(s.c.WebhookRules(app), id); one != nil {
 		return one, nil
 	}
 	return nil, control.NotFound("rule", id)

@@ -3,7 +3,6 @@ package api
 import (
 	"strings"
 
-	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/web/redact"
 )
@@ -53,16 +52,16 @@ func hasPlaceholder(url string) bool {
 }
 
 // dialectRules shows the rules that an app's dialect settings generate.
-func dialectRules(app *definition.App) (list []map[string]any) {
-	for _, r := range terms.WebhookRules(app.Dialects.Pusher) {
+func dialectRules(webhooks []terms.WebhookRule) (list []map[string]any) {
+	for _, r := range webhooks {
 		list = append(list, showReadOnlyRule(r.Rule, inDialect))
 	}
 	return list
 }
 
 // dialectRule returns one of dialectRules, or nil.
-func dialectRule(app *definition.App, id string) map[string]any {
-	for _, rule := range dialectRules(app) {
+func dialectRule(webhooks []terms.WebhookRule, id string) map[string]any {
+	for _, rule := range dialectRules(webhooks) {
 		if rule["id"] == id {
 			return rule
 		}
