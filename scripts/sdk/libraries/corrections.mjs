@@ -32,7 +32,7 @@ const steps = [
   { what: 'a gap that an older node cannot correct', send: 'ff-gap-4-5', status: 500 },
   { what: 'that gap after the upgrade', log: { ends: { dd: 10, ff: 11 }, occupied: { [flaky]: 9 } }, send: 'ff-gap-4-5', calls: 'gap -e' },
   { what: 'a gap while the account is suspended', log: { refusal: 40120, ends: {}, occupied: {} }, send: 'ff-gap-12-13', calls: 'gap' },
-  { what: 'the comparison that it has left', log: { ends: { dd: 10, ff: 15 }, occupied: { f: 12, g: 15 } }, send: 'ff-15+g', calls: `+f +g -${flaky}` },
+  { what: 'the comparison that it has left', log: { ends: { dd: 10, ff: 15 }, occupied: { [flaky]: 9, f: 12, g: 15 } }, send: 'ff-15+g', calls: '+f +g' },
   { what: 'a restore while the key is revoked', log: { refusal: 40131, ends: {}, occupied: {} }, send: 'hh-13-f', calls: '-f' },
   { what: 'its repetition', send: 'hh-13-f' },
   { what: 'a key without the capability', log: { refusal: 40300, ends: {}, occupied: {} }, send: 'ii-16-g', calls: '-g' },
