@@ -88,7 +88,7 @@ func (a tenant) create(account string) {
 		return err
 	})
 	a.Key = a.CreateKey(`{"*":["*"]}`)
-	a.Change("PUT", "/dialects/pusher", a.PusherSettings(""))
+	a.Change("PUT", "/dialects/pusher", a.PusherSettings(`,"webhooks":[{"url":"http://`+nodetest.BackendAddr+`/pusher","events":["cache_miss"]}]`))
 	const stream = `"history_size":100,"history_ttl":"24h",` + nodetest.OpenToClients
 	a.Change("PUT", "/dialects/centrifugo", a.CentrifugoSettings(`{"namespaces":[{"name":"private",`+stream+`},{"name":"stream",`+stream+`},
 		{"name":"presence","presence":true,`+nodetest.OpenToClients+`}]}`))
