@@ -63,7 +63,8 @@ func (b *pusherBackend) expect(want ...string) {
 	b.accepted = nil
 	b.mu.Unlock()
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		b.Fatalf("the backend has accepted %q, want %q", got, want)
 	}
 }
