@@ -56,7 +56,7 @@ type Keeper struct {
 	bootedMs int64
 	wake     component.Signal
 
-	recording sync.Mutex // held by Record
+	recording chan struct{} // a semaphore that Record holds while it waits for the log
 
 	mu         sync.Mutex
 	caughtUp   bool
@@ -75,7 +75,7 @@ type servedApp struct {
 // New returns a Keeper. Its rules are provisional until CatchUp, and the events of the partition log must not be delivered before then.
 func New(cfg Config) *Keeper {
 	return &Keeper{
-		cfg: cfg, bootedMs: cfg.Clock.Now().UnixMilli(), wake: component.NewSignal(),
+		cfg: cfg, bootedMs: cfg.Clock.Now().UnixMilli(), wake: component.NewSignal(), recording: make(chan struct{}, 1),
 		atBoot: map[string]progress{}, served: map[string]servedApp{}, unrecorded: map[string]bool{},
 	}
 }

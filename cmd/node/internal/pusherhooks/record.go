@@ -68,8 +68,12 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // Record stores the identities that this node serves, if it leads.
 func (k *Keeper) Record(ctx context.Context) (err error) {
-	k.recording.Lock()
-	defer k.recording.Unlock()
+	select {
+	case k.recording <- struct{}{}:
+		defer func() { <-k.recording }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	if !k.cfg.Leads() || len(k.due()) == 0 {
 		return nil
 	}
