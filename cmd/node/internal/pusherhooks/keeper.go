@@ -18,11 +18,11 @@ import (
 	"sort"
 	"sync"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/terms"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/events"
@@ -54,7 +54,7 @@ type Config struct {
 type Keeper struct {
 	cfg      Config
 	bootedMs int64
-	wake     component.Signal
+	wake     wakeup.Signal
 
 	recording chan struct{} // a semaphore that Record holds while it waits for the log
 
@@ -75,7 +75,7 @@ type servedApp struct {
 // New returns a Keeper. Its rules are provisional until CatchUp, and the events of the partition log must not be delivered before then.
 func New(cfg Config) *Keeper {
 	return &Keeper{
-		cfg: cfg, bootedMs: cfg.Clock.Now().UnixMilli(), wake: component.NewSignal(), recording: make(chan struct{}, 1),
+		cfg: cfg, bootedMs: cfg.Clock.Now().UnixMilli(), wake: wakeup.New(), recording: make(chan struct{}, 1),
 		atBoot: map[string]progress{}, served: map[string]servedApp{}, unrecorded: map[string]bool{},
 	}
 }
