@@ -87,4 +87,6 @@ var (
 	JobFollowUps  = Feature{"follow-up jobs on vacated channels", Level8}         // an older node stops at the command
 	HistoryLosses = Feature{"asking whether a history has lost messages", Level8} // an older owner cannot decode the request
 	MessageCounts = Feature{"stored counts of messages", Level8}                  // an older node cannot read the channel's row
+
+	WebhookIdentities = Feature{"Pusher webhooks that keep their progress when they change", Level8} // an older leader drops their cursors
 )
