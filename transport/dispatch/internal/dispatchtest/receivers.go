@@ -1,0 +1,252 @@
+package dispatchtest
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// These values of response.status stand for requests that get no response.
+const (
+	refused = -1 // the connection fails
+	hangs   = -2
+)
+
+// call is a request as a receiver sees it.
+type call struct {
+	at       time.Duration // since the simulation began
+	events   int
+	firstBad int // the index of the first event of a bad channel, or -1
+	random   *rand.Rand
+}
+
+// response is what a receiver does with a call. The zero value accepts it in 5 ms.
+type response struct {
+	status     int
+	retryAfter bool // Retry-After: 1
+	takes      time.Duration
+	accepted   int // leading events that a failed request has delivered
+	processed  int // leading events that the handler has run for, and that will be sent again
+}
+
+// backend returns a receiver with a fresh state.
+type backend func() func(call) response
+
+func stateless(respond func(call) response) backend {
+	return func() func(call) response { return respond }
+}
+
+func healthy(takes time.Duration) backend {
+	return stateless(func(call) response { return response{takes: takes} })
+}
+
+// tokenBucket returns a function that takes up to want tokens.
+func tokenBucket(perSecond, depth float64) func(at time.Duration, want int) int {
+	tokens, last := depth, time.Duration(0)
+	return func(at time.Duration, want int) int {
+		tokens, last = min(depth, tokens+(at-last).Seconds()*perSecond), at
+		got := min(want, int(tokens))
+		tokens -= float64(got)
+		return got
+	}
+}
+
+func rateLimited(perSecond, depth float64, refusal response) backend {
+	return func() func(call) response {
+		take := tokenBucket(perSecond, depth)
+		return func(c call) response {
+			if take(c.at, 1) == 0 {
+				return refusal
+			}
+			return response{}
+		}
+	}
+}
+
+// acceptsPart accepts 200 events per second, and reports which ones, as SQS and Kinesis do.
+func acceptsPart() func(call) response {
+	take := tokenBucket(200, 200)
+	return func(c call) response {
+		if n := take(c.at, c.events); n < c.events {
+			return response{status: 429, accepted: n}
+		}
+		return response{}
+	}
+}
+
+func twoWorkers() func(call) response {
+	const takes = 100 * time.Millisecond
+	var busyUntil [2]time.Duration
+	return func(c call) response {
+		free := slices.IndexFunc(busyUntil[:], func(until time.Duration) bool { return until <= c.at })
+		if free < 0 {
+			return response{status: 503}
+		}
+		busyUntil[free] = c.at + takes
+		return response{takes: takes}
+	}
+}
+
+func slowPerEvent(c call) response {
+	return response{takes: time.Duration(c.events) * 100 * time.Millisecond, processed: c.events}
+}
+
+func smallBodies(c call) response {
+	if c.events > 10 {
+		return response{status: 413}
+	}
+	return response{takes: 200 * time.Millisecond}
+}
+
+// failsOnBad handles events in order, and fails at the first one of a bad channel.
+func failsOnBad(status int) backend {
+	return stateless(func(c call) response {
+		if c.firstBad < 0 {
+			return response{}
+		}
+		return response{status: status, processed: c.firstBad}
+	})
+}
+
+func failsAtRandom(percent, status int) backend {
+	return stateless(func(c call) response {
+		if c.random.IntN(100) < percent {
+			return response{status: status}
+		}
+		return response{}
+	})
+}
+
+func down(lasts time.Duration, status int) backend {
+	return stateless(func(c call) response {
+		if c.at >= troubleAt && c.at < troubleAt+lasts {
+			return response{status: status}
+		}
+		return response{}
+	})
+}
+
+// behind passes the requests that a proxy accepts to a handler.
+func behind(proxy, handler backend) backend {
+	return func() func(call) response {
+		first, second := proxy(), handler()
+		return func(c call) response {
+			if r := first(c); r.status != 0 {
+				return r
+			}
+			return second(c)
+		}
+	}
+}
+
+// load is the traffic of a row, besides the steady events of working channels.
+type load struct {
+	rate    float64       // events per second of the busy apps; 100 when zero
+	surge   int           // events of working channels at troubleAt
+	burst   int           // bad channels with one event each at troubleAt, which hide one working channel
+	trickle float64       // new bad channels per second
+	hot     int           // bad channels with one event per second each
+	heals   time.Duration // a bad channel works when its first event is this old; never when zero
+	lanes   int           // of the rule; the default when zero
+	outage  time.Duration // how long the backend is down
+}
+
+// receiver is one row of the table.
+type receiver struct {
+	name    string
+	backend backend
+	load
+	delay    float64 // target: the longest delay of an event of a working channel, in seconds, counted from the end of an outage
+	requests float64 // target: attempts per second, during the outage if there is one; 0 if there is no target
+	repeats  int     // target: how often the handler processes one event of a working channel in failed requests
+}
+
+func statusName(status int) string {
+	switch status {
+	case refused:
+		return "refused"
+	case hangs:
+		return "hang"
+	}
+	return fmt.Sprint(status)
+}
+
+// receivers returns the table. To cover another kind of receiver, add a row here.
+func receivers() (rows []receiver) {
+	add := func(b backend, l load, delay, requests float64, format string, args ...any) {
+		rows = append(rows, receiver{name: fmt.Sprintf(format, args...), backend: b, load: l, delay: delay, requests: requests, repeats: 20})
+	}
+	const shortOutage = 45 * time.Second
+
+	add(healthy(5*time.Millisecond), load{rate: 1000}, 0.02, 0, "healthy 5ms")
+	add(healthy(500*time.Millisecond), load{rate: 1000}, 1.6, 0, "healthy 500ms")
+	add(healthy(500*time.Millisecond), load{rate: 1, surge: 16_000}, 12, 0, "healthy 500ms backlog")
+
+	for _, c := range []struct{ limit, rate, delay, requests float64 }{{2, 100, 7, 30}, {10, 100, 3, 80}, {100, 1000, 3, 800}} {
+		l := load{rate: c.rate}
+		for _, status := range []int{429, 503} {
+			add(rateLimited(c.limit, c.limit, response{status: status}), l, c.delay, c.requests, "limit %v %d", c.limit, status)
+		}
+		add(rateLimited(c.limit, 1, response{status: 503}), l, 9, c.requests, "limit %v no burst", c.limit)
+		add(rateLimited(c.limit, c.limit, response{status: 429, retryAfter: true}), l, 2, 2*c.limit+4, "limit %v Retry-After", c.limit)
+	}
+	add(rateLimited(10, 1, response{status: 503}), load{lanes: 1}, 9, 80, "limit 10 no burst one lane")
+	add(rateLimited(5, 1, response{status: 429}), load{lanes: 1}, 9, 80, "limit 5 no burst one lane")
+	add(failsAtRandom(33, 500), load{lanes: 1}, 5, 220, "random 33%% 500 one lane")
+	add(twoWorkers, load{}, 5, 130, "2 concurrent")
+	add(acceptsPart, load{surge: 500}, 6, 200, "partial")
+	add(stateless(slowPerEvent), load{rate: 40, surge: 500}, 55, 70, "100ms per event")
+	add(stateless(smallBodies), load{rate: 200, surge: 500}, 9, 80, "413 above 10 events")
+
+	for _, c := range []struct {
+		status             int
+		trickle, few, many float64
+	}{
+		{404, 1, 2, 50}, {500, 1, 2, 50}, {503, 1, 8, 400},
+		{hangs, 13, 85, 0}, // an event that has lingered beside a bad one waits for a timeout at each split
+	} {
+		b, name := failsOnBad(c.status), statusName(c.status)
+		add(b, load{burst: 1}, c.few, 220, "1 bad %s", name)
+		add(b, load{burst: 30}, c.few, 220, "30 bad %s", name)
+		add(b, load{trickle: 0.5}, c.trickle, 220, "new bad every 2s %s", name)
+		if c.many > 0 {
+			add(b, load{burst: 900}, c.many, 350, "900 bad %s", name)
+		}
+	}
+	add(failsOnBad(404), load{trickle: 0.5, heals: 10 * time.Second}, 1, 220, "new bad every 2s 404 for 10s")
+	// In the quiet app, most requests fail and all their events are accepted later, so this looks like a rate limit and batches stay whole.
+	add(failsOnBad(503), load{trickle: 0.5, heals: 10 * time.Second}, 40, 220, "new bad every 2s 503 for 10s")
+	rows[len(rows)-1].repeats = 80
+	add(failsOnBad(404), load{trickle: 10}, 1, 350, "10 new bad per s 404")
+	add(failsOnBad(500), load{trickle: 10}, 1, 350, "10 new bad per s 500")
+	add(failsOnBad(500), load{hot: 30}, 13, 220, "30 active bad 500")
+	add(failsOnBad(503), load{hot: 30}, 13, 220, "30 active bad 503")
+	add(failsOnBad(500), load{hot: 900}, 80, 360, "900 active bad 500")
+	add(failsOnBad(503), load{hot: 900}, 460, 360, "900 active bad 503")
+
+	for _, status := range []int{500, 502} {
+		add(failsAtRandom(10, status), load{}, 2, 220, "random 10%% %d", status)
+		add(failsAtRandom(33, status), load{}, 2, 220, "random 33%% %d", status)
+		add(failsAtRandom(90, status), load{}, 110, 220, "random 90%% %d", status)
+	}
+
+	for _, c := range []struct {
+		status      int
+		short, long float64
+	}{{refused, 5, 0.6}, {502, 5, 0.6}, {401, 45, 9}, {404, 45, 9}, {500, 45, 9}} {
+		add(down(shortOutage, c.status), load{outage: shortOutage}, 35, c.short, "outage 45s %s", statusName(c.status))
+		add(down(time.Hour, c.status), load{outage: time.Hour}, 35, c.long, "outage 1h %s", statusName(c.status))
+	}
+
+	for _, status := range []int{429, 503} {
+		add(behind(rateLimited(10, 10, response{status: status}), failsOnBad(500)), load{burst: 30}, 50, 0, "30 bad and limit 10 %d", status)
+	}
+	add(behind(failsAtRandom(10, 500), failsOnBad(500)), load{burst: 30}, 20, 0, "30 bad and random 500")
+	add(behind(failsAtRandom(10, 502), failsOnBad(503)), load{burst: 30}, 50, 0, "30 bad 503 and random 502")
+	add(behind(failsAtRandom(10, 502), failsOnBad(500)), load{hot: 30}, 20, 0, "30 active bad and random 502")
+	add(behind(down(shortOutage, 502), failsOnBad(500)), load{burst: 30, outage: shortOutage}, 60, 0, "30 bad and outage")
+	add(behind(down(shortOutage, 502), failsOnBad(500)), load{hot: 30, outage: shortOutage}, 60, 0, "30 active bad and outage")
+	add(behind(down(shortOutage, 500), rateLimited(10, 10, response{status: 503})), load{outage: shortOutage}, 160, 85, "outage then limit 10")
+	return rows
+}
