@@ -5,6 +5,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import grpc from '@grpc/grpc-js';
 import protoLoader from '@grpc/proto-loader';
 import { Webhook, WebhookVerificationError } from 'standardwebhooks';
@@ -153,16 +154,13 @@ function delivered(backend) {
   assert.ok(backend.batches.some((b) => b.events.length > 1), 'events are sent in batches');
 }
 
-// insisted judges that each refused batch was sent again as it was before anything else of its channels. After a timeout, its
-// first half is.
+// insisted judges that the events of each refused batch were sent again. A retry may gain or lose events.
 function insisted(backend, refused) {
   const bad = backend.batches.filter((b) => !b.accepted);
   assert.equal(bad.length, refused);
   for (const b of bad) {
-    const channels = new Set(b.events.map((e) => e.channel));
-    const next = backend.batches.slice(backend.batches.indexOf(b) + 1).find((l) => l.events.some((e) => channels.has(e.channel)));
-    if (b.timedOut && b.events.length > 1) assert.deepEqual(next.events, b.events.slice(0, b.events.length >> 1), 'a batch that timed out is halved');
-    else assert.equal(next.text, b.text, 'a batch that was not accepted is sent again as it was');
+    const later = backend.batches.slice(backend.batches.indexOf(b) + 1).filter((l) => l.accepted).flatMap((l) => l.events);
+    for (const e of b.events) assert.ok(later.some((l) => isDeepStrictEqual(l, e)), 'each event that was not accepted is sent again as it was');
   }
 }
 
@@ -199,7 +197,7 @@ test('requests are signed as Standard Webhooks says', () => {
   }
   const ids = grouped(signed.batches, (b) => b.headers['webhook-id']);
   for (const same of ids.values()) assert.equal(new Set(same.map((b) => b.text)).size, 1, 'an id names one batch');
-  assert.equal(signed.batches.length, ids.size + 1, 'what is sent again keeps its id');
+  assert.equal(new Set(signed.batches.map((b) => b.text)).size, ids.size, 'a batch that is sent again keeps its id');
 });
 
 test('a dead and a silent target are told of, and cost the others nothing', async () => {

@@ -37,7 +37,7 @@ type RuleStatus struct {
 	Gaps      uint64                 `json:"gaps"`                  // gaps that the sink was told of, or that were passed where its format has no word for them
 	Held      int                    `json:"held"`                  // events in the window
 	InFlight  int                    `json:"in_flight"`             // requests
-	InBackoff bool                   `json:"in_backoff"`            // some lane waits before it tries again
+	InBackoff bool                   `json:"in_backoff"`            // some channel waits for a retry
 	Paused    bool                   `json:"paused"`                // the target answered 410 Gone
 	NextTry   time.Time              `json:"next_attempt,omitzero"` // no request before, since the target asked for a pause
 	LastError string                 `json:"last_error,omitempty"`
@@ -46,7 +46,7 @@ type RuleStatus struct {
 	ParkedEvents   int  `json:"parked_events"`
 	ParkedChannels int  `json:"parked_channels"`
 	ParkedFull     bool `json:"parked_full,omitempty"` // further rejected events block other channels
-	Failing        bool `json:"failing,omitempty"`     // the last request of some lane failed
+	Failing        bool `json:"failing,omitempty"`     // a request has failed, and no parked channel explains that
 	Ignored        bool `json:"ignored,omitempty"`     // a node cannot serve the rule, whatever its target does
 
 	// Waiting counts the events that this node has read and the target has not accepted. For the rules of package messages, it counts channels.

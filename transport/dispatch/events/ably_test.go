@@ -20,14 +20,14 @@ func TestAblyRules(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var got []request
-	failures := 2
+	failed := map[string]bool{}
 	arrived := make(chan struct{}, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		mu.Lock()
 		defer mu.Unlock()
-		if failures > 0 {
-			failures--
+		if !failed[r.URL.Path] {
+			failed[r.URL.Path] = true
 			http.Error(w, "later", http.StatusInternalServerError)
 			return
 		}

@@ -13,7 +13,7 @@ import (
 // TestBatchesGrowAgain refuses some batches as too large, then none.
 func TestBatchesGrowAgain(t *testing.T) {
 	p, now := one()
-	p.target.Events = health.NewBatchLimit(100)
+	p.scheduler.Target.Events = health.NewBatchLimit(100)
 	seq := uint64(0)
 	for i := range 1000 {
 		for range 100 {
@@ -21,16 +21,17 @@ func TestBatchesGrowAgain(t *testing.T) {
 			p.take(now, dispatch.Event{Seq: seq, App: "demo", Channel: "a"})
 		}
 		now = now.Add(health.RetryMax)
-		lane, batch, ok := p.next(now)
-		if !ok {
+		r := p.next(now)
+		if r == nil {
 			t.Fatal("nothing to send")
 		}
 		if i < 4 {
-			p.failed(now, lane, target.Rejection(target.TooLarge, "", nil, errors.New("answered 413")), 0.5)
+			p.done(now, r, target.Rejection(target.TooLarge, "", nil, errors.New("answered 413")), 0.5)
 			continue
 		}
-		if p.sent(now, lane); i == 4 && len(batch) != 6 || i == 999 && len(batch) != 100 {
-			t.Errorf("batch %d has %d events", i, len(batch))
+		p.done(now, r, nil, 0.5)
+		if i == 4 && len(r.events) != 6 || i == 999 && len(r.events) != 100 {
+			t.Errorf("batch %d has %d events", i, len(r.events))
 		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -129,52 +128,7 @@ func TestLiveChannelsPassABurstOfReceiverErrors(t *testing.T) {
 	}
 }
 
-// The live channels share a lane with a burst, so no other lane shows that the target works.
-func TestOneAcceptedProbeUnblocksItsLane(t *testing.T) {
-	const lanes = 2
-	for _, c := range []struct{ runs, bad, live int }{{1, 12, 2}, {6, 4, 1}, {12, 1, 1}, {1, 5 * streakMax, 6}} {
-		for _, status := range []int{http.StatusNotFound, http.StatusInternalServerError} {
-			t.Run(fmt.Sprintf("%+v,%d", c, status), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
-					w := newParkingWorld(t, status, func(r *dispatch.Rule) { r.Lanes = lanes })
-					defer w.leader.Close()
-					var channels []string
-					for run := range c.runs {
-						channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "bad"), c.bad)...)
-						channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "live"), c.live)...)
-					}
-					w.log.occupy(channels...)
-					eventually(t, "an accepted probe", func() bool { return w.status().Sent > 0 })
-					rest(100 * time.Millisecond)
-					if s := w.status(); int(s.Sent) != c.runs*c.live || s.ParkedChannels != c.runs*c.bad {
-						t.Errorf("%d events were sent, and %d channels are parked", s.Sent, s.ParkedChannels)
-					}
-				})
-			})
-		}
-	}
-}
-
-func TestOneAcceptedProbeInAnOutageParksOneStreak(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newParkingWorld(t, http.StatusInternalServerError, func(r *dispatch.Rule) { r.Lanes = 2 })
-		defer w.leader.Close()
-		w.log.occupy(inFirstLane(w.rule, "bad", 100)...)
-		rest(5 * time.Minute)
-		w.log.occupy(inFirstLane(w.rule, "live", 1)...)
-		rest(5 * time.Minute)
-		if s := w.status(); s.Sent != 1 || s.ParkedChannels > 2*unconfirmedMax+streakMax {
-			t.Errorf("%d events were sent, and %d channels are parked", s.Sent, s.ParkedChannels)
-		}
-		w.sink.set(func(*http.Request, []received) (*http.Response, error) { return reply(200, "{}"), nil })
-		rest(time.Minute)
-		if s := w.status(); s.Sent != 101 || s.ParkedChannels != 0 {
-			t.Errorf("after the outage, the status is %+v", s)
-		}
-	})
-}
-
-// No later event shows that the target works, so only probes can find the live channels.
+// No later event shows that the target works, so only splitting the batches can find the live channels.
 func TestLiveChannelsAreFoundAmongReceiverErrors(t *testing.T) {
 	for _, c := range []struct{ runs, bad, tail int }{{4, 20, 0}, {1, 40, 40}} {
 		synctest.Test(t, func(t *testing.T) {
@@ -182,10 +136,10 @@ func TestLiveChannelsAreFoundAmongReceiverErrors(t *testing.T) {
 			defer w.leader.Close()
 			var channels []string
 			for run := range c.runs {
-				channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "bad"), c.bad)...)
-				channels = append(channels, inFirstLane(w.rule, fmt.Sprint(run, "live"), 1)...)
+				channels = append(channels, numbered(fmt.Sprint(run, "bad"), c.bad)...)
+				channels = append(channels, numbered(fmt.Sprint(run, "live"), 1)...)
 			}
-			channels = append(channels, inFirstLane(w.rule, "bad", c.tail)...)
+			channels = append(channels, numbered("bad", c.tail)...)
 			w.log.occupy(channels...)
 			rest(time.Duration(len(channels)) * time.Second)
 			if sent := int(w.status().Sent); sent != c.runs {
@@ -195,61 +149,12 @@ func TestLiveChannelsAreFoundAmongReceiverErrors(t *testing.T) {
 	}
 }
 
-func TestEarlyProbesOfAnOutageEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newParkingWorld(t, http.StatusInternalServerError)
-		defer w.leader.Close()
-		for i := range 2000 {
-			w.log.occupy(fmt.Sprint("bad", i))
-		}
-		rest(2 * time.Minute)
-		before := w.sink.count()
-		rest(2 * time.Minute)
-		const withBackoff = (dispatch.DefaultLanes + 1) * 12
-		if later := w.sink.count() - before; before > 500 || later > withBackoff {
-			t.Errorf("the target received %d requests in two minutes, and %d in the next two", before, later)
-		}
-		w.log.occupy("live")
-		rest(time.Second)
-		if w.status().Sent != 1 {
-			t.Error("a new event waits for the backoff")
-		}
-	})
-}
-
-// The receiver rejects deleted rooms before it reaches its failed database.
-func TestEarlyProbesEndWhenErrorsAndRejectionsAlternate(t *testing.T) {
-	for status, isDeleted := range map[int]func(received) bool{
-		http.StatusInternalServerError: func(e received) bool { return e.Seq%2 == 0 },
-		http.StatusServiceUnavailable:  func(e received) bool { return laneOf("demo", e.Channel, dispatch.DefaultLanes) > 0 },
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newParkingWorld(t, status)
-			defer w.leader.Close()
-			w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
-				if isDeleted(events[0]) {
-					return reply(http.StatusNotFound, "unknown room"), nil
-				}
-				return reply(status, "no database"), nil
-			})
-			w.log.occupy(names(200)...)
-			rest(2 * time.Minute)
-			before := w.sink.count()
-			rest(2 * time.Minute)
-			const withBackoff = (dispatch.DefaultLanes + 1) * 12
-			if later := w.sink.count() - before; later > withBackoff {
-				t.Errorf("status %d: the target received %d requests in two minutes, and %d in the next two", status, before, later)
-			}
-		})
-	}
-}
-
-func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
+func TestALiveChannelIsFoundAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newParkingWorld(t, http.StatusInternalServerError, func(r *dispatch.Rule) { r.Lanes = 2 })
 		defer w.leader.Close()
 		w.sink.set(func(*http.Request, []received) (*http.Response, error) { return reply(500, "no database"), nil })
-		channels := inFirstLane(w.rule, "room", 300)
+		channels := numbered("room", 300)
 		w.log.occupy(channels...)
 		rest(5 * time.Minute)
 		w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
@@ -258,14 +163,14 @@ func TestAnOutageLeavesEarlyProbesForLaterRejections(t *testing.T) {
 			}
 			return reply(http.StatusNotFound, "unknown room"), nil
 		})
-		rest(time.Minute)
+		rest(time.Duration(len(channels)) * time.Second)
 		if s := w.status(); s.Sent != 1 {
 			t.Errorf("the status is %+v", s)
 		}
 	})
 }
 
-func TestChannelsOfASecondOutageAreProbedAgain(t *testing.T) {
+func TestALiveChannelIsFoundAfterASecondOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
 		defer w.leader.Close()
@@ -276,68 +181,12 @@ func TestChannelsOfASecondOutageAreProbedAgain(t *testing.T) {
 			w.log.occupy(channels...)
 			rest(5 * time.Minute)
 			w.sink.set(rejectBad)
-			rest(40 * time.Second)
+			rest(100 * time.Second) // one for each channel
 		}
-		outage(inFirstLane(w.rule, "bad", 60))
-		outage(slices.Insert(inFirstLane(w.rule, "later-bad", 40), 20, inFirstLane(w.rule, "live", 1)...))
+		outage(numbered("bad", 60))
+		outage(slices.Insert(numbered("later-bad", 40), 20, numbered("live", 1)...))
 		if s := w.status(); s.Sent != 1 {
 			t.Errorf("the status is %+v", s)
-		}
-	})
-}
-
-func TestARunOfRejectedChannelsIsSentAsSingleEvents(t *testing.T) {
-	for _, outage := range []int{0, http.StatusServiceUnavailable, http.StatusInternalServerError} {
-		synctest.Test(t, func(t *testing.T) {
-			const bad = 5 * streakMax
-			w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
-			defer w.leader.Close()
-			if outage != 0 { // a retry that succeeds after an outage does not show that the target rejects at random
-				upAt := time.Now().Add(time.Second)
-				w.sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
-					switch {
-					case time.Now().Before(upAt):
-						return reply(outage, "restarting"), nil
-					case slices.ContainsFunc(events, func(e received) bool { return strings.Contains(e.Channel, "bad") }):
-						return reply(http.StatusNotFound, "unknown room"), nil
-					}
-					return reply(http.StatusOK, "{}"), nil
-				})
-				w.log.occupy("first")
-				eventually(t, "the retry", func() bool { return w.status().Sent == 1 })
-			}
-			sent, requests := w.status().Sent, w.sink.count()
-			w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
-			eventually(t, "the live channels", func() bool { return w.status().Sent == sent+6 })
-			if n := w.sink.count() - requests; n > 2*bad {
-				t.Errorf("outage %d: the target received %d requests for %d rejected channels", outage, n, bad)
-			}
-		})
-	}
-}
-
-func TestRandomFailuresAreForgottenWhenTheLastRejectedChannelIsParked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const bad = 5 * streakMax
-		w := newParkingWorld(t, http.StatusNotFound, func(r *dispatch.Rule) { r.Lanes = 2 })
-		defer w.leader.Close()
-		rejectBad := w.sink.answer
-		w.sink.set(always(http.StatusInternalServerError, "restarting"))
-		w.log.occupy("first")
-		rest(time.Minute)
-		w.sink.set(func(r *http.Request, events []received) (*http.Response, error) {
-			if events[0].Channel == "first" { // its retry succeeds while a lane is being rejected
-				w.log.occupy("early-bad")
-				time.Sleep(50 * time.Millisecond)
-			}
-			return rejectBad(r, events)
-		})
-		rest(10 * time.Minute)
-		requests := w.sink.count()
-		w.log.occupy(append(inFirstLane(w.rule, "bad", bad), inFirstLane(w.rule, "live", 6)...)...)
-		eventually(t, "the live channels", func() bool { return w.status().Sent == 7 })
-		if n := w.sink.count() - requests; n > 2*bad {
-			t.Errorf("the target received %d requests for %d rejected channels", n, bad)
 		}
 	})
 }
@@ -360,14 +209,14 @@ func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
 			q.take(now, event(seq+1))
 		}
 		for end := now.Add(2 * time.Minute); now.Before(end); now = now.Add(10 * time.Millisecond) {
-			lane, batch, ok := q.next(now)
+			r := q.next(now)
 			switch {
-			case !ok:
+			case r == nil:
 			case random.Float64() < 0.95:
-				q.failed(now, lane, rejection, random.Float64())
+				q.done(now, r, rejection, random.Float64())
 			default:
-				q.sent(now, lane)
-				accepted += len(batch)
+				q.done(now, r, nil, 0.5)
+				accepted += len(r.events)
 			}
 		}
 	}
@@ -376,12 +225,10 @@ func TestATargetThatFailsAtRandomReceivesBatches(t *testing.T) {
 	}
 }
 
-// inFirstLane returns n channel names that the rule assigns to its first lane.
-func inFirstLane(r dispatch.Rule, prefix string, n int) (list []string) {
-	for i := 0; len(list) < n; i++ {
-		if name := fmt.Sprint(prefix, i); laneOf(r.App, name, r.Lanes) == 0 {
-			list = append(list, name)
-		}
+// numbered returns n channel names with a prefix.
+func numbered(prefix string, n int) (list []string) {
+	for i := range n {
+		list = append(list, fmt.Sprint(prefix, i))
 	}
 	return list
 }

@@ -21,7 +21,7 @@ func TestATargetThatNamesTheRecordNeedsNoBisecting(t *testing.T) {
 		d := start(t, log, nil, queue.Rule(dispatch.SourceChannelState, dispatch.Innkeeper))
 		eventually(t, "delivered", func() bool { return len(queue.Records()) == 700 })
 		failed := slices.DeleteFunc(d.Probe("demo", "r").Attempts.List(), func(a dispatch.Attempt) bool { return a.Accepted })
-		if queue.Rejections() > rejectionsBeforeSplit+1 || failed[0].Status != "22021" {
+		if queue.Rejections() > 4 || failed[0].Status != "22021" {
 			t.Errorf("%d rejections; the last one is %+v", queue.Rejections(), failed[0])
 		}
 	})

@@ -79,12 +79,13 @@ type ParkedChannel struct {
 // Parked lists the parked channels of a rule, oldest first.
 func (d *Dispatcher) Parked(ctx context.Context, app, id string) (list []ParkedChannel, err error) {
 	err = d.command(ctx, app, id, func(rule *driver, now time.Time) error {
-		k := &rule.queue.parking
-		list = make([]ParkedChannel, len(k.channels))
-		for i, c := range k.channels {
+		q := rule.queue
+		list = make([]ParkedChannel, len(q.parking.channels))
+		for i, c := range q.parking.channels {
+			p := c.parked
 			list[i] = ParkedChannel{
-				Channel: c.name, Since: time.UnixMilli(c.sinceMs).UTC(), Events: len(c.events), Stored: c.stored, Next: c.events[0],
-				Skipping: c.skipped > 0, NextAttempt: now.Add(max(c.backoff.Until.Sub(now), k.backoff.Until.Sub(now), 0)).UTC(), LastError: c.lastError,
+				Channel: p.name, Since: time.UnixMilli(p.sinceMs).UTC(), Events: c.listedEvents(), Stored: len(p.events), Next: q.first(c),
+				Skipping: p.skipped > 0, NextAttempt: q.scheduler.NextAttempt(now, &c.Channel).UTC(), LastError: p.lastError,
 			}
 		}
 		return nil
@@ -92,37 +93,36 @@ func (d *Dispatcher) Parked(ctx context.Context, app, id string) (list []ParkedC
 	return list, err
 }
 
-// Retry makes a rule retry one parked channel now. If channel is nil, it ends all of the rule's backoffs and pauses.
-func (d *Dispatcher) Retry(ctx context.Context, app, id string, channel *string) error {
+// Retry makes a rule retry one parked channel now. If name is nil, it ends all of the rule's backoffs and pauses.
+func (d *Dispatcher) Retry(ctx context.Context, app, id string, name *string) error {
 	return d.command(ctx, app, id, func(rule *driver, now time.Time) error {
-		if channel == nil {
+		if name == nil {
 			rule.queue.resetBackoff(now)
 		}
-		return rule.eachParked(channel, func(c *parkedChannel) { rule.queue.parking.expedite(now, c) })
+		return rule.eachParked(name, func(c *channel) { rule.queue.scheduler.Expedite(now, &c.Channel) })
 	})
 }
 
-// Skip gives up the parked events of one channel, or of all channels if channel is nil, and returns their number. The target receives
+// Skip gives up the parked events of one channel, or of all channels if name is nil, and returns their number. The target receives
 // a gap marker for each channel, if its format has one.
-func (d *Dispatcher) Skip(ctx context.Context, app, id string, channel *string) (events int, err error) {
+func (d *Dispatcher) Skip(ctx context.Context, app, id string, name *string) (events int, err error) {
 	err = d.command(ctx, app, id, func(rule *driver, now time.Time) error {
-		return rule.eachParked(channel, func(c *parkedChannel) {
-			rule.queue.parking.skip(now, c)
-			events += len(c.events)
-		})
+		return rule.eachParked(name, func(c *channel) { events += rule.queue.skip(now, c) })
 	})
 	return events, err
 }
 
 // eachParked calls f for the named parked channel, or for all of them if name is nil.
-func (d *driver) eachParked(name *string, f func(*parkedChannel)) error {
-	if name != nil && d.queue.parking.byName[*name] == nil {
-		return fmt.Errorf("rule %q has %w for channel %q", d.Rule.ID, ErrNotParked, *name)
-	}
+func (d *driver) eachParked(name *string, f func(*channel)) error {
+	found := false
 	for _, c := range d.queue.parking.channels {
-		if name == nil || c.name == *name {
+		if name == nil || c.parked.name == *name {
 			f(c)
+			found = true
 		}
+	}
+	if name != nil && !found {
+		return fmt.Errorf("rule %q has %w for channel %q", d.Rule.ID, ErrNotParked, *name)
 	}
 	return nil
 }

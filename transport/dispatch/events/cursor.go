@@ -73,7 +73,6 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 		_, last, _ := c.Log.Read(rule.App, cursor, 0)
 		q.takeover = takeover{last: last, until: time.Now().Add(delay)}
 	}
-	q.parking.takeover = q.takeover.until
 	if missed.To > 0 {
 		q.gap.open(time.Now(), missed, rule.App)
 	}
@@ -87,7 +86,7 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 			q.parking.dirty = d.row.saved != nil
 			return nil
 		}
-		q.parking.restore(channels, cursor, rule.Matches)
+		q.restoreParked(time.Now(), channels, rule.Matches)
 		return err
 	})
 }
@@ -141,6 +140,6 @@ func (d *driver) close(idle bool, missed dispatch.Event) origin {
 	case d.dropped > next.after:
 		next = origin{after: d.dropped}
 	}
-	next.mayBeInFlight = q.inFlight() > 0 || time.Now().Before(q.takeover.until) // canceled requests remain in flight
+	next.mayBeInFlight = q.scheduler.InFlight() > 0 || time.Now().Before(q.takeover.until) // canceled requests remain in flight
 	return next
 }

@@ -58,7 +58,7 @@ func TestFilteredEventsAreNotSentButPassed(t *testing.T) {
 	})
 }
 
-func TestCursorNeverPassesAFailureWhileOtherLanesGoOn(t *testing.T) {
+func TestCursorNeverPassesAFailureWhileOtherChannelsContinue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		var sick atomic.Bool
@@ -83,7 +83,6 @@ func TestCursorNeverPassesAFailureWhileOtherLanesGoOn(t *testing.T) {
 		if got := log.cursor("demo/state"); got != 10 {
 			t.Errorf("cursor = %d with seq 11 refused, want 10", got)
 		}
-		alone := laneOf("demo", "chat:0", 8)
 		have := make(map[string]int)
 		for _, e := range sink.take() {
 			have[e.Channel]++
@@ -93,8 +92,8 @@ func TestCursorNeverPassesAFailureWhileOtherLanesGoOn(t *testing.T) {
 			if i < 10 {
 				want = 2
 			}
-			if laneOf("demo", c, 8) != alone && have[c] != want {
-				t.Errorf("channel %s arrived %d times, want %d: a sick lane held up another", c, have[c], want)
+			if have[c] != want {
+				t.Errorf("channel %s arrived %d times, want %d: a rejected channel held up another", c, have[c], want)
 			}
 		}
 		s := d.Status().Rules[0]
@@ -110,8 +109,8 @@ func TestCursorNeverPassesAFailureWhileOtherLanesGoOn(t *testing.T) {
 	})
 }
 
-// TestTargetWithAStuckLaneHasNotRecovered has a target refuse the events of one channel and accept all others.
-func TestTargetWithAStuckLaneHasNotRecovered(t *testing.T) {
+// TestTargetWithAStuckChannelHasNotRecovered has a target refuse the events of one channel and accept all others.
+func TestTargetWithAStuckChannelHasNotRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		sink.set(func(_ *http.Request, events []received) (*http.Response, error) {
@@ -161,8 +160,8 @@ func TestMemoryIsBoundedWhileASinkIsDown(t *testing.T) {
 		}
 		tries := sink.count()
 		time.Sleep(time.Minute)
-		if n := sink.count() - tries; n < 8*3 || n > 8*6 {
-			t.Errorf("%d requests in a minute of backoff at its most, want 24 to 48", n)
+		if n := sink.count() - tries; n < 3 || n > 8*6 {
+			t.Errorf("%d requests in a minute of backoff at its most, want 3 to 48", n)
 		}
 		sink.set(nil)
 		before := time.Now()
@@ -353,7 +352,7 @@ func TestLosingLeadershipCancelsAtOnce(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		sink.set(hang)
 		d := start(t, log, sink, rule())
-		log.occupy(names(100)...)
+		log.occupy(names(1000)...)
 		time.Sleep(50 * time.Millisecond)
 		synctest.Wait()
 		if sink.inFlight() != 8 {
@@ -365,7 +364,7 @@ func TestLosingLeadershipCancelsAtOnce(t *testing.T) {
 			t.Errorf("%d requests in flight after the loss of leadership", n)
 		}
 		s := d.Status()
-		if s.Leading || s.Rules[0].Failures != 0 || s.Rules[0].Lag != 100 || s.Rules[0].InFlight != 0 {
+		if s.Leading || s.Rules[0].Failures != 0 || s.Rules[0].Lag != 1000 || s.Rules[0].InFlight != 0 {
 			t.Errorf("status = %+v", s)
 		}
 		before := sink.count()

@@ -1,24 +1,24 @@
 // Package events delivers the events of the partition log, on the leader. The documentation of package dispatch follows one event through it.
 //
-// [Dispatcher] runs the rules during each term of leadership. A rule has a queue, which is pure (queue.go, isolate.go, parking.go, gap.go
+// [Dispatcher] runs the rules during each term of leadership. A rule has a queue, which is pure (queue.go, parking.go, gap.go
 // and prefix.go), and a driver, which performs its reads, requests and commits (driver.go, read.go and cursor.go). A term begins with only those
 // rules for which the former leader has left work. The others start with their next event.
 //
 // # Guarantees
 //
-// Delivery is at least once, and in order per channel. A channel belongs to one lane, and a lane has one request in flight. The cursor is
+// Delivery is at least once, and in order per channel. A channel is in one request at a time. The cursor is
 // the contiguous prefix of the events that were accepted, not selected, or stored as parked. It is committed lazily, so the next leader
 // repeats some events. Only [Dispatcher.Replay] moves it back.
 //
 // The requests of a former leader are fenced in three ways. It cancels them and resets their connections (target.FencedDialer), it begins
 // none without its lease, and its successor lets a slow target finish them (health.TakeoverDelay).
 //
-// A batch ID is derived from the events in the batch. A failed batch is repeated unchanged, unless it was too large, timed out, was partly
-// accepted or is being bisected. A new leader may cut batches differently, so only the IDs of events identify duplicates reliably.
+// A batch ID is derived from the events in the batch. A retry may gain or lose events, and a new leader may cut batches differently, so only
+// the IDs of events identify duplicates reliably.
 //
 // # Failures
 //
-// A failed request is retried without end. If the target keeps rejecting a batch, the lane bisects it and parks the responsible channel.
+// Events are retried without end, as package schedule decides. A channel that keeps failing while the target accepts others is parked.
 // Parked events are stored in the partition log (parkedrow.go), so the cursor can pass them. A pause is not stored, because the next leader
 // receives the same response.
 //

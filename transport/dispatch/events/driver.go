@@ -9,17 +9,19 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/runner"
+	"innkeeper/transport/dispatch/target"
 )
 
 // Estimates of what a rule holds, in bytes. The log has the only copy of a waiting event, so a rule holds just its seq.
 const (
-	waitingEventBytes  = 20  // in a lane and in the prefix, with spare capacity
+	waitingEventBytes  = 20  // in its channel and in the prefix, with spare capacity
+	channelBytes       = 450 // in the queue and in the scheduler, with a record of its failures
 	parkedEventBytes   = 250 // a decoded copy
 	inFlightEventBytes = 700 // decoded, and encoded as an item and in a request body
 )
 
 // errNoLease means that a request was not made. The term is about to end.
-var errNoLease = errors.New("this node does not hold its lease")
+var errNoLease = target.Failed(target.Connect, errors.New("this node does not hold its lease"))
 
 // driver performs the reads, requests and commits of one queue. A queue only moves forward, so a replay needs a new driver.
 type driver struct {
@@ -55,16 +57,13 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 	if marker := q.nextGap(now); marker != nil {
 		d.sendGap(*marker)
 	}
-	if retry := q.nextRetry(now); retry != nil {
-		d.sendRetry(retry)
-	}
 	for {
-		q.throttled = d.SetWaitingBytes(waitingEventBytes*q.prefix.held() + parkedEventBytes*q.parking.size())
-		lane, batch, ok := q.next(now)
-		if !ok {
+		d.chargeMemory()
+		r := q.next(now)
+		if r == nil {
 			break
 		}
-		d.sendBatch(lane, batch)
+		d.sendRequest(r)
 	}
 	if seq, ok := q.commit(now); ok {
 		d.commit(seq)
@@ -76,7 +75,14 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 			"channels", progress.ParkedChannels, "events", progress.ParkedEvents)
 	}
 	d.exhausted = progress.ParkedFull
-	return runner.Next{Deadline: q.deadline(), Idle: !d.unread && !d.recording && q.idle(), Stop: q.lost}
+	return runner.Next{Deadline: q.deadline(now), Idle: !d.unread && !d.recording && q.idle(), Stop: q.lost}
+}
+
+// chargeMemory charges the queue to its app, and restricts it if the app holds too much.
+func (d *driver) chargeMemory() {
+	q := d.queue
+	bytes := waitingEventBytes*q.prefix.held() + channelBytes*len(q.channels) + parkedEventBytes*q.parking.events
+	q.scheduler.Throttled, q.crowded = d.SetWaitingBytes(bytes)
 }
 
 // send starts a request, unless this node has lost its lease or the batch is empty. done is not called if the session has canceled it.
@@ -103,35 +109,45 @@ func (d *driver) send(batch []dispatch.Event, done func(now time.Time, err error
 	})
 }
 
-func (d *driver) sendBatch(lane int, batch []dispatch.Event) {
+// sendRequest sends the events of a request, or the marker that replaces them.
+func (d *driver) sendRequest(r *request) {
+	batch := r.events
+	if s := r.skip; s != nil {
+		s.silent = s.silent || !d.Rule.Format.MarksGaps()
+		if !s.silent {
+			batch = []dispatch.Event{d.config.Log.Gap(s.from, s.to)}
+			batch[0].App = d.Rule.App
+		}
+	}
 	d.send(batch, func(now time.Time, err error) {
-		switch err {
-		case nil:
-			d.queue.sent(now, lane)
-			d.CountSent(len(batch), batch[len(batch)-1].Seq)
-		case errNoLease:
-			d.queue.aborted(now, lane, d.config.Rand())
-		default:
-			if accepted := dispatch.Accepted(err); accepted != nil {
-				d.queue.sentPart(now, lane, accepted, err)
-				d.countPart(batch, accepted)
-			}
-			d.queue.failed(now, lane, err, d.config.Rand())
+		if k := &d.queue.parking; err != nil && !k.durable && d.config.Parked != nil {
+			k.durable = d.config.Parked.Check(protocol.ParkedEvents).Usable()
+		}
+		o := d.queue.done(now, r, err, d.config.Rand())
+		d.record(r, o, err)
+		if o.Explained {
+			d.CountFailure(now, err)
+			err = nil // the target itself works
 		}
 		d.report(now, err)
 	})
 }
 
-// countPart counts the accepted events of a failed request, and returns their number.
-func (d *driver) countPart(batch []dispatch.Event, accepted []bool) (n int) {
-	var last uint64
-	for i, ok := range accepted {
-		if ok {
-			n, last = n+1, max(last, batch[i].Seq)
-		}
+// record counts and logs the outcome of a request.
+func (d *driver) record(r *request, o outcome, err error) {
+	if s := r.skip; s == nil {
+		d.CountSent(o.accepted, o.last)
+	} else if err == nil {
+		d.CountSkipped(uint64(s.events))
+		d.CountGap()
+		d.Warn("parked events skipped by an operator", "channel", s.channel, "events", s.events, "from", s.from, "to", s.to, "gap_marker", !s.silent)
 	}
-	d.CountSent(n, last)
-	return n
+	for _, name := range o.recovered {
+		d.config.Logger.Info("parked events delivered", "app", d.Rule.App, "rule", d.Rule.ID, "channel", name)
+	}
+	if o.NewlyParked {
+		d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", o.Culprit.Name, "err", err)
+	}
 }
 
 // sendGap sends the marker of a gap. With a format that has none, the gap is only logged and counted.
@@ -159,62 +175,12 @@ func (d *driver) sendGap(marker dispatch.Event) {
 	})
 }
 
-// sendRetry sends the leading events of a parked channel, or the marker that replaces them.
-func (d *driver) sendRetry(retry *parkedRetry) {
-	c, batch := retry.channel, retry.events
-	first, last := batch[0].Seq, batch[len(batch)-1].Seq
-	retry.silent = retry.skip && (retry.silent || !d.Rule.Format.MarksGaps())
-	if retry.silent {
-		batch = nil
-	} else if retry.skip {
-		batch = []dispatch.Event{d.config.Log.Gap(first, last)}
-		batch[0].App = d.Rule.App
-	}
-	d.send(batch, func(now time.Time, err error) {
-		if accepted := dispatch.Accepted(err); accepted != nil {
-			d.queue.retryAcceptedPart(now, d.countPart(batch, accepted))
-		}
-		if err != nil {
-			d.retryFailed(now, c, err)
-			return
-		}
-		d.queue.retryAccepted(now)
-		if retry.skip {
-			d.CountSkipped(uint64(len(retry.events)))
-			d.CountGap()
-			d.Warn("parked events skipped by an operator", "channel", c.name, "events", len(retry.events), "from", first, "to", last, "gap_marker", !retry.silent)
-		} else {
-			d.CountSent(len(batch), last)
-		}
-		if !retry.skip && len(c.events) == 0 && c.confirmed {
-			d.config.Logger.Info("parked events delivered", "app", d.Rule.App, "rule", d.Rule.ID, "channel", c.name)
-		}
-		d.report(now, nil)
-	})
-}
-
-func (d *driver) retryFailed(now time.Time, c *parkedChannel, err error) {
-	k, wasConfirmed := &d.queue.parking, c.confirmed
-	if !k.durable && d.config.Parked != nil {
-		k.durable = d.config.Parked.Check(protocol.ParkedEvents).Usable()
-	}
-	if !d.queue.retryFailed(now, err, d.config.Rand()) {
-		d.report(now, err)
-		return
-	}
-	d.CountFailure(now, err)
-	if !wasConfirmed {
-		d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", c.name, "err", err)
-	}
-	d.report(now, nil) // the target itself works
-}
-
 // report passes the result of a request to the session, after the queue has processed it.
 func (d *driver) report(now time.Time, err error) {
 	if q := d.queue; err == nil {
 		d.ReportSuccess(q.failing(), len(q.parking.channels) > 0)
 	} else if err != errNoLease {
-		d.ReportFailure(now, err, q.target.Pause, "from", q.prefix.cursor()+1)
+		d.ReportFailure(now, err, q.scheduler.Target.Pause, "from", q.prefix.cursor()+1)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // gap is the part of the queue that reports events which expired, or which occurred while the rule was disabled. The target receives a
-// marker for the whole range, alone, before any event in it. Meanwhile, the lanes continue with earlier events.
+// marker for the whole range, alone, before any event in it. Meanwhile, earlier events continue.
 type gap struct {
 	reported uint64          // the target knows of all gaps up to this seq
 	marker   *dispatch.Event // that it has not accepted yet; may be nil
@@ -29,7 +29,7 @@ func (g *gap) waiting() bool { return g.marker != nil && !g.inFlight }
 
 // nextGap returns the marker if it is due, or nil. It is in flight until gapDone is called.
 func (q *queue) nextGap(now time.Time) *dispatch.Event {
-	if !q.gap.waiting() || now.Before(q.gap.backoff.Until) || !q.target.Pause.Allows(now, q.inFlight()) {
+	if !q.gap.waiting() || now.Before(q.gap.backoff.Until) || !q.scheduler.Target.Pause.Allows(now, q.scheduler.InFlight()) {
 		return nil
 	}
 	q.gap.inFlight = true
@@ -40,7 +40,11 @@ func (q *queue) nextGap(now time.Time) *dispatch.Event {
 func (q *queue) gapDone(now time.Time, sent bool, err error, jitter float64) {
 	if err != nil {
 		q.gap.inFlight = false
-		q.target.Failed(now, &q.gap.backoff, health.Request{}, err, jitter)
+		q.gap.backoff.Fail(now, jitter)
+		q.scheduler.Target.Failed(now, health.Request{}, err)
+		if health.Pauses(err) {
+			q.gap.backoff.Until = q.scheduler.Target.Pause.Until
+		}
 		return
 	}
 	if !q.gap.marker.MarksRestore() {
@@ -48,6 +52,6 @@ func (q *queue) gapDone(now time.Time, sent bool, err error, jitter float64) {
 	}
 	q.gap = gap{reported: q.gap.reported}
 	if sent {
-		q.accepted(now, health.Request{}, false)
+		q.scheduler.Accepted(now, health.Request{})
 	}
 }

@@ -48,7 +48,7 @@ func TestGRPCBatchesArriveOnceAndInOrder(t *testing.T) {
 		r.Headers = map[string]string{"Authorization": "Bearer x"}
 		r.Lanes, r.Batch = 3, 10
 		var last uint64
-		for range 4 {
+		for range 5 {
 			last = log.occupy(names(100)...)
 		}
 		d, server := grpcPair(t, log, r)
@@ -266,9 +266,13 @@ func TestRulesHaveSettingsOfTheirOwn(t *testing.T) {
 		if got := flying(); got != [2]int{1, 0} {
 			t.Errorf("in flight %v", got)
 		}
-		eventually(t, "wide sends", func() bool { return flying()[1] == 4 })
+		eventually(t, "wide sends", func() bool { return flying()[1] == 1 })
 		if waited := time.Since(began); waited < 9*time.Second {
 			t.Errorf("lingered %v", waited)
+		}
+		log.occupy(names(1000)...)
+		if rest(time.Second); flying()[1] != 4 {
+			t.Errorf("in flight %v", flying())
 		}
 	})
 }

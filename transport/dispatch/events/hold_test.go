@@ -59,7 +59,7 @@ func TestRetryAfterIsHeeded(t *testing.T) {
 }
 
 // A channel whose events are always refused with a pause slows the others down, and does not keep them.
-func TestPauseOfOneLaneLeavesTheOthersTheirTurn(t *testing.T) {
+func TestPauseOfOneChannelLeavesTheOthersTheirTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		sink.set(func(r *http.Request, events []received) (*http.Response, error) {
@@ -73,12 +73,7 @@ func TestPauseOfOneLaneLeavesTheOthersTheirTurn(t *testing.T) {
 		start(t, log, sink, r)
 		log.occupy(names(50)...)
 		time.Sleep(5 * time.Minute)
-		others := 0
-		for _, name := range names(50) {
-			if laneOf("demo", name, 8) != laneOf("demo", "chat:0", 8) {
-				others++
-			}
-		}
+		const others = 49
 		if got := len(sink.take()); got < others {
 			t.Errorf("%d events accepted, want %d", got, others)
 		}

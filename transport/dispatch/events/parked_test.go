@@ -3,10 +3,12 @@ package events
 import (
 	"bytes"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -198,7 +200,8 @@ func TestATargetThatRejectsEverythingStoresNothing(t *testing.T) {
 		if s := w.status(); w.hasRow() || s.Cursor != 0 || !s.Failing || s.ParkedChannels > unconfirmedMax {
 			t.Errorf("row: %v, status %+v", w.hasRow(), s)
 		}
-		if n, most := w.sink.count(), 9*(900/10+20); n > most {
+		// Splitting takes two requests per channel. Afterwards, requests are at least half a second apart.
+		if n, most := w.sink.count(), 2*2000+2*900; n > most {
 			t.Errorf("%d requests in 15 minutes, want at most %d", n, most)
 		}
 		w.sink.set(nil)
@@ -235,7 +238,8 @@ func TestAFullParkedSetLosesNothing(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newParkingWorld(t, 400)
-			var last uint64
+			last := w.log.occupy(channel(0))
+			rest(time.Second) // only requests that are accepted after its first failure show that the target works
 			for i := range map[string]int{"events": parkedEventsMax + 500, "bytes": 300}[name] {
 				if last = w.log.occupy(channel(i)); i < 300 {
 					last = w.log.occupy(fmt.Sprint("good", i))
@@ -415,17 +419,21 @@ func TestParkingUnderRandomFaults(t *testing.T) {
 }
 
 func encodeChannels(channels []*parkedChannel) []byte {
-	return (&parking{channels: channels, events: len(channels)}).encode()
+	k := &parking{events: len(channels)}
+	for _, c := range channels {
+		k.channels = append(k.channels, &channel{parked: c})
+	}
+	return k.encode()
 }
 
 func sampleParked() []*parkedChannel {
 	return []*parkedChannel{
-		{name: "chat:ä", sinceMs: 1763760000000, stored: 3, skipped: 1, events: []dispatch.Event{
+		{name: "chat:ä", sinceMs: 1763760000000, skipped: 1, events: []dispatch.Event{
 			{Seq: 7, ID: "9f2c-7", App: "demo", Channel: "chat:ä", Kind: dispatch.MemberAdded, TimeMs: 1763760000000, User: "ann"},
 			{Seq: 900, ID: "9f2c-900", App: "demo", Channel: "chat:ä", Kind: dispatch.MemberRemoved, TimeMs: 1763759999999, Ends: 7, User: "ann"},
 			{Seq: 901, ID: "restored-901", App: "demo", Channel: "chat:ä", Kind: dispatch.MemberAdded, TimeMs: 1763760000500, User: "bob"},
 		}},
-		{stored: 1, events: []dispatch.Event{{Seq: 8, ID: "9f2c-8", App: "demo", Kind: dispatch.LimitOver, Limit: `{"name":"connections"}`}}},
+		{events: []dispatch.Event{{Seq: 8, ID: "9f2c-8", App: "demo", Kind: dispatch.LimitOver, Limit: `{"name":"connections"}`}}},
 	}
 }
 
@@ -448,7 +456,7 @@ func TestParkedKindNumbers(t *testing.T) {
 		if kind.String() == "unknown" {
 			continue
 		}
-		c := &parkedChannel{stored: 1, events: []dispatch.Event{{Seq: 1, ID: "a-1", Kind: kind}}}
+		c := &parkedChannel{events: []dispatch.Event{{Seq: 1, ID: "a-1", Kind: kind}}}
 		if got, err := decodeParked(encodeChannels([]*parkedChannel{c}), ""); err != nil || got[0].events[0].Kind != kind {
 			t.Errorf("%v does not read back: %v", kind, err)
 		}
@@ -468,4 +476,56 @@ func FuzzParkedRow(f *testing.F) {
 			t.Errorf("the row changed when it was encoded again: %v", err)
 		}
 	})
+}
+
+// Splitting 900 channels that get a temporary error takes longer than the window lasts.
+func TestABusyRuleReadsPastChannelsThatFailTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, http.StatusServiceUnavailable)
+		w.log.occupy(numbered("bad", 900)...)
+		rest(time.Second)
+		for range 100 {
+			w.log.occupy(names(100)...)
+			rest(50 * time.Millisecond)
+		}
+		rest(time.Second)
+		if got := len(w.sink.take()); got != 10_000 {
+			t.Errorf("%d of 10,000 events of working channels have arrived", got)
+		}
+		w.elect()
+		w.sink.set(nil)
+		eventually(t, "drained", func() bool { return !w.hasRow() && w.status().Lag == 0 })
+		expectAll(t, w.sink.take(), 10_900)
+	})
+}
+
+// Earlier releases have written the row of the golden file. Its first event was skipped.
+func TestARowOfAnEarlierReleaseIsDelivered(t *testing.T) {
+	text, err := os.ReadFile("testdata/parked-row.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	row, err := hex.DecodeString(strings.TrimSpace(string(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, lanes := range []int{1, dispatch.DefaultLanes} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &parkingWorld{t: t, log: newFakeLog(), store: &parkedLog{Log: tablestest.New()}, sink: &fakeSink{}, rule: rule()}
+			w.rule.Source, w.rule.Lanes = dispatch.SourceChannelMembers, lanes
+			w.log.cursors["demo/state"] = w.log.occupy(names(901)...)
+			w.log.events = append(w.log.events, dispatch.Event{Seq: 902, ID: "c1-902", App: "demo", Channel: "chat:ä", Kind: dispatch.MemberRemoved, User: "bob"})
+			w.store.Put(t.Context(), tables.Put{Table: ParkedTable, Key: "demo/state", Value: row})
+			w.elect()
+			w.awaitCursor(902)
+			eventually(t, "drained", func() bool { return !w.hasRow() })
+			var ids []string
+			for _, e := range w.sink.take() {
+				ids = append(ids, e.ID)
+			}
+			if want := []string{"c1-gap-7-7", "9f2c-900", "restored-901", "c1-902"}; !slices.Equal(ids, want) {
+				t.Errorf("%d lanes: received %v, want %v", lanes, ids, want)
+			}
+		})
+	}
 }

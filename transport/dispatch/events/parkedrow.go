@@ -108,14 +108,19 @@ func (k *parking) encode() []byte {
 	}
 	dst := append(make([]byte, 0, k.bytes+1), parkedVersion)
 	for _, c := range k.channels {
-		if c.stored == 0 {
-			continue
-		}
-		dst = binary.AppendUvarint(wire.AppendBytes(dst, c.name), uint64(c.sinceMs))
-		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(min(c.skipped, c.stored))), uint64(c.stored))
-		for i := range c.stored {
-			dst = c.appendEvent(dst, i)
-		}
+		dst = c.parked.appendTo(dst)
+	}
+	return dst
+}
+
+func (c *parkedChannel) appendTo(dst []byte) []byte {
+	if len(c.events) == 0 {
+		return dst
+	}
+	dst = binary.AppendUvarint(wire.AppendBytes(dst, c.name), uint64(c.sinceMs))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(min(c.skipped, len(c.events)))), uint64(len(c.events)))
+	for i := range c.events {
+		dst = c.appendEvent(dst, i)
 	}
 	return dst
 }
@@ -154,7 +159,7 @@ func (c *parkedChannel) eventSize(i int) int {
 }
 
 func (c *parkedChannel) storedSize() (size int) {
-	for i := range c.stored {
+	for i := range c.events {
 		size += c.eventSize(i)
 	}
 	return size
@@ -186,7 +191,7 @@ func decodeParked(row []byte, app string) (channels []*parkedChannel, err error)
 			}
 			c.events, previous = append(c.events, e), e
 		}
-		c.skipped, c.stored = int(skipped), len(c.events)
+		c.skipped = int(skipped)
 		channels = append(channels, c)
 	}
 	if r.Err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/schedule"
 )
 
 // Bounds of one rule's parked set.
@@ -13,222 +14,192 @@ const (
 	parkedChannelsMax = 1000
 	parkedEventsMax   = 10_000    // that are stored
 	parkedBytesMax    = 240 << 10 // of the stored row; the partition log allows 256 KiB
-	// unconfirmedMax limits how many channels are parked while the target accepts nothing, because then the target is the likely cause.
+	// unconfirmedMax limits how many channels are listed while the target accepts nothing, because then the target is the likely cause.
 	unconfirmedMax = 16
 )
 
-// parkedInterval is the least time between a rejected retry and the retry of any parked channel.
-const parkedInterval = 100 * time.Millisecond
-
-// parkedChannel is a channel whose events the target rejects.
+// parkedChannel is the entry of a channel in the parked set.
 type parkedChannel struct {
 	name    string
 	sinceMs int64
-	events  []dispatch.Event // in order; never empty
-	stored  int              // leading events that belong to the stored row. The others keep the cursor from advancing
-	skipped int              // leading events to replace with a gap marker
-	silent  bool             // the marker is not sent
+	events  []dispatch.Event // its leading events, which belong to the stored row. The others keep the cursor from advancing
+	skipped int              // leading events, stored or not, to replace with a gap marker
 
-	suspect   health.Suspect
-	confirmed bool // it was rejected again after the target had accepted another request
-
-	batch          int // events in the next retry
-	backoff        health.Backoff
+	silent         bool // that marker is not sent
 	markerRejected bool
 	lastError      string
 }
 
-// parking is the dead-letter queue of one rule. It retries one channel at a time. It is part of the queue.
+// parking is the dead-letter queue of one rule: the channels that an operator can list and skip. They are scheduled like all others.
 //
-// Events of a confirmed channel become stored while there is room. Stored events count as finished, so the cursor passes them. That is safe
-// because every commit writes the row before it moves the cursor.
+// Stored events count as finished, so the cursor passes them. That is safe because every commit writes the row before it moves the cursor.
 type parking struct {
-	channels []*parkedChannel // in the order of parking
-	byName   map[string]*parkedChannel
+	channels []*channel // in the order of parking
 
-	durable     bool // the cluster can store parked events
-	events      int  // stored
-	bytes       int  // upper bound of the row's size
-	dirty       bool // the row is out of date
-	full        bool // a confirmed channel has events that do not fit
-	unconfirmed int  // channels
-
-	inFlight *parkedRetry
-	backoff  health.Backoff // of all retries; it counts the failures that no channel explains
-	takeover time.Time      // no retry before, even on request
-}
-
-// parkedRetry is one attempt to deliver the leading events of a parked channel.
-type parkedRetry struct {
-	channel *parkedChannel
-	events  []dispatch.Event
-	skip    bool // send a gap marker for the events instead
-	silent  bool // with skip: send nothing
-	sentAt  time.Time
-}
-
-// size returns the number of events in the request.
-func (r *parkedRetry) size() int {
-	if r.skip {
-		return 1
-	}
-	return len(r.events)
-}
-
-// admits reports whether another channel may be parked.
-func (k *parking) admits(targetWorks bool) bool {
-	return len(k.channels) < parkedChannelsMax && (targetWorks || k.unconfirmed < unconfirmedMax)
-}
-
-func (k *parking) add(c *parkedChannel) {
-	if k.byName == nil {
-		k.byName = map[string]*parkedChannel{}
-	}
-	k.channels, k.byName[c.name] = append(k.channels, c), c
-	if !c.confirmed {
-		k.unconfirmed++
-	}
-}
-
-// restore adds channels from the stored row. It drops events that the rule no longer selects, and those after the cursor, which are read
-// from the log again.
-func (k *parking) restore(channels []*parkedChannel, cursor uint64, wanted func(*dispatch.Event) bool) {
-	for _, c := range channels {
-		var lastSkipped uint64
-		if c.skipped > 0 {
-			lastSkipped = c.events[c.skipped-1].Seq
-		}
-		c.events = slices.DeleteFunc(c.events, func(e dispatch.Event) bool { return e.Seq > cursor || !wanted(&e) })
-		k.dirty = k.dirty || len(c.events) < c.stored
-		if len(c.events) == 0 {
-			continue
-		}
-		c.stored, c.skipped, c.confirmed, c.batch = len(c.events), 0, true, 1
-		for i := range c.events {
-			if c.events[i].Seq <= lastSkipped {
-				c.skipped++
-			}
-		}
-		c.suspect = health.RestoredSuspect()
-		k.add(c)
-		k.events, k.bytes, k.durable = k.events+c.stored, k.bytes+c.storedSize(), true
-	}
-}
-
-// store adds as many of a channel's events to the row as fit, and passes their sequence numbers to finish.
-func (k *parking) store(c *parkedChannel, finish func(seq uint64)) {
-	for k.durable && c.confirmed && c.stored < len(c.events) {
-		size := c.eventSize(c.stored)
-		if k.events >= parkedEventsMax || k.bytes+size > parkedBytesMax {
-			k.full = true
-			return
-		}
-		finish(c.events[c.stored].Seq)
-		c.stored++
-		k.events, k.bytes, k.dirty = k.events+1, k.bytes+size, true
-	}
-}
-
-// due returns the channel that is retried next, and when. It returns nil if there is none or a retry is in flight.
-func (k *parking) due() (next *parkedChannel, at time.Time) {
-	if k.inFlight != nil || len(k.channels) == 0 {
-		return nil, at
-	}
-	next = slices.MinFunc(k.channels, func(a, b *parkedChannel) int { return a.backoff.Until.Compare(b.backoff.Until) })
-	return next, health.Later(health.Later(next.backoff.Until, k.backoff.Until), k.takeover)
-}
-
-// begin starts a retry of a channel with at most batch events.
-func (k *parking) begin(now time.Time, c *parkedChannel, batch int) *parkedRetry {
-	n := c.skipped
-	if n == 0 {
-		n = min(len(c.events), c.batch, batch)
-	}
-	k.inFlight = &parkedRetry{channel: c, events: c.events[:n:n], skip: c.skipped > 0, silent: c.silent, sentAt: now}
-	return k.inFlight
-}
-
-// delivered removes the events of the retry in flight. A channel without events is no longer parked.
-func (k *parking) delivered(now time.Time, finish func(seq uint64)) {
-	c, n := k.inFlight.channel, len(k.inFlight.events)
-	k.inFlight, k.backoff = nil, health.Backoff{Until: now}
-	stored := min(n, c.stored)
-	for _, e := range c.events[stored:n] {
-		finish(e.Seq)
-	}
-	k.bytes -= c.storedSize()
-	c.events, c.stored, c.skipped = c.events[n:], c.stored-stored, max(c.skipped-n, 0)
-	k.events, k.bytes, k.dirty = k.events-stored, k.bytes+c.storedSize(), k.dirty || stored > 0
-	c.batch, c.backoff, c.silent, c.markerRejected = parkedEventsMax, health.Backoff{Until: now}, false, false
-	if len(c.events) == 0 {
-		k.channels = slices.DeleteFunc(k.channels, func(other *parkedChannel) bool { return other == c })
-		delete(k.byName, c.name)
-		if !c.confirmed {
-			k.unconfirmed--
-		}
-	}
-	if k.full {
-		k.full = false
-		for _, other := range k.channels {
-			k.store(other, finish)
-		}
-	}
-}
-
-// failed records that the retry in flight has failed. It reports whether the channel is known to be the cause.
-func (k *parking) failed(now time.Time, err error, blame health.Blame, jitter float64) (blamed bool) {
-	c, wasMarker, rejected := k.inFlight.channel, k.inFlight.skip, blame >= health.Suspected
-	k.inFlight = nil
-	c.batch, c.lastError, c.markerRejected = 1, err.Error(), c.markerRejected || rejected && wasMarker
-	if c.skipped > 0 && !wasMarker { // a skip that arrived meanwhile takes effect immediately
-		c.backoff.Expedite(now)
-	}
-	if blame == health.Confirmed && !c.confirmed {
-		c.confirmed = true
-		k.unconfirmed--
-	}
-	if !rejected || !c.confirmed {
-		k.backoff.Fail(now, jitter)
-		return false
-	}
-	k.backoff = health.Backoff{Until: now.Add(parkedInterval)}
-	return true
-}
-
-// targetAccepted makes unconfirmed channels due, because their next retry shows whether they or the target were the cause.
-func (k *parking) targetAccepted(now time.Time) {
-	if k.backoff.Failures > 0 {
-		k.backoff = health.Backoff{Until: now.Add(parkedInterval)}
-	}
-	if k.unconfirmed == 0 {
-		return
-	}
-	for _, c := range k.channels {
-		if !c.confirmed {
-			c.backoff.Expedite(now)
-		}
-	}
-}
-
-// expedite makes a channel due before all others.
-func (k *parking) expedite(now time.Time, c *parkedChannel) {
-	c.backoff, k.backoff = health.Backoff{Until: now.Add(-health.RetryMax)}, health.Backoff{Until: now}
-}
-
-// skip replaces all events of a channel with a gap marker. If the target has rejected the marker of an earlier skip, none is sent.
-func (k *parking) skip(now time.Time, c *parkedChannel) {
-	c.skipped, c.silent = len(c.events), c.markerRejected
-	k.dirty = k.dirty || c.stored > 0
-	k.expedite(now, c)
-}
-
-// size returns the number of parked events, stored or not.
-func (k *parking) size() (events int) {
-	for _, c := range k.channels {
-		events += len(c.events)
-	}
-	return events
+	durable bool // the cluster can store parked events
+	events  int  // stored
+	bytes   int  // upper bound of the row's size
+	dirty   bool // the row is out of date
+	full    bool // a channel has events that do not fit
 }
 
 // exhausted reports whether further rejected events block other channels.
 func (k *parking) exhausted() bool { return k.full || len(k.channels) >= parkedChannelsMax }
+
+// listedEvents returns how many events of a channel in the parked set count as parked. In a total order, the others only wait for it.
+func (c *channel) listedEvents() int {
+	if c.Name == totalOrder {
+		return 1
+	}
+	return c.size()
+}
+
+// first returns the next event of a channel. It is the zero value if the queue is lost.
+func (q *queue) first(c *channel) dispatch.Event {
+	if stored := c.stored(); len(stored) > 0 {
+		return stored[0]
+	}
+	if events, ok := q.decode(c.seqs[:1]); ok {
+		return events[0]
+	}
+	return dispatch.Event{}
+}
+
+// park adds a channel to the parked set if there is room, and reports whether it is in the set.
+func (q *queue) park(now time.Time, c *channel) bool {
+	if c.parked == nil && len(q.parking.channels) < parkedChannelsMax {
+		c.parked = &parkedChannel{name: q.first(c).Channel, sinceMs: now.UnixMilli()}
+		q.parking.channels = append(q.parking.channels, c)
+	}
+	return c.parked != nil
+}
+
+// failedAlone updates the parked set after a failure that concerns only one channel.
+func (q *queue) failedAlone(now time.Time, c *channel, r *request, err error) {
+	rejected := health.Rejects(err)
+	eventRejected := rejected && len(r.events) <= 1 && c.SendsOne()
+	switch {
+	case c.Parked():
+		q.store(now, c)
+	case eventRejected && len(q.parking.channels) < unconfirmedMax:
+		q.park(now, c) // nothing shows that the target works, but an operator may want to skip the event
+	}
+	if p := c.parked; p != nil {
+		p.lastError = err.Error()
+		refused := rejected || c.Parked() && health.MayReject(err)
+		p.markerRejected = p.markerRejected || refused && r.skip != nil
+	}
+}
+
+// store parks a channel, and adds as many of its events to the row as fit. It reports whether it has added any.
+func (q *queue) store(now time.Time, c *channel) (added bool) {
+	k := &q.parking
+	if c.Name == totalOrder || !q.park(now, c) || !k.durable {
+		return false
+	}
+	for p := c.parked; len(c.seqs) > 0; c.seqs = c.seqs[1:] {
+		decoded, ok := q.decode(c.seqs[:1])
+		if !ok {
+			break
+		}
+		p.events = append(p.events, decoded[0])
+		last := len(p.events) - 1
+		size := p.eventSize(last)
+		if k.events >= parkedEventsMax || k.bytes+size > parkedBytesMax {
+			p.events, k.full = p.events[:last], true
+			break
+		}
+		q.prefix.finish(c.seqs[0])
+		k.events, k.bytes, k.dirty, added = k.events+1, k.bytes+size, true, true
+	}
+	return added
+}
+
+// makeRoom stores the channels that hold back the cursor once the window is half full, even if they still fail together with others.
+// Otherwise a busy rule would stop reading before it has found the bad ones. The target must have accepted another request meanwhile, so
+// that an outage does not fill the row.
+func (q *queue) makeRoom(now time.Time) {
+	for q.parking.durable && q.room() < q.limits.window/2 {
+		e := q.firstOpen()
+		if e == nil {
+			return
+		}
+		if c := q.channels[q.keyOf(e)]; !c.Overtaken() || !q.store(now, c) {
+			return
+		}
+	}
+}
+
+// unpark updates the parked set after the first n events of a channel were delivered or skipped.
+func (q *queue) unpark(now time.Time, c *channel, n int) {
+	k, p := &q.parking, c.parked
+	stored := min(n, len(p.events))
+	k.bytes -= p.storedSize()
+	p.events, p.skipped, p.silent, p.markerRejected = p.events[stored:], max(p.skipped-n, 0), false, false
+	k.events, k.bytes, k.dirty = k.events-stored, k.bytes+p.storedSize(), k.dirty || stored > 0
+	if len(p.events) == 0 && p.skipped == 0 {
+		c.parked = nil
+		k.channels = slices.DeleteFunc(k.channels, func(other *channel) bool { return other == c })
+	}
+	if k.full {
+		k.full = false
+		for _, other := range k.channels {
+			if other != c && other.Parked() {
+				q.store(now, other)
+			}
+		}
+	}
+}
+
+// restoreParked adds the channels of the stored row. It drops events that the rule no longer selects, and those after the cursor, which
+// are read from the log again.
+func (q *queue) restoreParked(now time.Time, row []*parkedChannel, wanted func(*dispatch.Event) bool) {
+	k := &q.parking
+	for _, p := range row {
+		var lastSkipped uint64
+		if p.skipped > 0 {
+			lastSkipped = p.events[p.skipped-1].Seq
+		}
+		stored := len(p.events)
+		p.events = slices.DeleteFunc(p.events, func(e dispatch.Event) bool { return e.Seq > q.committed || !wanted(&e) })
+		k.dirty = k.dirty || len(p.events) < stored
+		if len(p.events) == 0 {
+			continue
+		}
+		p.skipped = 0
+		for i := range p.events {
+			if p.events[i].Seq <= lastSkipped {
+				p.skipped++
+			}
+		}
+		c := &channel{Channel: schedule.Channel{Name: p.name}, parked: p}
+		q.channels[p.name], q.waiting = c, q.waiting+len(p.events)
+		k.channels, k.events, k.bytes, k.durable = append(k.channels, c), k.events+len(p.events), k.bytes+p.storedSize(), true
+		q.scheduler.Restore(now, &c.Channel)
+		q.enqueue(now, c)
+	}
+}
+
+// skip describes the events that a gap marker replaces.
+type skip struct {
+	channel  string
+	events   int
+	from, to uint64
+	silent   bool // no marker is sent
+}
+
+// skip replaces the parked events of a channel with a gap marker, and returns their number. If the target has rejected the marker of an
+// earlier skip, none is sent.
+func (q *queue) skip(now time.Time, c *channel) int {
+	p := c.parked
+	p.skipped, p.silent = c.listedEvents(), p.markerRejected
+	q.parking.dirty = q.parking.dirty || len(p.events) > 0
+	q.enqueue(now, c)
+	q.scheduler.Expedite(now, &c.Channel)
+	return p.skipped
+}
+
+func (c *channel) beginSkip() *skip {
+	p := c.parked
+	return &skip{channel: p.name, events: p.skipped, from: c.seqAt(0), to: c.seqAt(p.skipped - 1), silent: p.silent}
+}

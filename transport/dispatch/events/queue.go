@@ -1,14 +1,14 @@
 package events
 
 import (
-	"math"
+	"cmp"
 	"slices"
 	"time"
 
-	"innkeeper/cluster/ring"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
+	"innkeeper/transport/dispatch/internal/schedule"
 )
 
 // limits bound what one rule does simultaneously.
@@ -17,28 +17,51 @@ type limits struct {
 	batch       int           // events in a request
 	window      int           // events that were read, but that the cursor has not passed
 	timeout     time.Duration // of a request
-	linger      time.Duration // how long a lane waits for a batch to fill
+	linger      time.Duration // how long an event waits for a batch to fill
 	commitEvery time.Duration // least time between two commits of the cursor,
 	commitAfter uint64        // unless this many events are finished
 	reach       uint64        // how far a sent event may be ahead of the committed cursor
 }
 
-// lane is a sequence of events with at most one request in flight. All events of a channel are in one lane.
-type lane struct {
-	seqs     []uint64       // the events stay in the log
-	inFlight int            // leading events
-	sentAt   time.Time      // of the request in flight
-	retry    int            // events of the request that failed, which is repeated unchanged; 0 cuts a new batch
-	backoff  health.Backoff // without failures, Until is the end of the linger
-	takeover time.Time      // no request before, however many events wait
+// crowdedChannelsMax is how many channels that are not parked may wait in a crowded queue.
+const crowdedChannelsMax = 256
 
-	// See isolate.go.
-	suspect   health.Suspect
-	bisecting int  // leading events, one of which the target rejects
-	streak    int  // channels parked since the lane's last accepted request
-	probing   bool // the next request is a probe, whose channel is chosen when it begins
-	sampling  bool // single events are sent because others were rejected, so an accepted one does not clear the suspect
-	reordered bool // the first event may not be the oldest
+// totalOrder is the name of the one channel that has all events of a rule with one lane. No real channel has it.
+const totalOrder = "\x00"
+
+// channel is a channel with undelivered events. Those in parked.events precede those in seqs.
+type channel struct {
+	schedule.Channel
+	seqs   []uint64       // the events stay in the log
+	parked *parkedChannel // nil unless it is in the parked set
+	busy   bool           // it is in flight, or in queue.blocked
+}
+
+// stored returns the leading events that are in the parked row.
+func (c *channel) stored() []dispatch.Event {
+	if c.parked == nil {
+		return nil
+	}
+	return c.parked.events
+}
+
+func (c *channel) size() int { return len(c.stored()) + len(c.seqs) }
+
+// seqAt returns the seq of one of the channel's events.
+func (c *channel) seqAt(i int) uint64 {
+	stored := c.stored()
+	if i < len(stored) {
+		return stored[i].Seq
+	}
+	return c.seqs[i-len(stored)]
+}
+
+// request is one attempt to deliver the leading events of some channels.
+type request struct {
+	*schedule.Request
+	events []dispatch.Event // by seq
+	sentAt time.Time
+	skip   *skip // if not nil, a gap marker replaces the events of the only channel
 }
 
 // takeover delays the events that a predecessor may have had in flight. See health.TakeoverDelay.
@@ -47,27 +70,23 @@ type takeover struct {
 	until time.Time
 }
 
-// queue is the undelivered work of one rule: which events were read, which lane they wait in, which are in flight, when to retry, and how
-// far the cursor may go. It is pure. The driver passes in the time and the results, and performs the requests and commits that it returns.
+// queue is the undelivered work of one rule: which events were read, which channel they wait in, and how far the cursor may go. Its scheduler
+// decides what is sent when. It is pure. The driver passes in the time and the results, and performs the requests and commits that it returns.
 type queue struct {
 	limits    limits
 	lookup    func(seqs []uint64) ([]dispatch.Event, bool)
 	lost      bool // the log no longer has a queued event, so the queue must be replaced
-	throttled bool // at most one request may be in flight
-	target    health.Target
+	crowded   bool // the queues of the app hold too much memory
+	scheduler *schedule.Scheduler
 	takeover  takeover
 
 	prefix   prefix
-	lanes    []lane
-	lastLane int // of the last request
+	channels map[string]*channel
+	waiting  int        // events in the channels
+	blocked  []*channel // see mustWait
 	parking  parking
 	gap      gap
-
-	// erratic means that the target seems to fail at random: it has accepted a request that it had rejected, and still rejects others.
-	erratic bool
-
-	oldestSeq uint64 // a cache of oldestMs
-	oldestAt  int64
+	head     dispatch.Event // a cache of firstOpen
 
 	committed     uint64 // the cursor in the log
 	finished      uint64 // events since the last commit
@@ -79,8 +98,8 @@ type queue struct {
 // newQueue starts after the committed cursor.
 func newQueue(l limits, cursor uint64, lookup func(seqs []uint64) ([]dispatch.Event, bool)) *queue {
 	return &queue{
-		limits: l, lookup: lookup, prefix: prefix{read: cursor}, lanes: make([]lane, l.lanes), committed: cursor,
-		target: health.NewTarget(l.batch, l.timeout, health.MaxEventPause),
+		limits: l, lookup: lookup, prefix: prefix{read: cursor}, channels: map[string]*channel{}, committed: cursor,
+		scheduler: schedule.New(l.lanes, health.NewTarget(l.batch, l.timeout, health.MaxEventPause)),
 	}
 }
 
@@ -91,9 +110,16 @@ func (q *queue) decode(seqs []uint64) ([]dispatch.Event, bool) {
 	return events, ok
 }
 
-// laneOf returns the lane of a channel.
-func laneOf(app, channel string, lanes int) int {
-	return int(ring.Hash(app, channel) % uint64(lanes))
+// ordered reports whether the rule promises a total order. Then a rejected event blocks all later ones, and is listed as parked only so
+// that an operator can see and skip it.
+func (q *queue) ordered() bool { return q.limits.lanes == 1 }
+
+// keyOf returns the name of the channel in which a new event waits.
+func (q *queue) keyOf(e *dispatch.Event) string {
+	if q.ordered() {
+		return totalOrder
+	}
+	return e.Channel
 }
 
 // position is the seq after which to read.
@@ -104,7 +130,11 @@ func (q *queue) room() int {
 	if q.position() >= q.reach() || q.gap.marker != nil {
 		return 0
 	}
-	return q.limits.window - q.prefix.held()
+	room := q.limits.window - q.prefix.held()
+	if q.crowded {
+		room = min(room, crowdedChannelsMax+len(q.parking.channels)-len(q.channels))
+	}
+	return room
 }
 
 // reach is the highest seq that may be sent now.
@@ -113,20 +143,52 @@ func (q *queue) reach() uint64 { return q.committed + q.limits.reach }
 // take queues an event. Events arrive in the order of their seq.
 func (q *queue) take(now time.Time, e dispatch.Event) {
 	q.prefix.add(e.Seq)
-	if q.divert(&e) {
+	q.waiting++
+	key := q.keyOf(&e)
+	c := q.channels[key]
+	if c == nil {
+		c = &channel{Channel: schedule.Channel{Name: key}}
+		q.channels[key] = c
+		if !q.scheduler.HasFresh() {
+			q.scheduler.LingerUntil = now.Add(q.limits.linger)
+		}
+	}
+	c.seqs = append(c.seqs, e.Seq)
+	if c.Parked() {
+		q.store(now, c)
+	}
+	q.enqueue(now, c)
+}
+
+// enqueue passes a channel to the scheduler, or updates it there.
+func (q *queue) enqueue(now time.Time, c *channel) {
+	switch {
+	case c.busy:
+	case q.mustWait(now, c):
+		c.busy, q.blocked = true, append(q.blocked, c)
+	default:
+		c.Order, c.Events, c.Solo = c.seqAt(0), c.size(), c.parked != nil && c.parked.skipped > 0
+		q.scheduler.Enqueue(now, &c.Channel)
+	}
+}
+
+// mustWait reports whether a predecessor may still have events of a channel in flight, or whether a total order begins with stored events
+// from a time when the rule had several lanes.
+func (q *queue) mustWait(now time.Time, c *channel) bool {
+	inherited := len(c.stored()) > 0 || c.seqAt(0) <= q.takeover.last
+	return inherited && now.Before(q.takeover.until) || c.Name == totalOrder && q.parking.events > 0
+}
+
+// unblock enqueues the channels that need not wait any longer.
+func (q *queue) unblock(now time.Time) {
+	if now.Before(q.takeover.until) {
 		return
 	}
-	l := &q.lanes[laneOf(e.App, e.Channel, len(q.lanes))]
-	if len(l.seqs) == 0 {
-		l.backoff.Until = now.Add(q.limits.linger)
-	}
-	if e.Seq <= q.takeover.last {
-		l.takeover = q.takeover.until
-	}
-	l.seqs = append(l.seqs, e.Seq)
-	if l.probing {
-		q.target.Prober.NoteEvent(e.Channel)
-		q.probeEarly(l, e.Channel)
+	blocked := q.blocked
+	q.blocked = nil
+	for _, c := range blocked {
+		c.busy = false
+		q.enqueue(now, c)
 	}
 }
 
@@ -138,139 +200,135 @@ func (q *queue) drop(seq uint64) {
 	}
 }
 
-// next returns a batch that is due, and its lane. It is in flight until sent, failed or aborted is called.
-func (q *queue) next(now time.Time) (lane int, batch []dispatch.Event, ok bool) {
-	pause, limit := &q.target.Pause, q.target.Events.Current
-	if pause.Open && !pause.Allows(now, q.inFlight()) || q.lanesBlocked() {
-		return 0, nil, false
+// next returns a request that is due, or nil. It is in flight until done is called.
+func (q *queue) next(now time.Time) *request {
+	q.unblock(now)
+	scheduled := q.scheduler.Next(now)
+	if scheduled == nil {
+		return nil
 	}
-	for n := range q.lanes {
-		i := n
-		if pause.Open || q.throttled { // a lane that always fails must not be the only one that tries
-			i = (q.lastLane + 1 + n) % len(q.lanes)
+	r := &request{Request: scheduled, sentAt: now}
+	var stored []dispatch.Event
+	seqs := make([]uint64, 0, len(r.Parts))
+	for _, p := range r.Parts {
+		c := q.channels[p.Channel.Name]
+		c.busy = true
+		if c.Solo {
+			r.skip = c.beginSkip()
+			return r
 		}
-		l := &q.lanes[i]
-		full := l.backoff.Failures == 0 && len(l.seqs) >= limit
-		if l.inFlight > 0 || len(l.seqs) == 0 || now.Before(l.takeover) || !full && now.Before(l.backoff.Until) {
+		n := min(p.Events, len(c.stored()))
+		stored, seqs = append(stored, c.stored()[:n]...), append(seqs, c.seqs[:p.Events-n]...)
+	}
+	slices.Sort(seqs)
+	events, ok := q.decode(seqs)
+	if !ok {
+		return nil
+	}
+	r.events = append(events, stored...)
+	if len(stored) > 0 {
+		slices.SortFunc(r.events, func(a, b dispatch.Event) int { return cmp.Compare(a.Seq, b.Seq) })
+	}
+	return r
+}
+
+// outcome is what the result of a request has changed.
+type outcome struct {
+	schedule.Verdict
+	accepted  int      // events
+	last      uint64   // the highest seq among them
+	recovered []string // channels that have left the parked set
+}
+
+// done records the result of a request. After an error, the target may have accepted a part; see dispatch.Accepted.
+func (q *queue) done(now time.Time, r *request, err error, jitter float64) (o outcome) {
+	q.countAccepted(r, err)
+	for _, p := range r.Parts {
+		c, n := q.channels[p.Channel.Name], p.Accepted
+		if n == 0 {
 			continue
 		}
-		if l.probing {
-			q.beginProbe(l)
+		if r.skip != nil {
+			n = r.skip.events
 		}
-		size := l.retry
-		if size == 0 {
-			size = min(len(l.seqs), limit)
-			if l.bisecting > 0 {
-				size = min(size, (l.bisecting+1)/2)
+		o.accepted, o.last = o.accepted+n, max(o.last, c.seqAt(n-1))
+		if q.finish(now, c, n) && r.skip == nil {
+			o.recovered = append(o.recovered, c.Name)
+		}
+	}
+	size := max(len(r.events), 1)
+	result := schedule.Result{Err: err, Failed: health.Request{Events: size, Divisible: size > 1}}
+	if silent := r.skip != nil && r.skip.silent; o.accepted > 0 && !silent {
+		result.Accepted = []health.Request{{Events: size, Full: r.Full && err == nil, Took: now.Sub(r.sentAt)}}
+	}
+	o.Verdict = q.scheduler.Done(now, r.Request, result, jitter)
+	if o.Culprit != nil {
+		q.failedAlone(now, q.channels[o.Culprit.Name], r, err)
+	}
+	for _, p := range r.Parts {
+		c := q.channels[p.Channel.Name]
+		c.busy = false
+		if c.size() == 0 {
+			delete(q.channels, c.Name)
+			continue
+		}
+		q.enqueue(now, c)
+		if skippedMeanwhile := c.Solo && r.skip == nil; skippedMeanwhile {
+			q.scheduler.Expedite(now, &c.Channel)
+		}
+	}
+	return o
+}
+
+// countAccepted fills in the results of a request's parts.
+func (q *queue) countAccepted(r *request, err error) {
+	var accepted map[string]int // by channel
+	if partial := dispatch.Accepted(err); partial != nil {
+		accepted = map[string]int{}
+		for i := range r.events {
+			key := r.events[i].Channel
+			if q.ordered() && r.events[i].Seq > q.prefix.cursor() {
+				key = totalOrder
+			}
+			if partial[i] {
+				accepted[key]++
+			} else if key == totalOrder { // a channel can only lose its leading events, so later ones are sent again
+				break
 			}
 		}
-		if batch, ok = q.decode(l.seqs[:size]); ok {
-			l.inFlight, l.sentAt, q.lastLane = size, now, i
+	}
+	for i := range r.Parts {
+		p := &r.Parts[i]
+		p.Accepted = p.Events
+		if err != nil {
+			p.Accepted = accepted[p.Channel.Name]
 		}
-		return i, batch, ok
+		p.Failed = p.Events - p.Accepted
 	}
-	return 0, nil, false
 }
 
-// saturated reports whether the rule has as many requests in flight as it may. A retry of a parked channel counts as one.
-func (q *queue) saturated() bool { return q.inFlight() >= len(q.lanes) }
-
-// lanesBlocked reports whether parked channels, or the app's bound on requests, keep all lanes from sending.
-func (q *queue) lanesBlocked() bool {
-	return len(q.parking.channels) > 0 && (q.ordered() || q.saturated()) || q.throttled && q.inFlight() > 0
-}
-
-// request describes a request with some events that has just ended.
-func (q *queue) request(events int, took time.Duration) health.Request {
-	return health.Request{Events: events, Divisible: events > 1, Full: events >= q.target.Events.Current, Took: took}
-}
-
-// sent records that a lane's request was accepted.
-func (q *queue) sent(now time.Time, lane int) {
-	l := &q.lanes[lane]
-	n, recovered := l.inFlight, l.backoff.Failures > 0
-	if l.retry > 0 && l.suspect.Rejections > 0 {
-		q.erratic = true
-	}
-	for _, seq := range l.seqs[:n] {
+// finish removes the first n events of a channel. It reports whether the channel leaves the parked set after it was stored there.
+func (q *queue) finish(now time.Time, c *channel, n int) (recovered bool) {
+	stored := min(n, len(c.stored()))
+	for _, seq := range c.seqs[:n-stored] {
 		q.prefix.finish(seq)
 	}
-	q.finished, q.delivered = q.finished+uint64(n), true
-	l.seqs, l.bisecting = l.seqs[n:], max(l.bisecting-n, 0)
-	if len(l.seqs) == 0 {
-		l.seqs, l.reordered = nil, false
+	c.seqs = c.seqs[n-stored:]
+	q.waiting, q.finished, q.delivered = q.waiting-n, q.finished+uint64(n), true
+	if c.parked == nil {
+		return false
 	}
-	if l.bisecting == 0 && (!l.sampling || len(l.seqs) == 0) {
-		l.suspect = health.Suspect{}
-	}
-	l.inFlight, l.retry, l.streak, l.sampling, l.backoff = 0, 0, 0, false, health.Backoff{Until: now}
-	q.accepted(now, q.request(n, now.Sub(l.sentAt)), recovered)
-}
-
-// sentPart finishes the events that the target has accepted of a lane's failed request. The others stay in flight until failed is called.
-func (q *queue) sentPart(now time.Time, lane int, accepted []bool, err error) {
-	l := &q.lanes[lane]
-	n := len(accepted)
-	for i, ok := range slices.Backward(accepted) {
-		if ok {
-			q.prefix.finish(l.seqs[i])
-		} else {
-			n--
-			l.seqs[n] = l.seqs[i]
-		}
-	}
-	q.finished, q.delivered = q.finished+uint64(n), true
-	l.seqs, l.inFlight, l.bisecting, l.streak, l.backoff = l.seqs[n:], l.inFlight-n, max(l.bisecting-n, 0), 0, health.Backoff{}
-	if !health.Rejects(err) {
-		l.suspect, l.bisecting = health.Suspect{}, 0
-	}
-	q.accepted(now, health.Request{Events: n}, false)
-}
-
-// accepted records that the target accepted a request. If its previous attempt had failed, the target has probably recovered, and the other
-// lanes retry immediately. Otherwise only those do that were waiting to learn whether the target accepts anything.
-func (q *queue) accepted(now time.Time, r health.Request, recovered bool) {
-	resumed := q.target.Accepted(now, r)
-	q.parking.targetAccepted(now)
-	q.updateErratic()
-	for i := range q.lanes {
-		l := &q.lanes[i]
-		if (resumed || recovered) && l.backoff.Failures > 0 || l.bisecting > 0 && q.target.AcceptedSince(&l.suspect) == 1 {
-			l.backoff.Expedite(now)
-		}
-	}
-}
-
-// failed records that a lane's request was not accepted, or that its outcome is unknown.
-func (q *queue) failed(now time.Time, lane int, err error, jitter float64) {
-	l := &q.lanes[lane]
-	l.inFlight, l.retry = 0, l.inFlight
-	if q.target.Failed(now, &l.backoff, q.request(l.retry, 0), err, jitter) {
-		l.retry /= 2
-		return
-	}
-	blame := q.target.Blame(&l.suspect, err)
-	if blame >= health.Suspected && (l.bisecting > 0 || l.suspect.Rejections >= rejectionsBeforeSplit) {
-		q.isolate(now, l, err, blame == health.Confirmed, jitter)
-	}
-}
-
-// aborted records that a lane's request was not made.
-func (q *queue) aborted(now time.Time, lane int, jitter float64) {
-	l := &q.lanes[lane]
-	l.retry, l.inFlight = l.inFlight, 0
-	l.backoff.Fail(now, jitter)
+	wasParked := stored > 0 || c.Parked()
+	q.unpark(now, c, n)
+	return wasParked && c.parked == nil
 }
 
 // resetBackoff ends every backoff, and the pause that the target asked for.
 func (q *queue) resetBackoff(now time.Time) {
-	q.target.Pause = health.Pause{}
+	q.scheduler.Resume()
 	q.gap.backoff.Expedite(now)
-	for i := range q.lanes {
-		q.lanes[i].backoff.Expedite(now)
-	}
-	for _, c := range q.parking.channels {
-		q.parking.expedite(now, c)
+	for _, c := range q.channels {
+		q.scheduler.Expedite(now, &c.Channel)
 	}
 }
 
@@ -307,21 +365,13 @@ func (q *queue) commitDone(now time.Time, seq uint64, err error, jitter float64)
 }
 
 // deadline returns when a request or a commit becomes due, or zero if none is scheduled.
-func (q *queue) deadline() (at time.Time) {
-	if c, due := q.parking.due(); c != nil && !q.saturated() {
-		at = due
+func (q *queue) deadline(now time.Time) time.Time {
+	at := q.scheduler.Deadline()
+	if len(q.blocked) > 0 && now.Before(q.takeover.until) {
+		at = health.Sooner(at, q.takeover.until)
 	}
 	if q.gap.waiting() {
-		at = health.Sooner(at, q.gap.backoff.Until)
-	}
-	blocked := q.lanesBlocked()
-	for i := range q.lanes {
-		if l := &q.lanes[i]; l.inFlight == 0 && len(l.seqs) > 0 && !blocked {
-			at = health.Sooner(at, health.Later(l.backoff.Until, l.takeover))
-		}
-	}
-	if !at.IsZero() {
-		at = q.target.Pause.Earliest(at, q.inFlight())
+		at = health.Sooner(at, q.scheduler.Target.Pause.Earliest(q.gap.backoff.Until, q.scheduler.InFlight()))
 	}
 	if !q.committing && (q.prefix.cursor() > q.committed || q.parking.dirty) {
 		at = health.Sooner(at, q.commitDue())
@@ -331,44 +381,28 @@ func (q *queue) deadline() (at time.Time) {
 
 // idle reports whether a new queue at the committed cursor could replace this one.
 func (q *queue) idle() bool {
-	return q.prefix.held() == 0 && q.prefix.cursor() == q.committed && q.gap.marker == nil && !q.target.Pause.Open &&
-		len(q.parking.channels) == 0 && !q.parking.dirty
+	return q.waiting == 0 && q.prefix.cursor() == q.committed && q.gap.marker == nil && !q.scheduler.Target.Pause.Open && !q.parking.dirty
 }
 
 // failing reports whether the last attempt of some request has failed, and no channel is known to be the cause.
-func (q *queue) failing() bool {
-	for i := range q.lanes {
-		if q.lanes[i].backoff.Failures > 0 {
-			return true
-		}
-	}
-	return q.parking.unconfirmed > 0 || q.gap.backoff.Failures > 0
-}
-
-// inFlight returns the number of requests, except for that of a gap marker.
-func (q *queue) inFlight() (n int) {
-	if q.parking.inFlight != nil {
-		n++
-	}
-	for i := range q.lanes {
-		if q.lanes[i].inFlight > 0 {
-			n++
-		}
-	}
-	return n
-}
+func (q *queue) failing() bool { return q.scheduler.Failing() || q.gap.backoff.Failures > 0 }
 
 // progress describes the queue for the rule's status.
 func (q *queue) progress() runner.Progress {
 	p := runner.Progress{
-		Cursor: q.prefix.cursor(), Held: q.prefix.held(), InFlight: q.inFlight(), Failing: q.failing(), Pause: q.target.Pause, OldestMs: q.oldestMs(),
-		ParkedEvents: q.parking.size(), ParkedChannels: len(q.parking.channels), ParkedFull: q.parking.exhausted(),
-		InBackoff: len(q.parking.channels) > 0 || q.gap.backoff.Failures > 0 && q.gap.waiting(),
+		Cursor: q.prefix.cursor(), Held: q.prefix.held(), Waiting: q.waiting, InFlight: q.scheduler.InFlight(), Failing: q.failing(),
+		Pause: q.scheduler.Target.Pause, ParkedChannels: len(q.parking.channels), ParkedFull: q.parking.exhausted(),
 	}
-	p.Waiting = p.ParkedEvents
-	for i := range q.lanes {
-		p.Waiting += len(q.lanes[i].seqs)
-		p.InBackoff = p.InBackoff || q.lanes[i].backoff.Failures > 0 && q.lanes[i].inFlight == 0
+	p.InBackoff = p.Failing || p.ParkedChannels > 0
+	oldest := q.firstOpen()
+	for _, c := range q.parking.channels {
+		p.ParkedEvents += c.listedEvents()
+		if stored := c.stored(); len(stored) > 0 && (oldest == nil || stored[0].Seq < oldest.Seq) {
+			oldest = &stored[0]
+		}
+	}
+	if oldest != nil {
+		p.OldestMs = oldest.TimeMs
 	}
 	if q.gap.marker != nil && (p.OldestMs == 0 || q.gap.sinceMs < p.OldestMs) {
 		p.OldestMs = q.gap.sinceMs
@@ -376,28 +410,17 @@ func (q *queue) progress() runner.Progress {
 	return p
 }
 
-// oldestMs returns the time of the oldest event that was read and not accepted, or 0.
-func (q *queue) oldestMs() int64 {
-	first := uint64(math.MaxUint64)
-	for i := range q.lanes {
-		if l := &q.lanes[i]; l.reordered && len(l.seqs) > 0 {
-			first = min(first, slices.Min(l.seqs))
-		} else if len(l.seqs) > 0 {
-			first = min(first, l.seqs[0])
+// firstOpen returns the event that holds back the cursor, or nil.
+func (q *queue) firstOpen() *dispatch.Event {
+	if q.prefix.held() == 0 {
+		return nil
+	}
+	if seq := q.prefix.cursor() + 1; q.head.Seq != seq {
+		events, ok := q.decode([]uint64{seq})
+		if !ok {
+			return nil
 		}
+		q.head = events[0]
 	}
-	for _, c := range q.parking.channels {
-		if e := &c.events[0]; e.Seq < first {
-			first, q.oldestSeq, q.oldestAt = e.Seq, e.Seq, e.TimeMs
-		}
-	}
-	if first != q.oldestSeq && first != math.MaxUint64 {
-		if events, ok := q.decode([]uint64{first}); ok {
-			q.oldestSeq, q.oldestAt = first, events[0].TimeMs
-		}
-	}
-	if first != q.oldestSeq {
-		return 0
-	}
-	return q.oldestAt
+	return &q.head
 }

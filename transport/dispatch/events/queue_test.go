@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/target"
 )
 
 // model plays log and sink for a queue, one decision of rapid at a time, and checks every step.
@@ -21,7 +22,7 @@ type model struct {
 	log      []dispatch.Event // log[i].Seq == i+1
 	unwanted map[uint64]bool
 	queue    *queue
-	flying   map[int][]dispatch.Event
+	flying   []*request
 	commit   uint64 // in flight; 0: none
 	logged   uint64 // the cursor in the log
 	accepted map[uint64]bool
@@ -51,51 +52,46 @@ func (d *model) read(t *rapid.T) {
 }
 
 func (d *model) start(t *rapid.T) {
-	lane, batch, ok := d.queue.next(d.now)
-	if !ok {
+	r := d.queue.next(d.now)
+	if r == nil {
 		return
 	}
+	batch := r.events
 	if last := batch[len(batch)-1].Seq; last > d.logged+d.limits.reach {
 		t.Fatalf("seq %d is sent while the cursor is %d", last, d.logged)
 	}
 	if len(batch) == 0 || len(batch) > d.limits.batch {
 		t.Fatalf("batch of %d events", len(batch))
 	}
-	if d.flying[lane] != nil {
-		t.Fatalf("lane %d has two requests in flight", lane)
+	if len(d.flying) >= d.limits.lanes {
+		t.Fatalf("more than %d requests are in flight", d.limits.lanes)
 	}
-	for other, events := range d.flying {
+	for _, other := range d.flying {
 		for _, e := range batch {
-			if slices.ContainsFunc(events, func(o dispatch.Event) bool { return o.Channel == e.Channel }) {
-				t.Fatalf("channel %s is in flight in lanes %d and %d", e.Channel, lane, other)
+			if slices.ContainsFunc(other.events, func(o dispatch.Event) bool { return o.Channel == e.Channel }) {
+				t.Fatalf("channel %s is in two requests", e.Channel)
 			}
 		}
 	}
-	d.flying[lane] = slices.Clone(batch)
+	d.flying = append(d.flying, r)
 }
 
-func (d *model) some(t *rapid.T) (lane int, events []dispatch.Event, ok bool) {
-	lanes := make([]int, 0, len(d.flying))
-	for lane := range d.flying {
-		lanes = append(lanes, lane)
+// respond ends one of the requests in flight, if there is any. With received, the target has processed it, whatever the error says.
+func (d *model) respond(t *rapid.T, received bool, err error) {
+	if len(d.flying) == 0 {
+		return
 	}
-	if len(lanes) == 0 {
-		return 0, nil, false
-	}
-	slices.Sort(lanes)
-	lane = rapid.SampledFrom(lanes).Draw(t, "lane")
-	return lane, d.flying[lane], true
-}
-
-func (d *model) deliver(lane int, events []dispatch.Event) {
-	delete(d.flying, lane)
-	for _, e := range events {
-		if !d.accepted[e.Seq] {
+	i := rapid.IntRange(0, len(d.flying)-1).Draw(t, "request")
+	r := d.flying[i]
+	d.flying = slices.Delete(d.flying, i, i+1)
+	for _, e := range r.events {
+		if received && !d.accepted[e.Seq] {
 			d.accepted[e.Seq] = true
-			d.perName[e.Channel] = append(d.perName[e.Channel], e.Seq)
+			key := d.queue.keyOf(&e)
+			d.perName[key] = append(d.perName[key], e.Seq)
 		}
 	}
-	d.queue.sent(d.now, lane)
+	d.queue.done(d.now, r, err, 0.5)
 }
 
 func (d *model) startCommit(t *rapid.T) {
@@ -127,7 +123,7 @@ func (d *model) restart() {
 		}
 		return events, true
 	})
-	d.flying, d.commit = make(map[int][]dispatch.Event), 0
+	d.flying, d.commit = nil, 0
 }
 
 func (d *model) check(t *rapid.T) {
@@ -142,10 +138,10 @@ func (d *model) check(t *rapid.T) {
 		t.Fatalf("%d events held, window is %d", d.queue.prefix.held(), d.limits.window)
 	}
 	queued := 0
-	for i := range d.queue.lanes {
-		queued += len(d.queue.lanes[i].seqs)
+	for _, c := range d.queue.channels {
+		queued += len(c.seqs)
 	}
-	if queued > d.queue.prefix.held() {
+	if queued > d.queue.prefix.held() || queued != d.queue.waiting {
 		t.Fatalf("%d events queued, %d tracked", queued, d.queue.prefix.held())
 	}
 	for name, seqs := range d.perName {
@@ -161,8 +157,8 @@ func (d *model) finish(t *rapid.T) {
 		d.now = d.now.Add(health.RetryMax)
 		d.read(t)
 		d.start(t)
-		for lane, events := range d.flying {
-			d.deliver(lane, events)
+		for len(d.flying) > 0 {
+			d.respond(t, true, nil)
 		}
 		d.startCommit(t)
 		d.endCommit(nil)
@@ -171,10 +167,10 @@ func (d *model) finish(t *rapid.T) {
 	if d.logged != uint64(len(d.log)) {
 		t.Fatalf("cursor ends at %d of %d", d.logged, len(d.log))
 	}
-	if at := d.queue.deadline(); !at.IsZero() {
+	if at := d.queue.deadline(d.now); !at.IsZero() {
 		t.Fatalf("queue with nothing to do wants to wake at %v", at)
 	}
-	if d.queue.progress().InBackoff || d.queue.inFlight() != 0 {
+	if d.queue.progress().InBackoff || d.queue.scheduler.InFlight() != 0 {
 		t.Fatalf("queue with nothing to do is waiting or in flight")
 	}
 }
@@ -198,32 +194,15 @@ func TestQueueNeverLosesNorReorders(t *testing.T) {
 			"append": d.append,
 			"read":   d.read,
 			"start":  d.start,
-			"accept": func(t *rapid.T) {
-				if lane, events, ok := d.some(t); ok {
-					d.deliver(lane, events)
-				}
+			"accept": func(t *rapid.T) { d.respond(t, true, nil) },
+			"fail":   func(t *rapid.T) { d.respond(t, false, errors.New("no response")) },
+			"reject": func(t *rapid.T) {
+				d.respond(t, false, target.Rejection(target.Refused, "", nil, errors.New("rejected")))
 			},
-			"refuse": func(t *rapid.T) {
-				if lane, _, ok := d.some(t); ok {
-					delete(d.flying, lane)
-					d.queue.failed(d.now, lane, errors.New("no response"), 0.5)
-				}
-			},
-			"accept, answer lost": func(t *rapid.T) {
-				if lane, events, ok := d.some(t); ok {
-					for _, e := range events {
-						if !d.accepted[e.Seq] {
-							d.accepted[e.Seq] = true
-							d.perName[e.Channel] = append(d.perName[e.Channel], e.Seq)
-						}
-					}
-					delete(d.flying, lane)
-					d.queue.failed(d.now, lane, errors.New("no response"), 0.5)
-				}
-			},
-			"commit":       d.startCommit,
-			"committed":    func(*rapid.T) { d.endCommit(nil) },
-			"not commited": func(*rapid.T) { d.endCommit(errors.New("no leader")) },
+			"accept, answer lost": func(t *rapid.T) { d.respond(t, true, errors.New("no response")) },
+			"commit":              d.startCommit,
+			"committed":           func(*rapid.T) { d.endCommit(nil) },
+			"not commited":        func(*rapid.T) { d.endCommit(errors.New("no leader")) },
 			"wait": func(t *rapid.T) {
 				d.now = d.now.Add(time.Duration(rapid.Int64Range(1, int64(time.Second)).Draw(t, "ns")))
 			},
@@ -237,7 +216,7 @@ func TestQueueNeverLosesNorReorders(t *testing.T) {
 	})
 }
 
-// one returns a queue with one lane per channel name used in the tests below, and its clock.
+// one returns a queue with small batches, and its clock.
 func one() (*queue, time.Time) {
 	return newQueue(limits{
 		lanes: 8, batch: 2, window: 100, linger: 5 * time.Millisecond,
@@ -253,51 +232,15 @@ func one() (*queue, time.Time) {
 func TestQueueLingersForABatch(t *testing.T) {
 	p, now := one()
 	p.take(now, dispatch.Event{Seq: 1, App: "demo", Channel: "a"})
-	if _, _, ok := p.next(now); ok {
+	if p.next(now) != nil {
 		t.Fatal("sent at once a batch that is not full")
 	}
-	if got, want := p.deadline(), now.Add(5*time.Millisecond); !got.Equal(want) {
+	if got, want := p.deadline(now), now.Add(5*time.Millisecond); !got.Equal(want) {
 		t.Fatalf("wake at %v, want %v", got, want)
 	}
 	p.take(now, dispatch.Event{Seq: 2, App: "demo", Channel: "a"})
-	if _, batch, ok := p.next(now); !ok || len(batch) != 2 {
-		t.Fatalf("next = %v, %v; want the full batch", batch, ok)
-	}
-}
-
-func TestQueueRecoveryWakesOthersButPoisonDoesNot(t *testing.T) {
-	p, now := one()
-	other := "b"
-	for laneOf("demo", other, 8) == laneOf("demo", "a", 8) {
-		other += "b"
-	}
-	p.take(now, dispatch.Event{Seq: 1, App: "demo", Channel: "a"})
-	p.take(now, dispatch.Event{Seq: 2, App: "demo", Channel: other})
-	now = now.Add(time.Second)
-	first, _, _ := p.next(now)
-	second, _, _ := p.next(now)
-	for range 10 { // both fail until they wait for long
-		p.aborted(now, first, 0.5)
-		p.aborted(now, second, 0.5)
-		now = now.Add(health.RetryMax)
-		p.next(now)
-		p.next(now)
-	}
-	p.aborted(now, first, 0.5)
-	p.sent(now, second)
-	if lane, _, ok := p.next(now); !ok || lane != first {
-		t.Fatal("a lane that recovered did not wake the one that waits")
-	}
-	p.aborted(now, first, 0.5)
-	p.take(now, dispatch.Event{Seq: 3, App: "demo", Channel: other})
-	now = now.Add(time.Second)
-	lane, _, ok := p.next(now)
-	if !ok || lane != second {
-		t.Fatalf("next = %d, %v; want the healthy lane", lane, ok)
-	}
-	p.sent(now, second)
-	if lane, _, ok := p.next(now); ok {
-		t.Fatalf("lane %d was woken by one that never failed", lane)
+	if r := p.next(now); r == nil || len(r.events) != 2 {
+		t.Fatalf("next = %v; want the full batch", r)
 	}
 }
 
@@ -313,14 +256,13 @@ func TestQueueCommitsLazily(t *testing.T) {
 	if _, ok := p.commit(now.Add(500 * time.Millisecond)); ok {
 		t.Fatal("hurried to commit what nobody wants")
 	}
-	if seq, ok := p.commit(p.deadline()); !ok || seq != 6 {
+	if seq, ok := p.commit(p.deadline(now)); !ok || seq != 6 {
 		t.Fatalf("commit = %d, %v at the time that wake gave", seq, ok)
 	}
 	now = now.Add(2 * time.Second)
 	p.commitDone(now, 6, nil, 0)
 	p.take(now, dispatch.Event{Seq: 7, App: "demo", Channel: "a"})
-	lane, _, _ := p.next(now.Add(time.Second))
-	p.sent(now.Add(50*time.Millisecond), lane)
+	p.done(now.Add(50*time.Millisecond), p.next(now.Add(time.Second)), nil, 0.5)
 	if _, ok := p.commit(now.Add(50 * time.Millisecond)); ok {
 		t.Fatal("commits more often than it may")
 	}

@@ -16,8 +16,14 @@ func (d *driver) read(now time.Time, woken bool) {
 	if woken && d.queue.committed < d.term.sweepBelow.Load() {
 		_, d.advanceTo, _ = d.config.Log.Read(d.Rule.App, 0, 0)
 	}
-	for d.unread && d.queue.room() > 0 {
-		d.readOnce(now, min(d.queue.room(), readMax))
+	for {
+		d.chargeMemory()
+		d.queue.makeRoom(now)
+		if !d.unread || d.queue.room() <= 0 {
+			return
+		}
+		// All rules of an app can read simultaneously, so each charges its memory after every few events.
+		d.readOnce(now, min(d.queue.room(), crowdedChannelsMax))
 	}
 }
 

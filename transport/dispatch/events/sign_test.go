@@ -116,7 +116,7 @@ func TestRequestsAreSignedWithAllSecrets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &recorder{}
 		r := rule()
-		r.Secrets = []string{newSecret, oldSecret}
+		r.Secrets, r.Batch = []string{newSecret, oldSecret}, 1
 		start(t, log, sink, r)
 		log.occupy("chat:1", "chat:2")
 		eventually(t, "received", func() bool { return len(sink.take()) >= 2 })
@@ -149,7 +149,7 @@ func TestUnsignedRequestsStillNameTheBatch(t *testing.T) {
 	})
 }
 
-// A batch that failed is sent again as it was, under the same id, although more events wait behind it by then; the
+// A batch that is sent again with the same events has the same id; the
 // timestamp and with it the signature are of the attempt. Another node or a later term gives it the same id again.
 func TestResentBatchKeepsItsID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -158,7 +158,7 @@ func TestResentBatchKeepsItsID(t *testing.T) {
 		r.Secrets = []string{oldSecret}
 		d := start(t, log, sink, r)
 		log.occupy("chat:1")
-		eventually(t, "tried", func() bool { return len(sink.take()) == 1 })
+		eventually(t, "accepted", func() bool { return len(sink.take()) == 6 })
 		log.occupy("chat:1", "chat:1", "chat:1")
 		eventually(t, "all sent", func() bool { return len(sink.take()) == 7 })
 		got := sink.take()

@@ -130,11 +130,12 @@ func TestRulesOfAnAppShareOneBacklog(t *testing.T) {
 		if n, most := sink.inFlight(), 60+runner.InFlightMax/(dispatch.DefaultBatch*inFlightEventBytes); n < 60 || n > most {
 			t.Errorf("%d requests are in flight, want 60 to %d", n, most)
 		}
-		if memory := d.Memory(); len(memory) != 1 || memory["demo"] < runner.InFlightMax/2 || memory["demo"] > 2*runner.InFlightMax {
-			t.Errorf("the charges are %v, want about %d for demo only", memory, runner.InFlightMax)
+		const most = 2*runner.InFlightMax + runner.WaitingMax + 60*2*crowdedChannelsMax*channelBytes
+		if memory := d.Memory(); len(memory) != 1 || memory["demo"] < runner.InFlightMax/2 || memory["demo"] > most {
+			t.Errorf("the charges are %v, want at most %d for demo only", memory, most)
 		}
 		before := sink.inFlight()
-		log.occupyIn("app0", names(100)...)
+		log.occupyIn("app0", names(1000)...)
 		if rest(time.Second); sink.inFlight() != before+dispatch.DefaultLanes {
 			t.Errorf("another app has %d requests in flight, want one per lane", sink.inFlight()-before)
 		}

@@ -18,7 +18,7 @@ func TestBurstOfRejectedChannels(t *testing.T) {
 	}{
 		{http.StatusNotFound, 30, 0, time.Second},
 		{http.StatusNotFound, 30, 5 * time.Minute, time.Second},
-		{http.StatusNotFound, 1000, 0, 3 * time.Second},
+		{http.StatusNotFound, 1000, 0, 50 * time.Second},
 		{http.StatusInternalServerError, 30, 0, 3 * time.Second},
 		{http.StatusInternalServerError, 30, 5 * time.Minute, 3 * time.Second},
 	} {
@@ -47,7 +47,7 @@ func TestBurstOfRejectedChannels(t *testing.T) {
 	}
 }
 
-// No later message shows that the target works, so only probes can find the live channel.
+// No later message shows that the target works, so only splitting the batch can find the live channel.
 func TestALiveChannelIsFoundAmongReceiverErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := tapRule("all", dispatch.SourceChannelMessage)

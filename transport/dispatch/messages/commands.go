@@ -1,10 +1,6 @@
 package messages
 
-import (
-	"time"
-
-	"innkeeper/transport/dispatch/internal/health"
-)
+import "time"
 
 // ParkedChannel describes a channel whose events the target rejects. Its JSON is a subset of that of events.ParkedChannel.
 type ParkedChannel struct {
@@ -23,9 +19,9 @@ type ParkedChannel struct {
 
 // Parked lists the channels of this node that a rule's target has rejected when they were sent alone.
 func (e *Engine) Parked(app, id string) (list []ParkedChannel) {
-	e.eachParked(app, id, nil, func(r *rule, name string, s *suspect) {
-		next := health.Later(time.Now(), health.Later(r.queue.entries[name].notBefore, r.queue.backoff.Until))
-		p := ParkedChannel{Channel: name, Since: s.since.UTC(), Events: s.backlog.events, Skipping: s.skip, NextAttempt: next.UTC(), LastError: s.lastError}
+	e.eachParked(app, id, nil, func(r *rule, c *entry) {
+		s, next := c.rejection, r.queue.scheduler.NextAttempt(time.Now(), &c.Channel)
+		p := ParkedChannel{Channel: c.Name, Since: s.since.UTC(), Events: s.backlog.events, Skipping: s.skip, NextAttempt: next.UTC(), LastError: s.lastError}
 		p.Next.ID, p.Next.Type = s.backlog.firstID, s.backlog.firstType
 		list = append(list, p)
 	})
@@ -34,8 +30,8 @@ func (e *Engine) Parked(app, id string) (list []ParkedChannel) {
 
 // RetryParked retries one of those channels now, and reports whether this node has it.
 func (e *Engine) RetryParked(app, id, name string) (found bool) {
-	e.eachParked(app, id, &name, func(r *rule, _ string, _ *suspect) {
-		r.queue.expedite(time.Now(), name)
+	e.eachParked(app, id, &name, func(r *rule, c *entry) {
+		r.queue.scheduler.Expedite(time.Now(), &c.Channel)
 		r.Wake()
 		found = true
 	})
@@ -45,13 +41,14 @@ func (e *Engine) RetryParked(app, id, name string) (found bool) {
 // Skip gives up the events of one of those channels, or of all if name is nil. It returns the sum of their ParkedChannel.Events.
 func (e *Engine) Skip(app, id string, name *string) (events int) {
 	var skipping *rule
-	e.eachParked(app, id, name, func(r *rule, name string, s *suspect) {
+	e.eachParked(app, id, name, func(r *rule, c *entry) {
+		s := c.rejection
 		if !s.skip {
 			r.CountSkipped(uint64(s.backlog.events))
 		}
-		s.skip, s.skipTo, skipping = true, r.queue.entries[name].latest, r
+		s.skip, s.skipTo, c.Solo, skipping = true, c.latest, true, r
 		events += s.backlog.events
-		r.queue.expedite(time.Now(), name)
+		r.queue.scheduler.Expedite(time.Now(), &c.Channel)
 	})
 	if skipping != nil {
 		skipping.Warn("parked events skipped by an operator", "events", events)
@@ -60,15 +57,16 @@ func (e *Engine) Skip(app, id string, name *string) (events int) {
 	return events
 }
 
-func (e *Engine) eachParked(id, ruleID string, only *string, f func(r *rule, name string, s *suspect)) {
+func (e *Engine) eachParked(id, ruleID string, only *string, f func(*rule, *entry)) {
 	e.withApp(id, func(a *app) {
 		r := a.rule(ruleID)
 		if r == nil {
 			return
 		}
-		for name, s := range r.queue.suspects {
-			if !s.since.IsZero() && (only == nil || name == *only) {
-				f(r, name, s)
+		for name, c := range r.queue.entries {
+			listed := c.rejection != nil && !c.rejection.since.IsZero()
+			if listed && (only == nil || name == *only) {
+				f(r, c)
 			}
 		}
 	})

@@ -11,7 +11,7 @@ import (
 )
 
 // waitingChannelBytes estimates the memory of a channel in a queue.
-const waitingChannelBytes = 400
+const waitingChannelBytes = 500
 
 // rule is one version of a rule.
 type rule struct {
@@ -55,7 +55,7 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	w.Start(e.group, predecessor, func(s *runner.Session) (idle bool) {
 		if reconfigure { // the predecessor's last results are in
 			a.mu.Lock()
-			r.queue.reconfigure(l)
+			r.queue.reconfigure(time.Now(), l)
 			r.dropExcludedCounts()
 			a.mu.Unlock()
 			reconfigure = false
@@ -97,7 +97,7 @@ type driver struct {
 func (d *driver) Step(now time.Time, _ bool) runner.Next {
 	q := d.queue
 	d.app.mu.Lock()
-	q.throttled = d.session.SetWaitingBytes(waitingChannelBytes * len(q.entries))
+	q.scheduler.Throttled, _ = d.session.SetWaitingBytes(waitingChannelBytes * len(q.entries))
 	for b := q.next(now); b != nil; b = q.next(now) {
 		j := &job{driver: d, batch: b, until: now.Add(d.cfg.LeaseTTL - d.Rule.Timeout)}
 		d.session.Touch(now)
@@ -129,8 +129,8 @@ func (d *driver) finish(now time.Time, b *batch, err error) {
 	var counted []*task
 	a.counting.Lock()
 	a.mu.Lock()
-	blamed, first := q.done(now, b, err, d.cfg.Rand())
-	pause, isolated := q.target.Pause, len(q.suspects) > 0
+	verdict := q.done(now, b, err, d.cfg.Rand())
+	pause, isolated := q.scheduler.Target.Pause, q.parked > 0 || q.scheduler.Failing()
 	for _, t := range b.tasks {
 		a.forget(t.channel)
 		switch {
@@ -151,10 +151,10 @@ func (d *driver) finish(now time.Time, b *batch, err error) {
 	a.counting.Unlock()
 
 	switch {
-	case blamed != "":
+	case verdict.Explained:
 		d.CountFailure(now, err)
-		if first {
-			d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", blamed, "err", err)
+		if verdict.NewlyParked {
+			d.Warn("channel parked: the target rejects its events but accepts others; see innkeeper rules parked", "channel", verdict.Culprit.Name, "err", err)
 		}
 	case err != nil:
 		d.session.ReportFailure(now, err, pause)

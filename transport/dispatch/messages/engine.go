@@ -177,7 +177,7 @@ func (e *Engine) TermEnded(part uint32, epoch uint64) {
 func (e *Engine) Retry(id, ruleID string) (found bool) {
 	e.withApp(id, func(a *app) {
 		if r := a.rule(ruleID); r != nil {
-			r.queue.resetBackoff()
+			r.queue.resetBackoff(time.Now())
 			r.Wake()
 			found = true
 		}

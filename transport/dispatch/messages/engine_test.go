@@ -182,13 +182,13 @@ func (w *tapWorld) together(f func()) {
 	lanes := map[*rule]int{}
 	w.taps.withApp("demo", func(a *app) {
 		for _, r := range a.rules {
-			lanes[r], r.queue.limits.lanes = r.queue.limits.lanes, 0
+			lanes[r], r.queue.scheduler.Slots = r.queue.scheduler.Slots, 0
 		}
 	})
 	f()
 	w.taps.withApp("demo", func(*app) {
 		for r, n := range lanes {
-			r.queue.limits.lanes = n
+			r.queue.scheduler.Slots = n
 			r.Wake()
 		}
 	})
@@ -590,9 +590,11 @@ func TestQueueOrder(t *testing.T) {
 			requests = append(requests[:i], requests[i+1:]...)
 			for _, task := range b.tasks {
 				delete(flying, task.channel)
-				task.accepted, task.rejected = !fails, fails
 				task.backlog.events = head[task.channel] - told[task.channel]
-				if !fails {
+				if fails {
+					task.rejected = 1
+				} else {
+					task.accepted = 1
 					to := min(number(task.cursor)+2, head[task.channel])
 					task.cursor, task.complete, task.more = serial(to), true, to < head[task.channel]
 					told[task.channel] = max(told[task.channel], to)
@@ -642,8 +644,8 @@ func TestQueueOrder(t *testing.T) {
 				t.Fatalf("at rest: %+v is not idle", key)
 			}
 		}
-		if q.inFlight != 0 || q.limits.debounce > 0 && len(q.entries) > 0 {
-			t.Fatalf("at rest: %d entries, %d in flight", len(q.entries), q.inFlight)
+		if q.scheduler.InFlight() != 0 || q.limits.debounce > 0 && len(q.entries) > 0 {
+			t.Fatalf("at rest: %d entries, %d in flight", len(q.entries), q.scheduler.InFlight())
 		}
 	})
 }

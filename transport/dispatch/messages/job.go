@@ -83,6 +83,12 @@ func (j *job) maySend() bool {
 // enqueue adds the items of a channel. A cursor always follows a whole publish.
 func (j *job) enqueue(t *task, items []dispatch.Item) {
 	for i := range items {
+		t.backlog.events += max(items[i].Count, 1)
+	}
+	for i := range items {
+		if i > 0 && t.single {
+			return
+		}
 		it := item{Item: items[i], task: t, last: i+1 == len(items)}
 		if !it.last && (it.Name != dispatch.GapName || it.Of != "") && it.Serial != items[i+1].Serial {
 			it.upTo = frame.SerialPosition(it.Serial)
@@ -176,7 +182,8 @@ func (j *job) itemsAccepted(items []item) {
 		if it.Of != "" {
 			j.Warn("message skipped because the target rejects it as too large; raise the target's limit on request bodies", "channel", t.channel, "message", it.Of)
 		}
-		t.accepted, t.lastItem = true, cmp.Or(it.Of, it.ID)
+		t.accepted++
+		t.lastItem, t.backlog.events = cmp.Or(it.Of, it.ID), t.backlog.events-max(it.Count, 1)
 		if it.last {
 			t.finish()
 		} else if it.upTo != "" {
@@ -194,14 +201,11 @@ func (j *job) itemsAccepted(items []item) {
 // itemsRejected marks the channels of a failed request.
 func (j *job) itemsRejected(items []item) {
 	for i := range items {
-		items[i].task.rejected = true
-	}
-	for i := range j.waiting {
-		it, b := &j.waiting[i], &j.waiting[i].task.backlog
-		if b.events == 0 {
-			b.firstID, b.firstType = it.ID, cmp.Or(it.Event, it.Name)
+		it, t := &items[i], items[i].task
+		if t.rejected == 0 {
+			t.backlog.firstID, t.backlog.firstType = it.ID, cmp.Or(it.Event, it.Name)
 		}
-		b.events += max(it.Count, 1)
+		t.rejected++
 	}
 	if it, t := &items[0].Item, items[0].task; len(items) == 1 {
 		t.size = verdictOn(it, j.err, t.failures)
@@ -233,7 +237,8 @@ func (j *job) discardsLeftover() bool {
 	it, t := &j.waiting[0], j.waiting[0].task
 	leftover := it.last && (it.Name == dispatch.GapName && it.Of == "" || j.source == channel.SourceOccupancy && t.counts == frame.Counts{})
 	rejected := health.Rejects(j.err) || t.outlier && health.MayReject(j.err)
-	if !leftover || !t.skip && !t.expired || !rejected {
+	alone := len(j.tasks) == 1 // otherwise another channel may be the cause
+	if !leftover || !alone || !t.skip && !t.expired || !rejected {
 		return false
 	}
 	t.discarded = true

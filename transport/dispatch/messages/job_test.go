@@ -166,7 +166,7 @@ func TestPositionFollowsEachRequest(t *testing.T) {
 				w.publish("room", text)
 			}
 		})
-		rest(50 * time.Millisecond)
+		rest(5 * time.Millisecond)
 		got := fmt.Sprint(w.texts("/all"))
 		w.mu.Lock()
 		if well = true; got != "[a b]" || requests != 2 {

@@ -17,12 +17,14 @@ func TestTooManyChannelsWait(t *testing.T) {
 		defer w.taps.Close()
 		w.taps.withApp("demo", func(a *app) { a.rules[1].queue.limits.channels = 3 })
 		w.refuse["/down"] = 1
-		for i := range 5 {
-			w.publish(fmt.Sprint("room", i), fmt.Sprint(i))
-			if i == 0 {
-				rest(20 * time.Millisecond)
+		w.publish("room0", "0")
+		rest(20 * time.Millisecond)
+		w.together(func() {
+			for i := 1; i < 5; i++ {
+				w.publish(fmt.Sprint("room", i), fmt.Sprint(i))
+				time.Sleep(time.Millisecond)
 			}
-		}
+		})
 		rest(time.Minute)
 		if got := w.texts("/down"); !slices.Equal(slices.Sorted(slices.Values(got)), []string{"2", "3", "4"}) {
 			t.Errorf("told %v", got)

@@ -12,9 +12,9 @@ import (
 // progress describes the queue for the rule's status. It takes constant time, because the app's publishes wait for it.
 func (q *queue) progress(now time.Time) runner.Progress {
 	p := runner.Progress{
-		Held: len(q.entries), Waiting: q.waiting, InFlight: q.inFlight, Pause: q.target.Pause, ParkedChannels: q.parked, ParkedEvents: q.parkedEvents,
+		Held: len(q.entries), Waiting: q.waiting, InFlight: q.scheduler.InFlight(), Failing: q.scheduler.Failing(), Pause: q.scheduler.Target.Pause,
+		ParkedChannels: q.parked, ParkedEvents: q.parkedEvents,
 	}
-	p.Failing = q.backoff.Failures > 0 && q.inFlight+len(q.ready)+len(q.retries) > 0 || len(q.suspects) > q.parked
 	p.InBackoff = p.Failing || q.parked > 0
 	if len(q.due) > 0 {
 		p.Lag = max(now.Sub(q.due[0].since), 0)
@@ -23,7 +23,7 @@ func (q *queue) progress(now time.Time) runner.Progress {
 }
 
 // setSince sets entry.since, and updates the figures of progress.
-func (q *queue) setSince(name string, e *entry, since time.Time) {
+func (q *queue) setSince(e *entry, since time.Time) {
 	if !e.since.IsZero() {
 		q.waiting--
 	}
@@ -31,12 +31,12 @@ func (q *queue) setSince(name string, e *entry, since time.Time) {
 		q.waiting++
 	}
 	e.since = since
-	q.updateDue(name, e)
+	q.updateDue(e)
 }
 
 // updateDue adds a channel to queue.due, moves it or removes it. A count that only waits for its debounce interval is not due.
-func (q *queue) updateDue(name string, e *entry) {
-	debounced := q.limits.debounce > 0 && e.phase == delayed && q.suspects[name] == nil
+func (q *queue) updateDue(e *entry) {
+	debounced := q.limits.debounce > 0 && e.phase == delayed && e.Failures() == 0
 	due := !e.since.IsZero() && !debounced
 	listed := e.dueIndex < len(q.due) && q.due[e.dueIndex] == e
 	switch {

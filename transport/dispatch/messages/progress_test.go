@@ -11,8 +11,8 @@ func checkProgress(t *rapid.T, q *queue, now time.Time) {
 	got := q.progress(now)
 	want := got
 	want.Waiting, want.ParkedEvents, want.Lag = 0, 0, 0
-	for name, e := range q.entries {
-		s := q.suspects[name]
+	for _, e := range q.entries {
+		s := e.rejection
 		if s != nil && s.parked {
 			want.ParkedEvents += s.backlog.events
 		}
@@ -20,7 +20,7 @@ func checkProgress(t *rapid.T, q *queue, now time.Time) {
 			continue
 		}
 		want.Waiting++
-		if q.limits.debounce == 0 || e.phase != delayed || s != nil {
+		if q.limits.debounce == 0 || e.phase != delayed || e.Failures() > 0 {
 			want.Lag = max(want.Lag, now.Sub(e.since))
 		}
 	}

@@ -10,12 +10,11 @@ import (
 	"innkeeper/channel/host"
 	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/internal/schedule"
 )
 
-const (
-	batchChannelsMax   = 50      // that one job reads
-	waitingChannelsMax = 200_000 // per rule, which is far more than a healthy target ever has
-)
+// waitingChannelsMax bounds the channels of one rule. It is far more than a healthy target ever has.
+const waitingChannelsMax = 200_000
 
 // limits bound what one rule does simultaneously.
 type limits struct {
@@ -44,13 +43,14 @@ type phase uint8
 
 const (
 	idle     phase = iota // only its position is kept
-	ready                 // it is in queue.ready, or in queue.retries if it is a suspect
+	ready                 // it is in the scheduler
 	delayed               // it is in queue.delays
 	inFlight              // a job has it
 )
 
 // entry is a channel in a queue.
 type entry struct {
+	schedule.Channel
 	position
 	latest    serial.Stamp // the channel's latest publish
 	phase     phase
@@ -58,10 +58,10 @@ type entry struct {
 	ended     bool      // its ownership term ended while it was in flight
 	notBefore time.Time // while it is delayed
 	oversized oversized
-	since     time.Time // when its oldest undelivered change became due; zero if there is none
-	dueIndex  int       // in queue.due, if it is there
-	failures  int       // consecutive requests
-	changedAt time.Time // when pending was set
+	since     time.Time  // when its oldest undelivered change became due; zero if there is none
+	dueIndex  int        // in queue.due, if it is there
+	rejection *rejection // nil unless it has failed alone since its last accepted event
+	changedAt time.Time  // when pending was set
 }
 
 // delay is a channel that waits until a time.
@@ -74,7 +74,6 @@ type delay struct {
 const (
 	forDebounce = iota
 	forTakeover
-	forRejection
 	delayCauses
 )
 
@@ -82,6 +81,7 @@ const (
 type task struct {
 	position
 	channel  string
+	single   bool         // only its first item is sent
 	replace  string       // the ID of an oversized item, which is replaced by a gap
 	failures int          // consecutive, before this task
 	skip     bool         // an operator has skipped its events
@@ -96,7 +96,7 @@ type task struct {
 	counts frame.Counts // that were read, for an occupancy rule
 
 	complete           bool // all that was read is delivered
-	accepted, rejected bool // a request with some of its items was
+	accepted, rejected int  // its items in the accepted requests, and in the one that has failed
 	size               sizeVerdict
 	omitNextGap        bool
 	discarded          bool      // it is complete, although the target has not accepted its last item
@@ -106,52 +106,46 @@ type task struct {
 
 // batch is the work and the result of one job.
 type batch struct {
-	tasks         []*task
-	events, bytes int // limits of a request
+	request       *schedule.Request
+	tasks         []*task // one for each part of the request
+	events, bytes int     // limits of a request
 
 	accepted []health.Request
 	failed   health.Request // the last one, if the job has failed
 }
 
-// queue is the undelivered work of one rule: which channels have changed, how far each was delivered, which are in flight, and when to
-// retry. A channel is in one job at a time, which keeps its events in order. The queue is pure. The driver passes in the time and the
+// queue is the undelivered work of one rule: which channels have changed, and how far each was delivered. Its scheduler decides what is sent
+// when. A channel is in one job at a time, which keeps its events in order. The queue is pure. The driver passes in the time and the
 // results, and runs the batches that it returns.
 type queue struct {
 	limits    limits
-	throttled bool // at most one job may be in flight
-	target    health.Target
+	scheduler *schedule.Scheduler
 
-	entries  map[string]*entry
-	ready    []string             // oldest first; it may name channels that have left that phase
-	retries  []string             // likewise; see rejections.go
-	delays   [delayCauses][]delay // by time; likewise
-	inFlight int                  // jobs
-	linger   time.Time            // no job before
-	hurry    bool                 // a job has left part of its work, which does not linger again
-	dropped  int                  // channels that exceeded the limit and have not been counted yet
-	lost     bool                 // counts were dropped, and the count store has not recorded that yet
+	entries map[string]*entry
+	delays  [delayCauses][]delay // by time; they may name channels that have left that phase
+	order   uint64               // the last schedule.Channel.Order
+	dropped int                  // channels that exceeded the limit and have not been counted yet
+	lost    bool                 // counts were dropped, and the count store has not recorded that yet
 
 	// See progress.go.
 	due          dueHeap // channels that count toward the lag
 	waiting      int     // channels with undelivered changes
+	parked       int     // channels
 	parkedEvents int
-
-	// See rejections.go.
-	backoff  health.Backoff // while it has failures, one channel is sent at a time
-	suspects map[string]*suspect
-	parked   int      // suspects that are confirmed
-	recent   []string // the channels that changed last while there were suspects, oldest first
-	retried  bool     // the last job was from retries
 }
 
 func newQueue(l limits) *queue {
-	return &queue{limits: l, target: health.NewTarget(l.batch, l.timeout, health.MaxMessagePause), entries: map[string]*entry{}, suspects: map[string]*suspect{}}
+	return &queue{limits: l, scheduler: schedule.New(l.lanes, l.target()), entries: map[string]*entry{}}
+}
+
+func (l limits) target() health.Target {
+	return health.NewTarget(l.batch, l.timeout, health.MaxMessagePause)
 }
 
 // reconfigure applies the limits of a changed rule, which may have another target.
-func (q *queue) reconfigure(l limits) {
-	q.limits, q.target = l, health.NewTarget(l.batch, l.timeout, health.MaxMessagePause)
-	q.resetBackoff()
+func (q *queue) reconfigure(now time.Time, l limits) {
+	q.limits, q.scheduler.Slots, q.scheduler.Target = l, l.lanes, l.target()
+	q.resetBackoff(now)
 }
 
 // add records a change. If too many channels wait, it drops and returns the oldest ones, whose events would also expire first.
@@ -159,7 +153,7 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 	e := q.entries[c.Name]
 	switch {
 	case e == nil:
-		e = &entry{position: firstPosition(c)}
+		e = &entry{Channel: schedule.Channel{Name: c.Name}, position: firstPosition(c)}
 		q.entries[c.Name] = e
 	case c.Epoch < e.epoch:
 		return nil
@@ -169,55 +163,63 @@ func (q *queue) add(now time.Time, c *host.Change) (dropped []string) {
 	}
 	if !e.pending {
 		e.changedAt = now
-		q.setSince(c.Name, e, health.Sooner(e.since, now))
+		q.setSince(e, health.Sooner(e.since, now))
 	}
 	e.part, e.epoch, e.cursor, e.pending, e.ended = c.Part, c.Epoch, max(e.cursor, c.Delivered), true, false
 	e.latest = serial.Max(e.latest, c.Latest)
+	if q.limits.debounce == 0 { // an occupancy rule sends only the latest counts
+		e.Events++
+	}
 	if c.MayBeInFlight && q.limits.takeover > 0 && e.phase != inFlight {
 		q.delay(forTakeover, c.Name, now.Add(q.limits.takeover))
-	} else if e.phase == idle {
-		q.release(c.Name, e)
+	} else if e.phase == idle || e.phase == ready {
+		q.release(now, e)
 	}
-	q.noteActivity(now, c.Name)
-	for len(q.ready)+len(q.retries) > q.limits.channels {
-		list := &q.retries
-		if len(q.retries) == 0 {
-			list = &q.ready
-		}
-		if name := (*list)[0]; q.isReady(name) {
-			q.drop(name)
-			dropped = append(dropped, name)
-		}
-		*list = (*list)[1:]
+	for q.scheduler.Len() > q.limits.channels {
+		name := q.longestWaiting().Name
+		q.drop(name)
+		dropped = append(dropped, name)
 	}
 	return dropped
 }
 
-// release queues a channel that has changed. Another one becomes idle, or is removed if it has no position to remember.
-func (q *queue) release(name string, e *entry) {
-	e.phase = idle
-	q.updateDue(name, e)
-	if e.pending {
-		list := q.listOf(name)
-		e.phase, *list = ready, append(*list, name)
-	} else if q.limits.debounce > 0 {
-		q.remove(name)
+// longestWaiting returns the channel that has waited longest or, if that one is not in the scheduler, another old one that is.
+func (q *queue) longestWaiting() *entry {
+	return q.due[slices.IndexFunc(q.due, func(e *entry) bool { return e.phase == ready })]
+}
+
+// release passes a channel that has changed to the scheduler. Another one becomes idle, or is removed if it has no position to remember.
+func (q *queue) release(now time.Time, e *entry) {
+	if !e.pending { // nothing to send
+		e.phase = idle
+		if q.limits.debounce > 0 {
+			q.remove(e.Name)
+		}
+		return
 	}
+	if e.Order == 0 {
+		q.order++
+		e.Order = q.order
+	}
+	e.phase = ready
+	q.updateDue(e)
+	q.scheduler.Enqueue(now, &e.Channel)
 }
 
 func (q *queue) delay(cause int, name string, until time.Time) {
 	e, list := q.entries[name], q.delays[cause]
 	e.phase, e.notBefore = delayed, until
-	q.updateDue(name, e)
+	q.scheduler.Withdraw(&e.Channel)
+	q.updateDue(e)
 	q.delays[cause] = slices.Insert(list, sort.Search(len(list), func(i int) bool { return list[i].until.After(until) }), delay{name, until})
 }
 
 func (q *queue) remove(name string) {
 	if e := q.entries[name]; e != nil {
-		q.setSince(name, e, time.Time{})
+		q.setSince(e, time.Time{})
+		q.forgetFailures(e)
 	}
 	delete(q.entries, name)
-	q.clearSuspect(name)
 }
 
 // drop removes a channel with undelivered events.
@@ -225,11 +227,6 @@ func (q *queue) drop(name string) {
 	q.remove(name)
 	q.dropped++
 	q.lost = q.limits.debounce > 0
-}
-
-func (q *queue) isReady(name string) bool {
-	e := q.entries[name]
-	return e != nil && e.phase == ready
 }
 
 // upToDate reports whether a channel has nothing to deliver.
@@ -265,138 +262,107 @@ func (q *queue) endTerm(part uint32, epoch uint64) (found bool) {
 	return found
 }
 
-// nextStart returns when the next job may begin. ok is false if there is none, or if it has to wait for one in flight.
-func (q *queue) nextStart() (at time.Time, ok bool) {
-	alone := q.throttled || q.backoff.Failures > 0 || q.target.Pause.Open
-	if len(q.ready)+len(q.retries) == 0 || q.inFlight >= q.limits.lanes || alone && q.inFlight > 0 {
-		return time.Time{}, false
-	}
-	switch {
-	case q.backoff.Failures > 0:
-		at = q.probeTime()
-	case len(q.retries) == 0 && q.lingers():
-		at = q.linger
-	}
-	return q.target.Pause.Earliest(at, q.inFlight), true
-}
-
-func (q *queue) batchChannels() int { return min(batchChannelsMax, q.target.Events.Current) }
-
-// lingers reports whether the ready channels wait for more.
-func (q *queue) lingers() bool { return !q.hurry && len(q.ready) < q.batchChannels() }
-
 // next returns a batch that is due, or nil. It is in flight until done is called.
 func (q *queue) next(now time.Time) *batch {
 	for cause, list := range q.delays {
 		for ; len(list) > 0 && !now.Before(list[0].until); list = list[1:] {
 			if e := q.entries[list[0].channel]; e != nil && e.phase == delayed && !now.Before(e.notBefore) {
 				if cause == forDebounce && e.pending {
-					q.setSince(list[0].channel, e, now)
+					q.setSince(e, now)
 				}
-				q.release(list[0].channel, e)
+				q.release(now, e)
 			}
 		}
 		q.delays[cause] = list
 	}
-	for at, ok := q.nextStart(); ok && !now.Before(at); at, ok = q.nextStart() {
-		if tasks := q.nextTasks(now); tasks != nil {
-			q.inFlight++
-			return &batch{tasks: tasks, events: q.target.Events.Current, bytes: q.target.Bytes.Current}
-		}
+	s := q.scheduler
+	r := s.Next(now)
+	if r == nil {
+		return nil
 	}
-	return nil
+	if r.Parts[0].Channel.Failures() == 0 {
+		s.LingerUntil = now.Add(q.limits.linger)
+	}
+	b := &batch{request: r, events: s.Target.Events.Current, bytes: s.Target.Bytes.Current}
+	for _, p := range r.Parts {
+		b.tasks = append(b.tasks, q.begin(now, q.entries[p.Channel.Name]))
+	}
+	return b
 }
 
-// nextTasks takes a probe, a suspect or a batch of other channels. The last two alternate, so that neither waits for all of the other kind.
-// It returns nil if it has only emptied a list.
-func (q *queue) nextTasks(now time.Time) []*task {
-	if q.backoff.Failures > 0 {
-		return q.take(now, q.chooseProbe(), 1)
+// begin puts a channel in flight.
+func (q *queue) begin(now time.Time, e *entry) *task {
+	e.phase, e.pending, e.Events = inFlight, false, 0
+	t := &task{
+		position: e.position, channel: e.Name, single: e.SendsOne(), failures: e.Failures(), replace: e.oversized.toReplace(now),
+		stored: e.cursor, latest: e.latest,
 	}
-	due := len(q.ready) > 0 && (!q.lingers() || !now.Before(q.linger))
-	q.retried = len(q.retries) > 0 && (!due || !q.retried)
-	if q.retried {
-		return q.take(now, &q.retries, 1)
+	if r := e.rejection; r != nil {
+		t.skip, t.skipTo, t.expired = r.skip, r.skipTo, r.expired(now, e.Name)
+		t.outlier = r.parked && q.scheduler.Accepts() > r.accepts
 	}
-	tasks := q.take(now, &q.ready, q.batchChannels())
-	q.linger, q.hurry = now.Add(q.limits.linger), q.hurry && len(q.ready) > 0
-	return tasks
+	return t
 }
 
-// take puts up to size channels from the front of a list in flight.
-func (q *queue) take(now time.Time, list *[]string, size int) (tasks []*task) {
-	for ; len(*list) > 0 && len(tasks) < size; *list = (*list)[1:] {
-		name := (*list)[0]
-		if !q.isReady(name) || q.listOf(name) != list {
-			continue
-		}
-		e := q.entries[name]
-		e.phase, e.pending = inFlight, false
-		t := &task{position: e.position, channel: name, replace: e.oversized.toReplace(now), stored: e.cursor, latest: e.latest}
-		if s := q.suspects[name]; s != nil {
-			t.failures, t.skip, t.skipTo, t.expired = s.Failures, s.skip, s.skipTo, s.expired(now, name)
-			t.outlier = s.parked && q.target.AcceptsOthers(&s.Suspect)
-		}
-		tasks = append(tasks, t)
+// done records the result of a batch. err is the error of its last request.
+func (q *queue) done(now time.Time, b *batch, err error, jitter float64) schedule.Verdict {
+	for i, t := range b.tasks {
+		b.request.Parts[i].Accepted, b.request.Parts[i].Failed = t.accepted, t.rejected
 	}
-	if len(*list) == 0 {
-		*list = nil
-	}
-	return tasks
-}
-
-// done records the result of a batch. If one channel is known to have caused err, it returns its name, and whether that is news.
-func (q *queue) done(now time.Time, b *batch, err error, jitter float64) (blamed string, first bool) {
-	q.inFlight--
-	for _, r := range b.accepted {
-		q.target.Accepted(now, r)
-		q.backoff = health.Backoff{}
-	}
+	verdict := q.scheduler.Done(now, b.request, schedule.Result{Accepted: b.accepted, Failed: b.failed, Err: err}, jitter)
 	for _, t := range b.tasks {
-		if t.complete || t.accepted {
-			q.clearSuspect(t.channel)
-			q.entries[t.channel].failures = 0
-		}
-	}
-	tasks := b.tasks
-	if err != nil {
-		blamed, first = q.failed(now, b, err, jitter)
-		tasks = slices.Concat(tasks[1:], tasks[:1]) // a channel that always fails must not stay first
-	}
-	for _, t := range tasks {
 		e := q.entries[t.channel]
-		if e.ended {
-			q.remove(t.channel)
-			continue
+		if t.complete || t.accepted > 0 {
+			q.forgetFailures(e)
+			e.Order = 0 // its remaining events wait behind those of other channels
+		} else if verdict.Culprit == &e.Channel {
+			q.failedAlone(now, e, t, err)
 		}
-		if t.accepted && t.replace == "" || t.complete && !t.more {
-			e.oversized = oversized{} // the target accepted the item after all, or everything after its gap
-		}
-		e.oversized.rejected(now, t.size)
-		e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
-		q.setSince(t.channel, e, e.sinceAfter(t))
-		e.pending = e.pending || !t.complete || t.more
-		q.hurry = q.hurry || (!t.complete || t.more) && q.suspects[t.channel] == nil
-		q.lost = q.lost || t.discarded && q.limits.debounce > 0 && t.channel != allChannels
-		switch {
-		case t.rejected && len(q.suspects) > q.limits.channels:
-			q.drop(t.channel)
-		case e.phase == delayed: // by failed
-		case q.limits.debounce > 0 && t.complete:
-			q.delay(forDebounce, t.channel, now.Add(q.limits.debounce))
-		default:
-			q.release(t.channel, e)
-		}
-		if s := q.suspects[t.channel]; s != nil && s.skip && !t.skip { // it was skipped during the request
-			q.expedite(now, t.channel)
+		q.settle(now, e, t)
+	}
+	return verdict
+}
+
+// settle applies the results of a task to its channel, and queues that again.
+func (q *queue) settle(now time.Time, e *entry, t *task) {
+	if e.ended {
+		q.remove(e.Name)
+		return
+	}
+	if t.accepted > 0 && t.replace == "" || t.complete && !t.more {
+		e.oversized = oversized{} // the target accepted the item after all, or everything after its gap
+	}
+	e.oversized.rejected(now, t.size)
+	e.cursor, e.lastItem, e.split, e.omitGap = max(e.cursor, t.cursor), t.lastItem, cmp.Or(t.size.split, e.split), t.omitNextGap
+	q.setSince(e, e.sinceAfter(t))
+	q.lost = q.lost || t.discarded && q.limits.debounce > 0 && t.channel != allChannels
+	if unfinished := !t.complete || t.more; unfinished {
+		e.pending, e.Events = true, e.Events+t.remaining()
+		if e.Failures() == 0 {
+			q.scheduler.LingerUntil = time.Time{} // these events have lingered before
 		}
 	}
-	return blamed, first
+	if q.limits.debounce > 0 && t.complete {
+		q.delay(forDebounce, e.Name, now.Add(q.limits.debounce))
+		return
+	}
+	q.release(now, e)
+	if skippedMeanwhile := e.rejection != nil && e.rejection.skip && !t.skip; skippedMeanwhile {
+		q.scheduler.Expedite(now, &e.Channel)
+	}
+}
+
+// remaining estimates the events that a task has left undelivered.
+func (t *task) remaining() int {
+	if t.more {
+		return t.backlog.events + readMax
+	}
+	return max(t.backlog.events, 1)
 }
 
 // deadline returns when next may have work without another call, or zero.
 func (q *queue) deadline() time.Time {
-	at, _ := q.nextStart()
+	at := q.scheduler.Deadline()
 	for _, list := range q.delays {
 		if len(list) > 0 {
 			at = health.Sooner(at, list[0].until)

@@ -59,7 +59,8 @@ func TestRefusedMessageHoldsItsChannelAlone(t *testing.T) {
 	}
 }
 
-// TestTargetThatIsDownIsLeftAlone has many channels wait for a target that refuses everything: it is asked as rarely as for one.
+// TestTargetThatIsDownIsLeftAlone has many channels wait for a target that rejects everything. Each new channel is tried at once, and
+// the others share one backoff.
 func TestTargetThatIsDownIsLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newTapWorld(t, tapRule("all", dispatch.SourceChannelMessage))
@@ -69,7 +70,7 @@ func TestTargetThatIsDownIsLeftAlone(t *testing.T) {
 			w.publish(fmt.Sprint("room", i), fmt.Sprint(i))
 			rest(time.Second)
 		}
-		if s := w.taps.Status()[0]; s.Attempts > 40 {
+		if s := w.taps.Status()[0]; s.Attempts > 3*300 {
 			t.Errorf("%d requests in 5 minutes", s.Attempts)
 		}
 		w.mu.Lock()

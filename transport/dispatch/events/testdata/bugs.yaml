@@ -8,8 +8,8 @@
   says: was never received
 - name: what a receiver refused is passed over
   file: queue.go
-  old: 'l.inFlight, l.retry = 0, l.inFlight'
-  new: 'q.sent(now, lane); if err != nil { return }'
+  old: 'p.Accepted = accepted[p.Channel.Name]'
+  new: '_ = accepted'
   run: TestAllKilled
   want: G4
 - name: an idle rule does not report a rewind
@@ -26,3 +26,10 @@
   run: TestRewinds/1
   in: ./cmd/node/wholenode
   says: 'G18: the rule'
+- name: a busy rule stores only parked channels
+  file: parking.go
+  old: '!c.Overtaken() || !q.store(now, c)'
+  new: '!c.Parked() || !q.store(now, c)'
+  run: TestABusyRuleReadsPastChannelsThatFailTogether
+  in: ./transport/dispatch/events
+  says: have arrived

@@ -20,24 +20,19 @@ type Pause struct {
 	Gone  bool // the target answered 410
 }
 
-// failed reports whether an error asks for a pause.
-func (p *Pause) failed(now time.Time, err error, limit time.Duration) bool {
+// failed begins or extends the pause if an error asks for that.
+func (p *Pause) failed(now time.Time, err error, limit time.Duration) {
 	p.Gone = p.Gone && now.Before(p.Until)
-	wait := target.Classify(err).RetryAfter
-	if wait <= 0 {
-		return false
+	if wait := target.Classify(err).RetryAfter; wait > 0 {
+		p.Open, p.Gone, p.Until = true, p.Gone || wait == target.Forever, Later(p.Until, now.Add(min(wait, limit)))
 	}
-	p.Open, p.Gone, p.Until = true, p.Gone || wait == target.Forever, Later(p.Until, now.Add(min(wait, limit)))
-	return true
 }
 
-// accepted reports whether a successful request ends the pause. One that was in flight when the pause began does not.
-func (p *Pause) accepted(now time.Time) bool {
-	if !p.Open || now.Before(p.Until) {
-		return false
+// accepted ends the pause, unless the successful request was in flight when it began.
+func (p *Pause) accepted(now time.Time) {
+	if !now.Before(p.Until) {
+		*p = Pause{}
 	}
-	*p = Pause{}
-	return true
 }
 
 // Allows reports whether a request may begin while inFlight others are running.

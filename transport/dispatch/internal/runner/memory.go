@@ -9,6 +9,8 @@ import (
 const (
 	// InFlightMax bounds the bytes of one app's requests. Above it, each of the app's rules sends one request at a time.
 	InFlightMax = 8 << 20
+	// WaitingMax bounds the bytes of one app's queues. Above it, the rules that can leave their events in the log read only a few ahead.
+	WaitingMax = 8 << 20
 	// unchargedBytes of an app's deliveries do not count against its share of memory, so ordinary traffic leaves the share alone.
 	unchargedBytes = 1 << 20
 )
@@ -48,11 +50,11 @@ func (r *Runtime) Memory() map[string]int64 {
 	return apps
 }
 
-// SetWaitingBytes records the size of the rule's queue. It reports whether the app is above InFlightMax.
-func (s *Session) SetWaitingBytes(bytes int) (throttled bool) {
+// SetWaitingBytes records the size of the rule's queue. It reports whether the app is above InFlightMax, and above WaitingMax.
+func (s *Session) SetWaitingBytes(bytes int) (throttled, crowded bool) {
 	total := s.runtime.memory.add(s.Rule.App, usage{waiting: int64(bytes) - s.waiting})
 	s.waiting = int64(bytes)
-	return total.inFlight > InFlightMax
+	return total.inFlight > InFlightMax, total.waiting > WaitingMax
 }
 
 // AddInFlightBytes records that a request begins or, with a negative size, that it has ended. Jobs may call it.

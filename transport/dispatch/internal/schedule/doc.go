@@ -1,0 +1,31 @@
+// Package schedule decides which channels of a rule are sent next, together with which others, and when. Both delivery engines use it. It
+// performs no I/O and reads no clock.
+//
+// A failed request does not show whether the target or one of its channels is at fault, so the [Scheduler] never decides that. It splits
+// what keeps failing, paces the attempts, and learns how many failures mean nothing.
+//
+// # Strikes
+//
+// A failed request with n channels gives each of them 1/n of a strike. Acceptance clears a channel's strikes. A retry takes channels until
+// their strikes would exceed the tolerance, which is normally 1. A batch that keeps failing is therefore halved again and again.
+//
+// # Tolerance
+//
+// A failed request is a false alarm once all its events have been accepted. False alarms raise the tolerance, and time lowers it again. Behind
+// a rate limit, or with random errors, batches therefore stay whole. Bad channels cause no false alarms, so they still split their batches.
+//
+// # Queues
+//
+// Three queues take turns and never share a request, so new events do not wait for failing ones.
+//
+//   - Fresh channels have failed less often than the tolerance. They fill whole batches, oldest first.
+//   - Isolated channels have failed that often in requests of their own. One request at a time tries one event of each.
+//   - Suspect channels are the rest. Their requests alternate between the oldest, and those with the fewest strikes per waiting event.
+//
+// # Pacing
+//
+// From a failure until the next success, requests begin a growing interval apart. The isolated queue and each of its channels have an
+// exponential backoff instead.
+//
+// dispatchtest.RunReceivers measures the result against a table of receivers. Run it with several seeds after changing a constant.
+package schedule

@@ -1,0 +1,169 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"innkeeper/transport/dispatch/internal/health"
+	"innkeeper/transport/dispatch/target"
+)
+
+const (
+	// parkAfter is how long temporary errors must last to park a channel. The tolerance needs about that long to adapt to a rate limit.
+	parkAfter = 5 * time.Second
+	// parkThrottledAfter replaces that for a rate limit or a full queue, which rarely concern a single channel.
+	parkThrottledAfter = 5 * time.Minute
+	// quickRetries is how often a fresh channel is retried without a delay of its own. If it is a bad one, it holds up new events meanwhile.
+	quickRetries = 8
+)
+
+// Result is what the target has done with a Request. An engine may need several calls of the target for one, and stops at the first error.
+type Result struct {
+	Accepted []health.Request // the calls of which the target has accepted all or some events
+	Failed   health.Request   // the call that returned Err
+	Err      error
+}
+
+// Verdict is what a failure shows.
+type Verdict struct {
+	// Culprit is the channel that has failed without another one, or that the error names. It is nil if there is none.
+	Culprit *Channel
+	// Explained means that the culprit is parked, so the failure is no sign of a failing target.
+	Explained bool
+	// NewlyParked means that this failure has parked it.
+	NewlyParked bool
+}
+
+// Done records the result of a request. jitter is in [0, 1).
+func (s *Scheduler) Done(now time.Time, r *Request, result Result, jitter float64) (v Verdict) {
+	s.inFlight[r.queue]--
+	for _, call := range result.Accepted {
+		s.Accepted(now, call)
+	}
+	var failed []Part
+	for _, p := range r.Parts {
+		switch h := p.Channel.history; {
+		case p.Accepted > 0 && h != nil:
+			// A channel that has failed for a while although the target accepted others had a real problem.
+			repaired := p.Channel.Overtaken() && now.Sub(h.overtakenAt) >= parkAfter
+			if !repaired && !p.Channel.Solo {
+				s.tolerance.accepted(now, h, p.Accepted, r.strikes)
+			}
+			s.Forget(p.Channel)
+		case p.Accepted == 0 && p.Failed > 0:
+			failed = append(failed, p)
+		}
+	}
+	if result.Err == nil {
+		return v
+	}
+	shrunk := s.Target.Failed(now, result.Failed, result.Err)
+	failed = suspectsOf(r, failed, result.Err, shrunk)
+	if len(failed) > 0 {
+		v = s.strike(now, failed, result.Err, jitter)
+	}
+	s.lastFailed = !v.Explained
+	s.pace(now, r, result.Err, v, jitter)
+	return v
+}
+
+// Accepted records that the target has accepted a call. An engine calls it only for those that it makes without a Request.
+func (s *Scheduler) Accepted(now time.Time, call health.Request) {
+	s.Target.Accepted(now, call)
+	s.accepts++
+	s.pacer.accepted()
+	s.lastFailed, s.isolatedFailures, s.isolatedUntil = false, 0, time.Time{}
+}
+
+// suspectsOf returns those of the failed channels that may have caused an error. shrunk is set if the error has lowered the batch limit.
+func suspectsOf(r *Request, failed []Part, err error, shrunk bool) []Part {
+	if record := target.Classify(err).Record; record != nil {
+		if i := slices.IndexFunc(failed, func(p Part) bool { return p.Channel.Name == record.Channel }); i >= 0 {
+			failed = failed[i : i+1]
+		}
+	}
+	sizeExplains := shrunk && (health.TooLarge(err) || len(failed) == 1)
+	// A rate limit has passed when its pause ends. If the target asks for another one, it may limit a single channel.
+	limitExplains := health.Pauses(err) && !r.trial
+	if health.Unreachable(err) || sizeExplains || limitExplains {
+		return nil
+	}
+	return failed
+}
+
+// strike counts a failure against its channels, and chooses their queues and delays.
+func (s *Scheduler) strike(now time.Time, failed []Part, err error, jitter float64) (v Verdict) {
+	f := &failure{open: len(failed), rejection: health.Rejects(err)}
+	tolerated, weight := s.tolerance.at(now), s.tolerance.weight(now, f.rejection)
+	for _, p := range failed {
+		if p.Channel.history == nil {
+			p.Channel.history = &history{since: now, acceptsBefore: s.accepts}
+			s.failing++
+		}
+		h := p.Channel.history
+		h.recent = append(h.recent[max(len(h.recent)+1-recentFailures, 0):], involvement{f, p.Failed})
+		h.attempts++
+		h.failures += weight
+		h.strikes += weight / float64(len(failed))
+		if s.accepts > h.acceptsBefore && health.MayReject(err) {
+			h.overtakenAt = health.Sooner(h.overtakenAt, now)
+		}
+		h.retryAt, h.expedited = now.Add(health.RetryMin), false
+		if len(failed) == 1 {
+			h.alone += weight
+			h.retryAt = now.Add(delay(h.alone/tolerated, health.RetryMax, jitter))
+			v = s.judge(now, p.Channel, err, weight, tolerated)
+		}
+		switch {
+		case h.failures < tolerated:
+			h.queue = fresh
+		case h.alone < tolerated:
+			h.queue = suspect
+		default:
+			h.queue = isolated
+		}
+		// After a harmless temporary error, the pacer alone decides. Otherwise small batches of newer events would use up a rate limit.
+		if harmless := h.queue == fresh && !f.rejection && h.attempts <= quickRetries; harmless || health.Pauses(err) {
+			h.retryAt = time.Time{}
+		}
+	}
+	return v
+}
+
+// judge labels a channel that has failed without another one.
+func (s *Scheduler) judge(now time.Time, c *Channel, err error, weight, tolerated float64) Verdict {
+	h, v := c.history, Verdict{Culprit: c}
+	if !c.Overtaken() || !health.MayReject(err) {
+		return v
+	}
+	h.evidence += weight
+	lasting := health.Rejects(err) || now.Sub(h.since) >= parkAfter
+	if target.Classify(err).Throttled {
+		lasting = now.Sub(h.overtakenAt) >= parkThrottledAfter
+	}
+	if !h.parked && lasting && h.evidence >= tolerated {
+		h.parked, v.NewlyParked = true, true
+		s.failing--
+	}
+	v.Explained = h.parked
+	return v
+}
+
+// pace delays the requests that follow a failure.
+func (s *Scheduler) pace(now time.Time, r *Request, err error, v Verdict, jitter float64) {
+	if r.queue != isolated {
+		s.pacer.failed(now, r.sentAt, err, jitter)
+		return
+	}
+	s.isolatedFailures++
+	limit := health.RetryMax
+	switch rejected := health.Rejects(err); {
+	case health.Pauses(err):
+		return
+	case v.NewlyParked, v.Explained && rejected: // the failure says nothing about the other channels
+		s.isolatedFailures = 1
+	case rejected:
+		limit = rejectionBackoffMax
+	}
+	s.isolatedUntil = now.Add(delay(float64(s.isolatedFailures)/s.tolerance.at(now), limit, jitter))
+}

@@ -1,0 +1,255 @@
+package schedule
+
+import (
+	"slices"
+	"time"
+
+	"innkeeper/transport/dispatch/internal/health"
+)
+
+// rounding is the margin for comparing strikes, because n times 1/n may exceed 1.
+const rounding = 1e-9
+
+// Scheduler holds the channels of one rule that have events to send. A channel is in one request at a time: Next removes it, and its engine
+// enqueues it again after Done if it still has events.
+type Scheduler struct {
+	Target      health.Target
+	Slots       int       // requests in flight
+	Throttled   bool      // at most one request may be in flight
+	LingerUntil time.Time // until then, fresh channels wait for a full batch
+
+	queues      [sleeping + 1]queue // by place
+	freshEvents int
+	tickets     uint64
+
+	inFlight  [sleeping]int // requests by queue
+	lastQueue place
+
+	tolerance        tolerance
+	pacer            pacer
+	isolatedFailures int // consecutive
+	isolatedUntil    time.Time
+
+	accepts    uint64 // requests that the target has accepted
+	lastFailed bool   // the last request has failed, and no parked channel explains that
+	failing    int    // channels that have failed and are not parked
+}
+
+// New returns a Scheduler without channels.
+func New(slots int, target health.Target) *Scheduler {
+	s := &Scheduler{Target: target, Slots: slots}
+	s.queues[fresh] = newQueue(byAge)
+	s.queues[suspect] = newQueue(byStrikesPerEvent, byAge)
+	s.queues[isolated] = newQueue(byStrikesPerEvent, byStrikes)
+	s.queues[sleeping] = newQueue(byRetryTime)
+	return s
+}
+
+// Enqueue makes a channel wait for its next request. For a channel that already waits, it applies the new number of Events.
+func (s *Scheduler) Enqueue(now time.Time, c *Channel) {
+	if !c.Enqueued() {
+		s.tickets++
+		c.ticket = s.tickets
+	}
+	s.Withdraw(c)
+	c.queued = max(c.Events, 1)
+	switch h := c.history; {
+	case h == nil:
+		c.place = fresh
+	case now.Before(h.retryAt):
+		c.place = sleeping
+	case h.expedited: // it must not wait for the backoff of the isolated queue
+		c.place = suspect
+	default:
+		c.place = h.queue
+	}
+	s.queues[c.place].add(c)
+	if c.place == fresh {
+		s.freshEvents += c.queued
+	}
+}
+
+// Withdraw undoes Enqueue. The channel keeps its strikes.
+func (s *Scheduler) Withdraw(c *Channel) {
+	if !c.Enqueued() {
+		return
+	}
+	s.queues[c.place].remove(c)
+	if c.place == fresh {
+		s.freshEvents -= c.queued
+	}
+	c.place = nowhere
+}
+
+// Forget withdraws a channel and clears its strikes.
+func (s *Scheduler) Forget(c *Channel) {
+	s.Withdraw(c)
+	if c.history != nil && !c.history.parked {
+		s.failing--
+	}
+	c.history = nil
+}
+
+// Restore marks a new channel as parked, because an earlier leader has stored its events.
+func (s *Scheduler) Restore(now time.Time, c *Channel) {
+	c.history = &history{attempts: 2, failures: 1, alone: 1, strikes: 1, queue: isolated, overtakenAt: now.Add(-parkAfter), parked: true}
+}
+
+// Expedite ends the backoff of a channel, and lets an isolated one pass the others.
+func (s *Scheduler) Expedite(now time.Time, c *Channel) {
+	s.pacer.until = time.Time{}
+	if c.history == nil {
+		return
+	}
+	c.history.retryAt, c.history.expedited = time.Time{}, c.Isolated()
+	if c.Enqueued() {
+		s.Enqueue(now, c)
+	}
+}
+
+// Resume ends the pause that the target asked for, and the pacing after its failures.
+func (s *Scheduler) Resume() {
+	s.Target.Pause, s.pacer, s.isolatedFailures, s.isolatedUntil = health.Pause{}, pacer{}, 0, time.Time{}
+}
+
+// Request is a set of channels whose leading events are sent together. It is in flight until Scheduler.Done.
+type Request struct {
+	Parts []Part // oldest first
+	Full  bool   // the batch limit has cut it
+
+	queue   place
+	sentAt  time.Time
+	strikes float64
+	trial   bool // it follows a pause
+}
+
+// Part is one channel of a Request. The engine fills in the results.
+type Part struct {
+	Channel *Channel
+	Events  int // to send
+
+	Accepted int // events
+	Failed   int // events in the request that has failed
+}
+
+// Next returns a request that is due, or nil.
+func (s *Scheduler) Next(now time.Time) *Request {
+	for c := s.queues[sleeping].first(); c != nil && !now.Before(c.history.retryAt); c = s.queues[sleeping].first() {
+		s.Enqueue(now, c)
+	}
+	queue := s.lastQueue
+	for range 3 {
+		queue = queue%isolated + 1
+		if at, ok := s.opensAt(queue); ok && !now.Before(at) {
+			return s.begin(now, queue)
+		}
+	}
+	return nil
+}
+
+// opensAt returns when a queue may begin a request. ok is false if it is empty, or has to wait for a request in flight.
+func (s *Scheduler) opensAt(queue place) (at time.Time, ok bool) {
+	slots := s.Slots
+	if s.Throttled || s.Target.Pause.Open {
+		slots = min(slots, 1)
+	}
+	// Failing channels can hang until the timeout, so half of the slots are reserved for fresh ones.
+	retrySlotFree := s.inFlight[suspect]+s.inFlight[isolated] < max(slots/2, 1)
+	ok = s.queues[queue].size() > 0 && s.InFlight() < slots
+	at = s.pacer.until
+	switch queue {
+	case fresh:
+		if s.freshEvents < s.Target.Events.Current {
+			at = health.Later(at, s.LingerUntil)
+		}
+	case suspect:
+		ok = ok && retrySlotFree
+	case isolated:
+		at, ok = s.isolatedUntil, ok && retrySlotFree && s.inFlight[isolated] == 0
+	}
+	return health.Later(at, s.Target.Pause.Until), ok
+}
+
+// begin takes channels from a queue until the batch is full, or their strikes would exceed the tolerance.
+func (s *Scheduler) begin(now time.Time, queue place) *Request {
+	r := &Request{queue: queue, sentAt: now, trial: s.Target.Pause.Open}
+	limit, tolerated, size := s.Target.Events.Current, s.tolerance.at(now), 0
+	for c := s.queues[queue].first(); c != nil; c = s.queues[queue].first() {
+		events := min(c.queued, limit)
+		if c.SendsOne() || c.Solo {
+			events = 1
+		}
+		r.Full = size+events >= limit
+		if size > 0 && (size+events > limit || !r.admits(c, tolerated)) {
+			break
+		}
+		s.Withdraw(c)
+		r.Parts, r.strikes, size = append(r.Parts, Part{Channel: c, Events: events}), r.strikes+c.strikes(), size+events
+	}
+	slices.SortStableFunc(r.Parts, func(a, b Part) int { return byAge(a.Channel, b.Channel) }) // the same events make the same request
+	s.lastQueue = queue
+	s.queues[queue].nextOrder()
+	s.inFlight[queue]++
+	if queue != isolated {
+		s.pacer.sent(now)
+	}
+	return r
+}
+
+// admits reports whether a channel may join the others in a request.
+func (r *Request) admits(c *Channel, tolerated float64) bool {
+	first := r.Parts[0].Channel
+	if c.Solo || first.Solo {
+		return false
+	}
+	if r.queue == fresh {
+		return true
+	}
+	// A channel that gets new events probably works. It would fail again beside those that have had none.
+	muchLessActive := r.queue == suspect && c.rank() > (2-rounding)*tolerated*first.rank()
+	return r.strikes+c.strikes() <= tolerated+rounding && !muchLessActive
+}
+
+// Deadline returns when Next may have a request without another call, or zero. Call it after Next has returned nil.
+func (s *Scheduler) Deadline() (deadline time.Time) {
+	if c := s.queues[sleeping].first(); c != nil {
+		deadline = c.history.retryAt
+	}
+	for queue := fresh; queue <= isolated; queue++ {
+		if at, ok := s.opensAt(queue); ok {
+			deadline = health.Sooner(deadline, at)
+		}
+	}
+	return deadline
+}
+
+// NextAttempt returns the earliest time at which a channel that has failed is sent again.
+func (s *Scheduler) NextAttempt(now time.Time, c *Channel) time.Time {
+	at := health.Later(now, s.Target.Pause.Until)
+	if h := c.history; c.Isolated() && !h.expedited {
+		at = health.Later(at, health.Later(h.retryAt, s.isolatedUntil))
+	}
+	return at
+}
+
+// InFlight returns the number of requests.
+func (s *Scheduler) InFlight() int {
+	return s.inFlight[fresh] + s.inFlight[suspect] + s.inFlight[isolated]
+}
+
+// Len returns the number of enqueued channels.
+func (s *Scheduler) Len() (n int) {
+	for p := fresh; p <= sleeping; p++ {
+		n += s.queues[p].size()
+	}
+	return n
+}
+
+// Accepts returns how many requests the target has accepted.
+func (s *Scheduler) Accepts() uint64 { return s.accepts }
+
+// HasFresh reports whether a fresh channel waits.
+func (s *Scheduler) HasFresh() bool { return s.freshEvents > 0 }
+
+// Failing reports whether events wait after a failure that no parked channel explains.
+func (s *Scheduler) Failing() bool { return s.failing > 0 || s.lastFailed && s.Len()+s.InFlight() > 0 }

@@ -1,0 +1,22 @@
+# Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
+- name: false alarms do not raise the tolerance
+  file: tolerance.go
+  old: 'if f.open == 0 {'
+  new: 'if f.open < 0 {'
+  run: TestReceivers/limit_2_429
+  in: ./transport/dispatch/events
+  says: was late by
+- name: a batch that keeps failing is never split
+  file: result.go
+  old: 'h.strikes += weight / float64(len(failed))'
+  new: ''
+  run: TestReceivers/30_bad_503
+  in: ./transport/dispatch/events
+  says: did not arrive
+- name: failed requests are not paced
+  file: result.go
+  old: 's.pacer.failed(now, r.sentAt, err, jitter)'
+  new: ''
+  run: TestReceivers/outage_45s_refused
+  in: ./transport/dispatch/events
+  says: too many requests
