@@ -235,7 +235,7 @@ apps:
       # Generate one with: echo whsec_$(openssl rand -base64 24)
       # secrets: [whsec_…]
 
-      # A channel always uses the same lane, and each lane has one request in flight, so each channel's events stay in order.
+      # A channel is in only one request at a time, so its events stay in order.
       lanes: 8                   # concurrent requests, 1 to 256; with 1, all events stay in order
       batch_size: 100            # events per request, 1 to 1000; messages from one publish stay together
       linger: 5ms                # how long to wait for more events; at this default, state events do not wait
