@@ -307,7 +307,7 @@ func (s *State) update(g *group, c *Command) error {
 			if r.Blocked && c.Level7 {
 				t.Blocked = r.Token
 			}
-			r.Outcome, r.Error, r.Settled = cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), r.Settled && w.finishes()
+			r.Outcome, r.Error, r.Settled = cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), c.settles(r) && w.finishes()
 			s.release(g, t, r, c.TimeMs)
 		}
 	}

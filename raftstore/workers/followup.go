@@ -39,10 +39,16 @@ func (t *task) failsAnswer(r Release) bool {
 	return t.Unanswered && t.worker.finishes() && !r.Settled && t.kind() != finalRun
 }
 
+// settles reports whether a release shows that no message is left. A worker that has not read yet cannot know that of a failed job, because
+// its handler may have failed before the loop.
+func (c *Command) settles(r Release) bool {
+	return r.Settled && (c.Reads || r.Outcome != OutcomeFailed)
+}
+
 // noteReads applies what a worker has declared about its handler. The group keeps that when the worker is lost, because a new process
 // learns it only from its first job. A handler that completes a job without reading has replaced the one that did.
 func (g *group) noteReads(c *Command) {
-	settles := slices.ContainsFunc(c.Releases, func(r Release) bool { return r.Settled })
+	settles := slices.ContainsFunc(c.Releases, c.settles)
 	switch {
 	case c.FinishMs == 0:
 	case c.Reads:

@@ -58,6 +58,14 @@ func TestFollowUpReplacesAJobThatEndsEarly(t *testing.T) {
 			w.vacate(a)
 			w.must(Command{Op: OpJoin, Worker: "new", Capacity: 3, FinishMs: testFinishMs})
 		}, "final_running new"},
+		"a new process that fails before it reads": {func(w *world) {
+			w.lose("one")
+			w.lose("two")
+			w.vacate(a)
+			w.must(Command{Op: OpJoin, Worker: "new", Capacity: 3, FinishMs: testFinishMs})
+			w.endReading(a, "final_running new", Release{Outcome: OutcomeFailed, Settled: true}, false)
+			w.joinReader("one")
+		}, "final_running one"},
 		"an older worker beside a full one": {func(w *world) {
 			w.occupy("feed:b", "feed:c", "feed:d", "feed:e", "feed:f")
 			w.vacate(a)
