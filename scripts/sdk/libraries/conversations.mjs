@@ -59,7 +59,9 @@ export const limitOfAbsence = (scene) => withAgents(scene, { VACATED_MS: '15000'
   await away.leave();
   await away.expect('stuck failed timeout', 'queued failed timeout');
   long.end('b');
-  (await agent.called('next')).end('c');
+  const next = await agent.called('next');
+  assert.ok(!agent.worker.lines.includes(back.name), 'a waiting question was left to a new job, for which it may have expired');
+  next.end('c');
   await back.expect('long complete ab', 'next complete c');
   assert.deepEqual(agent.calls.sort(), ['long', 'next', 'stuck']);
   await back.channel.detach();

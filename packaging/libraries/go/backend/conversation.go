@@ -120,10 +120,6 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 	defer c.cluster.detach(r)
 	for more := true; more && err == nil && !c.stopped(); {
 		occupancy := c.vacancy.state.Load()
-		if occupancy == reoccupied {
-			c.stop(ErrVacated)
-			break
-		}
 		if c.unsaved && !time.Now().Before(c.saveAt) {
 			err = c.write("save", payload{})
 			continue
@@ -144,7 +140,7 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 			c.position.After, c.unsaved = item.Serial, true
 		case status.live && c.position.Question != "":
 			err = c.forgetQuestion()
-		case status.live && occupancy == vacant:
+		case status.live && occupancy != occupied:
 			c.stop(ErrVacated)
 		case status.live && c.assignment.FinalRun:
 			return nil

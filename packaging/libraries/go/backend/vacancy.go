@@ -15,7 +15,7 @@ const (
 const (
 	occupied   int32 = iota
 	vacant           // the job stops when it has handled all messages
-	reoccupied       // the job stops after its current message, and a new job continues
+	reoccupied       // likewise, but without a limit, and a new job continues
 )
 
 // vacancy decides when a job stops whose channel was vacated. A job with a loop over its messages first finishes them.

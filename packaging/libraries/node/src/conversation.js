@@ -111,7 +111,7 @@ export class Conversation {
    */
   async #next(inbox) {
     const { vacancy } = this.#run;
-    while (!this.#stopped && vacancy.state !== 'reoccupied') {
+    while (!this.#stopped) {
       if (inbox.refusal) throw inbox.refusal;
       if (this.#unsaved && performance.now() >= this.#saveAt) {
         await this.#write({ op: 'save' });
@@ -124,7 +124,7 @@ export class Conversation {
         this.#unsaved = true;
       } else if (inbox.live && this.#position.question) {
         await this.#dropQuestion('expired');
-      } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state === 'vacant')) {
+      } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state !== 'occupied')) {
         break;
       } else {
         this.#suspect &&= !inbox.live;

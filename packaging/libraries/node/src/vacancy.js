@@ -2,7 +2,7 @@
 
 export class Vacancy {
   /**
-   * A vacant job stops when it has handled all messages. A reoccupied one stops after its current message, and a new job continues.
+   * A vacant job stops when it has handled all messages. So does a reoccupied one, which has no limit, and a new job continues.
    * @type {'occupied' | 'vacant' | 'reoccupied'}
    */
   state = 'occupied';

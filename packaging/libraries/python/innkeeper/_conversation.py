@@ -102,7 +102,7 @@ class Conversation:
         return stops
 
     async def _next(self, inbox: Inbox) -> Message | None:
-        while not self._stopped and self._run.vacancy.state != "reoccupied":
+        while not self._stopped:
             if inbox.refusal:
                 raise inbox.refusal
             if self._unsaved and time.monotonic() >= self._save_at:
@@ -115,7 +115,7 @@ class Conversation:
                 self._position["after"], self._unsaved = item["serial"], True
             elif inbox.live and self._position.get("question"):
                 await self._drop_question("expired")
-            elif inbox.live and (self._run.vacancy.state == "vacant" or self._run.ends_when_idle()):
+            elif inbox.live and (self._run.vacancy.state != "occupied" or self._run.ends_when_idle()):
                 break
             else:
                 self._suspect &= not inbox.live

@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 class Vacancy:
     def __init__(self, run: "Run") -> None:
         self.state: Literal["occupied", "vacant", "reoccupied"] = "occupied"
-        """A vacant job stops when it has handled all messages. A reoccupied one stops after its current message; a new job continues."""
+        """A vacant job stops when it has handled all messages. So does a reoccupied one, which has no limit; a new job continues."""
         self.expired = False
         """The job was stopped by its limit."""
         self._run = run
