@@ -159,3 +159,16 @@ func TestEveryVisitIsSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestFinishingJobsCountForAutoscalers(t *testing.T) {
+	w := newReadingWorld(t, "one")
+	w.occupy("feed:a")
+	w.vacate("feed:a")
+	if g, _ := w.Group("app", "g"); g.Assigned != 1 || g.Total != 1 {
+		t.Errorf("while a job finishes, %d channels are assigned, and the total is %d", g.Assigned, g.Total)
+	}
+	w.endReading("feed:a", "stopping one", Release{Settled: true}, true)
+	if g, _ := w.Group("app", "g"); g.Total != 0 {
+		t.Errorf("after its release, the total is %d", g.Total)
+	}
+}

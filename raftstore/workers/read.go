@@ -51,7 +51,7 @@ type Group struct {
 	// LimitedBy is the scope, such as app/demo, whose limit on assignments makes channels wait.
 	LimitedBy string `json:"limited_by,omitempty"`
 
-	FinalRuns      int    `json:"final_runs,omitempty"`      // the part of Total that is vacant
+	FinalRuns      int    `json:"final_runs,omitempty"`      // the part of Total that is final runs and follow-up jobs
 	FailingWorkers int    `json:"failing_workers,omitempty"` // the part of Workers that gets only trials
 	FailedSaves    uint64 `json:"failed_saves,omitempty"`    // the part of Failed that happened while stopping or in a final run
 
@@ -70,6 +70,9 @@ func (g *group) summary() Group {
 	finalsWaiting := g.counts[FinalWaiting] + g.counts[FinalBackoff]
 	sum.Assigned, sum.Waiting = sum.Assigned+g.counts[FinalRunning], sum.Waiting+finalsWaiting
 	sum.FinalRuns, sum.FailedSaves = g.counts[FinalRunning]+finalsWaiting, g.FailedSaves
+	if g.Reads { // such a job can answer for minutes after its channel was vacated, so an autoscaler must keep its worker
+		sum.Assigned += g.counts[Stopping]
+	}
 	sum.ErasedVersion = g.ErasedVersion
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
