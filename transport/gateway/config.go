@@ -16,6 +16,7 @@ import (
 	"innkeeper/transport/telemetry/console"
 	"innkeeper/transport/telemetry/tracing"
 	"innkeeper/transport/web/arrivals"
+	"innkeeper/transport/web/forwarded"
 	"innkeeper/transport/web/standing"
 	"innkeeper/transport/ws"
 )
@@ -55,6 +56,11 @@ type Config struct {
 	ReconnectGrace time.Duration
 	// LossGrace returns how long a channel waits for a client that has lost its connection. It must not block. Optional.
 	LossGrace func(app, channel string) time.Duration
+	// VacateDelay returns a channel's vacate delay. It must not block. If it is nil, channels do not wait for the first clients that a
+	// failing proxy disconnects.
+	VacateDelay func(app, channel string) time.Duration
+	// TrustedProxies is the list whose Handler and Headers the requests have passed, if any.
+	TrustedProxies forwarded.Trusted
 	// StreamLifetime is the longest time for which a stream stays open if its client cannot answer pings. 0 means no limit.
 	StreamLifetime time.Duration
 

@@ -23,10 +23,13 @@ type Conn struct {
 	link         link
 	format       *Format
 	handler      Handler // may be nil for a stream
+	proxy        *proxy  // nil for a direct connection
 	openedMs     int64
 	graceMs      int32 // Handshake.PresenceGrace
 	openedFenced bool  // the node had no lease when the request was authenticated
 	noResume     bool
+
+	goingAway bool // see ending; owned like closeFrame
 
 	// input is held while the Handler or a function passed to Do runs.
 	input      sync.Mutex
@@ -105,6 +108,7 @@ func (c *Conn) open(h *Handshake, r *http.Request) {
 	defer c.input.Unlock()
 	defer c.link.opened()
 	c.g.counters.connects.Add(1)
+	c.proxy = c.g.hub.proxies.add(&c.g.cfg, r)
 	// From here on, a fence or drain that login does not see will find the connection in the table.
 	c.g.conns.add(c, h.Ping)
 	if h.LoginTimeout > 0 {

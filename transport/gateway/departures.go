@@ -27,6 +27,8 @@ type departedClient struct {
 	members    []frame.DepartedMember
 }
 
+func (c *departedClient) empty() bool { return !c.attached && len(c.members) == 0 }
+
 // report describes the departures for a registration with a version: the new ones, or all for a snapshot. It returns nil if there are none.
 func (d *departures) report(version uint64, snapshot bool) (r *frame.Departures) {
 	if d == nil {
@@ -63,26 +65,50 @@ type departureTracker struct {
 // add records an attachment that is about to be removed. It reports whether the attachment's members stay present as placeholders, which
 // keeps clients that see users instead of connections from noticing the reconnect.
 func (t *departureTracker) add(a *attachment, grace time.Duration) (placeholder bool) {
-	ch := a.channel
-	if ch == nil || grace <= 0 {
+	if a.channel == nil || grace <= 0 {
 		return false
 	}
-	counts := a.granted.counts()
-	one := departedClient{deadline: time.Now().Add(grace), attached: counts[frame.Connections] > 0, subscriber: counts[frame.Subscribers] > 0}
-	if o := ch.presence[a.conn.session.id]; o != nil && o.conn == a.conn && a.has(frame.ModePresence) && a.use.withPresence == 1 {
-		var connID string
+	var connID string
+	if o := departingMembers(a); o != nil {
 		if placeholder = a.conn.noResume && a.entered && (a.granted.foldsUsers() || a.granted.hidden()); placeholder {
 			connID, o.grace = o.connID, min(grace, placeholderGrace)
 		}
+	}
+	one := describeDeparture(a, connID)
+	one.deadline = time.Now().Add(grace)
+	t.report(a.channel, one)
+	return placeholder && !one.empty()
+}
+
+// departingMembers returns the members that leave with an attachment, or nil.
+func departingMembers(a *attachment) *presenceOwner {
+	o := a.channel.presence[a.conn.session.id]
+	lastWithPresence := a.has(frame.ModePresence) && a.use.withPresence == 1
+	if o == nil || o.conn != a.conn || !lastWithPresence {
+		return nil
+	}
+	return o
+}
+
+// describeDeparture describes an attachment that is about to be removed, except for the deadline. placeholder is as in frame.DepartedMember.
+func describeDeparture(a *attachment, placeholder string) departedClient {
+	counts := a.granted.counts()
+	one := departedClient{attached: counts[frame.Connections] > 0, subscriber: counts[frame.Subscribers] > 0}
+	if o := departingMembers(a); o != nil {
 		for _, clientID := range slices.Sorted(maps.Keys(o.members)) {
 			one.members = append(one.members, frame.DepartedMember{ClientID: clientID})
 		}
 		for i := range o.entered {
-			one.members = append(one.members, frame.DepartedMember{ClientID: o.entered[i].ClientID, Placeholder: connID})
+			one.members = append(one.members, frame.DepartedMember{ClientID: o.entered[i].ClientID, Placeholder: placeholder})
 		}
 	}
-	if !one.attached && len(one.members) == 0 {
-		return false
+	return one
+}
+
+// report includes a departure in the channel's next registration.
+func (t *departureTracker) report(ch *localChannel, one departedClient) {
+	if one.empty() {
+		return
 	}
 	if ch.departures == nil {
 		if ch.departures = new(departures); t.waiting == nil {
@@ -91,7 +117,6 @@ func (t *departureTracker) add(a *attachment, grace time.Duration) (placeholder 
 		t.waiting[ch] = struct{}{}
 	}
 	ch.departures.list = append(ch.departures.list, one)
-	return placeholder
 }
 
 // answered drops the departures in the registrations up to a version.

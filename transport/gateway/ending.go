@@ -1,6 +1,10 @@
 package gateway
 
-import "time"
+import (
+	"time"
+
+	"innkeeper/transport/ws"
+)
 
 const (
 	// streamRenewalGrace replaces a longer Config.ReconnectGrace for a stream that has reached its lifetime. Such a client reconnects
@@ -16,6 +20,8 @@ const (
 type ending struct {
 	reason      CloseReason
 	closeFrame  bool          // the client has sent a WebSocket close frame
+	goingAway   bool          // that frame has a status that proxies also send; see proxyCloseStatus
+	proxyFailed bool          // a proxyFailure covers the ending
 	pongOverdue bool          // the client's script has had time to answer the latest heartbeat, and has not
 	socketAlive bool          // the client's WebSocket has answered since that heartbeat
 	keptWaiting bool          // the node has no lease, or was slow to answer an attach
@@ -38,7 +44,7 @@ func (e ending) wait(reconnectGrace time.Duration) returnWait {
 	case CloseLifetime:
 		return returnWait{grace: min(reconnectGrace, streamRenewalGrace), lost: true, elapsed: e.silence}
 	case CloseGone, CloseLeft:
-		if e.keptWaiting {
+		if e.keptWaiting || e.proxyFailed {
 			return returnWait{grace: reconnectGrace, lost: true}
 		}
 		// An SDK that has timed out also sends a close frame, but has then missed a heartbeat. Ably's send DISCONNECT first.
@@ -53,6 +59,17 @@ func (e ending) wait(reconnectGrace time.Duration) returnWait {
 	return returnWait{}
 }
 
+// abrupt reports whether a connection has ended without its protocol's own goodbye, as it does when its proxy stops. One such ending
+// says nothing about the proxy; proxyTally decides.
+func (e ending) abrupt() bool { return e.reason == CloseGone && (!e.closeFrame || e.goingAway) }
+
+// proxyCloseStatus reports whether a proxy may have sent a close frame in a client's name. Caddy sends "going away", as a browser does
+// for a closed tab. The codes from 1011 to 1014 describe a server's trouble. SDKs disconnect with 1000 or without a status.
+func proxyCloseStatus(status uint16) bool {
+	const internalError, badGateway = 1011, 1014
+	return status == ws.StatusGoingAway || status >= internalError && status <= badGateway
+}
+
 // on returns how long a channel waits from now on.
 func (w returnWait) on(cfg *Config, key channelKey) time.Duration {
 	if !w.lost || cfg.LossGrace == nil {
@@ -65,7 +82,7 @@ func (w returnWait) on(cfg *Config, key channelKey) time.Duration {
 func endingOf(c *Conn) ending {
 	now := time.Now()
 	e := ending{
-		reason: c.closeReason(), closeFrame: c.closeFrame, pongOverdue: c.liveness.pong.overdue(),
+		reason: c.closeReason(), closeFrame: c.closeFrame, goingAway: c.goingAway, pongOverdue: c.liveness.pong.overdue(),
 		keptWaiting: c.g.hub.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
 		silence:     c.heardAt.age(now),
 	}

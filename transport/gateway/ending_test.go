@@ -19,6 +19,8 @@ func TestEndingsAreClassified(t *testing.T) {
 		"echoed close frame":        {ending{reason: CloseDrained, closeFrame: true}, reconnect, reconnect},
 		"close after a slow attach": {ending{reason: CloseGone, closeFrame: true, keptWaiting: true}, reconnect, loss},
 		"close after a timeout":     {ending{reason: CloseGone, closeFrame: true, pongOverdue: true}, 0, loss},
+		"closed tab":                {ending{reason: CloseGone, closeFrame: true, goingAway: true}, 0, 0},
+		"close frame of a proxy":    {ending{reason: CloseGone, closeFrame: true, goingAway: true, proxyFailed: true}, reconnect, loss},
 		"DISCONNECT":                {ending{reason: CloseLeft}, 0, loss},
 		"broken socket":             {ending{reason: CloseGone, silence: time.Hour}, 0, loss},
 		"missed ping":               {ending{reason: CloseNoPong, silence: silence}, 0, loss - silence},

@@ -71,7 +71,7 @@ func (s *httpStream) finish() {
 
 type socketKey struct{}
 
-// WithSocket keeps a connection's socket in the context of its requests, for Acknowledged. It is meant for http.Server.ConnContext.
+// WithSocket keeps a connection's socket in the context of its requests, for Acknowledged and to identify proxies. It is meant for http.Server.ConnContext.
 func WithSocket(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, socketKey{}, c)
 }

@@ -70,6 +70,7 @@ type hub struct {
 	flow     flowControl
 
 	sharedCounts sharedCounts
+	proxies      proxyTable
 
 	fenced     atomic.Bool // the node has no lease; see Gateway.Fence
 	partitions atomic.Int64
@@ -173,11 +174,12 @@ func (h *hub) enqueue(r *request, inline bool) bool {
 }
 
 // connectionClosed removes the attachments of a closed connection.
-func (h *hub) connectionClosed(attachments []*attachment, end ending) {
+func (h *hub) connectionClosed(c *Conn, attachments []*attachment) {
+	end := endingOf(c)
+	abrupt := h.leaveProxy(c, end)
 	if len(attachments) == 0 {
 		return
 	}
-	reason, wait := end.reason, end.wait(h.cfg.ReconnectGrace)
 	byShard := make([][]*attachment, len(h.shards))
 	for _, a := range attachments {
 		i := ring.Partition(a.hash, len(h.shards))
@@ -187,11 +189,41 @@ func (h *hub) connectionClosed(attachments []*attachment, end ending) {
 		if len(list) == 0 {
 			continue
 		}
-		h.push(list[0].hash, func(s *shard) {
-			for _, a := range list {
-				placeholder := s.departures.add(a, wait.on(h.cfg, a.key))
-				s.attacher.remove(a, placeholder || !a.conn.noResume && reason.keepsMembers())
-			}
-		})
+		h.push(list[0].hash, func(s *shard) { removeClosed(s, h.cfg, list, end, abrupt) })
+	}
+}
+
+// leaveProxy counts the end of a connection for its proxy, and informs the shards if that has failed. It returns nil unless the
+// connection has a proxy and has ended abruptly.
+func (h *hub) leaveProxy(c *Conn, end ending) *abruptEnd {
+	p := c.proxy
+	if p == nil {
+		return nil
+	}
+	now, failed := h.proxies.remove(h.cfg, c, end.abrupt())
+	if !end.abrupt() {
+		return nil
+	}
+	if failed {
+		extendWaits := task(func(s *shard) { s.proxied.proxyFailed(p, proxyFailure{now.UnixMilli()}) })
+		for _, s := range h.shards {
+			s.queue.push(command{payload: extendWaits})
+		}
+	}
+	return &abruptEnd{proxy: p, openedMs: c.openedMs, at: now}
+}
+
+// removeClosed removes a shard's attachments of a closed connection. It reads the proxy's failure on the shard, so a failure is either
+// seen here or reaches proxyDepartures after these attachments.
+func removeClosed(s *shard, cfg *Config, list []*attachment, end ending, abrupt *abruptEnd) {
+	end.proxyFailed = abrupt != nil && abrupt.coveredBy(abrupt.proxy.failure())
+	wait := end.wait(cfg.ReconnectGrace)
+	for _, a := range list {
+		grace := wait.on(cfg, a.key)
+		placeholder := s.departures.add(a, grace)
+		if abrupt != nil {
+			s.proxied.add(a, *abrupt, grace)
+		}
+		s.attacher.remove(a, placeholder || !a.conn.noResume && end.reason.keepsMembers())
 	}
 }

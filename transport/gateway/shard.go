@@ -42,6 +42,7 @@ type shard struct {
 	partitions partitionTable
 	channels   channelRegistry
 	departures departureTracker
+	proxied    proxyDepartures
 	sequencer  sequencer
 	sender     sender
 	requests   requestTracker
@@ -68,6 +69,7 @@ func newShard(h *hub, index int) *shard {
 	}
 	s.channels = channelRegistry{hub: h, partitions: &s.partitions}
 	s.departures = departureTracker{channels: &s.channels}
+	s.proxied = proxyDepartures{cfg: h.cfg, channels: &s.channels, departures: &s.departures}
 	s.sender = sender{hub: h, sequencer: &s.sequencer}
 	s.requests = requestTracker{hub: h, partitions: &s.partitions, channels: &s.channels, sender: &s.sender, byID: map[uint64]*request{}}
 	s.requests.reads.queues = map[readKey]*readQueue{}
@@ -236,7 +238,7 @@ func (s *shard) flush(writes int) (more bool) {
 	s.channels.flush()
 	more = s.sender.flush(writes)
 	pending := len(s.requests.byID) + len(s.attacher.deadlines) + len(s.members.postponed) + len(s.replayer.postponed) + len(s.replayer.pacer.sent) + len(s.throttle.pauses)
-	if pending+len(s.departures.waiting) > 0 && !s.ticking {
+	if pending+len(s.departures.waiting)+len(s.proxied.undecided) > 0 && !s.ticking {
 		s.ticking = true
 		s.timer.Reset(tickEvery)
 	}
@@ -247,6 +249,7 @@ func (s *shard) tick(now time.Time) {
 	s.ticking = false
 	s.attacher.tick(now)
 	s.departures.tick(now)
+	s.proxied.tick(now)
 	s.throttle.tick(now)
 	s.members.tick()
 	s.replayer.tick()

@@ -87,7 +87,9 @@ func (l *socketLink) HandleEnd(err error) {
 	case ws.ErrExpandsTooMuch:
 		c.fail(CloseProtocol, errcode.Errorf(errcode.TooLarge, "a frame exceeds the limit of %d bytes after decompression", l.socket.MaxDecompressedSize()))
 	}
-	_, c.closeFrame = err.(*ws.CloseError)
+	if frame, ok := err.(*ws.CloseError); ok {
+		c.closeFrame, c.goingAway = true, proxyCloseStatus(frame.Status)
+	}
 	if r := c.rollup(); r != nil {
 		r.do(c.FlushAppends) // the client may never return to repeat them
 	}

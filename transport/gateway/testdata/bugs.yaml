@@ -59,3 +59,24 @@
   new: "c.fetchAfter(r, r.Epoch, min(r.Offset+1, top.offset))\n"
   run: TestDialectFailovers
   want: G7
+- name: clients that reconnect count towards the failure of their proxy
+  file: proxyfailure.go
+  old: 'openedMs <= c.startMs {'
+  new: 'true {'
+  run: TestOrdinaryEndingsAreNotBlamedOnAProxy
+  in: ./transport/gateway
+  says: the proxy is blamed for a client that reconnects
+- name: the failure of a proxy does not cover the endings before the majority
+  file: proxyfailure.go
+  old: 'distance <= proxyWindow.Milliseconds()'
+  new: 'distance <= proxyWindow.Milliseconds() && endedMs >= f.atMs'
+  run: TestFailureOfAProxyCoversItsEarliestEndings
+  in: ./transport/gateway
+  says: does not cover
+- name: owners do not expect the first clients of a failing proxy
+  file: proxydepartures.go
+  old: 't.departures.report(a.channel, client)'
+  new: '_ = client'
+  run: TestChannelsWaitForTheClientsOfAFailedProxy
+  in: ./cmd/node/wholenode
+  says: vacated on presence:early0 came after

@@ -8,6 +8,7 @@
 //
 // trusted.go, then client.go, which decides and does no I/O; [Trusted.Handler] applies it to requests and to the
 // connections that are upgraded, [Trusted.Headers] to what events show, [Trusted.Listener] reads the PROXY protocol.
+// [Trusted.Proxy] identifies the proxy of a request, whether or not it is trusted.
 //
 // # Goroutines, failure
 //

@@ -34,7 +34,7 @@ func (t Trusted) Headers(next http.Handler) http.Handler {
 		if node, ok := parseNode(client); ok {
 			client = node.Addr().String()
 		}
-		r = r.WithContext(r.Context())
+		r = r.WithContext(rememberHeader(w, r))
 		r.Header = maps.Clone(r.Header)
 		r.Header.Set("X-Forwarded-For", client)
 		r.Header.Del("Forwarded")

@@ -25,6 +25,8 @@ type Session struct {
 	Close func()
 	// Goodbye ends a WebSocket connection with a close frame. It is nil for other entries.
 	Goodbye func()
+	// GoAway is Goodbye with the status 1001, which closed tabs and some proxies send.
+	GoAway func()
 	// CloseCode is the code in the WebSocket's close frame, or 0. It is set before the last message, which starts with EndPrefix.
 	CloseCode int
 
@@ -148,6 +150,7 @@ func (a *App) Dial(path string, silent bool, header ...string) (*Session, error)
 	})
 	s.Close = func() { socket.CloseNow() }
 	s.Goodbye = func() { socket.Close(websocket.StatusNormalClosure, "") }
+	s.GoAway = func() { socket.Close(websocket.StatusGoingAway, "") }
 	s.Send = func(message string) error { return socket.Write(a.Context, websocket.MessageText, []byte(message)) }
 	return s, nil
 }

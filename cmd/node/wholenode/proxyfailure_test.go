@@ -1,0 +1,154 @@
+package wholenode
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
+)
+
+var connectionEntries = slices.Concat(socketEntries, []string{
+	"ably/comet", "ably/sse", "centrifugo/sse", "centrifugo/http_stream", "centrifugo/uni_sse", "centrifugo/uni_http_stream", "centrifugo/uni_websocket",
+})
+
+// forwarding adds a forwarding header to each request.
+type forwarding struct{ http.RoundTripper }
+
+func (f forwarding) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("X-Forwarded-For", "203.0.113.5, 10.9.0.1")
+	return f.RoundTripper.RoundTrip(r)
+}
+
+// from returns a view of an app whose clients reach the nodes from an address. kill breaks all of their connections.
+func from(app *nodetest.App, ip string, withHeader bool) (view *nodetest.App, kill func()) {
+	host := app.Network.Host(ip)
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, addr) }
+	var transport http.RoundTripper = &http.Transport{DialContext: dial, DisableKeepAlives: true}
+	if withHeader {
+		transport = forwarding{transport}
+	}
+	view = app.On(0)
+	view.HTTP = &http.Client{Transport: transport}
+	view.Context, kill = context.WithCancel(app.Context)
+	return view, kill
+}
+
+// openRooms connects one client for each WebSocket entry, each to the channel prefix plus its index.
+func openRooms(app *nodetest.App, prefix string) (sessions []*nodetest.Session) {
+	for i, entry := range socketEntries {
+		sessions = append(sessions, app.MustOpen(entry, nodetest.Ann, fmt.Sprint(prefix, i)))
+	}
+	return sessions
+}
+
+// expectRooms waits for vacated on the channels of openRooms.
+func (e *endings) expectRooms(prefix string, since time.Time, after time.Duration) {
+	e.app.T.Helper()
+	for i := range socketEntries {
+		e.expect("vacated", fmt.Sprint(prefix, i), since, after, after)
+	}
+}
+
+func TestChannelsWaitForTheClientsOfAFailedProxy(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
+		app, small := c.App().CreateWithAllDialects(), c.App().CreateWithAllDialects()
+		events, smallEvents := watchEndings(app), watchEndings(small)
+		proxy, kill := from(app, "10.9.0.1", true)
+		smallProxy, killSmall := from(small, "10.9.0.1", true)
+		otherProxy, _ := from(app, "10.9.0.2", true)
+		forger, _ := from(app, "10.9.0.3", true)
+		for i, entry := range connectionEntries {
+			proxy.On(i%2).MustOpen(entry, nodetest.Ann, fmt.Sprint("presence:left", i), fmt.Sprint("presence:back", i))
+		}
+		smallProxy.MustOpen("pusher/websocket", nodetest.Ann, "presence:only")
+		early := slices.Concat(openRooms(proxy, "presence:early"), openRooms(proxy, "private:quick"))
+		openRooms(proxy, "private:more")
+		openRooms(proxy, "private:more")
+		elsewhere := openRooms(otherProxy, "private:elsewhere")
+		for range 10 {
+			openRooms(forger, "private:forged")
+		}
+		time.Sleep(time.Second)
+
+		began := time.Now()
+		for _, s := range early { // a minority, whose endings look like those of closed tabs
+			s.GoAway()
+		}
+		time.Sleep(500 * time.Millisecond)
+		quick := openRooms(app.On(2), "private:quick") // back before the majority is known
+		time.Sleep(time.Until(began.Add(1500 * time.Millisecond)))
+		killed := time.Now()
+		kill()
+		killSmall()
+		elsewhere[0].Close()
+		events.expect("vacated", "private:elsewhere0", killed, defaultVacateDelay, defaultVacateDelay)
+
+		time.Sleep(30 * time.Second)
+		returned := time.Now()
+		for _, s := range quick {
+			s.Goodbye()
+		}
+		for i := range connectionEntries {
+			app.On(2).MustOpen("pusher/websocket", nodetest.Ann, fmt.Sprint("presence:back", i)).Goodbye()
+		}
+		events.expectRooms("private:quick", returned, defaultVacateDelay)
+		for i := range connectionEntries {
+			events.expect("vacated", fmt.Sprint("presence:back", i), returned, defaultVacateDelay, defaultVacateDelay+time.Second)
+		}
+		for i := range socketEntries {
+			events.expect("member_removed", fmt.Sprint("presence:back", i), returned, defaultVacateDelay, defaultVacateDelay+time.Second)
+		}
+		events.expectRooms("presence:early", began, defaultReconnectGrace)
+		for i := range socketEntries {
+			events.expect("member_removed", fmt.Sprint("presence:early", i), began, defaultReconnectGrace, defaultReconnectGrace)
+			events.expect("member_removed", fmt.Sprint("presence:left", i), killed, defaultReconnectGrace, defaultReconnectGrace)
+		}
+		for i := range connectionEntries {
+			events.expect("vacated", fmt.Sprint("presence:left", i), killed, defaultReconnectGrace, defaultReconnectGrace+2*time.Second) // a poll lingers
+		}
+		smallEvents.expect("vacated", "presence:only", killed, defaultReconnectGrace, defaultReconnectGrace)
+	})
+}
+
+func TestOnlyAFailedProxyPostponesEvents(t *testing.T) {
+	options := nodetest.Options{Configure: func(cfg *config.Config) { cfg.Node.TrustedProxies = []string{"10.9.0.1"} }}
+	nodetest.Run(t, options, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		app.Change("POST", "/namespaces", `{"id":"presence","vacated_delay":"1s"}`)
+		events := watchEndings(app)
+		trusted, killTrusted := from(app, "10.9.0.1", false)
+		polite, _ := from(app, "10.9.0.2", true)
+		direct, killDirect := from(app, "10.9.0.3", false)
+		forger, killForger := from(app, "10.9.0.4", true)
+		openRooms(trusted, "private:trusted")
+		alone := trusted.MustOpen("pusher/websocket", nodetest.Ann, "private:alone", "presence:alone")
+		goodbyes := openRooms(polite, "private:goodbye")
+		openRooms(direct, "private:direct")
+		openRooms(forger, "private:forged")
+
+		began := time.Now()
+		alone.Close()
+		for _, s := range goodbyes {
+			s.Goodbye()
+		}
+		killDirect()
+		killForger()
+		events.expect("vacated", "presence:alone", began, time.Second, time.Second)
+		events.expect("member_removed", "presence:alone", began, time.Second, time.Second)
+		events.expect("vacated", "private:alone", began, defaultVacateDelay, defaultVacateDelay)
+		events.expectRooms("private:goodbye", began, defaultVacateDelay)
+		events.expectRooms("private:direct", began, defaultVacateDelay)
+
+		killed := time.Now()
+		killTrusted()
+		events.expectRooms("private:forged", began, defaultReconnectGrace)
+		events.expectRooms("private:trusted", killed, defaultReconnectGrace)
+	})
+}

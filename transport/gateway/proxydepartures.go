@@ -1,0 +1,128 @@
+package gateway
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// undecidedFor is how long the departure of a client may still be attributed to its proxy. It allows for delays on the way to the owner.
+	undecidedFor = proxyWindow + 500*time.Millisecond
+	// maxUndecidedBytes bounds a shard's undecided departures. Further ones count as they would without a proxy.
+	maxUndecidedBytes = 64 << 20
+)
+
+// abruptEnd describes a connection through a proxy that has ended without its protocol's goodbye.
+type abruptEnd struct {
+	proxy    *proxy
+	openedMs int64
+	at       time.Time
+}
+
+func (e abruptEnd) coveredBy(f proxyFailure) bool { return f.covers(e.openedMs, e.at.UnixMilli()) }
+
+// undecidedDeparture is an attachment that ended abruptly before its proxy was known to have failed.
+type undecidedDeparture struct {
+	abruptEnd
+	key    channelKey
+	hash   uint64
+	connID string
+	client departedClient
+}
+
+// bytes estimates the memory that the departure holds.
+func (u *undecidedDeparture) bytes() int {
+	const fixed, perMember = 192, 32
+	n := fixed + len(u.key.name) + len(u.connID)
+	for _, m := range u.client.members {
+		n += perMember + len(m.ClientID)
+	}
+	return n
+}
+
+// proxyDepartures makes channels wait for the first clients that a failing proxy disconnects.
+//
+// Their attachments are removed immediately, like any other. The owner is asked to expect them, but only within the vacate delay, so no
+// event is postponed. If the proxy turns out to have failed, the departures are reported again with the reconnect grace. An owner does
+// not count a repeated departure twice: it extends the wait for the attachments that have not returned meanwhile.
+type proxyDepartures struct {
+	cfg        *Config
+	channels   *channelRegistry
+	departures *departureTracker
+
+	undecided map[*proxy][]undecidedDeparture // nil if there are none
+	bytes     int
+	expireAt  time.Time
+}
+
+// add records an attachment that is about to be removed. grace is the wait that it has been given regardless of its proxy.
+func (t *proxyDepartures) add(a *attachment, end abruptEnd, grace time.Duration) {
+	if a.channel == nil || grace >= t.cfg.ReconnectGrace {
+		return
+	}
+	client := describeDeparture(a, "")
+	u := undecidedDeparture{abruptEnd: end, key: a.key, hash: a.hash, connID: a.conn.session.id, client: client}
+	if client.empty() || t.bytes+u.bytes() > maxUndecidedBytes {
+		return
+	}
+	if t.undecided == nil {
+		t.undecided = make(map[*proxy][]undecidedDeparture)
+	}
+	t.undecided[end.proxy] = append(t.undecided[end.proxy], u)
+	t.bytes += u.bytes()
+
+	alreadyExpected := grace > 0
+	if alreadyExpected || t.cfg.VacateDelay == nil {
+		return
+	}
+	client.members = nil // owners would expect a repeated member twice, and its own vacate delay is running anyway
+	client.deadline = time.Now().Add(min(t.cfg.VacateDelay(a.key.app, a.key.name), undecidedFor))
+	t.departures.report(a.channel, client)
+}
+
+// proxyFailed reports the undecided departures that a failure explains, and discards the proxy's others.
+func (t *proxyDepartures) proxyFailed(p *proxy, failure proxyFailure) {
+	for _, u := range t.undecided[p] {
+		if !u.coveredBy(failure) {
+			continue
+		}
+		ch := t.channels.open(u.hash, u.key)
+		if o := ch.presence[u.connID]; o != nil && o.conn != nil {
+			u.client.members = nil // the connection has already been resumed
+		}
+		u.client.deadline = u.at.Add(t.cfg.ReconnectGrace)
+		t.departures.report(ch, u.client)
+		t.channels.touch(ch)
+	}
+	t.dropFirst(p, len(t.undecided[p]))
+}
+
+// tick discards the departures that no failure can explain any more, once per second.
+func (t *proxyDepartures) tick(now time.Time) {
+	if now.Before(t.expireAt) {
+		return
+	}
+	t.expireAt = now.Add(time.Second)
+	for p, list := range t.undecided {
+		expired := slices.IndexFunc(list, func(u undecidedDeparture) bool { return now.Sub(u.at) < undecidedFor })
+		if expired < 0 {
+			expired = len(list)
+		}
+		t.dropFirst(p, expired)
+	}
+}
+
+func (t *proxyDepartures) dropFirst(p *proxy, n int) {
+	list := t.undecided[p]
+	for i := range n {
+		t.bytes -= list[i].bytes()
+	}
+	if n < len(list) {
+		t.undecided[p] = slices.Delete(list, 0, n)
+		return
+	}
+	delete(t.undecided, p)
+	if len(t.undecided) == 0 {
+		t.undecided = nil
+	}
+}
