@@ -41,3 +41,16 @@ proxies() (
 		fi
 	done
 )
+
+# current_caddy sets CURRENT_CADDY. Debian's Caddy is too old to send the close frames that current versions send when they stop, so this
+# one comes from conda-forge. Without micromamba, the tests use the one in PATH.
+current_caddy() {
+	local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/innkeeper/caddy-2.11
+	[ -z "${CURRENT_CADDY:-}" ] || return 0
+	if ! command -v micromamba >/dev/null; then
+		echo "micromamba was not found; restarts are tested with the Caddy in PATH, unless CURRENT_CADDY names another"
+		return 0
+	fi
+	[ -x "$prefix/bin/caddy" ] || micromamba create -q -y -p "$prefix" --override-channels -c conda-forge 'caddy=2.11'
+	export CURRENT_CADDY=$prefix/bin/caddy
+}

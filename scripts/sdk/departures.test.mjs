@@ -12,6 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
+import WebSocket from 'ws';
 import { secret, token } from './centrifuge-cluster.mjs';
 import { launchBrowser } from './devtools.mjs';
 import { eventually } from './faults.mjs';
@@ -72,7 +73,7 @@ const libraries = { Ably: 'ably/build/ably.min.js', Centrifuge: 'centrifuge/dist
 const pages = new Map(); // HTML by path
 const events = new Map(); // the times of each channel's events, by "TYPE CHANNEL"
 const timesOf = (type, channel) => events.get(`${type} ${channel}`) ?? [];
-const routes = {};
+const routes = {}, bystanders = [];
 let dir, site, browser, nginx, lastID = 0;
 
 async function application(request, response) {
@@ -122,6 +123,16 @@ async function startNginx(upstream) {
   return port;
 }
 
+// addBystanders connects other people through nginx. Without them, one page would have most of its connections, and closing the tab
+// would look like a restart of nginx.
+async function addBystanders(port) {
+  for (let i = 0; i < 3 * everyClient.length; i++) {
+    const socket = new WebSocket(`wss://127.0.0.1:${port}/app/demo?protocol=7`, { rejectUnauthorized: false });
+    bystanders.push(socket.on('error', () => {}));
+    await once(socket, 'message');
+  }
+}
+
 before(async () => {
   if (all) assert.doesNotMatch(execFileSync('ip', ['route'], { encoding: 'utf8' }), /\S/, 'this is not an isolated network; use scripts/departures');
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-departures-'));
@@ -132,12 +143,14 @@ before(async () => {
   if (all) routes.direct.port = Number(listen.listen.split(':')[1]);
   routes.nginx = await startNode({ stream_lifetime: printed('yaml').match(/stream_lifetime: (\S+)/)[1], trusted_proxies: ['127.0.0.1'] });
   Object.assign(routes.nginx, { port: await startNginx(routes.nginx.port), tls: true });
+  await addBystanders(routes.nginx.port);
   routes.brief = await startNode({ stream_lifetime: '1s' });
   browser = await launchBrowser('--ignore-certificate-errors', '--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/10');
 });
 
 after(async () => {
   await browser?.close();
+  for (const socket of bystanders) socket.terminate();
   nginx?.child.kill('SIGKILL');
   await nginx?.exited;
   await Promise.all(Object.values(routes).map((r) => r.node.stop()));

@@ -1,8 +1,10 @@
 // Runs the proxies of docs/deploy/proxies.md with the configurations that are printed there.
 import assert from 'node:assert/strict';
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { readFile, writeFile } from 'node:fs/promises';
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { readFile, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { eventually } from './faults.mjs';
 
 process.env.PATH += ':/usr/sbin';
 
@@ -62,8 +64,9 @@ export const kinds = {
   caddy: {
     // A certificate file replaces automatic HTTPS, so Caddy contacts no certificate authority.
     local: (port, dir) => [['broker.example.com {', `https://:${port} {\n\tbind 127.0.0.1\n\ttls ${join(dir, 'site.crt')} ${join(dir, 'site.key')}`]],
-    async write(dir, id, site) {
-      await writeFile(join(dir, `${id}.caddy`), `{\n\tadmin off\n\tauto_https off\n\tgrace_period 1s\n}\n\n${site}`);
+    async write(dir, id, site, reloadable) {
+      const admin = reloadable ? `unix/${join(dir, `${id}.sock`)}` : 'off';
+      await writeFile(join(dir, `${id}.caddy`), `{\n\tadmin ${admin}\n\tauto_https off\n\tgrace_period 1s\n}\n\n${site}`);
       return ['--adapter', 'caddyfile', '--config', join(dir, `${id}.caddy`)];
     },
     check: ['validate'],
@@ -82,19 +85,48 @@ export async function writeCertificate(dir) {
 
 /**
  * Checks a recipe, and returns a function that starts its proxy. nodes has the client ports, and changes has further replacements.
+ * A reloadable proxy works with reloadProxy; for Caddy, it is CURRENT_CADDY if that is set.
  * @param {string} kind
- * @param {{dir: string, id: string, port: number, nodes: number[], changes?: [string, string][]}} options
+ * @param {{dir: string, id: string, port: number, nodes: number[], changes?: [string, string][], reloadable?: boolean}} options
  */
-export async function prepareProxy(kind, { dir, id, port, nodes, changes = [] }) {
+export async function prepareProxy(kind, { dir, id, port, nodes, changes = [], reloadable = false }) {
   const proxy = kinds[kind], addresses = nodes.map((node) => `127.0.0.1:${node}`);
   const recipe = printed(kind)
     .replace('10.0.0.1:8080 10.0.0.2:8080', addresses.join(' '))
     .replace(/^(.*)10\.0\.0\.1:8080(.*\n).*10\.0\.0\.2:8080.*\n/m, (_, before, after) => addresses.map((a, i) => before.replace('n1', `n${i + 1}`) + a + after).join(''));
   assert.doesNotMatch(recipe, /10\.0\.0\./);
-  const args = await proxy.write(dir, id, adapt(recipe, [...proxy.local(port, dir), ...changes]));
+  const args = await proxy.write(dir, id, adapt(recipe, [...proxy.local(port, dir), ...changes]), reloadable);
+  const program = (reloadable && kind === 'caddy' && process.env.CURRENT_CADDY) || kind;
+  const masterWorker = reloadable && kind === 'haproxy' ? ['-W'] : []; // as its systemd unit runs it
   const env = { ...process.env, XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }; // where Caddy writes its state
-  const checked = spawnSync(kind, [...proxy.check, ...args], { encoding: 'utf8', env });
+  const checked = spawnSync(program, [...proxy.check, ...args], { encoding: 'utf8', env });
   if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
   assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
-  return () => spawn(kind, [...proxy.run, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
+  return () => spawn(program, [...proxy.run, ...masterWorker, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });
+}
+
+/** Returns the IDs of a proxy's worker processes. @param {import('node:child_process').ChildProcess} child */
+async function workersOf(child) {
+  const ids = (await readdir('/proc')).filter((name) => /^\d+$/.test(name));
+  const statuses = await Promise.all(ids.map((id) => readFile(`/proc/${id}/status`, 'utf8').catch(() => '')));
+  return ids.filter((_, i) => statuses[i].includes(`\nPPid:\t${child.pid}\n`)).map(Number);
+}
+
+/** Kills a proxy and its workers. @param {import('node:child_process').ChildProcess} child */
+export async function killProxy(child) {
+  const workers = await workersOf(child);
+  child.kill('SIGSTOP'); // so that it neither replaces its workers nor stops them in order
+  for (const id of workers) process.kill(id, 'SIGKILL');
+  child.kill('SIGKILL');
+}
+
+/** Makes a proxy load its configuration again. @param {string} kind @param {import('node:child_process').ChildProcess} child */
+export async function reloadProxy(kind, child) {
+  if (kind === 'caddy') {
+    await promisify(execFile)(child.spawnfile, ['reload', '--force', ...child.spawnargs.slice(2)]);
+    return;
+  }
+  const before = await workersOf(child);
+  child.kill(kind === 'nginx' ? 'SIGHUP' : 'SIGUSR2');
+  await eventually(`${kind} has a new worker`, true, async () => (await workersOf(child)).some((id) => !before.includes(id)), 60_000);
 }

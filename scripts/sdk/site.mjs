@@ -53,8 +53,11 @@ export class Site {
   nodes = [];
   proxies = [];
 
-  /** Starts everything. If there are gateway nodes, which follow the core nodes, the proxies use only those. */
-  async start({ cores = 3, gateways = 0, leaseMs }) {
+  /**
+   * Starts everything. If there are gateway nodes, which follow the core nodes, the proxies use only those. only selects one kind of
+   * proxy, which can then be reloaded. Without lossGrace, state_events has its defaults.
+   */
+  async start({ cores = 3, gateways = 0, leaseMs, only, lossGrace = true, worker = true }) {
     const dir = (this.dir = await mkdtemp(join(tmpdir(), 'innkeeper-site-')));
     this.receiver = createServer(async (request, response) => {
       const body = await json(request).catch(() => ({})); // a killed node's events are sent again
@@ -73,7 +76,7 @@ export class Site {
           join: Array.from({ length: cores }, (_, core) => at(core, 3)), trusted_proxies: ['127.0.0.1'],
           ...(i < cores ? { data_dir: join(dir, `n${i}`), bootstrap_expect: cores } : { role: 'gateway' }),
         },
-        state_events: { loss_grace: recommended('loss_grace') }, log: { level: 'error' },
+        state_events: lossGrace ? { loss_grace: recommended('loss_grace') } : undefined, log: { level: 'error' },
         apps: [{
           id: 'demo', keys: [{ key }], rules, pusher: { app_id: '1', key: 'demo', secret },
           centrifugo: { client: { token: { hmac_secret_key: secret } }, channel: { namespaces: [{ name: 'presence', presence: true }] } },
@@ -85,13 +88,14 @@ export class Site {
     await Promise.all(this.nodes.map((node) => node.start()));
     await writeCertificate(dir);
     const nodes = this.nodes.slice(gateways ? cores : 0).map((node) => node.port);
-    for (const kind of Object.keys(kinds)) {
+    for (const kind of only ? [only] : Object.keys(kinds)) {
       const port = await freeBase([0]);
-      const launch = await prepareProxy(kind, { dir, id: kind, port, nodes, changes: forWorkers(kind, leaseMs) });
+      const launch = await prepareProxy(kind, { dir, id: kind, port, nodes, changes: forWorkers(kind, leaseMs), reloadable: Boolean(only) });
       const proxy = new Service(launch, `https://127.0.0.1:${port}/innkeeper/ready`);
       this.proxies.push(Object.assign(proxy, { kind, port }));
       await proxy.start();
     }
+    if (!worker) return;
     const urls = this.proxies.map((proxy) => `https://127.0.0.1:${proxy.port}`).join();
     const flags = ['--url', urls, '--key', key, '--group', 'jobs', '--prefix', 'presence:', '--drain-timeout', '1s', ...(leaseMs ? ['--lease', `${leaseMs}ms`] : [])];
     this.worker = new Service(() => spawn(binary, ['work', ...flags, '--', 'sh', '-c', 'echo begins $INNKEEPER_CHANNEL; exec sleep 900'], { env: { ...process.env, SSL_CERT_FILE: join(dir, 'site.crt') } }));
