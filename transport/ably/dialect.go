@@ -68,6 +68,7 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 	}
 	agent := gateway.SDKName(cmp.Or(query.Get("agent"), query.Get("Ably-Agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
 	h := &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent), rollup: rollup}
+	h.returning = cmp.Or(login.ResumeKey, query.Get("upgrade")) != ""
 	return gateway.Handshake{
 		Format:        generations.of(version),
 		Handler:       upgrading(h, login, query.Get("upgrade")),

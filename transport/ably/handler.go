@@ -12,13 +12,27 @@ import (
 
 // handler decodes the frames of one connection.
 type handler struct {
-	keys    *auth.Keys
-	serials *serials // nil until the first publish, to keep idle connections small
-	agent   unique.Handle[string]
-	rollup  rollupParam
-	format  wire.Format
-	sdk     bool // the client names its SDK and protocol version
-	noEcho  bool // the default for the connection's attachments
+	keys      *auth.Keys
+	requests  *requests // nil until the first publish, to keep idle connections small
+	agent     unique.Handle[string]
+	rollup    rollupParam
+	format    wire.Format
+	sdk       bool // the client names its SDK and protocol version
+	noEcho    bool // the default for the connection's attachments
+	returning bool // the client has asked to continue a connection, even if that has failed
+}
+
+// requests is the state of the frames that are answered with ACK or NACK.
+type requests struct {
+	serials serials
+	held    *heldRequests // nil unless a presence change waits for its ATTACH
+}
+
+func (h *handler) needRequests() *requests {
+	if h.requests == nil {
+		h.requests = &requests{serials: serials{sdk: h.sdk}}
+	}
+	return h.requests
 }
 
 // SDK implements gateway.SDKReporter.
@@ -36,19 +50,27 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 		c.Send(func(dst []byte) []byte { return wire.AppendHeartbeat(dst, h.format, pm.ID) })
 	case wire.ActionAttach:
 		c.Attach(AttachRequest(&wire.Attach{Channel: pm.Channel, ChannelSerial: pm.ChannelSerial, Flags: pm.Flags, Params: pm.Params}, h.noEcho))
+		h.stopAwaiting(c, pm.Channel)
 	case wire.ActionDetach:
+		h.stopAwaiting(c, pm.Channel)
 		c.Detach(0, pm.Channel)
 	case wire.ActionMessage, wire.ActionAnnotation, wire.ActionPresence, wire.ActionObject:
-		h.publish(c, pm)
+		held := h.hold(c, pm, message)
+		if !held {
+			h.publish(c, pm)
+		}
 	case wire.ActionSync:
 		c.SyncMembers(pm.Channel)
 	case wire.ActionAuth:
+		h.releaseAll(c) // under the identity that has sent them
 		id, err := h.authenticate(c.Identity(), pm.AccessToken)
 		c.Reauthenticate(0, id, err)
 	case wire.ActionClose:
+		h.releaseAll(c)
 		c.FlushAppends()
 		c.Close(gateway.Closure{Reason: gateway.CloseRequested})
 	case wire.ActionDisconnect:
+		h.releaseAll(c)
 		c.FlushAppends()
 		c.Close(gateway.Closure{Reason: gateway.CloseLeft})
 	}
@@ -57,13 +79,11 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 // publish handles the frames that are answered with ACK or NACK.
 func (h *handler) publish(c *gateway.Conn, pm *wire.ProtocolMessage) {
 	req := gateway.Request{Ref: pm.MsgSerial, Name: pm.Channel, Items: len(pm.Messages) + len(pm.Annotations) + len(pm.Presence)}
-	if h.serials == nil {
-		h.serials = &serials{sdk: h.sdk}
-	}
+	serials := &h.needRequests().serials
 	msgSerial := pm.MsgSerial
 	var usable bool
-	if usable, req.Sequenced = h.serials.check(pm, c.Resumed()); !usable {
-		msgSerial = h.serials.generate(h.keys.Clock.Now())
+	if usable, req.Sequenced = serials.check(pm, c.Resumed()); !usable {
+		msgSerial = serials.generate(h.keys.Clock.Now())
 	}
 	channel, err := writableChannel(pm.Channel)
 	switch {
