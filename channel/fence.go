@@ -21,6 +21,10 @@ type Fences interface {
 	CheckFence(app, name string, token uint64) frame.Refusal
 }
 
+// byJob reports whether an input is the publish of a worker's job. A job can start long after its users have left, because of an outage,
+// so it must not make the channel count toward usage and limits (G8).
+func (in *Input) byJob() bool { return in.Kind == InPublish && in.Publish.Fence != 0 }
+
 func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {
 	if p.Fence == 0 {
 		return frame.Accepted

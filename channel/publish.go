@@ -36,7 +36,11 @@ func (x *stepper) publish(in *Input) {
 		}
 		return
 	}
-	x.s.occupancy.Touch(&x.occupancy)
+	if in.byJob() {
+		x.s.occupancy.Extend(&x.occupancy)
+	} else {
+		x.s.occupancy.Touch(&x.occupancy)
+	}
 	x.s.needExtras().traffic.add(x.now.Since, p.Messages)
 	x.emit(log.NewDelivery(env, p), p.Ephemeral, from)
 	log.RecordTurn(env, p)

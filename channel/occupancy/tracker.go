@@ -94,6 +94,13 @@ func (t *Tracker) Open() { t.isOpen, t.dormant = true, false }
 // Touch opens the channel and restarts its idle time.
 func (t *Tracker) Touch(env *Env) { t.isOpen, t.dormant, t.usedAt = true, false, env.Since }
 
+// Extend restarts the idle time of an open channel. It neither opens a closed channel nor makes a dormant one count.
+func (t *Tracker) Extend(env *Env) {
+	if t.isOpen {
+		t.usedAt = env.Since
+	}
+}
+
 // keepOpen is Touch for a channel whose last use is unknown.
 func (t *Tracker) keepOpen(env *Env) { t.isOpen, t.dormant, t.usedAt = true, true, env.Since }
 

@@ -10,3 +10,21 @@
   run: TestWorkerHandover
   want: G13
   says: accepts a publish of the ended assignment
+- name: the publish of a job makes a restored channel count
+  file: publish.go
+  old: 'x.s.occupancy.Extend(&x.occupancy)'
+  new: 'x.s.occupancy.Touch(&x.occupancy)'
+  run: TestJobsRaiseNoPeak/0
+  says: 'G8: the peak is'
+- name: the reader of a job makes a waiting channel count toward the limit
+  file: ../transport/gateway/attachment.go
+  old: 'id.Fence() != 0 || s.options != nil && s.options.Job != nil'
+  new: 'id.Fence() != 0'
+  run: TestJobsRaiseNoPeak/1
+  says: 'G8: a user is refused'
+- name: a subscription with the token of a job makes a restored channel count
+  file: ../transport/gateway/attachment.go
+  old: 's.ofJob = id.Fence() != 0 || '
+  new: 's.ofJob = '
+  run: TestJobsRaiseNoPeak/0
+  says: 'G8: the peak is'

@@ -47,7 +47,8 @@ type AttachOptions struct {
 	CatchUp    *CatchUp // omits the messages before its starting point from a replay
 	// Hidden leaves the attachment out of the channel's occupancy, and so of its state events, and out of the connection's channel limit.
 	Hidden bool
-	// Passive has the effect of auth.Identity.Passive on this attachment. Unlike Hidden, it opens the channel and counts toward the channel limit.
+	// Passive has the effect of auth.Identity.Passive on this attachment. Unlike Hidden, it counts toward the channel limit and,
+	// without Job, opens the channel.
 	Passive bool
 
 	// Enter is a member that is present before the attach is answered, and until the attachment ends. It requires ModePresence, and is
@@ -173,7 +174,7 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	}
 	resource := wanted.resource(req.Channel)
 	ops, maxChannels := id.Capability.Ops(resource), cmp.Or(req.MaxChannels, c.g.cfg.MaxChannels)
-	switch granted = wanted.restrict(ops, id.Passive); {
+	switch granted = wanted.restrict(ops, id); {
 	case granted.passive && wanted.modes == frame.ModePresence:
 		return granted, errPassivePresence
 	case granted.modes == 0:
@@ -289,7 +290,7 @@ func (c *Conn) reauthorizeAttachments() {
 	for i := len(c.attachments.list) - 1; i >= 0; i-- { // backwards, because removing moves the last element
 		a := c.attachments.list[i]
 		resource := a.wanted.resource(a.key.name)
-		granted := a.wanted.restrict(id.Capability.Ops(resource), id.Passive)
+		granted := a.wanted.restrict(id.Capability.Ops(resource), id)
 		a.permitted = granted.modes
 		switch {
 		case a.hasFailed(): // the client already knows that it is not attached

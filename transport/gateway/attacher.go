@@ -105,7 +105,9 @@ func applyUpdate(a *attachment, u *attachUpdate) {
 
 // regrant applies the result of a reauthentication. An unanswered attach continues from where it is.
 func (t *attacher) regrant(a *attachment, u attachUpdate) {
-	if a.channel != nil && (u.modes != a.granted.modes || u.occupancy != a.granted.occupancy || u.passive != a.granted.passive) {
+	was := a.granted
+	changed := u.modes != was.modes || u.occupancy != was.occupancy || u.passive != was.passive || u.ofJob != was.ofJob
+	if a.channel != nil && changed {
 		u.ref, u.from, u.rewind = a.ref, a.resumeFrom, a.rewind
 		t.attach(a, u)
 	}

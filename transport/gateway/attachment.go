@@ -15,6 +15,7 @@ type subscription struct {
 	noEcho    bool
 	occupancy bool // set only in a granted subscription
 	passive   bool // likewise
+	ofJob     bool // likewise; it belongs to a worker's job, and is passive
 }
 
 // resource returns the name that capabilities are checked for.
@@ -27,9 +28,10 @@ func (s subscription) resource(channel string) string {
 
 // restrict returns the part of a subscription that the operations allow. A passive one cannot enter presence, because members count
 // toward occupancy and cause member events.
-func (s subscription) restrict(ops auth.OpSet, passive bool) subscription {
+func (s subscription) restrict(ops auth.OpSet, id *auth.Identity) subscription {
 	s.modes &= ops.Modes()
-	if s.passive = passive || s.options != nil && s.options.Passive; s.passive {
+	s.ofJob = id.Fence() != 0 || s.options != nil && s.options.Job != nil
+	if s.passive = id.Passive || s.options != nil && s.options.Passive; s.passive {
 		s.modes &^= frame.ModePresence
 	}
 	s.occupancy = s.options != nil && s.options.Occupancy && ops.Has(auth.ChannelMetadata) && s.modes.Has(frame.ModeSubscribe)
@@ -37,6 +39,10 @@ func (s subscription) restrict(ops auth.OpSet, passive bool) subscription {
 }
 
 func (s subscription) hidden() bool { return s.options != nil && s.options.Hidden }
+
+// opensPassively reports whether the subscription keeps its channel open without being in its counts. That of a job does not, because a
+// job also runs on a channel that was only restored, or that waits for its clients (G8).
+func (s subscription) opensPassively() bool { return s.passive && !s.hidden() && !s.ofJob }
 
 func (s subscription) foldsUsers() bool {
 	return s.options != nil && s.options.Users && s.modes.Has(frame.ModePresenceSubscribe)

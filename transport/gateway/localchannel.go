@@ -72,9 +72,8 @@ func (ch *localChannel) remove(a *attachment) {
 
 // count adds an attachment to the channel's counts, or subtracts it if sign is -1.
 func (ch *localChannel) count(a *attachment, sign int32) {
-	counts := a.granted.counts()
-	for i, n := range counts {
-		ch.counts[i] += sign * n
+	for i, n := range a.use.share.change(a.granted.counts(), sign) {
+		ch.counts[i] += n
 	}
 	if a.has(frame.ModePresence) {
 		a.use.withPresence += sign
@@ -82,7 +81,7 @@ func (ch *localChannel) count(a *attachment, sign int32) {
 	if a.isWatcher() {
 		ch.watchers += sign
 	}
-	if a.granted.passive && !a.granted.hidden() {
+	if a.granted.opensPassively() {
 		ch.passive += sign
 	}
 }

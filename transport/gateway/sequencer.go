@@ -2,15 +2,21 @@ package gateway
 
 // channelUse is the state that one connection's attachments to one channel share. The shard owns it.
 type channelUse struct {
-	withPresence int32    // attachments that have the presence mode
-	unanswered   int32    // attachments whose attach has not been answered
-	deferred     []func() // work that waits for those answers, in order
+	withPresence int32     // attachments that have the presence mode
+	unanswered   int32     // attachments whose attach has not been answered
+	deferred     *[]func() // work that waits for those answers, in order; a pointer keeps idle connections small
+	share        share
 }
 
 // blocked reports whether the connection's requests on the channel have to wait. u may be nil.
 func (u *channelUse) blocked() bool { return u != nil && u.unanswered > 0 }
 
-func (u *channelUse) whenUnblocked(f func()) { u.deferred = append(u.deferred, f) }
+func (u *channelUse) whenUnblocked(f func()) {
+	if u.deferred == nil {
+		u.deferred = new([]func())
+	}
+	*u.deferred = append(*u.deferred, f)
+}
 
 // sequencer makes what a client sends about a channel take effect in the order in which it was sent.
 //
@@ -34,7 +40,7 @@ func (s *sequencer) unblock(a *attachment) {
 		return
 	}
 	a.blocking = false
-	if a.use.unanswered--; a.use.unanswered == 0 && len(a.use.deferred) > 0 {
+	if a.use.unanswered--; a.use.unanswered == 0 && a.use.deferred != nil {
 		s.ready = append(s.ready, a.use)
 	}
 }
@@ -47,8 +53,11 @@ func (s *sequencer) runReady() {
 	s.ready = nil
 	for _, u := range ready {
 		deferred := u.deferred
+		if deferred == nil {
+			continue // it was listed twice
+		}
 		u.deferred = nil
-		for _, f := range deferred {
+		for _, f := range *deferred {
 			f()
 		}
 	}

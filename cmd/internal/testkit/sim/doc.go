@@ -103,6 +103,10 @@
 //
 //	go test -tags integration ./cmd/internal/testkit/sim -run TestOccupancyRules -occupancy-seeds 300
 //
+// Jobs outlast their users through restarts and restores:
+//
+//	go test -tags integration ./cmd/internal/testkit/sim -run TestJobsRaiseNoPeak -job-peak-seeds 100
+//
 // Apps and keys change under faults:
 //
 //	go test -tags integration ./cmd/internal/testkit/sim -run TestAccess -access-seeds 100
