@@ -67,7 +67,7 @@ func (t *departureTracker) add(a *attachment, grace time.Duration) (placeholder 
 	if ch == nil || grace <= 0 {
 		return false
 	}
-	counts := a.granted.counts()
+	counts := a.use.share.sole(a.granted.counts())
 	one := departedClient{deadline: time.Now().Add(grace), attached: counts[frame.Connections] > 0, subscriber: counts[frame.Subscribers] > 0}
 	if o := ch.presence[a.conn.session.id]; o != nil && o.conn == a.conn && a.has(frame.ModePresence) && a.use.withPresence == 1 {
 		var connID string
