@@ -1,7 +1,8 @@
 // Presence, seen by ably-js: members that come, change and go, that are many, that lose their connections.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
-import { start, queue, within } from './server.mjs';
+import Ably12 from 'ably-1.2';
+import { start, key, queue, within } from './server.mjs';
 import { proxy, realtime, connected, closed, eventually, name } from './faults.mjs';
 
 const limit = 300;
@@ -272,6 +273,51 @@ for (const nodes of [1, 3]) {
           assert.deepEqual([again.action, again.clientId, again.data], ['enter', 'alice', 'here']);
           await closed(a, b);
           link.close();
+        });
+
+        test('an enter that the SDK has queued while it was disconnected succeeds', async () => {
+          const link = await proxy(cluster.port(at(0)));
+          const a = await connected(realtime(link.port, { useBinaryProtocol, clientId: 'alice' }));
+          const channel = a.channels.get(name('queued'));
+          await channel.attach();
+          link.off();
+          await within(8000, 'disconnected', a.connection.once('disconnected'));
+          const sent = Promise.all([channel.presence.enter('back'), channel.publish('n', 'after the enter')]);
+          link.to(cluster.port(at(1)));
+          await within(15_000, 'both acknowledgments', sent);
+          assert.deepEqual(ids((await cluster.rest(at(2)).channels.get(channel.name).presence.get()).items), ['alice']);
+          await closed(a);
+          link.close();
+        });
+
+        test('ably-js 1.2 enters during its upgrade from polling', async (t) => {
+          const host = '127.0.0.1';
+          const a = new Ably12.Realtime.Promise({
+            key, clientId: 'alice', restHost: host, realtimeHost: host, port: cluster.port(at(0)), tls: false, logLevel: 0, useBinaryProtocol,
+            transports: ['comet', 'web_socket'], disableConnectivityCheck: true,
+          });
+          t.after(() => a.close());
+          const manager = a.connection.connectionManager, channel = a.channels.get(name('upgrade'));
+          // Only the timing is ours: the upgrade begins once the channel is attached, and pauses for a publish on the old transport.
+          const schedule = manager.scheduleTransportActivation.bind(manager);
+          const proposed = new Promise((resolve) => (manager.scheduleTransportActivation = (...args) => resolve(args)));
+          const [upgrade] = await within(15_000, 'the attach and the new socket', Promise.all([proposed, channel.attach()]));
+          const published = channel.publish('n', 'on the old transport');
+          schedule(...upgrade);
+          assert.equal(manager.state, manager.states.synchronizing);
+          await within(15_000, 'both acknowledgments', Promise.all([published, channel.presence.enter()]));
+          assert.equal(manager.activeProtocol.transport.shortName, 'web_socket');
+          assert.deepEqual(ids((await cluster.rest(at(1)).channels.get(channel.name).presence.get()).items), ['alice']);
+        });
+
+        test('a connection with two names for a channel counts once', async () => {
+          const a = await client(0);
+          const room = name('names');
+          await a.channels.get(room).attach();
+          await a.channels.get(`[?rewind=1]${room}`).attach();
+          const { connections, subscribers, publishers } = (await cluster.rest(at(1)).channels.get(room).status()).status.occupancy.metrics;
+          assert.deepEqual({ connections, subscribers, publishers }, { connections: 1, subscribers: 1, publishers: 1 });
+          await closed(a);
         });
 
         test('a watcher that was away learns who left and who came', async () => {
