@@ -16,6 +16,14 @@ async function watch(channel) {
   return events;
 }
 
+// olderClient connects with ably-js 1.2 until the test ends. Unlike 2.x, it sends its queue on a new transport before it attaches again.
+function olderClient(t, port, options) {
+  const address = { restHost: '127.0.0.1', realtimeHost: '127.0.0.1', port, tls: false, disableConnectivityCheck: true };
+  const client = new Ably12.Realtime.Promise({ key, clientId: 'alice', logLevel: 0, ...address, ...options });
+  t.after(() => client.close());
+  return client;
+}
+
 for (const nodes of [1, 3]) {
   describe(`presence on ${nodes === 1 ? 'one node' : 'three nodes'}`, { concurrency: true }, () => {
     let cluster;
@@ -275,9 +283,10 @@ for (const nodes of [1, 3]) {
           link.close();
         });
 
-        test('an enter that the SDK has queued while it was disconnected succeeds', async () => {
+        test('ably-js 1.2 enters while it is disconnected', async (t) => {
           const link = await proxy(cluster.port(at(0)));
-          const a = await connected(realtime(link.port, { useBinaryProtocol, clientId: 'alice' }));
+          const a = olderClient(t, link.port, { useBinaryProtocol, disconnectedRetryTimeout: 200 });
+          t.after(link.close);
           const channel = a.channels.get(name('queued'));
           await channel.attach();
           link.off();
@@ -286,17 +295,10 @@ for (const nodes of [1, 3]) {
           link.to(cluster.port(at(1)));
           await within(15_000, 'both acknowledgments', sent);
           assert.deepEqual(ids((await cluster.rest(at(2)).channels.get(channel.name).presence.get()).items), ['alice']);
-          await closed(a);
-          link.close();
         });
 
         test('ably-js 1.2 enters during its upgrade from polling', async (t) => {
-          const host = '127.0.0.1';
-          const a = new Ably12.Realtime.Promise({
-            key, clientId: 'alice', restHost: host, realtimeHost: host, port: cluster.port(at(0)), tls: false, logLevel: 0, useBinaryProtocol,
-            transports: ['comet', 'web_socket'], disableConnectivityCheck: true,
-          });
-          t.after(() => a.close());
+          const a = olderClient(t, cluster.port(at(0)), { useBinaryProtocol, transports: ['comet', 'web_socket'] });
           const manager = a.connection.connectionManager, channel = a.channels.get(name('upgrade'));
           // Only the timing is ours: the upgrade begins once the channel is attached, and pauses for a publish on the old transport.
           const schedule = manager.scheduleTransportActivation.bind(manager);

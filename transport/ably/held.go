@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// attachPatience is how long a presence change waits for its ATTACH. SDKs send that at once, but over comet it needs another request.
+	// attachPatience is how long a presence change waits for its ATTACH. SDKs send that immediately, but over comet it needs another request.
 	attachPatience = 5 * time.Second
 	// maxHeldBytes bounds the held requests of a connection, each of which costs heldOverhead in addition to its frame.
 	maxHeldBytes = 256 << 10
@@ -17,8 +17,8 @@ const (
 )
 
 // heldRequests begin with a presence change that has arrived before the ATTACH of its channel. On a new transport, after an upgrade or a
-// reconnect, ably-js first sends what it has queued, and only then attaches its channels again. Later requests wait behind that change,
-// because owners need increasing msgSerials. At either limit above, all are served, and those that still lack an attachment are refused.
+// reconnect, ably-js 1.2 first sends what it has queued, and only then attaches its channels again. Later requests wait for that
+// change, because owners need increasing msgSerials. At either limit above, all are served, and presence without an attachment is refused.
 type heldRequests struct {
 	queue []heldRequest
 	bytes int

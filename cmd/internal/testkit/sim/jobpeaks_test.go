@@ -39,18 +39,17 @@ type wavesRun struct {
 
 	wave       atomic.Int32
 	lateWrites atomic.Int32 // by the jobs of earlier waves
-	finalRuns  atomic.Int32 // that have published
+	lateJobs   atomic.Int32 // started on the channels of earlier waves
 }
 
 func (r *wavesRun) prefix() string { return fmt.Sprintf("chat:%d-", r.wave.Load()) }
 
 // handle uses its channel in every way that a job can: it reads, replies, publishes, and subscribes with its token.
 func (r *wavesRun) handle(ctx context.Context, job *backend.Job) error {
-	if job.FinalRun {
-		err := job.Publish("summary", "bye")
-		if err == nil {
-			r.finalRuns.Add(1)
-		}
+	if !strings.HasPrefix(job.Channel, r.prefix()) {
+		r.lateJobs.Add(1)
+	}
+	if err := job.Publish("progress", "started"); err != nil || job.FinalRun {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -70,7 +69,7 @@ func (r *wavesRun) handle(ctx context.Context, job *backend.Job) error {
 			return err
 		}
 	}
-	return fmt.Errorf("the state of %s is unsaved", job.Channel) // so that a final run follows
+	return nil
 }
 
 func (r *wavesRun) reportProgress(ctx context.Context, job *backend.Job) {
@@ -87,11 +86,11 @@ func (r *wavesRun) reportProgress(ctx context.Context, job *backend.Job) {
 	}
 }
 
-func (r *wavesRun) startWorker() (stop func()) {
+func (r *wavesRun) startWorker(finalRuns bool) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cfg := backend.WorkConfig{
 		Group: "agents", Prefix: "chat:", Key: r.Key, URLs: []string{r.URL("")}, HTTPClient: &http.Client{Transport: r.HTTP.Transport},
-		FinalRuns: true, OnError: func(error) {}, OnNotice: func(string) {},
+		FinalRuns: finalRuns, OnError: func(error) {}, OnNotice: func(string) {},
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -99,10 +98,10 @@ func (r *wavesRun) startWorker() (stop func()) {
 			r.T.Error(err)
 		}
 	})
-	return func() {
+	return sync.OnceFunc(func() {
 		cancel()
 		wg.Wait()
-	}
+	})
 }
 
 // nextWave connects new users to the last node, and has each get an answer.
@@ -191,7 +190,9 @@ func runWaves(t *testing.T, seed uint64) {
 			r.Change("PATCH", "/limits", fmt.Sprintf(`{"channels":{"hard":%d}}`, waveUsers+2))
 		}
 		time.Sleep(nodetest.Spread)
-		defer r.startWorker()()
+		finalRuns := seed%6 >= 3
+		stopWorker := r.startWorker(finalRuns)
+		defer stopWorker()
 		r.nextWave()
 		for _, i := range rng.Perm(len(shape.outages)) {
 			r.outage(shape.outages[i], time.Duration(20+rng.IntN(70))*time.Second)
@@ -201,10 +202,18 @@ func runWaves(t *testing.T, seed uint64) {
 				r.Fatalf("the scenario is vacuous: no job of an earlier wave has published after %q", r.story)
 			}
 		}
-		time.Sleep(waveGrace + usageSettled)
-		r.checkPeak()
-		if r.finalRuns.Load() == 0 {
-			r.Fatalf("the scenario is vacuous: no final run has published after %q", r.story)
+
+		// The worker now stays away until all channels are vacated and closed. They then get follow-up jobs or final runs.
+		stopWorker()
+		r.outage("kill", 20*time.Second)
+		time.Sleep(waveGrace + time.Minute)
+		r.wave.Add(1)
+		r.lateJobs.Store(0)
+		defer r.startWorker(finalRuns)()
+		time.Sleep(nodetest.Spread)
+		r.nextWave()
+		if n := r.lateJobs.Load(); n < waveUsers {
+			r.Fatalf("the scenario is vacuous: %d jobs have started on vacated channels after %q", n, r.story)
 		}
 	})
 }
