@@ -81,10 +81,10 @@ func TestPassiveClientsOpenChannels(t *testing.T) {
 			if u := w.next(); len(u.Stop) != 1 {
 				a.Fatalf("the job was not stopped: %+v", u)
 			}
-			for began := time.Now(); time.Since(began) < pastIdleClose; time.Sleep(time.Second) {
+			for began := time.Now(); time.Since(began) < pastIdleClose+time.Minute; time.Sleep(time.Second) {
 				w.poll("") // the job is still saving
 			}
-			expectOpen(a, 1)
+			expectOpen(a, 0) // unlike other passive attachments, that of a job keeps no channel open (G8)
 		})
 	})
 }
