@@ -92,7 +92,7 @@ func departingMembers(a *attachment) *presenceOwner {
 
 // describeDeparture describes an attachment that is about to be removed, except for the deadline. placeholder is as in frame.DepartedMember.
 func describeDeparture(a *attachment, placeholder string) departedClient {
-	counts := a.granted.counts()
+	counts := a.use.share.sole(a.granted.counts())
 	one := departedClient{attached: counts[frame.Connections] > 0, subscriber: counts[frame.Subscribers] > 0}
 	if o := departingMembers(a); o != nil {
 		for _, clientID := range slices.Sorted(maps.Keys(o.members)) {
