@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/archive"
 	"innkeeper/channel"
 )
@@ -17,7 +18,7 @@ type Bounds map[string]channel.Persist
 type boundsFollower struct {
 	*env
 
-	changed chan struct{} // holds one token when pending has grown
+	changed wakeup.Signal // holds one token when pending has grown
 
 	boundsMu sync.Mutex
 	bounds   map[string]Bounds // by app
@@ -35,12 +36,12 @@ func (bf *boundsFollower) SetBounds(byApp map[string]Bounds) {
 	for app, bounds := range byApp {
 		if changed := bf.advanceRetention(app, bounds); len(changed) > 0 {
 			bf.pending = append(bf.pending, changed...)
-			notify(bf.changed)
+			bf.changed.Raise()
 		}
 		for namespace, keep := range bounds {
 			if bf.bounds[app][namespace] != keep {
 				bf.pending = append(bf.pending, group{app, namespace})
-				notify(bf.changed)
+				bf.changed.Raise()
 			}
 		}
 		if bf.bounds[app] = maps.Clone(bounds); len(bounds) == 0 {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/cluster/ring"
@@ -17,7 +18,7 @@ import (
 
 // repairState is the progress of a repair. It is not persisted, because repeating a finished repair only compares digests.
 type repairState struct {
-	wake chan struct{} // signals a change of archive.Damage
+	wake wakeup.Signal // signals a change of archive.Damage
 
 	mu          sync.Mutex
 	corruptions uint64 // the value of Store.Corruptions that partitions belongs to

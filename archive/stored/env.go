@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/archive"
 )
 
@@ -49,14 +50,7 @@ func (en *env) check(err error) (ok bool) {
 }
 
 // pause waits. It is false when the node ends.
-func (en *env) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-en.life.Done():
-		return false
-	}
-}
+func (en *env) pause(d time.Duration) bool { return sleep.For(en.life, d) }
 
 // awaitJoin waits until this node has caught up with the partition log. It returns false when the node stops.
 func (en *env) awaitJoin() bool {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/history"
@@ -37,7 +38,7 @@ type erasure struct {
 	purges atomic.Pointer[map[string]channel.Forgotten] // the latest timeless one of each app ID
 	// unerased includes every known deletion whose messages may still be on this disk.
 	unerased atomic.Pointer[[]deletion]
-	wake     chan struct{}
+	wake     wakeup.Signal
 }
 
 func (e *erasure) set(list []deletion) {
@@ -51,7 +52,7 @@ func (e *erasure) set(list []deletion) {
 	e.purges.Store(&purges)
 	e.known.Store(&list)
 	e.unerased.Store(&list)
-	notify(e.wake)
+	e.wake.Raise()
 }
 
 // purgeOf returns the latest timeless purge of an app ID.

@@ -28,6 +28,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/actor/std/wakeup"
 	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/cluster/clock"
@@ -134,8 +135,8 @@ func newMessages(c Config) *Messages {
 	m := &Messages{env: en}
 	m.catalog = &catalog{env: en, parts: map[place]*part{}, verifications: map[place]*verification{}, removed: map[place]archive.Serial{}, session: rand.Uint64()}
 	m.peerClient = &peerClient{env: en}
-	m.damageGuard = &damageGuard{env: en, repair: repairState{wake: make(chan struct{}, 1)}}
-	m.eraser = &eraser{env: en, erasure: erasure{wake: make(chan struct{}, 1)}}
+	m.damageGuard = &damageGuard{env: en, repair: repairState{wake: wakeup.New()}}
+	m.eraser = &eraser{env: en, erasure: erasure{wake: wakeup.New()}}
 	m.deduplicator = &deduplicator{env: en, eraser: m.eraser}
 	m.peerServer = &peerServer{env: en, catalog: m.catalog, guard: m.damageGuard, eraser: m.eraser, dedup: m.deduplicator}
 	m.fetcher = &fetcher{env: en, catalog: m.catalog, client: m.peerClient, dedup: m.deduplicator, eraser: m.eraser, slots: make(chan struct{}, fetchesMax)}
@@ -146,7 +147,7 @@ func newMessages(c Config) *Messages {
 	m.surplusRemover = &surplusRemover{env: en, catalog: m.catalog, client: m.peerClient, verifier: m.verifier}
 	m.spaceMonitor = &spaceMonitor{env: en}
 	m.maintainer = &maintainer{env: en, space: m.spaceMonitor}
-	m.boundsFollower = &boundsFollower{env: en, changed: make(chan struct{}, 1), bounds: map[string]Bounds{}}
+	m.boundsFollower = &boundsFollower{env: en, changed: wakeup.New(), bounds: map[string]Bounds{}}
 	m.backupWriter = &backupWriter{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, verifier: m.verifier, guard: m.damageGuard}
 	return m
 }
@@ -202,7 +203,7 @@ func (m *Messages) openArchive() error {
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
 		Appends:      archiveAppends(m.IndexAppends),
 		StoreCounts:  m.StoreCounts,
-		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { notify(m.repair.wake) },
+		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { m.repair.wake.Raise() },
 	})
 	if err != nil {
 		return err
@@ -279,14 +280,6 @@ func (m *Messages) close() error {
 		return s.Close()
 	}
 	return nil
-}
-
-// notify leaves a token in a channel of capacity 1.
-func notify(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }
 
 // Stats are for the metrics.

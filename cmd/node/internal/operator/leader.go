@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/node/internal/netaddr"
 	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
@@ -48,8 +49,8 @@ func (o *Operator) Transfer(ctx context.Context) (leader string, err error) {
 			return err
 		}
 		for leader = o.view.Store.Leader(); leader == "" || leader == self; leader = o.view.Store.Leader() {
-			if err := pause(ctx, 10*time.Millisecond); err != nil {
-				return fmt.Errorf("the leader stepped down, but no new leader has been elected yet: %w", err)
+			if !sleep.For(ctx, 10*time.Millisecond) {
+				return fmt.Errorf("the leader stepped down, but no new leader has been elected yet: %w", ctx.Err())
 			}
 		}
 		return nil

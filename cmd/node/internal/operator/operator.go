@@ -74,17 +74,6 @@ func conflict(format string, args ...any) error {
 	return &admin.Refusal{Status: http.StatusConflict, Err: fmt.Errorf(format, args...)}
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Replay makes a rule deliver events again.
 func (o *Operator) Replay(ctx context.Context, app, rule string, from uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)

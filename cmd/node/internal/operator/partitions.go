@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"time"
 
+	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster"
 	"innkeeper/cluster/ring"
 	"innkeeper/transport/admin"
@@ -23,8 +24,8 @@ func (o *Operator) Repartition(ctx context.Context, partitions int) error {
 	return o.asLeader(ctx, func(ctx context.Context) error {
 		p := o.Partitioning()
 		for until := time.Now().Add(openWait); p.Open < p.Partitions && time.Now().Before(until); p = o.Partitioning() {
-			if err := pause(ctx, 50*time.Millisecond); err != nil {
-				return err
+			if !sleep.For(ctx, 50*time.Millisecond) {
+				return ctx.Err()
 			}
 		}
 		switch {
