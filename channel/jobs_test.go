@@ -52,3 +52,15 @@ func TestAJobDoesNotMakeARestoredChannelCount(t *testing.T) {
 		t.Error("the channel does not count after a user's publish")
 	}
 }
+
+func TestAJobDoesNotKeepAWaitingChannelOpen(t *testing.T) {
+	st := newJobStand(t).step(reg(gwA, 1, 1, 1, "c"), "ask").step(leave(frame.Accepted), "occupy").step(committed, "confirm A v1 1/1")
+	lost := reg(gwA, 2, 0, 0, "")
+	lost.Register.Departures = &frame.Departures{RemainMs: 2 * standSettings.IdleClose.Milliseconds(), Attachments: 1, Subscribers: 1}
+	st.step(lost)
+	st.after(standSettings.IdleClose-time.Second).step(jobPublish(gwB), "published B")
+	st.after(time.Second).tick()
+	if st.s.Metered() {
+		t.Error("the channel counts for longer than it would without its job")
+	}
+}

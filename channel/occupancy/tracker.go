@@ -94,9 +94,10 @@ func (t *Tracker) Open() { t.isOpen, t.dormant = true, false }
 // Touch opens the channel and restarts its idle time.
 func (t *Tracker) Touch(env *Env) { t.isOpen, t.dormant, t.usedAt = true, false, env.Since }
 
-// Extend restarts the idle time of an open channel. It neither opens a closed channel nor makes a dormant one count.
+// Extend restarts the idle time of an open channel. It neither opens a closed channel nor makes a dormant one count. A channel that
+// waits for its clients is not extended, because the wait would otherwise raise the peak of an app whose jobs keep writing.
 func (t *Tracker) Extend(env *Env) {
-	if t.isOpen {
+	if t.isOpen && !t.AwaitsClients(env) {
 		t.usedAt = env.Since
 	}
 }
