@@ -22,6 +22,7 @@ type ending struct {
 	closeFrame  bool          // the client has sent a WebSocket close frame
 	goingAway   bool          // that frame has a status that proxies also send; see proxyCloseStatus
 	proxyFailed bool          // a proxyFailure covers the ending
+	unverified  bool          // the proxy may have sent that frame, and has too few connections to show whether it has failed
 	pongOverdue bool          // the client's script has had time to answer the latest heartbeat, and has not
 	socketAlive bool          // the client's WebSocket has answered since that heartbeat
 	keptWaiting bool          // the node has no lease, or was slow to answer an attach
@@ -48,7 +49,8 @@ func (e ending) wait(reconnectGrace time.Duration) returnWait {
 			return returnWait{grace: reconnectGrace, lost: true}
 		}
 		// An SDK that has timed out also sends a close frame, but has then missed a heartbeat. Ably's send DISCONNECT first.
-		return returnWait{lost: e.reason == CloseLeft || !e.closeFrame || e.pongOverdue}
+		goodbye := e.closeFrame && !e.pongOverdue && !e.unverified
+		return returnWait{lost: e.reason == CloseLeft || !goodbye}
 	case CloseNoPong:
 		return returnWait{lost: !e.socketAlive, elapsed: e.silence} // a browser answers WebSocket pings for a cached page
 	case CloseSilent:

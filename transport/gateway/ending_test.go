@@ -21,6 +21,7 @@ func TestEndingsAreClassified(t *testing.T) {
 		"close after a timeout":     {ending{reason: CloseGone, closeFrame: true, pongOverdue: true}, 0, loss},
 		"closed tab":                {ending{reason: CloseGone, closeFrame: true, goingAway: true}, 0, 0},
 		"close frame of a proxy":    {ending{reason: CloseGone, closeFrame: true, goingAway: true, proxyFailed: true}, reconnect, loss},
+		"close via a small proxy":   {ending{reason: CloseGone, closeFrame: true, goingAway: true, unverified: true}, 0, loss},
 		"DISCONNECT":                {ending{reason: CloseLeft}, 0, loss},
 		"broken socket":             {ending{reason: CloseGone, silence: time.Hour}, 0, loss},
 		"missed ping":               {ending{reason: CloseNoPong, silence: silence}, 0, loss - silence},

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -46,11 +48,19 @@ func (t *proxyTable) add(cfg *Config, r *http.Request) *proxy {
 	return p
 }
 
-// remove counts the end of a connection with a proxy. It returns that time, and whether this ending reveals a failure of the proxy.
-func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, failed bool) {
+// closesForClients reports whether a request has passed a proxy that is known to send close frames in its clients' names. Other
+// proxies only pass on those of browsers. A client that forges the header delays only its own events.
+func closesForClients(h http.Header) bool {
+	return slices.ContainsFunc(h["Via"], func(hops string) bool { return strings.Contains(hops, "Caddy") })
+}
+
+// remove counts the end of a connection with a proxy. It returns that time, whether this ending reveals a failure of the proxy, and
+// whether the proxy had too few connections for that.
+func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, failed, tooSmall bool) {
 	p := c.proxy
 	t.mu.Lock()
 	now = time.Now() // under the lock, so that the tally sees the times in order
+	tooSmall = p.tally.tooSmall()
 	failed = p.tally.ended(c.openedMs, now.UnixMilli(), abrupt)
 	p.failedAt.Store(p.tally.failure.atMs)
 	if p.tally.open == 0 {
@@ -64,5 +74,5 @@ func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, f
 	if mustLog {
 		cfg.Logger.Info("most connections through a proxy have ended; their channels wait for the clients", "proxy", p.addr, "reconnect_grace", cfg.ReconnectGrace)
 	}
-	return now, failed
+	return now, failed, tooSmall
 }

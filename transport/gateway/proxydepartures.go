@@ -17,6 +17,8 @@ type abruptEnd struct {
 	proxy    *proxy
 	openedMs int64
 	at       time.Time
+
+	unverified bool // see ending
 }
 
 func (e abruptEnd) coveredBy(f proxyFailure) bool { return f.covers(e.openedMs, e.at.UnixMilli()) }

@@ -46,6 +46,9 @@ type proxyTally struct {
 
 func (t *proxyTally) opened() { t.open++ }
 
+// tooSmall reports whether the open connections are too few to reveal a failure.
+func (t *proxyTally) tooSmall() bool { return t.open < proxyMinEndings }
+
 // ended counts the end of a connection, and reports whether it reveals a failure.
 func (t *proxyTally) ended(openedMs, nowMs int64, abrupt bool) (failed bool) {
 	size := t.open

@@ -152,3 +152,41 @@ func TestOnlyAFailedProxyPostponesEvents(t *testing.T) {
 		events.expectRooms("private:trusted", killed, defaultReconnectGrace)
 	})
 }
+
+// viaCaddy adds the header with which Caddy names itself.
+type viaCaddy struct{ http.RoundTripper }
+
+func (v viaCaddy) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Via", "1.1 Caddy")
+	return v.RoundTripper.RoundTrip(r)
+}
+
+func TestLossGraceCoversACaddyWithFewClients(t *testing.T) {
+	const lossGrace = 30 * time.Second
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		app.Change("POST", "/namespaces", fmt.Sprintf(`{"id":"private","loss_grace":%q}`, lossGrace))
+		events := watchEndings(app)
+		small, _ := from(app, "10.9.0.1", true)
+		busy, _ := from(app, "10.9.0.2", true)
+		nginx, _ := from(app, "10.9.0.3", true)
+		small.HTTP.Transport, busy.HTTP.Transport = viaCaddy{small.HTTP.Transport}, viaCaddy{busy.HTTP.Transport}
+		open := func(proxy *nodetest.App, channel string) *nodetest.Session {
+			return proxy.MustOpen("pusher/websocket", nodetest.Ann, channel)
+		}
+		openRooms(busy, "private:staying")
+		sessions := []*nodetest.Session{
+			open(small, "private:first"), open(small, "private:second"), open(busy, "private:busy"), open(nginx, "private:nginx"),
+		}
+
+		began := time.Now()
+		for _, s := range sessions {
+			s.GoAway()
+		}
+		events.expect("vacated", "private:busy", began, defaultVacateDelay, defaultVacateDelay)
+		events.expect("vacated", "private:nginx", began, defaultVacateDelay, defaultVacateDelay)
+		events.expect("vacated", "private:first", began, lossGrace, lossGrace)
+		events.expect("vacated", "private:second", began, lossGrace, lossGrace)
+	})
+}
