@@ -159,7 +159,7 @@ func attaching() []check {
 			base := e.name("twice")
 			c.attach(base)
 			c.attach("[?rewind=1]" + base)
-			e.is("connections", e.metrics(1, base)["connections"], 2)
+			e.is("connections", e.metrics(1, base)["connections"], 1) // Ably's documentation counts connections; its SDK specification says attachments
 			c.publish(base, text("a", "b"))
 			c.hears(base)
 			c.hears("[?rewind=1]" + base)
