@@ -10,6 +10,8 @@ import (
 // validUpTo is a copy of the log in which only the newest token is valid.
 type validUpTo uint64
 
+func (validUpTo) Lingers(uint64) bool { return false }
+
 func (v validUpTo) CheckFence(_, _ string, token uint64) frame.Refusal {
 	switch {
 	case token > uint64(v):

@@ -64,3 +64,16 @@ func TestAJobDoesNotKeepAWaitingChannelOpen(t *testing.T) {
 		t.Error("the channel counts for longer than it would without its job")
 	}
 }
+
+type lingering struct{ validUpTo }
+
+func (lingering) Lingers(uint64) bool { return true }
+
+func TestALingeringJobNeedsAPermitAndCounts(t *testing.T) {
+	st := newJobStand(t)
+	st.now.Fences = lingering{1}
+	st.step(jobPublish(gwA), "ask").step(leave(frame.Accepted), "published A")
+	if !st.s.Metered() {
+		t.Error("the channel does not count")
+	}
+}

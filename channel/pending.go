@@ -30,8 +30,8 @@ func (x *stepper) postpone(in *Input) bool {
 		}
 	case in.Kind == InPublish && x.mustAwaitFence(in.Publish):
 		x.awaitFence(in)
-	case in.byJob():
-		return false // it opens nothing, so it needs no permit
+	case x.opensNothing(in):
+		return false // it needs no permit
 	case !s.occupancy.Metered() && x.gated():
 		x.requestPermit()
 		x.enqueue(&s.extras.admission.requests, in)

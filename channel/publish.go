@@ -36,7 +36,7 @@ func (x *stepper) publish(in *Input) {
 		}
 		return
 	}
-	if in.byJob() {
+	if x.opensNothing(in) {
 		x.s.occupancy.Extend(&x.occupancy)
 	} else {
 		x.s.occupancy.Touch(&x.occupancy)

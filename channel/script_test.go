@@ -119,6 +119,8 @@ func newInterpreter(detailed bool) *interpreter {
 // scriptFences is the current fencing token. Later ones are not known yet.
 type scriptFences uint64
 
+func (scriptFences) Lingers(uint64) bool { return false }
+
 func (f scriptFences) CheckFence(_, _ string, token uint64) frame.Refusal {
 	switch {
 	case token < uint64(f):

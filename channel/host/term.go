@@ -201,6 +201,12 @@ func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	a.term.partition.locked(func() { s.BacklogSent(a, sent.n, offsetOf(sent.upTo), done) })
 }
 
+// Lingers implements Fences.
+func (t *term) Lingers(token uint64) bool {
+	lingers := t.partition.host.cfg.Lingers
+	return lingers != nil && lingers(token)
+}
+
 // CheckFence implements Fences. The answer counts only under this term's epoch.
 func (t *term) CheckFence(app, name string, token uint64) frame.Refusal {
 	if check := t.partition.host.cfg.CheckFence; check != nil {

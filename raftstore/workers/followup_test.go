@@ -172,3 +172,26 @@ func TestFinishingJobsCountForAutoscalers(t *testing.T) {
 		t.Errorf("after its release, the total is %d", g.Total)
 	}
 }
+
+func TestOnlyJobsOnVacantChannelsLinger(t *testing.T) {
+	const a = "feed:a"
+	w := newReadingWorld(t, "one")
+	expect := func(state string, afterTheLimit bool) {
+		t.Helper()
+		token := w.expect(a, state).Token
+		if w.Lingers(token, w.nowMs+lingerAfterMs) || w.Lingers(token, w.nowMs+lingerAfterMs+1) != afterTheLimit {
+			t.Errorf("%s: want the job to linger after the limit: %t, and not before", state, afterTheLimit)
+		}
+		w.nowMs += 2 * lingerAfterMs
+	}
+	w.occupy(a)
+	expect("running one", false)
+	w.vacate(a)
+	expect("stopping one", true)
+	w.occupy(a)
+	expect("reoccupied one", false)
+	w.vacate(a)
+	expect("stopping one", true)
+	w.endReading(a, "stopping one", Release{}, true)
+	expect("final_running one", true)
+}

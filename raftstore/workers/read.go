@@ -36,6 +36,23 @@ func (s *State) CheckFor(app string, token uint64) Validity {
 	return s.Check(token)
 }
 
+// lingerAfterMs is twice the time for which the libraries finish messages by default.
+const lingerAfterMs = 10 * 60_000
+
+// Lingers reports whether the job of a token has run on a vacant channel for over ten minutes. For a request to stop that was loaded from a
+// snapshot, the time is unknown until findStuck has seen it.
+func (s *State) Lingers(token uint64, nowMs int64) bool {
+	var sinceMs int64
+	switch t := s.held[token]; {
+	case t == nil:
+	case t.Phase == Stopping:
+		sinceMs = t.stopMs
+	case t.Phase == FinalRunning:
+		sinceMs = t.AssignedMs
+	}
+	return sinceMs > 0 && nowMs-sinceMs > lingerAfterMs
+}
+
 // Group summarizes a group. Its JSON is that of the HTTP API.
 type Group struct {
 	App      string `json:"app"`

@@ -102,7 +102,7 @@ type task struct {
 	worker  *worker       // while its phase is held
 	element *list.Element // in worker.tasks
 	index   int           // in the queue of its phase
-	stopMs  int64         // when its job was asked to stop; only for Health, and not stored in snapshots
+	stopMs  int64         // when its job was asked to stop; only for Health and Lingers, and not stored in snapshots
 }
 
 type taskRecord struct {

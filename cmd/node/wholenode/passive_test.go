@@ -71,6 +71,7 @@ func TestPassiveClientsOpenChannels(t *testing.T) {
 			})
 		}
 		c.Go("a job", func(a *nodetest.App) {
+			a.Context = a.T.Context() // the default ends within ten minutes
 			w := &apiWorker{App: a.CreateWithAllDialects(), id: "one", settings: `,"final_run":true`}
 			user := a.MustOpen("pusher/websocket", nodetest.Ann, "private:doc")
 			job := w.next().Start[0]
@@ -85,6 +86,22 @@ func TestPassiveClientsOpenChannels(t *testing.T) {
 				w.poll("") // the job is still saving
 			}
 			expectOpen(a, 0) // unlike other passive attachments, that of a job keeps no channel open (G8)
+
+			pollFor := func(d time.Duration) {
+				for began := time.Now(); time.Since(began) < d; time.Sleep(time.Second) {
+					w.poll("")
+				}
+			}
+			write := func() {
+				_, err := a.Call("POST", a.URL("/channels/private:doc/messages?accessToken="+job.Token), `{"data":"state"}`)
+				a.Must(err)
+			}
+			write()
+			pollFor(5 * time.Second)
+			expectOpen(a, 0)
+			pollFor(10 * time.Minute)
+			write() // a worker that never releases its job gets no free channel
+			expectOpen(a, 1)
 		})
 	})
 }

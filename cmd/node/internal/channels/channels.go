@@ -97,6 +97,7 @@ func New(env *component.Env, cfg Config) *Plane {
 
 func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *backpressure.Shedder, traces *hops.Recorder) *host.Host {
 	view, c := cfg.View, env.Config
+	jobs := fences{view.Store.Workers(), view.Clock}
 	return host.New(host.Config{
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
@@ -105,8 +106,8 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
-		CheckFence: fences{view.Store.Workers()}.check,
-		Admission:  admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
+		CheckFence: jobs.check, Lingers: jobs.lingers,
+		Admission: admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
 		Logger: env.Logger, Turns: env.Turns,
 	})
 }

@@ -2,12 +2,18 @@ package channels
 
 import (
 	"innkeeper/channel/frame"
+	"innkeeper/cluster/clock"
 	"innkeeper/raftstore"
 	"innkeeper/raftstore/workers"
 )
 
 // fences checks the fencing tokens of publishes against the partition log.
-type fences struct{ log *raftstore.WorkerLog }
+type fences struct {
+	log   *raftstore.WorkerLog
+	clock *clock.Clock
+}
+
+func (f fences) lingers(token uint64) bool { return f.log.Lingers(token, f.clock.Now().UnixMilli()) }
 
 func (f fences) check(app, name string, epoch, token uint64) frame.Refusal {
 	switch f.log.CheckFence(app, name, epoch, token) {
