@@ -140,6 +140,18 @@ func behind(proxy, handler backend) backend {
 	}
 }
 
+// slowed makes every response of a backend take a while.
+func slowed(takes time.Duration, b backend) backend {
+	return func() func(call) response {
+		respond := b()
+		return func(c call) response {
+			r := respond(c)
+			r.takes = takes
+			return r
+		}
+	}
+}
+
 // load is the traffic of a row, besides the steady events of working channels.
 type load struct {
 	rate    float64       // events per second of the busy apps; 100 when zero
@@ -149,6 +161,7 @@ type load struct {
 	hot     int           // bad channels with one event per second each
 	heals   time.Duration // a bad channel works when its first event is this old; never when zero
 	lanes   int           // of the rule; the default when zero
+	batch   int           // of the rule; the default when zero
 	outage  time.Duration // how long the backend is down
 }
 
@@ -248,5 +261,14 @@ func receivers() (rows []receiver) {
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{burst: 30, outage: shortOutage}, 60, 0, "30 bad and outage")
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{hot: 30, outage: shortOutage}, 60, 0, "30 active bad and outage")
 	add(behind(down(shortOutage, 500), rateLimited(10, 10, response{status: 503})), load{outage: shortOutage}, 160, 85, "outage then limit 10")
+
+	// A Pusher webhook has one event in each request, so it needs all its lanes. At 200 ms per request, they carry 40 events per second.
+	const takes = 200 * time.Millisecond
+	for _, status := range []int{500, 502} {
+		add(slowed(takes, down(shortOutage, status)), load{batch: 1, rate: 20, outage: shortOutage}, 50, 45, "single events after %d", status)
+	}
+	add(slowed(takes, failsAtRandom(10, 500)), load{batch: 1, rate: 20}, 3, 45, "single events random 10%% 500")
+	add(slowed(takes, failsOnBad(503)), load{batch: 1, rate: 20, burst: 30}, 2, 45, "single events 30 bad 503")
+	add(rateLimited(10, 1, response{status: 503}), load{batch: 1, rate: 5}, 9, 80, "single events limit 10 no burst")
 	return rows
 }

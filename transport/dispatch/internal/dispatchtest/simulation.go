@@ -56,7 +56,8 @@ func RunReceivers(t *testing.T, source string, start StartEngine) {
 					s := newSimulation(t, row, a, source)
 					kind := &target.Kind{Open: func(target.Config) (target.Target, error) { return s, nil }}
 					jitter := rand.New(rand.NewPCG(*receiverSeed, 3))
-					s.run(start(t, dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind, Lanes: row.lanes}, jitter.Float64))
+					rule := dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind, Lanes: row.lanes, Batch: row.batch}
+					s.run(start(t, rule, jitter.Float64))
 					s.check()
 				})
 			})

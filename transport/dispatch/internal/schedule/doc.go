@@ -22,6 +22,8 @@
 //   - Isolated channels have failed that often in requests of their own. One request at a time tries one event of each.
 //   - Suspect channels are the rest. Their requests alternate between the oldest, and those with the fewest strikes per waiting event.
 //
+// Each accepted request of isolated channels allows one more in flight, until the next failure. After an outage, they soon use nearly all slots.
+//
 // # Pacing
 //
 // From a failure until the next success, requests begin a growing interval apart. The isolated queue and each of its channels have an

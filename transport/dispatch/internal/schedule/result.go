@@ -37,6 +37,11 @@ type Verdict struct {
 // Done records the result of a request. jitter is in [0, 1).
 func (s *Scheduler) Done(now time.Time, r *Request, result Result, jitter float64) (v Verdict) {
 	s.inFlight[r.queue]--
+	if result.Err != nil {
+		s.acceptedRetries = 0
+	} else if r.queue == isolated {
+		s.acceptedRetries++
+	}
 	for _, call := range result.Accepted {
 		s.Accepted(now, call)
 	}

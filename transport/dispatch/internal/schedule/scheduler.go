@@ -29,6 +29,7 @@ type Scheduler struct {
 	pacer            pacer
 	isolatedFailures int // consecutive
 	isolatedUntil    time.Time
+	acceptedRetries  int // requests of the isolated queue since the last failure; each allows one more in flight
 
 	accepts    uint64 // requests that the target has accepted
 	lastFailed bool   // the last request has failed, and no parked channel explains that
@@ -153,8 +154,9 @@ func (s *Scheduler) opensAt(queue place) (at time.Time, ok bool) {
 	if s.Throttled || s.Target.Pause.Open {
 		slots = min(slots, 1)
 	}
-	// Failing channels can hang until the timeout, so half of the slots are reserved for fresh ones.
-	retrySlotFree := s.inFlight[suspect]+s.inFlight[isolated] < max(slots/2, 1)
+	// Failing channels can hang until the timeout, so half of the slots are reserved for fresh ones. One remains while retries succeed.
+	retrySlots := max(min(slots/2+s.acceptedRetries, slots-1), 1)
+	retrySlotFree := s.inFlight[suspect]+s.inFlight[isolated] < retrySlots
 	ok = s.queues[queue].size() > 0 && s.InFlight() < slots
 	at = s.pacer.until
 	switch queue {
@@ -165,7 +167,7 @@ func (s *Scheduler) opensAt(queue place) (at time.Time, ok bool) {
 	case suspect:
 		ok = ok && retrySlotFree
 	case isolated:
-		at, ok = s.isolatedUntil, ok && retrySlotFree && s.inFlight[isolated] == 0
+		at, ok = s.isolatedUntil, ok && retrySlotFree && s.inFlight[isolated] <= s.acceptedRetries
 	}
 	return health.Later(at, s.Target.Pause.Until), ok
 }

@@ -20,3 +20,10 @@
   run: TestReceivers/outage_45s_refused
   in: ./transport/dispatch/events
   says: too many requests
+- name: isolated channels are sent one at a time after an outage
+  file: result.go
+  old: 's.acceptedRetries++'
+  new: ''
+  run: TestReceivers/single_events_after_500
+  in: ./transport/dispatch/events
+  says: was late by
