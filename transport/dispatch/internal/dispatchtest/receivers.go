@@ -217,7 +217,7 @@ func receivers() (rows []receiver) {
 		trickle, few, many float64
 	}{
 		{404, 1, 2, 50}, {500, 1, 2, 50}, {503, 1, 8, 400},
-		{hangs, 13, 85, 0}, // an event that has lingered beside a bad one waits for a timeout at each split
+		{hangs, 9, 85, 0}, // an event that has lingered beside a bad one waits for a timeout at each split
 	} {
 		b, name := failsOnBad(c.status), statusName(c.status)
 		add(b, load{burst: 1}, c.few, 220, "1 bad %s", name)

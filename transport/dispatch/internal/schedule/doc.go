@@ -6,8 +6,8 @@
 //
 // # Strikes
 //
-// A failed request with n channels gives each of them 1/n of a strike. Acceptance clears a channel's strikes. A retry takes channels until
-// their strikes would exceed the tolerance, which is normally 1. A batch that keeps failing is therefore halved again and again.
+// A failed request with n channels gives each of them 1/n of a strike, or 2/n after a timeout. Acceptance clears a channel's strikes. A retry
+// takes channels until their strikes would exceed the tolerance, which is normally 1. A batch that keeps failing is therefore halved again and again.
 //
 // # Tolerance
 //

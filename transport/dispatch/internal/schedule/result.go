@@ -100,6 +100,10 @@ func suspectsOf(r *Request, failed []Part, err error, shrunk bool) []Part {
 func (s *Scheduler) strike(now time.Time, failed []Part, err error, jitter float64) (v Verdict) {
 	f := &failure{open: len(failed), rejection: health.Rejects(err)}
 	tolerated, weight := s.tolerance.at(now), s.tolerance.weight(now, f.rejection)
+	share := 1 / float64(len(failed))
+	if health.TimedOut(err) { // repeating the request would take another timeout, so it is halved immediately
+		share = min(2*share, 1)
+	}
 	for _, p := range failed {
 		if p.Channel.history == nil {
 			p.Channel.history = &history{since: now, acceptsBefore: s.accepts}
@@ -109,7 +113,7 @@ func (s *Scheduler) strike(now time.Time, failed []Part, err error, jitter float
 		h.recent = append(h.recent[max(len(h.recent)+1-recentFailures, 0):], involvement{f, p.Failed})
 		h.attempts++
 		h.failures += weight
-		h.strikes += weight / float64(len(failed))
+		h.strikes += weight * share
 		if s.accepts > h.acceptsBefore && health.MayReject(err) {
 			h.overtakenAt = health.Sooner(h.overtakenAt, now)
 		}

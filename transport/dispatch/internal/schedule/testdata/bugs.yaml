@@ -8,8 +8,8 @@
   says: was late by
 - name: a batch that keeps failing is never split
   file: result.go
-  old: 'h.strikes += weight / float64(len(failed))'
-  new: ''
+  old: 'h.strikes += weight * share'
+  new: '_ = share'
   run: TestReceivers/30_bad_503
   in: ./transport/dispatch/events
   says: did not arrive
