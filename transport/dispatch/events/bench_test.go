@@ -24,7 +24,7 @@ func BenchmarkDispatch(b *testing.B) {
 	}
 	b.ResetTimer()
 	d.Lead(true)
-	for d.Status().Rules[0].Cursor < last {
+	for w := d.runtime.Worker("demo", "state"); w.Progress().Cursor < last; { // Status would scan the whole fake log
 		time.Sleep(time.Millisecond)
 	}
 }
