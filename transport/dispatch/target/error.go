@@ -49,9 +49,7 @@ type Error struct {
 	RetryAfter time.Duration
 	// Throttled marks an error of the class Retry that reports a rate limit or a full queue. No channel is to blame for it.
 	Throttled bool
-	// Crashed marks an error of the class Refused that reports a failure of the receiver's code. An outage can cause that as well as a record.
-	Crashed bool
-	Err     error
+	Err       error
 }
 
 func (e *Error) Error() string { return e.Err.Error() }

@@ -65,9 +65,7 @@ func (f *Function) invoke(ctx context.Context, invocation string, payload []byte
 	header := http.Header{"Content-Type": {"application/json"}, "X-Amz-Invocation-Type": {invocation}}
 	err = f.post(ctx, f.path, header, payload, func(resp *http.Response, answer []byte) error {
 		if resp.Header.Get("X-Amz-Function-Error") != "" {
-			e := target.Rejection(target.Refused, "500 FunctionError", nil, fmt.Errorf("the function failed: %s", answer))
-			e.Crashed = true
-			return e
+			return target.Rejection(target.Refused, "500 FunctionError", nil, fmt.Errorf("the function failed: %s", answer))
 		}
 		result = answer
 		return nil

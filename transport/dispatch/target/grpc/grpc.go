@@ -184,7 +184,6 @@ func (s *Target) failure(ctx context.Context, conn *grpcConn, err error, answere
 	case st.Code() != codes.Unavailable || answered || conn.GetState() == connectivity.Ready:
 		e := target.Rejection(classOfStatus(st, answered), "", nil, text)
 		e.Throttled = e.Class == target.Retry && st.Code() == codes.ResourceExhausted
-		e.Crashed = e.Class == target.Refused && (st.Code() == codes.Unknown || st.Code() == codes.Internal)
 		return e
 	default:
 		return target.Failed(target.Connect, errors.New(st.Message()))

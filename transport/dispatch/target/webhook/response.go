@@ -75,7 +75,7 @@ func refusal(r *Config, resp *http.Response, answer []byte) error {
 		f.Err = fmt.Errorf("answered %d, a redirect to %q; redirects are not followed: set the rule's target.url to the address that accepts events",
 			status, destination(r, resp.Header.Get("Location")))
 	default:
-		f.Throttled, f.Crashed = status == http.StatusTooManyRequests, status == http.StatusInternalServerError
+		f.Throttled = status == http.StatusTooManyRequests
 		asked := ""
 		if status >= 400 {
 			if f.RetryAfter = httpclient.RetryAfter(resp.Header, time.Now()); f.RetryAfter > 0 {
