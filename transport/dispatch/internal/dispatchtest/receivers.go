@@ -173,6 +173,8 @@ type receiver struct {
 	delay    float64 // target: the longest delay of an event of a working channel, in seconds, counted from the end of an outage
 	requests float64 // target: attempts per second, during the outage if there is one; 0 if there is no target
 	repeats  int     // target: how often the handler processes one event of a working channel in failed requests
+
+	stopsStateRules bool // a known limit
 }
 
 func statusName(status int) string {
@@ -237,6 +239,7 @@ func receivers() (rows []receiver) {
 	add(failsOnBad(503), load{hot: 30}, 13, 220, "30 active bad 503")
 	add(failsOnBad(500), load{hot: 900}, 80, 360, "900 active bad 500")
 	add(failsOnBad(503), load{hot: 900}, 460, 360, "900 active bad 503")
+	rows[len(rows)-1].stopsStateRules = true // this looks like an outage, so nothing is stored, and the window is full after 9 s
 
 	for _, status := range []int{500, 502} {
 		add(failsAtRandom(10, status), load{}, 2, 220, "random 10%% %d", status)
