@@ -119,7 +119,8 @@ func (j *job) send(all bool) {
 		if n == 0 || !full && !all {
 			return
 		}
-		r, err := j.request(j.waiting[:n], full)
+		// The scheduler takes whole channels, so the limit can cut a batch that has fewer events.
+		r, err := j.request(j.waiting[:n], full || j.batch.request.Full)
 		if err != nil {
 			j.failed, j.err = r, err
 			n -= j.acceptPart(dispatch.Accepted(err))

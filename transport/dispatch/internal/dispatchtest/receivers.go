@@ -155,6 +155,7 @@ func slowed(takes time.Duration, b backend) backend {
 // load is the traffic of a row, besides the steady events of working channels.
 type load struct {
 	rate    float64       // events per second of the busy apps; 100 when zero
+	group   int           // each of those is followed by more of its channel, up to this number
 	surge   int           // events of working channels at troubleAt
 	burst   int           // bad channels with one event each at troubleAt, which hide one working channel
 	trickle float64       // new bad channels per second
@@ -264,6 +265,8 @@ func receivers() (rows []receiver) {
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{burst: 30, outage: shortOutage}, 60, 0, "30 bad and outage")
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{hot: 30, outage: shortOutage}, 60, 0, "30 active bad and outage")
 	add(behind(down(shortOutage, 500), rateLimited(10, 10, response{status: 503})), load{outage: shortOutage}, 160, 85, "outage then limit 10")
+	// Timeouts lower the batch limit. It must grow again, although groups of three events never fill a limit of four.
+	add(behind(rateLimited(10, 1, response{status: 503}), down(shortOutage, hangs)), load{rate: 33, group: 3, outage: shortOutage}, 35, 5, "limit 10 after timeouts")
 
 	// A Pusher webhook has one event in each request, so it needs all its lanes. At 200 ms per request, they carry 40 events per second.
 	const takes = 200 * time.Millisecond

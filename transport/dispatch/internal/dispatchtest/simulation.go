@@ -154,6 +154,11 @@ func (s *simulation) generate(rate float64, channels int, activeUntil time.Durat
 		}
 	}
 	poisson(rate, "room", channels, s.end)
+	for _, first := range s.arrivals {
+		for i := 1; i < s.row.group; i++ {
+			s.arrivals = append(s.arrivals, arrival{at: first.at + time.Duration(i), channel: first.channel})
+		}
+	}
 	poisson(s.row.trickle, "bad", 0, s.end)
 	poisson(float64(s.row.hot), "bad-active", s.row.hot, activeUntil)
 	for i := range s.row.surge {

@@ -31,3 +31,10 @@
   new: 'if local.repeatedMs < 0 {'
   run: TestOccupancyRules/disabled
   want: G16
+- name: a batch limit grows only if channels fill it exactly
+  file: job.go
+  old: 'full || j.batch.request.Full)'
+  new: 'full)'
+  run: TestReceivers/limit_10_after_timeouts
+  in: ./transport/dispatch/messages
+  says: was late by
