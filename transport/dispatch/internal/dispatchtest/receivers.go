@@ -140,15 +140,29 @@ func behind(proxy, handler backend) backend {
 	}
 }
 
+// slowed makes every response of a backend take a while.
+func slowed(takes time.Duration, b backend) backend {
+	return func() func(call) response {
+		respond := b()
+		return func(c call) response {
+			r := respond(c)
+			r.takes = takes
+			return r
+		}
+	}
+}
+
 // load is the traffic of a row, besides the steady events of working channels.
 type load struct {
 	rate    float64       // events per second of the busy apps; 100 when zero
+	group   int           // each of those is followed by more of its channel, up to this number
 	surge   int           // events of working channels at troubleAt
 	burst   int           // bad channels with one event each at troubleAt, which hide one working channel
 	trickle float64       // new bad channels per second
 	hot     int           // bad channels with one event per second each
 	heals   time.Duration // a bad channel works when its first event is this old; never when zero
 	lanes   int           // of the rule; the default when zero
+	batch   int           // of the rule; the default when zero
 	outage  time.Duration // how long the backend is down
 }
 
@@ -160,6 +174,8 @@ type receiver struct {
 	delay    float64 // target: the longest delay of an event of a working channel, in seconds, counted from the end of an outage
 	requests float64 // target: attempts per second, during the outage if there is one; 0 if there is no target
 	repeats  int     // target: how often the handler processes one event of a working channel in failed requests
+
+	stopsStateRules bool // a known limit
 }
 
 func statusName(status int) string {
@@ -204,7 +220,7 @@ func receivers() (rows []receiver) {
 		trickle, few, many float64
 	}{
 		{404, 1, 2, 50}, {500, 1, 2, 50}, {503, 1, 8, 400},
-		{hangs, 13, 85, 0}, // an event that has lingered beside a bad one waits for a timeout at each split
+		{hangs, 9, 85, 0}, // an event that has lingered beside a bad one waits for a timeout at each split
 	} {
 		b, name := failsOnBad(c.status), statusName(c.status)
 		add(b, load{burst: 1}, c.few, 220, "1 bad %s", name)
@@ -224,6 +240,7 @@ func receivers() (rows []receiver) {
 	add(failsOnBad(503), load{hot: 30}, 13, 220, "30 active bad 503")
 	add(failsOnBad(500), load{hot: 900}, 80, 360, "900 active bad 500")
 	add(failsOnBad(503), load{hot: 900}, 460, 360, "900 active bad 503")
+	rows[len(rows)-1].stopsStateRules = true // this looks like an outage, so nothing is stored, and the window is full after 9 s
 
 	for _, status := range []int{500, 502} {
 		add(failsAtRandom(10, status), load{}, 2, 220, "random 10%% %d", status)
@@ -248,5 +265,16 @@ func receivers() (rows []receiver) {
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{burst: 30, outage: shortOutage}, 60, 0, "30 bad and outage")
 	add(behind(down(shortOutage, 502), failsOnBad(500)), load{hot: 30, outage: shortOutage}, 60, 0, "30 active bad and outage")
 	add(behind(down(shortOutage, 500), rateLimited(10, 10, response{status: 503})), load{outage: shortOutage}, 160, 85, "outage then limit 10")
+	// Timeouts lower the batch limit. It must grow again, although groups of three events never fill a limit of four.
+	add(behind(rateLimited(10, 1, response{status: 503}), down(shortOutage, hangs)), load{rate: 33, group: 3, outage: shortOutage}, 35, 5, "limit 10 after timeouts")
+
+	// A Pusher webhook has one event in each request, so it needs all its lanes. At 200 ms per request, they carry 40 events per second.
+	const takes = 200 * time.Millisecond
+	for _, status := range []int{500, 502} {
+		add(slowed(takes, down(shortOutage, status)), load{batch: 1, rate: 20, outage: shortOutage}, 50, 45, "single events after %d", status)
+	}
+	add(slowed(takes, failsAtRandom(10, 500)), load{batch: 1, rate: 20}, 3, 45, "single events random 10%% 500")
+	add(slowed(takes, failsOnBad(503)), load{batch: 1, rate: 20, burst: 30}, 2, 45, "single events 30 bad 503")
+	add(rateLimited(10, 1, response{status: 503}), load{batch: 1, rate: 5}, 9, 80, "single events limit 10 no burst")
 	return rows
 }

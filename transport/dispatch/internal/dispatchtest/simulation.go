@@ -56,7 +56,8 @@ func RunReceivers(t *testing.T, source string, start StartEngine) {
 					s := newSimulation(t, row, a, source)
 					kind := &target.Kind{Open: func(target.Config) (target.Target, error) { return s, nil }}
 					jitter := rand.New(rand.NewPCG(*receiverSeed, 3))
-					s.run(start(t, dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind, Lanes: row.lanes}, jitter.Float64))
+					rule := dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind, Lanes: row.lanes, Batch: row.batch}
+					s.run(start(t, rule, jitter.Float64))
 					s.check()
 				})
 			})
@@ -69,8 +70,8 @@ func RunReceivers(t *testing.T, source string, start StartEngine) {
 func (r *receiver) apps(source string) []app {
 	quiet, busy := apps[0], apps[1+crc32.ChecksumIEEE([]byte(r.name))%3]
 	switch {
-	case r.hot >= 900 && source == dispatch.SourceChannelState:
-		return nil // a known limit: these channels fill the window in 9 s, and the parked set in 11 s
+	case r.stopsStateRules && source == dispatch.SourceChannelState:
+		return nil
 	case *allReceivers && r.outage >= time.Hour && source != dispatch.SourceChannelState:
 		return apps[:3] // a known limit: a message rule drops channels when over 200,000 wait
 	case *allReceivers:
@@ -153,6 +154,11 @@ func (s *simulation) generate(rate float64, channels int, activeUntil time.Durat
 		}
 	}
 	poisson(rate, "room", channels, s.end)
+	for _, first := range s.arrivals {
+		for i := 1; i < s.row.group; i++ {
+			s.arrivals = append(s.arrivals, arrival{at: first.at + time.Duration(i), channel: first.channel})
+		}
+	}
 	poisson(s.row.trickle, "bad", 0, s.end)
 	poisson(float64(s.row.hot), "bad-active", s.row.hot, activeUntil)
 	for i := range s.row.surge {

@@ -6,8 +6,8 @@
 //
 // # Strikes
 //
-// A failed request with n channels gives each of them 1/n of a strike. Acceptance clears a channel's strikes. A retry takes channels until
-// their strikes would exceed the tolerance, which is normally 1. A batch that keeps failing is therefore halved again and again.
+// A failed request with n channels gives each of them 1/n of a strike, or 2/n after a timeout. Acceptance clears a channel's strikes. A retry
+// takes channels until their strikes would exceed the tolerance, which is normally 1. A batch that keeps failing is therefore halved again and again.
 //
 // # Tolerance
 //
@@ -21,6 +21,8 @@
 //   - Fresh channels have failed less often than the tolerance. They fill whole batches, oldest first.
 //   - Isolated channels have failed that often in requests of their own. One request at a time tries one event of each.
 //   - Suspect channels are the rest. Their requests alternate between the oldest, and those with the fewest strikes per waiting event.
+//
+// Each accepted request of isolated channels allows one more in flight, until the next failure. After an outage, they soon use nearly all slots.
 //
 // # Pacing
 //

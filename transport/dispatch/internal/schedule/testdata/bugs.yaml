@@ -8,8 +8,8 @@
   says: was late by
 - name: a batch that keeps failing is never split
   file: result.go
-  old: 'h.strikes += weight / float64(len(failed))'
-  new: ''
+  old: 'h.strikes += weight * share'
+  new: '_ = share'
   run: TestReceivers/30_bad_503
   in: ./transport/dispatch/events
   says: did not arrive
@@ -20,3 +20,10 @@
   run: TestReceivers/outage_45s_refused
   in: ./transport/dispatch/events
   says: too many requests
+- name: isolated channels are sent one at a time after an outage
+  file: result.go
+  old: 's.acceptedRetries++'
+  new: ''
+  run: TestReceivers/single_events_after_500
+  in: ./transport/dispatch/events
+  says: was late by
