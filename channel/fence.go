@@ -19,16 +19,17 @@ const (
 type Fences interface {
 	// CheckFence returns Accepted, Fenced if the assignment has ended, or NotOwner if that is not known yet. It must not block.
 	CheckFence(app, name string, token uint64) frame.Refusal
-	// Lingers reports whether the job of a token has run on a vacant channel for longer than an outage explains. It must not block.
-	Lingers(token uint64) bool
+	// WritesAsClient reports whether the channel is not that of the token's job, or has been used while vacant for longer than an outage
+	// explains. It must not block.
+	WritesAsClient(name string, token uint64) bool
 }
 
 // opensNothing reports whether an input is the publish of a worker's job. A job can start long after its users have left, because of an
-// outage, so it must not make the channel count toward usage and limits (G8). One that lingers counts like any client, or a worker could
-// use channels without limit by never releasing them.
+// outage, so it must not make the channel count toward usage and limits (G8). Without the exceptions of WritesAsClient, a
+// worker could use any number of channels that do not count.
 func (x *stepper) opensNothing(in *Input) bool {
 	byJob := in.Kind == InPublish && in.Publish.Fence != 0
-	return byJob && !x.now.Fences.Lingers(in.Publish.Fence)
+	return byJob && !x.now.Fences.WritesAsClient(x.s.name, in.Publish.Fence)
 }
 
 func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {

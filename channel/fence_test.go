@@ -10,7 +10,7 @@ import (
 // validUpTo is a copy of the log in which only the newest token is valid.
 type validUpTo uint64
 
-func (validUpTo) Lingers(uint64) bool { return false }
+func (validUpTo) WritesAsClient(string, uint64) bool { return false }
 
 func (v validUpTo) CheckFence(_, _ string, token uint64) frame.Refusal {
 	switch {

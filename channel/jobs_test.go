@@ -67,7 +67,7 @@ func TestAJobDoesNotKeepAWaitingChannelOpen(t *testing.T) {
 
 type lingering struct{ validUpTo }
 
-func (lingering) Lingers(uint64) bool { return true }
+func (lingering) WritesAsClient(string, uint64) bool { return true }
 
 func TestALingeringJobNeedsAPermitAndCounts(t *testing.T) {
 	st := newJobStand(t)

@@ -119,7 +119,7 @@ func newInterpreter(detailed bool) *interpreter {
 // scriptFences is the current fencing token. Later ones are not known yet.
 type scriptFences uint64
 
-func (scriptFences) Lingers(uint64) bool { return false }
+func (scriptFences) WritesAsClient(string, uint64) bool { return false }
 
 func (f scriptFences) CheckFence(_, _ string, token uint64) frame.Refusal {
 	switch {

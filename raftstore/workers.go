@@ -69,9 +69,9 @@ func (l *WorkerLog) Confirm(ctx context.Context) error {
 	return l.store.await(ctx, func() error { return l.store.raft.VerifyLeader().Error() })
 }
 
-// Lingers is [workers.State.Lingers].
-func (l *WorkerLog) Lingers(token uint64, nowMs int64) bool {
-	return locked(l.store, func(s *fsm.State) bool { return s.Workers().Lingers(token, nowMs) })
+// WritesAsClient is [workers.State.WritesAsClient].
+func (l *WorkerLog) WritesAsClient(name string, token uint64, nowMs int64) bool {
+	return locked(l.store, func(s *fsm.State) bool { return s.Workers().WritesAsClient(name, token, nowMs) })
 }
 
 // CheckFence returns the validity of a fencing token for the owner of a channel. See [fsm.State.CheckFence].

@@ -73,8 +73,8 @@ type Config struct {
 	Clock *clock.Clock // source of serials and timestamps; nil: the local clock
 	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.
 	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
-	// Lingers is Fences.Lingers. If it is nil, no job does.
-	Lingers func(token uint64) bool
+	// WritesAsClient is Fences.WritesAsClient. If it is nil, no job does.
+	WritesAsClient func(name string, token uint64) bool
 	// RuleNotifier is notified of changes in the channels that rules watch. Optional.
 	RuleNotifier RuleNotifier
 	// Settings returns a channel's settings. It is called when the channel's actor is created, and must not block.

@@ -201,10 +201,10 @@ func (a *activation) backlogSent(s *replication.Stream, batches []oldParts) {
 	a.term.partition.locked(func() { s.BacklogSent(a, sent.n, offsetOf(sent.upTo), done) })
 }
 
-// Lingers implements Fences.
-func (t *term) Lingers(token uint64) bool {
-	lingers := t.partition.host.cfg.Lingers
-	return lingers != nil && lingers(token)
+// WritesAsClient implements Fences.
+func (t *term) WritesAsClient(name string, token uint64) bool {
+	check := t.partition.host.cfg.WritesAsClient
+	return check != nil && check(name, token)
 }
 
 // CheckFence implements Fences. The answer counts only under this term's epoch.

@@ -173,25 +173,33 @@ func TestFinishingJobsCountForAutoscalers(t *testing.T) {
 	}
 }
 
-func TestOnlyJobsOnVacantChannelsLinger(t *testing.T) {
+func TestWhenAJobWritesAsAClient(t *testing.T) {
 	const a = "feed:a"
 	w := newReadingWorld(t, "one")
-	expect := func(state string, afterTheLimit bool) {
+	expect := func(afterMs int64, state string, want bool) {
 		t.Helper()
+		w.nowMs += afterMs
 		token := w.expect(a, state).Token
-		if w.Lingers(token, w.nowMs+lingerAfterMs) || w.Lingers(token, w.nowMs+lingerAfterMs+1) != afterTheLimit {
-			t.Errorf("%s: want the job to linger after the limit: %t, and not before", state, afterTheLimit)
+		if got := w.WritesAsClient(a, token, w.nowMs); got != want {
+			t.Errorf("%s: got %t, want %t", state, got, want)
 		}
-		w.nowMs += 2 * lingerAfterMs
+		if !w.WritesAsClient("feed:other", token, w.nowMs) {
+			t.Errorf("%s: the token exempts another channel", state)
+		}
 	}
 	w.occupy(a)
-	expect("running one", false)
+	expect(0, "running one", false)
+	expect(2*lingerAfterMs, "running one", false)
 	w.vacate(a)
-	expect("stopping one", true)
+	expect(2*lingerAfterMs, "stopping one", false) // an outage has delayed the first write
+	expect(lingerAfterMs, "stopping one", false)
+	expect(1, "stopping one", true)
 	w.occupy(a)
-	expect("reoccupied one", false)
+	expect(0, "reoccupied one", false)
 	w.vacate(a)
-	expect("stopping one", true)
+	expect(0, "stopping one", false)
 	w.endReading(a, "stopping one", Release{}, true)
-	expect("final_running one", true)
+	expect(lingerAfterMs, "final_running one", false)
+	w.endReading(a, "final_running one", Release{}, true)
+	expect(1, "final_running one", true) // a new assignment does not restart the time
 }

@@ -39,18 +39,24 @@ func (s *State) CheckFor(app string, token uint64) Validity {
 // lingerAfterMs is twice the time for which the libraries finish messages by default.
 const lingerAfterMs = 10 * 60_000
 
-// Lingers reports whether the job of a token has run on a vacant channel for over ten minutes. For a request to stop that was loaded from a
-// snapshot, the time is unknown until findStuck has seen it.
-func (s *State) Lingers(token uint64, nowMs int64) bool {
-	var sinceMs int64
-	switch t := s.held[token]; {
-	case t == nil:
-	case t.Phase == Stopping:
-		sinceMs = t.stopMs
-	case t.Phase == FinalRunning:
-		sinceMs = t.AssignedMs
+// WritesAsClient reports whether a write with a token counts toward usage and limits like that of any client. It does if the channel is
+// not the job's, because any key can sign a token for another one. It also does after the channel's jobs have written for ten minutes
+// while it was vacant. That time counts from the first such call, so neither an outage nor a new assignment changes it.
+func (s *State) WritesAsClient(channel string, token uint64, nowMs int64) bool {
+	t := s.held[token]
+	if t == nil {
+		return false // the write is refused
 	}
-	return sinceMs > 0 && nowMs-sinceMs > lingerAfterMs
+	if t.channel != channel {
+		return true
+	}
+	if vacant := t.Phase == Stopping || t.Phase == FinalRunning; !vacant {
+		return false
+	}
+	if t.vacantWriteMs == 0 {
+		t.vacantWriteMs = nowMs
+	}
+	return nowMs-t.vacantWriteMs > lingerAfterMs
 }
 
 // Group summarizes a group. Its JSON is that of the HTTP API.

@@ -102,7 +102,9 @@ type task struct {
 	worker  *worker       // while its phase is held
 	element *list.Element // in worker.tasks
 	index   int           // in the queue of its phase
-	stopMs  int64         // when its job was asked to stop; only for Health and Lingers, and not stored in snapshots
+	stopMs  int64         // when its job was asked to stop; only for Health, and not stored in snapshots
+
+	vacantWriteMs int64 // when this node first saw a job write since the channel was vacated; only for WritesAsClient, and not stored either
 }
 
 type taskRecord struct {
@@ -174,7 +176,7 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 			continue
 		}
 		g.leavePhase(t)
-		t.OccupiedMs = timeMs
+		t.OccupiedMs, t.vacantWriteMs = timeMs, 0
 		if t.worker == nil { // an ordinary job takes over the obligation of the final run
 			t.Failures = 0
 			g.enterPhase(t, Waiting)

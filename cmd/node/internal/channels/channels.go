@@ -106,7 +106,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, shedder *ba
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
-		CheckFence: jobs.check, Lingers: jobs.lingers,
+		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient,
 		Admission: admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
 		Logger: env.Logger, Turns: env.Turns,
 	})

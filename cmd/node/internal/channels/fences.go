@@ -13,7 +13,9 @@ type fences struct {
 	clock *clock.Clock
 }
 
-func (f fences) lingers(token uint64) bool { return f.log.Lingers(token, f.clock.Now().UnixMilli()) }
+func (f fences) writesAsClient(name string, token uint64) bool {
+	return f.log.WritesAsClient(name, token, f.clock.Now().UnixMilli())
+}
 
 func (f fences) check(app, name string, epoch, token uint64) frame.Refusal {
 	switch f.log.CheckFence(app, name, epoch, token) {
