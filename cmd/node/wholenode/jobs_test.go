@@ -293,6 +293,12 @@ var jobCases = map[string]func(*chatApp){
 		defer c.agent()()
 		c.visit()
 		c.ask("a b c")
+		c.Eventually("the answer has begun", func() error {
+			if history := c.history(chatChannel); len(history) < 2 {
+				return fmt.Errorf("the history is %v", history)
+			}
+			return nil
+		})
 		var want []string // the first page of the history ends among these questions
 		for i := range 20 {
 			c.ask(fmt.Sprint(i, strings.Repeat(".", 60_000)))
