@@ -144,6 +144,8 @@ func (w worstInput) bodies() {
 		{"/worker-groups/g/workers/w", list(512*kb, "release"), `"error"`},
 		{"/worker-groups/g/workers/w", sized(512*kb+1, `{"prefix":"`, `"}`), "413"},
 		{"/jobs/write", list(1024*kb, "writes"), "400"},
+		{"/jobs/turns", list(1024*kb, "names"), "400"},
+		{"/jobs/turns", sized(1024*kb+1, `{"before":"`, `"}`), "413"},
 		{"/jobs/attach", list(1024*kb, "attach"), "400"},
 		{"/jobs/attach", sized(1024*kb+1, `{"session":"`, `"}`), "413"},
 		{"pusher:/users/u/terminate_connections", list(frame, "a"), "200"},
