@@ -125,7 +125,7 @@ func (c chatAPI) roomOccupancy(name channelname.Name) *errcode.Error {
 
 // roomHistory serves GET /chat/v4/rooms/{room}/messages.
 func (c chatAPI) roomHistory(name channelname.Name) *errcode.Error {
-	items, err := historyAPI{c.call}.pastPage("messages", name, frame.OnlyMessages, chat.Of)
+	items, err := historyAPI(c).pastPage("messages", name, frame.OnlyMessages, chat.Of)
 	if err != nil {
 		return err
 	}
@@ -258,13 +258,13 @@ func (c chatAPI) roomMessage(serial string, name channelname.Name) *errcode.Erro
 	if err != nil {
 		return err
 	}
-	historyAPI{c.call}.countLookup(d)
+	historyAPI(c).countLookup(d)
 	return c.replyDocument(http.StatusOK, chat.Read(d, 0))
 }
 
 // roomMessageVersions serves GET /chat/v4/rooms/{room}/messages/{serial}/versions.
 func (c chatAPI) roomMessageVersions(serial string, name channelname.Name) *errcode.Error {
-	r, err := messageAPI{c.call}.listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
+	r, err := messageAPI(c).listOf("versions", name, frame.Lookup{What: frame.LookupVersions, Serial: serial}, auth.History)
 	if err != nil {
 		return err
 	}
@@ -312,7 +312,7 @@ func (c chatAPI) putReaction(id auth.Identity, name channelname.Name, m wire.Mes
 	if err := checkText(&m); err != nil { // a removal is a query
 		return err
 	}
-	_, at, err := messageAPI{c.call}.putAnnotations(id, name, []wire.Message{m}, false)
+	_, at, err := messageAPI(c).putAnnotations(id, name, []wire.Message{m}, false)
 	if err != nil {
 		return err
 	}
@@ -321,7 +321,7 @@ func (c chatAPI) putReaction(id auth.Identity, name channelname.Name, m wire.Mes
 
 // reactionsOfClient serves GET /chat/v4/rooms/{room}/messages/{serial}/client-reactions.
 func (c chatAPI) reactionsOfClient(serial string, name channelname.Name) *errcode.Error {
-	part, err := messageAPI{c.call}.partOfClient(serial, name)
+	part, err := messageAPI(c).partOfClient(serial, name)
 	if err != nil {
 		return err
 	}

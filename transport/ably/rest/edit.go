@@ -84,7 +84,7 @@ func (c messageAPI) message(serial string, name channelname.Name) *errcode.Error
 	case len(r.Deliveries) == 0:
 		return errcode.Refused(frame.NotFound)
 	}
-	historyAPI{c.call}.countLookup(r.Deliveries[0])
+	historyAPI(c).countLookup(r.Deliveries[0])
 	appendOne := wire.AppendOne
 	if c.v3 {
 		appendOne = wire.AppendOneV3
@@ -103,7 +103,7 @@ func (c messageAPI) versions(serial string, name channelname.Name) *errcode.Erro
 	for i, d := range r.Deliveries {
 		items[i] = wire.Past{Of: d}
 	}
-	historyAPI{c.call}.replyPast(items)
+	historyAPI(c).replyPast(items)
 	return nil
 }
 
@@ -132,7 +132,7 @@ func (c messageAPI) listOf(last string, name channelname.Name, q frame.Lookup, o
 	if r, err = c.lookup(name, q, ops...); err != nil {
 		return r, err
 	}
-	historyAPI{c.call}.countLookup(r.Deliveries...)
+	historyAPI(c).countLookup(r.Deliveries...)
 	link := func(rel string, after int) {
 		v := url.Values{"limit": {strconv.Itoa(q.Limit)}}
 		if after > 0 {

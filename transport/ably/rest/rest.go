@@ -266,47 +266,47 @@ func (c router) route() *errcode.Error {
 	path := c.r.URL.EscapedPath()
 	switch {
 	case path == "/channels" && get:
-		return channelAPI{c.call}.list()
+		return channelAPI(c).list()
 	case path == "/presence" && get:
-		return presenceAPI{c.call}.presenceBatch()
+		return presenceAPI(c).presenceBatch()
 	case path == "/messages" && c.r.Method == http.MethodPost:
-		return batchAPI{c.call}.batch()
+		return batchAPI(c).batch()
 	case path == "/stats" && get && c.cfg.Stats != nil:
-		return statsAPI{c.call}.stats()
+		return statsAPI(c).stats()
 	case path == "/stats" && c.r.Method == http.MethodPost && c.cfg.Fixtures != nil:
-		return statsAPI{c.call}.addStats()
+		return statsAPI(c).addStats()
 	case path == "/apps" && c.r.Method == http.MethodPost && c.cfg.Apps:
-		return appAPI{c.call}.createApp()
+		return appAPI(c).createApp()
 	}
 	if rest, ok := strings.CutPrefix(path, "/keys/"); ok {
-		return tokenAPI{c.call}.keys(rest)
+		return tokenAPI(c).keys(rest)
 	}
 	if rest, ok := strings.CutPrefix(path, "/apps/"); ok && c.r.Method == http.MethodDelete && c.cfg.Apps {
-		return appAPI{c.call}.deleteApp(rest)
+		return appAPI(c).deleteApp(rest)
 	}
 	if rest, ok := strings.CutPrefix(path, "/chat/v"); ok {
-		return chatAPI{c.call}.serveChat(rest)
+		return chatAPI(c).serveChat(rest)
 	}
 	rest, ok := strings.CutPrefix(path, "/channels/")
 	if !ok || rest == "" {
 		return c.notFound()
 	}
 	if name, ok := strings.CutSuffix(rest, "/messages"); ok && c.r.Method == http.MethodPost {
-		return c.onChannel(name, publishAPI{c.call}.publish)
+		return c.onChannel(name, publishAPI(c).publish)
 	}
 	if name, ok := strings.CutSuffix(rest, "/publish"); ok && c.r.Method == http.MethodPost && !hasSubresource(name) {
-		return c.onChannel(name, publishAPI{c.call}.publish) // the path that the Ruby SDK uses
+		return c.onChannel(name, publishAPI(c).publish) // the path that the Ruby SDK uses
 	}
 	if name, ok := strings.CutSuffix(rest, "/presence/history"); ok && get && !hasSubresource(name) {
 		return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
-			return historyAPI{c.call}.history("history", name, frame.OnlyPresence)
+			return historyAPI(c).history("history", name, frame.OnlyPresence)
 		})
 	}
 	if name, ok := strings.CutSuffix(rest, "/presence"); ok && get && !hasSubresource(name) {
-		return c.onChannel(name, presenceAPI{c.call}.presence)
+		return c.onChannel(name, presenceAPI(c).presence)
 	}
 	if name, below, ok := strings.Cut(rest, "/messages/"); ok && name != "" {
-		if serve, ok := (messageAPI{c.call}).ofMessage(below); ok {
+		if serve, ok := messageAPI(c).ofMessage(below); ok {
 			return c.onChannel(name, serve)
 		}
 		return c.notFound()
@@ -314,12 +314,12 @@ func (c router) route() *errcode.Error {
 	for _, last := range []string{"messages", "history"} {
 		if name, ok := strings.CutSuffix(rest, "/"+last); ok && get && !hasSubresource(name) {
 			return c.onChannel(name, func(_ string, name channelname.Name) *errcode.Error {
-				return historyAPI{c.call}.history(last, name, frame.OnlyMessages)
+				return historyAPI(c).history(last, name, frame.OnlyMessages)
 			})
 		}
 	}
 	if get && !hasSubresource(rest) {
-		return c.onChannel(rest, channelAPI{c.call}.details)
+		return c.onChannel(rest, channelAPI(c).details)
 	}
 	return c.notFound()
 }
