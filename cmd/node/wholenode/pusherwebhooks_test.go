@@ -126,6 +126,7 @@ func TestPusherWebhooksInFilesKeepTheirProgress(t *testing.T) {
 				b := newPusherBackend(c.Demo())
 				b.fail("private-y1")
 				b.occupy("y1")
+				b.expect() // y1 is parked only if it has failed before y2 is accepted
 				b.occupy("x1")
 				b.occupy("y2")
 				b.expect("/a channel_occupied private-x1", "/a channel_occupied private-y2")

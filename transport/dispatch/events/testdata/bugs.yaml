@@ -1,8 +1,8 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
 - name: 'power failure: the cursor passes unacknowledged events'
-  file: prefix.go
-  old: 'return p.marks[0].seq() - 1'
-  new: return p.read
+  file: queue.go
+  old: 'seq = q.prefix.cursor()'
+  new: 'seq = q.prefix.read'
   run: TestPowerFailsAtEveryStep/single.*
   in: ./cmd/node
   says: was never received

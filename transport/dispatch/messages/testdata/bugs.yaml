@@ -37,4 +37,5 @@
   new: 'full)'
   run: TestReceivers/limit_10_after_timeouts
   in: ./transport/dispatch/messages
+  want: 'simulation\.go:\d+'
   says: was late by

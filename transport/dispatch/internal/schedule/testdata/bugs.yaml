@@ -5,6 +5,7 @@
   new: 'if f.open < 0 {'
   run: TestReceivers/limit_2_429
   in: ./transport/dispatch/events
+  want: 'simulation\.go:\d+'
   says: was late by
 - name: a batch that keeps failing is never split
   file: result.go
@@ -12,6 +13,7 @@
   new: '_ = share'
   run: TestReceivers/30_bad_503
   in: ./transport/dispatch/events
+  want: 'simulation\.go:\d+'
   says: did not arrive
 - name: failed requests are not paced
   file: result.go
@@ -19,6 +21,7 @@
   new: ''
   run: TestReceivers/outage_45s_refused
   in: ./transport/dispatch/events
+  want: 'simulation\.go:\d+'
   says: too many requests
 - name: isolated channels are sent one at a time after an outage
   file: result.go
@@ -26,4 +29,5 @@
   new: ''
   run: TestReceivers/single_events_after_500
   in: ./transport/dispatch/events
+  want: 'simulation\.go:\d+'
   says: was late by
