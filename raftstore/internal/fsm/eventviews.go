@@ -68,6 +68,7 @@ func (s *State) AppEvents(app string) AppEvents {
 // lost. Events up to it are what a fold has left, so a reader that starts below the floor has a gap.
 func (e AppEvents) Read(after uint64, limit int) (floor, last uint64, events []Event) {
 	if limit > 0 {
+		events = slices.Grow(events, min(limit, len(seqsAfter(e.view.seqs, after))))
 		e.view.walk(after, func(raw *rawEvent) bool {
 			events = append(events, raw.event(e.ids))
 			return len(events) < limit
@@ -78,7 +79,8 @@ func (e AppEvents) Read(after uint64, limit int) (floor, last uint64, events []E
 
 // Lookup returns the events with the given seqs, in that order. ok is false if one of them is no longer retained.
 func (e AppEvents) Lookup(seqs []uint64) (events []Event, ok bool) {
-	sorted := slices.Sorted(slices.Values(seqs))
+	sorted := slices.Clone(seqs)
+	slices.Sort(sorted)
 	found := make([]Event, 0, len(seqs))
 	e.view.lookup(sorted, func(raw *rawEvent) { found = append(found, raw.event(e.ids)) })
 	if len(found) < len(seqs) {

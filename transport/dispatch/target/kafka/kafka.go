@@ -158,7 +158,9 @@ func (p *producer) Write(ctx context.Context, records []*target.Record) error {
 			m.Value = []byte{} // nil would be a tombstone
 		}
 		size := batchOverhead + len(m.Key) + len(m.Value)
-		for name, value := range p.topic.config.HeadersOf(r) {
+		headers := p.topic.config.HeadersOf(r)
+		m.Headers = make([]kgo.RecordHeader, 0, len(headers))
+		for name, value := range headers {
 			m.Headers = append(m.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 			size += headerOverhead + len(name) + len(value)
 		}
