@@ -120,10 +120,13 @@ func startEtcd(ctx context.Context, bin, dir string, observe eventObserver) (_ *
 		return conns[client].Invoke(ctx, "/etcdserverpb.KV/DeleteRange", &request, new([]byte))
 	}
 	for i := range conns {
-		for err := system.create(ctx, i, "ready"); err != nil; err = system.create(ctx, i, "ready") {
-			if sleep(ctx, 100*time.Millisecond) != nil {
-				return nil, err
-			}
+		accepts := func() bool {
+			attempt, cancel := context.WithTimeout(ctx, time.Second) // a request to a server that has ended would wait indefinitely
+			defer cancel()
+			return system.create(attempt, i, "ready") == nil
+		}
+		if err := await(ctx, &system.broker, accepts); err != nil {
+			return nil, err
 		}
 	}
 	return system, watchEtcd(ctx, conns[eventClients], &watcher, observe)
