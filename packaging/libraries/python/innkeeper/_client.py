@@ -24,6 +24,8 @@ Line = dict[str, Any]
 RETRY_PAUSE = 0.2
 MAX_SILENCE = 3.0
 """Nodes send a heartbeat every second in a response of JSON lines."""
+MAX_IDLE = 4.0
+"""How long an unused connection stays open. aiohttp uses its connections in turn, so polls keep one open for each second of this."""
 REPORT_INTERVAL = 5.0
 """The shortest time between two reports of failed requests."""
 
@@ -92,7 +94,8 @@ class Client:
 
     async def __aenter__(self) -> "Client":
         self._resolver = Resolver()
-        self._session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0, resolver=self._resolver), headers=self._headers)
+        connector = aiohttp.TCPConnector(limit=0, keepalive_timeout=MAX_IDLE, resolver=self._resolver)
+        self._session = aiohttp.ClientSession(connector=connector, headers=self._headers)
         return self
 
     async def __aexit__(self, *_: object) -> None:
