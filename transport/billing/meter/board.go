@@ -13,7 +13,6 @@ type Board struct {
 	size    int    // its partitions; 0: not known yet
 	parts   map[uint32]Partition
 	former  map[uint32]Partition // of the layout before; nil when it is not needed, or not known
-	owners  map[uint32]string    // the boot that has reported each of parts
 	ceiling ceiling
 	boots   map[string]*boot
 	members []string // the live boots, including those that have not reported
@@ -55,7 +54,7 @@ func (k *boot) isLate(nowMs int64) bool { return k.lateMs != 0 && nowMs-k.lateMs
 
 // NewBoard makes an empty one.
 func NewBoard() *Board {
-	return &Board{parts: map[uint32]Partition{}, owners: map[uint32]string{}, boots: map[string]*boot{}, firstCrash: map[string]string{}}
+	return &Board{parts: map[uint32]Partition{}, ceiling: newCeiling(), boots: map[string]*boot{}, firstCrash: map[string]string{}}
 }
 
 // Take notes a report. One that is older than what is known changes nothing. The board owns r from now on.
@@ -79,7 +78,8 @@ func (b *Board) Take(id string, r *Report) (spare []App) {
 	b.recut(r.Layout)
 	for _, p := range r.Partitions {
 		if p.Epoch >= b.parts[p.Part].Epoch {
-			b.parts[p.Part], b.owners[p.Part] = p, id
+			b.parts[p.Part] = p
+			b.ceiling.reported(p.Part)
 		}
 	}
 	b.settle()
@@ -105,7 +105,7 @@ func (b *Board) recut(began uint64) {
 		b.former = b.parts
 	}
 	b.layout, b.size, b.parts = began, 0, map[uint32]Partition{}
-	clear(b.owners)
+	b.ceiling.forgetPartitions()
 }
 
 // settle drops the layout before when nothing stands for it any more.

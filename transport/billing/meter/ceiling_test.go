@@ -48,3 +48,48 @@ func TestASilentOwnerRaisesNoPeak(t *testing.T) {
 		})
 	}
 }
+
+// Channels close in one partition while as many open in another, so 20 are open at any time.
+func TestAMoveRaisesNoPeak(t *testing.T) {
+	partition := func(part uint32, epoch uint64, open int64) Partition {
+		return Partition{Part: part, Epoch: epoch, Open: map[string]int64{"app": open}}
+	}
+	// Each second has the reports of the nodes a and b.
+	for name, seconds := range map[string][][2]Report{
+		"a partition moves": {
+			{{Partitions: []Partition{partition(0, 1, 13)}}, {}},
+			{{Partitions: []Partition{partition(0, 1, 16)}}, {}},
+			{{Partitions: []Partition{partition(0, 1, 19), partition(1, 2, 1)}}, {}},
+		},
+		"the layout changes between two reports": {
+			{{Partitions: []Partition{partition(0, 1, 13)}}, {Layout: 2}},
+			{{Layout: 2}, {Layout: 2}},
+			{{Layout: 2, Partitions: []Partition{partition(0, 2, 5)}}, {Layout: 2, Partitions: []Partition{partition(1, 2, 15)}}},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, board := newTableLog().resume(t, 1), NewBoard()
+			at, reports := march, uint64(0)
+			expectPeak := func(want int64, a, b Report) {
+				t.Helper()
+				at, reports = at.Add(time.Second), reports+1
+				a.N, b.N = reports, reports
+				board.Take("a", &a)
+				board.Take("b", &b)
+				board.Layout(b.Layout, 2)
+				board.Live([]string{"a", "b"}, at.UnixMilli())
+				m.Sample(at.UnixMilli(), board)
+				if got := m.Running(AppSeries("app"), Hour).Row.Channels.Peak; got != want {
+					t.Fatalf("violation of G8: second %d has a peak of %d, and %d channels were open", reports, got, want)
+				}
+			}
+			expectPeak(20, Report{Partitions: []Partition{partition(0, 1, 10)}}, Report{Partitions: []Partition{partition(1, 1, 10)}})
+			for _, second := range seconds {
+				expectPeak(20, second[0], second[1])
+			}
+			last := seconds[len(seconds)-1]
+			last[0].Partitions[0].Open = map[string]int64{"app": last[0].Partitions[0].Open["app"] + 1}
+			expectPeak(21, last[0], last[1])
+		})
+	}
+}

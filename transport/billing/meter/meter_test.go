@@ -215,12 +215,12 @@ type world struct {
 	boards  map[string]*Board    // each boot's
 	owner   []string             // of the partitions; "" while it moves
 	epoch   []uint64
-	open    []int64     // in truth
-	last    []int64     // as the owner said last
-	said    []bool      // it has said anything since the ring was cut
-	saidBy  []*realBoot // the owner that said it last
-	layout  uint64      // epoch that the ring was cut at
-	before  *int64      // what stands for the partitions of which some have said nothing yet
+	open    []int64 // in truth
+	last    []int64 // as the owner said last
+	said    []bool  // it has said anything since the ring was cut
+	saidMs  []int64 // when it was last reported
+	layout  uint64  // epoch that the ring was cut at
+	before  *int64  // what stands for the partitions of which some have said nothing yet
 	leader  string
 	term    uint64
 	meter   *Meter
@@ -236,8 +236,7 @@ type realBoot struct {
 	connections int64
 	opened      uint64
 
-	reportedMs int64
-	// The channels that it may count while an owner is silent, and when they were open.
+	// The channels that it may count while a partition is not reported, and when they were open.
 	ceiling, ceilingMs int64
 }
 
@@ -254,12 +253,11 @@ func (w *world) second(nowMs int64) {
 	for _, id := range w.names() {
 		b := w.boots[id]
 		b.n++
-		b.reportedMs = nowMs
 		r := &Report{N: b.n, Layout: w.layout, Apps: []App{{ID: "app", Connections: b.connections, Counters: Counters{ChannelsOpened: b.opened}}}}
 		for part, owner := range w.owner {
 			if owner == id {
 				r.Partitions = append(r.Partitions, Partition{Part: uint32(part), Epoch: w.epoch[part], Open: map[string]int64{"app": w.open[part]}})
-				w.last[part], w.said[part], w.saidBy[part] = w.open[part], true, b
+				w.last[part], w.said[part], w.saidMs[part] = w.open[part], true, nowMs
 			}
 		}
 		bytes := r.Append(nil)
@@ -278,9 +276,9 @@ func (w *world) second(nowMs int64) {
 	if !slices.Contains(w.said, false) {
 		w.before = nil
 	}
-	silent := slices.ContainsFunc(w.saidBy, func(b *realBoot) bool { return b != nil && b.reportedMs < nowMs && nowMs-b.reportedMs <= lateMax })
+	outdated := w.before != nil || slices.ContainsFunc(w.saidMs, func(ms int64) bool { return ms < nowMs && nowMs-ms <= lateMax })
 	for id, b := range w.boots {
-		if w.boards[id].Complete() && (!silent || nowMs-b.ceilingMs > lateMax) {
+		if w.boards[id].Complete() && (!outdated || nowMs-b.ceilingMs > lateMax) {
 			b.ceiling, b.ceilingMs = w.total(), nowMs
 		}
 	}
@@ -330,7 +328,7 @@ func (w *world) recut(n int) {
 		w.before = new(w.total())
 	}
 	w.owner, w.epoch, w.open = make([]string, n), make([]uint64, n), make([]int64, n)
-	w.last, w.said, w.saidBy = make([]int64, n), make([]bool, n), make([]*realBoot, n)
+	w.last, w.said, w.saidMs = make([]int64, n), make([]bool, n), make([]int64, n)
 	for part := range w.owner {
 		w.epoch[part] = w.layout
 		w.open[part] = open / int64(n-part)

@@ -41,3 +41,10 @@
   run: TestOtherCustomersCostNothingWithAge
   in: ./cmd/node/wholenode
   says: 'the cost grows with the history of other customers: client GET /stats'
+- name: a moving partition counts with the channels that have replaced its own
+  file: ceiling.go
+  old: 'late || b.former != nil'
+  new: 'late && b.former != nil'
+  run: TestAMoveRaisesNoPeak
+  want: G8
+  says: has a peak of
