@@ -7,7 +7,7 @@ import (
 
 // ceiling keeps a failure or a move from raising a peak. A partition that was not reported keeps its last counts. They include channels that
 // would have closed since, while other partitions report the channels that replace them. So until it is reported again, no app counts more
-// channels than it did when all partitions were last reported. That lasts for at most lateMax.
+// channels than it did when all partitions were last reported. After lateMax, the current counts become the ceiling.
 type ceiling struct {
 	parts   map[uint32]Partition // nil until all partitions have been reported
 	takenMs int64
