@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +29,7 @@ type Peers interface {
 	Applied(ctx context.Context, node string, question []byte) error
 }
 
-// Handler applies one table.
+// Handler applies one table. A table may have several.
 type Handler struct {
 	Table string
 	// After lists tables whose handlers come first. Whenever one of them receives all its rows, so does this handler.
@@ -54,18 +53,25 @@ type FollowerConfig struct {
 type Follower struct {
 	FollowerConfig
 
-	applying sync.Mutex // held by Update
+	applying sync.Mutex       // held by Update
+	progress map[int]progress // by position in Handlers; guarded by applying
 
-	mu      sync.Mutex
-	seen    map[string]uint64 // by table: the version that was applied
-	again   map[string]bool   // by table: Invalidate was called since
-	changed chan struct{}     // closed when seen changes
-	ended   chan struct{}     // closed by Run
+	mu            sync.Mutex
+	seen          map[string]uint64 // by table: the version that all its handlers have applied
+	invalidations map[string]uint64 // by table: the calls of Invalidate
+	changed       chan struct{}     // closed when seen changes
+	ended         chan struct{}     // closed by Run
 }
+
+// progress is what one handler has received. A table can change between the runs of two of its handlers, so each has its own.
+type progress struct{ version, invalidations uint64 }
 
 // NewFollower makes one that has applied nothing.
 func NewFollower(c FollowerConfig) *Follower {
-	return &Follower{FollowerConfig: c, seen: map[string]uint64{}, again: map[string]bool{}, changed: make(chan struct{}), ended: make(chan struct{})}
+	return &Follower{
+		FollowerConfig: c, progress: map[int]progress{}, seen: map[string]uint64{}, invalidations: map[string]uint64{},
+		changed: make(chan struct{}), ended: make(chan struct{}),
+	}
 }
 
 // Run applies tables until ctx ends. It is called once.
@@ -86,12 +92,12 @@ func (f *Follower) Update() {
 	f.applying.Lock()
 	defer f.applying.Unlock()
 	var complete []string
-	applied := map[string]uint64{}
-	for _, h := range f.Handlers {
+	ran := false
+	for i, h := range f.Handlers {
 		f.mu.Lock()
-		seen, again := f.seen[h.Table], f.again[h.Table]
-		delete(f.again, h.Table)
+		invalidations := f.invalidations[h.Table]
 		f.mu.Unlock()
+		seen, again := f.progress[i].version, f.progress[i].invalidations != invalidations
 		again = again || slices.ContainsFunc(h.After, func(table string) bool { return slices.Contains(complete, table) })
 		if !again && f.Tables.TableVersion(h.Table) == seen {
 			continue
@@ -109,17 +115,28 @@ func (f *Follower) Update() {
 		if f.Changed != nil {
 			f.Changed(h.Table, changes)
 		}
-		applied[h.Table] = changes.Version
+		f.progress[i], ran = progress{changes.Version, invalidations}, true
 	}
-	if len(applied) == 0 {
+	if !ran {
 		return
 	}
 	// A change counts as applied only now, because a later handler may have completed it.
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.Copy(f.seen, applied)
+	f.seen = f.appliedVersions()
 	close(f.changed)
 	f.changed = make(chan struct{})
+}
+
+// appliedVersions returns the version of each table that all its handlers have applied.
+func (f *Follower) appliedVersions() map[string]uint64 {
+	versions := make(map[string]uint64, len(f.Handlers))
+	for i, h := range f.Handlers {
+		if least, known := versions[h.Table]; !known || f.progress[i].version < least {
+			versions[h.Table] = f.progress[i].version
+		}
+	}
+	return versions
 }
 
 // Reapply applies a table although it has not changed, for a handler that has.
@@ -128,11 +145,11 @@ func (f *Follower) Reapply(table string) {
 	f.Update()
 }
 
-// Invalidate makes a table's handler receive all rows when it runs next. A handler may call it for a table that comes after its own.
+// Invalidate makes a table's handlers receive all rows when they run next. A handler may call it for a table that comes after its own.
 func (f *Follower) Invalidate(table string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.again[table] = true
+	f.invalidations[table]++
 }
 
 // Wait returns when this node has applied a version of a table. A table without a handler only has to be here.

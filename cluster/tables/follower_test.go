@@ -156,3 +156,45 @@ func TestAHandlerInvalidatesALaterTable(t *testing.T) {
 		t.Errorf("applied again: %v, error: %v", reapplied, err)
 	}
 }
+
+// The table changes between the runs of its two handlers.
+func TestEachHandlerOfATableReceivesEveryChange(t *testing.T) {
+	log := tablestest.New()
+	put := func(key string) uint64 {
+		version, err := log.Put(t.Context(), tables.Put{Table: "accounts", Key: key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return version
+	}
+	var keys [2][]string
+	handler := func(i int) tables.Handler {
+		return tables.Handler{Table: "accounts", Update: func(c tables.Changes) { keys[i] = slices.AppendSeq(keys[i], c.Keys) }}
+	}
+	var version uint64
+	f := tables.NewFollower(tables.FollowerConfig{Tables: log, Logger: slog.New(slog.DiscardHandler), Handlers: []tables.Handler{
+		handler(0), {Table: "writer", Update: func(tables.Changes) { version = put("b") }}, handler(1),
+	}})
+	expect := func(want ...string) {
+		t.Helper()
+		for i := range keys {
+			if !slices.Equal(keys[i], want) {
+				t.Errorf("handler %d has received %q, want %q", i, keys[i], want)
+			}
+		}
+	}
+	put("a")
+	f.Reapply("writer")
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if f.Wait(ended, "accounts", version) == nil {
+		t.Error("a change counts as applied before the first handler has it")
+	}
+	f.Update()
+	expect("a", "b")
+	if err := f.Wait(ended, "accounts", version); err != nil {
+		t.Errorf("a change that both handlers have: %v", err)
+	}
+	f.Reapply("accounts")
+	expect("a", "b", "a", "b")
+}
