@@ -46,5 +46,5 @@
   old: 'late || b.former != nil'
   new: 'late && b.former != nil'
   run: TestAMoveRaisesNoPeak
-  want: G8
+  in: ./transport/billing/meter
   says: has a peak of
