@@ -109,6 +109,20 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   await page.getByText('the first day must not be after the last').waitFor();
 });
 
+test('the last hour shows its limits if the minute ends while it loads', async (t) => {
+  const slow = await browser.context.newPage();
+  t.after(() => slow.close());
+  await slow.route(/unit=minute/, async (route) => {
+    await slow.evaluate(() => {
+      const { now } = Date;
+      Date.now = () => now() + 61_000;
+    });
+    await route.continue();
+  });
+  await slow.goto(`${cluster.admin(0)}/dashboard/#/usage?of=app/demo&period=hour`);
+  await slow.getByRole('heading', { name: 'Limits of plan free' }).waitFor({ timeout: 60_000 });
+});
+
 test('a customer sees its own usage in a frame of another site', async () => {
   const { page: path, id } = await control('POST', 'accounts/default/tokens', { duration: '1h' });
   const url = cluster.url(1) + path;

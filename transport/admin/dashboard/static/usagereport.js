@@ -73,9 +73,6 @@ const queryOf = (start, end) => String(new URLSearchParams({ start: start.toISOS
 /** @param {{rows: any[]}} report */
 const mainRow = ({ rows }) => rows.filter((r) => r.scope === rows[0].scope).at(-1); // the latest user of the ID
 
-/** @param {Period} period */
-const isCurrent = (period) => +period.end > Date.now();
-
 /** @typedef {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} Limits */
 
 /**
@@ -83,11 +80,11 @@ const isCurrent = (period) => +period.end > Date.now();
  * @param {Period} period
  * @param {any} report
  * @param {any} row
- * @param {Limits} today
+ * @param {Limits | undefined} today undefined if the period had ended when it was selected
  * @returns {Limits | undefined}
  */
 function limitsOf(period, report, row, today) {
-  if (!report.id) return isCurrent(period) && Date.now() - +period.start < 35 * day ? today : undefined;
+  if (!report.id) return Date.now() - +period.start < 35 * day ? today : undefined;
   const quotas = !row.planChanges; // otherwise several quotas have applied
   return report.limits && { limits: report.limits, plan: row.plan, now: quotas ? { monthlyMessages: { value: row.messages.total }, monthlyBytes: { value: row.bytes.total } } : {} };
 }
@@ -337,6 +334,7 @@ export function usageReport(params, source, more, refused) {
 
   async function load() {
     const mine = ++latest, custom = preset.value === 'custom';
+    const selectedAt = Date.now(); // the last hour ends with this minute, which can be over when the report arrives
     for (const label of days) label.hidden = !custom;
     try {
       const of = source(), { period, query, billing, statement } = await selected(of), whole = charted(period), { zone = 'UTC' } = period;
@@ -350,13 +348,13 @@ export function usageReport(params, source, more, refused) {
       if (mine !== latest) return;
       end();
       offer(billing, statement);
-      const current = !statement && isCurrent(period);
+      const current = !statement && +period.end > selectedAt;
       const further = more({ report, limits, query, current, isStatement: isStatementID(preset.value), chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
       if (!row) {
         shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...gapNotices(report, zone), ...further);
         return;
       }
-      const made = figures(whole, row, withinCycle(stats, parts, row)), applied = limitsOf(period, report, row, limits);
+      const made = figures(whole, row, withinCycle(stats, parts, row)), applied = limitsOf(period, report, row, current ? limits : undefined);
       const regional = byRegion(whole, regions, regionStats.map((one, i) => withinCycle(one, parts, row, regions[i].region)));
       charts = [...made.charts, ...regional.charts];
       made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
