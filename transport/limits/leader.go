@@ -5,7 +5,7 @@ import "time"
 // demandKept is how long a reported demand counts. A boot repeats it every second.
 const demandKept = 3 * time.Second
 
-// missedKept is how long a missed rate is kept for the next call of Missed. A slow commit can delay that call by several seconds.
+// missedKept is how long a missed rate is kept for the next call of PeakRates. A slow commit can delay that call by several seconds.
 const missedKept = 10 * time.Second
 
 // silentAfter is when a member that has never reported counts as having no limits. A node that has some reports twice per second.
@@ -18,7 +18,7 @@ type Leader struct {
 	refused map[string]map[Scope][NumNames]uint64 // by boot: the latest counts
 	fresh   map[Scope][NumNames]uint64            // refused since Refusals was called
 	members map[string]member                     // by boot
-	missed  demanded                              // see Missed; at is when the first rate was added
+	missed  demanded                              // rates that came and went between two calls of PeakRates; at is when the first was added
 }
 
 type member struct {
@@ -33,7 +33,7 @@ type member struct {
 type demanded struct {
 	at   time.Time
 	rate map[Key]float64
-	seen bool // Missed has been called since
+	seen bool // PeakRates has been called since
 }
 
 // NewLeader returns a Leader that has had no report.
@@ -87,7 +87,7 @@ func (l *Leader) divideRates(now time.Time, boot string, r *Report, c *Cluster) 
 	return shares
 }
 
-// keepUnseen remembers the rates of a report that is about to be replaced, unless Missed has been called since it arrived.
+// keepUnseen remembers the rates of a report that is about to be replaced, unless PeakRates has been called since it arrived.
 func (l *Leader) keepUnseen(now time.Time, d demanded) {
 	if d.seen {
 		return
@@ -104,22 +104,34 @@ func (l *Leader) keepUnseen(now time.Time, d demanded) {
 	}
 }
 
-// expireMissed drops rates that are too old to report. A leader does not call Missed while it knows no limits.
+// expireMissed drops rates that are too old to report. A leader does not call PeakRates while it knows no limits.
 func (l *Leader) expireMissed(now time.Time) {
 	if now.Sub(l.missed.at) > missedKept {
 		l.missed = demanded{}
 	}
 }
 
-// Missed returns the highest rates that came and went since the last call. Reports and calls both recur every second, so two reports of
-// a boot can fall between two calls.
-func (l *Leader) Missed(now time.Time) (rates map[Key]float64) {
-	l.expireMissed(now)
+// PeakRates returns the demand in the whole cluster for each rate that is in use, per second. Reports and calls both recur every second, so
+// two reports of a boot can fall between two calls. The higher demand then counts.
+func (l *Leader) PeakRates(now time.Time) map[Key]float64 {
+	rates := map[Key]float64{}
 	for boot, d := range l.demands {
 		d.seen = true
 		l.demands[boot] = d
+		if now.Sub(d.at) >= demandKept {
+			continue
+		}
+		for key, rate := range d.rate {
+			if rate > 0 {
+				rates[key] += rate
+			}
+		}
 	}
-	rates, l.missed = l.missed.rate, demanded{}
+	l.expireMissed(now)
+	for key, rate := range l.missed.rate {
+		rates[key] = max(rates[key], rate)
+	}
+	l.missed = demanded{}
 	return rates
 }
 

@@ -29,18 +29,33 @@ func TestBurstBetweenTwoReviewsIsNotLost(t *testing.T) {
 	}
 	report(500)
 	report(0)
-	if got := l.Missed(now)[key]; got != 500 {
-		t.Errorf("missed a rate of %v, want 500", got)
+	if got := l.PeakRates(now)[key]; got != 500 {
+		t.Errorf("the rate of a replaced report is %v, want 500", got)
 	}
 	report(700)
-	l.Missed(now)
+	if got := l.PeakRates(now)[key]; got != 700 {
+		t.Errorf("the rate of the latest report is %v, want 700", got)
+	}
 	report(0)
-	if got := l.Missed(now); len(got) != 0 {
+	if got := l.PeakRates(now); len(got) != 0 {
 		t.Errorf("rates that a review has seen count again: %v", got)
 	}
 	report(900)
 	report(0)
-	if got := l.Missed(now.Add(time.Hour)); len(got) != 0 {
+	if got := l.PeakRates(now.Add(time.Hour)); len(got) != 0 {
 		t.Errorf("a burst counts after an hour: %v", got)
+	}
+}
+
+func TestPeakRatesAddTheDemandsOfNodesThatStillReport(t *testing.T) {
+	l, now, key := NewLeader(), time.Now(), Key{AppScope("shop"), MessageRate}
+	c := Cluster{Live: []string{"a", "b"}, Hard: func(Key) int64 { return 1000 }}
+	l.Handle(now, "a", &Report{Demands: []Demand{{key, 30, 1000}}}, c)
+	l.Handle(now.Add(time.Second), "b", &Report{Demands: []Demand{{key, 40, 1000}}}, c)
+	if got := l.PeakRates(now.Add(time.Second))[key]; got != 70 {
+		t.Errorf("the rate of both nodes is %v, want 70", got)
+	}
+	if got := l.PeakRates(now.Add(demandKept))[key]; got != 40 {
+		t.Errorf("the rate after one node fell silent is %v, want 40", got)
 	}
 }

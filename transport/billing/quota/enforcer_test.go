@@ -289,11 +289,8 @@ func TestBurstWithinARate(t *testing.T) {
 		all.set(t, limits.AppScope("shop"), `{"messageRate":{"hard":100},"messageSize":{"hard":2048}}`)
 		ctx, end := context.WithCancel(t.Context())
 		var running sync.WaitGroup
-		for i, n := range all.list {
-			running.Go(func() {
-				time.Sleep(time.Duration(i) * 150 * time.Millisecond) // nodes that report and look in the same moment have no order
-				n.Run(ctx)
-			})
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
 		}
 		publish := func(n int) (refused bool) {
 			refused = all.list[1].Limiters.Of("shop").Spend(limits.MessageRate, n) != nil
@@ -322,6 +319,38 @@ func TestBurstWithinARate(t *testing.T) {
 		for _, n := range all.list {
 			if u := n.Usage(key); u.Level != limits.Exceeded || u.Value != 0 {
 				t.Errorf("a publish was too large: node %s shows %+v, want exceeded and no value", n.self.Node, u)
+			}
+		}
+		end()
+		running.Wait()
+	})
+}
+
+// With many scopes, a node reports only the rates that are in use on it, so the leader's own report lacks this one.
+func TestARateThatOnlyAFollowerUsesReachesItsLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(2, `{}`)
+		for i := range 200 {
+			all.set(t, limits.AppScope(fmt.Sprint("app", i)), `{"messageRate":{"hard":100}}`)
+		}
+		all.set(t, limits.AppScope("shop"), `{"messageRate":{"soft":50,"hard":1000}}`)
+		all.perByte = time.Microsecond // the follower's reports arrive after the leader's
+		ctx, end := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		for _, n := range all.list {
+			running.Go(func() { n.Run(ctx) })
+		}
+		time.Sleep(30 * time.Second)
+		for range 5 {
+			if refusal := all.list[1].Limiters.Of("shop").Spend(limits.MessageRate, 60); refusal != nil {
+				t.Errorf("a publish below the limit was refused: %v", refusal)
+			}
+			time.Sleep(time.Second)
+		}
+		key := limits.Key{Scope: limits.AppScope("shop"), Name: limits.MessageRate}
+		for _, n := range all.list {
+			if u := n.Usage(key); u.Level != limits.Approaching || u.Value != 60 {
+				t.Errorf("node %s shows the level %v and the value %d, want approaching and 60", n.self.Node, u.Level, u.Value)
 			}
 		}
 		end()

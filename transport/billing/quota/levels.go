@@ -239,24 +239,25 @@ func (ls *levels) review(now time.Time) (changes []Change) {
 		measured.retained = ls.c.Retained()
 	}
 	addRate := func(k limits.Key, rate float64) {
-		if value := int64(math.Round(rate)); value > values[k] {
+		if value := int64(math.Round(rate)); value > 0 {
 			values[k] = value
 		}
 	}
-	ls.mu.Lock()
-	for _, share := range ls.rates {
-		addRate(share.Key, share.Requested)
-	}
 	var refused map[limits.Scope][limits.NumNames]uint64
-	changed := ls.changed
+	ls.mu.Lock()
+	shares, changed := ls.rates, ls.changed
 	ls.changed = nil
 	ls.mu.Unlock()
 	if !ls.c.Cluster.Leads() {
 		ls.trackers = nil
+		for _, share := range shares {
+			addRate(share.Key, share.Requested)
+		}
 	} else {
+		// The answer to the leader's own report would lack later reports, and the rates that only other nodes use.
 		var term uint64
 		ls.leader.with(func(l *limits.Leader, current uint64) {
-			for k, rate := range l.Missed(now) {
+			for k, rate := range l.PeakRates(now) {
 				addRate(k, rate)
 			}
 			refused, term = l.Refusals(), current
