@@ -21,8 +21,9 @@ type machine struct {
 	observed  *observe.Observation
 
 	view     atomic.Pointer[View]
-	halted   atomic.Bool // applies nothing any more
-	applying atomic.Bool // ApplyBatch is running
+	halted   atomic.Bool   // applies nothing any more
+	applying atomic.Bool   // ApplyBatch is running
+	term     atomic.Uint64 // of the last entry that was applied and delivered to the observer
 
 	mu      sync.Mutex
 	state   *fsm.State   // guarded by mu
@@ -101,6 +102,8 @@ func (m *machine) ApplyBatch(logs []*raft.Log) []any {
 	m.observed.Deliver()
 	if fatal != nil {
 		m.onFatal(&FatalError{Kind: FatalCommand, Cause: fatal})
+	} else {
+		m.term.Store(logs[len(logs)-1].Term)
 	}
 	m.onApplied(n)
 	return results

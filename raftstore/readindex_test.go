@@ -135,3 +135,36 @@ func TestReadIndexCoversTableRows(t *testing.T) {
 		})
 	}
 }
+
+func TestCatchUpCostsAnEntryOnlyInAnEmptyTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, nil)
+		defer c.close()
+		entriesOfCatchUp := func(s *Store) uint64 {
+			synctest.Wait()
+			before := s.Stats().LastIndex
+			if err := s.Workers().CatchUp(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			return s.Stats().LastIndex - before
+		}
+		old, s := c.leader()
+		c.put(s, "first")
+		c.everyoneHas("first")
+		for id, other := range c.stores {
+			if got := other.CaughtUp(); got != (id == old) {
+				t.Errorf("%s reports CaughtUp = %v, and the leader is %s", id, got, old)
+			}
+		}
+
+		c.kill(old)
+		_, s = c.leader()
+		if n := entriesOfCatchUp(s); n != 1 {
+			t.Errorf("a leader that has applied only entries of its predecessor wrote %d entries, want 1", n)
+		}
+		c.put(s, "second")
+		if n := entriesOfCatchUp(s); n != 0 {
+			t.Errorf("a leader that has applied an entry of its own wrote %d entries, want 0", n)
+		}
+	})
+}

@@ -79,8 +79,13 @@ func (l *WorkerLog) CheckFence(app, name string, epoch, token uint64) workers.Va
 	return locked(l.store, func(s *fsm.State) workers.Validity { return s.CheckFence(app, name, epoch, token) })
 }
 
-// ReadIndex is Store.ReadIndex.
-func (l *WorkerLog) ReadIndex(ctx context.Context) error { return l.store.ReadIndex(ctx) }
+// CatchUp returns when this node has applied the entries of earlier leaders. It writes an entry only if the term has none yet.
+func (l *WorkerLog) CatchUp(ctx context.Context) error {
+	if l.store.CaughtUp() {
+		return nil
+	}
+	return l.store.ReadIndex(ctx)
+}
 
 // IsLeader is Store.IsLeader.
 func (l *WorkerLog) IsLeader() bool { return l.store.IsLeader() }

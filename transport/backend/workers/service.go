@@ -42,7 +42,7 @@ type Log interface {
 	Changed(session uint64) <-chan struct{}
 	Apply(context.Context, workers.Command) error
 	Confirm(context.Context) error
-	ReadIndex(context.Context) error
+	CatchUp(context.Context) error
 	IsLeader() bool
 	Leader() string
 	Term() uint64
@@ -151,7 +151,7 @@ func (s *Service) lead(ctx context.Context) (term uint64, err error) {
 	if known {
 		return term, nil
 	}
-	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
+	if err := s.cfg.Log.CatchUp(ctx); err != nil {
 		return 0, err
 	}
 	if !s.leadsIn(term) {

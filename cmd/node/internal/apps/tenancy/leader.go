@@ -96,10 +96,7 @@ func (l *leader) review(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
 	l.identity, l.reviewed = identity, time.Time{} // until this review has succeeded
-	if err := l.cfg.Log.ReadIndex(ctx); err != nil {
-		return err
-	}
-	changes, err := l.plan()
+	changes, err := l.confirmedPlan(ctx)
 	if err != nil {
 		return err
 	}
@@ -114,6 +111,21 @@ func (l *leader) review(ctx context.Context) error {
 	}
 	l.filesVersion, l.reviewed = version, time.Now()
 	return nil
+}
+
+// confirmedPlan returns the changes that follow from all committed entries. Confirming costs a log entry, which an empty plan does not need:
+// a later write to the records or the applied apps changes FilesVersion, and a later leader makes its own review.
+func (l *leader) confirmedPlan(ctx context.Context) (map[string]Record, error) {
+	if l.cfg.CaughtUp() {
+		changes, err := l.plan()
+		if err != nil || len(changes) == 0 {
+			return nil, err
+		}
+	}
+	if err := l.cfg.Log.ReadIndex(ctx); err != nil {
+		return nil, err
+	}
+	return l.plan()
 }
 
 // plan returns the records that have to change.

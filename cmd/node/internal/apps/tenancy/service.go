@@ -53,6 +53,8 @@ type Config struct {
 
 	Features protocol.Gate
 	Leads    func() bool
+	// CaughtUp reports whether this node leads and has applied the entries of earlier leaders.
+	CaughtUp func() bool
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	Clock  *clock.Clock // nil: the local clock

@@ -115,6 +115,7 @@ func newWorld(t *testing.T) *world {
 		Served:       func(context.Context, string) error { return nil },
 		AtRunTime:    func(string) bool { return false },
 		Features:     new(protocoltest.Gate),
+		CaughtUp:     func() bool { return true },
 		Spread:       func(context.Context, string, uint64) error { return nil },
 		Leads: func() bool {
 			rows, _ := w.log.Rows(Table)
