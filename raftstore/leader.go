@@ -21,13 +21,6 @@ func (s *Store) Leader() string {
 // IsLeader reports whether this node believes that it leads. Use Verify before relying on it.
 func (s *Store) IsLeader() bool { return s.raft.State() == raft.Leader && !s.gate.closed.Load() }
 
-// CaughtUp reports whether this node leads and has applied an entry of its own term, and therefore all entries of earlier leaders. Unlike
-// ReadIndex, it costs no entry and does not detect that another node has become the leader since.
-func (s *Store) CaughtUp() bool {
-	term := s.machine.term.Load()
-	return s.IsLeader() && s.Term() == term
-}
-
 // Term is raft's present term.
 func (s *Store) Term() uint64 {
 	if s.mirror != nil {

@@ -13,6 +13,13 @@ import (
 // ErrNoSuccessor refuses a leadership transfer. This node still leads.
 var ErrNoSuccessor = leadership.ErrNoSuccessor
 
+// CaughtUp reports whether this node leads and has applied an entry of its own term, and therefore all entries of earlier leaders. Unlike
+// Store.ReadIndex, it costs no entry and does not detect that another node has become the leader since.
+func (m *Membership) CaughtUp() bool {
+	term := m.store.machine.term.Load()
+	return m.store.IsLeader() && m.store.Term() == term
+}
+
 // Transfer passes leadership to a voter that has caught up. Leader only.
 func (m *Membership) Transfer(ctx context.Context) error {
 	return m.store.op("transfer leadership", m.transferToAny(ctx, m.store.node.OtherVoters()))

@@ -152,7 +152,7 @@ func TestCatchUpCostsAnEntryOnlyInAnEmptyTerm(t *testing.T) {
 		c.put(s, "first")
 		c.everyoneHas("first")
 		for id, other := range c.stores {
-			if got := other.CaughtUp(); got != (id == old) {
+			if got := other.Membership().CaughtUp(); got != (id == old) {
 				t.Errorf("%s reports CaughtUp = %v, and the leader is %s", id, got, old)
 			}
 		}

@@ -81,7 +81,7 @@ func (l *WorkerLog) CheckFence(app, name string, epoch, token uint64) workers.Va
 
 // CatchUp returns when this node has applied the entries of earlier leaders. It writes an entry only if the term has none yet.
 func (l *WorkerLog) CatchUp(ctx context.Context) error {
-	if l.store.CaughtUp() {
+	if l.store.membership.CaughtUp() {
 		return nil
 	}
 	return l.store.ReadIndex(ctx)
