@@ -77,6 +77,7 @@ type commands struct {
 	Restore cli.RestoreCmd `cmd:"" group:"run" help:"Create the data directory of a new cluster from a backup."`
 	Repair  cli.RepairCmd  `cmd:"" group:"run" help:"Repair the damaged data directory of a stopped node."`
 	Recover cli.RecoverCmd `cmd:"" group:"run" help:"Continue from one stopped node after the quorum is permanently lost."`
+	Idle    cli.IdleCmd    `cmd:"" group:"run" help:"Keep a container running without starting a node."`
 
 	Secret secretCmd `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
 

@@ -395,6 +395,14 @@ func TestHelpTellsTheDefaultsOfTheCommand(t *testing.T) {
 	}
 }
 
+func TestIdleEndsWithASignal(t *testing.T) {
+	s := start(t, nil, nil, "idle")
+	s.signals <- syscall.SIGTERM
+	if code := s.exit(); code != terminal.ExitOK || len(s.signals) > 0 || len(s.nodes) > 0 {
+		t.Errorf("exit code %d, %d unread signals, %d nodes", code, len(s.signals), len(s.nodes))
+	}
+}
+
 func TestSecretCommand(t *testing.T) {
 	if code, out, _ := command("secret"); code != terminal.ExitOK || len(strings.TrimSpace(out)) != 43 {
 		t.Errorf("innkeeper secret: %d %q", code, out)

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 )
 
@@ -50,5 +51,21 @@ func TestBackupPodGetsTheClientCertificate(t *testing.T) {
 	}
 	if got["INNKEEPER_CLIENT_CERT"] != "/tls/tls.crt" || got["INNKEEPER_CLIENT_KEY"] != "/tls/tls.key" || got["INNKEEPER_NODE_REGION"] != "" {
 		t.Errorf("the variables are %v", got)
+	}
+}
+
+func TestBackupSidecars(t *testing.T) {
+	m := release{name: "innkeeper"}.install(t, `{volumes: [{name: cache, emptyDir: {}}], backup: {enabled: true, sidecars: [
+		{name: writes, image: a, securityContext: {readOnlyRootFilesystem: false}, volumeMounts: [{name: cache, mountPath: /cache}]},
+		{name: plain, image: b}]}}`)
+	pod := m.backup.Spec.Template
+	checkRestricted(t, "Deployment", &pod.ObjectMeta, &pod.Spec)
+	writes, plain := pod.Spec.Containers[1], pod.Spec.Containers[2]
+	if *writes.SecurityContext.ReadOnlyRootFilesystem || !*plain.SecurityContext.ReadOnlyRootFilesystem {
+		t.Errorf("the security contexts are %v and %v", writes.SecurityContext, plain.SecurityContext)
+	}
+	archives := corev1.VolumeMount{Name: "backups", MountPath: "/backups", ReadOnly: true}
+	if len(writes.VolumeMounts) != 2 || writes.VolumeMounts[1] != archives || plain.VolumeMounts[0] != archives {
+		t.Errorf("the mounts are %v and %v", writes.VolumeMounts, plain.VolumeMounts)
 	}
 }

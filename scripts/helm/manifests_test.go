@@ -39,6 +39,8 @@ type manifests struct {
 
 	backup      *appsv1.Deployment
 	backupClaim *corev1.PersistentVolumeClaim
+
+	pods map[string]*corev1.Pod
 }
 
 // add decodes a rendered file strictly: unknown and repeated fields and wrong types are errors, as with server-side validation.
@@ -86,6 +88,8 @@ func (m *manifests) object(kind metav1.TypeMeta) metav1.Object {
 		return m.autoscaler
 	case "v1 Service":
 		return &corev1.Service{}
+	case "v1 Pod":
+		return &corev1.Pod{}
 	case "v1 Secret":
 		return &corev1.Secret{}
 	case "v1 ConfigMap":
@@ -148,6 +152,8 @@ func (m *manifests) keep(t *testing.T, object metav1.Object) {
 		} else {
 			m.gateways = o
 		}
+	case *corev1.Pod:
+		put(t, &m.pods, name, o)
 	case *corev1.ConfigMap:
 		put(t, &m.configMaps, name, o)
 	}

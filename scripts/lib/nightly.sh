@@ -67,13 +67,10 @@ step_rewinds() {
 	gotest ./cmd/node/wholenode -run TestRewinds -rewind-seeds 60
 	(cd scripts/sdk && npm ci --no-progress && REWINDS=long node --test --test-reporter=spec --test-name-pattern='^(rewind.|restarts):' libraries.test.mjs)
 }
-step_helm_upgrade() {
-	local prefix=$PWD/bin/kubernetes
-	if [ -z "${KUBERNETES_PROGRAMS:-}" ] && [ ! -x "$prefix/bin/kube-apiserver" ]; then
-		command -v micromamba >/dev/null || skip "Helm 4 and the API server need micromamba, or KUBERNETES_PROGRAMS"
-		micromamba create -q -y -p "$prefix" --override-channels -c conda-forge kubernetes-helm=4.2 kubernetes-{server,client}=1.34 etcd
-	fi
-	KUBERNETES_PROGRAMS=${KUBERNETES_PROGRAMS:-$prefix/bin} go test -C scripts/helm -vet=off -count=1 ./apiserver
+step_kubernetes() {
+	require_root
+	command -v micromamba >/dev/null || skip "the programs of Kubernetes come from conda-forge, which needs micromamba"
+	env -u INNKEEPER -u PREVIOUS_INNKEEPER scripts/hosts/kubernetes # a recorded result must be that of this commit
 }
 step_installations() {
 	compressor
@@ -154,7 +151,7 @@ step_fuzz_rotating() { FUZZ_SHARD=$(night_of_week)/7 scripts/fuzz 90; }
 
 # Each part is one job of the hosted workflows. A release requires the parts of CI and these, and each night runs these with new seeds.
 simulated_parts=(nightly-{seeds,faults,tenants})
-real_parts=(upgrades deployment hosts packaging nightly-backends)
+real_parts=(upgrades deployment hosts kubernetes packaging nightly-backends)
 
 # nightly_plan prints the steps of a part that has several.
 nightly_plan() {
@@ -163,7 +160,7 @@ nightly_plan() {
 	nightly-faults) echo new-seeds-{faults,regions,stalls} returns-seeds ;;
 	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends ;;
 	hosts) echo systemd podman ;;
-	packaging) echo helm helm-upgrade packages installations ;;
+	packaging) echo helm packages installations ;;
 	nightly-backends) echo real-receivers libraries centrifugo vulnerabilities-latest ;;
 	nightly-chaos) echo campaign status workers ;;
 	nightly-load) echo overload memory small-node large-restore ;;

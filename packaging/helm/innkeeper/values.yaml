@@ -65,6 +65,10 @@ backup:
   resources:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 2Gi}
+  sidecars: []                  # containers that copy the archives from /backups to another place
+
+# Numbers of stopped nodes, such as [0, 2]. Each gets a pod with its volume, in which innkeeper repair and recover can run.
+maintenance: []
 
 # Where clients connect.
 service:

@@ -75,6 +75,10 @@ var stepsByPath = map[string]string{
 	"scripts/image/":       "packages",
 	"scripts/release":      "packages",
 	"scripts/sdk/":         "eslint sdk",
+
+	"scripts/hosts/kubernetes": "kubernetes",
+	"scripts/hosts/lib.sh":     "systemd podman kubernetes",
+	"scripts/sdk/kubernetes/":  "eslint kubernetes",
 }
 
 // selection is what runs for a change.

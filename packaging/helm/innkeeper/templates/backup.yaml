@@ -37,6 +37,11 @@ spec:
         {{- with .Values.volumeMounts }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+      {{- range .Values.backup.sidecars }}
+      {{- $mounts := append (.volumeMounts | default list) (dict "name" "backups" "mountPath" "/backups" "readOnly" true) }}
+      {{- $defaults := pick (first $node.containers) "securityContext" | deepCopy }}
+      {{- list (mustMergeOverwrite $defaults . (dict "volumeMounts" $mounts)) | toYaml | nindent 6 }}
+      {{- end }}
       volumes:
       - name: backups
         persistentVolumeClaim: {claimName: {{ .Values.backup.existingClaim | default $name | quote }}}
