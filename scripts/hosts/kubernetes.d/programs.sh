@@ -73,7 +73,8 @@ busybox_image() (
 	mkdir -p root/bin
 	cp "$(find "$tools/debian" -type f -path '*/bin/busybox')" ${3:+"$3"} root/bin/
 	for applet in $(root/bin/busybox --list | grep -vx busybox); do ln -s busybox "root/bin/$applet"; done
-	for library in $([ -z "${3:-}" ] || ldd "$3" 2>/dev/null | grep -o '/[^ ]*'); do install -D "$library" "root/$library"; done
+	# A program without libraries can still need the dynamic loader, which ldd then lists only for the shell.
+	for library in $([ -z "${3:-}" ] || ldd "$3" /bin/sh | grep -oP '\s\K/\S+'); do install -D "$library" "root/$library"; done
 	tar -C root -cf layer.tar .
 	cat >config.json <<END
 {"architecture": "$architecture", "os": "linux", "config": {"Env": ["PATH=/bin"], "Cmd": $2},

@@ -49,7 +49,7 @@ $(for key in "$watch_key" "$@"; do echo "    - {key: \"$key\", capability: {\"[*
       client: {token: {hmac_secret_key: a-long-token-secret}}
       channel: {without_namespace: {allow_subscribe_for_client: true}}
     rules:
-    - {id: state, source: channel.state, channels: "^(kept:)?watched", target: {url: "$(watcher)/events"}}
+    - {id: state, source: channel.state, channels: watched, target: {url: "$(watcher)/events"}}
 END
 }
 

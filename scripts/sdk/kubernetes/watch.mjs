@@ -53,7 +53,7 @@ function centrifugeClient(name) {
 function pusherClient(name) {
   const client = new Pusher('key', { cluster: 'none', wsHost: host, wsPort: port, forceTLS: false, enabledTransports: ['ws'] });
   const channel = client.subscribe(name);
-  return { name, isSubscribed: () => client.connection.state === 'connected' && channel.subscribed, close: () => client.disconnect() };
+  return { name: `public:${name}`, isSubscribed: () => client.connection.state === 'connected' && channel.subscribed, close: () => client.disconnect() };
 }
 
 const named = (prefix) => Array.from({ length: clientsPerSDK }, (_, i) => `${prefix}-${run}-${i}`);
