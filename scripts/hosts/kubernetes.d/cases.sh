@@ -145,7 +145,6 @@ case_ephemeral() {
 	local cluster
 	cluster=$(one_cluster)
 	deploy "$replaced"
-	run "$(block ../reference/topology.md '## Ephemeral disks on Kubernetes' sh)"
 	[ "$(one_cluster)" = "$cluster" ] || fail 'the rollout has created another cluster'
 	check 'replaced all pods and a secret' "$replaced"
 	stop_watching
@@ -294,30 +293,59 @@ case_repair() {
 
 damage_log() { truncate -s 8192 "$(find "$1" -name log.db)"; }
 
-# Two of five pods are drained, and stay away because the only machine is cordoned.
+# Drained pods stay away, because the only machine is cordoned. The longer drain_timeout lets a slow host copy their messages too.
 case_drain() {
-	extra='replicas: 5'
+	extra='replicas: 5' extra_config='node: {drain_timeout: 4m}'
 	begin
 	node "$repository/scripts/sdk/kubernetes/fill.mjs" "$(service)" "$watch_key" "${STORED_MB:-720}"
 	await copied
 	check filled "$first"
-	drain_two
-	section 'drained two pods'
+	local drain="kubectl drain machine --pod-selector 'apps.kubernetes.io/pod-index in (3,4)'"
+
+	run "$drain --disable-eviction" # ignores the budget
 	all_channels_readable
 	undisturbed
+	section 'stopped two pods at once'
+	uncordon
+
+	refuses 'disruption budget' bash -c "$drain --timeout 20s"
+	await has_running_pods 4
+	all_channels_readable
+	undisturbed
+	section 'the budget has allowed one eviction'
+	uncordon
+	stop_watching
+
+	local nodes
+	nodes=$(processes_of innkeeper-{3,4})
+	run 'kubectl cordon machine'
+	kill -STOP $nodes
+	run 'kubectl delete pods innkeeper-3 innkeeper-4 --grace-period 1'
+	await prints 'only on nodes that are down' read_all_channels
+	await prints messages_unavailable innkeeper status --json
+	section 'killed two pods, and the cause is reported'
 	run 'kubectl uncordon machine'
 	rolled_out
-	check uncordoned "$first"
-	stop_watching
+	await all_channels_readable
 }
 
-drain_two() {
-	kubectl label pods innkeeper-{3,4} "drained=$namespace" >/dev/null
-	run "kubectl drain machine --pod-selector drained=$namespace"
+uncordon() {
+	run 'kubectl uncordon machine'
+	rolled_out
+	await copied
+	check uncordoned "$first"
+}
+
+has_running_pods() { [ "$(kubectl get pods -l $core_pods --field-selector status.phase=Running -o name | wc -l)" = "$1" ]; }
+
+# read_all_channels prints the status of each filled channel's history, and the errors.
+read_all_channels() {
+	curl -s -m 30 -w '\nstatus %{http_code}\n' -u "$watch_key" "http://$(service):8080/channels/kept:full[0-99]/messages?limit=1" |
+		grep -E '^status|"message"' | cut -c-300 | sort | uniq -c || true
 }
 
 all_channels_readable() {
 	local statuses
-	statuses=$(curl -s -m 30 -o /dev/null -w '%{http_code}\n' -u "$watch_key" "http://$(service):8080/channels/kept:full[0-99]/messages?limit=1" | sort | uniq -c | xargs)
-	[ "$statuses" = '100 200' ] || fail "the histories of 100 channels have these counts and statuses: $statuses"
+	statuses=$(read_all_channels)
+	[[ $statuses =~ ^\ *100\ status\ 200$ ]] || fail "not all 100 channels can be read:"$'\n'"$statuses"
 }

@@ -11,6 +11,8 @@ start_machine() {
 	export PATH=$tools/bin:$PATH:/usr/sbin KUBECONFIG=$state/kubeconfig HOME=$state/home
 	unset "${!HELM_@}" "${!INNKEEPER@}" "${!XDG_@}" {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
 	trap '[ $? = 0 ] || [ -e "$work/results" ] || tail -n 15 "$work"/machine/log/*.log' EXIT
+	# With cgroup v1, all processes of the test would together get the CPU time of one busy thread of the host.
+	[ ! -w /sys/fs/cgroup/cpu/cpu.shares ] || echo 8192 >/sys/fs/cgroup/cpu/cpu.shares
 	protect_host
 	create_network
 	write_credentials

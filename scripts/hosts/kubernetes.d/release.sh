@@ -37,6 +37,7 @@ values() {
 	local key
 	cat >values.yaml <<END
 ${extra:-}
+resources: {requests: {cpu: 10m}} # so that the pods of several cases fit on two cores
 config:
   ${extra_config:-}
   apps:
@@ -101,10 +102,13 @@ only_keys() {
 	answers 200 "$watch_key" "$@" && answers 401 "${others[@]}"
 }
 
+# healthy accepts only the warning about a host whose CPUs are busy, so that the result does not depend on its load.
 healthy() {
-	local status
-	status=$(innkeeper status) || true
-	[[ $status == healthy* ]] || fail "$status"
+	local status problems
+	status=$(innkeeper status 2>&1) || fail "$status"
+	problems=$(grep -E '^problem +(error|warning):' <<<"$status") || true
+	grep -qE '^status +healthy' <<<"$status" && return
+	[ -n "$problems" ] && ! grep -qv 'other processes used the CPUs' <<<"$problems" || fail "$status"
 }
 
 # one_cluster checks that all pods have the same cluster ID, and prints it.
