@@ -60,9 +60,12 @@ case_rollback() {
 	begin
 	local pod
 	pod=$(kubectl get pod innkeeper-2 -o 'jsonpath={.metadata.uid}')
+	# The partition holds the rollout there, however long Helm takes to start the rollback.
+	kubectl patch statefulset innkeeper --patch '{"spec": {"updateStrategy": {"rollingUpdate": {"partition": 2}}}}' >/dev/null
 	values "${first/first:/frist:}"
 	apply
 	await is_replaced innkeeper-2 "$pod"
+	await answers 401 "$first"
 	roll_back
 	await answers 401 "${first/first:/frist:}"
 	check 'rolled back during the rollout' "$first"
@@ -205,7 +208,7 @@ case_backups() {
 	rolled_out
 	one_cluster >/dev/null
 	await in_history kept:saved in-the-backup
-	(! in_history kept:saved after-the-backup) 2>/dev/null || fail 'the old volumes are still in use'
+	! (in_history kept:saved after-the-backup) 2>/dev/null || fail 'the old volumes are still in use'
 	start_watching
 	check 'restored an uploaded archive' "$first"
 	stop_watching
@@ -232,7 +235,6 @@ case_recover() {
 	local other
 	other=$(awk '$1 == "node" { id = $2 } END { print id }' output)
 	follow '3. Recover the one' "s/NODE/$other/"
-	cat output
 	follow '4. Delete the claims'
 	rolled_out
 	[ "$(one_cluster)" != "$cluster" ] || fail 'the cluster has its old ID'
@@ -281,7 +283,8 @@ case_repair() {
 	await prints 'innkeeper repair' kubectl logs innkeeper-0
 	section 'the node refuses its volume'
 
-	follow 'If its log tells you' 's/innkeeper repair .*/& --accept-loss/'
+	follow 'If its log tells you' '$d'
+	await bash -c "$(page 'If its log tells you' | tail -n 1) --accept-loss" # the node locks the directory whenever it tries to start
 	follow 'Then remove the pod'
 	rolled_out
 	await only_keys "$first"
