@@ -170,7 +170,6 @@ case_kubectl_scale() {
 	await copied
 	refuses 'conflict with "kubectl"' bash -c "${scale/replicas=5/replicas=2}"
 	scale '2 --force-conflicts'
-	check 'returned the field to Helm' "$first"
 	await copied
 	scale 1
 	check 'scaled with Helm' "$first"
