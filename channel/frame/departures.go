@@ -111,34 +111,7 @@ func (r *reader) departures() *Departures {
 
 // decodeWithDepartures reads a frame that starts with frameDepartures.
 func decodeWithDepartures(frame []byte) (ToOwner, error) {
-	r := newReader(frame)
-	byIndex := map[uint64]*Departures{}
-	for range r.many(1 + departuresSize) {
-		index := r.uint()
-		byIndex[index] = r.departures()
-	}
-	inner := frame[r.at:]
-	switch r.byte() {
-	case frameRegister, frameRegisterPassive, frameSnapshot, frameSnapshotPassive:
-	default:
-		r.fail("departures without a registration")
-	}
-	if r.err != nil {
-		return nil, r.err
-	}
-	m, err := DecodeToOwner(inner)
-	if err != nil {
-		return nil, err
-	}
-	n, at := registersOf(m)
-	for index, d := range byIndex {
-		if index >= uint64(n) {
-			r.fail("departures of an unknown registration")
-			return nil, r.err
-		}
-		at(int(index)).Departures = d
-	}
-	return m, nil
+	return decodePrefixed(frame, "departures", departuresSize, (*reader).departures, func(r *Register, d *Departures) { r.Departures = d })
 }
 
 // AddDepartures passes clients that are still expected back to the next owner. An owner below level 6 skips them.

@@ -110,34 +110,7 @@ func (r *reader) endings() (list []Ending) {
 
 // decodeWithEndings reads a frame that starts with frameEndings.
 func decodeWithEndings(frame []byte) (ToOwner, error) {
-	r := newReader(frame)
-	byIndex := map[uint64][]Ending{}
-	for range r.many(2 + endingSize) {
-		index := r.uint()
-		byIndex[index] = r.endings()
-	}
-	inner := frame[r.at:]
-	switch r.byte() {
-	case frameDepartures, frameRegister, frameRegisterPassive, frameSnapshot, frameSnapshotPassive:
-	default:
-		r.fail("endings without a registration")
-	}
-	if r.err != nil {
-		return nil, r.err
-	}
-	m, err := DecodeToOwner(inner)
-	if err != nil {
-		return nil, err
-	}
-	n, at := registersOf(m)
-	for index, list := range byIndex {
-		if index >= uint64(n) {
-			r.fail("endings of an unknown registration")
-			return nil, r.err
-		}
-		at(int(index)).Endings = list
-	}
-	return m, nil
+	return decodePrefixed(frame, "endings", 1+endingSize, (*reader).endings, func(r *Register, list []Ending) { r.Endings = list }, frameDepartures)
 }
 
 // AddEndings passes departures to the next owner. An owner below level 9 skips them.
