@@ -3,7 +3,7 @@ package occupancy
 import "time"
 
 const (
-	// maxLateness and latenessShare bound how late a delayed event may be: by 250 ms, and by a twentieth of the vacate delay.
+	// maxLateness and latenessShare bound how late a delayed event may be: by 250 ms, and by 5% of the vacate delay.
 	maxLateness   = 250 * time.Millisecond
 	latenessShare = 20
 	// proposerWait is the part of that time which the event may spend waiting for another commit; see shareDelay in package raftstore.

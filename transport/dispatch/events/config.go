@@ -53,7 +53,7 @@ type Config struct {
 	Linger time.Duration // how long the first event of a batch waits for more; 5 ms when zero, none when negative
 
 	Window      int            // events that a rule has read and not finished; 8,192 when zero
-	CommitEvery time.Duration  // least time between commits of a cursor; 100 ms when zero
+	CommitEvery time.Duration  // least time between commits of a cursor; 500 ms when zero
 	CommitAfter int            // events after which a cursor is committed sooner; 1,000 when zero
 	Rand        func() float64 // jitter in [0, 1); called from several goroutines
 }
@@ -62,7 +62,7 @@ type Config struct {
 func (c *Config) complete() error {
 	c.LeaseTTL = cmp.Or(c.LeaseTTL, health.DefaultLeaseTTL)
 	c.Lanes, c.Batch, c.Linger = cmp.Or(c.Lanes, dispatch.DefaultLanes), cmp.Or(c.Batch, dispatch.DefaultBatch), cmp.Or(c.Linger, 5*time.Millisecond)
-	c.Window, c.CommitEvery, c.CommitAfter = cmp.Or(c.Window, 8192), cmp.Or(c.CommitEvery, 100*time.Millisecond), cmp.Or(c.CommitAfter, 1000)
+	c.Window, c.CommitEvery, c.CommitAfter = cmp.Or(c.Window, 8192), cmp.Or(c.CommitEvery, 500*time.Millisecond), cmp.Or(c.CommitAfter, 1000)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Rand == nil {
 		c.Rand = rand.Float64

@@ -508,8 +508,8 @@ func TestCursorIsCommittedSeldom(t *testing.T) {
 		time.Sleep(time.Second)
 		log.mu.Lock()
 		defer log.mu.Unlock()
-		if log.sets > 110 || log.sets < 50 {
-			t.Errorf("%d commits in 10 s of steady events, want about 100", log.sets)
+		if log.sets > 50 || log.sets < 10 {
+			t.Errorf("%d commits in 10 s of steady events, want about 20", log.sets)
 		}
 	})
 }

@@ -372,7 +372,7 @@ func (q *queue) commitDue() time.Time {
 	if q.delivered || q.parking.dirty || q.commitBackoff.Failures > 0 {
 		return q.commitBackoff.Until
 	}
-	return q.commitBackoff.Until.Add(9 * q.limits.commitEvery)
+	return q.commitBackoff.Until.Add(q.limits.commitEvery)
 }
 
 // commitDone records the result of the commit of seq.

@@ -253,7 +253,7 @@ func TestQueueCommitsLazily(t *testing.T) {
 	}
 	p.commitDone(now, seq, nil, 0)
 	p.drop(6) // nobody wants it: no hurry
-	if _, ok := p.commit(now.Add(500 * time.Millisecond)); ok {
+	if _, ok := p.commit(now.Add(150 * time.Millisecond)); ok {
 		t.Fatal("hurried to commit what nobody wants")
 	}
 	if seq, ok := p.commit(p.deadline(now)); !ok || seq != 6 {

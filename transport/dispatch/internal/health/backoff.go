@@ -41,7 +41,7 @@ const DefaultLeaseTTL = 4 * time.Second
 
 // TakeoverDelay returns how long a node waits at least before it repeats a request that its predecessor may have had in flight.
 //
-// A target keeps working on an abandoned request. If it recognized the repeated request and accepted it at once, the channel's next event
+// A target keeps working on an abandoned request. If it recognized the repeated request and accepted it immediately, the channel's next event
 // could overtake the first. A timeout below the lease expects the target to finish before a crashed node is replaced. If the target has
 // been slower than that, the predecessor has recorded a longer wait; see runner.Predecessor.
 func TakeoverDelay(timeout, leaseTTL time.Duration) time.Duration {
