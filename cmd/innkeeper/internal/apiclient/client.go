@@ -23,6 +23,7 @@ type Client struct {
 	Key        string // API key or client token; set only for a client address
 	token      string // admin token, or ""
 	Discovered bool   // another node supplied the address, not the user
+	relayTo    string // the node to which this one passes requests, or ""
 	inJob      bool   // the command runs below innkeeper work
 }
 
@@ -37,6 +38,13 @@ func (s Client) On(host string) Client {
 	u := *s.URL
 	u.Host = host
 	s.URL, s.Discovered = &u, true
+	return s
+}
+
+// RelayedTo returns a client whose requests the node passes to another one over the cluster's links. Only routes with the trait
+// control.Relayed support that.
+func (s Client) RelayedTo(node string) Client {
+	s.relayTo, s.Discovered = node, true
 	return s
 }
 
@@ -76,6 +84,11 @@ func (s Client) send(ctx context.Context, method string, body []byte, header htt
 	r, err := http.NewRequestWithContext(ctx, method, s.String(), content)
 	if err != nil {
 		return nil, err
+	}
+	if s.relayTo != "" {
+		query := r.URL.Query()
+		query.Set("node", s.relayTo)
+		r.URL.RawQuery = query.Encode()
 	}
 	maps.Copy(r.Header, header)
 	if body != nil {

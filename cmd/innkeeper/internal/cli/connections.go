@@ -48,7 +48,7 @@ type connectionsListCmd struct {
 }
 
 func (connectionsListCmd) Help() string {
-	return `Queries every node at its admin address. WAITING is the amount of data queued for the client.
+	return `Queries every node at its admin address, or through the cluster if that fails. WAITING is the amount of data queued for the client.
 
 Examples:
   innkeeper connections list

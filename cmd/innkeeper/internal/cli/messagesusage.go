@@ -49,8 +49,9 @@ func (c messagesUsageCmd) Run(env terminal.Env) error {
 	var warnings []string
 	total := ClusterUsage{Messages: []admin.StoredSum{}}
 	missing, err := eachNode(ctx, env, c.OperatorFlags, func(m cluster.MemberStatus, at apiclient.Client) error {
-		if m.State == "leaving" {
-			warnings = append(warnings, fmt.Sprintf("node %s is stopping; wait for its end before you stop another", m.Node))
+		stopping := fmt.Sprintf("node %s is stopping; wait for its end before you stop another", m.Node)
+		if m.State == "leaving" && !slices.Contains(warnings, stopping) {
+			warnings = append(warnings, stopping)
 		}
 		page, err := storedOn(ctx, at, m.Node, c.Channels)
 		if err != nil {
