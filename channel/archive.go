@@ -48,6 +48,8 @@ var ErrDamaged = errors.New("no intact copy is reachable")
 type UnlocatedError struct {
 	Nodes []string        // that may have it
 	Known <-chan struct{} // closed once that is known; nil if it will not be
+	// Down is set if the messages are only on nodes that are down. It reports whether all of those still are.
+	Down func() bool
 }
 
 // Error implements error.

@@ -172,11 +172,11 @@ func (pc *peerClient) request(ctx context.Context, node string, request []byte) 
 }
 
 // partOn returns what a live node has of a partition, or nil.
-func (pc *peerClient) partOn(node string, at place) *part {
+func (pc *peerClient) partOn(ctx context.Context, node string, at place) *part {
 	if !pc.Cluster.IsLive(node) || !pc.Cluster.VerifiesMessages(node) {
 		return nil
 	}
-	b, err := pc.request(pc.life, node, question{place: at}.encode(askPart))
+	b, err := pc.request(ctx, node, question{place: at}.encode(askPart))
 	if err != nil {
 		return nil
 	}

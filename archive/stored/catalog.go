@@ -44,11 +44,11 @@ func (cat *catalog) locate(s *source) (node string, err error) {
 	defer cat.mu.RUnlock()
 	switch {
 	case !s.isKnown():
-		return "", &channel.UnlocatedError{Nodes: s.Nodes, Known: s.known}
+		return "", &channel.UnlocatedError{Nodes: s.Nodes, Known: s.known, Down: cat.stillDown(s.absent)}
 	case s.copied:
 		return "", nil
 	case cat.anyDown(s.live):
-		return "", &channel.UnlocatedError{Nodes: s.live, Known: s.moved}
+		return "", &channel.UnlocatedError{Nodes: s.live, Known: s.moved, Down: cat.stillDown(s.absent)}
 	case s.standIns != nil:
 		return "", nil
 	}
@@ -86,6 +86,19 @@ func (cat *catalog) unlocated(at place, p *part, first int) (list []*source) {
 
 func (cat *catalog) anyDown(nodes []string) bool {
 	return slices.ContainsFunc(nodes, func(node string) bool { return !cat.Cluster.IsLive(node) })
+}
+
+// stillDown returns channel.UnlocatedError.Down for the absent members of a source.
+func (cat *catalog) stillDown(absent []string) func() bool {
+	if len(absent) == 0 {
+		return nil
+	}
+	return func() bool { return !slices.ContainsFunc(absent, cat.Cluster.IsLive) }
+}
+
+// downMembers lists the other members that are not live.
+func (cat *catalog) downMembers() []string {
+	return slices.DeleteFunc(cat.Cluster.Nodes(), func(node string) bool { return node == cat.Node || cat.Cluster.IsLive(node) })
 }
 
 // Since implements channel.Archive.

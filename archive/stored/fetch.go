@@ -37,6 +37,7 @@ type fetcher struct {
 
 	slots   chan struct{} // one for each partition that is being transferred
 	fetched atomic.Int64  // bytes
+	urgent  atomic.Int32  // transfers from stopping nodes that wait for a slot
 	paused  atomic.Int32  // transfers that wait for disk space; only the first is logged
 }
 
@@ -110,7 +111,7 @@ func (fe *fetcher) keepLocated(s *archive.Store, at place, p *part, first int) (
 func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) bool {
 	began, again := time.Now(), fetchAgain
 	for told := false; ; {
-		limit := fe.Patience()
+		limit, down := fe.Patience(), fe.catalog.downMembers()
 		found, err := fe.find(from, limit > 0 && time.Since(began) >= limit)
 		if err == nil && found {
 			fe.catalog.note(s, at, p)
@@ -135,6 +136,9 @@ func (fe *fetcher) fetchAll(s *archive.Store, at place, p *part, from *source) b
 		for waited := time.Duration(0); waited < again && !(found && fe.catalog.hasFailed(from)); waited += livePoll {
 			if !fe.pause(livePoll) {
 				return false
+			}
+			if waited >= fetchAgain && !slices.Equal(down, fe.catalog.downMembers()) {
+				break // the source of the source may have failed or returned
 			}
 		}
 		again = backoff.Next(again, 0, fetchWaits)
@@ -249,20 +253,7 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 // findStandIns looks for live nodes that together have what a source would provide. None of them can prove that a message was never
 // acknowledged, so they count as unverified: reads then include all members, and a merge follows the fetch.
 func (fe *fetcher) findStandIns(s *source) bool {
-	parts := map[visit]*part{}
-	c := coverage{partOf: func(node string, at place) *part {
-		key := visit{node: node, at: at}
-		if _, asked := parts[key]; asked {
-			return parts[key]
-		}
-		if node != fe.Node {
-			parts[key] = fe.client.partOn(node, at)
-			return parts[key]
-		}
-		fe.catalog.mu.RLock()
-		defer fe.catalog.mu.RUnlock()
-		return fe.catalog.parts[at]
-	}}
+	c := coverage{partOf: fe.partFinder(fe.life)}
 	nodes, since, local := c.ofSource(s)
 	if since == (archive.Serial{}) && time.Since(s.sought) >= closureWait {
 		all := closure{partOf: c.partOf, isMember: fe.Cluster.IsMember, proven: map[visit]archive.Serial{}}
@@ -271,6 +262,7 @@ func (fe *fetcher) findStandIns(s *source) bool {
 		}
 	}
 	if since == (archive.Serial{}) {
+		fe.noteAbsent(s, references([]*source{s}, c.partOf))
 		return false
 	}
 	a := answer{since: since}
@@ -284,6 +276,34 @@ func (fe *fetcher) findStandIns(s *source) bool {
 	s.found(fe.Node, a)
 	s.standIns, s.live = append([]string{}, nodes...), nodes
 	return true
+}
+
+// partFinder returns a function that reports what a live node or this one has of a partition, or nil. It asks each question only once, and
+// is not safe for concurrent use.
+func (fe *fetcher) partFinder(ctx context.Context) func(node string, at place) *part {
+	parts := map[visit]*part{}
+	return func(node string, at place) *part {
+		if node == fe.Node {
+			fe.catalog.mu.RLock()
+			defer fe.catalog.mu.RUnlock()
+			return fe.catalog.parts[at]
+		}
+		key := visit{node: node, at: at}
+		if _, asked := parts[key]; !asked {
+			parts[key] = fe.client.partOn(ctx, node, at)
+		}
+		return parts[key]
+	}
+}
+
+// noteAbsent records which of the copies that could replace a source are on members that are down.
+func (fe *fetcher) noteAbsent(s *source, copies []visit) {
+	absent := slices.DeleteFunc(fe.catalog.downMembers(), func(node string) bool {
+		return !slices.ContainsFunc(copies, func(v visit) bool { return v.node == node })
+	})
+	fe.catalog.mu.Lock()
+	defer fe.catalog.mu.Unlock()
+	s.absent = absent
 }
 
 func (fe *fetcher) fetchFrom(s *archive.Store, at place, p *part, from *source) error {

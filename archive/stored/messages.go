@@ -7,6 +7,7 @@
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
 //   - coverage.go: which nodes can stand in for one that is down. Pure.
+//   - lastcopy.go: which partitions depend on a node that is stopping or down.
 //   - verify.go, union.go, retries.go: how a disk that may be stale is verified, and read in the meantime.
 //   - room.go, bounds.go: when no more can be kept, and how changed limits are applied.
 //   - damage.go, repair.go: which reads a damaged store may answer, and how it is repaired from other nodes.
@@ -48,6 +49,8 @@ type Cluster interface {
 	// VerifiesMessages reports whether a node is known to run a version that reports its verification state (level 3).
 	VerifiesMessages(node string) bool
 	IsLive(node string) bool
+	// IsLeaving reports whether a live node has begun to stop.
+	IsLeaving(node string) bool
 	// KeepsMessages is false for a node of a version that has none on disk.
 	KeepsMessages(node string) bool
 	// Ask has Answer of another node called.

@@ -39,6 +39,7 @@ type source struct {
 	node     string        // which answered
 	standIns []string      // if not nil, these nodes together replace node; see coverage
 	live     []string      // those of them all that were live when they were chosen
+	absent   []string      // members that were down when the live nodes were found to lack some of the messages
 	none     bool          // they have nothing on disk
 	copied   bool          // everything has been fetched
 	known    chan struct{} // closed when node, standIns or none is set
@@ -75,6 +76,9 @@ func newSource(h channel.Holders, until archive.Serial) *source {
 // found notes which node has what; "" is none. catalog.mu is held.
 func (s *source) found(node string, a answer) {
 	s.node, s.answer, s.none, s.standIns, s.live = node, a, node == "", nil, nil
+	if a.older != withAnother {
+		s.absent = nil
+	}
 	close(s.moved)
 	s.moved = make(chan struct{})
 	if !s.isKnown() {
@@ -222,7 +226,7 @@ func (p *part) spans(hash uint64, after archive.Serial) []span {
 		}
 		list = append(list, span{after: from, until: until, source: s})
 		if s.older == withAnother {
-			return append(list, span{until: from, source: &source{Holders: s.Holders}}) // which is never known
+			return append(list, span{until: from, source: &source{Holders: s.Holders, absent: s.absent}}) // which is never known
 		}
 		list = append(list, span{until: from})
 	}

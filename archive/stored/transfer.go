@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"innkeeper/archive"
@@ -82,11 +83,22 @@ func (t *transfer) attempt(fetch func(remote.Plan) error) error {
 }
 
 // takeSlot waits for the turn of the transfer, unless its source fails meanwhile. With a source that is still fetching itself, it waits
-// only briefly, because the older messages cannot be read until the caller has looked again.
+// only briefly, because the older messages cannot be read until the caller has looked again. Transfers from stopping nodes go first,
+// because those nodes wait only for a limited time.
 func (t *transfer) takeSlot() error {
+	urgent := false
 	for began := time.Now(); !t.sourceFailed(); {
+		if !urgent && t.sourceIsLeaving() {
+			urgent = true
+			t.fe.urgent.Add(1)
+			defer t.fe.urgent.Add(-1)
+		}
+		slots := t.fe.slots
+		if !urgent && t.fe.urgent.Load() > 0 {
+			slots = nil
+		}
 		select {
-		case t.fe.slots <- struct{}{}:
+		case slots <- struct{}{}:
 			return nil
 		case <-time.After(livePoll):
 		case <-t.fe.life.Done():
@@ -97,6 +109,12 @@ func (t *transfer) takeSlot() error {
 		}
 	}
 	return errNodeFailed
+}
+
+func (t *transfer) sourceIsLeaving() bool {
+	t.fe.catalog.mu.RLock()
+	defer t.fe.catalog.mu.RUnlock()
+	return slices.ContainsFunc(t.from.live, t.fe.Cluster.IsLeaving)
 }
 
 // sourceFailed is always false for a merge, which does not locate its source.

@@ -53,7 +53,7 @@ func (vf *verifier) awaitVerified(ctx context.Context, at place, node string) er
 		if verified || err != nil {
 			return err
 		}
-		down := slices.DeleteFunc(vf.Cluster.Nodes(), func(n string) bool { return n == vf.Node || vf.Cluster.IsLive(n) })
+		down := vf.catalog.downMembers()
 		switch {
 		case len(down) > 0:
 			return fmt.Errorf("its copy may be incomplete until it has been compared with %s: start those nodes, or remove them with `innkeeper cluster remove`", strings.Join(down, ", "))

@@ -69,6 +69,7 @@ func (p peers) Table() ring.Table {
 	return ring.Table{Slots: []ring.Slot{{Owner: p.owner}}, Began: 1}
 }
 func (peers) Joined() bool                   { return true }
+func (peers) IsLeaving(string) bool          { return false }
 func (peers) IsMember(string) bool           { return true }
 func (peers) KeepsMessages(node string) bool { return node != "old" }
 

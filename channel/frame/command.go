@@ -260,11 +260,12 @@ const (
 	DiskFull                 // the disk of the owner or of a replica has no room for stored messages
 	DiskBehind               // the owner's disk does not keep up with the writes
 	StorageLimit             // the app has reached its limit of stored messages
-	StoreUnavailable         // the publish depends on stored messages that cannot be read now
+	StoreUnavailable         // the request depends on stored messages that cannot be read now
 	Damaged                  // stored messages of the channel are damaged, and no intact copy has been found
 	Fenced                   // the publisher's assignment has ended
 	MemoryShare              // the app has used up its share of the cluster's memory
 	RetainedLimit            // the app or its account has reached its limit of retained bytes
+	CopiesDown               // stored messages of the channel are only on nodes that are down
 )
 
 // DataKind says what a message's Data is.

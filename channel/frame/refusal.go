@@ -4,6 +4,7 @@ package frame
 // storage refusals as internal errors, and nodes before level 4 those for memory, so they receive Busy.
 // peerLevel is called only for those refusals. m is not modified.
 func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
+	m = withKnownReadFailure(m, peerLevel)
 	if p, ok := m.(*Published); ok && p.Refusal == TooFewReplicas && peerLevel() < Level4 {
 		return &Published{Req: p.Req, Refusal: Busy}
 	}
@@ -24,6 +25,31 @@ func WithKnownRefusal(m ToGateway, peerLevel func() int) ToGateway {
 	busy := *p
 	busy.Refusal = Busy
 	return &busy
+}
+
+// withKnownReadFailure gives a node below level 9 the refusals that it expects when stored messages cannot be read: StoreUnavailable for
+// a publish, and Busy for a query, which it then repeats.
+func withKnownReadFailure(m ToGateway, peerLevel func() int) ToGateway {
+	older := func(why Refusal) bool { return (why == CopiesDown || why == StoreUnavailable) && peerLevel() < Level9 }
+	switch m := m.(type) {
+	case *Published:
+		if older(m.Refusal) {
+			return &Published{Req: m.Req, Refusal: StoreUnavailable}
+		}
+	case *HistoryResult:
+		if older(m.Refusal) {
+			return &HistoryResult{Req: m.Req, Refusal: Busy}
+		}
+	case *QueryResult:
+		if older(m.Refusal) {
+			return &QueryResult{Req: m.Req, Refusal: Busy}
+		}
+	case *PresencePage:
+		if older(m.Refusal) {
+			return &PresencePage{Req: m.Req, Refusal: Busy}
+		}
+	}
+	return m
 }
 
 // level returns the feature level that introduced a refusal, or 0 if every node knows it.

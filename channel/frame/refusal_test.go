@@ -28,3 +28,20 @@ func TestOlderNodesGetBusyForMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderNodesGetTheReadFailuresThatTheyExpect(t *testing.T) {
+	for _, why := range []Refusal{CopiesDown, StoreUnavailable} {
+		for level, want := range map[int][2]Refusal{2: {Busy, Busy}, Level8: {StoreUnavailable, Busy}, Level9: {why, why}} {
+			known := func(m ToGateway) ToGateway { return WithKnownRefusal(m, func() int { return level }) }
+			publish := known(&Published{Refusal: why}).(*Published).Refusal
+			queries := [3]Refusal{
+				known(&HistoryResult{Refusal: why}).(*HistoryResult).Refusal,
+				known(&QueryResult{Refusal: why}).(*QueryResult).Refusal,
+				known(&PresencePage{Refusal: why}).(*PresencePage).Refusal,
+			}
+			if publish != want[0] || queries != [3]Refusal{want[1], want[1], want[1]} {
+				t.Errorf("refusal %d at level %d: a publish gets %d, and queries get %d", why, level, publish, queries)
+			}
+		}
+	}
+}

@@ -38,6 +38,8 @@ type stored struct {
 	late atomic.Int32
 	// damaged is set while reads fail with ErrDamaged.
 	damaged atomic.Bool
+	// missing is the error of the last read, if it could not locate the messages.
+	missing atomic.Pointer[channel.UnlocatedError]
 }
 
 const (
@@ -100,7 +102,7 @@ func inTurn[T any](r *readers, read func() (T, error)) (T, error) {
 		result, err := read()
 		<-r.room
 		missing, ok := errors.AsType[*channel.UnlocatedError](err)
-		if !ok {
+		if !ok || missing.Down != nil && missing.Down() {
 			return result, err
 		}
 		select {
@@ -144,7 +146,7 @@ func (a *activation) admit(now channel.Moment, batch []channel.Input) (ready []c
 	if !d.cold && !d.loaded && len(d.held) == 0 && !slices.ContainsFunc(batch, func(in channel.Input) bool { return absent(&in) }) {
 		return batch, true
 	}
-	late = slices.DeleteFunc(append(d.hold(now.Since, batch), d.overdue(now.Since)...), func(in channel.Input) bool {
+	late = slices.DeleteFunc(slices.Concat(d.hold(now.Since, batch), d.overdue(now.Since), d.futileReads()), func(in channel.Input) bool {
 		return in.Kind == channel.InPublish && a.state.History().IsRetry(in.Publish) // not refused: its gateway will report an unknown outcome
 	})
 	switch {
@@ -245,13 +247,18 @@ func (a *activation) found(err error, take func(), again func()) {
 		a.disk.pause = pause
 		a.mu.Unlock()
 		if !over {
+			known := a.disk.copiesDown()
 			a.unreadable(err)
+			if !known && a.disk.copiesDown() {
+				a.Offer(channel.Input{}, actor.NoLimit) // to refuse the reads that are queued
+			}
 			time.AfterFunc(pause, func() { a.term.partition.host.readers.run(again) })
 		}
 		return
 	}
 	a.mu.Lock()
 	a.disk.damaged.Store(false)
+	a.disk.missing.Store(nil)
 	take()
 	a.disk.busy, a.disk.pause = false, 0
 	a.mu.Unlock()
@@ -260,6 +267,8 @@ func (a *activation) found(err error, take func(), again func()) {
 
 func (a *activation) unreadable(err error) {
 	a.disk.damaged.Store(errors.Is(err, channel.ErrDamaged))
+	missing, _ := errors.AsType[*channel.UnlocatedError](err)
+	a.disk.missing.Store(missing)
 	a.term.partition.host.log.Debug("stored messages of a channel cannot be read yet", "app", a.state.App(), "channel", a.state.Name(), "err", err)
 }
 
@@ -286,10 +295,27 @@ func (a *activation) refuse(batch []channel.Input) {
 
 // refusal is the answer to a request whose messages could not be read.
 func (d *stored) refusal() frame.Refusal {
-	if d.damaged.Load() {
+	switch {
+	case d.damaged.Load():
 		return frame.Damaged
+	case d.copiesDown():
+		return frame.CopiesDown
 	}
-	return frame.Busy
+	return frame.StoreUnavailable
+}
+
+// copiesDown reports whether the last read failed because the messages are only on nodes that are down, and none has been found since.
+func (d *stored) copiesDown() bool {
+	missing := d.missing.Load()
+	if missing == nil || missing.Down == nil {
+		return false
+	}
+	select {
+	case <-missing.Known:
+		return false
+	default:
+		return missing.Down()
+	}
 }
 
 // waits reports whether a read or a queued input is outstanding.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"innkeeper/channel"
-	"innkeeper/channel/frame"
 )
 
 // heldFor is how long a request waits for the disk. Gateways give up after 10 s, part of which may have passed already, and a request that has
@@ -87,6 +86,24 @@ func (d *stored) overdue(now time.Duration) (late []channel.Input) {
 	return late
 }
 
+// futileReads removes the queued reads of history while the messages are only on nodes that are down. A gateway sends a partition few
+// reads at a time, so the others would otherwise time out in its queue, and report overload.
+func (d *stored) futileReads() (reads []channel.Input) {
+	if !d.copiesDown() {
+		return nil
+	}
+	var kept []channel.Input
+	for _, in := range d.held {
+		if isRead := in.Kind == channel.InHistory || in.Kind == channel.InLookup; isRead && refusable(&in) {
+			reads = append(reads, in)
+		} else {
+			kept = append(kept, in)
+		}
+	}
+	d.held = kept
+	return reads
+}
+
 // heldUntil returns when a request that waits for the disk must be refused, or 0.
 func (a *activation) heldUntil() time.Duration {
 	a.mu.Lock()
@@ -98,10 +115,6 @@ func (a *activation) heldUntil() time.Duration {
 func (a *activation) turnDown(list []channel.Input) {
 	p := a.term.partition
 	for i := range list {
-		why := a.disk.refusal() // gateways repeat reads that are refused with it
-		if why == frame.Busy && list[i].Kind == channel.InPublish {
-			why = frame.StoreUnavailable
-		}
-		p.host.refuse(p.host.roster.Load().id(list[i].From), p.id, a.term.epoch, list[i].Request(), why)
+		p.host.refuse(p.host.roster.Load().id(list[i].From), p.id, a.term.epoch, list[i].Request(), a.disk.refusal())
 	}
 }

@@ -615,8 +615,8 @@ func TestQuestionWaitsUntilMessagesAreFound(t *testing.T) {
 			t.Errorf("found within %v: %+v", locatedWithin, r)
 		}
 		ask(locatedWithin)
-		if r := one[*frame.HistoryResult](h, boot1); r.Refusal != frame.Busy {
-			t.Errorf("not found within %v: %+v, want busy", locatedWithin, r)
+		if r := one[*frame.HistoryResult](h, boot1); r.Refusal != frame.StoreUnavailable {
+			t.Errorf("not found within %v: %+v, want StoreUnavailable", locatedWithin, r)
 		}
 	})
 }

@@ -172,6 +172,7 @@ func (b *boot) addOperations() error {
 	})
 	b.shutdown = shutdown.New(b.env, shutdown.Config{
 		View: b.view, Gateway: b.plane.Gateway, PastUsage: b.accounting.PastUsage, Usage: b.accounting.Meter.Flusher, Transfer: b.operator.TransferWithin,
+		LastCopies: b.storage.Messages.LastCopies,
 	})
 	return nil
 }

@@ -78,6 +78,10 @@ type Conditions struct {
 	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
 	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
 
+	// Unavailable counts the partitions that it owns and whose stored messages are only on the members in UnavailableOn, which are down.
+	Unavailable   int      `json:"unavailable_partitions,omitempty"`
+	UnavailableOn []string `json:"unavailable_on,omitempty"`
+
 	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
 
 	// UsageGrowth is how many more bytes its usage files will take in 30 days. It is set, with DiskFree, only if the disk has no space for them.

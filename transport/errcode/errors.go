@@ -78,6 +78,8 @@ func Refused(r frame.Refusal) *Error {
 		return Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
 	case frame.StoreUnavailable:
 		return Errorf(Busy, "the stored messages of the channel cannot be read now: a disk does not respond, or the nodes that have them are down; try again")
+	case frame.CopiesDown:
+		return Errorf(Busy, "the stored messages of the channel are only on nodes that are down; try again, and have the operator start the nodes that innkeeper status names")
 	case frame.TooManyMembers:
 		return Errorf(TooManyMembers, "the presence set of the channel is full; wait until members leave, or raise channels.presence_members")
 	case frame.MembersTooLarge:

@@ -167,7 +167,7 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 	case refusal == frame.Congested:
 		t.endProbe(p)
 		r.sent, r.deferred = false, t.reads.refused(r)
-	case (refusal == frame.Busy || refusal == frame.Damaged) && r.internal: // as when many clients reconnect at once
+	case isTemporary(refusal) && r.internal: // as when many clients reconnect at once
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
 	case refusal != frame.Accepted:
@@ -178,6 +178,11 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 		t.complete(r, m, nil)
 		t.endProbe(p)
 	}
+}
+
+// isTemporary reports whether an owner that refused a read may answer it later.
+func isTemporary(refusal frame.Refusal) bool {
+	return refusal == frame.Busy || refusal == frame.Damaged || refusal == frame.StoreUnavailable || refusal == frame.CopiesDown
 }
 
 func (t *requestTracker) endProbe(p *partition) {

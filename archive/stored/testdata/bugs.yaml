@@ -28,3 +28,10 @@
   run: TestCustody/late-messages
   want: G14
   says: has read a message of customer
+- name: a stopping node counts on other stopping nodes
+  file: lastcopy.go
+  old: 'm.Cluster.IsLive(node) && !m.Cluster.IsLeaving(node)'
+  new: 'm.Cluster.IsLive(node)'
+  run: TestStoppingNodesHandOverTheirLastCopies/2_of_5_nodes
+  in: ./cmd/node/wholenode
+  says: channels are unavailable

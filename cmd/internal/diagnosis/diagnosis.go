@@ -51,6 +51,7 @@ var (
 	diskFailing        = kind{"disk_failing", admin.Error, "nodes have a disk problem"}
 	lowResources       = kind{"low_resources", admin.Error, "nodes are low on resources"}
 	dataDamaged        = kind{"data_damaged", admin.Error, "nodes have damaged messages"}
+	copiesDown         = kind{"messages_unavailable", admin.Error, "nodes cannot read stored messages"}
 	certificateExpired = kind{"certificate_expired", admin.Error, "certificates are missing or have expired"}
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}

@@ -79,6 +79,9 @@ func TestAssess(t *testing.T) {
 		{"a seed of another cluster", func(f *Facts) { f.Cluster.ForeignSeeds = []string{"10.0.0.2:7910"} }, "degraded split_cluster", "clients of 10.0.0.2:7910;"},
 		{"seeds with another secret", func(f *Facts) { f.Cluster.RefusedBy = "10.0.0.2:7910" }, "degraded split_cluster", "cluster.secrets"},
 		{"no replica", func(f *Facts) { f.Cluster.Replication = &cluster.ReplicationStatus{UnderReplicated: 2} }, "degraded under_replicated", "2 partitions have too few"},
+		{"messages on a stopped node", func(f *Facts) {
+			f.Summary.Members[1].Figures.Unavailable, f.Summary.Members[1].Figures.UnavailableOn = 2, []string{"c"}
+		}, "degraded messages_unavailable", "channels of node fra-b are unavailable: 2 partitions have stored messages only on nodes that are down; start node fra-c,"},
 		{"a wrong clock", func(f *Facts) { f.Cluster.Members[1].ClockOffsetMs = new(-2 * hour) }, "degraded clock_offset", "node fra-b is off by 2h0m0s"},
 		{"a full disk", func(f *Facts) { f.Cluster.Members[1].Disk = "full" }, "degraded disk_failing", "the disk of node fra-b is almost full"},
 		{"a node that left because of its disk", func(f *Facts) { f.Cluster.Members[1].State, f.Cluster.Members[1].Disk = "dead", "stalled" }, "degraded node_down disk_failing", ""},

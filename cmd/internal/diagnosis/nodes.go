@@ -178,6 +178,7 @@ func (a *assessment) figures(id string, f *admin.Figures, links *linkFindings) {
 			Remedy: "start the nodes that are down, or if no copy exists, run: innkeeper messages accept-loss",
 		})
 	}
+	a.unavailableMessages(id, &f.Conditions)
 	if f.Overloaded {
 		a.add(nodeOverloaded, admin.Problem{
 			Node: id, Summary: node + " is overloaded", Detail: "it rejects publishes, or delays deliveries or reads", Remedy: "limit the busiest app, or add bandwidth or nodes",
@@ -200,6 +201,22 @@ func (a *assessment) figures(id string, f *admin.Figures, links *linkFindings) {
 			Remedy: "if that recurs, raise its CPU quota, move other workloads or add nodes",
 		})
 	}
+}
+
+// unavailableMessages reports the partitions of a node whose stored messages are only on nodes that are down.
+func (a *assessment) unavailableMessages(id string, c *admin.Conditions) {
+	if c.Unavailable == 0 {
+		return
+	}
+	var holders []string
+	for _, holder := range c.UnavailableOn {
+		holders = append(holders, a.node(holder))
+	}
+	a.add(copiesDown, admin.Problem{
+		Node: id, Summary: "channels of " + a.node(id) + " are unavailable",
+		Detail: partitionsHave(c.Unavailable) + " stored messages only on nodes that are down",
+		Remedy: "start " + strings.Join(holders, " and ") + ", or discard the messages of a node that is permanently lost with: innkeeper cluster remove NODE",
+	})
 }
 
 // linkFindings keeps a problem that several nodes observe from being listed more than once.

@@ -41,7 +41,7 @@ type Node struct {
 	BootstrapExpect int       `koanf:"bootstrap_expect" help:"Number of nodes that bootstrap a new cluster together. With 0, the node only joins an existing cluster. Default: 1 if join lists no other node, otherwise 0." example:"3"`
 	OrderedStart    bool      `koanf:"ordered_start" help:"Report ready on /readyz while waiting for enough nodes to form a quorum. Intended for a StatefulSet with podManagementPolicy OrderedReady."`
 	// How a node stops.
-	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. With 0s, other nodes take them over after it exits."`
+	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. Raising it also extends the wait for other nodes to copy messages that only this node has. With 0s, other nodes take over after it exits."`
 	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients, at an even rate."`
 	// For clients that cannot answer pings.
 	StreamLifetime time.Duration `koanf:"stream_lifetime" help:"Close each event stream after about this time, so that only clients that are still there resume it. Set it behind a proxy. 0s means no limit."`

@@ -42,7 +42,7 @@ func (c *cluster) packageChart(t *testing.T, dir, version string) {
 func (s shell) expect(replicas int, version string) {
 	s.t.Helper()
 	got := s.run(`kubectl get statefulset/innkeeper pdb/innkeeper -o 'jsonpath={.items[0].spec.replicas} {.items[0].spec.template.spec.containers[0].image} {.items[1].spec.maxUnavailable}'`)
-	if want := fmt.Sprintf("%d innkeeper:%s %d", replicas, version, min(2, (replicas-1)/2)); got != want {
+	if want := fmt.Sprintf("%d innkeeper:%s 1", replicas, version); got != want {
 		s.t.Errorf("replicas, image and disruption budget are %q, want %q", got, want)
 	}
 	if join := s.run("kubectl get configmaps -o yaml"); strings.Count(join, ".innkeeper-nodes:7910") != replicas {

@@ -17,7 +17,7 @@ func TestTransientConditionsLetClientsRetry(t *testing.T) {
 	var transient []*errcode.Error
 	for _, r := range []frame.Refusal{
 		frame.NotOwner, frame.Busy, frame.TooManyChannels, frame.OpenedTooFast, frame.TooFast, frame.OutOfTurn, frame.DiskFull, frame.DiskBehind,
-		frame.StoreUnavailable, frame.Damaged, frame.MembersTooLarge,
+		frame.StoreUnavailable, frame.CopiesDown, frame.Damaged, frame.MembersTooLarge,
 	} {
 		transient = append(transient, errcode.Refused(r))
 	}

@@ -93,6 +93,7 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
+	c.Unavailable, c.UnavailableOn = m.cfg.Storage.Messages.Unavailable()
 	lost := m.cfg.Accounting.PastUsage.Lost()
 	c.LostUsageFiles, c.LostUsage = len(lost), lost[:min(len(lost), lostUsageReported)]
 	for node, backlog := range links.Congestion().Backlogs() {

@@ -23,6 +23,11 @@ const (
 	// exitTimeout is how long a node waits while the others have no quorum without it. With default settings, a whole stop fits into the
 	// 30 s that Kubernetes and our systemd unit allow.
 	exitTimeout = 7 * time.Second
+	// copiesTimeout and lingerTimeout count from the end of node.drain_timeout and node.drain_spread. The first ends the wait for last
+	// copies, which can use the time that earlier steps have left. The second ends the wait for a quorum, and is the sum of the timeouts
+	// of all steps up to that one.
+	copiesTimeout = 11 * time.Second
+	lingerTimeout = transferTimeout + disconnectTimeout + 2*usageTimeout + exitTimeout
 	// usageTimeout bounds each of the two commits of usage.
 	usageTimeout = time.Second
 	// snapshotTimeout bounds the final snapshot.
@@ -35,6 +40,8 @@ type Config struct {
 	Gateway   *gateway.Gateway
 	PastUsage *usagefiles.Keeper
 	Usage     *recorder.Flusher
+	// LastCopies counts the partitions that depend on this node's copy; see stored.Messages.LastCopies.
+	LastCopies func(ctx context.Context) int
 	// Transfer passes leadership to another node; see operator.Operator.TransferWithin.
 	Transfer func(ctx context.Context, patience, transfer time.Duration) (leader string, err error)
 }
@@ -48,15 +55,16 @@ type Sequence struct {
 // New returns a Sequence.
 func New(env *component.Env, cfg Config) *Sequence { return &Sequence{env, cfg} }
 
-// Run hands over the node's partitions and leadership, moves its clients to other nodes, and waits until the others have a quorum without
-// it. The node keeps serving meanwhile. Each step has a timeout, and the other nodes finish what is left.
+// Run hands over the node's partitions and leadership, moves its clients to other nodes, and waits until the others have its messages and
+// a quorum without it. The node keeps serving meanwhile. Each step has a timeout, and the other nodes finish what is left.
 func (s *Sequence) Run(ctx context.Context) {
 	n := s.env.Config.Node
 	s.cfg.Gateway.Refuse()
 	copying, stopCopying := context.WithTimeout(ctx, n.DrainTimeout) // it shares its time with the handover
 	defer stopCopying()
-	spread := n.DrainSpread
-	if n.DrainTimeout > 0 && !s.handOver(ctx, n.DrainTimeout) {
+	spread, spreadEnds := n.DrainSpread, time.Now().Add(n.DrainTimeout+n.DrainSpread)
+	handedOver := n.DrainTimeout > 0 && s.handOver(ctx, n.DrainTimeout)
+	if n.DrainTimeout > 0 && !handedOver {
 		spread = 0 // clients have no other node to go to
 	}
 	s.cfg.PastUsage.AwaitCopies(copying)
@@ -69,7 +77,10 @@ func (s *Sequence) Run(ctx context.Context) {
 		s.env.Logger.Info("some clients were still connected when the node stopped", "reason", err)
 	}
 	s.flushUsage(ctx)
-	s.awaitExit(ctx)
+	if handedOver && !n.IsGateway() {
+		s.awaitLastCopies(ctx, spreadEnds.Add(copiesTimeout))
+	}
+	s.awaitExit(ctx, min(exitTimeout, time.Until(spreadEnds.Add(lingerTimeout))))
 	s.snapshot(ctx)
 	s.cfg.Usage.Exchange(ctx)
 }
@@ -139,13 +150,13 @@ func (s *Sequence) flushUsage(whole context.Context) {
 }
 
 // awaitExit waits while the other nodes need this one for a quorum and can still change that.
-func (s *Sequence) awaitExit(whole context.Context) {
-	ctx, cancel := context.WithTimeout(whole, exitTimeout)
+func (s *Sequence) awaitExit(whole context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(whole, timeout)
 	defer cancel()
 	began, waits := time.Now(), false
 	err := s.cfg.View.Cluster.AwaitExit(ctx, func() {
 		waits = true
-		s.env.Logger.Info("waiting to stop: the other nodes have no quorum without this one", "timeout", exitTimeout)
+		s.env.Logger.Info("waiting to stop: the other nodes have no quorum without this one", "timeout", timeout.Round(time.Second))
 	})
 	switch {
 	case whole.Err() != nil: // killed

@@ -174,6 +174,10 @@ func (h holders) IsMember(node string) bool {
 	return slices.ContainsFunc(h.Store.View().Members, func(m raftstore.Member) bool { return m.Node == node })
 }
 
+func (h holders) IsLeaving(node string) bool {
+	return slices.ContainsFunc(h.Store.View().Members, func(m raftstore.Member) bool { return m.Node == node && m.State == raftstore.Leaving })
+}
+
 // Nodes omits a dead member that is no longer a Raft server, because it has been replaced.
 func (h holders) Nodes() (nodes []string) {
 	servers := h.Store.Membership().Servers()

@@ -1,14 +1,21 @@
 {{- if .Values.podDisruptionBudget.enabled }}
+{{- /* A variable overrides the file. A value that only the pod can resolve counts as 0, which gives the strictest budget. */}}
+{{- $messageReplicas := dig "replicas" 1 (.Values.config.channels | default dict) }}
+{{- range .Values.env }}
+{{- if eq .name "INNKEEPER_CHANNELS_REPLICAS" }}
+{{- $messageReplicas = .value }}
+{{- end }}
+{{- end }}
+{{- $keepsQuorum := min 2 (div (sub .Values.replicas 1) 2) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "innkeeper.fullname" . | quote }}
   labels: {{- include "innkeeper.labels" . | nindent 4 }}
 spec:
-  # As many as leave a majority; with ephemeral disks one, whose successor has to get the data before the next one goes. Of one or two
-  # nodes none could be spared, which would block machines from being drained for ever. A cluster has at most five voters, so the limit
-  # is never above two.
-  maxUnavailable: {{ .Values.persistence.enabled | ternary (min 2 (max 1 (div (sub .Values.replicas 1) 2))) 1 }}
+  # Evictions must leave a quorum of the at most five voters, and one copy of every message. With ephemeral disks, a pod's successor must
+  # get the data before the next pod stops. One eviction is always allowed, because machines could otherwise never be drained.
+  maxUnavailable: {{ .Values.persistence.enabled | ternary (max 1 (min $keepsQuorum (int $messageReplicas))) 1 }}
   selector:
     matchLabels: {{- include "innkeeper.selector" . | nindent 6 }}
 {{- end }}
