@@ -31,6 +31,7 @@ type Status struct {
 	RefusedBy    string   `json:"refused_by,omitempty"`         // the nodes that reject the cluster secret of this single-node cluster
 
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
+	FilesIgnored   bool     `json:"files_ignored,omitempty"`   // no running node has the apps in effect in its file
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 
 	AppsWithheld []string `json:"apps_withheld,omitempty"` // in the configuration, but not served: their IDs may have another app's data

@@ -75,6 +75,7 @@ var (
 	underReplicated     = kind{"under_replicated", admin.Warning, ""}
 	placement           = kind{"placement", admin.Warning, "placement goals are not met"}
 	configDiffers       = kind{"config_differs", admin.Warning, "nodes have other apps"}
+	configIgnored       = kind{"config_ignored", admin.Warning, ""}
 	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
@@ -283,6 +284,13 @@ func (a *assessment) configuration() {
 	}
 	for _, app := range a.Cluster.RemovalsLate {
 		a.add(removalLate, admin.Problem{App: app, Summary: "the data of the deleted app " + app + " has not been removed yet", Remedy: "run: innkeeper apps removals"})
+	}
+	if a.Cluster.FilesIgnored {
+		a.add(configIgnored, admin.Problem{
+			Summary: "the nodes' configuration files are ignored: none of them has the apps that are in effect",
+			Remedy:  "to use a node's file, run: innkeeper config apply FILE (--dry-run shows the differences); to keep the apps in effect, put them in the files and reload the nodes",
+		})
+		return
 	}
 	for _, id := range a.Cluster.Differ {
 		if len(a.Cluster.StaleFiles) == 0 {

@@ -46,6 +46,10 @@ func TestAssess(t *testing.T) {
 		{"all well", func(*Facts) {}, "healthy", ""},
 		{"two nodes", func(f *Facts) { f.Cluster.Servers = f.Cluster.Servers[:2] }, "healthy two_nodes", "add a third"},
 		{"an older node", func(f *Facts) { f.Cluster.Older = []string{"b"} }, "healthy upgrade_unfinished", "node fra-b runs an older version"},
+		{"a stale file", func(f *Facts) { f.Cluster.Differ, f.Cluster.StaleFiles = []string{"b"}, []string{"b"} }, "healthy config_stale", "node fra-b"},
+		{"only stale files", func(f *Facts) {
+			f.Cluster.Differ, f.Cluster.StaleFiles, f.Cluster.FilesIgnored = []string{"b"}, []string{"b"}, true
+		}, "degraded config_ignored", "files are ignored"},
 		{"a failed reload", func(f *Facts) { f.Summary.Members[1].Figures.ReloadFailed = true }, "degraded reload_failed", "node fra-b"},
 		{"an erasure on two nodes", func(f *Facts) {
 			for i := range 2 {

@@ -71,6 +71,12 @@ func newNode(c *Cluster, index int) *Node {
 	return &Node{Index: index, Config: cfg, Disk: raftstore.NewMemDisk(), Files: files, cluster: c}
 }
 
+// ReplaceDisks gives a stopped node empty disks, so that it starts as a new member at the same address.
+func (n *Node) ReplaceDisks() {
+	empty := newNode(n.cluster, n.Index)
+	n.Disk, n.Files, n.Config.Node.DataDir = empty.Disk, empty.Files, empty.Config.Node.DataDir
+}
+
 // Start starts a process on the node's disks. It does not wait until the node is ready.
 func (n *Node) Start() {
 	c := n.cluster

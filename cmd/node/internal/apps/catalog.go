@@ -268,6 +268,12 @@ func (c *Catalog) StaleFiles() []string {
 	return nil
 }
 
+// FilesIgnored reports whether the running nodes have apps in their files, but none has those in effect.
+func (c *Catalog) FilesIgnored() bool {
+	s, _ := c.Applied.State() // an unreadable state has no files
+	return s.Ignored(c.cfg.View.LiveCoreNodes())
+}
+
 // FileStale reports whether this node is among StaleFiles.
 func (c *Catalog) FileStale() bool { return slices.Contains(c.StaleFiles(), c.env.NodeID) }
 

@@ -67,6 +67,10 @@ type revision struct {
 	Changes []entry `json:"changes,omitempty"` // added or removed by this revision
 	Unknown bool    `json:"unknown,omitempty"` // the changes were not recorded, so anything may have changed
 
+	// Versions before 0.9 ignore and drop these fields. A revision without them counts as a recent "config apply", which no older file undoes.
+	Version  uint64 `json:"version,omitempty"` // of the row of the apps
+	FromFile bool   `json:"from_file,omitempty"`
+
 	unrecorded bool // missing from the stored history: an older version applied it without checking for staleness
 }
 
@@ -82,15 +86,17 @@ func newRevision(digest string, before, after entries) revision {
 // history lists revisions, oldest first.
 type history []revision
 
-// decodeHistory returns a stored history that ends with the apps in effect, which have the given digest.
-func decodeHistory(value []byte, digest string) (h history) {
+// decodeHistory returns a stored history that ends with the apps in effect, whose row has the given version.
+func decodeHistory(value []byte, apps *Apps, version uint64) (h history) {
 	err := json.Unmarshal(value, &h)
 	if err != nil {
 		h = nil // without a history, every file that is not based on the apps in effect counts as outdated
 	}
-	if len(h) == 0 || h[len(h)-1].Digest != digest {
-		h = append(h, revision{Digest: digest, Unknown: true, unrecorded: true})
+	if len(h) == 0 || h[len(h)-1].Digest != apps.Digest {
+		h = append(h, revision{Digest: apps.Digest, Unknown: true, unrecorded: true})
 	}
+	last := &h[len(h)-1]
+	last.Version, last.FromFile = version, apps.FromFile()
 	return h
 }
 

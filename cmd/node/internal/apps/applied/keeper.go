@@ -123,6 +123,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	retry := time.NewTimer(0)
 	defer retry.Stop()
 	written, differ := "", []string(nil)
+	var agreed agreement
 	for {
 		select {
 		case <-ctx.Done():
@@ -137,8 +138,13 @@ func (k *Keeper) Run(ctx context.Context) {
 		file := k.File()
 		note := cmp.Or(file.Digest, noApps)
 		local, _ := k.State() // warn logs the error
-		if note != written || reloads != handled.reloads || k.nowDeployed(local, file) || k.rescues(local) {
-			err := k.takeUp(ctx, file, reloads != handled.reloads)
+		reloaded := reloads != handled.reloads
+		settled := k.settled(local, file, &agreed)
+		if local.candidate(file.Digest) {
+			retry.Reset(again) // Look is not called when a member stops
+		}
+		if note != written || reloaded || settled || k.rescues(local) {
+			err := k.takeUp(ctx, file, reloaded, settled)
 			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
 				err = nil
@@ -153,6 +159,10 @@ func (k *Keeper) Run(ctx context.Context) {
 			k.previous.Store(new(file.entries()))
 		}
 		k.recognizer.pending.CompareAndSwap(recognized, nil) // the node's row is up to date
+		if err := k.completeHistory(ctx, local, file); err != nil {
+			k.Logger.Debug("the configuration history has not been completed yet", "err", err)
+			retry.Reset(again)
+		}
 		differ = k.warn(differ)
 	}
 }
@@ -163,12 +173,21 @@ func (k *Keeper) Rejects(s State, file File) bool {
 		return false
 	}
 	atStartup := file.Digest == k.first && k.reloads.Load() == 0
-	return s.outdated(k.Node, file.Digest, file.entries(), atStartup) && !s.deployed(k.Node, file.Digest, k.allNodes())
+	if !s.outdated(k.Node, file.Digest, file.entries(), atStartup) {
+		return false
+	}
+	return !s.receiving(k.Node, file.Digest).deployed(file.Digest, k.allNodes()) // the last member to get a file does not wait
 }
 
-// nowDeployed reports whether this node rejected its file earlier, and all other nodes have changed to the same file since.
-func (k *Keeper) nowDeployed(s State, file File) bool {
-	return s.Files[k.Node] == file.Digest && s.rejected[k.Node] == s.rejection(file.Digest) && s.deployed(k.Node, file.Digest, k.allNodes())
+// settled reports whether this node's file is deployed, and has been for settleTime if a member is down.
+func (k *Keeper) settled(s State, file File, agreed *agreement) bool {
+	running := k.Members()
+	if !s.deployed(file.Digest, running) {
+		*agreed = agreement{}
+		return false
+	}
+	lasted := agreed.observe(receipt{file.Digest, s.version})
+	return lasted >= settleTime || len(running) == len(k.allNodes())
 }
 
 // supported reports whether all nodes read Table.
@@ -187,7 +206,7 @@ func (k *Keeper) allNodes() []string {
 }
 
 // takeUp applies the apps of the file if they are newer than those in force, and records which file it was.
-func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
+func (k *Keeper) takeUp(ctx context.Context, file File, reloaded, settled bool) error {
 	for range tries {
 		s, err := k.state(ctx)
 		if err != nil {
@@ -196,10 +215,15 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 		switch {
 		case k.Rejects(s, file):
 			k.Logger.Warn("this node's changed configuration file is stale and was not applied, because it would undo newer changes; "+
-				"update the file, or override with: innkeeper config apply FILE", "in_force", s.Apps.By)
-			err = k.note(ctx, keyRejected, s.rejection(file.Digest))
-		case s.decide(k.Node, file.Digest, k.Members(), k.supported()), k.nowDeployed(s, file):
-			err = k.applyFile(ctx, s, file)
+				"update the file, deploy it to all running nodes, or override with: innkeeper config apply FILE", "in_force", s.Apps.By)
+			err = k.note(ctx, keyReceipt, receipt{file.Digest, s.version}.String())
+		case s.decide(k.Node, file.Digest, k.Members(), k.supported()):
+			err = k.applyFile(ctx, s, file, k.Name)
+		case s.newNode && s.ignores(file.Digest):
+			err = k.note(ctx, keyReceipt, s.firstReceipt(k.Node, file.Digest, k.Members()).String())
+		case settled && s.deployed(file.Digest, k.Members()):
+			k.Logger.Info("applying this node's configuration file, because all running nodes have it", "replaces", s.Apps.By)
+			err = k.applyFile(ctx, s, file, k.Name+byAllNodes)
 		case s.loses(k.Node, file.Digest) && !slices.Contains(s.lost, s.Files[k.Node]):
 			if err = k.note(ctx, keyLost, s.Files[k.Node]); err == nil {
 				continue
@@ -207,10 +231,10 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded bool) error {
 		case k.rescues(s):
 			k.Logger.Warn("a node's configuration file has lost its apps, so they are applied to the whole cluster; " +
 				"to remove them, run: innkeeper config apply --remove-all FILE")
-			err = k.applyFile(ctx, s, k.LastFile())
+			err = k.applyFile(ctx, s, k.LastFile(), k.Name)
 		case reloaded && s.repairs(file.Digest, file.entries()):
 			k.Logger.Warn("applying this node's configuration file again, because an older file had replaced it", "replaced_by", s.Apps.By)
-			err = k.applyFile(ctx, s, file)
+			err = k.applyFile(ctx, s, file, k.Name)
 		}
 		if errors.Is(err, tables.ErrExists) {
 			continue
@@ -229,12 +253,12 @@ func (k *Keeper) note(ctx context.Context, prefix, value string) error {
 	return err
 }
 
-func (k *Keeper) applyFile(ctx context.Context, s State, file File) error {
+func (k *Keeper) applyFile(ctx context.Context, s State, file File, nodes string) error {
 	apps, err := file.Apps()
 	if err != nil {
 		return err
 	}
-	return k.write(ctx, s, Apps{Digest: file.Digest, By: byFile + k.Name, Apps: apps})
+	return k.write(ctx, s, Apps{Digest: file.Digest, By: byFile + nodes, Apps: apps})
 }
 
 // Apply puts apps in force on all nodes, and returns when they are.
@@ -275,7 +299,7 @@ func (k *Keeper) State() (State, error) {
 		k.last.Store(&State{Apps: s.Apps, version: s.version, history: s.history, historyVersion: s.historyVersion})
 	}
 	if s.Files[k.Node] == "" {
-		s.Files[k.Node] = k.first
+		s.Files[k.Node], s.newNode = k.first, true
 	}
 	return s, nil
 }
@@ -322,7 +346,7 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 			return nil
 		}
 		if s.Apps != nil { // their revision may have been recorded since s was read
-			s.history = decodeHistory(stored.Value, s.Apps.Digest)
+			s.history = decodeHistory(stored.Value, s.Apps, s.version)
 		}
 		value, _ := json.Marshal(s.history.with(added)) // plain data
 		_, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, stored.Version, false)
@@ -330,6 +354,25 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 			return err
 		}
 	}
+}
+
+// completeHistory records what the latest revision changed, if that is unknown and this node has the file before it. A node that makes
+// a cluster's first change by restarting no longer has that file, so the history would lack the keys that it removed.
+func (k *Keeper) completeHistory(ctx context.Context, s State, file File) error {
+	last := len(s.history) - 1
+	if last < 1 || s.history[last-1].Digest != file.Digest {
+		return nil
+	}
+	if latest := s.history[last]; !latest.Unknown || latest.unrecorded {
+		return nil
+	}
+	completed := newRevision(s.Apps.Digest, file.entries(), entriesOf(s.Apps.Apps))
+	if completed.Unknown {
+		return nil
+	}
+	value, _ := json.Marshal(s.history[:last].with(completed)) // plain data
+	_, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, s.historyVersion, false)
+	return err
 }
 
 // warn logs which nodes have other apps in their files, unless it is those that it was told of, and returns them.

@@ -1,6 +1,7 @@
 package applied
 
-import "fmt"
+// This file decides what one node may change before the others have its file. That only affects when a file takes effect: once the
+// running nodes agree, State.deployed decides.
 
 // outdated reports whether applying a node's changed file would undo a newer change. It is a three-way comparison of the file, the
 // apps in effect, and the node's previous file as their common base.
@@ -19,31 +20,12 @@ func (s State) outdated(node, digest string, file entries, atStartup bool) bool 
 	return atStartup && (s.history.index(digest) >= 0 || s.history.changed(file.without(current)))
 }
 
-// rejection is the value of the row in which a node records that its file was outdated. It refers to the apps in effect, so it
-// no longer counts when they change.
-func (s State) rejection(digest string) string { return fmt.Sprint(digest, " ", s.version) }
-
-// deployed reports whether all nodes changed to a file after the apps in effect were applied. Such a file is the newer
-// configuration whatever it contains, as after a rollback by rolling restart. node has just changed to it. Nodes whose files have no
-// apps do not count, as long as they are a minority.
-func (s State) deployed(node, digest string, nodes []string) bool {
-	have := 0
-	for _, n := range nodes {
-		switch {
-		case n == node, s.Files[n] == digest && s.rejected[n] == s.rejection(digest):
-			have++
-		case s.Files[n] != noApps:
-			return false
-		}
-	}
-	return have > len(nodes)/2
-}
-
 // repairs reports whether a file is newer than the apps in effect: it was in effect until another node's file replaced it with an
-// earlier revision, or until a node of an older version brought back removed entries.
+// earlier revision, or until a node of an older version brought back removed entries. A rollback on all running nodes is final, so a
+// node that missed it cannot undo it.
 func (s State) repairs(digest string, file entries) bool {
 	last := len(s.history) - 1
-	if last < 1 || s.history[last-1].Digest != digest || !s.Apps.FromFile() {
+	if last < 1 || s.history[last-1].Digest != digest || !s.Apps.FromFile() || s.Apps.fromAllNodes() {
 		return false
 	}
 	if s.history.index(s.Apps.Digest) < s.history.index(digest) {

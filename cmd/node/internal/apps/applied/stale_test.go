@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
@@ -18,10 +21,38 @@ import (
 
 // fleet runs the keepers of several nodes on one log. A file is written as the names of its keys, such as "old extra".
 type fleet struct {
-	t     *testing.T
-	log   *tablestest.Log
-	ids   []string
-	nodes map[string]*fleetNode
+	t   *testing.T
+	log *tablestest.Log
+
+	mu    sync.Mutex            // only the test's goroutine writes these fields
+	ids   []string              // all members
+	nodes map[string]*fleetNode // the running ones
+}
+
+// withFleet starts the nodes a, b and c with the file "old", in simulated time.
+func withFleet(t *testing.T, test func(*fleet)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{t: t, log: tablestest.New(), nodes: map[string]*fleetNode{}}
+		defer func() {
+			for _, id := range f.running() {
+				f.stop(id)
+			}
+		}()
+		f.deploy("old", "a", "b", "c")
+		test(f)
+	})
+}
+
+func (f *fleet) members() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.ids)
+}
+
+func (f *fleet) running() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Sorted(maps.Keys(f.nodes))
 }
 
 type fleetNode struct {
@@ -42,7 +73,7 @@ func (f *fleet) start(id, keys string) {
 	n := &fleetNode{}
 	n.file.Store(keys)
 	n.Keeper = New(Config{
-		Log: f.log, Node: id, Name: id, Members: func() []string { return f.ids }, Features: new(protocoltest.Gate),
+		Log: f.log, Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: new(protocoltest.Gate),
 		Spread: func(context.Context, string, uint64) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		File: func() File { return fileWith(n.file.Load().(string)) },
 		Reread: func() (string, func(func())) {
@@ -55,17 +86,53 @@ func (f *fleet) start(id, keys string) {
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { n.Run(ctx) })
 	n.stop = func() { cancel(); running.Wait() }
+	f.mu.Lock()
 	f.nodes[id] = n
+	if !slices.Contains(f.ids, id) {
+		f.ids = append(f.ids, id)
+	}
+	f.mu.Unlock()
+	running.Go(func() { n.Run(ctx) })
 	f.settle()
+}
+
+// deploy restarts or adds nodes one by one.
+func (f *fleet) deploy(keys string, ids ...string) {
+	for _, id := range ids {
+		f.start(id, keys)
+	}
 }
 
 func (f *fleet) stop(id string) {
 	if n := f.nodes[id]; n != nil {
 		n.stop()
+		f.mu.Lock()
+		defer f.mu.Unlock()
 		delete(f.nodes, id)
 	}
+}
+
+// remove is innkeeper cluster remove.
+func (f *fleet) remove(id string) {
+	f.stop(id)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.ids = slices.DeleteFunc(f.ids, func(member string) bool { return member == id })
+}
+
+// wait lets the running nodes act on their agreement.
+func (f *fleet) wait() {
+	time.Sleep(settleTime + 2*again)
+	f.settle()
+}
+
+func (f *fleet) state() State {
+	s, err := Read(f.log.All(Table).Written)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return s
 }
 
 func (f *fleet) reload(id, keys string) {
@@ -85,7 +152,7 @@ func (f *fleet) settle() {
 // apply is innkeeper config apply.
 func (f *fleet) apply(keys string) {
 	apps, _ := fileWith(keys).Apps()
-	if err := f.nodes["a"].Apply(f.t.Context(), Apps{Digest: keys, By: "operator", Apps: apps}); err != nil {
+	if err := f.nodes[f.running()[0]].Apply(f.t.Context(), Apps{Digest: keys, By: "operator", Apps: apps}); err != nil {
 		f.t.Fatal(err)
 	}
 	f.settle()
@@ -101,11 +168,19 @@ func (f *fleet) applyAsOlderNode(keys string) {
 	f.settle()
 }
 
+func (f *fleet) wantNow(keys string) {
+	f.t.Helper()
+	if s := f.state(); s.Apps == nil || s.Apps.Digest != keys {
+		f.t.Fatalf("in effect: %+v, want %q", s.Apps, keys)
+	}
+}
+
+// want checks the apps in effect, and that they last.
 func (f *fleet) want(keys string) {
 	f.t.Helper()
-	if s, err := f.nodes["a"].State(); err != nil || s.Apps == nil || s.Apps.Digest != keys {
-		f.t.Fatalf("in effect: %+v (%v), want %q", s.Apps, err, keys)
-	}
+	f.wantNow(keys)
+	f.wait()
+	f.wantNow(keys)
 }
 
 func TestOutdatedFiles(t *testing.T) {
@@ -158,6 +233,11 @@ func TestOutdatedFiles(t *testing.T) {
 			f.reload("a", "new")
 			f.reload("c", "new")
 			f.start("c", "old")
+			f.want("new")
+		},
+		"an old disk has a key that the first change removed": func(f *fleet) {
+			f.deploy("new", "a", "b", "c")
+			f.start("c", "old extra")
 			f.want("new")
 		},
 		"a majority has the outdated file": func(f *fleet) {
@@ -227,37 +307,8 @@ func TestOutdatedFiles(t *testing.T) {
 			f.want("old")
 		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := &fleet{t: t, log: tablestest.New(), ids: []string{"a", "b", "c"}, nodes: map[string]*fleetNode{}}
-				for _, id := range f.ids {
-					defer f.stop(id)
-					f.start(id, "old")
-				}
-				scenario(f)
-			})
-		})
+		t.Run(name, func(t *testing.T) { withFleet(t, scenario) })
 	}
-}
-
-// TestRejectionsAtTheSameTime covers a restart of all nodes at once, in which no node sees the others' files when it checks its own.
-func TestRejectionsAtTheSameTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{t: t, log: tablestest.New(), ids: []string{"a", "b"}, nodes: map[string]*fleetNode{}}
-		defer f.stop("a")
-		f.start("a", "old")
-		f.reload("a", "new")
-		f.start("a", "old")
-		f.want("new")
-		s, _ := f.nodes["a"].State()
-		for key, value := range map[string]string{keyRejected + "b": s.rejection("old"), keyFile + "b": "old"} {
-			if _, err := f.log.Put(t.Context(), tables.Put{Table: Table, Key: key, Value: []byte(value)}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		f.settle()
-		f.want("old")
-	})
 }
 
 func TestHistoryIsBounded(t *testing.T) {

@@ -15,12 +15,12 @@ import (
 
 // Table is the table of the partition log.
 const (
-	Table       = "configuration"
-	KeyApps     = "apps"
-	keyFile     = "file/" // and the node id
-	keyHistory  = "history"
-	keyRejected = "rejected/" // and the node id
-	keyLost     = "lost/"     // and the node id: the digest that its file had before it lost its apps
+	Table      = "configuration"
+	KeyApps    = "apps"
+	keyFile    = "file/" // and the node id
+	keyHistory = "history"
+	keyReceipt = "rejected/" // and the node id: see receipt
+	keyLost    = "lost/"     // and the node id: the digest that its file had before it lost its apps
 )
 
 // noApps is the digest that is written for a file without apps: it says nothing about them.
@@ -52,6 +52,11 @@ const byFile = "the file of node "
 
 // FromFile reports whether a node applied the apps from its own file.
 func (a *Apps) FromFile() bool { return strings.HasPrefix(a.By, byFile) }
+
+// byAllNodes ends Apps.By for a file that was applied because all running nodes had it.
+const byAllNodes = " and all other running nodes"
+
+func (a *Apps) fromAllNodes() bool { return strings.HasSuffix(a.By, byAllNodes) }
 
 // encode compresses a row, whose size the log bounds.
 func (a *Apps) encode() ([]byte, error) {
@@ -85,22 +90,23 @@ type State struct {
 	Files   map[string]string // by node: the digest of the apps in its file when that was taken up last
 	version uint64            // of the row of Apps
 
-	history        history           // ends with Apps; empty if that is nil
-	historyVersion uint64            // of the row of history
-	rejected       map[string]string // by node: see rejection
-	lost           []string          // the values of keyLost
-	recognized     recognition       // local to this node; usually zero
+	history        history            // ends with Apps; empty if that is nil
+	historyVersion uint64             // of the row of history
+	receipts       map[string]receipt // by node
+	lost           []string           // the values of keyLost
+	recognized     recognition        // local to this node; usually zero
+	newNode        bool               // local to this node: it has no row yet
 }
 
 // read reads the rows of Table. Apps that have not changed since before are taken from there.
 func read(rows []tables.Row, before *State) (s State, err error) {
-	s.Files, s.rejected = map[string]string{}, map[string]string{}
+	s.Files, s.receipts = map[string]string{}, map[string]receipt{}
 	var stored tables.Row
 	for _, r := range rows {
 		if node, ok := strings.CutPrefix(r.Key, keyFile); ok {
 			s.Files[node] = string(r.Value)
-		} else if node, ok := strings.CutPrefix(r.Key, keyRejected); ok {
-			s.rejected[node] = string(r.Value)
+		} else if node, ok := strings.CutPrefix(r.Key, keyReceipt); ok {
+			s.receipts[node] = parseReceipt(string(r.Value))
 		} else if strings.HasPrefix(r.Key, keyLost) {
 			s.lost = append(s.lost, string(r.Value))
 		} else if r.Key == keyHistory {
@@ -120,7 +126,7 @@ func read(rows []tables.Row, before *State) (s State, err error) {
 		s.history = before.history
 		return s, nil
 	}
-	s.history = decodeHistory(stored.Value, s.Apps.Digest)
+	s.history = decodeHistory(stored.Value, s.Apps, s.version)
 	return s, nil
 }
 
