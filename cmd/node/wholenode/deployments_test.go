@@ -38,7 +38,12 @@ func (a tenant) wantKey(accepted, refused string) {
 	}
 }
 
-func withFirstKey(t *testing.T) func(*config.Config) { return withApps(t, fileWithKey(firstKey)) }
+func withFirstKey(t *testing.T) func(*config.Config) {
+	return func(cfg *config.Config) {
+		withApps(t, fileWithKey(firstKey))(cfg)
+		cfg.Cluster.Secrets = []string{"without-a-secret-the-cluster-is-never-healthy"}
+	}
+}
 
 func TestRollbackOfOneNode(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1, Configure: withFirstKey(t)}, func(c *nodetest.Cluster) {
