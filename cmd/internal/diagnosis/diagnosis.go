@@ -51,6 +51,7 @@ var (
 	diskFailing        = kind{"disk_failing", admin.Error, "nodes have a disk problem"}
 	lowResources       = kind{"low_resources", admin.Error, "nodes are low on resources"}
 	dataDamaged        = kind{"data_damaged", admin.Error, "nodes have damaged messages"}
+	copiesDown         = kind{"messages_unavailable", admin.Error, "nodes cannot read stored messages"}
 	certificateExpired = kind{"certificate_expired", admin.Error, "certificates are missing or have expired"}
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
@@ -75,6 +76,7 @@ var (
 	underReplicated     = kind{"under_replicated", admin.Warning, ""}
 	placement           = kind{"placement", admin.Warning, "placement goals are not met"}
 	configDiffers       = kind{"config_differs", admin.Warning, "nodes have other apps"}
+	configIgnored       = kind{"config_ignored", admin.Warning, ""}
 	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
@@ -283,6 +285,13 @@ func (a *assessment) configuration() {
 	}
 	for _, app := range a.Cluster.RemovalsLate {
 		a.add(removalLate, admin.Problem{App: app, Summary: "the data of the deleted app " + app + " has not been removed yet", Remedy: "run: innkeeper apps removals"})
+	}
+	if a.Cluster.FilesIgnored {
+		a.add(configIgnored, admin.Problem{
+			Summary: "the nodes' configuration files are ignored: none of them has the apps that are in effect",
+			Remedy:  "to use a node's file, run: innkeeper config apply FILE (--dry-run shows the differences); to keep the apps in effect, put them in the files and reload the nodes",
+		})
+		return
 	}
 	for _, id := range a.Cluster.Differ {
 		if len(a.Cluster.StaleFiles) == 0 {

@@ -46,6 +46,10 @@ func TestAssess(t *testing.T) {
 		{"all well", func(*Facts) {}, "healthy", ""},
 		{"two nodes", func(f *Facts) { f.Cluster.Servers = f.Cluster.Servers[:2] }, "healthy two_nodes", "add a third"},
 		{"an older node", func(f *Facts) { f.Cluster.Older = []string{"b"} }, "healthy upgrade_unfinished", "node fra-b runs an older version"},
+		{"a stale file", func(f *Facts) { f.Cluster.Differ, f.Cluster.StaleFiles = []string{"b"}, []string{"b"} }, "healthy config_stale", "node fra-b"},
+		{"only stale files", func(f *Facts) {
+			f.Cluster.Differ, f.Cluster.StaleFiles, f.Cluster.FilesIgnored = []string{"b"}, []string{"b"}, true
+		}, "degraded config_ignored", "files are ignored"},
 		{"a failed reload", func(f *Facts) { f.Summary.Members[1].Figures.ReloadFailed = true }, "degraded reload_failed", "node fra-b"},
 		{"an erasure on two nodes", func(f *Facts) {
 			for i := range 2 {
@@ -79,6 +83,9 @@ func TestAssess(t *testing.T) {
 		{"a seed of another cluster", func(f *Facts) { f.Cluster.ForeignSeeds = []string{"10.0.0.2:7910"} }, "degraded split_cluster", "clients of 10.0.0.2:7910;"},
 		{"seeds with another secret", func(f *Facts) { f.Cluster.RefusedBy = "10.0.0.2:7910" }, "degraded split_cluster", "cluster.secrets"},
 		{"no replica", func(f *Facts) { f.Cluster.Replication = &cluster.ReplicationStatus{UnderReplicated: 2} }, "degraded under_replicated", "2 partitions have too few"},
+		{"messages on a stopped node", func(f *Facts) {
+			f.Summary.Members[1].Figures.Unavailable, f.Summary.Members[1].Figures.UnavailableOn = 2, []string{"c"}
+		}, "degraded messages_unavailable", "channels of node fra-b are unavailable: 2 partitions have stored messages only on nodes that are down; start node fra-c,"},
 		{"a wrong clock", func(f *Facts) { f.Cluster.Members[1].ClockOffsetMs = new(-2 * hour) }, "degraded clock_offset", "node fra-b is off by 2h0m0s"},
 		{"a full disk", func(f *Facts) { f.Cluster.Members[1].Disk = "full" }, "degraded disk_failing", "the disk of node fra-b is almost full"},
 		{"a node that left because of its disk", func(f *Facts) { f.Cluster.Members[1].State, f.Cluster.Members[1].Disk = "dead", "stalled" }, "degraded node_down disk_failing", ""},
