@@ -1,6 +1,7 @@
 package helm
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 
@@ -64,8 +65,8 @@ func TestBackupSidecars(t *testing.T) {
 	if *writes.SecurityContext.ReadOnlyRootFilesystem || !*plain.SecurityContext.ReadOnlyRootFilesystem {
 		t.Errorf("the security contexts are %v and %v", writes.SecurityContext, plain.SecurityContext)
 	}
-	archives := corev1.VolumeMount{Name: "backups", MountPath: "/backups", ReadOnly: true}
-	if len(writes.VolumeMounts) != 2 || writes.VolumeMounts[1] != archives || plain.VolumeMounts[0] != archives {
+	archives := []corev1.VolumeMount{{Name: "backups", MountPath: "/backups", ReadOnly: true}}
+	if !reflect.DeepEqual(writes.VolumeMounts[1:], archives) || !reflect.DeepEqual(plain.VolumeMounts, archives) {
 		t.Errorf("the mounts are %v and %v", writes.VolumeMounts, plain.VolumeMounts)
 	}
 }
