@@ -89,8 +89,8 @@ changes_take_effect() {
 
 case_scale() {
 	begin
+	cache_absence innkeeper-4
 	follow '## Scale'
-	# The names of the new pods do not resolve yet, because DNS caches their absence.
 	await has_members 5
 	run 'kubectl exec innkeeper-0 -- innkeeper messages usage'
 	rolled_out
@@ -103,6 +103,12 @@ case_scale() {
 	done
 	check 'scaled to 3' "$first"
 	changes_take_effect
+}
+
+# cache_absence looks up a pod before it exists, as any node may do. Its name then does not resolve for 30 seconds.
+cache_absence() {
+	node -e 'dns.setServers([process.argv[1]]); for (const type of ["A", "AAAA"]) dns.resolve(process.argv[2], type, () => {})' \
+		"$machine" "$1.innkeeper-nodes.$namespace.svc.cluster.local"
 }
 
 has_members() { [ "$(innkeeper cluster members --json | jq '.members | length')" = "$1" ]; }

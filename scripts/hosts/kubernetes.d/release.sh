@@ -76,7 +76,7 @@ scale() {
 }
 
 roll_back() {
-	run "$(span 'helm rollback')"
+	run "$(span 'helm rollback innkeeper')"
 	rolled_out
 }
 
