@@ -92,9 +92,8 @@ case_scale() {
 	cache_absence innkeeper-4
 	follow '## Scale'
 	await has_members 5
-	run 'kubectl exec innkeeper-0 -- innkeeper messages usage'
+	prints 'Totals of 5 nodes' innkeeper messages usage
 	rolled_out
-	run 'kubectl exec innkeeper-0 -- innkeeper messages usage'
 	one_cluster >/dev/null
 	check 'scaled to 5' "$first"
 	for replicas in 4 3; do

@@ -123,7 +123,7 @@ one_cluster() {
 copied() {
 	local usage
 	usage=$(innkeeper messages usage 2>&1) || fail "$usage"
-	! grep -iE 'copying|unreachable|stopping' <<<"$usage"
+	! grep -iE 'copying|unreachable|stopping|incomplete' <<<"$usage"
 }
 
 publish() { curl -fsS -m 30 -o /dev/null -u "$watch_key" -H 'Content-Type: application/json' -d "{\"data\": \"$2\"}" "http://$(service):8080/channels/$1/messages"; }
