@@ -32,10 +32,11 @@ remount_cgroups() {
 	done <<<"$mounts"
 }
 
+# remove_work waits for the cgroups to empty, because an interrupted script can end before the processes in its namespaces.
 remove_work() {
 	local parent
 	for parent in $(parent_cgroups); do
-		[ ! -d "$parent/${work##*/}" ] || find "$parent/${work##*/}" -depth -type d -exec rmdir {} +
+		[ ! -d "$parent/${work##*/}" ] || await find "$parent/${work##*/}" -depth -type d -exec rmdir {} +
 	done
 	rm -rf --one-file-system "$work"
 }
