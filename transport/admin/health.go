@@ -28,6 +28,8 @@ type Health struct {
 	Problems []Problem `json:"problems"`
 	// Customers has the failing backends and the reached limits of customers.
 	Customers []CustomerProblems `json:"customers,omitempty"`
+	// Findings are about the settings of the nodes. They do not affect the status.
+	Findings []Finding `json:"findings,omitempty"`
 }
 
 // CustomerProblems summarizes the problems of one kind that customers have.
