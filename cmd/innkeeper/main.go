@@ -14,6 +14,7 @@ import (
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/cli"
+	"innkeeper/cmd/innkeeper/internal/doctor"
 	"innkeeper/cmd/innkeeper/internal/serve"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/innkeeper/internal/workcmd"
@@ -55,6 +56,7 @@ type commands struct {
 
 	Events cli.EventsCmd `cmd:"" group:"use" help:"Follow or replay state events."`
 	Stats  cli.StatsCmd  `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
+	Doctor doctor.Cmd    `cmd:"" group:"operate" help:"Check a deployment from the outside, as a client through its proxies."`
 	Health cli.HealthCmd `cmd:"" group:"operate" help:"Check whether the node on this machine is ready."`
 
 	Reload cli.ReloadCmd `cmd:"" group:"operate" help:"Make a node read its configuration again, and show the result."`

@@ -86,6 +86,17 @@ current_caddy() {
 	export CURRENT_CADDY=$prefix/bin/caddy
 }
 
+# install_traefik adds Traefik to PATH. It comes from conda-forge.
+install_traefik() {
+	local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/innkeeper/traefik-3.7
+	command -v traefik >/dev/null && return
+	if [ ! -x "$prefix/bin/traefik" ]; then
+		command -v micromamba >/dev/null || skip "install Traefik 3.7 or micromamba to test its recipe"
+		micromamba create -q -y -p "$prefix" --override-channels -c conda-forge 'traefik=3.7'
+	fi
+	PATH=$prefix/bin:$PATH
+}
+
 # install_actionlint adds the linter of the workflows to PATH. It comes from conda-forge.
 install_actionlint() {
 	local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/innkeeper/actionlint-1.7

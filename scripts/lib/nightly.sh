@@ -56,6 +56,12 @@ step_deployment() {
 	proxies
 	(cd scripts/sdk && npm ci --no-progress && node --test-reporter=spec deployment/run.mjs)
 }
+step_doctor() {
+	build
+	proxies
+	install_traefik
+	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long node --test --test-reporter=spec doctor.test.mjs)
+}
 step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed" -return-seeds 300; }
 step_rolling() { scripts/chaos rolling -sdks; }
 step_libraries() {
@@ -164,7 +170,7 @@ nightly_plan() {
 	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends ;;
 	hosts) echo systemd podman ;;
 	packaging) echo helm helm-upgrade packages installations ;;
-	nightly-backends) echo real-receivers libraries centrifugo vulnerabilities-latest ;;
+	nightly-backends) echo real-receivers doctor libraries centrifugo vulnerabilities-latest ;;
 	nightly-chaos) echo campaign status workers ;;
 	nightly-load) echo overload memory small-node large-restore ;;
 	nightly-deliveries) echo receivers outbox rewinds dns ;;

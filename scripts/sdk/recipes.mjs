@@ -75,6 +75,22 @@ export const kinds = {
   },
 };
 
+// Traefik has two files, which adapt sees as one text. It is not in kinds, because only the nightly tests install it.
+const traefikRoutes = '# /etc/traefik/innkeeper.toml';
+const traefik = {
+  recipe: () => [...page.matchAll(/^```toml\n(.*?)^```/gms)].map((block) => block[1]).join(''),
+  local: (port, dir) => [['":443"', `"127.0.0.1:${port}"`], ['broker.example.com', '127.0.0.1'],
+    ['/etc/traefik/site.crt', join(dir, 'site.crt')], ['/etc/traefik/site.key', join(dir, 'site.key')]],
+  async write(dir, id, config) {
+    const [main, routes] = config.split(traefikRoutes), routesFile = join(dir, `${id}.routes.toml`);
+    // A client sends no server name for an IP address. The global settings keep Traefik from contacting its makers.
+    await writeFile(routesFile, `${routes}[tls.stores.default.defaultCertificate]\ncertFile = "${join(dir, 'site.crt')}"\nkeyFile = "${join(dir, 'site.key')}"\n`);
+    await writeFile(join(dir, `${id}.toml`), `${main.replace('/etc/traefik/innkeeper.toml', routesFile)}[global]\ncheckNewVersion = false\nsendAnonymousUsage = false\n`);
+    return ['--configFile', join(dir, `${id}.toml`)];
+  },
+  run: [],
+};
+
 /** @param {string} dir receives the certificate that the proxies serve */
 export async function writeCertificate(dir) {
   execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1', '-subj', '/CN=localhost',
@@ -90,8 +106,9 @@ export async function writeCertificate(dir) {
  * @param {{dir: string, id: string, port: number, nodes: number[], changes?: [string, string][], reloadable?: boolean}} options
  */
 export async function prepareProxy(kind, { dir, id, port, nodes, changes = [], reloadable = false }) {
-  const proxy = kinds[kind], addresses = nodes.map((node) => `127.0.0.1:${node}`);
-  const recipe = printed(kind)
+  const proxy = { ...kinds, traefik }[kind], addresses = nodes.map((node) => `127.0.0.1:${node}`);
+  const recipe = (proxy.recipe?.() ?? printed(kind))
+    .replace(/\{ url = "http:\/\/10\.0\.0\.1.*\}/, addresses.map((a) => `{ url = "http://${a}" }`).join(', '))
     .replace('10.0.0.1:8080 10.0.0.2:8080', addresses.join(' '))
     .replace(/^(.*)10\.0\.0\.1:8080(.*\n).*10\.0\.0\.2:8080.*\n/m, (_, before, after) => addresses.map((a, i) => before.replace('n1', `n${i + 1}`) + a + after).join(''));
   assert.doesNotMatch(recipe, /10\.0\.0\./);
@@ -99,7 +116,7 @@ export async function prepareProxy(kind, { dir, id, port, nodes, changes = [], r
   const program = (reloadable && kind === 'caddy' && process.env.CURRENT_CADDY) || kind;
   const masterWorker = reloadable && kind === 'haproxy' ? ['-W'] : []; // as its systemd unit runs it
   const env = { ...process.env, XDG_CONFIG_HOME: dir, XDG_DATA_HOME: dir }; // where Caddy writes its state
-  const checked = spawnSync(program, [...proxy.check, ...args], { encoding: 'utf8', env });
+  const checked = spawnSync(program, proxy.check ? [...proxy.check, ...args] : ['version'], { encoding: 'utf8', env });
   if (checked.error) throw new Error(`${kind} does not run (${checked.error.code}): "scripts/test sdk" installs it through apt`);
   assert.ok(checked.status === 0 && !/\[warn/i.test(checked.stderr), checked.stderr);
   return () => spawn(program, [...proxy.run, ...masterWorker, ...args], { stdio: ['ignore', 'ignore', 'pipe'], env });

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net"
 	"strings"
@@ -136,11 +137,16 @@ func (k *Keeper) fail(text string) {
 	k.failure = text
 }
 
-// remind logs that the certificate in force ends soon: in the last quarter of its time, and never earlier than warnBefore.
+// ExpiresSoon reports whether a certificate is in the last quarter of its lifetime, and has at most 30 days left.
+func ExpiresSoon(c *x509.Certificate, now time.Time) bool {
+	return c.NotAfter.Sub(now) <= min(warnBefore, c.NotAfter.Sub(c.NotBefore)/4)
+}
+
+// remind logs that the certificate in force ends soon.
 func (k *Keeper) remind(now time.Time) {
 	first, file := k.now.Load().expiresFirst(), k.now.Load().files.Cert
 	left := first.NotAfter.Sub(now)
-	if left > min(warnBefore, first.NotAfter.Sub(first.NotBefore)/4) {
+	if !ExpiresSoon(first, now) {
 		return
 	}
 	if again := k.warned.Add(remindEvery); now.Before(again) && k.expired == (left <= 0) {

@@ -75,3 +75,9 @@ type socketKey struct{}
 func WithSocket(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, socketKey{}, c)
 }
+
+// SocketOf returns the socket that WithSocket has kept, or nil.
+func SocketOf(ctx context.Context) net.Conn {
+	socket, _ := ctx.Value(socketKey{}).(net.Conn)
+	return socket
+}

@@ -52,7 +52,11 @@ func (e Endpoint) Dial(ctx context.Context, addr string) (*Conn, error) {
 	for name, values := range e.Params {
 		query[name] = values
 	}
-	ws, answer, err := websocket.Dial(ctx, e.scheme("ws")+addr+"/?"+query.Encode(),
+	return e.dial(ctx, addr+"/?"+query.Encode(), e.Format)
+}
+
+func (e Endpoint) dial(ctx context.Context, target string, format wire.Format) (*Conn, error) {
+	ws, answer, err := websocket.Dial(ctx, e.scheme("ws")+target,
 		&websocket.DialOptions{HTTPClient: e.HTTP, CompressionMode: websocket.CompressionDisabled})
 	if err != nil {
 		if answer != nil && answer.StatusCode != http.StatusSwitchingProtocols {
@@ -62,7 +66,7 @@ func (e Endpoint) Dial(ctx context.Context, addr string) (*Conn, error) {
 		return nil, err
 	}
 	ws.SetReadLimit(-1)
-	return &Conn{e.Format, ws}, nil
+	return &Conn{format, ws}, nil
 }
 
 // scheme begins URLs: name is ws or http.

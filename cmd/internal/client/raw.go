@@ -10,12 +10,7 @@ import (
 
 // DialPath opens a WebSocket for a JSON protocol other than Ably's. Use Read instead of Receive with it.
 func (e Endpoint) DialPath(ctx context.Context, addr, path string) (*Conn, error) {
-	ws, _, err := websocket.Dial(ctx, e.scheme("ws")+addr+path, &websocket.DialOptions{HTTPClient: e.HTTP})
-	if err != nil {
-		return nil, err
-	}
-	ws.SetReadLimit(-1)
-	return &Conn{Format: wire.JSON, ws: ws}, nil
+	return e.dial(ctx, addr+path, wire.JSON)
 }
 
 // Read returns the next message without decoding it. The end of ctx closes the socket.

@@ -89,6 +89,7 @@ func WithRemedy(err error) error {
 	}
 	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 	_, name := errors.AsType[x509.HostnameError](err)
+	_, invalid := errors.AsType[x509.CertificateInvalidError](err)
 	dns, unresolved := errors.AsType[*net.DNSError](err)
 	slow, waited := errors.AsType[net.Error](err)
 	remedy := "is a node listening there?"
@@ -110,6 +111,8 @@ func WithRemedy(err error) error {
 		remedy = "specify the CA of the node's certificate with --ca-file FILE, or in the variable " + config.CAEnv
 	case name:
 		remedy = "use a host name from the certificate, or issue a certificate for this name"
+	case invalid:
+		remedy = "renew the certificate and its chain, and check the clock of this machine"
 	case strings.Contains(err.Error(), plainServer):
 		remedy = "this address does not use TLS; use http://"
 	case errors.Is(err, io.EOF), strings.Contains(err.Error(), "malformed HTTP response"), errors.Is(err, neterr.ConnReset):

@@ -91,7 +91,7 @@ func (r Resolver) Resolve(c *kong.Context, _ *kong.Path, flag *kong.Flag) (any, 
 
 // needsAddress reports whether flag is the address that the command connects to. A command with appFlags uses one of its two.
 func needsAddress(c *kong.Context, flag *kong.Flag, given map[string]string) bool {
-	if flag.Name != "url" && flag.Name != "admin" {
+	if flag.Name != "url" && flag.Name != "admin" || flag.Tag.Has("optional-address") {
 		return false
 	}
 	if hasFlag(c, "url") && hasFlag(c, "admin") && hasFlag(c, "app") {

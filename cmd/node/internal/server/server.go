@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/web/arrivals"
 	"innkeeper/transport/web/forwarded"
 	"innkeeper/transport/web/handshake"
+	"innkeeper/transport/web/probe"
 )
 
 // Listeners are the sockets that a Server serves. Only Client is required.
@@ -73,6 +74,7 @@ type Server struct {
 	elsewhere    http.HandlerFunc // nil on a core node
 
 	clients http.Handler
+	probes  *probe.Handler
 	admin   atomic.Pointer[http.Handler]
 	access  atomic.Pointer[control.Access] // of admin
 }
@@ -154,7 +156,8 @@ func (s *Server) ServeGatewayRoutes(refuse http.HandlerFunc) { s.elsewhere = ref
 
 // Build assembles the handlers. The admin handler is needed even without a listener, because other nodes relay requests to it.
 func (s *Server) Build() {
-	s.clients = handshake.RefuseBroken(s.cfg.Dialects.Handler(s.wrapNative(http.HandlerFunc(s.ServeNative)), s.perAddress), s.cfg.Dialects.Ably.REST.Fail, s.env.Logger)
+	clients := s.cfg.Dialects.Handler(s.wrapNative(http.HandlerFunc(s.ServeNative)), s.perAddress)
+	s.clients = handshake.RefuseBroken(s.withProbes(clients), s.cfg.Dialects.Ably.REST.Fail, s.env.Logger)
 	s.RebuildAdmin()
 }
 
@@ -186,6 +189,10 @@ func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
 	admitted := guard.Sockets(arrivals.Listener{Listener: l.Client, Brake: s.cfg.Brake}, onlyIf(tlsCerts.ClientTLS(), secureClients))
 	clients := handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)
 	tasks = append(tasks, s.backendTask(secureClients(admitted), gate.handler(clients)))
+	tasks = append(tasks, func(ctx context.Context) {
+		<-ctx.Done()
+		s.probes.Close()
+	})
 	if l.Admin != nil {
 		admitted := guard.Operators(l.Admin, onlyIf(tlsCerts.AdminTLS(), tlsCerts.AdminListener))
 		current := func(w http.ResponseWriter, r *http.Request) { (*s.admin.Load()).ServeHTTP(w, r) }

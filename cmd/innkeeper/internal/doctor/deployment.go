@@ -1,0 +1,173 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/http/httptrace"
+	"net/netip"
+	"strings"
+
+	"innkeeper/cmd/innkeeper/internal/apiclient"
+	"innkeeper/cmd/internal/client"
+	"innkeeper/transport/web/probe"
+)
+
+// errOldNode is the result of a probe that has reached a node without probes.
+var errOldNode = errors.New("needs version 0.9 or later on all nodes")
+
+// deployment is the public address under test. Its fields do not change after contact.
+type deployment struct {
+	base      apiclient.Client
+	anonymous *http.Client
+	withKey   *http.Client // for probes only
+
+	old  bool       // the node has no probes
+	seen probe.Echo // the first response
+	// local and remote are the ends of the connection of that response.
+	local, remote netip.AddrPort
+}
+
+func newDeployment(base apiclient.Client) *deployment {
+	transport := base.Transport()
+	transport.DisableKeepAlives = true // a proxy may end a whole HTTP/2 connection because of one oversized request
+	return &deployment{
+		base:      base,
+		anonymous: &http.Client{Transport: transport, CheckRedirect: noRedirects},
+		withKey:   &http.Client{Transport: authorizing{transport, base.Key}, CheckRedirect: noRedirects},
+	}
+}
+
+func noRedirects(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+
+// authorizing adds a key to requests, including WebSocket handshakes.
+type authorizing struct {
+	next http.RoundTripper
+	key  string
+}
+
+func (a authorizing) RoundTrip(r *http.Request) (*http.Response, error) {
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", probe.Authorization(a.key))
+	return a.next.RoundTrip(r)
+}
+
+// app returns the ID of the key's app, or "" if that is unknown.
+func (d *deployment) app() string {
+	name, _, _ := strings.Cut(d.base.Key, ":")
+	if app, _, isAPIKey := strings.Cut(name, "."); d.old && isAPIKey {
+		return app
+	}
+	return d.seen.App.ID
+}
+
+// prefix returns the escaped path of the address, without a final slash.
+func (d *deployment) prefix() string { return strings.TrimSuffix(d.base.EscapedPath(), "/") }
+
+// request is sent below the address. It is a POST if it has a body.
+type request struct {
+	target string // escaped path and query
+	header http.Header
+	body   string
+}
+
+func probeTarget(path, kind string) string { return path + "?" + probe.Parameter + "=" + kind }
+
+func (d *deployment) send(ctx context.Context, with *http.Client, q request) (*http.Response, error) {
+	method := http.MethodGet
+	if q.body != "" {
+		method = http.MethodPost
+	}
+	r, err := http.NewRequestWithContext(ctx, method, d.base.Scheme+"://"+d.base.Host+d.prefix()+q.target, strings.NewReader(q.body))
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(r.Header, q.header)
+	return with.Do(r)
+}
+
+// fetch returns a response with the beginning of its body.
+func (d *deployment) fetch(ctx context.Context, with *http.Client, q request) (*http.Response, []byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	res, err := d.send(ctx, with, q)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer res.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
+	return res, body, err
+}
+
+func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err error) {
+	res, body, err := d.fetch(ctx, d.withKey, q)
+	if err == nil {
+		err = refusalOf(res, body)
+	}
+	if err == nil {
+		err = json.Unmarshal(body, &seen)
+	}
+	return seen, err
+}
+
+// dial opens a WebSocket below the address.
+func (d *deployment) dial(ctx context.Context, with *http.Client, target string) (*client.Conn, error) {
+	conn, err := client.Endpoint{HTTP: with, TLS: d.base.Scheme == "https"}.DialPath(ctx, d.base.Host, d.prefix()+target)
+	if rejection, ok := errors.AsType[*client.Rejection](err); ok {
+		err = statusError(rejection.Status, rejection.Body)
+	}
+	return conn, err
+}
+
+// traced returns a context whose request records the ends of its connection.
+func (d *deployment) traced(ctx context.Context) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
+		d.local, _ = netip.ParseAddrPort(c.Conn.LocalAddr().String())
+		d.remote, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
+	}})
+}
+
+func fromNode(res *http.Response) bool {
+	return res.Header.Get(probe.Header) != "" || res.Header.Get("X-Ably-Serverid") != ""
+}
+
+// refusalOf returns nil if a probe was served.
+func refusalOf(res *http.Response, body []byte) error {
+	probed, overloaded := res.Header.Get(probe.Header) != "", res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= 500
+	switch {
+	case probed && res.StatusCode == http.StatusOK:
+		return nil
+	case !probed && !overloaded && fromNode(res):
+		return errOldNode
+	}
+	return statusError(res.StatusCode, body)
+}
+
+// statusError quotes the message of a node, but not the error page of a proxy.
+func statusError(status int, body []byte) error {
+	var said struct{ Error struct{ Message string } }
+	text := fmt.Sprintf("status %d (%s)", status, http.StatusText(status))
+	if json.Unmarshal(body, &said) == nil && said.Error.Message != "" {
+		text = fmt.Sprintf("status %d: %s", status, said.Error.Message)
+	}
+	return &apiclient.Refusal{Status: status, Text: text}
+}
+
+// failure describes an error. Without a remedy, it uses the one for the network error.
+func failure(err error, remedy string) result {
+	if errors.Is(err, errOldNode) {
+		return report(skipped, "%v", err)
+	}
+	if _, refused := errors.AsType[*apiclient.Refusal](err); refused {
+		return report(failed, "%v", err).remedy(remedy)
+	}
+	problem, general, _ := strings.Cut(apiclient.WithRemedy(err).Error(), "\n")
+	if remedy == "" {
+		remedy = general
+	}
+	return report(failed, "%s", problem).remedy(remedy)
+}

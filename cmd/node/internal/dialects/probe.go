@@ -1,0 +1,37 @@
+package dialects
+
+import (
+	"net/http"
+	"strings"
+
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+	"innkeeper/transport/web/probe"
+)
+
+// AuthenticateProbe accepts a secret of any protocol: an API key, PUSHER_KEY:SECRET, or centrifugo:HTTP_API_KEY. A probe uses no channel,
+// so the key's capability does not matter.
+func (s *Set) AuthenticateProbe(r *http.Request, key string) (probe.App, *errcode.Error) {
+	keys := s.Pusher.cfg.Catalog.Keys
+	name, secret, _ := strings.Cut(key, ":")
+	identity, refusal := keys.Authenticate(auth.Credentials{Key: key})
+	app := identity.App
+	if p := s.Pusher.apps.ByKey(name); refusal != nil && p != nil && !p.Disabled && auth.SecretEqual(secret, p.Secret) {
+		app = p.ID
+	}
+	if app == "" && name == "centrifugo" {
+		app = s.Centrifugo.server.AppOfAPIKey(r, secret)
+	}
+	if throttled := keys.Judge(auth.Attempt{Remote: r.RemoteAddr, Name: name, Given: secret, Valid: app != ""}); throttled != nil {
+		return probe.App{}, throttled.Err
+	}
+	if app == "" && refusal.Code == errcode.BadCredential { // the name is not that of an API key
+		refusal = errcode.Errorf(errcode.Unauthorized, "invalid credentials: no app at the host %.100q has this Pusher secret or Centrifugo API key", r.Host)
+	}
+	if app == "" {
+		return probe.App{}, refusal
+	}
+	described := probe.App{ID: app, Ably: len(keys.OfApp(app)) > 0, Pusher: s.Pusher.Serves(app)}
+	described.CentrifugoPath, described.Centrifugo = s.Centrifugo.server.WebSocketPath(app, r.Host)
+	return described, nil
+}

@@ -1,0 +1,147 @@
+// Package probe answers the requests of innkeeper doctor, which measures what lies between a client and a node.
+//
+// A query parameter selects a probe on any path, so a proxy applies the same rules to it as to real requests on that path. A probe uses
+// no channel and is not a connection of its app, so it causes no event and no usage. Its key has its own authorization scheme, so a
+// node of an older version does not mistake it for a client.
+package probe
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+
+	"innkeeper/transport/errcode"
+)
+
+const (
+	// Parameter marks a request as a probe. Its value is one of the kinds.
+	Parameter = "innkeeper_probe"
+	// Header is set on every response to a probe, including refusals.
+	Header = "Innkeeper-Probe"
+	// RunParameter groups the connections of KindWatch.
+	RunParameter = "run"
+	// Padding is the name of a parameter and of a header that Echo.Digest covers.
+	Padding = "padding"
+
+	scheme       = "Probe "
+	maxBodyBytes = 2 << 20
+)
+
+// The kinds of probes.
+const (
+	KindEcho  = "echo"  // responds with an Echo
+	KindTicks = "ticks" // an event stream with Ticks events, which then stays open
+	KindWatch = "watch" // a WebSocket or an event stream that is silent until another connection of its run ends on the same node
+)
+
+// App describes the protocols of the app that a key belongs to.
+type App struct {
+	ID         string `json:"id"`
+	Ably       bool   `json:"ably"`
+	Pusher     bool   `json:"pusher"`
+	Centrifugo bool   `json:"centrifugo"`
+	// CentrifugoPath is the path of its WebSocket. It is empty if the app serves none at the request's host.
+	CentrifugoPath string `json:"centrifugo_path"`
+}
+
+// Client is what the node knows about the sender of a request.
+type Client struct {
+	Address   string `json:"address"`   // as used in logs and limits, with a port if that is known
+	Forwarded bool   `json:"forwarded"` // a trusted proxy has reported Address
+	Proxied   bool   `json:"proxied"`   // the peer is trusted, or has sent a forwarding header
+	Trusted   bool   `json:"trusted"`   // Address is in node.trusted_proxies
+}
+
+// Echo describes a request as it has arrived.
+type Echo struct {
+	App    App    `json:"app"`
+	Client Client `json:"client"`
+	Host   string `json:"host"`
+	Path   string `json:"path"`   // decoded
+	Digest string `json:"digest"` // of the padding in the query, the padding in the header, and the body
+}
+
+// Config holds the dependencies of a Handler.
+type Config struct {
+	Node string
+	// Authenticate returns the app of a key, which has the form NAME:SECRET.
+	Authenticate func(r *http.Request, key string) (App, *errcode.Error)
+	Client       func(*http.Request) Client
+	// Unavailable returns why the node cannot serve clients, or "".
+	Unavailable func() string
+	Fail        func(http.ResponseWriter, *http.Request, *errcode.Error)
+}
+
+// Handler serves probes. Close must be called.
+type Handler struct {
+	cfg   Config
+	conns connections
+}
+
+// New returns a Handler.
+func New(cfg Config) *Handler { return &Handler{cfg: cfg} }
+
+// Close ends the open probes, and waits for them.
+func (h *Handler) Close() { h.conns.close() }
+
+// Asked reports whether a request is a probe.
+func Asked(r *http.Request) bool {
+	return strings.Contains(r.URL.RawQuery, Parameter+"=") && r.URL.Query().Has(Parameter)
+}
+
+// Authorization returns the value of that header for a key.
+func Authorization(key string) string { return scheme + base64.StdEncoding.EncodeToString([]byte(key)) }
+
+// Digest returns the value of Echo.Digest.
+func Digest(content io.Reader) (string, error) {
+	hash := sha256.New()
+	_, err := io.Copy(hash, content)
+	return hex.EncodeToString(hash.Sum(nil)), err
+}
+
+// ServeHTTP serves a request for which Asked is true.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set(Header, "1")
+	w.Header().Set("Cache-Control", "no-store")
+	if err := h.serve(w, r); err != nil {
+		h.cfg.Fail(w, r, err)
+	}
+}
+
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
+	if reason := h.cfg.Unavailable(); reason != "" {
+		return errcode.Errorf(errcode.Busy, "%s", reason)
+	}
+	encoded, found := strings.CutPrefix(r.Header.Get("Authorization"), scheme)
+	key, err := base64.StdEncoding.DecodeString(encoded)
+	if !found || err != nil {
+		return errcode.Errorf(errcode.Unauthorized, "the probe arrived without its Authorization header; a proxy must not remove or replace that header")
+	}
+	app, refusal := h.cfg.Authenticate(r, string(key))
+	if refusal != nil {
+		return refusal
+	}
+	switch kind := r.URL.Query().Get(Parameter); kind {
+	case KindEcho:
+		return h.echo(w, r, app)
+	case KindTicks, KindWatch:
+		return h.hold(w, r, app.ID, kind)
+	default:
+		return errcode.Errorf(errcode.BadRequest, "this node has no probe %.40q; upgrade it", kind)
+	}
+}
+
+func (h *Handler) echo(w http.ResponseWriter, r *http.Request, app App) *errcode.Error {
+	padding := strings.NewReader(r.URL.Query().Get(Padding) + r.Header.Get(Padding))
+	digest, err := Digest(io.MultiReader(padding, http.MaxBytesReader(w, r.Body, maxBodyBytes)))
+	if err != nil {
+		return errcode.Errorf(errcode.BadRequest, "the body of the probe is incomplete, or larger than %d bytes", maxBodyBytes)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	json.NewEncoder(w).Encode(Echo{App: app, Client: h.cfg.Client(r), Host: r.Host, Path: r.URL.Path, Digest: digest})
+	return nil
+}
