@@ -60,7 +60,14 @@ step_doctor() {
 	build
 	proxies
 	install_traefik
-	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long node --test --test-reporter=spec doctor.test.mjs)
+	local commit
+	commit=$(scripts/releases commit 0.8)
+	local old=$PWD/bin/innkeeper-$commit # where scripts/chaos keeps it too
+	if [ ! -x "$old" ]; then
+		git archive --prefix=release-0.8/ "$commit" | tar -x -C "$results"
+		go build -C "$results/release-0.8" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$old" ./cmd/innkeeper
+	fi
+	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long RELEASE_0_8=$old node --test --test-reporter=spec doctor.test.mjs)
 }
 step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed" -return-seeds 300; }
 step_rolling() { scripts/chaos rolling -sdks; }

@@ -1,0 +1,231 @@
+// innkeeper doctor behind the proxies of docs/deploy/proxies.md, as printed there and with one line broken at a time.
+// DOCTOR=long runs the whole matrix. It needs Traefik, and the program of version 0.8 in RELEASE_0_8.
+import { test, before, after, describe } from 'node:test';
+import assert from 'node:assert/strict';
+import { execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { get } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { eventually, serve } from './faults.mjs';
+import { prepareProxy, writeCertificate } from './recipes.mjs';
+import { binary, freeBase, key, queue, serve as serveOne } from './server.mjs';
+
+const long = process.env.DOCTOR === 'long';
+const nightly = { skip: !long && 'only with DOCTOR=long' };
+const pusher = { app_id: '1', key: 'pusher-key', secret: 'pusher-secret' };
+const viewerKey = 'demo.viewer:secret';
+
+let dir, ca, cluster, launched = 0;
+const backends = [];
+
+// startBackend records every request.
+async function startBackend(status = 200) {
+  const requests = [], events = queue('event');
+  const server = createServer(async (request, response) => {
+    let body = '';
+    for await (const part of request) body += part;
+    requests.push(body);
+    JSON.parse(body).events?.forEach(events.push);
+    response.writeHead(status).end('{}');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  backends.push(server);
+  return { requests, events, url: `http://127.0.0.1:${server.address().port}/` };
+}
+
+let backend;
+before(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'innkeeper-doctor-'));
+  await writeCertificate(dir);
+  ca = await readFile(join(dir, 'site.crt'));
+  backend = await startBackend();
+  cluster = await serve(2, ['--node.trusted_proxies', '127.0.0.1'], [{ id: 'state', source: 'channel.state', target: { url: backend.url } }], {
+    keys: [{ key, capability: { '[*]*': ['*'] } }, { key: viewerKey, capability: { lobby: ['subscribe'] } }],
+    pusher, centrifugo: { http_api: { key: 'api-key' } },
+  });
+});
+after(async () => {
+  await cluster?.stop();
+  for (const server of backends) server.close();
+  await rm(dir, { recursive: true, force: true });
+});
+
+const through = (port, path) => new Promise((resolve, reject) => get({ host: '127.0.0.1', port, path, ca, agent: false }, resolve).on('error', reject));
+
+// behind runs a recipe until the test ends, and returns its port.
+async function behind(t, kind, changes = [], nodes = [0, 1].map(cluster.port)) {
+  const port = await freeBase([0]);
+  const child = (await prepareProxy(kind, { dir, id: `${kind}-${launched++}`, port, nodes, changes }))();
+  const exited = once(child, 'exit');
+  child.stderr.resume();
+  t.after(() => (child.kill('SIGTERM'), exited));
+  const reachesNode = (response) => (response.destroy(), 'x-ably-serverid' in response.headers);
+  await eventually(`${kind} reaches a node`, true, () => through(port, '/time').then(reachesNode, () => false), 60_000);
+  return port;
+}
+
+// doctor returns the exit code, the results, and by status the names of the checks. Its address is no trusted proxy's.
+async function doctor(url, ...args) {
+  const defaults = [['--key', key], ['--ca-file', join(dir, 'site.crt')], ['--source-ip', '127.0.0.2']].filter(([flag]) => !args.includes(flag));
+  const { code, stdout } = await new Promise((resolve) => {
+    execFile(binary, ['doctor', '--json', '--url', url, ...defaults.flat(), ...args], (error, stdout) => resolve({ code: error?.code ?? 0, stdout }));
+  });
+  const { ok, checks } = JSON.parse(stdout);
+  assert.equal(ok, code === 0);
+  const names = (...statuses) => checks.filter((c) => statuses.includes(c.status)).map((c) => c.check);
+  return { code, checks, names, stdout, of: (name) => checks.find((c) => c.check === name) };
+}
+
+const everyCheck = ['address', 'tls', 'key', 'ably', 'pusher', 'centrifugo', 'host', 'stream-buffering', 'long-tokens', 'large-requests', 'channel-names',
+  'websocket-close', 'stream-close', 'client-address', 'address-forgery', 'admin-routes'];
+const timed = ['stream-buffering', 'websocket-close', 'stream-close']; // they warn on a busy machine
+
+function assertSound(report, expected = everyCheck) {
+  assert.equal(report.code, 0, report.stdout);
+  assert.deepEqual(report.names('ok', 'warning'), expected, report.stdout);
+  assert.deepEqual(report.names('warning').filter((name) => !timed.includes(name)), [], report.stdout);
+}
+
+// Each fault: the proxy, the text that is removed or replaced, and the check with the status and the words that must name it.
+const faults = [
+  ['haproxy', 'option abortonclose', '', 'stream-close', 'failed', /not noticed a closed stream.*option abortonclose/],
+  ['haproxy', 'option http-no-delay', '', 'stream-buffering', 'warning', /option http-no-delay/],
+  ['haproxy', 'tune.bufsize 65536', '', 'long-tokens', 'warning', /60 KB.*tune\.bufsize/],
+  ['haproxy', 'http-request set-header X-Forwarded-For %[src]', '', 'client-address', 'failed', /names no client.*X-Forwarded-For/],
+  ['haproxy', 'http-request del-header Forwarded', '', 'address-forgery', 'failed', /remove Forwarded/],
+  ['nginx', 'proxy_http_version 1.1;', '', 'ably', 'failed', /HTTP\/1\.0 instead of HTTP\/1\.1/],
+  ['nginx', 'proxy_set_header Upgrade $http_upgrade;', '', 'pusher', 'failed', /without the header Upgrade/],
+  ['nginx', 'proxy_set_header Connection $connection_upgrade;', '', 'centrifugo', 'failed', /without the header Connection/],
+  ['nginx', 'proxy_set_header Host $host;', '', 'host', 'warning', /proxy_set_header Host/],
+  ['nginx', 'proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;', '', 'address-forgery', 'failed', /choose its address with X-Forwarded-For/],
+  ['nginx', 'proxy_set_header Forwarded "";', '', 'address-forgery', 'failed', /remove Forwarded/],
+  ['nginx', 'large_client_header_buffers 4 64k;', '', 'long-tokens', 'failed', /large_client_header_buffers/],
+  ['nginx', 'client_max_body_size 16m;', '', 'large-requests', 'warning', /client_max_body_size/],
+  ['nginx', 'proxy_pass http://innkeeper;        #', 'proxy_pass http://innkeeper/; #', 'channel-names', 'failed', /proxy_pass/],
+  // Nodes turn buffering off with a header, so the line matters only if nginx ignores that.
+  ['nginx', 'proxy_buffering off;', 'proxy_ignore_headers X-Accel-Buffering;', 'stream-buffering', 'failed', /proxy_buffering off/],
+  ['nginx', 'proxy_buffering off;', 'proxy_buffering off; proxy_ignore_client_abort on;', 'stream-close', 'failed', /proxy_ignore_client_abort/],
+  ['caddy', 'header_up -Forwarded', '', 'address-forgery', 'failed', /remove Forwarded/],
+  ['traefik', '"forwarded", ', '', 'address-forgery', 'failed', /remove Forwarded/],
+  ['traefik', 'allowEncodedSlash = true', 'allowEncodedSlash = false', 'channel-names', 'failed', /encoded characters/],
+];
+
+describe('doctor', { concurrency: 3 }, () => {
+  for (const [kind, from, to, check, status, words] of long ? faults : faults.slice(0, 1)) {
+    test(`names the fault of ${kind} ${to ? `with "${to}"` : `without "${from}"`}`, async (t) => {
+      const report = await doctor(`https://127.0.0.1:${await behind(t, kind, [[from, to]])}`, '--strict');
+      assert.equal(report.of(check).status, status, report.stdout);
+      assert.match(`${report.of(check).detail} ${report.of(check).remedy}`, words);
+      assert.equal(report.code, 1);
+    });
+  }
+
+  test('behind HAProxy, a closed event stream vacates its channel without waiting for a keepalive', async (t) => {
+    const stream = await through(await behind(t, 'haproxy'), `/sse?v=1.2&channels=tab&key=${key}`);
+    await backend.events.until((e) => e.type === 'occupied', 60_000);
+    const closed = Date.now();
+    stream.on('error', () => {}).destroy();
+    const vacated = await backend.events.until((e) => e.type === 'vacated', 60_000);
+    t.diagnostic(`the node noticed after ${vacated.left_ms - closed} ms, and vacated arrived after ${Date.now() - closed} ms`);
+    assert.ok(vacated.left_ms - closed < 10_000, 'without option abortonclose, this takes 20 seconds');
+  });
+
+  for (const kind of ['nginx', 'haproxy', 'caddy', ...(long ? ['traefik'] : [])]) {
+    test(`passes behind ${kind} before two nodes, with a key that may only subscribe to one channel`, async (t) => {
+      const report = await doctor(`https://127.0.0.1:${await behind(t, kind)}`, '--key', viewerKey);
+      assertSound(report);
+      assert.match(report.of('client-address').detail, /sees 127\.0\.0\.2,/);
+      t.diagnostic(`closed WebSocket: ${report.of('websocket-close').ms} ms, closed stream: ${report.of('stream-close').ms} ms`);
+    });
+  }
+
+  test('sends the backend nothing and counts no usage, until it is asked to test the rules', async (t) => {
+    const [own, broken] = [await startBackend(), await startBackend(500)];
+    const sources = ['state', 'lifecycle', 'message', 'presence'];
+    const rules = sources.map((id) => ({ id, source: `channel.${id}`, target: { url: own.url } }));
+    rules.push({ id: 'meta', source: 'channel.message', channels: '^\\[meta\\]', target: { url: own.url } });
+    rules.push({ id: 'broken', source: 'channel.state', channels: '^never$', target: { url: broken.url } });
+    rules.push({ id: 'off', source: 'channel.state', enabled: false, target: { url: broken.url } });
+    const centrifugo = { client: { proxy: { connect: { enabled: true, endpoint: own.url } } } };
+    const node = await serveOne({ admin: { tokens: ['operator-token-0123456789'] }, apps: [{ id: 'demo', keys: [{ key }], rules, pusher, centrifugo }] });
+    t.after(() => node.stop());
+    const operator = ['--admin', node.admin(0), '--token', 'operator-token-0123456789'];
+
+    const report = await doctor(node.url(0), ...operator);
+    assert.deepEqual(report.names('failed'), [], report.stdout);
+    assert.match(report.of('cluster').detail, /healthy|degraded/);
+    // Events are delivered in order, so any that the command had caused would arrive before this one.
+    const rest = node.rest(0), [usage] = (await rest.stats({ unit: 'month' })).items;
+    assert.deepEqual(Object.entries(usage?.entries ?? {}).filter(([, count]) => count > 0), []);
+    await rest.channels.get('marker').publish('m', 'marker');
+    await eventually('the marker arrives', true, () => own.requests.some((body) => body.includes('"data":"marker"')), 60_000);
+    assert.deepEqual(own.requests.filter((body) => !body.includes('marker')), []);
+
+    const tested = await doctor(node.url(0), ...operator, '--test-rules');
+    const outcomes = Object.fromEntries(tested.checks.filter((c) => c.check === 'rule').map((c) => [c.detail.split(':')[0], c.status]));
+    assert.deepEqual(outcomes, { ...Object.fromEntries([...sources, 'meta'].map((id) => [id, 'ok'])), broken: 'failed' }, tested.stdout);
+    assert.equal(broken.requests.length, 1);
+    assert.equal(tested.code, 1);
+  });
+
+  test('accepts the secrets of apps that have only Pusher or Centrifugo, and notices an untrusted proxy', async (t) => {
+    const node = await serveOne({ apps: [{ id: 'p', pusher }, { id: 'c', centrifugo: { path_prefix: '/shop', http_api: { key: 'api-key' } } }] });
+    t.after(() => node.stop());
+    const withoutAbly = everyCheck.filter((name) => !['tls', 'ably', 'channel-names'].includes(name));
+    assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-secret'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
+    assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => name !== 'pusher'));
+    for (const wrong of ['pusher-key:wrong', 'centrifugo:wrong', 'p.root:wrong']) {
+      assert.deepEqual((await doctor(`${node.url(0)}/shop`, '--key', wrong)).names('failed'), ['key']);
+    }
+    const proxied = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [node.port(0)])}`, '--key', 'pusher-key:pusher-secret');
+    assert.deepEqual(proxied.names('failed'), ['client-address']);
+    assert.match(proxied.of('client-address').remedy, /node\.trusted_proxies/);
+  });
+
+  test('passes under a path prefix that the proxy strips', nightly, async (t) => {
+    const strip = '    http-request replace-path ^/realtime(/.*) \\1\n    default_backend';
+    assertSound(await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [['    default_backend', strip]])}/realtime/`));
+  });
+
+  test('reports a path prefix that the proxy does not strip', nightly, async (t) => {
+    const report = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy')}/realtime`);
+    assert.match(report.of('channel-names').remedy, /strip the prefix/);
+  });
+
+  test('finds admin routes at the public address', nightly, async (t) => {
+    const admin = `location /ops/innkeeper/ { proxy_pass http://127.0.0.1:${cluster.port(0) + 1}/; }\nlocation / {`;
+    const report = await doctor(`https://127.0.0.1:${await behind(t, 'nginx', [['location / {', admin]])}`);
+    assert.deepEqual(report.names('failed'), ['admin-routes']);
+    assert.match(report.of('admin-routes').detail, /innkeeper\/cluster.*innkeeper\/metrics/);
+  });
+
+  test('passes with the PROXY protocol', nightly, async (t) => {
+    const changes = [['http-request set-header X-Forwarded-For %[src]', 'http-request del-header X-Forwarded-For'], ['inter 1s fall 2', 'inter 1s fall 2 send-proxy-v2']];
+    assertSound(await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', changes)}`));
+  });
+
+  test('Traefik retries the handshakes that a draining node rejects', nightly, async (t) => {
+    const draining = createServer((r, w) => w.writeHead(r.url === '/innkeeper/ready' ? 200 : 503).end());
+    await once(draining.listen(0, '127.0.0.1'), 'listening');
+    t.after(() => draining.close());
+    const report = await doctor(`https://127.0.0.1:${await behind(t, 'traefik', [['attempts = 3', 'attempts = 20']], [draining.address().port, cluster.port(0)])}`);
+    assert.deepEqual(report.names('failed'), [], report.stdout);
+  });
+
+  test('says which checks version 0.8 lacks', nightly, async (t) => {
+    const port = await freeBase([0, 100]);
+    const old = spawn(process.env.RELEASE_0_8, ['dev', '--listen', `127.0.0.1:${port}`, '--data-dir', join(dir, 'old')], { stdio: 'ignore' });
+    const exited = once(old, 'exit');
+    t.after(() => (old.kill('SIGTERM'), exited));
+    const report = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [port])}`, '--admin', `http://127.0.0.1:${port + 100}`);
+    assert.equal(report.code, 0, report.stdout);
+    assert.deepEqual(report.names('ok'), ['address', 'tls', 'ably', 'pusher', 'centrifugo', 'admin-routes', 'cluster'], report.stdout);
+    assert.deepEqual(report.names('skipped'), everyCheck.filter((name) => !report.names('ok').includes(name)));
+    assert.match(report.of('stream-close').detail, /version 0\.9/);
+    const usage = await fetch(`http://127.0.0.1:${port}/stats?unit=month`, { headers: { authorization: `Basic ${btoa(key)}`, 'x-ably-version': '6' } });
+    assert.doesNotMatch(await usage.text(), /connections\./);
+  });
+});
