@@ -65,6 +65,8 @@ node:
 
   # Proxies that may report client addresses through X-Forwarded-For, Forwarded or the PROXY protocol. By default, none is trusted.
   # trusted_proxies: ["10.0.0.7", "fd00::/8"]
+  # The header in which proxies report the client's address instead. Without trusted_proxies, all private addresses are then trusted.
+  # client_address_header: Fly-Client-IP
 
   # Traffic between nodes: Raft and messages over TCP, and gossip over TCP and UDP. Do not expose these ports publicly.
   cluster_listen: 127.0.0.1:7900
@@ -110,12 +112,12 @@ apps:
   keys:
   # A key has the form appId.keyId:secret, and the secret must not contain colons, dots or whitespace. The capability lists the allowed
   # operations by channel. "*" matches all ordinary channels, and "[*]*" also matches metachannels. The default is {"*": ["*"]}.
-  - {key: "demo.root:change-me", capability: {"[*]*": ["*"]}}
-  - {key: "demo.reader:change-me-too", capability: {"chat:*": [subscribe, channel-metadata]}}
+  - {key: "demo.root:${generated:root.secret}", capability: {"[*]*": ["*"]}}
+  - {key: "demo.reader:${generated:reader.secret}", capability: {"chat:*": [subscribe, channel-metadata]}}
   # This key's tokens can be revoked, and are valid for at most one hour.
-  - {key: "demo.issuer:change-me-as-well", revocable_tokens: true}
+  - {key: "demo.issuer:${generated:issuer.secret}", revocable_tokens: true}
   # Clients of a passive key receive messages without occupying channels. Use it for workers and agents.
-  - {key: "demo.agent:change-me-too", passive: true}
+  - {key: "demo.agent:${generated:agent.secret}", passive: true}
 
   # PostgreSQL tables whose rows are published and then deleted (docs/backend/outbox.md).
   # outboxes:
@@ -187,8 +189,8 @@ apps:
   # pusher:
   #   app_id: "4711"
   #   key: oldkey
-  #   secret: change-me
-  #   previous_secret: old-one   # also accepted, during a rotation (docs/deploy/secrets.md)
+  #   secret: ${PUSHER_SECRET}
+  #   previous_secret: ${PUSHER_OLD_SECRET}   # also accepted, during a rotation (docs/deploy/secrets.md)
   #   public_channels: true      # anyone who knows the key can subscribe to the namespace public
   #   client_events: false
   #   subscription_count: false
@@ -209,8 +211,8 @@ apps:
   # app if there are several. "innkeeper config import centrifugo config.json" writes this section.
   # centrifugo:
   #   hosts: [chat.example.com]
-  #   http_api: {key: change-me}
-  #   client: {token: {hmac_secret_key: change-me}, allowed_origins: ["https://example.com"]}
+  #   http_api: {key: "${CENTRIFUGO_API_KEY}"}
+  #   client: {token: {hmac_secret_key: "${CENTRIFUGO_TOKEN_SECRET}"}, allowed_origins: ["https://example.com"]}
   #   channel: {namespaces: [{name: chat, presence: true}]}
 
   # Rules deliver events to targets (docs/backend/webhooks.md). A rule that is added to this file starts with the oldest retained event.
@@ -320,7 +322,7 @@ channels:
 admin:
   # Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API.
   # Generate one with: innkeeper secret
-  # tokens: [a-long-secret]
+  # tokens: ["${file:/etc/innkeeper/admin.secret}"]
   # Named tokens with a role. viewer reads everything except secrets, operator also manages nodes, and admin has full access. The name appears
   # in the audit log.
   # access:

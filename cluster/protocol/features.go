@@ -91,6 +91,8 @@ var (
 
 	WebhookIdentities = Feature{"Pusher webhooks that keep their progress when they change", Level8} // an older leader drops their cursors
 
+	PusherPlusSigns = Feature{"Pusher keys and app IDs with a plus sign", Level9} // an older node rejects the section
+
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot
 
 	OpenRequests = Feature{"records of open requests to slow targets", Level9} // an older leader does not wait for them

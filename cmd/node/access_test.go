@@ -190,27 +190,3 @@ func testAudit(t *testing.T) {
 		t.Error("the node's log lacks the change")
 	}
 }
-
-// TestOpenAdminIsWarnedOf: a node says when others than this machine can read its admin address.
-func TestOpenAdminIsWarnedOf(t *testing.T) {
-	for about, c := range map[string]struct {
-		addr  string
-		admin config.Admin
-		want  string
-	}{
-		"released":       {"[::]:8180", config.Admin{}, "and stop nodes; set"},
-		"with tokens":    {"10.0.0.5:8180", config.Admin{Tokens: []string{masterToken}, Anonymous: "viewer"}, "addresses and rules; set"},
-		"closed":         {"[::]:8180", config.Admin{Tokens: []string{masterToken}, Anonymous: "metrics"}, ""},
-		"of the machine": {"127.0.0.1:8180", config.Admin{}, ""},
-	} {
-		log := newLogs()
-		n := &Node{log: log.logger()}
-		n.cfg.Node.AdminListen, n.cfg.Admin = c.addr, c.admin
-		n.live = liveconfig.New(&n.cfg, nil, n.log)
-		n.addr.Store(&addresses{admin: c.addr})
-		n.warnReadable()
-		if got := log.String(); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
-			t.Errorf("%s: %q", about, got)
-		}
-	}
-}

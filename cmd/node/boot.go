@@ -107,7 +107,7 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 func newBoot(n *Node) *boot {
 	f := newFailure()
 	return &boot{failure: f, node: n, settings: &liveconfig.ChannelSettings{}, env: &component.Env{
-		NodeID: n.ID(), BootID: xid.New().String(), Name: n.name(), Release: n.release(), Config: &n.cfg, Live: n.live,
+		NodeID: n.ID(), BootID: xid.New().String(), Name: n.name(), Release: n.release(), Config: &n.cfg, Live: n.live, Findings: n.findings,
 		Dial: n.dialer.Dial, Logger: n.log.With("node", n.ID()), Tracer: n.tracer, Resources: n.opts.Resources, CPU: n.opts.CPU,
 		Turns: &turn.Turns{}, Fail: f.fail, AppFiles: n.opts.AppFiles, ReadApps: n.opts.ReadApps,
 	}}

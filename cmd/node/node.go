@@ -18,6 +18,7 @@ import (
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/dnswait"
+	"innkeeper/cmd/node/internal/findings"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/recovery"
 	"innkeeper/cmd/node/internal/storage"
@@ -60,6 +61,9 @@ type Options struct {
 	Reload func() (changed, restart []string, err error)
 	// Overridden lists the settings that flags or variables set, so that a file cannot change them; see config.Overridden.
 	Overridden []string
+	// Findings returns the warnings of the latest load, which the caller has logged, for the status. With nil, the node uses and logs
+	// those of Config.Findings.
+	Findings func() []config.Problem
 	// LostLogLines counts lines that Logger could not deliver, for the metrics; nil is none.
 	LostLogLines func() uint64
 	// Resources admits clients, channels and messages by what this process has descriptors and memory for. The caller runs it.
@@ -98,6 +102,9 @@ type Node struct {
 	tracer   *tracing.Tracer               // nil: tracing is off
 	addr     atomic.Pointer[addresses]     // as bound: port 0 and names are resolved when they are
 	waits    atomic.Pointer[dnswait.Error] // what Run waits for; nil for nothing
+
+	findings    *findings.Set
+	ownFindings atomic.Pointer[[]config.Problem] // without Options.Findings
 
 	role       role
 	live       *liveconfig.Store
@@ -172,6 +179,8 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.bound = l
+	n.findings = &findings.Set{Logger: n.log, Configured: n.configuredFindings}
+	n.checkSettings(n.cfg)
 	return n, nil
 }
 
@@ -203,8 +212,6 @@ func (n *Node) Run(ctx context.Context) error {
 			n.disk.Close()
 		}
 	}()
-	n.warnOpen()
-	n.warnReadable()
 	life, end := context.WithCancel(context.Background())
 	var following sync.WaitGroup
 	following.Go(func() { n.certs.Run(life) })

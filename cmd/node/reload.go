@@ -60,9 +60,7 @@ func (n *Node) reload(next config.Config) (changed, restart []string, err error)
 	if err != nil {
 		return nil, nil, err
 	}
-	if !reflect.DeepEqual(was.Admin, now.Admin) {
-		n.warnReadable()
-	}
+	n.checkSettings(*now)
 	if b := n.boot.Load(); b != nil {
 		b.reconciler.Reloaded()
 		b.catalog.Applied.Reloaded()
@@ -97,7 +95,6 @@ func (n *Node) takeOver(was, next *config.Config) (*config.Config, error) {
 		if err := n.keys.Set(next.Cluster.Secrets); err != nil {
 			return nil, fmt.Errorf("cluster.secrets: %w", err)
 		}
-		n.warnOpen()
 	}
 	useCertificates()
 	n.live.SetFileApps(next.Apps)

@@ -32,7 +32,7 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 	dial := egress.Trusted(n.dialer.Dial)
 	dialTLS, err := rotation.DialTLS(to.TLS, dial)
 	if err != nil && to.TLS != config.TLS(c.TLS) {
-		to.Ignored = append(to.Ignored, "the OTEL_EXPORTER_OTLP_ variables for certificates: "+err.Error())
+		n.log.Warn("cannot use the OTEL_EXPORTER_OTLP_ variables for certificates; they are ignored", "err", err)
 		dialTLS, err = rotation.DialTLS(config.TLS(c.TLS), dial)
 	}
 	if err != nil {
@@ -44,9 +44,6 @@ func (n *Node) newTracer(env func(string) string) (*tracing.Tracer, error) {
 	maps.Copy(resource, to.Attributes)
 	resource["service.name"] = to.Service
 	log := n.log.With("node", n.disk.NodeID())
-	for _, why := range to.Ignored {
-		log.Warn("a variable is ignored", "why", why)
-	}
 	log.Info("tracing is on", "collector", to.Host(), "sample", to.Sample)
 	return tracing.New(tracing.Config{
 		URL: to.URL, Headers: to.Headers, Sample: to.Sample, Resource: resource, Logger: log,

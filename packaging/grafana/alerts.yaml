@@ -297,4 +297,4 @@ groups:
     labels: {severity: ticket}
     annotations:
       summary: "{{ $value }} occupied channels of worker group {{ $labels.group }} in app {{ $labels.app }} have no worker"
-      action: "Run innkeeper workers with the group's ID. Add workers if the group is at its capacity, or fix the failing jobs"
+      action: "Run innkeeper workers with the group's ID and --app. Add workers if the group is at its capacity, or fix the failing jobs"

@@ -18,7 +18,7 @@ type Config struct {
 	Ready   func() Readiness // for /readyz
 	Cluster func() any       // for /cluster: members, partitions, leader, epochs; anything that marshals to JSON
 	// Health returns the same with the field health, for /cluster?health=true. Nil: the parameter is ignored.
-	Health func(context.Context) any
+	Health func(*http.Request) any
 	// Rules returns the body of /rules, and the cursor of the next page.
 	Rules func(context.Context, RulesQuery) (body any, next string)
 	Stale func() string // why what the node has of the log may be old; "" while it is not; nil: it never is
@@ -129,7 +129,7 @@ func (h *handler) cluster(w http.ResponseWriter, r *http.Request) {
 	case err != nil && text != "":
 		refuse(w, http.StatusBadRequest, "parameter health is %.40q; it must be true or false", text)
 	case wanted && h.Health != nil:
-		respond(w, h.Health(r.Context()))
+		respond(w, h.Health(r))
 	default:
 		respond(w, h.Cluster())
 	}

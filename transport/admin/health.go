@@ -28,7 +28,8 @@ type Health struct {
 	Problems []Problem `json:"problems"`
 	// Customers has the failing backends and the reached limits of customers.
 	Customers []CustomerProblems `json:"customers,omitempty"`
-	// Findings are about the settings of the nodes. They do not affect the status.
+	// Findings are about the settings of the nodes. They do not affect the status. Only GET /cluster has them, and if the node has
+	// admin tokens, only for a request with one.
 	Findings []Finding `json:"findings,omitempty"`
 }
 

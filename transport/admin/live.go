@@ -122,6 +122,8 @@ type Member struct {
 	Version    string   `json:"version"`                // of its program; "": an older one, which announces none
 	LeaseAgeMs *int64   `json:"lease_age_ms,omitempty"` // since it last asked the leader; absent when the leader did not say
 	Figures    *Figures `json:"figures,omitempty"`      // absent when it did not answer
+	// Findings are not for every reader of a summary; see Health.
+	Findings []Finding `json:"-"`
 
 	Security *Security `json:"security,omitempty"` // absent when it did not answer, or runs an older version
 

@@ -14,11 +14,13 @@ type Attempt struct {
 	Given  string
 	Signed bool // Given is a signature, which differs between the valid attempts of one client
 	Valid  bool
+	Secret string // the configured secret that a valid attempt has matched
 }
 
 // Throttle limits how many wrong credentials an address may try.
 type Throttle interface {
-	// Wait counts an attempt. If the result is not 0, the attempt must be refused whether or not it is valid.
+	// Wait counts an attempt. If the result is not 0, the attempt must be refused whether or not it is valid. A valid attempt
+	// whose secret is not Guessable never waits, so that others at its address cannot lock it out.
 	Wait(Attempt) time.Duration
 }
 

@@ -29,7 +29,7 @@ var (
 
 func (h *handler) signIn(c *gateway.Conn, app *App, req wire.Request) {
 	user, err := h.authenticate(c, app, req)
-	if refusal := h.throttle(c, req.Auth, err); refusal != nil {
+	if refusal := h.throttle(c, app, req.Auth, err); refusal != nil {
 		err = errors.New(refusal.Err.Message)
 	}
 	if err == nil && h.user != nil && h.user.ID != user.ID {

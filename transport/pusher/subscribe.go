@@ -50,7 +50,7 @@ func (h *handler) subscribe(c *gateway.Conn, app *App, req wire.Request) error {
 	}
 	member, err := h.authorize(c, app, name, req)
 	if name.Kind == names.Private || name.Kind == names.Presence {
-		if refusal := h.throttle(c, req.Auth, err); refusal != nil {
+		if refusal := h.throttle(c, app, req.Auth, err); refusal != nil {
 			h.refuseSubscription(c, name.Pusher, refusal.Err.StatusCode, errors.New(refusal.Err.Message))
 			return nil
 		}

@@ -25,7 +25,7 @@ func (a *assessment) workerGroups() {
 		name := fmt.Sprintf("worker group %s of app %s", g.ID, g.App)
 		if g.Crashing > 0 || g.Broken > 0 {
 			a.addForApp(workersFailing, admin.Problem{
-				App: g.App, Summary: name + " has failing jobs", Detail: describeFailures(g), Remedy: "see the workers' output, and run: innkeeper workers " + g.ID,
+				App: g.App, Summary: name + " has failing jobs", Detail: describeFailures(g), Remedy: "see the workers' output, and run: innkeeper workers " + g.ID + " --app " + g.App,
 			})
 		}
 		if g.Stuck > 0 {

@@ -8,6 +8,7 @@ import (
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/validate"
 	"innkeeper/transport/certs"
+	"innkeeper/transport/web/redact"
 )
 
 // CentrifugoFileEnv is the variable that names a Centrifugo configuration file. It is not a setting itself.
@@ -64,6 +65,11 @@ func (c checker) centrifugo() {
 		}
 		if err := validate.Settings(s); err != nil {
 			c.add(at, "%v", err)
+		}
+		for _, origin := range s.Client.AllowedOrigins {
+			if why := CheckOrigin(origin); why != "" {
+				c.find(KindUnmatchedOrigin, at+".client.allowed_origins", "%q %s", redact.URL(origin), why)
+			}
 		}
 		for _, route := range centrifugoRoutes(s) {
 			if other := routes[route]; other != "" && other != app.ID {

@@ -40,6 +40,8 @@ type Node struct {
 	Join            []string  `koanf:"join" help:"Gossip addresses of the nodes to join. The list may include this node." example:"[\"10.0.0.1:7910\", \"10.0.0.2:7910\"]"`
 	BootstrapExpect int       `koanf:"bootstrap_expect" help:"Number of nodes that bootstrap a new cluster together. With 0, the node only joins an existing cluster. Default: 1 if join lists no other node, otherwise 0." example:"3"`
 	OrderedStart    bool      `koanf:"ordered_start" help:"Report ready on /readyz while waiting for enough nodes to form a quorum. Intended for a StatefulSet with podManagementPolicy OrderedReady."`
+	// For proxies that report clients in a header of their own.
+	ClientAddressHeader string `koanf:"client_address_header" help:"Header in which trusted proxies report the client's address, instead of X-Forwarded-For and Forwarded. If node.trusted_proxies is empty, all private addresses are then trusted." example:"Fly-Client-IP"`
 	// How a node stops.
 	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. With 0s, other nodes take them over after it exits."`
 	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients, at an even rate."`
@@ -91,13 +93,13 @@ type App struct {
 	Outboxes     []Outbox    `koanf:"outboxes"`
 
 	Pusher     *Pusher        `koanf:"pusher"`
-	Centrifugo map[string]any `koanf:"centrifugo" help:"Serve the app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the app. innkeeper config import centrifugo writes this section." example:"{http_api: {key: change-me}, client: {token: {hmac_secret_key: change-me}}}" reload:"yes"`
+	Centrifugo map[string]any `koanf:"centrifugo" help:"Serve the app to Centrifugo clients and backends. The keys are those of Centrifugo v6, plus hosts and path_prefix, which select the app. innkeeper config import centrifugo writes this section." example:"{http_api: {key: \"${CENTRIFUGO_SECRET}\"}, client: {token: {hmac_secret_key: \"${CENTRIFUGO_SECRET}\"}}}" reload:"yes"`
 }
 
 // Key is "appId.keyId:secret" and what it may do: resource → operations. Without a capability it may do everything on
 // all ordinary channels: {"*": ["*"]}.
 type Key struct {
-	Key        string              `koanf:"key" help:"API key in the form appId.keyId:secret. The secret must not contain colons, dots or whitespace." example:"\"demo.root:change-me\"" reload:"yes"`
+	Key        string              `koanf:"key" help:"API key in the form appId.keyId:secret. The secret must not contain colons, dots or whitespace." example:"\"demo.root:${ROOT_SECRET}\"" reload:"yes"`
 	Capability map[string][]string `koanf:"capability" help:"Allowed operations by channel. \"*\" matches all ordinary channels, and \"[*]*\" also matches metachannels. Default: all operations on all ordinary channels." example:"{\"chat:*\": [subscribe, publish]}" reload:"yes"`
 	// Tokens of a key with RevocableTokens can be revoked before they end, and live for an hour at most.
 	RevocableTokens bool `koanf:"revocable_tokens" help:"Allow this key's tokens to be revoked. This limits their lifetime to one hour." reload:"yes"`
@@ -198,7 +200,7 @@ type Auth struct {
 
 // Admin sets who may use the admin API.
 type Admin struct {
-	Tokens []string `koanf:"tokens" help:"Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API." example:"[a-long-secret]" reload:"yes"`
+	Tokens []string `koanf:"tokens" help:"Bearer tokens with the admin role. If no admin tokens are configured, only localhost can use the control API." example:"[\"${file:/etc/innkeeper/admin.secret}\"]" reload:"yes"`
 	// Access are tokens with a name and a role; those of Tokens have the role admin.
 	Access    []AdminAccess `koanf:"access" reload:"yes"`
 	Anonymous string        `koanf:"anonymous" help:"What the admin listener shows without a token: viewer (everything except secrets), metrics (health and metrics) or none (health only)." reload:"yes"`

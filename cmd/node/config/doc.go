@@ -4,7 +4,7 @@
 // Reading order: config.go and namespace.go (the settings), default.go, load.go (file, variables, flags and their order), fill.go (variables
 // and files that the file refers to), decode.go
 // (strict decoding), validate.go (what values mean something), schema.go (the list that flags, variables and the
-// search for the nearest known key are made from).
+// search for the nearest known key are made from), findings.go (what is accepted, but unsafe).
 //
 // A setting has one name everywhere: the YAML key node.listen is the flag --node.listen and the variable
 // INNKEEPER_NODE_LISTEN. A flag beats a variable, a variable beats the file, the file beats the default. Apps, with

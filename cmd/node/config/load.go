@@ -154,6 +154,9 @@ func merge(k *koanf.Koanf, base Config, path string, environ []string, flags map
 	if len(ps.list) > 0 {
 		return Config{}, nil, &Error{File: path, Problems: ps.list}
 	}
+	valid := checker{problems: ps, cfg: &cfg}
+	valid.deployment()
+	valid.sources(environ, flags, consumed)
 	return cfg, ps.odd, nil
 }
 

@@ -309,6 +309,7 @@ func TestRefused(t *testing.T) {
 		{"join without port", "node: {join: ['10.0.0.1']}" + app, []string{"node.join[0]", "host:port"}},
 		{"join with port 0", "node: {join: ['10.0.0.1:0']}" + app, []string{"node.join[0]", "names no port"}},
 		{"join twice", "node: {join: ['a:1', 'a:1']}" + app, []string{"node.join[1]", "twice"}},
+		{"a header with a colon", `node: {client_address_header: "X-Real-IP:"}` + app, []string{`node.client_address_header: "X-Real-IP:" is not the name of a header`}},
 		{"a proxy by name", "node: {trusted_proxies: [127.0.0.1, proxy.internal]}" + app, []string{`node.trusted_proxies[1]: "proxy.internal" is neither an IP address nor a range`}},
 		{"two listeners on one port", "node: {listen: '127.0.0.1:8180'}" + app, []string{"node.admin_listen", "is also node.listen"}},
 		{"wildcard not advertised", "node: {cluster_listen: '0.0.0.0:7900'}" + app, []string{"node.cluster_advertise", "0.0.0.0:7900"}},

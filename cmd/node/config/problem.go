@@ -11,6 +11,7 @@ type Problem struct {
 	From string // "", "flag --node.listen" or "variable INNKEEPER_NODE_LISTEN"
 	Text string // the value, what is allowed and what to do
 	Code int    // by which clients tell it from others; 0 for none of its own
+	Kind string `json:"-"` // of a finding that has its own check; see findings.go
 }
 
 func (p Problem) String() string {

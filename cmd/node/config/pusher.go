@@ -83,7 +83,7 @@ var (
 )
 
 // pusherName excludes the characters that delimit a key or an app ID in paths, queries and signatures.
-var pusherName = regexp.MustCompile(`^[A-Za-z0-9_.@~=-]{1,128}$`)
+var pusherName = regexp.MustCompile(`^[A-Za-z0-9_.@~=+-]{1,128}$`)
 
 func (c checker) pusher() {
 	keys := map[string]string{} // to the ID of the first app that has each
@@ -107,7 +107,7 @@ func (c checker) pusherOf(at string, app *App) {
 		if key, value := at+"."+field[0], field[1]; value == "" {
 			c.bad(key, "is missing; use the value that your clients and backends already have")
 		} else if !pusherName.MatchString(value) {
-			c.bad(key, "%q is not valid; it must be 1 to 128 letters, digits or _ . @ ~ = -", value)
+			c.bad(key, "%q is not valid; it must be 1 to 128 letters, digits or _ . @ ~ = + -", value)
 		}
 	}
 	switch {

@@ -99,6 +99,9 @@ func (c checker) node() {
 			c.bad(fmt.Sprintf("node.trusted_proxies[%d]", i), "%v", err)
 		}
 	}
+	if name := n.ClientAddressHeader; name != "" && !addressHeaderForm.MatchString(name) || strings.EqualFold(name, "Forwarded") {
+		c.bad("node.client_address_header", "%q is not the name of a header that holds only addresses; write one such as X-Real-IP, or remove the setting", name)
+	}
 	seen := map[string]bool{}
 	for i, addr := range n.Join {
 		key := fmt.Sprintf("node.join[%d]", i)
@@ -114,6 +117,18 @@ func (c checker) node() {
 	}
 	c.reachable()
 	c.bootstrap()
+}
+
+var addressHeaderForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+
+// Proxies returns the addresses that may report those of clients. The settings must be valid.
+func (n *Node) Proxies() forwarded.Trusted {
+	list := n.TrustedProxies
+	if len(list) == 0 && n.ClientAddressHeader != "" {
+		list = forwarded.PrivateRanges
+	}
+	trusted, _ := forwarded.ParseTrusted(list)
+	return trusted
 }
 
 // reachable warns of addresses that are told to nodes on other hosts and mean each of these itself.
@@ -290,7 +305,7 @@ func (c checker) cluster() {
 
 func (c checker) apps() {
 	if len(c.cfg.Apps) == 0 {
-		c.warn("apps", `is empty: clients connect to apps that the cluster has already, or that are made later with "innkeeper apps create"; an app in this file begins with {id: demo, keys: [{key: "demo.root:secret"}]}`)
+		c.warn("apps", `is empty: clients connect to apps that the cluster has already, or that are made later with "innkeeper apps create"; an app in this file begins with {id: demo, keys: [{key: "demo.root:${ROOT_SECRET}"}]}`)
 	}
 	seen := map[string]int{}
 	for i := range c.cfg.Apps {
@@ -330,7 +345,7 @@ func (c checker) id(key, id, what string) bool {
 
 func (c checker) keys(at string, app *App) {
 	if len(app.Keys) == 0 && !app.HasDialects() {
-		c.warn(at+".keys", "is empty: clients of app %q connect with keys that are made with \"innkeeper keys create\"; a key in this file looks like %q", app.ID, cmp.Or(app.ID, "demo")+".root:a-long-secret")
+		c.warn(at+".keys", "is empty: clients of app %q connect with keys that are made with \"innkeeper keys create\"; a key in this file looks like %q", app.ID, cmp.Or(app.ID, "demo")+".root:${ROOT_SECRET}")
 	}
 	seen := map[string]int{}
 	for i := range app.Keys {

@@ -139,6 +139,8 @@ type Config struct {
 	Security func() admin.Security
 	// Fetching counts the partitions of which this node's disk lacks messages that other disks have. Nil: none.
 	Fetching func() int
+	// Findings returns those of this node. It may be nil.
+	Findings func() []admin.Finding
 	// Conditions returns what only this node knows about its health, and Diagnose judges a summary with the unsettled rules. Both may be nil.
 	Conditions func() admin.Conditions
 	Diagnose   func(*admin.Summary, []dispatch.RuleStatus) admin.Health
@@ -166,6 +168,8 @@ type figures struct {
 	Taps []dispatch.RuleStatus `json:"taps,omitempty"` // of the channels that the node owns; absent from older versions
 
 	Fetching int `json:"fetching,omitempty"` // see Config; absent from older versions
+
+	Findings []admin.Finding `json:"findings,omitempty"` // absent from older versions
 }
 
 // question is what one node asks another. An older node sends none and expects all rules. It also ignores the question, so the
@@ -204,6 +208,9 @@ func (s *Service) figures() figures {
 	}
 	if s.c.Conditions != nil {
 		f.Counts.Conditions = s.c.Conditions()
+	}
+	if s.c.Findings != nil {
+		f.Findings = s.c.Findings()
 	}
 	if s.c.Fetching != nil {
 		f.Fetching = s.c.Fetching()
@@ -260,7 +267,7 @@ func (s *Service) assess(ctx context.Context) (admin.Summary, survey) {
 	ages := map[string]int64{}
 	for i, m := range status.Members {
 		if f := answers[i]; f != nil {
-			m.Figures, m.Security = &f.Counts, f.Security
+			m.Figures, m.Security, m.Findings = &f.Counts, f.Security, f.Findings
 			s.named(m.Node, f.Name)
 			if m.Node == status.Leader {
 				ages = f.LeaseAges

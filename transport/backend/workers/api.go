@@ -156,7 +156,7 @@ const loggedFailures = 20
 func (c *call) logFailedSaves(failures []workers.Failure) {
 	for _, f := range failures[:min(len(failures), loggedFailures)] {
 		c.cfg.Logger.Warn("job failed while saving", "app", c.id.App, "group", c.group, "worker", f.Worker, "channel", f.Channel, "during", f.During,
-			"see", "innkeeper workers "+c.group)
+			"see", "innkeeper workers "+c.group+" --app "+c.id.App)
 	}
 	if more := len(failures) - loggedFailures; more > 0 {
 		c.cfg.Logger.Warn("more jobs failed while saving", "app", c.id.App, "group", c.group, "worker", c.worker, "jobs", more)

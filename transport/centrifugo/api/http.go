@@ -102,10 +102,13 @@ func (a *App) checkKey(r *http.Request) auth.Attempt {
 	if parts := strings.Fields(r.Header.Get("Authorization")); given == "" && len(parts) == 2 && strings.EqualFold(parts[0], "apikey") {
 		given = parts[1]
 	}
-	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given, Valid: o.Insecure || eitherKey(o.Key, o.PreviousKey, given)}
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "centrifugo HTTP " + a.ID, Given: given, Valid: o.Insecure || eitherKey(o.Key, o.PreviousKey, given), Secret: given}
 	if r.URL.RawQuery != "" {
 		inQuery := r.URL.Query().Get("api_key")
-		attempt.Given, attempt.Valid = given+"\n"+inQuery, attempt.Valid || eitherKey(o.Key, o.PreviousKey, inQuery)
+		attempt.Given = given + "\n" + inQuery
+		if !attempt.Valid {
+			attempt.Valid, attempt.Secret = eitherKey(o.Key, o.PreviousKey, inQuery), inQuery
+		}
 	}
 	return attempt
 }

@@ -165,7 +165,7 @@ func (s *Server) GRPCApp(remote, authority, key string) (*api.App, *errcode.Erro
 		selected = a.api
 	}
 	if key != "" { // every key is a guess at the keys of all apps
-		attempt := auth.Attempt{Remote: remote, Name: "centrifugo gRPC", Given: key, Valid: selected != nil}
+		attempt := auth.Attempt{Remote: remote, Name: "centrifugo gRPC", Given: key, Valid: selected != nil, Secret: key}
 		if refusal := s.cfg.Gateway().Config().Auth.Judge(attempt); refusal != nil {
 			s.reportGRPC(remote, refusal.Err)
 			return nil, refusal.Err

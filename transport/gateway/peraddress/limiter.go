@@ -122,7 +122,17 @@ func (l *Limiter) keyWait(client Client, r *http.Request, now time.Time) time.Du
 	if err != nil || offer.Token != "" || !ok {
 		return 0
 	}
-	return l.signIns.Wait(client, name, secret, now, func() bool { return !l.Wrong(offer.Key) })
+	return l.signInWait(client, name, secret, secret, now, func() bool { return !l.Wrong(offer.Key) })
+}
+
+// signInWait is SignIns.Wait, except that a right secret which cannot be guessed never waits. Otherwise anyone behind the same proxy
+// or NAT could lock it out. secret is the one that the attempt proves if it is right.
+func (l *Limiter) signInWait(client Client, name, given, secret string, now time.Time, right func() bool) time.Duration {
+	wait := l.signIns.Wait(client, name, given, now, right)
+	if wait > 0 && !auth.Guessable(secret) && right() {
+		return 0
+	}
+	return wait
 }
 
 // Wait implements auth.Throttle.
@@ -136,7 +146,7 @@ func (l *Limiter) Wait(a auth.Attempt) time.Duration {
 	} else {
 		given = " " + given
 	}
-	wait := l.signIns.Wait(client, a.Name, given, time.Now(), func() bool { return a.Valid })
+	wait := l.signInWait(client, a.Name, given, a.Secret, time.Now(), func() bool { return a.Valid })
 	if wait > 0 {
 		l.refuse(ofSignIns, client)
 	}
@@ -152,7 +162,7 @@ func (l *Limiter) Operators(access *control.Access, next http.Handler) http.Hand
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		client, token := ClientOf(r.RemoteAddr), control.TokenOf(r)
 		if token != "" && !l.Trusted(r.RemoteAddr) {
-			wait := l.signIns.Wait(client, "admin.tokens", token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
+			wait := l.signInWait(client, "admin.tokens", token, token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
 			if wait > 0 {
 				l.refuse(ofSignIns, client)
 				w.Header().Set("Retry-After", seconds(wait))

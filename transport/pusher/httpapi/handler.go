@@ -148,7 +148,7 @@ func (h *Handler) authenticate(w http.ResponseWriter, r *http.Request, route rou
 	}
 	keys := h.Gateway.Config().Auth
 	signedWith, err := app.Verify(func(secret string) error { return q.Verify(secret, r.Method, route.signedPaths, keys.Clock.Now()) })
-	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "pusher API " + app.ID, Given: q["auth_signature"], Signed: true, Valid: err == nil}
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: "pusher API " + app.ID, Given: q["auth_signature"], Signed: true, Valid: err == nil, Secret: *signedWith}
 	if refusal := keys.Judge(attempt); refusal != nil {
 		w.Header().Set("Retry-After", refusal.RetryAfter)
 		return nil, "", refusal.Err

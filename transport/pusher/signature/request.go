@@ -26,6 +26,9 @@ func ParseQuery(raw string) Query {
 			q[strings.ToLower(unescape(key))] = unescape(value)
 		}
 	}
+	if key := q["auth_key"]; strings.Contains(key, " ") { // no key has a space, and some libraries do not escape a plus sign
+		q["auth_key"] = strings.ReplaceAll(key, " ", "+")
+	}
 	return q
 }
 

@@ -8,7 +8,8 @@
 //
 // trusted.go, then client.go, which decides and does no I/O; [Trusted.Handler] applies it to requests and to the
 // connections that are upgraded, [Trusted.Headers] to what events show, [Trusted.Listener] reads the PROXY protocol.
-// [Trusted.Proxy] identifies the proxy of a request, whether or not it is trusted.
+// [Trusted.Proxy] identifies the proxy of a request, whether or not it is trusted. [Trusted.FromHeader] reads the address from
+// another header, and [Trusted.Ignored] notices proxies that are missing from the list.
 //
 // # Goroutines, failure
 //

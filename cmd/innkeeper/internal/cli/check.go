@@ -2,11 +2,13 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"innkeeper/cmd/innkeeper/internal/configsource"
+	"innkeeper/cmd/innkeeper/internal/serve"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -24,11 +26,11 @@ type ConfigCmd struct {
 type checkCmd struct {
 	configsource.CentrifugoFlag
 	All  bool   `help:"Also show the settings that have their default value."`
-	File string `arg:"" help:"Path of the configuration file."`
+	File string `arg:"" optional:"" help:"Path of the configuration file. Default: $INNKEEPER_CONFIG, or only the variables."`
 }
 
 func (checkCmd) Help() string {
-	return `Loads the file and the environment variables as "serve" would, without starting a node. If there are problems, the command lists all of them and exits with code 1.
+	return `Loads the file and the environment variables as "serve" would, without starting a node. If there are problems, the command lists all of them and exits with code 1. Findings, which are unsafe or doubtful settings, are printed as warnings and do not change the exit code.
 
 Example:
   innkeeper config check /etc/innkeeper/n1.yaml`
@@ -36,25 +38,36 @@ Example:
 
 // Run shows the configuration in effect, or everything that is wrong with it.
 func (c checkCmd) Run(env terminal.Env) error {
-	imported, ignored, err := c.Imported(env)
-	if err != nil {
-		return err
+	file := cmp.Or(c.File, env.Variable(config.FileEnv))
+	if file == "" && !hasSettings(env, c.CentrifugoFlag) {
+		return terminal.UsageError(errors.New(`expected "<file>", because no variable configures a node`))
 	}
-	cfg, warnings, err := config.LoadOver(imported.Config, c.File, env.Environ)
+	cfg, findings, err := serve.Check(env, file, c.CentrifugoFlag)
 	if err != nil {
 		return err
 	}
 	if err := node.CheckCertificates(cfg); err != nil {
-		return fmt.Errorf("configuration %s: %w", c.File, err)
+		return fmt.Errorf("%s: %w", strings.TrimSpace("configuration "+file), err)
 	}
-	for _, one := range slices.Concat(warnings, ignored, configsource.JoinWarning(imported, cfg)) {
-		fmt.Fprintf(env.Stderr, "warning: %s\n", one)
-	}
+	printFindings(env, findings)
 	heading, lines := "Effective configuration", slices.Collect(strings.Lines(cfg.Summary()))
 	if !c.All {
 		heading = "Settings that differ from the defaults (--all shows every setting)"
 		lines = slices.DeleteFunc(lines, func(line string) bool { return strings.HasSuffix(line, "  (default)\n") })
 	}
-	fmt.Fprintf(env.Stdout, "%s is valid. %s:\n\n%s", c.File, heading, cmp.Or(strings.Join(lines, ""), "none\n"))
+	fmt.Fprintf(env.Stdout, "%s is valid. %s:\n\n%s", cmp.Or(file, "The configuration"), heading, cmp.Or(strings.Join(lines, ""), "none\n"))
 	return nil
+}
+
+// hasSettings reports whether a node would be configured without a file of its own.
+func hasSettings(env terminal.Env, f configsource.CentrifugoFlag) bool {
+	files, variables := config.Inputs(config.Config{}, "", env.Environ)
+	imports := cmp.Or(f.CentrifugoConfig, env.Variable(config.CentrifugoFileEnv), env.Variable(config.SoketiEnv)) != ""
+	return imports || len(variables) > 0 || slices.ContainsFunc(files, func(file string) bool { return file != "" })
+}
+
+func printFindings(env terminal.Env, findings []config.Problem) {
+	for _, one := range findings {
+		fmt.Fprintf(env.Stderr, "warning: %s\n", one)
+	}
 }

@@ -95,7 +95,7 @@ type ClusterStatusCmd struct {
 }
 
 func (ClusterStatusCmd) Help() string {
-	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. Failing backends and reached limits of customers are summarized separately, and leave the cluster healthy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
+	return `The first line says healthy, degraded or unavailable. Each problem follows with its severity and its remedy. Findings are unsafe or doubtful settings, and do not change the status. Failing backends and reached limits of customers are summarized separately, and leave the cluster healthy. The command exits with code 1 only if the cluster is unavailable, which means that it has no leader or no quorum, or if the nodes in node.join run as separate clusters.`
 }
 
 // Run shows the cluster as one node sees it.
@@ -129,6 +129,9 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		fmt.Fprintf(out, "status\t%s\n", terminal.Escape(health.Status))
 		for _, p := range health.Problems {
 			fmt.Fprintf(out, "problem\t%s\n", terminal.Escape(fmt.Sprintf("%s: %s", p.Severity, p)))
+		}
+		for _, f := range health.Findings {
+			fmt.Fprintf(out, "finding\t%s\n", terminal.Escape(fmt.Sprintf("%s: %s (on %s)", f.Severity, f, strings.Join(f.Nodes, ", "))))
 		}
 		c.printCustomers(out, health.Customers)
 		fmt.Fprintf(out, "cluster\t%s\n", terminal.OrDash(s.ClusterID))

@@ -85,9 +85,9 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 		to = env.Stderr
 	}
 	configsource.PrintGenerated(to, made, cfg)
-	for _, one := range append(warnings, ignored...) {
-		fmt.Fprintf(env.Stderr, "warning: %s\n", one)
-	}
+	// Only apps are applied, and the variables here are not those of the nodes.
+	aboutNodes := func(p config.Problem) bool { return p.Kind != "" && !strings.HasPrefix(p.Key, "apps") }
+	printFindings(env, append(slices.DeleteFunc(warnings, aboutNodes), ignored...))
 	if settings == nil { // a pipe can be read only once
 		settings = config.SettingDigests(cfg)
 		for _, path := range config.Overridden(env.Environ, nil) {

@@ -1,15 +1,16 @@
 package cli
 
 import (
+	"cmp"
 	"crypto/rand"
 	_ "embed"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,11 +33,11 @@ type configInitCmd struct {
 	Proxy    []string `placeholder:"ADDRESS" xor:"tls" help:"IP addresses or ranges of reverse proxies on other machines, which terminate TLS. Requires --host. Default: a proxy on the same machine."`
 	Host     []string `placeholder:"ADDRESS" help:"Private address of each node. Three or more form a cluster."`
 	App      string   `default:"main" placeholder:"ID" help:"App ID. Default: ${default}."`
-	DataDir  string   `default:"./data" placeholder:"DIR" help:"Data directory. Default: ${default}."`
+	DataDir  string   `placeholder:"DIR" help:"Data directory, which is written as an absolute path. Default: data, beside the file."`
 }
 
 func (configInitCmd) Help() string {
-	return `The file follows the security checklist. Its secrets are generated in the directory "secrets" beside it. The command never overwrites a file, and reuses secrets that exist. Separate list items with commas.
+	return `The file follows the security checklist. Its secrets are generated in the directory "secrets" beside it, and a .gitignore there excludes them and the data. The command never overwrites a file, and reuses secrets that exist. Separate list items with commas.
 
 Examples:
   innkeeper config init --protocol pusher --webhook https://example.com/events
@@ -57,14 +58,23 @@ func (c configInitCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
+	c.DataDir, err = config.ExpandHome(cmp.Or(c.DataDir, filepath.Join(filepath.Dir(dir), "data")))
+	if err != nil {
+		return err
+	}
+	c.DataDir, err = filepath.Abs(c.DataDir)
+	if err != nil {
+		return err
+	}
 	file := newProductionFile(c)
 	text, secrets, err := file.render(dir)
 	if err != nil {
 		return err
 	}
 	created, err := writeProductionFiles(path, text, dir, secrets)
+	var findings []config.Problem
 	if err == nil {
-		_, err = config.Load(path, []string{"NODE_ADDRESS=" + file.firstHost()}, nil)
+		_, findings, err = config.LoadWarned(path, []string{"NODE_ADDRESS=" + file.firstHost()}, nil)
 	}
 	if err != nil {
 		for _, name := range slices.Backward(created) {
@@ -72,12 +82,41 @@ func (c configInitCmd) Run(env terminal.Env) error {
 		}
 		return err
 	}
+	printFindings(env, findings)
+	if err := ignoreInGit(filepath.Dir(dir), dir, c.DataDir); err != nil {
+		fmt.Fprintf(env.Stderr, "warning: keep the secrets and the data out of version control yourself: %v\n", err)
+	}
 	_, err = fmt.Fprint(env.Stdout, file.instructions(dir, secrets))
 	return err
 }
 
-// originForm matches what browsers send as Origin, and patterns whose wildcard stands for the scheme.
-var originForm = regexp.MustCompile(`^([^/\s]+://[^/\s]+|\*[^/\s]*)$`)
+// gitPattern escapes the characters that .gitignore would interpret.
+var gitPattern = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)
+
+// ignoreInGit adds the directories that are below base to its .gitignore, unless they are listed.
+func ignoreInGit(base string, dirs ...string) error {
+	f, err := os.OpenFile(filepath.Join(base, ".gitignore"), os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	old, err := io.ReadAll(f)
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	var added string
+	for _, dir := range dirs {
+		relative, _ := filepath.Rel(base, dir) // empty on another volume
+		line := "/" + gitPattern.Replace(filepath.ToSlash(relative)) + "/\n"
+		if filepath.IsLocal(relative) && !strings.Contains("\n"+string(old), "\n"+line) {
+			added += line
+		}
+	}
+	if added != "" && len(old) > 0 && old[len(old)-1] != '\n' {
+		added = "\n" + added
+	}
+	_, err = f.WriteString(added)
+	return errors.Join(err, f.Close())
+}
 
 func (c configInitCmd) check() error {
 	if problem := config.CheckID(c.App); problem != "" {
@@ -90,8 +129,8 @@ func (c configInitCmd) check() error {
 		}
 	}
 	for _, origin := range c.Origin {
-		if !originForm.MatchString(origin) {
-			return fmt.Errorf("--origin: %q matches no page; write the scheme and the host without a path or a final slash, such as https://example.com", origin)
+		if why := config.CheckOrigin(origin); why != "" {
+			return fmt.Errorf("--origin: %q %s", origin, why)
 		}
 	}
 	switch {
@@ -114,6 +153,7 @@ type productionFile struct {
 
 func newProductionFile(c configInitCmd) productionFile {
 	f := productionFile{configInitCmd: c, PusherKey: strings.ToLower(rand.Text()), WebhookURL: escapeReferences(c.Webhook).(string)}
+	f.DataDir = escapeReferences(c.DataDir).(string)
 	if len(c.Host) > 1 {
 		for _, host := range c.Host {
 			f.Join = append(f.Join, net.JoinHostPort(host, "7910"))

@@ -24,7 +24,7 @@ type WorkersCmd struct {
 }
 
 type workersListCmd struct {
-	apiclient.ClientFlags
+	apiclient.AppFlags
 	Group   string `arg:"" optional:"" filled:"" help:"Show this group in detail."`
 	Channel string `filled:"" placeholder:"NAME" help:"With a group: show only this channel."`
 	Limit   int    `default:"20" placeholder:"N" help:"With a group: show up to N assigned and N waiting channels. Default: ${default}."`
@@ -32,11 +32,12 @@ type workersListCmd struct {
 }
 
 func (workersListCmd) Help() string {
-	return `The key needs "work" or "channel-metadata" on a group's prefix.
+	return `The key needs "work" or "channel-metadata" on a group's prefix. With --app, the command uses the admin API instead, which lists at most 100 assigned and 100 waiting channels.
 
 Examples:
   innkeeper workers
-  innkeeper workers feeds --channel feed:eur`
+  innkeeper workers feeds --channel feed:eur
+  innkeeper workers feeds --app shop`
 }
 
 // askGroups makes a request of the worker API, and decodes the answer into v.
@@ -57,26 +58,76 @@ func askGroups(env terminal.Env, c apiclient.ClientFlags, method string, body []
 	return nil
 }
 
+// adminGroups is the answer of the admin API.
+type adminGroups struct {
+	Groups  []workers.Group
+	Details workers.Details
+}
+
+func (c workersListCmd) askAdmin(env terminal.Env) (adminGroups, error) {
+	base, err := c.OpenAdmin(env)
+	if err != nil {
+		return adminGroups{}, err
+	}
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	base.RawQuery = url.Values{"app": {c.App}, "group": {c.Group}, "channel": {c.Channel}}.Encode()
+	return apiclient.Get[adminGroups](ctx, base, "/workers")
+}
+
+func (c workersListCmd) groups(env terminal.Env) (_ []workers.Group, err error) {
+	var list adminGroups
+	if c.App != "" {
+		list, err = c.askAdmin(env)
+	} else {
+		err = askGroups(env, c.ClientFlags, http.MethodGet, nil, nil, &list)
+	}
+	return list.Groups, err
+}
+
+func (c workersListCmd) details(env terminal.Env) (d workers.Details, err error) {
+	if c.App == "" {
+		query := url.Values{"limit": {strconv.Itoa(c.Limit)}, "channel": {c.Channel}}
+		err = askGroups(env, c.ClientFlags, http.MethodGet, nil, query, &d, c.Group, "details")
+		return d, err
+	}
+	answer, err := c.askAdmin(env)
+	d = answer.Details
+	all, shown := d.Channels, map[bool]int{} // by whether they are assigned
+	d.Channels = []workers.Channel{}
+	for _, ch := range all {
+		assigned := ch.Worker != ""
+		if shown[assigned] < c.Limit {
+			shown[assigned]++
+			d.Channels = append(d.Channels, ch)
+		}
+	}
+	return d, err
+}
+
 // Run shows groups.
 func (c workersListCmd) Run(env terminal.Env) error {
 	table := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
 	if c.Group == "" {
-		var list struct{ Groups []workers.Group }
-		if err := askGroups(env, c.ClientFlags, http.MethodGet, nil, nil, &list); err != nil {
+		groups, err := c.groups(env)
+		if err != nil {
 			return err
 		}
 		if c.JSON {
-			return terminal.WriteJSON(env.Stdout, list.Groups)
+			return terminal.WriteJSON(env.Stdout, groups)
 		}
-		if len(list.Groups) == 0 {
-			env.Hint("there are no worker groups that this key can read; start one with: %s work --help", terminal.ProgramName())
+		if len(groups) == 0 {
+			readable := "that this key can read"
+			if c.App != "" {
+				readable = "in this app"
+			}
+			env.Hint("there are no worker groups %s; start one with: %s work --help", readable, terminal.ProgramName())
 		}
-		printGroups(env, table, list.Groups...)
+		printGroups(env, table, groups...)
 		return table.Flush()
 	}
-	var d workers.Details
-	query := url.Values{"limit": {strconv.Itoa(c.Limit)}, "channel": {c.Channel}}
-	if err := askGroups(env, c.ClientFlags, http.MethodGet, nil, query, &d, c.Group, "details"); err != nil {
+	d, err := c.details(env)
+	if err != nil {
 		return err
 	}
 	if c.JSON {

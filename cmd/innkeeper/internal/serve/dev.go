@@ -98,7 +98,7 @@ func (c DevCmd) Run(env terminal.Env, newNode NodeFactory) (err error) {
 	level := new(slog.LevelVar)
 	level.Set(terminal.LogLevel(general.Log))
 	log := slog.New(terminal.NewLogHandler(general.Log, env.Stderr, level))
-	warnOfSecrets(log, c.Settings)
+	node.LogFindings(log, config.FlagFindings(given(c.Settings)))
 	guard, stopGuard, err := guardResources(log)
 	if err != nil {
 		return err

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alecthomas/kong"
 
@@ -25,8 +27,10 @@ type Cmd struct {
 	configsource.CentrifugoFlag
 	Settings kong.Plugins `embed:""`
 
-	strayVariables bool // decided at the start, so that a reload does not change it
+	strayVariables bool             // decided at the start, so that a reload does not change it
+	notSelected    []config.Problem // likewise; see withReplacedServer
 	mountsAtStart  mountTable
+	checkOnly      bool // loading generates no secrets
 }
 
 // NewCmd returns the command with a flag for each setting.
@@ -48,8 +52,7 @@ Examples:
 
 // Run runs one node until a signal or a failure.
 func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
-	env, notSelected := c.withReplacedServer(env)
-	c.strayVariables = c.hasStrayVariables(env)
+	env = c.selectSources(env)
 	c.mountsAtStart = readMounts()
 	cfg, warnings, imported, err := c.load(env)
 	unused := c.unusedFile(env)
@@ -65,8 +68,9 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 	if unused != "" {
 		log.Warn("ignoring the configuration file in this directory; to use it, run: innkeeper serve --config "+unused, "file", unused)
 	}
-	warnOfSecrets(log, c.Settings)
-	warnOf(log, append(notSelected, warnings...))
+	node.LogFindings(log, warnings)
+	var findings atomic.Pointer[[]config.Problem]
+	findings.Store(&warnings)
 	if addr := importedAddress(imported); addr != "" && listenerOn(&cfg.Node, addr) == "" {
 		log.Info("node.listen overrides the address of the replaced server; to serve both, add it to node.extra_listen", "address", addr)
 	}
@@ -87,10 +91,11 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 	reload := func() (changed, restart []string, err error) {
 		reloading.Lock()
 		defer reloading.Unlock()
-		return c.reload(env, n, log, level)
+		return c.reload(env, n, log, level, &findings)
 	}
 	n, err = newNode(node.Options{Config: cfg, Reload: reload, Logger: log, LostLogLines: lost, Resources: guard, CPU: cpu,
 		Overridden: config.Overridden(env.Environ, given(c.Settings)),
+		Findings:   func() []config.Problem { return *findings.Load() },
 		ReadApps:   func() ([]config.App, error) { return c.readApps(env) },
 		AppFiles:   func() []string { return config.AppFiles(cmp.Or(c.Config, env.Variable(config.FileEnv)), env.Environ) },
 	})
@@ -122,6 +127,21 @@ func (c Cmd) Run(env terminal.Env, newNode NodeFactory) error {
 		alive:   systemd.alive,
 	})
 	return explain(err, cfg)
+}
+
+// Check returns the configuration and the findings with which serve would start. It changes nothing.
+func Check(env terminal.Env, file string, centrifugo configsource.CentrifugoFlag) (config.Config, []config.Problem, error) {
+	c := Cmd{Config: file, CentrifugoFlag: centrifugo, checkOnly: true}
+	env = c.selectSources(env)
+	cfg, findings, _, err := c.load(env)
+	return cfg, findings, err
+}
+
+// selectSources decides whether the settings of a replaced server apply, and returns the environment for load.
+func (c *Cmd) selectSources(env terminal.Env) terminal.Env {
+	env, c.notSelected = c.withReplacedServer(env)
+	c.strayVariables = c.hasStrayVariables(env)
+	return env
 }
 
 // unusedFile returns the name of a configuration file in the working directory, if no file was specified.
@@ -158,7 +178,12 @@ func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Proble
 	if err != nil {
 		return cfg, nil, imported, err
 	}
-	cfg, made, warnings, err := config.StartOver(imported.Config, path, env.Environ, given(c.Settings))
+	var made []config.Generated
+	if c.checkOnly {
+		cfg, warnings, err = config.LoadOver(imported.Config, path, env.Environ)
+	} else {
+		cfg, made, warnings, err = config.StartOver(imported.Config, path, env.Environ, given(c.Settings))
+	}
 	if err == nil {
 		configsource.PrintGenerated(env.Stdout, made, cfg)
 		warnings = append(warnings, addExpectedPorts(&cfg.Node, env, importedAddress(imported))...)
@@ -169,18 +194,27 @@ func (c Cmd) load(env terminal.Env) (cfg config.Config, warnings []config.Proble
 	} else {
 		warnings = append(warnings, ignoredServers(cfg, env)...)
 	}
-	return cfg, slices.Concat(warnings, ignored, configsource.JoinWarning(imported, cfg)), imported, err
+	return cfg, slices.Concat(c.notSelected, warnings, ignored, configsource.JoinWarning(imported, cfg), otherDataDir(path, cfg)), imported, err
 }
 
-// warnOf logs what a configuration has that is accepted and probably a mistake.
-func warnOf(log *slog.Logger, warnings []config.Problem) {
-	for _, one := range warnings {
-		log.Warn("check this setting", "setting", one.Key, "reason", one.Text)
+// otherDataDir reports that a relative data directory exists beside the file, while the node uses the one in the working directory.
+func otherDataDir(file string, cfg config.Config) []config.Problem {
+	dir := cfg.Node.DataDir
+	if file == "" || dir == "" || filepath.IsAbs(dir) || cfg.Node.IsGateway() {
+		return nil
 	}
+	beside := filepath.Join(filepath.Dir(file), dir)
+	other, err := os.Stat(beside)
+	used, _ := os.Stat(dir) // nil before the first start
+	if err != nil || os.SameFile(other, used) {
+		return nil
+	}
+	return []config.Problem{{Kind: config.KindDataDir, Key: "node.data_dir",
+		Text: fmt.Sprintf("%q is relative to the working directory, so the node does not use the data in %s; write an absolute path", dir, beside)}}
 }
 
 // reload reads the configuration again and has the node take over what it can.
-func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.LevelVar) (changed, restart []string, err error) {
+func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.LevelVar, findings *atomic.Pointer[[]config.Problem]) (changed, restart []string, err error) {
 	cfg, warnings, _, err := c.load(env)
 	if err == nil {
 		changed, restart, err = n.Reload(cfg)
@@ -193,7 +227,8 @@ func (c Cmd) reload(env terminal.Env, n Node, log *slog.Logger, level *slog.Leve
 	// What was asked for is reported whatever the levels before and after are.
 	next := terminal.LogLevel(cfg.Log)
 	level.Set(min(level.Level(), next, slog.LevelInfo))
-	warnOf(log, warnings)
+	findings.Store(&warnings)
+	node.LogFindings(log, warnings)
 	log.Info("configuration reloaded", "changed", listed(changed))
 	if len(restart) > 0 {
 		log.Warn("some configuration changes need a restart and were not applied", "settings", listed(restart))

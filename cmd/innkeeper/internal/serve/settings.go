@@ -2,7 +2,6 @@ package serve
 
 import (
 	"fmt"
-	"log/slog"
 	"reflect"
 	"strings"
 
@@ -52,17 +51,6 @@ func given(flags kong.Plugins) map[string]string {
 		}
 	}
 	return values
-}
-
-// warnOfSecrets tells of settings that everybody on the machine can read in the list of processes.
-func warnOfSecrets(log *slog.Logger, flags kong.Plugins) {
-	values := given(flags)
-	for _, s := range config.Settings() {
-		if _, ok := values[s.Path]; ok && s.Secret() {
-			log.Warn("a secret is given as a flag, which other users of this machine can see; write it to a file and name that in the variable",
-				"flag", "--"+s.Path, "variable", s.Env+config.FileSuffix)
-		}
-	}
 }
 
 // SettingGroups returns a help group for each section of the settings.

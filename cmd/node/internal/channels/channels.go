@@ -30,7 +30,6 @@ import (
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/console"
 	"innkeeper/transport/telemetry/tracing/hops"
-	"innkeeper/transport/web/forwarded"
 	"innkeeper/transport/ws"
 )
 
@@ -121,13 +120,12 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		Directory: directory, Request: view.Requester(protocol.KindRelay),
 		TooOld: func(node string) bool { return view.TooOld(node, protocol.KindRelay) },
 	}
-	proxies, _ := forwarded.ParseTrusted(c.Node.TrustedProxies) // the configuration has been validated
 	return gateway.New(gateway.Config{
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
 		Auth: cfg.Keys, Limiters: cfg.Limits.Limiters, Quotas: cfg.Limits.Quotas, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch,
-		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime, TrustedProxies: proxies, Now: view.Clock.Now,
+		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime, TrustedProxies: c.Node.Proxies(), Now: view.Clock.Now,
 		VacateDelay:  func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).VacateDelay },
 		LossGrace:    func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
 		MaxMembers:   func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },

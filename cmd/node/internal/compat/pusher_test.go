@@ -23,3 +23,9 @@ func TestRequirePongRequiresLevel7(t *testing.T) {
 		t.Errorf("got the feature %q", got)
 	}
 }
+
+func TestPusherKeyWithAPlusSignRequiresLevel9(t *testing.T) {
+	if got, _ := requiredBy(sample{Apps: []config.App{{Pusher: &config.Pusher{Key: "a+b"}}}}); got != protocol.PusherPlusSigns {
+		t.Errorf("requires %v", got)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/stall"
 	"innkeeper/cmd/node/config"
+	"innkeeper/cmd/node/internal/findings"
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/transport/limits/resources"
 	"innkeeper/transport/telemetry/tracing"
@@ -25,7 +26,8 @@ type Env struct {
 
 	Config   *config.Config    // as of the start of the process
 	Live     *liveconfig.Store // the configuration in effect
-	AppFiles func() []string   // see node.Options; may be nil
+	Findings *findings.Set
+	AppFiles func() []string // see node.Options; may be nil
 
 	ReadApps func() ([]config.App, error) // see node.Options; may be nil
 

@@ -36,7 +36,11 @@ const (
 )
 
 // Health asks all nodes, and returns the health of the cluster.
-func (m *Monitor) Health(ctx context.Context) admin.Health { return m.Overview.Assess(ctx).Health }
+func (m *Monitor) Health(ctx context.Context) admin.Health {
+	s := m.Overview.Assess(ctx)
+	s.Health.Findings = diagnosis.Findings(s.Members)
+	return s.Health
+}
 
 func (m *Monitor) diagnose(s *admin.Summary, rules []dispatch.RuleStatus) admin.Health {
 	return diagnosis.Assess(m.facts(*s, rules), problemsPerKind)

@@ -70,6 +70,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
 		HasEvents:       func(node string) bool { return !cluster.IsGateway(node) },
 		Short:           m.shortages,
+		Findings:        env.Findings.List,
 		Conditions:      m.conditions, Diagnose: m.diagnose,
 	})
 	view.Serve(protocol.KindFigures, func(_ context.Context, request []byte) ([]byte, error) { return m.Overview.Figures(request) })

@@ -53,6 +53,7 @@ func (s *Server) RebuildAdmin() {
 	// headers never does.
 	h := dashboard.Welcome(dashboardPath, s.env.Resources.OperatorBodies(http.HandlerFunc(serve), control.Fail))
 	h = s.proxies.Handler(control.Limit(s.perAddress.Operators(access, h)))
+	h = s.proxies.FromHeader(s.env.Config.Node.ClientAddressHeader, h)
 	if mutualTLS {
 		h = s.cfg.Certs.RequireClientCertificate(h)
 	}
@@ -161,7 +162,13 @@ func (s *Server) clusterRoutes() []control.Route {
 		},
 		Connections: &admin.Connections{Node: s.env.NodeID, List: cfg.Gateway.ConnectionsOf, AddChannels: cfg.Gateway.AddChannels, End: cfg.Gateway.EndConnection},
 		Cluster:     func() any { return s.status(nil) },
-		Health:      func(ctx context.Context) any { return s.status(new(cfg.Monitor.Health(ctx))) },
+		Health: func(r *http.Request) any {
+			health, access := cfg.Monitor.Health(r.Context()), s.access.Load()
+			if _, err := access.Check(r); err != nil && access.HasTokens() { // findings would show a stranger where to attack
+				health.Findings = nil
+			}
+			return s.status(&health)
+		},
 		Rules: func(ctx context.Context, q admin.RulesQuery) (any, string) {
 			rules := cfg.Monitor.Overview.Rules(ctx, q)
 			return struct {

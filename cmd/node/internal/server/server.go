@@ -86,10 +86,7 @@ type clientRoute struct {
 func New(env *component.Env, cfg Config) *Server {
 	unchanged := func(h http.Handler) http.Handler { return h }
 	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged}
-	var err error
-	if s.proxies, err = forwarded.ParseTrusted(env.Config.Node.TrustedProxies); err != nil {
-		env.Logger.Error("node.trusted_proxies is ignored", "err", err)
-	}
+	s.proxies = env.Config.Node.Proxies()
 	s.perAddress = peraddress.NewLimiter(peraddress.Config{
 		Trusted: s.proxies.Include, Health: health.ClientPath, Connects: cfg.Dialects.Connects, Wrong: s.wrongKey, Logger: env.Logger,
 		PerSecond: func() (connections, requests int) {
@@ -185,6 +182,7 @@ func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
 	secureClients := func(l net.Listener) net.Listener { return tlsCerts.ClientListener(s.proxies.Listener(l)) }
 	admitted := guard.Sockets(arrivals.Listener{Listener: l.Client, Brake: s.cfg.Brake}, onlyIf(tlsCerts.ClientTLS(), secureClients))
 	clients := handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)
+	clients = s.noticeProxies(s.proxies.FromHeader(s.env.Config.Node.ClientAddressHeader, clients))
 	tasks = append(tasks, s.backendTask(secureClients(admitted), gate.handler(clients)))
 	if l.Admin != nil {
 		admitted := guard.Operators(l.Admin, onlyIf(tlsCerts.AdminTLS(), tlsCerts.AdminListener))

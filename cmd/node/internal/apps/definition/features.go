@@ -3,6 +3,7 @@ package definition
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/channel"
@@ -56,6 +57,7 @@ func (a *App) Features() (list []Use) {
 		object = Object{KindDialect, "pusher"}
 		addSettings("pusher", p)
 		add(p.NeedsLevel4(), protocol.NewPusher, RaiseLevel, "")
+		add(strings.Contains(p.Key+p.AppID, "+"), protocol.PusherPlusSigns, RefuseAndRaise, "key")
 	}
 	for i, k := range a.Keys {
 		object = Object{KindKey, k.ID}

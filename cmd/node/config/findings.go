@@ -1,0 +1,222 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"innkeeper/cluster/secure"
+	"innkeeper/cmd/node/internal/netaddr"
+	"innkeeper/transport/auth"
+	"innkeeper/transport/centrifugo/settings"
+)
+
+// A finding is a Problem that does not prevent the start. Loading returns them as its warnings, and config init, config check, the log
+// and the status all show that list. The checks in this file are about the deployment as a whole; those of single values are beside
+// their validation. The text of a finding must never contain a secret, or say more about one than that it is weak.
+
+// The kinds of findings. Their names are part of the admin API.
+const (
+	KindOpenCluster     = "open_cluster"
+	KindOpenAdmin       = "open_admin"
+	KindWeakSecret      = "weak_secret"
+	KindSecretFlag      = "secret_flag"
+	KindIgnoredVariable = "ignored_variable"
+	KindUnmatchedOrigin = "unmatched_origin"
+	KindClientAddress   = "client_address"
+	KindDataDir         = "data_dir"
+)
+
+// OpenCluster is what it means to have no cluster.secrets.
+const OpenCluster = "anyone who can reach the cluster or gossip address of a node can join the cluster and read every key; set cluster.secrets"
+
+// Findings checks a configuration that was put together by code. Loading runs the same checks, and also those of the sources.
+func (cfg Config) Findings() []Problem {
+	c := checker{problems: &problems{}, cfg: &cfg}
+	c.deployment()
+	return c.odd
+}
+
+func (ps *problems) find(kind, key, format string, args ...any) {
+	ps.warn(key, format, args...)
+	ps.odd[len(ps.odd)-1].Kind = kind
+}
+
+// deployment needs a valid configuration.
+func (c checker) deployment() {
+	c.openCluster()
+	c.openAdmin()
+	c.proxies()
+	n := &c.cfg.Node
+	proxied := len(n.Proxies()) > 0
+	if proxied || exposed(n.Listen, n.Centrifugo.APIListen, n.Centrifugo.GRPCListen) || exposed(n.ExtraListen...) {
+		for i := range c.cfg.Apps {
+			c.appSecrets(fmt.Sprintf("apps[%d]", i), &c.cfg.Apps[i])
+		}
+	}
+}
+
+// exposed reports whether other machines can reach one of the listeners. An empty address is none.
+func exposed(addrs ...string) bool {
+	return slices.ContainsFunc(addrs, func(addr string) bool { return addr != "" && !netaddr.Loopback(addr) })
+}
+
+func (c checker) openCluster() {
+	n, secrets := &c.cfg.Node, c.cfg.Cluster.Secrets
+	gossips := !n.IsGateway() && exposed(n.GossipListen)
+	if !gossips && !exposed(n.ClusterListen) {
+		return
+	}
+	if len(secrets) == 0 {
+		c.find(KindOpenCluster, "cluster.secrets", "the cluster has no secret: %s", OpenCluster)
+	}
+	for i, secret := range secrets {
+		if secret == secure.Plaintext {
+			c.find(KindOpenCluster, "cluster.secrets", "nodes without a secret can join the cluster; remove %s from cluster.secrets when all nodes have the secret", secret)
+		} else {
+			c.strong(fmt.Sprintf("cluster.secrets[%d]", i), secret)
+		}
+	}
+}
+
+func (a *Admin) hasTokens() bool { return len(a.Tokens)+len(a.Access) > 0 }
+
+func (c checker) openAdmin() {
+	n, a := &c.cfg.Node, &c.cfg.Admin
+	if !exposed(n.AdminListen) || n.AdminTLS.ClientCAFile != "" {
+		return
+	}
+	const open = "the admin address is open: anyone who can reach %s can read channels, client addresses and rules"
+	switch {
+	case a.Anonymous != "viewer" && a.Anonymous != "":
+	case a.hasTokens():
+		c.find(KindOpenAdmin, "admin.anonymous", open+"; set it to metrics or none", "node.admin_listen")
+	default:
+		c.find(KindOpenAdmin, "admin.tokens", open+", download backups with all keys, and stop nodes; set admin.tokens or %sADMIN_TOKENS, "+
+			"and set admin.anonymous to metrics or none", "node.admin_listen", EnvPrefix)
+	}
+	for i, token := range a.Tokens {
+		c.strong(fmt.Sprintf("admin.tokens[%d]", i), token)
+	}
+	for i, access := range a.Access {
+		c.strong(fmt.Sprintf("admin.access[%d].token", i), access.Token)
+	}
+}
+
+func (c checker) proxies() {
+	if slices.ContainsFunc(c.cfg.Node.Proxies(), func(p netip.Prefix) bool { return p.Bits() == 0 }) {
+		c.find(KindClientAddress, "node.trusted_proxies", "includes every address, so clients can forge theirs, and no limit on addresses or wrong secrets applies; "+
+			"list only your proxies")
+	}
+}
+
+func (c checker) appSecrets(at string, app *App) {
+	for i, key := range app.Keys {
+		_, secret, _ := strings.Cut(key.Key, ":")
+		c.strong(fmt.Sprintf("%s.keys[%d].key", at, i), secret)
+	}
+	for i := range app.Rules {
+		for j, secret := range app.Rules[i].Target.Secrets {
+			c.strong(fmt.Sprintf("%s.rules[%d].target.secrets[%d]", at, i, j), secret)
+		}
+	}
+	if p := app.Pusher; p != nil {
+		c.strong(at+".pusher.secret", p.Secret)
+		c.strong(at+".pusher.previous_secret", p.PreviousSecret)
+	}
+	if app.Centrifugo == nil {
+		return
+	}
+	s, _ := settings.Parse(app.Centrifugo)
+	secrets := map[string]string{
+		"client.token.hmac_secret_key": s.Client.Token.HMACSecretKey, "client.token.hmac_previous_secret_key": s.Client.Token.HMACPreviousSecretKey,
+		"client.subscription_token.hmac_secret_key":          s.Client.SubscriptionToken.HMACSecretKey,
+		"client.subscription_token.hmac_previous_secret_key": s.Client.SubscriptionToken.HMACPreviousSecretKey,
+		"http_api.key": s.HTTPAPI.Key, "http_api.previous_key": s.HTTPAPI.PreviousKey, "grpc_api.key": s.GRPCAPI.Key, "grpc_api.previous_key": s.GRPCAPI.PreviousKey,
+	}
+	for _, key := range slices.Sorted(maps.Keys(secrets)) {
+		c.strong(at+".centrifugo."+key, secrets[key])
+	}
+}
+
+// strong reports a secret that is set and can be guessed.
+func (c checker) strong(key, secret string) {
+	if secret != "" && auth.Guessable(secret) {
+		c.find(KindWeakSecret, key, "is short or looks like a placeholder, and other machines can reach this node; "+
+			"use at least %d random characters, such as the output of: innkeeper secret", auth.UnguessableLength)
+	}
+}
+
+// sources checks the variables and flags. known has the names of the variables that have a meaning.
+func (c checker) sources(environ []string, flags map[string]string, known []string) {
+	for _, s := range Settings() {
+		known = append(known, s.Env, s.Env+FileSuffix)
+	}
+	c.odd = append(c.odd, FlagFindings(flags)...)
+	for _, entry := range slices.Sorted(slices.Values(environ)) {
+		name, value, _ := strings.Cut(entry, "=")
+		if value == "" || slices.Contains(known, name) {
+			continue
+		}
+		suffix, isToken := strings.CutPrefix(name, TokenEnv)
+		if isToken && !c.cfg.Admin.hasTokens() {
+			c.find(KindIgnoredVariable, name, "is read only by commands, so this node has no admin token; to require one, set %sS%s", TokenEnv, suffix)
+		}
+		if meant := misspelledPrefix(name, known); meant != "" {
+			c.find(KindIgnoredVariable, name, "is ignored; did you mean %s?", meant)
+		}
+	}
+	if c.cfg.Tracing.On() {
+		collector, _ := c.cfg.Tracing.Resolve(func(name string) string {
+			value, _ := lookup(environ, name)
+			return value
+		})
+		for _, why := range collector.Ignored {
+			name, text, _ := strings.Cut(why, ": ")
+			c.find(KindIgnoredVariable, name, "is ignored: %s", text)
+		}
+	}
+}
+
+// FlagFindings reports the secrets among flags, which are as in Load.
+func FlagFindings(flags map[string]string) []Problem {
+	var ps problems
+	for _, s := range Settings() {
+		if _, given := flags[s.Path]; given && s.Secret() {
+			ps.find(KindSecretFlag, s.Path, "a secret is given as a flag, which other users of this machine can see; instead of --%s, name a file in %s", s.Path, s.Env+FileSuffix)
+		}
+	}
+	return ps.odd
+}
+
+// misspelledPrefix returns the known variable that name resembles, or "". Unknown names with the right prefix are errors instead.
+func misspelledPrefix(name string, known []string) string {
+	const typos = 2
+	upper := strings.ToUpper(strings.TrimSpace(name))
+	first, _, _ := strings.Cut(upper, "_")
+	if strings.HasPrefix(name, EnvPrefix) || distance(first+"_", EnvPrefix) > typos {
+		return ""
+	}
+	if meant := nearest(upper, known); distance(upper, meant) <= typos {
+		return meant
+	}
+	return ""
+}
+
+var (
+	// originForm matches what browsers send as Origin, and patterns whose wildcard stands for the scheme.
+	originForm = regexp.MustCompile(`^([^/\s]+://[^/\s]+|\*[^/\s]*|null|file://)$`)
+	// defaultPort matches the ports that browsers leave out.
+	defaultPort = regexp.MustCompile(`^(https://.*:443|http://.*:80)$`)
+)
+
+// CheckOrigin returns why an allowed origin of Centrifugo's protocol matches no page, or "".
+func CheckOrigin(origin string) string {
+	if originForm.MatchString(origin) && !defaultPort.MatchString(origin) {
+		return ""
+	}
+	return "matches no page; write the scheme and the host without a default port, a path or a final slash, such as https://example.com"
+}

@@ -1,0 +1,94 @@
+// Package findings keeps the findings of one node for the status: those of its configuration, and those that only requests reveal.
+package findings
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"innkeeper/cmd/node/config"
+	"innkeeper/transport/admin"
+)
+
+const (
+	// listed limits the findings of the configuration that a node reports to the others.
+	listed = 50
+	// proxyShown is how long an untrusted proxy is reported after its last request, which is recorded to within proxyRenewed.
+	proxyShown, proxyRenewed = time.Hour, time.Minute
+)
+
+// Log writes findings to the log.
+func Log(log *slog.Logger, list ...config.Problem) {
+	for _, p := range list {
+		attributes := []any{"setting", p.Key, "reason", p.Text}
+		if p.From != "" {
+			attributes = append(attributes, "from", p.From)
+		}
+		log.Warn("check this setting", attributes...)
+	}
+}
+
+// Set is safe for concurrent use.
+type Set struct {
+	Logger *slog.Logger
+	// Configured returns the findings of the latest configuration.
+	Configured func() []config.Problem
+
+	proxy atomic.Pointer[sighting]
+}
+
+type sighting struct {
+	at      time.Time
+	finding config.Problem
+}
+
+func (s *sighting) within(d time.Duration) bool { return s != nil && time.Since(s.at) < d }
+
+// UntrustedProxy records that a peer has sent a client's address in a header that the node ignores. Any client can do that, so the
+// finding leaves the decision to the operator.
+func (s *Set) UntrustedProxy(remote, header string) {
+	last := s.proxy.Load()
+	if last.within(proxyRenewed) {
+		return
+	}
+	peer, _, _ := net.SplitHostPort(remote)
+	next := &sighting{time.Now(), config.Problem{Kind: config.KindClientAddress, Key: "node.trusted_proxies", Text: fmt.Sprintf(
+		"does not include %s, whose header %s is therefore ignored; if that is your proxy, all its clients share one address and its limits, "+
+			"so add it, or on a hosting platform set node.client_address_header", peer, header)}}
+	recorded := s.proxy.CompareAndSwap(last, next)
+	if recorded && !last.within(proxyShown) {
+		Log(s.Logger, next.finding)
+	}
+}
+
+// List returns the findings for the status. Those with a kind come first, so that the limit does not hide them.
+func (s *Set) List() []admin.Finding {
+	problems := s.Configured()
+	if last := s.proxy.Load(); last.within(proxyShown) {
+		problems = slices.Concat([]config.Problem{last.finding}, problems)
+	}
+	var warnings, notes []admin.Finding
+	for _, p := range problems {
+		f := admin.Finding{Kind: cmp.Or(p.Kind, "setting"), Severity: admin.Info, Setting: p.Key, Text: p.Text}
+		if p.From != "" {
+			f.Setting += " (" + p.From + ")"
+		}
+		if p.Kind == "" {
+			notes = append(notes, f)
+			continue
+		}
+		f.Severity = admin.Warning
+		warnings = append(warnings, f)
+	}
+	list := append(warnings, notes...)
+	if len(list) > listed {
+		list = append(list[:listed], admin.Finding{
+			Kind: "more", Severity: admin.Info, Setting: "configuration", Text: fmt.Sprintf("has %d findings in total; the node's log lists all of them", len(list)),
+		})
+	}
+	return list
+}

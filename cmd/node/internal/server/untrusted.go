@@ -1,0 +1,16 @@
+package server
+
+import (
+	"net/http"
+	"strings"
+)
+
+// noticeProxies reports forwarding headers that the node ignores. It leaves out the paths of probes, which may send such headers on purpose.
+func (s *Server) noticeProxies(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if header := s.proxies.Ignored(r); header != "" && !strings.HasPrefix(r.URL.Path, "/innkeeper/") {
+			s.env.Findings.UntrustedProxy(r.RemoteAddr, header)
+		}
+		next.ServeHTTP(w, r)
+	})
+}
