@@ -20,7 +20,7 @@ func imageEnvironment(t *testing.T, more ...string) []string {
 
 func TestImageWithVariables(t *testing.T) {
 	t.Parallel()
-	soketi := []string{"SOKETI_DEFAULT_APP_KEY=key", "SOKETI_DEFAULT_APP_SECRET=soketi-secret"}
+	soketi := []string{"SOKETI_DEFAULT_APP_KEY=key", "SOKETI_DEFAULT_APP_SECRET=" + strongSecret}
 	for _, c := range []struct {
 		variables        []string
 		extra, apps, log string // log is empty if there must be no warning
@@ -39,7 +39,8 @@ func TestImageWithVariables(t *testing.T) {
 		{[]string{"SOKETI_DEBUG=1"}, "", "main", "INNKEEPER_SOKETI_CONFIG=env"},
 		{[]string{"SOKETI_DEBUG=1", "INNKEEPER_SOKETI_CONFIG=env"}, "0.0.0.0:6001", "main soketi", "publicly known"},
 		{[]string{"SOKETI_PORT=tcp://10.0.0.1:6001", "SOKETI_SERVICE_HOST=10.0.0.1", "SOKETI_PORT_6001_TCP_PORT=6001"}, "", "main", ""},
-		{[]string{"CENTRIFUGO_HTTP_API_KEY=key"}, "0.0.0.0:8000", "main centrifugo", ""},
+		{[]string{"CENTRIFUGO_HTTP_API_KEY=" + strongSecret}, "0.0.0.0:8000", "main centrifugo", ""},
+		{[]string{"CENTRIFUGO_HTTP_API_KEY=key"}, "0.0.0.0:8000", "main centrifugo", "http_api.key"},
 		{[]string{"CENTRIFUGO_HTTP_API_KEY=key", "INNKEEPER_NODE_AUTO_CONFIGURE=false"}, "", "main", "INNKEEPER_CENTRIFUGO_CONFIG=env"},
 		{[]string{"CENTRIFUGO_API_KEY=key", "CENTRIFUGO_PORT=http://centrifugo:8000"}, "", "main", "must be a whole number"},
 		{[]string{"CENTRIFUGO_HTTP_API_INSECURE=true"}, "", "main", "http_api.insecure would let anyone"},

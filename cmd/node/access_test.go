@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/transport/admin/audit"
 )
 

@@ -32,10 +32,18 @@ const definition = await read('scripts/image/main.go');
 const platforms = await read('docs/deploy/platforms.md');
 const replacing = (await read('docs/deploy/containers.md')).split('## Replace Centrifugo or soketi')[1];
 
-/** Returns the variables of a page's first dotenv block, with new secrets. @param {string} page @returns {Variables} */
-function variablesOf(page) {
+/** Returns the variables of a page's first dotenv block as printed. @param {string} page @returns {Variables} */
+function pasted(page) {
   const block = /```dotenv\n(.*?)```/s.exec(page)[1];
-  return Object.fromEntries([...block.matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value.replace('SECRET', randomBytes(24).toString('hex'))]));
+  return Object.fromEntries([...block.matchAll(/^(\w+)=(.*)$/gm)].map(([, name, value]) => [name, value]));
+}
+
+/** Returns those variables with the empty ones filled in. The key has a plus sign, as Coolify's can. @param {string} page @returns {Variables} */
+function variablesOf(page) {
+  const values = { APP_ID: 'shop', PUSHER_KEY: 'shop+key=', APP_KEY: 'shop-key', ORIGINS: 'https://example.com', HEADER: 'X-Real-IP', URL: 'https://example.com' };
+  const fill = (/** @type {string} */ name) => Object.entries(values).find(([suffix]) => name.endsWith(suffix))?.[1]
+    ?? (name.includes('WEBHOOK') ? 'whsec_' : '') + randomBytes(24).toString('hex');
+  return Object.fromEntries(Object.entries(pasted(page)).map(([name, value]) => [name, value || fill(name)]));
 }
 
 /** Prepares a volume. port stands for 8080, and spare is another free port. @param {Test} t */
@@ -140,6 +148,36 @@ test('variables alone serve three protocols on PORT, and a signed vacated arrive
     for (const event of events.filter(({ type }) => type === 'vacated')) vacated.add(event.channel);
   }
   assert.deepEqual([...vacated].sort(), ['chat:ably', 'chat:centrifuge', 'private:order']);
+});
+
+test('the variables as printed admit nobody', async (t) => {
+  const { port, deploy } = await container(t);
+  assert.doesNotMatch(await deploy(pasted(platforms)), /check this setting/);
+  for (const secret of ['', 'SECRET']) {
+    assert.equal((await fetch(`http://127.0.0.1:${port}/channels?key=main.root:${secret}`)).status, 401);
+    assert.equal((await fetch(`http://127.0.0.1:${port}/api/info`, { method: 'POST', headers: { 'X-API-Key': secret }, body: '{}' })).status, 401);
+    await assert.rejects(within(patience, 'the refusal', new Promise((resolve, reject) => {
+      const signed = [{ alg: 'HS256' }, { sub: 'ann' }].map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+      const token = `${signed}.${createHmac('sha256', secret).update(signed).digest('base64url')}`;
+      const client = new Centrifuge(`ws://127.0.0.1:${port}/connection/websocket`, { websocket: WebSocket, token });
+      t.after(() => client.disconnect());
+      client.on('connected', resolve).on('error', () => reject(new Error('refused'))).on('disconnected', () => reject(new Error('refused'))).connect();
+    })), /refused/);
+  }
+});
+
+test('the dashboard and backups need the token, also if it was forgotten', async (t) => {
+  const { dir, port, deploy } = await container(t), recipe = platforms.split('## Open the dashboard')[1], admin = `127.0.0.1:${port + 1}`;
+  const variables = variablesOf(recipe), token = variables.INNKEEPER_ADMIN_TOKENS;
+  const statusOf = async (path, headers = {}) => (await fetch(`http://${admin}${path}`, { headers: { 'X-Forwarded-For': '203.0.113.5', ...headers } })).status;
+  for (const [env, refusal] of [[pasted(recipe), 403], [variables, 401]]) {
+    await deploy({ ...env, INNKEEPER_NODE_ADMIN_LISTEN: admin });
+    for (const path of ['/backup', '/channels', '/metrics', '/v1/apps']) assert.equal(await statusOf(path), refusal, path);
+  }
+  assert.equal(await statusOf('/channels', { Authorization: `Bearer ${token}` }), 200);
+  await writeFile(join(dir, 'admin.secret'), token);
+  const commands = /```sh\n(.*?)```/s.exec(recipe)[1].replace('https://admin.example.com', admin);
+  await promisify(execFile)('bash', ['-ec', `innkeeper() { "$0" "$@"; }\n${commands}\ninnkeeper restore innkeeper.backup --dry-run`, binary], { cwd: dir });
 });
 
 test("soketi's variables work, also after a restart", async (t) => {

@@ -44,6 +44,7 @@ node:
   listen: 127.0.0.1:8081
   extra_listen: ["127.0.0.1:6001"]
   auto_configure: true
+  client_address_header: X-Real-IP
   tls: {acme: {domains: [a.example, b.example], email: admin@a.example, ca: "https://ca.example/directory"}}
   admin_listen: 127.0.0.1:8091
   cluster_listen: 127.0.0.1:7901
@@ -91,7 +92,7 @@ log: {level: debug, format: json}
 	want := Config{
 		Node: Node{
 			TLS:         ListenTLS{ACME: ACME{Domains: []string{"a.example", "b.example"}, Email: "admin@a.example", CA: "https://ca.example/directory"}},
-			ExtraListen: []string{"127.0.0.1:6001"}, AutoConfigure: true,
+			ExtraListen: []string{"127.0.0.1:6001"}, AutoConfigure: true, ClientAddressHeader: "X-Real-IP",
 			Role: "core", DataDir: "./data/n1", Listen: "127.0.0.1:8081", AdminListen: "127.0.0.1:8091", ClusterListen: "127.0.0.1:7901",
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
