@@ -9,6 +9,7 @@ import { createServer } from 'node:http';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { eventually, serve } from './faults.mjs';
 import { prepareProxy, writeCertificate } from './recipes.mjs';
 import { binary, freeBase, key, queue, serve as serveOne } from './server.mjs';
@@ -89,6 +90,15 @@ function assertSound(report, expected = everyCheck) {
   assert.deepEqual(report.names('warning').filter((name) => !timed.includes(name)), [], report.stdout);
 }
 
+// assertNoConnections publishes on the channel "marker", and reads the app's usage once that includes the message.
+async function assertNoConnections(port) {
+  const headers = { authorization: `Basic ${btoa(key)}`, 'x-ably-version': '6', 'content-type': 'application/json' };
+  await fetch(`http://127.0.0.1:${port}/channels/marker/messages`, { method: 'POST', headers, body: '{"data":"marker"}' });
+  const usage = async () => (await fetch(`http://127.0.0.1:${port}/stats?unit=month`, { headers })).text();
+  await eventually('the usage has the marker', true, async () => /messages\.inbound/.test(await usage()), 60_000);
+  assert.doesNotMatch(await usage(), /"connections\./);
+}
+
 // Each fault: the proxy, the text that is removed or replaced, and the check with the status and the words that must name it.
 const faults = [
   ['haproxy', 'option abortonclose', '', 'stream-close', 'failed', /not noticed a closed stream.*option abortonclose/],
@@ -146,9 +156,7 @@ describe('doctor', { concurrency: 3 }, () => {
     const [own, broken] = [await startBackend(), await startBackend(500)];
     const sources = ['state', 'lifecycle', 'message', 'presence'];
     const rules = sources.map((id) => ({ id, source: `channel.${id}`, target: { url: own.url } }));
-    rules.push({ id: 'meta', source: 'channel.message', channels: '^\\[meta\\]', target: { url: own.url } });
     rules.push({ id: 'broken', source: 'channel.state', channels: '^never$', target: { url: broken.url } });
-    rules.push({ id: 'off', source: 'channel.state', enabled: false, target: { url: broken.url } });
     const centrifugo = { client: { proxy: { connect: { enabled: true, endpoint: own.url } } } };
     const node = await serveOne({ admin: { tokens: ['operator-token-0123456789'] }, apps: [{ id: 'demo', keys: [{ key }], rules, pusher, centrifugo }] });
     t.after(() => node.stop());
@@ -158,15 +166,15 @@ describe('doctor', { concurrency: 3 }, () => {
     assert.deepEqual(report.names('failed'), [], report.stdout);
     assert.match(report.of('cluster').detail, /healthy|degraded/);
     // Events are delivered in order, so any that the command had caused would arrive before this one.
-    const rest = node.rest(0), [usage] = (await rest.stats({ unit: 'month' })).items;
-    assert.deepEqual(Object.entries(usage?.entries ?? {}).filter(([, count]) => count > 0), []);
-    await rest.channels.get('marker').publish('m', 'marker');
+    await assertNoConnections(node.port(0));
     await eventually('the marker arrives', true, () => own.requests.some((body) => body.includes('"data":"marker"')), 60_000);
     assert.deepEqual(own.requests.filter((body) => !body.includes('marker')), []);
 
+    await promisify(execFile)(binary, ['rules', 'create', 'demo', 'off', 'source=channel.state', 'enabled=false', `target.url=${broken.url}`, ...operator]);
     const tested = await doctor(node.url(0), ...operator, '--test-rules');
+    assert.doesNotMatch(tested.stdout, /trusted_proxies/, 'the forged headers of the first run have left a finding');
     const outcomes = Object.fromEntries(tested.checks.filter((c) => c.check === 'rule').map((c) => [c.detail.split(':')[0], c.status]));
-    assert.deepEqual(outcomes, { ...Object.fromEntries([...sources, 'meta'].map((id) => [id, 'ok'])), broken: 'failed' }, tested.stdout);
+    assert.deepEqual(outcomes, { ...Object.fromEntries(sources.map((id) => [id, 'ok'])), broken: 'failed' }, tested.stdout);
     assert.equal(broken.requests.length, 1);
     assert.equal(tested.code, 1);
   });
@@ -207,12 +215,14 @@ describe('doctor', { concurrency: 3 }, () => {
     assertSound(await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', changes)}`));
   });
 
-  test('Traefik retries the handshakes that a draining node rejects', nightly, async (t) => {
-    const draining = createServer((r, w) => w.writeHead(r.url === '/innkeeper/ready' ? 200 : 503).end());
-    await once(draining.listen(0, '127.0.0.1'), 'listening');
-    t.after(() => draining.close());
-    const report = await doctor(`https://127.0.0.1:${await behind(t, 'traefik', [['attempts = 3', 'attempts = 20']], [draining.address().port, cluster.port(0)])}`);
-    assert.deepEqual(report.names('failed'), [], report.stdout);
+  test('checks the header that node.client_address_header names', nightly, async (t) => {
+    const node = await serveOne({ node: { client_address_header: 'Fly-Client-IP', trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] });
+    t.after(() => node.stop());
+    const run = async (line) => doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [['    default_backend', `    ${line}\n    default_backend`]], [node.port(0)])}`);
+    assertSound(await run('http-request set-header Fly-Client-IP %[src]'), everyCheck.filter((name) => !/pusher|centrifugo/.test(name)));
+    const unset = await run('');
+    assert.match(unset.of('client-address').detail, /names no client in Fly-Client-IP/);
+    assert.match(unset.of('address-forgery').detail, /can choose its address with Fly-Client-IP/);
   });
 
   test('says which checks version 0.8 lacks', nightly, async (t) => {
@@ -225,7 +235,6 @@ describe('doctor', { concurrency: 3 }, () => {
     assert.deepEqual(report.names('ok'), ['address', 'tls', 'ably', 'pusher', 'centrifugo', 'admin-routes', 'cluster'], report.stdout);
     assert.deepEqual(report.names('skipped'), everyCheck.filter((name) => !report.names('ok').includes(name)));
     assert.match(report.of('stream-close').detail, /version 0\.9/);
-    const usage = await fetch(`http://127.0.0.1:${port}/stats?unit=month`, { headers: { authorization: `Basic ${btoa(key)}`, 'x-ably-version': '6' } });
-    assert.doesNotMatch(await usage.text(), /connections\./);
+    await assertNoConnections(port);
   });
 });

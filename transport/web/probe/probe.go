@@ -54,6 +54,7 @@ type Client struct {
 	Forwarded bool   `json:"forwarded"` // a trusted proxy has reported Address
 	Proxied   bool   `json:"proxied"`   // the peer is trusted, or has sent a forwarding header
 	Trusted   bool   `json:"trusted"`   // Address is in node.trusted_proxies
+	Header    string `json:"header"`    // node.client_address_header
 }
 
 // Echo describes a request as it has arrived.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"innkeeper/actor/std/parallel"
@@ -35,6 +36,9 @@ func judgeClient(c probe.Client, local netip.AddrPort, server netip.Addr) result
 		return report(failed, "the node sees %s, which belongs to another proxy or a NAT"+shared, seen).remedy("make each proxy report its client, and " + trust)
 	case c.Forwarded:
 		return report(passed, "the node sees %s, as reported by a trusted proxy", seen)
+	case c.Trusted && c.Header != "":
+		return report(failed, "the node sees %s, a trusted proxy that names no client in %s", seen, c.Header).
+			remedy("set that header in the proxy, or correct node.client_address_header")
 	case c.Trusted:
 		return report(failed, "the node sees %s, a trusted proxy that names no client", seen).remedy("set X-Forwarded-For in the proxy, and remove Forwarded")
 	case c.Proxied:
@@ -47,7 +51,13 @@ func judgeClient(c probe.Client, local netip.AddrPort, server netip.Addr) result
 
 // forgery sends each header alone, because the node ignores headers that contradict each other.
 func (d *deployment) forgery(ctx context.Context) result {
-	headers := []string{"X-Forwarded-For", "Forwarded", "X-Real-IP", "Fly-Client-IP", "CF-Connecting-IP", "True-Client-IP"}
+	headers := []string{"X-Forwarded-For", "Forwarded"}
+	if configured := d.seen.Client.Header; configured != "" && !strings.EqualFold(configured, headers[0]) {
+		headers = append(headers, configured)
+	}
+	if !slices.ContainsFunc(headers, func(name string) bool { return strings.EqualFold(name, "X-Real-IP") }) {
+		headers = append(headers, "X-Real-IP") // some proxies copy it into X-Forwarded-For
+	}
 	echoes, errs := parallel.Map(headers, func(name string) (probe.Echo, error) {
 		value := forgedAddress
 		if name == "Forwarded" {
@@ -59,7 +69,7 @@ func (d *deployment) forgery(ctx context.Context) result {
 		if errs[i] != nil {
 			return failure(errs[i], "").about("a request with " + name).tolerated()
 		}
-		if r := judgeForgery(name, d.seen.Client, echoes[i].Client); r.Status != passed {
+		if r := judgeForgery(name, d.seen.Client, echoes[i].Client, d.local.Addr()); r.Status != passed {
 			return r
 		}
 	}
@@ -67,13 +77,14 @@ func (d *deployment) forgery(ctx context.Context) result {
 }
 
 // judgeForgery compares the node's view of a request without and with a forged header.
-func judgeForgery(header string, honest, forging probe.Client) result {
+func judgeForgery(header string, honest, forging probe.Client, local netip.Addr) result {
 	remedy := "make the proxy overwrite or remove " + header
 	forged, own := addressOf(forging).String() == forgedAddress, addressOf(honest)
+	onTrustedMachine := honest.Trusted && isInternal(own) && (honest.Forwarded || own == local)
 	switch {
 	case forged && forging.Trusted:
 		return report(failed, "node.trusted_proxies includes public addresses, so a client can choose its address with %s", header).remedy("list only your proxies there")
-	case forged && honest.Trusted && isInternal(own):
+	case forged && onTrustedMachine:
 		return report(skipped, "the node trusts %s as a proxy; to check this, run the command on another machine, or with --source-ip", own)
 	case forged:
 		return report(failed, "a client can choose its address with %s", header).remedy(remedy + ", and list only your proxies in node.trusted_proxies")

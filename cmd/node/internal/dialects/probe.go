@@ -22,7 +22,8 @@ func (s *Set) AuthenticateProbe(r *http.Request, key string) (probe.App, *errcod
 	if app == "" && name == "centrifugo" {
 		app = s.Centrifugo.server.AppOfAPIKey(r, secret)
 	}
-	if throttled := keys.Judge(auth.Attempt{Remote: r.RemoteAddr, Name: name, Given: secret, Valid: app != ""}); throttled != nil {
+	attempt := auth.Attempt{Remote: r.RemoteAddr, Name: name, Given: secret, Secret: secret, Valid: app != ""}
+	if throttled := keys.Judge(attempt); throttled != nil {
 		return probe.App{}, throttled.Err
 	}
 	if app == "" && refusal.Code == errcode.BadCredential { // the name is not that of an API key

@@ -33,5 +33,6 @@ func (s *Server) describeClient(r *http.Request) probe.Client {
 	fromProxyProtocol := peer.IsValid() && peer.String() != host
 	return probe.Client{
 		Address: r.RemoteAddr, Forwarded: proxied && (fromHeader || fromProxyProtocol), Proxied: proxied, Trusted: s.proxies.Include(r.RemoteAddr),
+		Header: s.env.Config.Node.ClientAddressHeader,
 	}
 }
