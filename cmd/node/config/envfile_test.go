@@ -14,13 +14,13 @@ func TestVariablesOfEnvFiles(t *testing.T) {
 	token := secretFile(t, "a-secret-that-is-long-enough-for-a-cluster")
 	cfg, warnings, err := LoadWarned(path, []string{
 		"INNKEEPER_NODE_DATA_DIR=data/node\r", `INNKEEPER_NODE_LISTEN="127.0.0.1:81"`, "INNKEEPER_LOG_LEVEL='debug'\r", "INNKEEPER_CLUSTER_PARTITIONS=\"64\"\r",
-		`INNKEEPER_NODE_TRUSTED_PROXIES="10.0.0.1,10.0.0.2"`, `INNKEEPER_CLUSTER_SECRETS_FILE="` + token + `"`, "SECRET=\"geheim\"\r",
+		`INNKEEPER_NODE_TRUSTED_PROXIES="10.0.0.1,10.0.0.2"`, `INNKEEPER_CLUSTER_SECRETS_FILE="` + token + `"`, "SECRET=\"geheim-7ad3773142a6692b25b8\"\r",
 	}, nil)
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
 	got := []any{cfg.Node.DataDir, cfg.Node.Listen, cfg.Log.Level, cfg.Cluster.Partitions, cfg.Node.TrustedProxies, len(cfg.Cluster.Secrets), cfg.Apps[0].Keys[0].Key}
-	want := []any{"data/node", "127.0.0.1:81", "debug", 64, []string{"10.0.0.1", "10.0.0.2"}, 1, "demo.root:geheim"}
+	want := []any{"data/node", "127.0.0.1:81", "debug", 64, []string{"10.0.0.1", "10.0.0.2"}, 1, "demo.root:geheim-7ad3773142a6692b25b8"}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

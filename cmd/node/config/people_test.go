@@ -174,7 +174,7 @@ func TestAddressesForOtherHosts(t *testing.T) {
 		"join: ['127.0.0.1:7911', 'localhost:7912', '[::1]:7913']":                                                        "",
 		"join: ['10.0.0.1:7910'], gossip_listen: '10.0.0.1:7910'":                                                         "",
 	} {
-		_, warnings, err := LoadWarned(write(t, "node: {"+node+"}"+app), nil, nil)
+		_, warnings, err := LoadWarned(write(t, "node: {"+node+"}"+app), []string{"INNKEEPER_CLUSTER_SECRETS=7ad3773142a6692b25b8c01e94f5d6a7"}, nil)
 		if err != nil || len(warnings) > 1 || len(warnings) == 0 != (want == "") || len(warnings) == 1 && !strings.HasPrefix(warnings[0].String(), want) {
 			t.Errorf("%s: got %v, %v, want %q", node, warnings, err, want)
 		}
