@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -245,10 +246,15 @@ func TestWorkersWithAnAdminToken(t *testing.T) {
 var (
 	// secretSetting matches a setting, variable or flag that gives a node a secret, with the value or the first item of its list.
 	secretSetting = regexp.MustCompile(`(?:\b(?:\w*secrets?|\w*secret_key|tokens?|password|cluster-secret[\w-]*): +\[?|_api: \{key: |key: "[\w-]+\.[\w-]+:|` +
-		`\b(?:INNKEEPER_(?:APP_\w*(?:SECRET|API_KEY)|ADMIN_TOKENS|CLUSTER_SECRETS)|(?:SOKETI|CENTRIFUGO)_\w*(?:SECRET|SECRET_KEY|API_KEY))=|--from-literal=[\w-]+=)([^\s,]*)`)
+		`\b(?:INNKEEPER_(?:APP_\w*(?:SECRET|API_KEY)|ADMIN_TOKENS|CLUSTER_SECRETS)|(?:SOKETI|CENTRIFUGO)_\w*(?:SECRET|SECRET_KEY|API_KEY))=|--from-literal=[\w-]+=)([^\s,{]*)`)
 	// noLiteral matches a value that is empty, generated, read from elsewhere or unusable.
-	noLiteral = regexp.MustCompile(`^"?(whsec_)?($|\$|\{|…)`)
+	noLiteral = regexp.MustCompile(`^"?(whsec_)?($|\$|…)`)
 )
+
+// remainingPlaceholders are still in the manual. Do not add to them.
+var remainingPlaceholders = map[string][]string{
+	"docs/deploy/kubernetes.md": {"--from-literal=backend=a-long-secret", "cluster-secret-2: a-new-secret-from-innkeeper-secret-0}"},
+}
 
 func knownSecrets(block string) (found []string) {
 	for _, m := range secretSetting.FindAllStringSubmatch(block, -1) {
@@ -271,15 +277,19 @@ func TestManualHasNoKnownSecret(t *testing.T) {
 	}
 	pages := manualPages(t)
 	pages["docs/innkeeper.yaml"] = "```yaml\n" + read(t, "../../docs/innkeeper.yaml") + "```"
-	comment := regexp.MustCompile(`(?m)^ *# [A-Z].*$`)
+	comment := regexp.MustCompile(`(?m)^ *# [A-Z].*$|\} +# .*$`)
 	for path, page := range pages {
 		blocks := inlineCode.FindAllString(fencedBlock.ReplaceAllString(page, ""), -1)
 		for _, language := range []string{"yaml", "dotenv", "sh", "ini", "toml", "json", ""} {
 			blocks = append(blocks, fencedBlocks(page, language)...)
 		}
 		for _, block := range blocks {
-			isProse := strings.HasPrefix(block, "`") && !strings.Contains(block, "=")
-			if found := knownSecrets(comment.ReplaceAllString(strings.Trim(block, "`"), "")); len(found) > 0 && !isProse {
+			if strings.HasPrefix(block, "`") && !strings.Contains(block, "=") { // inline code that sets no variable
+				continue
+			}
+			found := knownSecrets(comment.ReplaceAllString(strings.Trim(block, "`"), ""))
+			found = slices.DeleteFunc(found, func(text string) bool { return slices.Contains(remainingPlaceholders[path], text) })
+			if len(found) > 0 {
 				t.Errorf("%s: %q", path, found)
 			}
 		}
