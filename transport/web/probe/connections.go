@@ -29,7 +29,7 @@ const (
 	maxRunBytes = 64
 )
 
-// Event is one message of a WebSocket or an event stream. The first is sent at once.
+// Event is one message of a WebSocket or an event stream. The first is sent immediately.
 type Event struct {
 	Node     string `json:"node"`
 	Ms       int64  `json:"ms"`                 // since the connection began

@@ -114,7 +114,7 @@ func (d *deployment) streamBuffering(ctx context.Context) result {
 	if median := delays[len(delays)/2] - delays[0]; median >= slowEvents {
 		return report(warning, "the events of a stream arrive in bursts, about %v late", median.Round(10*time.Millisecond)).remedy(bufferingRemedy)
 	}
-	return report(passed, "each event of a stream arrives at once")
+	return report(passed, "each event of a stream arrives immediately")
 }
 
 func (d *deployment) webSocketClose(ctx context.Context) result {
