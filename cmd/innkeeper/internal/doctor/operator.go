@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"innkeeper/actor/std/parallel"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
@@ -45,9 +46,10 @@ func (o *operator) checks(app string, testRules bool) []check {
 	return []check{o.status}
 }
 
-// adminFailure describes an error of package apiclient, which includes its remedy.
+// adminFailure describes an error of package apiclient, whose further lines give advice for other commands.
 func adminFailure(name string, err error) []result {
-	return []result{report(failed, "%v", err).remedy("check --admin and the admin token").of(name)}
+	problem, _, _ := strings.Cut(err.Error(), "\n")
+	return []result{report(failed, "%s", problem).remedy("check --admin and the admin token").of(name)}
 }
 
 var severities = map[admin.Severity]string{admin.Error: failed, admin.Warning: warning, admin.Info: info}
