@@ -114,5 +114,8 @@ test('the tutorial works from the first page to the killed node', async (t) => {
   await eventually('a degraded cluster', true, async () => /degraded/i.test(await type(status).end()), patience);
   assert.doesNotMatch(worker.output().slice(beforeKill), /vacated/);
 
+  // 8. A reader has no INNKEEPER_ADMIN, with which this test replaces the default port.
+  assert.match(await type(`unset INNKEEPER_ADMIN\n${block('innkeeper doctor')}`).end(), /\d+ passed, 0 failed/);
+
   assert.deepEqual(unused(), []);
 });
