@@ -159,7 +159,7 @@ func (s *schemaTour) filled(section reflect.Type) map[string]any {
 		case typ.Kind() == reflect.Bool:
 			value = true
 		case typ.Kind() != reflect.Struct:
-			example := regexp.MustCompile(`\$\{.*\}`).ReplaceAllString(field.Tag.Get("example"), "secret-for-"+key)
+			example := regexp.MustCompile(`\$\{[^}]*\}`).ReplaceAllString(field.Tag.Get("example"), "secret-for-"+key)
 			s.Must(yaml.Unmarshal([]byte(exampleURL.ReplaceAllString(example, schemaBackend)), &value))
 		case field.Type.Kind() == reflect.Slice:
 			value = []any{s.filled(typ)}

@@ -22,7 +22,7 @@ func TestStrangerCannotLockOutALongSecret(t *testing.T) {
 	secrets := map[string]string{"long": unguessable, "short": "7ad3773142a6"}
 	configure := func(c *config.Config) {
 		for name, secret := range secrets {
-			c.Apps[0].Keys = append(c.Apps[0].Keys, config.Key{Key: "demo." + name + ":" + secret})
+			c.Apps[0].Keys = append(c.Apps[0].Keys, config.Key{Key: "demo." + name + ":" + secret, Capability: map[string][]string{"*": {"*"}}})
 		}
 	}
 	nodetest.Run(t, nodetest.Options{Configure: configure}, func(c *nodetest.Cluster) {
