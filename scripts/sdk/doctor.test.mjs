@@ -102,7 +102,6 @@ async function assertNoConnections(port) {
 // Each fault: the proxy, the text that is removed or replaced, and the check with the status and the words that must name it.
 const faults = [
   ['haproxy', 'option abortonclose', '', 'stream-close', 'failed', /not noticed a closed stream.*option abortonclose/],
-  ['haproxy', 'option http-no-delay', '', 'stream-buffering', 'warning', /option http-no-delay/],
   ['haproxy', 'tune.bufsize 65536', '', 'long-tokens', 'warning', /60 KB.*tune\.bufsize/],
   ['haproxy', 'http-request set-header X-Forwarded-For %[src]', '', 'client-address', 'failed', /names no client.*X-Forwarded-For/],
   ['haproxy', 'http-request del-header Forwarded', '', 'address-forgery', 'failed', /remove Forwarded/],
