@@ -44,6 +44,7 @@ node:
   listen: 127.0.0.1:8081
   extra_listen: ["127.0.0.1:6001"]
   auto_configure: true
+  client_address_header: X-Real-IP
   tls: {acme: {domains: [a.example, b.example], email: admin@a.example, ca: "https://ca.example/directory"}}
   admin_listen: 127.0.0.1:8091
   cluster_listen: 127.0.0.1:7901
@@ -91,7 +92,7 @@ log: {level: debug, format: json}
 	want := Config{
 		Node: Node{
 			TLS:         ListenTLS{ACME: ACME{Domains: []string{"a.example", "b.example"}, Email: "admin@a.example", CA: "https://ca.example/directory"}},
-			ExtraListen: []string{"127.0.0.1:6001"}, AutoConfigure: true,
+			ExtraListen: []string{"127.0.0.1:6001"}, AutoConfigure: true, ClientAddressHeader: "X-Real-IP",
 			Role: "core", DataDir: "./data/n1", Listen: "127.0.0.1:8081", AdminListen: "127.0.0.1:8091", ClusterListen: "127.0.0.1:7901",
 			GossipListen: "127.0.0.1:7911", ClusterAdvertise: "n1:7901", GossipAdvertise: "n1:7911",
 			Join: []string{"127.0.0.1:7911", "127.0.0.1:7912"}, BootstrapExpect: 3, OrderedStart: true,
@@ -309,6 +310,7 @@ func TestRefused(t *testing.T) {
 		{"join without port", "node: {join: ['10.0.0.1']}" + app, []string{"node.join[0]", "host:port"}},
 		{"join with port 0", "node: {join: ['10.0.0.1:0']}" + app, []string{"node.join[0]", "names no port"}},
 		{"join twice", "node: {join: ['a:1', 'a:1']}" + app, []string{"node.join[1]", "twice"}},
+		{"a header with a colon", `node: {client_address_header: "X-Real-IP:"}` + app, []string{`node.client_address_header: "X-Real-IP:" is not the name of a header`}},
 		{"a proxy by name", "node: {trusted_proxies: [127.0.0.1, proxy.internal]}" + app, []string{`node.trusted_proxies[1]: "proxy.internal" is neither an IP address nor a range`}},
 		{"two listeners on one port", "node: {listen: '127.0.0.1:8180'}" + app, []string{"node.admin_listen", "is also node.listen"}},
 		{"wildcard not advertised", "node: {cluster_listen: '0.0.0.0:7900'}" + app, []string{"node.cluster_advertise", "0.0.0.0:7900"}},
