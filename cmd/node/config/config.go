@@ -43,7 +43,7 @@ type Node struct {
 	// For proxies that report clients in a header of their own.
 	ClientAddressHeader string `koanf:"client_address_header" help:"Header in which trusted proxies report the client's address, instead of X-Forwarded-For and Forwarded. If node.trusted_proxies is empty, all private addresses are then trusted." example:"Fly-Client-IP"`
 	// How a node stops.
-	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. With 0s, other nodes take them over after it exits."`
+	DrainTimeout time.Duration `koanf:"drain_timeout" help:"Maximum time that a stopping node spends handing over its partitions. Raising it also extends the wait for other nodes to copy messages that only this node has. With 0s, other nodes take over after it exits."`
 	DrainSpread  time.Duration `koanf:"drain_spread" help:"Period over which a stopping node disconnects its clients, at an even rate."`
 	// For clients that cannot answer pings.
 	StreamLifetime time.Duration `koanf:"stream_lifetime" help:"Close each event stream after about this time, so that only clients that are still there resume it. Set it behind a proxy. 0s means no limit."`
