@@ -2,13 +2,14 @@ package server
 
 import (
 	"net/http"
-	"strings"
+
+	"innkeeper/transport/web/probe"
 )
 
 // noticeProxies reports forwarding headers that the node ignores. It leaves out the probes of innkeeper doctor, which forge them on purpose.
 func (s *Server) noticeProxies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if header := s.proxies.Ignored(r); header != "" && !strings.Contains(r.URL.RawQuery, "innkeeper_probe=") {
+		if header := s.proxies.Ignored(r); header != "" && !probe.Asked(r) {
 			s.env.Findings.UntrustedProxy(r.RemoteAddr, header)
 		}
 		next.ServeHTTP(w, r)
