@@ -27,6 +27,7 @@ import (
 	"innkeeper/transport/web/arrivals"
 	"innkeeper/transport/web/forwarded"
 	"innkeeper/transport/web/handshake"
+	"innkeeper/transport/web/probe"
 )
 
 // Listeners are the sockets that a Server serves. Only Client is required.
@@ -73,6 +74,7 @@ type Server struct {
 	elsewhere    http.HandlerFunc // nil on a core node
 
 	clients http.Handler
+	probes  *probe.Handler
 	admin   atomic.Pointer[http.Handler]
 	access  atomic.Pointer[control.Access] // of admin
 }
@@ -86,10 +88,7 @@ type clientRoute struct {
 func New(env *component.Env, cfg Config) *Server {
 	unchanged := func(h http.Handler) http.Handler { return h }
 	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged}
-	var err error
-	if s.proxies, err = forwarded.ParseTrusted(env.Config.Node.TrustedProxies); err != nil {
-		env.Logger.Error("node.trusted_proxies is ignored", "err", err)
-	}
+	s.proxies = env.Config.Node.Proxies()
 	s.perAddress = peraddress.NewLimiter(peraddress.Config{
 		Trusted: s.proxies.Include, Health: health.ClientPath, Connects: cfg.Dialects.Connects, Wrong: s.wrongKey, Logger: env.Logger,
 		PerSecond: func() (connections, requests int) {
@@ -154,7 +153,8 @@ func (s *Server) ServeGatewayRoutes(refuse http.HandlerFunc) { s.elsewhere = ref
 
 // Build assembles the handlers. The admin handler is needed even without a listener, because other nodes relay requests to it.
 func (s *Server) Build() {
-	s.clients = handshake.RefuseBroken(s.cfg.Dialects.Handler(s.wrapNative(http.HandlerFunc(s.ServeNative)), s.perAddress), s.cfg.Dialects.Ably.REST.Fail, s.env.Logger)
+	clients := s.cfg.Dialects.Handler(s.wrapNative(http.HandlerFunc(s.ServeNative)), s.perAddress)
+	s.clients = handshake.RefuseBroken(s.withProbes(clients), s.cfg.Dialects.Ably.REST.Fail, s.env.Logger)
 	s.RebuildAdmin()
 }
 
@@ -185,7 +185,12 @@ func (s *Server) Tasks(l Listeners) (tasks []func(context.Context)) {
 	secureClients := func(l net.Listener) net.Listener { return tlsCerts.ClientListener(s.proxies.Listener(l)) }
 	admitted := guard.Sockets(arrivals.Listener{Listener: l.Client, Brake: s.cfg.Brake}, onlyIf(tlsCerts.ClientTLS(), secureClients))
 	clients := handshake.PassOn(s.proxies.Handler(s.proxies.Headers(s.clients)), s.cfg.Gateway.Refuses)
+	clients = s.noticeProxies(s.proxies.FromHeader(s.env.Config.Node.ClientAddressHeader, clients))
 	tasks = append(tasks, s.backendTask(secureClients(admitted), gate.handler(clients)))
+	tasks = append(tasks, func(ctx context.Context) {
+		<-ctx.Done()
+		s.probes.Close()
+	})
 	if l.Admin != nil {
 		admitted := guard.Operators(l.Admin, onlyIf(tlsCerts.AdminTLS(), tlsCerts.AdminListener))
 		current := func(w http.ResponseWriter, r *http.Request) { (*s.admin.Load()).ServeHTTP(w, r) }
