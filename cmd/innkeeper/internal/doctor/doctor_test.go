@@ -155,6 +155,22 @@ func TestProblemsAndFindings(t *testing.T) {
 	}
 }
 
+func TestHiddenFindingsAreNoPass(t *testing.T) {
+	address := listen(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/cluster": // as with admin.anonymous: viewer
+			json.NewEncoder(w).Encode(map[string]any{"health": admin.Health{Status: admin.Healthy}})
+		case r.Header.Get("Authorization") != "Bearer token":
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})
+	for token, hidden := range map[string]bool{"": true, "wrong": true, "token": false} {
+		if out, _ := run(Cmd{Admin: address, Token: token}, address); strings.Contains(out, "failed finding") != hidden {
+			t.Errorf("token %q: %s", token, out)
+		}
+	}
+}
+
 func TestOnlyStrictFailsOnWarnings(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		err := Cmd{Strict: strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Status: warning}, {Status: skipped}})
