@@ -171,6 +171,15 @@ func TestHiddenFindingsAreNoPass(t *testing.T) {
 	}
 }
 
+func TestPlainAdminAddressWithCAFile(t *testing.T) {
+	address := listen(t, http.NotFound)
+	c := Cmd{Admin: strings.TrimPrefix(address, "http://")}
+	c.CAFile = certstest.File(t, t.TempDir(), "ca.pem", certstest.Root(t, "root").PEM())
+	if out, _ := run(c, address); !strings.Contains(out, "start --admin with http://") {
+		t.Error(out)
+	}
+}
+
 func TestOnlyStrictFailsOnWarnings(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		err := Cmd{Strict: strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Status: warning}, {Status: skipped}})

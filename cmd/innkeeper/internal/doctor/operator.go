@@ -49,7 +49,11 @@ func (o *operator) checks(app string, testRules bool) []check {
 // adminFailure describes an error of package apiclient, whose further lines give advice for other commands.
 func adminFailure(name string, err error) []result {
 	problem, _, _ := strings.Cut(err.Error(), "\n")
-	return []result{report(failed, "%s", problem).remedy("check --admin and the admin token").of(name)}
+	remedy := "check --admin and the admin token"
+	if strings.Contains(problem, http.ErrSchemeMismatch.Error()) {
+		remedy = "start --admin with http://, because --ca-file makes an address without a scheme use TLS"
+	}
+	return []result{report(failed, "%s", problem).remedy(remedy).of(name)}
 }
 
 var severities = map[admin.Severity]string{admin.Error: failed, admin.Warning: warning, admin.Info: info}
