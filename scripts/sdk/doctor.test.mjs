@@ -185,7 +185,9 @@ describe('doctor', { concurrency: 3 }, () => {
     assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-secret'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
     assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => name !== 'pusher'));
     for (const wrong of ['pusher-key:wrong', 'centrifugo:wrong', 'p.root:wrong']) {
-      assert.deepEqual((await doctor(`${node.url(0)}/shop`, '--key', wrong)).names('failed'), ['key']);
+      const refused = await doctor(`${node.url(0)}/shop`, '--key', wrong);
+      assert.deepEqual(refused.names('failed'), ['key']);
+      assert.match(refused.of('key').detail, /invalid credentials/);
     }
     const proxied = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [node.port(0)])}`, '--key', 'pusher-key:pusher-secret');
     assert.deepEqual(proxied.names('failed'), ['client-address']);

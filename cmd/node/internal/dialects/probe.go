@@ -26,7 +26,8 @@ func (s *Set) AuthenticateProbe(r *http.Request, key string) (probe.App, *errcod
 	if throttled := keys.Judge(attempt); throttled != nil {
 		return probe.App{}, throttled.Err
 	}
-	if app == "" && refusal.Code == errcode.BadCredential { // the name is not that of an API key
+	_, _, _, notAPIKey := auth.ParseKey(key)
+	if app == "" && notAPIKey != nil {
 		refusal = errcode.Errorf(errcode.Unauthorized, "invalid credentials: no app at the host %.100q has this Pusher secret or Centrifugo API key", r.Host)
 	}
 	if app == "" {
