@@ -191,7 +191,7 @@ describe('doctor', { concurrency: 3 }, () => {
     }
     const proxied = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [node.port(0)])}`, '--key', 'pusher-key:pusher-secret');
     assert.deepEqual(proxied.names('failed'), ['client-address']);
-    assert.match(proxied.of('client-address').remedy, /node\.trusted_proxies/);
+    assert.match(proxied.of('client-address').remedy, /node\.trusted_proxies.*node\.client_address_header/);
   });
 
   test('passes under a path prefix that the proxy strips', nightly, async (t) => {

@@ -42,7 +42,8 @@ func judgeClient(c probe.Client, local netip.AddrPort, server netip.Addr) result
 	case c.Trusted:
 		return report(failed, "the node sees %s, a trusted proxy that names no client", seen).remedy("set X-Forwarded-For in the proxy, and remove Forwarded")
 	case c.Proxied:
-		return report(failed, "the node sees %s, a proxy that it does not trust"+shared, seen).remedy(trust)
+		return report(failed, "the node sees %s, a proxy that it does not trust"+shared, seen).
+			remedy(trust + ", or on a hosting platform set node.client_address_header")
 	case isInternal(seen):
 		return report(warning, "the node sees %s, which belongs to a proxy or a NAT"+shared, seen).remedy("send X-Forwarded-For or the PROXY protocol, and " + trust)
 	}
