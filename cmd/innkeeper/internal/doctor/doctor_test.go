@@ -180,6 +180,17 @@ func TestPlainAdminAddressWithCAFile(t *testing.T) {
 	}
 }
 
+func TestAdminRoutesBelowAdmin(t *testing.T) {
+	out, _ := run(Cmd{}, listen(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/admin/cluster" {
+			io.WriteString(w, `{"cluster_id": "1"}`)
+		}
+	}))
+	if !strings.Contains(out, "failed admin-routes anyone can read /admin/cluster") {
+		t.Error(out)
+	}
+}
+
 func TestOnlyStrictFailsOnWarnings(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		err := Cmd{Strict: strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Status: warning}, {Status: skipped}})

@@ -84,7 +84,7 @@ const adminRefusal = "admin.tokens"
 func (d *deployment) adminRoutes(ctx context.Context) result {
 	type route struct{ path, signature string }
 	var routes []route
-	for _, prefix := range []string{"", "/ops/innkeeper"} { // the second is the manual's example
+	for _, prefix := range []string{"", "/admin", "/ops/innkeeper"} { // the last is the manual's example
 		routes = append(routes, route{prefix + "/cluster", `"cluster_id"`}, route{prefix + "/v1/apps", `"keptIn"`},
 			route{prefix + "/metrics", "# HELP innkeeper_"}, route{prefix + "/dashboard/", "<title>Innkeeper</title>"})
 	}
@@ -113,5 +113,5 @@ func (d *deployment) adminRoutes(ctx context.Context) result {
 			return failure(err, "").about(routes[i].path + " could not be checked").tolerated()
 		}
 	}
-	return report(passed, "this address exposes no admin route")
+	return report(passed, "no admin route responds at this address, or below /admin or /ops/innkeeper")
 }
