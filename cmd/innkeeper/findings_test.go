@@ -116,6 +116,18 @@ func TestGuessesBehindAHostsProxy(t *testing.T) {
 			t.Errorf("%s gets status %d", about, code)
 		}
 	}
+
+	reportsHeader := func() bool {
+		status := begin(t, append(s.reach(), config.TokenEnv+"="+strongSecret), nil, "status").done()
+		return strings.Contains(status, "replace Fly-Client-IP with")
+	}
+	if reportsHeader() {
+		t.Error("the right header is reported")
+	}
+	request(t, "GET", "http://"+s.client+"/time", "", "X-Real-IP", visitor, "X-Forwarded-For", visitor)
+	if !reportsHeader() {
+		t.Error("a proxy without the named header is not reported")
+	}
 }
 
 func TestConfigInitFileWorksFromAnyDirectory(t *testing.T) {

@@ -29,6 +29,11 @@ func (t Trusted) FromHeader(name string, next http.Handler) http.Handler {
 	})
 }
 
+// Omits reports whether a trusted proxy has forwarded a request without the named header, so that its client is unknown.
+func (t Trusted) Omits(name string, r *http.Request) bool {
+	return name != "" && r.Header.Get(name) == "" && hasForwardingHeader(r.Header) && t.Include(r.RemoteAddr)
+}
+
 // addressHeaders are the common headers with a client's address, in canonical form. Those of one vendor come first.
 var addressHeaders = []string{"Fly-Client-Ip", "Cf-Connecting-Ip", "X-Forwarded-For", "Forwarded", "X-Real-Ip"}
 

@@ -51,14 +51,24 @@ func (s *sighting) within(d time.Duration) bool { return s != nil && time.Since(
 // UntrustedProxy records that a peer has sent a client's address in a header that the node ignores. Any client can do that, so the
 // finding leaves the decision to the operator.
 func (s *Set) UntrustedProxy(remote, header string) {
+	s.noteProxy("node.trusted_proxies", "does not include %s, whose header %s is therefore ignored; if that is your proxy, all its clients share "+
+		"one address and its limits, so add it, or on a hosting platform set node.client_address_header", remote, header)
+}
+
+// MissingHeader records that a trusted proxy has forwarded a request without the header that should have the client's address.
+func (s *Set) MissingHeader(remote, header string) {
+	s.noteProxy("node.client_address_header", "is not sent by the proxy %s, so the limits per address do not apply to its clients; "+
+		"replace %s with the header in which that proxy reports them", remote, header)
+}
+
+// noteProxy records a finding whose format takes a peer's address and a header.
+func (s *Set) noteProxy(setting, format, remote, header string) {
 	last := s.proxy.Load()
 	if last.within(proxyRenewed) {
 		return
 	}
 	peer, _, _ := net.SplitHostPort(remote)
-	next := &sighting{time.Now(), config.Problem{Kind: config.KindClientAddress, Key: "node.trusted_proxies", Text: fmt.Sprintf(
-		"does not include %s, whose header %s is therefore ignored; if that is your proxy, all its clients share one address and its limits, "+
-			"so add it, or on a hosting platform set node.client_address_header", peer, header)}}
+	next := &sighting{time.Now(), config.Problem{Kind: config.KindClientAddress, Key: setting, Text: fmt.Sprintf(format, peer, header)}}
 	recorded := s.proxy.CompareAndSwap(last, next)
 	if recorded && !last.within(proxyShown) {
 		Log(s.Logger, next.finding)
