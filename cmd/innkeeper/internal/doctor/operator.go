@@ -49,7 +49,11 @@ func (o *operator) checks(app string, testRules bool) []check {
 // adminFailure describes an error of package apiclient, whose further lines give advice for other commands.
 func adminFailure(name string, err error) []result {
 	problem, _, _ := strings.Cut(err.Error(), "\n")
-	return []result{report(failed, "%s", problem).remedy("check --admin and the admin token").of(name)}
+	remedy := "check --admin and the admin token"
+	if strings.Contains(problem, http.ErrSchemeMismatch.Error()) {
+		remedy = "start --admin with http://, because --ca-file makes an address without a scheme use TLS"
+	}
+	return []result{report(failed, "%s", problem).remedy(remedy).of(name)}
 }
 
 var severities = map[admin.Severity]string{admin.Error: failed, admin.Warning: warning, admin.Info: info}
@@ -80,7 +84,18 @@ func (o *operator) status(ctx context.Context) []result {
 	for _, f := range health.Findings {
 		results = append(results, report(severities[f.Severity], "%s", f).of("finding"))
 	}
+	if len(health.Findings) == 0 && o.lacksToken(ctx) {
+		hidden := report(failed, "the node shows its findings only to a valid admin token")
+		results = append(results, hidden.remedy("pass one in INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE").of("finding"))
+	}
 	return results
+}
+
+// lacksToken reports whether the token is missing or wrong. The status cannot tell, because anyone may be allowed to read it.
+func (o *operator) lacksToken(ctx context.Context) bool {
+	_, err := o.api.Control(ctx, stepTimeout, http.MethodGet, nil, url.Values{"limit": {"1"}}, "apps")
+	refusal, refused := errors.AsType[*apiclient.Refusal](err)
+	return refused && refusal.Status == http.StatusUnauthorized
 }
 
 type rule struct {
