@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -263,11 +262,6 @@ var (
 	noLiteral = regexp.MustCompile(`^"?(whsec_)?($|\$|…)`)
 )
 
-// remainingPlaceholders are still in the manual. Do not add to them.
-var remainingPlaceholders = map[string][]string{
-	"docs/deploy/kubernetes.md": {"--from-literal=backend=a-long-secret", "cluster-secret-2: a-new-secret-from-innkeeper-secret-0}"},
-}
-
 func knownSecrets(block string) (found []string) {
 	for _, m := range secretSetting.FindAllStringSubmatch(block, -1) {
 		if !noLiteral.MatchString(m[1]) {
@@ -300,7 +294,6 @@ func TestManualHasNoKnownSecret(t *testing.T) {
 				continue
 			}
 			found := knownSecrets(comment.ReplaceAllString(strings.Trim(block, "`"), ""))
-			found = slices.DeleteFunc(found, func(text string) bool { return slices.Contains(remainingPlaceholders[path], text) })
 			if len(found) > 0 {
 				t.Errorf("%s: %q", path, found)
 			}

@@ -93,7 +93,7 @@ func TestExamples(t *testing.T) {
 	for _, e := range examples {
 		text := strings.ReplaceAll("\n"+e[2], "\n"+e[1], "\n")
 		if !strings.Contains(text, "\napiVersion:") {
-			m := release{name: "innkeeper"}.install(t, text)
+			m := release{name: "innkeeper"}.install(t, strings.ReplaceAll(text, "…", "7ad3773142a6692b25b8c01e94f5d6a7"))
 			m.check(t, "")
 			m.loads(t, "", 0)
 			continue

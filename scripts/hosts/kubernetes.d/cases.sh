@@ -13,7 +13,7 @@ case_install() {
 	await answers 200 "main.root:$root"
 	section 'installed with the defaults'
 
-	page 'Keep your [values]' yaml | sed "s|https://backend.example.com|$(watcher)|" >values.yaml
+	page 'Keep your [values]' yaml | sed "s|https://backend.example.com|$(watcher)|; s/…/$(openssl rand -hex 24)/" >values.yaml
 	apply
 	rolled_out
 	await answers 200 "shop.root:$root"
@@ -129,7 +129,7 @@ case_secrets() {
 	done
 	check 'evicted each pod' "$first"
 
-	rotation=$(page '[Rotating the cluster secret]' yaml)
+	rotation=$(page '[Rotating the cluster secret]' yaml | sed "s/…/$(openssl rand -hex 24)/")
 	extra=$(grep '^secrets:' <<<"$rotation")
 	extra_config=$(sed -n '/^  cluster:/,$p' <<<"$rotation" | sed '1s/^  //')
 	deploy "$first"
