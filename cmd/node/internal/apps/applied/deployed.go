@@ -48,7 +48,7 @@ func (s State) deployed(digest string, running []string) bool {
 		if precedesFile || r.Digest == digest {
 			return true
 		}
-		if s.stands(r) {
+		if s.stands(r) || s.movedOn(r, digest) {
 			return false
 		}
 	}
@@ -59,6 +59,18 @@ func (s State) deployed(digest string, running []string) bool {
 // that file any more. Nodes that are down or removed count, because their failure must not bring back a key.
 func (s State) stands(r revision) bool {
 	return !r.FromFile || slices.Contains(slices.Collect(maps.Values(s.Files)), r.Digest)
+}
+
+// movedOn reports whether a node has changed to a third file since a change. Such a node has not gone back to the file with the digest,
+// so it has not withdrawn the change, even if its new file was refused.
+func (s State) movedOn(change revision, digest string) bool {
+	for node, r := range s.receipts {
+		hasThirdFile := r.digest == s.Files[node] && r.digest != digest
+		if hasThirdFile && r.version >= change.Version {
+			return true
+		}
+	}
+	return false
 }
 
 // receivedAt returns, for each of the nodes that has a file, the version of the apps that were in effect when it got the file. That is

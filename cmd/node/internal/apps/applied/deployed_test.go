@@ -103,6 +103,16 @@ func TestDeployedFiles(t *testing.T) {
 			f.apply("old")
 			f.wantIgnored(false)
 		},
+		"the only node with the new file corrects it and fails": func(f *fleet) {
+			f.deploy("web leaked", "c", "b", "a")
+			f.start("c", "wbe")
+			f.start("c", "web")
+			f.stop("c")
+			f.want("wbe")
+			f.wantIgnored(true)
+			f.deploy("web", "b", "a")
+			f.want("web")
+		},
 		"the row of the only node with the new file expires": func(f *fleet) {
 			f.reload("a", "new")
 			f.remove("a")

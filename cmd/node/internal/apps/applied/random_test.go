@@ -182,10 +182,11 @@ func (o *operator) required() string {
 		earliest = min(earliest, m.since)
 	}
 	replaced := false
-	for _, c := range o.changes[earliest:] {
+	for i, c := range o.changes[earliest:] {
 		kept := c.applied
 		for _, m := range o.machines {
-			kept = kept || m.file == c.file
+			movedOn := m.file != file && m.since > earliest+i
+			kept = kept || m.file == c.file || movedOn
 		}
 		replaced = c.file != file && (replaced || kept)
 	}

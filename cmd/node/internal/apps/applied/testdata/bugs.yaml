@@ -8,8 +8,8 @@
   says: is not in effect
 - name: the rollback of an unfinished rollout is ignored
   file: deployed.go
-  old: 'if s.stands(r) {'
-  new: 'if true {'
+  old: 'if s.stands(r) ||'
+  new: 'if true ||'
   run: TestRandomDeployments
   in: ./cmd/node/internal/apps/applied
   says: is not in effect
