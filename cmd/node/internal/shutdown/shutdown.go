@@ -77,8 +77,12 @@ func (s *Sequence) Run(ctx context.Context) {
 		s.env.Logger.Info("some clients were still connected when the node stopped", "reason", err)
 	}
 	s.flushUsage(ctx)
+	copiesEnd := spreadEnds.Add(copiesTimeout)
+	if quorumReturned := n.DrainTimeout > 0 && !handedOver && s.cfg.View.Lease.Held(); quorumReturned && !n.IsGateway() {
+		handedOver = s.handOver(ctx, time.Until(copiesEnd))
+	}
 	if handedOver && !n.IsGateway() {
-		s.awaitLastCopies(ctx, spreadEnds.Add(copiesTimeout))
+		s.awaitLastCopies(ctx, copiesEnd)
 	}
 	s.awaitExit(ctx, min(exitTimeout, time.Until(spreadEnds.Add(lingerTimeout))))
 	s.snapshot(ctx)
