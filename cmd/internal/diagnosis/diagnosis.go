@@ -289,7 +289,7 @@ func (a *assessment) configuration() {
 	if a.Cluster.FilesIgnored {
 		a.add(configIgnored, admin.Problem{
 			Summary: "the nodes' configuration files are ignored: none of them has the apps that are in effect",
-			Remedy:  "to keep the apps in effect, put them in the files and reload the nodes; to replace them with a node's file, which can bring back removed keys, " +
+			Remedy: "to keep the apps in effect, put them in the files and reload the nodes; to replace them with a node's file, which can bring back removed keys, " +
 				"run: innkeeper config apply FILE (--dry-run shows the differences)",
 		})
 		return

@@ -145,13 +145,35 @@ func TestStoppingNodesHandOverTheirLastCopies(t *testing.T) {
 	}
 }
 
+func TestHandoverIsRepeatedWhenTheQuorumReturns(t *testing.T) {
+	withArchive(t, 3, 0, func(a archiveCluster) {
+		holder := a.holders()[0]
+		for _, n := range a.Nodes {
+			a.Network.Isolate(nodetest.NodeIP(n.Index))
+		}
+		time.Sleep(2 * time.Second)
+		var stopping sync.WaitGroup
+		stopping.Go(func() { a.T.Logf("the stop took %v", a.stop(holder)) })
+		for !strings.Contains(a.Log(), "not all partitions were handed over: this node cannot reach a quorum") {
+			if !holder.Running() {
+				a.Fatalf("the first handover did not fail")
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		a.Network.HealAll()
+		a.delayLinks(slowLinks)
+		stopping.Wait()
+		a.expectAllReadable()
+	})
+}
+
 func TestNodesWithoutLastCopiesStopQuickly(t *testing.T) {
 	for name, tc := range map[string]struct {
 		nodes, stopped int
 		limit          time.Duration
 	}{
 		"single node":   {1, 1, time.Second},
-		"whole cluster": {3, 3, 8 * time.Second}, // the last steps time out when the quorum ends
+		"whole cluster": {3, 3, 15 * time.Second}, // up to 8 s if the last steps time out; waiting for copies would take 24 s
 	} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, tc.nodes, 1, func(a archiveCluster) {

@@ -12,9 +12,23 @@ import (
 const (
 	// copiesPoll is the pause between two counts of the last copies, and copiesReport that between two log lines about them.
 	copiesPoll, copiesReport = 250 * time.Millisecond, 2 * time.Second
-	// quorumPatience is how long a node with last copies keeps waiting without a lease. No replica can be added without a quorum.
-	quorumPatience = 5 * time.Second
+	// quorumPatience is how long after the loss of its lease a stopping node waits for a quorum, without which no replica can be added.
+	quorumPatience = 8 * time.Second
 )
+
+// repeatHandover hands over the partitions if the quorum returns soon, as it does after a slow election. Without a quorum, the node cannot
+// tell whether it has last copies, because it does not learn which other nodes are stopping.
+func (s *Sequence) repeatHandover(whole context.Context, deadline time.Time) (handedOver bool) {
+	ctx, cancel := context.WithDeadline(whole, deadline)
+	defer cancel()
+	for ctx.Err() == nil && s.cfg.View.Lease.CaughtUp() && s.othersStay() {
+		if s.cfg.View.Lease.Held() {
+			return s.handOver(ctx, time.Until(deadline))
+		}
+		sleep.For(ctx, copiesPoll)
+	}
+	return false
+}
 
 // awaitLastCopies waits until the nodes that stay no longer depend on this node's messages, or until the deadline.
 func (s *Sequence) awaitLastCopies(whole context.Context, deadline time.Time) {

@@ -78,8 +78,8 @@ func (s *Sequence) Run(ctx context.Context) {
 	}
 	s.flushUsage(ctx)
 	copiesEnd := spreadEnds.Add(copiesTimeout)
-	if quorumReturned := n.DrainTimeout > 0 && !handedOver && s.cfg.View.Lease.Held(); quorumReturned && !n.IsGateway() {
-		handedOver = s.handOver(ctx, time.Until(copiesEnd))
+	if handoverFailed := n.DrainTimeout > 0 && !handedOver; handoverFailed && !n.IsGateway() {
+		handedOver = s.repeatHandover(ctx, copiesEnd)
 	}
 	if handedOver && !n.IsGateway() {
 		s.awaitLastCopies(ctx, copiesEnd)
