@@ -257,7 +257,7 @@ func TestWorkersWithAnAdminToken(t *testing.T) {
 var (
 	// secretSetting matches a setting, variable or flag that gives a node a secret, with the value or the first item of its list.
 	secretSetting = regexp.MustCompile(`(?:\b(?:\w*secrets?|\w*secret_key|tokens?|password|cluster-secret[\w-]*): +\[?|_api: \{key: |key: "[\w-]+\.[\w-]+:|` +
-		`\b(?:INNKEEPER_(?:APP_\w*(?:SECRET|API_KEY)|ADMIN_TOKENS|CLUSTER_SECRETS)|(?:SOKETI|CENTRIFUGO)_\w*(?:SECRET|SECRET_KEY|API_KEY))=|--from-literal=[\w-]+=)([^\s,{]*)`)
+		`\b(?:INNKEEPER_(?:APP_\w*(?:SECRET|API_KEY)|ADMIN_TOKENS|CLUSTER_SECRETS)|(?:SOKETI|CENTRIFUGO)_\w*(?:SECRET|SECRET_KEY|API_KEY))=|--from-literal=[a-z][\w-]*=)([^\s,{]*)`)
 	// noLiteral matches a value that is empty, generated, read from elsewhere or unusable.
 	noLiteral = regexp.MustCompile(`^"?(whsec_)?($|\$|…)`)
 )

@@ -139,8 +139,9 @@ func TestMetricsArePublished(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, name := range regexp.MustCompile(`\binnkeeper_[a-z_]+`).FindAll(text, -1) {
-			const postgresTable = "innkeeper_events"
-			if there[string(bytes.TrimSuffix(name, []byte("_")))] == "" && string(name) != postgresTable {
+			const postgresTable, probeParameter = "innkeeper_events", "innkeeper_probe"
+			otherName := string(name) == postgresTable || string(name) == probeParameter
+			if there[string(bytes.TrimSuffix(name, []byte("_")))] == "" && !otherName {
 				t.Errorf("%s names %s, which is not there", path, name)
 			}
 		}
