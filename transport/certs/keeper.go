@@ -142,7 +142,7 @@ func ExpiresSoon(c *x509.Certificate, now time.Time) bool {
 	return c.NotAfter.Sub(now) <= min(warnBefore, c.NotAfter.Sub(c.NotBefore)/4)
 }
 
-// remind logs that the certificate in force ends soon.
+// remind logs that the certificate in effect ends soon.
 func (k *Keeper) remind(now time.Time) {
 	first, file := k.now.Load().expiresFirst(), k.now.Load().files.Cert
 	left := first.NotAfter.Sub(now)

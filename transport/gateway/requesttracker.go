@@ -167,7 +167,7 @@ func (t *requestTracker) answered(p *partition, id uint64, refusal frame.Refusal
 	case refusal == frame.Congested:
 		t.endProbe(p)
 		r.sent, r.deferred = false, t.reads.refused(r)
-	case isTemporary(refusal) && r.internal: // as when many clients reconnect at once
+	case isTemporary(refusal) && r.internal: // as when many clients reconnect simultaneously
 		t.endProbe(p)
 		r.sent = false // the next tick sends it again
 	case refusal != frame.Accepted:
