@@ -11,7 +11,7 @@
 //   - Package presence holds the presence set (presence.go).
 //   - Packages event, serial and input define the values that the parts share, and package frame what nodes send to each other.
 //
-// pending.go and fence.go queue the requests that must wait. takeover.go moves a channel between owners, by way of a [Replica].
+// pending.go, fence.go and wake.go queue the requests that must wait. takeover.go moves a channel between owners, by way of a [Replica].
 //
 // # Guarantees to a gateway
 //

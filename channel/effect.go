@@ -18,6 +18,7 @@ const (
 	Erase                           // remove Message, a Delivery, from the disk, which Replicas names
 	ReadDisk                        // perform Read, and repeat the request of To with the page
 	Count                           // add Usage to the app's usage
+	RequestJob                      // ask for a job in the worker group that User names; repeated until Moment.Jobs shows one
 )
 
 // Effect is one thing that the host must do after a step.

@@ -14,7 +14,7 @@ type extras struct {
 	retryAt   time.Duration     // when to check for a lease again; 0 if nothing waits for one
 	admission *pendingAdmission // nil unless the channel waits for a permit to open
 	unleased  []Input           // publishes and presence changes that wait for a lease
-	unchecked []Input           // publishes whose fencing tokens are not known yet; see awaitFence
+	unchecked []Input           // publishes whose fencing tokens or jobs are not known yet; see awaitFence
 	recheckAt time.Duration
 	users     *occupancy.Members  // nil unless the channel has member events
 	active    *occupancy.Regions  // nil unless the log has active regions for the channel

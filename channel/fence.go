@@ -39,9 +39,12 @@ func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {
 	return x.now.Fences.CheckFence(x.s.App(), x.s.name, p.Fence)
 }
 
-// mustAwaitFence reports whether a publish has to wait for its token to become known, or behind others that do.
+// mustAwaitFence reports whether a publish has to wait for its token to become known, or behind others.
 func (x *stepper) mustAwaitFence(p *frame.Publish) bool {
-	return p.Fence != 0 && (x.s.extras.awaitsFence() || x.checkFence(p) == frame.NotOwner)
+	if p.Fence == 0 {
+		return x.s.extras.holdsClients()
+	}
+	return x.s.extras.awaitsFence() || x.checkFence(p) == frame.NotOwner
 }
 
 func (x *stepper) awaitFence(in *Input) {
@@ -59,7 +62,7 @@ func (x *stepper) awaitFence(in *Input) {
 	}
 }
 
-// recheckFences continues with the waiting publishes whose tokens have become known.
+// recheckFences continues with the waiting publishes whose tokens and jobs have become known.
 func (x *stepper) recheckFences() {
 	e, now := x.s.extras, x.now.Since
 	if !e.awaitsFence() {
@@ -72,7 +75,9 @@ func (x *stepper) recheckFences() {
 	queue := e.unchecked
 	e.unchecked = nil
 	for ; len(queue) > 0; queue = queue[1:] {
-		if in := &queue[0]; x.checkFence(in.Publish) != frame.NotOwner {
+		in := &queue[0]
+		lacksJob := x.requestJobs(in)
+		if !lacksJob && x.checkFence(in.Publish) != frame.NotOwner {
 			x.apply(in)
 		} else if now-in.QueuedAt >= fencePatience {
 			x.refuse(in, frame.Busy)

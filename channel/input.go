@@ -24,6 +24,7 @@ type Moment struct {
 	Suspect  occupancy.Suspect
 	Regions  *occupancy.GatewayRegions
 	Fences   Fences
+	Jobs     Jobs // may be nil
 	Erasures Erasures
 }
 
@@ -76,7 +77,7 @@ type Input struct {
 	Profile         *Profile
 	Page            *history.Page // what the host has read from disk for this input
 	Forget          *Forgotten
-	QueuedAt        time.Duration // when it began to wait for the disk or for a fencing token
+	QueuedAt        time.Duration // when it began to wait for the disk, a fencing token or a job
 }
 
 // Request returns the frame that needs an answer, or nil if there is none.

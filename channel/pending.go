@@ -30,13 +30,15 @@ func (x *stepper) postpone(in *Input) bool {
 		}
 	case in.Kind == InPublish && x.mustAwaitFence(in.Publish):
 		x.awaitFence(in)
-	case x.opensNothing(in):
-		return false // it needs no permit
-	case !s.occupancy.Metered() && x.gated():
+	case !x.opensNothing(in) && !s.occupancy.Metered() && x.gated():
 		x.requestPermit()
 		x.enqueue(&s.extras.admission.requests, in)
-	default:
-		return false
+	default: // last, so that a channel without a permit gets no job
+		lacksJob := x.requestJobs(in)
+		if lacksJob {
+			x.awaitFence(in)
+		}
+		return lacksJob
 	}
 	return true
 }

@@ -18,6 +18,7 @@ import (
 //	index     nothing more; for leaders of Level3. The answer has the status newest, with the applied Raft index in place of a seq
 //	table     a table command, as it stands in the log but for the time
 //	report    the id of the node that asks. Any server of Level3 answers it, not only the leader
+//	wake      a workers.Command with OpWake; only at Level9. It is answered like index
 //
 // An answer is a status byte and
 //
@@ -35,6 +36,7 @@ const (
 	forwardTable   byte = 4
 	forwardReport  byte = 5
 	forwardIndex   byte = 6
+	forwardWake    byte = 7
 	forwardVersion      = 1
 
 	statusAnswered  byte = 1
@@ -50,7 +52,7 @@ func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
 		return 0, nil, wire.ErrShort
 	}
-	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardIndex {
+	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardWake {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
 	}
 	return b[0], b[2:], nil

@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/internal/observe"
+	"innkeeper/raftstore/workers"
 )
 
 // machine adapts the state machine to Raft, and guards it with a lock. Raft calls it from one goroutine. Readers hold the lock only while
@@ -24,6 +25,8 @@ type machine struct {
 	halted   atomic.Bool   // applies nothing any more
 	applying atomic.Bool   // ApplyBatch is running
 	term     atomic.Uint64 // of the last entry that was applied and delivered to the observer
+
+	wakeRules atomic.Pointer[workers.WakeRules]
 
 	mu      sync.Mutex
 	state   *fsm.State   // guarded by mu
@@ -128,6 +131,7 @@ func (m *machine) noteLevel() {
 func (m *machine) publish() {
 	m.noteLevel()
 	cluster, level := m.state.Cluster(), m.highest
+	m.wakeRules.Store(m.state.Workers().WakeRules())
 	m.view.Store(&View{
 		Index: m.state.Index(), ClusterID: cluster.ID, Members: cluster.Members, Table: cluster.Table, ColdMs: cluster.ColdMs,
 		LastSeq: m.state.Events().LastSeq(), Level: Level(level.Level), LevelRelease: level.Release,

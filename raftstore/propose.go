@@ -53,6 +53,8 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		return appendNewest(nil, view.Index), nil
 	case forwardReport:
 		return s.reportTo(string(body)).append(nil), nil
+	case forwardWake:
+		return s.workers.forwardedWake(ctx, body)
 	case forwardTable:
 		return s.tables.forwarded(ctx, body)
 	case forwardInit:

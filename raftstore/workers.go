@@ -17,6 +17,7 @@ func (s *sessionSignals) of(session uint64) *signal { return &s[session%uint64(l
 type WorkerLog struct {
 	store    *Store
 	assigned sessionSignals
+	wakes    wakeQueue
 }
 
 // Read calls f with the state as applied on this node. It blocks the state machine meanwhile, so f must be brief.

@@ -54,6 +54,14 @@ func (r *Receipt) Standalone(m *Message) bool {
 	return r != nil && r.Role == RoleClose || m.Edit == nil && !r.Unfinished()
 }
 
+// Offers reports whether the jobs of a group can receive a message that has this receipt. r may be nil.
+func (r *Receipt) Offers(group string, m *Message) bool {
+	if r == nil {
+		return m.Edit == nil || m.Edit.Action == MessageCreate
+	}
+	return r.Group != group && r.Standalone(m)
+}
+
 // StoredReceipt returns the receipt in the frame of a Delivery, or nil. It does not decode the messages. edits reports whether they change
 // earlier ones.
 func StoredReceipt(frame []byte) (_ *Receipt, edits bool) {

@@ -75,6 +75,7 @@ func holderBit(g channel.Gateway) uint32 { return 1 << (g % 32) }
 func (a *activation) Receive(batch []channel.Input, woken bool) actor.Next {
 	host := a.term.partition.host
 	now := host.moment()
+	now.Jobs = a.term
 	now.Fences, now.Erasures = a.term, &a.term.partition.host.erasures
 	if a.disk != nil {
 		var ok bool
@@ -291,6 +292,8 @@ func (a *activation) perform(effects []channel.Effect, to *routes) {
 			a.propose(e)
 		case channel.RequestPermit:
 			a.requestPermit()
+		case channel.RequestJob:
+			host.cfg.Wakes.Wake(a.state.App(), e.User, a.state.Name())
 		case channel.ReadDisk:
 			a.read(e)
 		case channel.Count:

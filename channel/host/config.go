@@ -42,6 +42,14 @@ type Gateways interface {
 // Lease reports whether this node may act as an owner. Held is called once per batch of a channel, from many goroutines.
 type Lease interface{ Held() bool }
 
+// Wakes starts jobs for questions. Its methods must not block.
+type Wakes interface {
+	// SleepingGroups is that of channel.Jobs, for the owner of an epoch.
+	SleepingGroups(app, name string, epoch uint64, p *frame.Publish) []string
+	// Wake performs channel.RequestJob.
+	Wake(app, group, name string)
+}
+
 // Config has the dependencies and settings of a Host.
 type Config struct {
 	Log      Log
@@ -75,6 +83,8 @@ type Config struct {
 	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
 	// WritesAsClient is Fences.WritesAsClient. If it is nil, no job does.
 	WritesAsClient func(name string, token uint64) bool
+	// Wakes is optional.
+	Wakes Wakes
 	// RuleNotifier is notified of changes in the channels that rules watch. Optional.
 	RuleNotifier RuleNotifier
 	// Settings returns a channel's settings. It is called when the channel's actor is created, and must not block.

@@ -215,3 +215,11 @@ func (t *term) CheckFence(app, name string, token uint64) frame.Refusal {
 	}
 	return frame.Fenced
 }
+
+// SleepingGroups implements channel.Jobs.
+func (t *term) SleepingGroups(app, name string, p *frame.Publish) []string {
+	if wakes := t.partition.host.cfg.Wakes; wakes != nil {
+		return wakes.SleepingGroups(app, name, t.epoch, p)
+	}
+	return nil
+}

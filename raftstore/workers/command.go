@@ -34,6 +34,11 @@ const (
 	OpLimit  Op = "limit"  // Quotas
 	OpRetry  Op = "retry"  // ends the backoffs and pauses that are due
 	OpErase  Op = "erase"  // Erasure; needs Level7
+
+	// These are commands of feature level 9, as is an OpJoin with Wake.
+	OpDeclare Op = "declare" // Wake, for a group without workers
+	OpWake    Op = "wake"    // Channels
+	OpChecked Op = "checked" // Results
 )
 
 // Outcome is why a worker releases an assignment.
@@ -84,6 +89,10 @@ type Command struct {
 	// Reads says that the worker's handler reads messages. It needs FinishMs.
 	Reads bool `json:"reads,omitempty"`
 
+	Wake     []string      `json:"wake,omitempty"` // a NameSet
+	Channels [][]byte      `json:"channels,omitempty"`
+	Results  []CheckResult `json:"results,omitempty"`
+
 	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
 	Level5 bool `json:"-"`
 	// Level7 is stored likewise, and gives the group floors.
@@ -93,6 +102,11 @@ type Command struct {
 // WantsLevel5 reports whether the rules of feature level 5 would treat the command differently.
 func (c *Command) WantsLevel5() bool {
 	return c.FinalRun || slices.ContainsFunc(c.Releases, func(r Release) bool { return r.Outcome == OutcomeFailed })
+}
+
+// ConcernsWakes reports whether the command needs feature level 9.
+func (c *Command) ConcernsWakes() bool {
+	return len(c.Wake) > 0 || c.Op == OpDeclare || c.Op == OpWake || c.Op == OpChecked
 }
 
 // Append appends the command's stored form to dst.
@@ -107,7 +121,7 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if err := json.Unmarshal(b, c); err != nil {
 		return nil, err
 	}
-	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpLimit, OpRetry, OpErase}, c.Op) {
+	if !slices.Contains([]Op{OpCreate, OpDelete, OpJoin, OpUpdate, OpLeave, OpExpire, OpLimit, OpRetry, OpErase, OpDeclare, OpWake, OpChecked}, c.Op) {
 		return nil, fmt.Errorf("unknown operation %.40q", c.Op)
 	}
 	return c, nil
@@ -173,6 +187,16 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		g.retry(c.TimeMs)
 	case OpErase:
 		g.erase(c.Erasure)
+	case OpDeclare:
+		err = s.declare(g, c)
+	case OpWake:
+		for _, channel := range c.Channels {
+			g.wake(string(channel), c.TimeMs)
+		}
+	case OpChecked:
+		for _, r := range c.Results {
+			g.endCheck(r, c.TimeMs)
+		}
 	}
 	s.assignAmong(peers, c.TimeMs)
 	return err
@@ -255,6 +279,9 @@ func (s *State) delete(g *group) error {
 		return err
 	}
 	s.setQuotas(g, nil)
+	if g.wakes() {
+		s.wakeRules = nil
+	}
 	if s.groups[g.App] = slices.DeleteFunc(s.groups[g.App], func(other *group) bool { return other == g }); len(s.groups[g.App]) == 0 {
 		delete(s.groups, g.App)
 	}
@@ -279,9 +306,10 @@ func (s *State) join(g *group, c *Command) error {
 	s.advance(c.TimeMs)
 	record := workerRecord{
 		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
-		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs,
+		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs, Wake: c.Wake,
 	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
+	s.followWakeNames(g, c.TimeMs)
 	g.followWorkers()
 	g.noteReads(c)
 	if !c.Draining {

@@ -26,10 +26,10 @@ func (g *group) followWorkers() {
 
 // owe applies a vacated event to the obligation of a channel that is between two phases.
 func (g *group) owe(t *task) {
-	if g.FinalRuns && t.Phase != Finished && !t.Unsaved {
+	if g.FinalRuns && !t.Phase.asleep() && !t.Unsaved {
 		t.Unsaved, t.UnsavedMs = true, t.OccupiedMs
 	}
-	if g.Reads && t.Phase != Finished {
+	if g.Reads && !t.Phase.asleep() {
 		t.Unanswered = true
 	}
 	if g.needsLastJob(t) && t.Phase == Reoccupied { // a user came and went after the request to stop the job

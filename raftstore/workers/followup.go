@@ -66,7 +66,7 @@ func (g *group) requireFinishingWorker() {
 }
 
 func (g *group) endFollowUps() {
-	if !g.Reads {
+	if !g.Reads || g.wakes() {
 		return
 	}
 	g.Reads = false

@@ -10,23 +10,31 @@ const (
 	Stopping                // vacated, and not yet released by its worker
 	Reoccupied              // like Stopping, but it will be assigned again after the release
 	Backoff                 // its work has failed, and is retried later
-	Finished                // its work has succeeded, and is not repeated until the channel is next occupied
+	Finished                // its work has succeeded, and is not repeated until the channel is next occupied or woken
 
 	// These correspond to Waiting, Running and Backoff for the final run of a vacant channel. They need feature level 5.
 	FinalWaiting
 	FinalRunning
 	FinalBackoff
+
+	// The last job of an occupied or a vacant channel has ended, and may have missed a question. They need feature level 9.
+	Checking
+	FinalChecking
 	phases
 )
 
 func (p Phase) String() string {
-	return [phases]string{"waiting", "running", "stopping", "reoccupied", "backoff", "finished", "final_waiting", "final_running", "final_backoff"}[p]
+	return [phases]string{
+		"waiting", "running", "stopping", "reoccupied", "backoff", "finished", "final_waiting", "final_running", "final_backoff", "checking", "checking",
+	}[p]
 }
 
 // held reports whether a worker holds the channel. Its fencing token is valid in exactly these phases.
 func (p Phase) held() bool     { return p == Running || p == FinalRunning || p.stopping() }
 func (p Phase) stopping() bool { return p == Stopping || p == Reoccupied }
-func (p Phase) final() bool    { return p >= FinalWaiting }
+func (p Phase) final() bool    { return p >= FinalWaiting && p != Checking }
+func (p Phase) checking() bool { return p == Checking || p == FinalChecking }
+func (p Phase) asleep() bool   { return p == Finished || p.checking() }
 
 func waitingPhase(final bool) Phase { return either(final, FinalWaiting, Waiting) }
 func runningPhase(final bool) Phase { return either(final, FinalRunning, Running) }

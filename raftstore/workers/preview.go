@@ -1,5 +1,7 @@
 package workers
 
+import "slices"
+
 // Preview is what a command would do to the present state.
 type Preview struct {
 	Changes     bool
@@ -22,6 +24,8 @@ func (s *State) Prepare(c *Command) (Preview, error) {
 	switch c.Op {
 	case OpDelete:
 		return Preview{Changes: true}, g.checkDelete()
+	case OpDeclare:
+		return Preview{Changes: !slices.Equal(g.Wake, c.Wake)}, g.checkDeclare(c.Wake)
 	case OpJoin:
 		if w != nil {
 			return Preview{}, nil

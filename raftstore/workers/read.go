@@ -78,6 +78,9 @@ type Group struct {
 	FailingWorkers int    `json:"failing_workers,omitempty"` // the part of Workers that gets only trials
 	FailedSaves    uint64 `json:"failed_saves,omitempty"`    // the part of Failed that happened while stopping or in a final run
 
+	Wake []string `json:"wake,omitempty"` // the names of the messages that start a job
+
+	Checks  int     `json:"-"` // see Check
 	Held    int     `json:"-"` // assignments that have not been released
 	Quotas  []Quota `json:"-"`
 	RetryMs int64   `json:"-"` // when OpRetry is next due; 0 is never
@@ -96,6 +99,8 @@ func (g *group) summary() Group {
 	if g.Reads { // such a job can answer for minutes after its channel was vacated, so an autoscaler must keep its worker
 		sum.Assigned += g.counts[Stopping]
 	}
+	sum.Wake, sum.Checks = g.Wake, len(g.checking)
+	sum.Finished += g.counts[Checking]
 	sum.ErasedVersion = g.ErasedVersion
 	sum.Total = sum.Assigned + sum.Waiting
 	for _, w := range g.workers {
@@ -159,12 +164,14 @@ type Worker struct {
 	Receipts   bool   `json:"-"`
 	FinishMs   int64  `json:"-"`
 	GroupReads bool   `json:"-"` // the handler of its group reads messages
+
+	Wake []string `json:"-"`
 }
 
 func (w *worker) describe(g *group) Worker {
 	return Worker{
 		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
-		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs, GroupReads: g.Reads,
+		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs, GroupReads: g.Reads, Wake: w.Wake,
 	}
 }
 

@@ -37,20 +37,20 @@ func (s *State) release(g *group, t *task, r Release, nowMs int64) {
 		t.Session = 0
 		g.enterPhase(t, Waiting)
 	case (t.Phase == Stopping || final) && !g.needsLastJob(t):
-		delete(g.tasks, t.channel)
+		s.endWork(g, t, true)
 	case t.Phase == Stopping:
 		g.queueFinalRun(t, nowMs)
 	case outcome == OutcomeFinished:
-		g.enterPhase(t, Finished)
+		s.endWork(g, t, false)
 	case outcome == OutcomeFailed || outcome == outcomeLost:
-		g.fail(t, w, outcome, nowMs)
+		g.fail(t, w.failing(), outcome, nowMs)
 	default:
 		g.enterPhase(t, waitingPhase(final))
 	}
 }
 
-// fail schedules the next attempt of a channel whose job has failed on w, or was lost with it.
-func (g *group) fail(t *task, w *worker, outcome Outcome, nowMs int64) {
+// fail schedules the next attempt of a channel whose job has failed, or was lost with its worker.
+func (g *group) fail(t *task, workerFails bool, outcome Outcome, nowMs int64) {
 	t.Failures++
 	counted, final := t.Failures, t.Phase.final()
 	if outcome == outcomeLost {
@@ -59,7 +59,7 @@ func (g *group) fail(t *task, w *worker, outcome Outcome, nowMs int64) {
 	switch {
 	case final && t.Failures >= MaxFinalAttempts:
 		g.dropFinalRun(t, fmt.Sprintf("the final run was abandoned after %d failures", t.Failures), nowMs)
-	case counted <= 0, outcome == OutcomeFailed && w.failing() && g.hasHealthyWorker(t.kind()):
+	case counted <= 0, outcome == OutcomeFailed && workerFails && g.hasHealthyWorker(t.kind()):
 		g.enterPhase(t, waitingPhase(final))
 	default:
 		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
@@ -82,6 +82,7 @@ func (s *State) remove(g *group, w *worker, outcome Outcome, nowMs int64) {
 		s.release(g, w.tasks.Front().Value.(*task), Release{Outcome: outcome}, nowMs)
 	}
 	g.workers = slices.DeleteFunc(g.workers, func(other *worker) bool { return other == w })
+	s.followWakeNames(g, nowMs)
 	g.followWorkers()
 	s.touch(w)
 }

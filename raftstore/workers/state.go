@@ -9,7 +9,7 @@
 //
 // A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
 // final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
-// floors (floor.go) and erasure (erase.go), and level 8 adds follow-up jobs (followup.go).
+// floors (floor.go) and erasure (erase.go), and level 8 adds follow-up jobs (followup.go). Level 9 lets messages start jobs (wake.go).
 package workers
 
 import (
@@ -40,6 +40,8 @@ type State struct {
 	held    map[uint64]*task    // by fencing token, until the worker releases it
 	pools   map[string]*pool    // by the scope of a quota
 	touched []uint64            // see TakeTouched
+
+	wakeRules *WakeRules // a cache; nil after a change
 }
 
 type group struct {
@@ -51,6 +53,7 @@ type group struct {
 	followUps        taskQueue          // in FinalWaiting, for a follow-up job
 	crashing         map[*task]struct{} // see task.crashes
 	stopping         map[*task]struct{} // in Stopping or Reoccupied
+	checking         map[*task]struct{} // in Checking or FinalChecking
 	counts           [phases]int
 	pools            []*pool // one for each of its Quotas
 }
@@ -72,6 +75,8 @@ type groupRecord struct {
 
 	Reads bool `json:"reads,omitempty"` // its handler reads messages, so vacated channels owe a follow-up job
 
+	Wake []string `json:"wake,omitempty"` // the names of the messages that start a job; replaced, never modified
+
 	ErasedVersion uint64 `json:"erased_version,omitempty"` // the latest Erasure.Version
 	ErasedMs      int64  `json:"erased_ms,omitempty"`      // the latest Erasure.UntilMs for all channels
 }
@@ -92,6 +97,8 @@ type workerRecord struct {
 	FinalRun bool   `json:"final_run,omitempty"`
 	Receipts bool   `json:"receipts,omitempty"`
 	FinishMs int64  `json:"finish_ms,omitempty"`
+
+	Wake []string `json:"wake,omitempty"`
 	breaker
 }
 
@@ -120,6 +127,9 @@ type taskRecord struct {
 	Tried    []uint64 `json:"w,omitempty"`         // the sessions on which it has failed, newest last; replaced, never modified
 	Error    string   `json:"e,omitempty"`         // of its last failure
 	ErasedMs int64    `json:"erased_ms,omitempty"` // the latest Erasure.UntilMs that has named the channel
+
+	CheckToken uint64 `json:"k,omitempty"` // of its latest check
+	Unread     string `json:"x,omitempty"` // see CheckResult
 	obligation
 	Start
 }
@@ -210,6 +220,8 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 		case g.needsLastJob(t):
 			g.queueFinalRun(t, timeMs)
 			s.assign(g, timeMs)
+		case t.Phase.checking():
+			g.enterPhase(t, FinalChecking)
 		default:
 			delete(g.tasks, t.channel)
 		}
@@ -259,6 +271,12 @@ func (g *group) enterPhase(t *task, p Phase) {
 		}
 		g.stopping[t] = struct{}{}
 	}
+	if p.checking() {
+		if g.checking == nil {
+			g.checking = map[*task]struct{}{}
+		}
+		g.checking[t] = struct{}{}
+	}
 	if t.crashes() {
 		if g.crashing == nil {
 			g.crashing = map[*task]struct{}{}
@@ -274,6 +292,7 @@ func (g *group) leavePhase(t *task) {
 	}
 	delete(g.crashing, t)
 	delete(g.stopping, t)
+	delete(g.checking, t)
 	t.RetryMs = 0
 }
 

@@ -70,3 +70,11 @@ func (c *CatchUp) rest(d *frame.Delivery) *frame.Delivery {
 	}
 	return nil
 }
+
+// Handled returns how many messages of a delivery precede the starting point.
+func (c *CatchUp) Handled(d *frame.Delivery) int {
+	if rest := c.rest(d); rest != nil {
+		return len(d.Messages) - len(rest.Messages)
+	}
+	return len(d.Messages)
+}

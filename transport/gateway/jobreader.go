@@ -31,7 +31,7 @@ func (j *JobReader) selection(d *frame.Delivery) []*frame.Delivery {
 	switch m := &d.Messages[0]; {
 	case d.Receipt == nil:
 		return selectedRuns(d, j)
-	case !d.IsFrom(j.Group) && d.Receipt.Standalone(m) && j.selectsName(m.Name):
+	case d.Receipt.Offers(j.Group, m) && j.selectsName(m.Name):
 		return []*frame.Delivery{d}
 	}
 	return nil

@@ -47,6 +47,8 @@ const (
 	cmdWorkers8 command = 39
 	// cmdDepartureRecords has the layout of cmdRecords. It is used for entries that contain a transition with a departure.
 	cmdDepartureRecords command = 40
+	// cmdWorkers9 is cmdWorkers8 with the operations and fields of feature level 9.
+	cmdWorkers9 command = 41
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -104,6 +106,8 @@ func (c command) String() string {
 		return "workers-7"
 	case cmdWorkers8:
 		return "workers-8"
+	case cmdWorkers9:
+		return "workers-9"
 	case cmdTimeline:
 		return "timeline"
 	case cmdPlanted:
@@ -301,7 +305,7 @@ func CheckCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

@@ -60,6 +60,8 @@ func EncodeTableChange(c TableChange) []byte { return c.append(nil) }
 // EncodeWorkers returns a command for a worker group. Its number stores c.Level5 and c.Level7.
 func EncodeWorkers(c workers.Command) []byte {
 	switch {
+	case c.ConcernsWakes():
+		return c.Append(cmdWorkers9.head(nil))
 	case c.FinishMs > 0:
 		return c.Append(cmdWorkers8.head(nil))
 	case c.Level7:

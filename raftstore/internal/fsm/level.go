@@ -37,6 +37,7 @@ var sinceLevel = [256]int{
 	cmdWorkers8:      protocol.Level8,
 
 	cmdDepartureRecords: protocol.Level9,
+	cmdWorkers9:         protocol.Level9,
 }
 
 // The table of versions has a row for each node, and one for the feature level in effect. Nodes of level 1 treat it like any other table.

@@ -48,10 +48,23 @@ func (s *State) Workers() *workers.State { return &s.workers }
 // CheckFence returns the validity of a fencing token for the owner of a channel. It returns Unknown unless the state has the owner's epoch.
 // Successive owners therefore use successive parts of the log, and never accept a lower token after a higher one.
 func (s *State) CheckFence(app, name string, epoch, token uint64) workers.Validity {
-	if len(s.slots) == 0 || s.slots[ring.Partition(ring.Hash(app, name), len(s.slots))].Epoch != epoch {
+	if !s.hasEpoch(app, name, epoch) {
 		return workers.Unknown
 	}
-	return s.workers.CheckFor(app, token)
+	validity := s.workers.CheckFor(app, token)
+	if validity == workers.Ended && s.workers.IsCheck(app, name, token) {
+		return workers.Valid
+	}
+	return validity
+}
+
+// Awake is [workers.State.Awake] for the owner of a channel. As in CheckFence, a new owner never uses an older state than its predecessor.
+func (s *State) Awake(app, group, name string, epoch uint64) bool {
+	return s.hasEpoch(app, name, epoch) && s.workers.Awake(app, group, name)
+}
+
+func (s *State) hasEpoch(app, name string, epoch uint64) bool {
+	return len(s.slots) > 0 && s.slots[ring.Partition(ring.Hash(app, name), len(s.slots))].Epoch == epoch
 }
 
 // Stats describes the size of a State.

@@ -112,7 +112,7 @@ func (s *State) Apply(b []byte) (result any, placed bool, err error) {
 		}
 		refused := s.repartition(c)
 		return refused, refused == nil, nil
-	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9:
 		c, err := workers.DecodeCommand(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)

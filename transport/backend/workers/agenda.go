@@ -61,5 +61,5 @@ func (a *agenda) reset() { a.scanned = time.Time{} }
 
 // needsSupervision reports whether time alone can make a command due for a group.
 func needsSupervision(g *workers.Group) bool {
-	return g.Workers > 0 || g.RetryMs != 0 || g.LimitedBy != ""
+	return g.Workers > 0 || g.RetryMs != 0 || g.LimitedBy != "" || g.Checks > 0
 }

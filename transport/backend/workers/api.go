@@ -146,6 +146,9 @@ func (c *call) apply(command workers.Command) (err error) {
 		return err
 	}
 	c.logFailedSaves(preview.FailedSaves)
+	if g, err := c.find(); err == nil {
+		c.requestChecks(g)
+	}
 	return nil
 }
 
@@ -213,7 +216,8 @@ func (c *call) getDetails() (any, error) {
 
 func (c *call) putGroup() (any, error) {
 	var body struct {
-		Prefix *string `json:"prefix"`
+		Prefix *string  `json:"prefix"`
+		Wake   []string `json:"wake"`
 	}
 	if err := c.decode(&body); err != nil {
 		return nil, err
@@ -221,9 +225,17 @@ func (c *call) putGroup() (any, error) {
 	if body.Prefix == nil {
 		return nil, errcode.Errorf(errcode.BadBody, `the body has no prefix; send one like {"prefix": "feed:"}`)
 	}
+	if err := c.checkWake(body.Wake); err != nil {
+		return nil, err
+	}
 	c.declared.receipts = c.cfg.Features.Check(protocol.JobReceipts).Usable() // its first worker may start only when a question is waiting
 	if err := c.ensureGroup(*body.Prefix); err != nil {
 		return nil, err
+	}
+	if len(body.Wake) > 0 {
+		if err := c.apply(workers.Command{Op: workers.OpDeclare, Wake: workers.NameSet(body.Wake)}); err != nil {
+			return nil, err
+		}
 	}
 	return c.getGroup()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"innkeeper/cluster/protocol"
@@ -44,6 +45,23 @@ func readDeclaration(ctx context.Context, query url.Values, features protocol.Ga
 		d.finishMs, d.reads = min(finishMs, maxFinish.Milliseconds()), query.Get("reads") == "true"
 	}
 	return d, nil
+}
+
+// The bounds of the wake names in one request. A job must be able to select them all.
+const (
+	maxWakeNames = 30
+	maxWakeBytes = 1024
+)
+
+// checkWake refuses wake names that are too many, or that a node would ignore.
+func (c *call) checkWake(names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	if size := len(strings.Join(names, "")); len(names) > maxWakeNames || size > maxWakeBytes {
+		return errcode.Errorf(errcode.BadParamValue, "wake has %d names in %d bytes; use at most %d names and %d bytes", len(names), size, maxWakeNames, maxWakeBytes)
+	}
+	return c.cfg.Features.Check(protocol.JobWakes).Err()
 }
 
 // isRecorded reports whether the log already has the declaration.

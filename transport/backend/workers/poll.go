@@ -42,6 +42,7 @@ type Poll struct {
 	LeaseMs  int64             `json:"lease_ms,omitempty"` // applies to a new session
 	Draining bool              `json:"draining,omitempty"`
 	FinalRun bool              `json:"final_run,omitempty"` // the worker takes final runs; applies to a new session
+	Wake     []string          `json:"wake,omitempty"`      // the names of the messages that start a job; applies to a new session
 	Release  []workers.Release `json:"release,omitempty"`
 	Wait     bool              `json:"wait,omitempty"`
 }
@@ -116,10 +117,17 @@ func (c *call) poll() (any, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
+	if err := c.checkWake(p.Wake); err != nil {
+		return nil, err
+	}
+	p.Wake = workers.NameSet(p.Wake)
 	demoted := p.demoteFinished()
 	declared, err := readDeclaration(c.ctx, c.r.URL.Query(), c.cfg.Features, p.Cursor == 0)
 	if err != nil {
 		return nil, err
+	}
+	if joinsToWake := p.Cursor == 0 && len(p.Wake) > 0; joinsToWake && declared.finishMs == 0 {
+		return nil, errcode.Errorf(errcode.BadParamValue, "wake needs jobs that read their messages on vacant channels; use job.messages and a vacated timeout above 0 (receipts=true and finish_ms)")
 	}
 	c.declared = declared
 	w, err := c.session(&p)
@@ -169,10 +177,11 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 	if err := c.mayUse(prefix); err != nil {
 		return w, err
 	}
+	sameSettings := w.FinalRun == p.FinalRun && slices.Equal(w.Wake, p.Wake)
 	switch {
 	case p.Cursor != 0 && p.Cursor < w.Session, lost:
 		return w, workers.ErrNoSession
-	case p.Cursor != 0 || err == nil && w.FinalRun == p.FinalRun:
+	case p.Cursor != 0 || err == nil && sameSettings:
 		return w, err
 	case err == nil: // a process with other settings has taken over the ID
 		if err := c.apply(workers.Command{Op: workers.OpLeave}); err != nil {
@@ -181,7 +190,7 @@ func (c *call) session(p *Poll) (w workers.Worker, err error) {
 	}
 	join := workers.Command{
 		Op: workers.OpJoin, Capacity: cmp.Or(p.Capacity, DefaultCapacity), LeaseMs: cmp.Or(p.LeaseMs, DefaultLease.Milliseconds()), Draining: p.Draining,
-		FinalRun: p.FinalRun,
+		FinalRun: p.FinalRun, Wake: p.Wake,
 	}
 	if err := c.add(limits.Workers, join, func(s *workers.State) bool { read(s); return err == nil }); err != nil {
 		return w, err

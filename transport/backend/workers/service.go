@@ -54,6 +54,8 @@ type Config struct {
 	Log      Log
 	Keys     *auth.Keys
 	Limiters *limits.Limiters
+	// Histories is needed only by groups with wake names.
+	Histories Histories
 	// Reserved reports whether the groups of an app without keys must be kept. It may be nil.
 	Reserved func(app string) bool
 	// Deletions returns the changes of the table of deleted messages after a version.
@@ -83,6 +85,7 @@ type Service struct {
 	toLeader   *http.Transport
 	adding     chan struct{} // a semaphore, held from the check of a limit until the command is applied
 	agenda     agenda
+	checksDue  chan groupID
 	deletions  deletions
 	tokensSeen atomic.Bool // a client has presented the token of an assignment
 
@@ -93,7 +96,7 @@ type Service struct {
 
 // New returns a Service, and makes cfg.Keys refuse the tokens of ended assignments.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1)}
+	s := &Service{cfg: cfg, toLeader: newTransport(cfg.Dial), adding: make(chan struct{}, 1), checksDue: make(chan groupID, dueGroups)}
 	cfg.Keys.AssignmentEnded.Store(new(func(app string, token uint64) bool {
 		s.tokensSeen.Store(true)
 		return len(s.ended(context.Background(), app, []uint64{token})) > 0
@@ -106,6 +109,7 @@ func (s *Service) Run(ctx context.Context) {
 	defer s.toLeader.CloseIdleConnections()
 	var wg sync.WaitGroup
 	defer wg.Wait()
+	wg.Go(func() { s.runChecks(ctx) })
 	wg.Go(func() {
 		every(ctx, sweepEvery, func() {
 			if s.tokensSeen.Load() {
@@ -242,6 +246,7 @@ func (s *Service) supervise(ctx context.Context, missing map[string]time.Time) e
 		case now.Sub(since) > orphanAfter && g.Workers == 0:
 			commands = append(commands, workers.Command{Op: workers.OpDelete, App: g.App, Group: g.ID})
 		}
+		s.requestChecks(g)
 		if needsSupervision(&g) {
 			s.agenda.add(g.App)
 		}

@@ -3,11 +3,13 @@ package cli
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -182,8 +184,9 @@ func printDetails(table io.Writer, d *workers.Details) {
 
 type workersCreateCmd struct {
 	apiclient.ClientFlags
-	Group  string `arg:"" filled:"" help:"Group ID."`
-	Prefix string `required:"" placeholder:"TEXT" help:"The group serves the channels whose names start with this text."`
+	Group  string   `arg:"" filled:"" help:"Group ID."`
+	Prefix string   `required:"" placeholder:"TEXT" help:"The group serves the channels whose names start with this text."`
+	Wake   []string `placeholder:"NAME" help:"A message with this name starts a job on a channel that has none. Give the workers the same option, because theirs replaces it."`
 }
 
 func (workersCreateCmd) Help() string {
@@ -195,9 +198,16 @@ Example:
 
 // Run creates a group.
 func (c workersCreateCmd) Run(env terminal.Env) error {
-	body, _ := json.Marshal(map[string]string{"prefix": c.Prefix})
+	fields := map[string]any{"prefix": c.Prefix}
+	if len(c.Wake) > 0 { // older nodes refuse the field
+		fields["wake"] = c.Wake
+	}
+	body, _ := json.Marshal(fields)
 	var g workers.Group
 	if err := askGroups(env, c.ClientFlags, http.MethodPut, body, nil, &g, c.Group); err != nil {
+		if strings.Contains(err.Error(), `unknown field "wake"`) {
+			return errors.New("this cluster does not support --wake; upgrade all its nodes to 0.9 or later, or omit the flag")
+		}
 		return err
 	}
 	table := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)

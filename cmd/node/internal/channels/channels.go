@@ -108,7 +108,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
-		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient,
+		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient, Wakes: wakes{jobs.log},
 		Admission: admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
 		CountPublished: p.Gateway.CountPublished, Logger: env.Logger, Turns: env.Turns,
 	})

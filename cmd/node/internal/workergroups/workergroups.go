@@ -41,9 +41,12 @@ type Config struct {
 // New builds the service, and adds its routes and metrics to the server.
 func New(env *component.Env, cfg Config) *workerapi.Service {
 	view := cfg.View
+	jobAPI := &jobs.API{
+		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
+	}
 	s := workerapi.New(workerapi.Config{
-		Features: view.Log,
-		Log:      view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
+		Features: view.Log, Histories: jobAPI,
+		Log: view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 		Exchange:  cfg.Server.Exchange,
@@ -56,9 +59,7 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return workerapi.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
-	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, &jobs.API{
-		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
-	})
+	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, jobAPI)
 	groups := func(app string) (list []workers.Group) {
 		view.Store.Workers().Read(func(state *workers.State) { list = state.Groups(app) })
 		return list

@@ -1,0 +1,134 @@
+package workers
+
+import (
+	"slices"
+	"strings"
+)
+
+// In a group with wake names, a message with such a name, a question, starts a job (guarantee G15). Two rules ensure that none is missed:
+//
+//   - A channel's owner accepts a question only while the channel is awake in its copy of this state. Otherwise it commits OpWake first.
+//   - That copy can be behind, so a channel whose last job has ended is checked for unread questions (check.go).
+//
+// All of this needs feature level 9.
+
+// WakeRule selects the questions of one group.
+type WakeRule struct {
+	Group, Prefix string
+	Names         []string
+}
+
+// WakeRules lists the rules of each app. It is immutable, so that owners can read it for every publish without a lock.
+type WakeRules map[string][]WakeRule
+
+// WakeRules returns the rules of all groups that have wake names.
+func (s *State) WakeRules() *WakeRules {
+	if s.wakeRules != nil {
+		return s.wakeRules
+	}
+	rules := WakeRules{}
+	for app, groups := range s.groups {
+		for _, g := range groups {
+			if g.wakes() {
+				rules[app] = append(rules[app], WakeRule{g.ID, g.Prefix, g.Wake})
+			}
+		}
+	}
+	s.wakeRules = &rules
+	return s.wakeRules
+}
+
+// NameSet returns names in the form in which they are stored and compared.
+func NameSet(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
+
+func (g *group) wakes() bool { return len(g.Wake) > 0 }
+
+// followWakeNames gives a group the names of all its workers. It keeps them when it loses its last worker.
+func (s *State) followWakeNames(g *group, nowMs int64) {
+	if len(g.workers) == 0 {
+		return
+	}
+	var names []string
+	for _, w := range g.workers {
+		names = append(names, w.Wake...)
+	}
+	s.setWakeNames(g, NameSet(names), nowMs)
+}
+
+func (s *State) setWakeNames(g *group, names []string, nowMs int64) {
+	if slices.Equal(g.Wake, names) {
+		return
+	}
+	g.Wake, s.wakeRules = names, nil
+	if g.wakes() {
+		g.Reads = true
+		return
+	}
+	for _, t := range g.tasks { // no question would start their jobs any more
+		if t.Phase.asleep() {
+			g.wakeTask(t, nowMs)
+		}
+	}
+}
+
+// checkDeclare refuses names that differ from those of the group's workers.
+func (g *group) checkDeclare(names []string) error {
+	if len(g.workers) > 0 && !slices.Equal(g.Wake, names) {
+		return refuse(ErrConflict, "the workers of group %q wake on %q, not %q; change their option wake instead", g.ID, g.Wake, names)
+	}
+	return nil
+}
+
+func (s *State) declare(g *group, c *Command) error {
+	if err := g.checkDeclare(c.Wake); err != nil {
+		return err
+	}
+	s.setWakeNames(g, c.Wake, c.TimeMs)
+	return nil
+}
+
+// Awake reports whether a channel has a job in a group, or waits for one.
+func (s *State) Awake(app, group, channel string) bool {
+	g := s.group(app, group)
+	return g != nil && g.tasks[channel] != nil && !g.tasks[channel].Phase.asleep()
+}
+
+// CanWake reports whether OpWake would change a channel.
+func (s *State) CanWake(app, group, channel string) bool {
+	g := s.group(app, group)
+	return g != nil && g.canWake(channel)
+}
+
+func (g *group) canWake(channel string) bool {
+	if !g.wakes() || !strings.HasPrefix(channel, g.Prefix) {
+		return false
+	}
+	if t := g.tasks[channel]; t != nil {
+		return t.Phase.asleep()
+	}
+	return g.counts[FinalWaiting]+g.counts[FinalBackoff] < MaxFinalRuns
+}
+
+// wake gives a channel a job. Every occupied channel has a task, so one without a task gets a follow-up job.
+func (g *group) wake(channel string, nowMs int64) {
+	if !g.canWake(channel) {
+		return
+	}
+	if t := g.tasks[channel]; t != nil {
+		g.wakeTask(t, nowMs)
+		return
+	}
+	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: nowMs, Start: g.startOf(nowMs)}}
+	t.Unanswered = true
+	g.tasks[channel] = t
+	g.enterPhase(t, FinalWaiting)
+}
+
+func (g *group) wakeTask(t *task, nowMs int64) {
+	if t.Phase == Finished { // nothing was waiting while it slept, so the job must not report that time as a gap
+		t.UnservedMs = nowMs
+	}
+	g.leavePhase(t)
+	t.Unanswered = t.Phase.final()
+	g.enterPhase(t, waitingPhase(t.Phase.final()))
+}
