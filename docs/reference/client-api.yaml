@@ -1541,7 +1541,12 @@ paths:
       requestBody:
         content:
           application/json:
-            schema: {type: object, required: [prefix], properties: {prefix: {type: string}}}
+            schema:
+              type: object
+              required: [prefix]
+              properties:
+                prefix: {type: string}
+                wake: {type: array, maxItems: 30, items: {type: string}, description: 'The names of the messages that start a job. If the group has workers, these must be their names.'}
             example: {prefix: 'feed:'}
       responses:
         '200':
@@ -1620,7 +1625,7 @@ paths:
                       type: object
                       properties:
                         channel: {type: string}
-                        state: {type: string, enum: [waiting, running, stopping, reoccupied, backoff, finished, final_waiting, final_running, final_backoff]}
+                        state: {type: string, enum: [waiting, running, stopping, reoccupied, backoff, finished, final_waiting, final_running, final_backoff, checking]}
                         worker: {type: string}
                         fencing_token: {type: integer}
                         since_ms: {type: integer}
@@ -1667,6 +1672,7 @@ paths:
               properties:
                 cursor: {type: integer, description: 'The cursor of the last response, or 0 if the worker runs nothing.'}
                 prefix: {type: string, description: 'With cursor 0, creates the group or checks its prefix.'}
+                wake: {type: array, maxItems: 30, items: {type: string}, description: 'With cursor 0, the names of the messages that start a job on a channel without one. It needs receipts, finish_ms, and version 0.9 on all nodes.'}
                 capacity: {type: integer, default: 100, minimum: 1, maximum: 100000, description: 'With cursor 0, omitting it causes a notice.'}
                 lease_ms: {type: integer, default: 8000, minimum: 2000, maximum: 240000, description: Applies when the worker joins.}
                 draining: {type: boolean, description: Take no new assignments from now on.}
@@ -2010,6 +2016,7 @@ components:
         failed: {type: integer, description: Failed jobs and expired leases so far.}
         limited_by: {type: string, description: The app or account whose limit on assignments makes channels wait., examples: [app/demo]}
         final_runs: {type: integer, description: The part of total that consists of final runs and follow-up jobs. Absent if 0.}
+        wake: {type: array, items: {type: string}, description: The names of the messages that start a job. Absent if there are none.}
         failing_workers: {type: integer, description: Workers on which new jobs keep failing. Absent if 0.}
         failed_saves: {type: integer, description: The part of failed that happened during a stop or a final run. Absent if 0.}
     Assignment:
