@@ -19,6 +19,7 @@ import * as recipes from './libraries/recipes.mjs';
 import * as replies from './libraries/replies.mjs';
 import { disabledApp, restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
+import * as sleeping from './libraries/sleeping.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
 
@@ -70,6 +71,8 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('refused', 'refused writes use no attempts, and replies are erased with their questions', replies.refusedWrites);
   scenario('limit', 'vacatedTimeout fails the questions of a user who stays away, and not of one who returns', conversations.limitOfAbsence);
   scenario('absence', 'answers finish without their user, also after an error or a deployment', conversations.absence);
+  scenario('sleep', 'idle jobs end, and questions start new ones', sleeping.libraries);
+  scenario('wake', 'so do those of innkeeper work --wake', sleeping.command);
   scenario('older', 'without follow-up jobs, an error on a vacant channel fails the question', conversations.withoutFollowUps);
   scenario('abort', 'an error that follows an abort is no failure', conversations.errorAfterAbort);
   scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);

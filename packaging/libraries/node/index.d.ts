@@ -42,13 +42,20 @@ export interface WorkOptions extends ConnectionOptions {
    * and its messages stay unanswered. Default: 300,000.
    */
   vacatedTimeout?: number | undefined;
+  /**
+   * The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with job.messages().
+   * It needs Innkeeper 0.9 or later on every node.
+   */
+  wake?: string | readonly string[] | undefined;
+  /** Stops a job when its loop has waited this long for a message. It needs wake. By default, jobs keep waiting. */
+  idleTimeout?: number | undefined;
   /** How long a handler may take to return after its job was stopped. Default: 5,000. */
   stopTimeout?: number | undefined;
   /** Shut down on SIGTERM and SIGINT. Default: true. */
   handleSignals?: boolean | undefined;
 }
 
-export type StopReason = 'vacated' | 'shutdown' | 'lease-lost' | 'unreachable' | 'timeout' | 'ended';
+export type StopReason = 'vacated' | 'idle' | 'shutdown' | 'lease-lost' | 'unreachable' | 'timeout' | 'ended';
 
 /** Options for the constructors of ably-js. */
 export interface ClientOptions {

@@ -43,4 +43,5 @@ async function handle(job) {
   }
 }
 
-await work({ group: GROUP, prefix: PREFIX, lease: 24_000, finishTimeout: 1, vacatedTimeout: VACATED_MS ? Number(VACATED_MS) : undefined }, handle);
+const sleeping = process.env.IDLE_MS ? { wake: 'question', idleTimeout: Number(process.env.IDLE_MS) } : {};
+await work({ ...sleeping, group: GROUP, prefix: PREFIX, lease: 24_000, finishTimeout: 1, vacatedTimeout: VACATED_MS ? Number(VACATED_MS) : undefined }, handle);

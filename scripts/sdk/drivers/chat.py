@@ -48,8 +48,10 @@ async def main() -> None:
             print(job.channel)
 
     group, prefix, limit = os.environ["GROUP"], os.environ["PREFIX"], int(os.environ.get("VACATED_MS", "300000")) / 1000
+    idle = int(os.environ.get("IDLE_MS", "0")) / 1000
+    wake = ["question"] if idle else []
     async with aiohttp.ClientSession() as session:
-        await work(handle, group=group, prefix=prefix, lease=24, finish_timeout=0.001, vacated_timeout=limit)
+        await work(handle, group=group, prefix=prefix, lease=24, finish_timeout=0.001, vacated_timeout=limit, wake=wake, idle_timeout=idle)
 
 
 asyncio.run(main())

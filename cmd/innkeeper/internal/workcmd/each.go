@@ -34,6 +34,9 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 	defer shutDown()
 	cfg.FinishTimeout, cfg.FinalRunTimeout = backend.NoTimeout, r.cmd.FinalRunTimeout
 	cfg.VacatedTimeout = max(r.cmd.VacatedTimeout, time.Nanosecond) // the library takes zero for its default
+	if r.cmd.Wake {
+		cfg.Wake, cfg.IdleTimeout = r.cmd.Each, r.cmd.IdleTimeout
+	}
 	options := backend.MessageOptions{Names: r.cmd.Each, Cancel: r.cmd.Cancel, CancelOwn: r.cmd.CancelOwn, MaxAttempts: r.cmd.MaxAttempts}
 	wg.Go(func() {
 		select {

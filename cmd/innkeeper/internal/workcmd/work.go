@@ -54,6 +54,8 @@ type Cmd struct {
 	Cancel          string        `placeholder:"NAME" help:"With --each, the name of the message with which a user cancels the question that it names, or else all earlier ones."`
 	CancelOwn       bool          `help:"With --cancel, a cancel that names no question applies only to the messages with the same client ID."`
 	VacatedTimeout  time.Duration `default:"5m" placeholder:"DURATION" help:"With --each, how long messages are still handled after their channel was vacated. The remaining ones then fail. With 0s, the process is stopped immediately, and they stay unanswered. Default: ${default}."`
+	Wake            bool          `help:"With --each, a message with one of those names starts a job on any channel that has none, even a vacant one."`
+	IdleTimeout     time.Duration `placeholder:"DURATION" help:"With --wake, a channel frees its share of --capacity when no message has arrived for this long."`
 	MaxAttempts     int           `default:"3" placeholder:"N" help:"With --each, how often the command may fail for one message before that is skipped. Default: ${default}."`
 	Command         []string      `arg:"" passthrough:"partial" help:"The command and its arguments, after --. It runs without a shell."`
 }
@@ -97,6 +99,14 @@ func (c *Cmd) check() error {
 		return errors.New("--cancel-own needs --cancel, as in: --each question --cancel cancel --cancel-own")
 	case c.VacatedTimeout < 0 || c.VacatedTimeout > maxVacatedTimeout:
 		return fmt.Errorf("--vacated-timeout is %v; it must be from 0s to %v", c.VacatedTimeout, maxVacatedTimeout)
+	case c.Wake && len(c.Each) == 0:
+		return errors.New("--wake needs --each, as in: --each question --wake")
+	case c.Wake && c.VacatedTimeout < time.Millisecond:
+		return fmt.Errorf("--vacated-timeout is %v; with --wake, it must allow enough time for an answer", c.VacatedTimeout)
+	case c.IdleTimeout < 0:
+		return fmt.Errorf("--idle-timeout is %v; it must not be negative", c.IdleTimeout)
+	case c.IdleTimeout > 0 && !c.Wake:
+		return errors.New("--idle-timeout needs --wake, as in: --each question --wake --idle-timeout 1m")
 	case c.FinalRunTimeout <= 0:
 		return fmt.Errorf("--final-run-timeout is %v; it must be positive", c.FinalRunTimeout)
 	}

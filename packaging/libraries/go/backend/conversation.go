@@ -38,6 +38,7 @@ type messaging struct {
 	turns          func(context.Context, turnsRequest) (turnsResponse, error)
 	report         func(error)
 	finalRuns      bool
+	idleTimeout    time.Duration
 
 	usesLoop, usesSDK atomic.Bool // how the handler reads
 	firstLoop         bell        // rings when usesLoop is set
@@ -77,6 +78,7 @@ type conversation struct {
 	position  jobPosition
 	unsaved   bool
 	saveAt    time.Time
+	idleAt    time.Time // zero unless the loop waits for a message with an idle timeout
 	options   MessageOptions
 	draftName string
 	aborted   bool // the handler has left the loop after the job was stopped
@@ -135,6 +137,7 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 		case status.refusal != nil:
 			return status.refusal
 		case item != nil && item.isMessage():
+			c.idleAt = time.Time{}
 			more, err = c.offer(item, yield)
 		case item != nil:
 			c.position.After, c.unsaved = item.Serial, true
@@ -144,9 +147,11 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 			c.stop(ErrVacated)
 		case status.live && c.assignment.FinalRun:
 			return nil
+		case status.live && c.isIdle():
+			c.stop(ErrIdle)
 		default:
 			c.suspect = c.suspect && !status.live
-			c.wait()
+			c.wait(status.live)
 		}
 	}
 	return err
@@ -182,14 +187,21 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 	}, err
 }
 
-func (c *conversation) wait() {
-	var save <-chan time.Time
+func (c *conversation) isIdle() bool { return !c.idleAt.IsZero() && !time.Now().Before(c.idleAt) }
+
+func (c *conversation) wait(live bool) {
+	var save, idle <-chan time.Time
+	if live && c.cluster.idleTimeout > 0 {
+		c.idleAt = cmp.Or(c.idleAt, time.Now().Add(c.cluster.idleTimeout))
+		idle = time.After(time.Until(c.idleAt))
+	}
 	if c.unsaved {
 		save = time.After(time.Until(c.saveAt))
 	}
 	select {
 	case <-c.inbox.wake:
 	case <-save:
+	case <-idle:
 	case <-c.inbox.ctx.Done():
 	}
 }

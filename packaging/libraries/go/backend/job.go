@@ -18,6 +18,8 @@ var (
 	// ErrVacated means that the last subscriber has left. In a final run, it means that the channel is occupied again. A job with a loop
 	// over its messages first finishes them; see WorkConfig.VacatedTimeout.
 	ErrVacated = errors.New("the channel was vacated")
+	// ErrIdle means that no message has arrived for WorkConfig.IdleTimeout. The job is finished unless the handler returns an error of its own.
+	ErrIdle = errors.New("the job was idle")
 	// ErrLeaseLost means that the channel can move to another worker after an eighth of the lease, or has moved already.
 	ErrLeaseLost = errors.New("the worker's lease was not renewed")
 	// ErrShutdown means that the context of Work has ended.
@@ -86,7 +88,7 @@ func splitURL(base string) (host string, port int, tls bool) {
 }
 
 // Finish declares the work complete, so that the handler may return while its channel is occupied. The channel then gets no job until it
-// is next occupied. Finish has no effect if the handler returns an error, or if the worker shuts down or loses its lease first.
+// is next occupied or woken. Finish has no effect if the handler returns an error, or if the worker shuts down or loses its lease first.
 func (j *Job) Finish() { j.finished.Store(true) }
 
 // After returns the value of the channel parameter "after". With it, a subscription receives the messages that follow the one with the
@@ -121,6 +123,8 @@ func judge(job *Job, cause, result error) (outcome, error) {
 	switch {
 	case cause == ErrFinalRunTimeout && (result == nil || canceled || errors.Is(result, context.DeadlineExceeded)):
 		return failed, cause
+	case cause == ErrIdle && (result == nil || canceled):
+		return finished, nil // a released job would start again immediately
 	case canceled || errors.Is(result, ErrInterrupted):
 		return released, nil
 	case result != nil:

@@ -17,6 +17,7 @@ type poll struct {
 	LeaseMs  int64     `json:"lease_ms,omitempty"`
 	Draining bool      `json:"draining,omitempty"`
 	FinalRun bool      `json:"final_run,omitempty"`
+	Wake     []string  `json:"wake,omitempty"`
 	Release  []release `json:"release,omitempty"`
 	Wait     bool      `json:"wait,omitempty"`
 }

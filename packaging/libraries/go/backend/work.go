@@ -74,6 +74,11 @@ type WorkConfig struct {
 	// VacatedTimeout is how long a job may keep handling messages after its channel was vacated. The remaining ones then fail. The default
 	// is 5 minutes. With less than a millisecond, the job stops immediately, and its messages stay unanswered.
 	VacatedTimeout time.Duration
+	// Wake has the names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with
+	// Job.Messages. It needs Innkeeper 0.9 or later on every node.
+	Wake []string
+	// IdleTimeout stops a job with ErrIdle when its loop has waited this long for a message. It needs Wake. By default, jobs keep waiting.
+	IdleTimeout time.Duration
 	// NoReceipts declares that the handler does not use Job.Messages. A later worker that does will then not receive the messages from this
 	// worker's time. Calling Job.After has the same effect.
 	NoReceipts bool
@@ -127,6 +132,9 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "final_run"`) {
 		refusal.Message = "this cluster does not support final runs; upgrade all its nodes first, or disable final runs"
 	}
+	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "wake"`) {
+		refusal.Message = "this cluster does not support the option wake; upgrade all its nodes to 0.9 or later, or omit the option"
+	}
 	return err
 }
 
@@ -152,6 +160,10 @@ func (c *WorkConfig) complete() (err error) {
 		return fmt.Errorf("the capacity is %d; it must be from 1 to %d", c.Capacity, maxCapacity)
 	case c.Lease < minLease || c.Lease > maxLease:
 		return fmt.Errorf("the lease is %v; it must be from %v to %v", c.Lease, minLease, maxLease)
+	case c.IdleTimeout < NoTimeout:
+		return fmt.Errorf("IdleTimeout is %v; it must not be negative", c.IdleTimeout)
+	case c.IdleTimeout > 0 && len(c.Wake) == 0:
+		return errors.New("IdleTimeout needs Wake; set that to the names of the messages that start the next job")
 	case c.VacatedTimeout < NoTimeout || c.VacatedTimeout > maxVacatedTimeout:
 		return fmt.Errorf("VacatedTimeout is %v; it must be positive and at most %v, or NoTimeout", c.VacatedTimeout, maxVacatedTimeout)
 	}

@@ -153,7 +153,7 @@ func (w *worker) startMessaging(ctx context.Context) {
 	in, out := newJobStream(w.link), &writer{link: w.link, queue: make(chan *queuedWrite)}
 	w.messaging = &messaging{
 		group: w.Group, attach: in.attach, detach: in.detach, write: out.write, turns: w.link.turns, report: w.link.report,
-		firstLoop: make(bell, 1), finalRuns: w.FinalRuns,
+		firstLoop: make(bell, 1), finalRuns: w.FinalRuns, idleTimeout: w.IdleTimeout,
 	}
 	w.messaging.usesSDK.Store(w.NoReceipts)
 	w.requests.Go(func() { in.run(ctx) })
@@ -193,6 +193,9 @@ func (w *worker) start(ctx context.Context, p poll) lane {
 	p.Cursor, p.Capacity, p.LeaseMs, p.Draining, p.FinalRun = w.cursor, w.Capacity, w.Lease.Milliseconds(), w.draining, w.FinalRuns
 	if w.cursor == 0 && (w.Prefix != "" || w.AllChannels) {
 		p.Prefix = &w.Prefix
+	}
+	if w.cursor == 0 {
+		p.Wake = w.Wake
 	}
 	if len(w.open) == maxOpenRequests {
 		w.open[0].cancel()

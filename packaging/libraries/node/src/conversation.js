@@ -110,7 +110,8 @@ export class Conversation {
    * @param {Inbox} inbox
    */
   async #next(inbox) {
-    const { vacancy } = this.#run;
+    const { vacancy, environment: { idleTimeout } } = this.#run;
+    let idleAt = Infinity;
     while (!this.#stopped) {
       if (inbox.refusal) throw inbox.refusal;
       if (this.#unsaved && performance.now() >= this.#saveAt) {
@@ -126,10 +127,14 @@ export class Conversation {
         await this.#dropQuestion('expired');
       } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state !== 'occupied')) {
         break;
+      } else if (inbox.live && performance.now() >= idleAt) {
+        this.#run.stop('idle');
       } else {
         this.#suspect &&= !inbox.live;
         if (inbox.live) this.#run.environment.onIdle?.();
-        if (!this.#stopped) await inbox.bell.wait(this.#unsaved ? this.#saveAt - performance.now() : undefined);
+        idleAt = inbox.live && idleTimeout ? Math.min(idleAt, performance.now() + idleTimeout) : Infinity;
+        const until = Math.min(idleAt, this.#unsaved ? this.#saveAt : Infinity);
+        if (!this.#stopped) await inbox.bell.wait(until === Infinity ? undefined : until - performance.now());
       }
     }
     return undefined;

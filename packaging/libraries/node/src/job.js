@@ -25,6 +25,7 @@ import { Vacancy } from './vacancy.js';
  * @property {number} finishTimeout
  * @property {number} finalRunTimeout
  * @property {number} vacatedTimeout
+ * @property {number} [idleTimeout]
  * @property {boolean} [finalRuns]
  * @property {boolean} [followUps] the cluster starts another job for a vacant channel, unless a release is settled
  * @property {'messages' | 'sdk'} [reads] how the handler reads, once that is known
@@ -161,6 +162,7 @@ export class Run {
 
   /** @returns {Result} */
   #interrupted() {
+    if (this.reason === 'idle') return { outcome: 'finished' }; // a released job would start again immediately
     if (this.reason !== 'timeout') return { outcome: 'released' };
     return failure(`the final run did not return within finalRunTimeout (${this.environment.finalRunTimeout} ms); it must not wait for job.stopped`);
   }

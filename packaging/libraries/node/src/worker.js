@@ -86,6 +86,7 @@ class Worker {
   #capacity;
   #lease;
   #drainTimeout;
+  #wakeNames;
   /** @type {Environment} */
   #environment;
 
@@ -142,6 +143,9 @@ class Worker {
   constructor(options, handler) {
     if (!options?.group || typeof handler !== 'function') throw new TypeError('work needs a group and a handler: work({ group, prefix }, handler)');
     this.#options = options;
+    this.#wakeNames = [options.wake ?? []].flat();
+    if (!this.#wakeNames.every((name) => typeof name === 'string')) throw new TypeError("the option wake takes a name or a list, as in wake: 'question'");
+    if (options.idleTimeout && this.#wakeNames.length === 0) throw new TypeError("the option idleTimeout needs wake, as in wake: 'question'");
     this.#handler = handler;
     this.#client = new Client(options);
     // Processes that share an ID would receive the same fencing tokens.
@@ -161,6 +165,7 @@ class Worker {
       stopTimeout: inRange('stopTimeout', options.stopTimeout ?? 5000, 1, MAX_TIMER),
       finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
       vacatedTimeout: inRange('vacatedTimeout', options.vacatedTimeout ?? 300_000, 0, MAX_VACATED_TIMEOUT),
+      idleTimeout: inRange('idleTimeout', options.idleTimeout ?? 0, 0, MAX_TIMER),
       finalRuns: Boolean(options.finalRuns),
       onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result),
@@ -248,6 +253,7 @@ class Worker {
       cursor: poll.cursor, capacity: this.#capacity, lease_ms: this.#lease, prefix: poll.cursor === 0 ? this.#options.prefix : undefined,
       wait: wait || undefined, draining: poll.draining || undefined, final_run: this.#options.finalRuns || undefined,
       release: releases.length > 0 ? releases : undefined,
+      wake: poll.cursor === 0 && this.#wakeNames.length > 0 ? this.#wakeNames : undefined,
     };
     const { signal } = poll.controller;
     this.#client.request('POST', poll.url, this.#target, { body, timeout: due + MAX_OPEN_TIME, signal })
@@ -315,6 +321,7 @@ class Worker {
     } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
       this.#reset('the cluster has ended the session');
     } else if (this.#cursor === 0 && isPermanent(error)) {
+      if (error instanceof Error && error.message.includes('unknown field "wake"')) error.message += '; upgrade all nodes to 0.9 or later';
       this.#refusal = error;
     } else if (!late || error instanceof InnkeeperError) {
       this.#answeredAt = performance.now();

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import math
 import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import TYPE_CHECKING
@@ -102,6 +103,7 @@ class Conversation:
         return stops
 
     async def _next(self, inbox: Inbox) -> Message | None:
+        idle_timeout, idle_at = self._run.environment.idle_timeout or math.inf, math.inf
         while not self._stopped:
             if inbox.refusal:
                 raise inbox.refusal
@@ -117,9 +119,14 @@ class Conversation:
                 await self._drop_question("expired")
             elif inbox.live and (self._run.vacancy.state != "occupied" or self._run.ends_when_idle()):
                 break
+            elif inbox.live and time.monotonic() >= idle_at:
+                self._run.stop("idle")
+                await asyncio.sleep(0)  # receives the cancellation
             else:
                 self._suspect &= not inbox.live
-                await inbox.wait(self._save_at - time.monotonic() if self._unsaved else None)
+                idle_at = min(idle_at, time.monotonic() + idle_timeout) if inbox.live else math.inf
+                until = min(idle_at, self._save_at if self._unsaved else math.inf)
+                await inbox.wait(None if until == math.inf else until - time.monotonic())
         return None
 
     async def _take(self, item: Line) -> Message:

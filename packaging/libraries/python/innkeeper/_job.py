@@ -16,7 +16,7 @@ from ._message import Message
 from ._stream import Source
 from ._vacancy import Vacancy
 
-StopReason = Literal["vacated", "shutdown", "lease-lost", "unreachable", "timeout", "ended"]
+StopReason = Literal["vacated", "idle", "shutdown", "lease-lost", "unreachable", "timeout", "ended"]
 Outcome = Literal["finished", "released", "failed"]
 Handler = Callable[["Job"], Awaitable[object]]
 
@@ -69,6 +69,7 @@ class Environment:
     on_loop: Callable[[], None] = lambda: None
     """Called when the first handler starts a loop."""
     final_runs: bool = False
+    idle_timeout: float = 0
     follow_ups: bool = False
     """The cluster starts another job for a vacant channel, unless a release is settled."""
     reads: Literal["messages", "sdk"] | None = None
@@ -200,6 +201,8 @@ class Run:
         elif self.reason == "timeout":
             limit = self.environment.final_run_timeout
             self._settle("failed", f"the final run did not return within final_run_timeout ({limit:g} s); it must not wait for job.stopped")
+        elif self.reason == "idle":
+            self._settle("finished")  # a released job would start again immediately
         elif self.reason:
             self._settle("finished" if returned and self.reason == "vacated" else "released")
         elif not returned:
@@ -336,6 +339,6 @@ class Job:
     def finish(self) -> None:
         """Declare that the work is complete, so that the handler may return before a stop.
 
-        The channel gets no job until it is next occupied.
+        The channel gets no job until it is next occupied or woken.
         """
         self._run.finished = True

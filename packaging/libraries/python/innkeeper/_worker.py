@@ -51,6 +51,8 @@ async def work(
     drain_timeout: float = 0,
     finish_timeout: float = 20,
     vacated_timeout: float = 300,
+    wake: str | Sequence[str] = (),
+    idle_timeout: float = 0,
     stop_timeout: float = 5,
     handle_signals: bool = True,
     on_error: OnError | None = None,
@@ -72,6 +74,9 @@ async def work(
         finish_timeout: How long a message that is being handled may take after drain_timeout. Another worker then starts it again.
         vacated_timeout: How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0,
             the job stops immediately, and its messages stay unanswered.
+        wake: The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them
+            with job.messages(). It needs Innkeeper 0.9 or later on every node.
+        idle_timeout: Stop a job when its loop has waited this long for a message. It needs wake. With 0, jobs keep waiting.
         stop_timeout: How long a handler may take to return after its job was stopped.
         handle_signals: Shut down on SIGTERM and SIGINT, and then pass the signal on to a server's own handler.
         on_error: Receives the errors from which the library recovers, and the cluster's warnings. Default: the logger "innkeeper".
@@ -83,15 +88,21 @@ async def work(
         ("drain_timeout", drain_timeout, 0, math.inf),
         ("finish_timeout", finish_timeout, 0, math.inf),
         ("vacated_timeout", vacated_timeout, 0, 24 * 3600),
+        ("idle_timeout", idle_timeout, 0, math.inf),
         ("stop_timeout", stop_timeout, 0.001, math.inf),
     ):
         if not low <= value <= high:
             raise ValueError(f"the argument {name} is {value}; it must be from {low} to {high}")
     if not group:
         raise ValueError("the argument group is empty; name a worker group")
+    names = list(wake) if isinstance(wake, Sequence) and not isinstance(wake, str) else [wake]
+    if not all(isinstance(name, str) for name in names):
+        raise TypeError('the argument wake takes a name or a list, as in wake="question"')
+    if idle_timeout and not names:
+        raise ValueError('the argument idle_timeout needs wake, as in wake="question"')
     async with Client(urls, key, on_error) as client:
         timeouts = final_run_timeout, drain_timeout, finish_timeout, stop_timeout, vacated_timeout
-        settings = Settings(group, prefix, capacity, lease, final_runs, *timeouts)
+        settings = Settings(group, prefix, capacity, lease, final_runs, *timeouts, idle_timeout, names)
         worker = Worker(client, handler, settings)
         with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
             await worker.run()
@@ -109,6 +120,8 @@ class Settings:
     finish_timeout: float
     stop_timeout: float
     vacated_timeout: float
+    idle_timeout: float
+    wake: Sequence[str]
 
 
 @dataclass(eq=False)
@@ -133,7 +146,7 @@ class Worker:
         self._wake = asyncio.Event()
         turns = functools.partial(fetch_turns, client)
         self._environment = Environment(
-            client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs
+            client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs, settings.idle_timeout
         )
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
@@ -260,6 +273,8 @@ class Worker:
         # Nodes reject fields that they do not know, so unused ones are omitted.
         optional = {"wait": wait, "draining": poll.draining, "final_run": self._settings.final_runs, "release": releases}
         body.update((name, value) for name, value in optional.items() if value)
+        if poll.cursor == 0 and self._settings.wake:
+            body["wake"] = self._settings.wake
         if poll.cursor == 0 and self._settings.prefix is not None:
             body["prefix"] = self._settings.prefix
         self._reads_announced = self._reads  # every later request repeats it, so it needs no retry of its own
@@ -300,6 +315,8 @@ class Worker:
         elif isinstance(result, InnkeeperError) and result.code == WORKER_GONE:
             self._reset("the cluster has ended the session")
         elif self._cursor == 0 and is_permanent(result):
+            if 'unknown field "wake"' in str(result):
+                result.args = (f"{result}; upgrade all nodes to 0.9 or later",)
             self._refusal = result
         elif not late or isinstance(result, InnkeeperError):
             self._answered_at = time.monotonic()

@@ -28,6 +28,9 @@ func main() {
 	if ms, err := strconv.Atoi(os.Getenv("VACATED_MS")); err == nil {
 		cfg.VacatedTimeout = max(time.Nanosecond, time.Duration(ms)*time.Millisecond)
 	}
+	if ms, err := strconv.Atoi(os.Getenv("IDLE_MS")); err == nil {
+		cfg.Wake, cfg.IdleTimeout = []string{"question"}, time.Duration(ms)*time.Millisecond
+	}
 	cfg.OnError = func(err error) { log.Print(err) }
 	if err := backend.Work(ctx, cfg, handle); err != nil {
 		log.Fatal(err)
