@@ -131,6 +131,16 @@ func (f scriptFences) CheckFence(_, _ string, token uint64) frame.Refusal {
 	return frame.Accepted
 }
 
+// scriptJobs is whether the channel has a job. The publishes of the connection "asker" are questions.
+type scriptJobs bool
+
+func (awake scriptJobs) SleepingGroups(_, _ string, p *frame.Publish) []string {
+	if bool(awake) || p.ConnID != "asker" {
+		return nil
+	}
+	return []string{"agents"}
+}
+
 func (in *interpreter) run(line string) {
 	words, a := strings.Fields(line), arguments{}
 	for _, word := range words[1:] {
@@ -174,6 +184,8 @@ func (in *interpreter) run(line string) {
 		in.step(Input{Kind: InPermit, Refusal: map[bool]frame.Refusal{true: frame.TooManyChannels}[a.has("refused")]})
 	case "fence":
 		in.now.Fences = scriptFences(a.number("token"))
+	case "job":
+		in.now.Jobs = scriptJobs(a.has("awake"))
 	case "takeover":
 		in.takeOver(a)
 	case "barrier":
@@ -375,6 +387,8 @@ func (in *interpreter) perform(e Effect) string {
 	case e.Kind == Propose:
 		in.proposals = append(in.proposals, e)
 		return strings.TrimSpace("propose "+e.Event.String()+" "+e.User) + in.describeLeft(e.Left)
+	case e.Kind == RequestJob:
+		return "request a job in " + e.User
 	case e.Kind == RequestPermit:
 		return "request a permit"
 	case e.Replicas != 0:

@@ -23,7 +23,7 @@ import (
 )
 
 var (
-	jobSeeds     = flag.Int("job-seeds", 4, "number of seeds for TestJobsUnderFaults, of which TestJobsWhileUsersLeave runs half")
+	jobSeeds     = flag.Int("job-seeds", 4, "number of seeds for TestJobsUnderFaults, of which the other simulations of jobs run half")
 	firstJobSeed = flag.Int("first-job-seed", 1, "the first of them")
 )
 
@@ -32,6 +32,7 @@ type jobSimulation struct {
 	*chatApp
 	persisted bool
 	leaving   bool // the users leave and return, and the vacate delay is the default
+	waking    bool // jobs end when they are idle, and half of the channels are vacant
 	chats     []string
 	calm      atomic.Bool
 	tasks     sync.WaitGroup
@@ -41,6 +42,10 @@ type jobSimulation struct {
 	channels sync.Map
 	// started is the set of the questions that a handler has received, each as a channel with a serial.
 	started sync.Map
+	// texts is the same set, with the text in place of the serial.
+	texts sync.Map
+	// ended reports that the handler of a channel has returned.
+	ended map[string]chan struct{}
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -97,7 +102,7 @@ func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 		deliver()
 	}
 	sides := 80
-	if w.leaving {
+	if w.leaving || w.waking {
 		sides = 200 // its answers are longer, and some must finish undisturbed
 	}
 	switch dice := w.roll(sides); {
@@ -135,12 +140,21 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 	for ctx.Err() == nil {
 		w := &faultyWorker{jobSimulation: s}
 		w.alive, w.kill = context.WithCancel(ctx)
-		stop := s.work(backend.WorkConfig{HTTPClient: &http.Client{Transport: w}, FinishTimeout: time.Second}, func(ctx context.Context, job *backend.Job) error {
+		var cfg backend.WorkConfig
+		if s.waking {
+			cfg = waking(300 * time.Millisecond)
+		}
+		cfg.HTTPClient, cfg.FinishTimeout = &http.Client{Transport: w}, time.Second
+		stop := s.work(cfg, func(ctx context.Context, job *backend.Job) error {
+			defer notify(s.ended[job.Channel])
 			s.channels.Store(job.Token, job.Channel)
 			if job.Channel == poisonedChannel {
 				return answerQuestions(2)(ctx, job)
 			}
-			return answerObserved(1000, func(m *backend.Message) { s.started.Store(job.Channel+" "+m.Serial, nil) })(ctx, job)
+			return answerObserved(1000, func(m *backend.Message) {
+				s.started.Store(job.Channel+" "+m.Serial, nil)
+				s.texts.Store(job.Channel+" "+m.Text(), nil)
+			})(ctx, job)
 		})
 		select {
 		case <-w.alive.Done():
@@ -276,7 +290,15 @@ func (s *jobSimulation) run() {
 	defer s.calm.Store(true)
 	s.rest("PUT", "/worker-groups/agents", `{"prefix":"private:"}`)
 	converse := s.leaveAndReturn
-	if !s.leaving {
+	if s.waking {
+		converse, s.ended = s.askAsJobsEnd, map[string]chan struct{}{}
+		for _, channel := range s.chats {
+			s.ended[channel] = make(chan struct{})
+		}
+		s.rest("PUT", "/worker-groups/agents", wakingGroup)
+		s.MustOpen("ably/websocket", nodetest.Ann, s.chats[:len(s.chats)/2]...).Close()
+		time.Sleep(nodetest.Spread)
+	} else if !s.leaving {
 		converse = s.askQuestions
 		s.MustOpen("ably/websocket", nodetest.Ann, s.chats...).Close() // the vacate delay outlasts the run
 	}
@@ -313,18 +335,28 @@ func (s *jobSimulation) run() {
 
 func TestJobsUnderFaults(t *testing.T) {
 	t.Parallel()
-	simulateJobs(t, *jobSeeds, simulatedChats, false)
+	simulateJobs(t, *jobSeeds, simulatedChats, usersStay)
 }
 
 func TestJobsWhileUsersLeave(t *testing.T) {
 	t.Parallel()
-	simulateJobs(t, (*jobSeeds+1)/2, leavingChats, true)
+	simulateJobs(t, (*jobSeeds+1)/2, leavingChats, usersLeave)
 }
 
-func simulateJobs(t *testing.T, seeds int, chats []string, leaving bool) {
+type jobScenario int
+
+const (
+	usersStay jobScenario = iota
+	usersLeave
+	jobsSleep
+)
+
+func simulateJobs(t *testing.T, seeds int, chats []string, scenario jobScenario) {
+	leaving := scenario == usersLeave
 	for seed := *firstJobSeed; seed < *firstJobSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &jobSimulation{persisted: seed%2 == 0, leaving: leaving, chats: chats, random: rand.New(rand.NewPCG(uint64(seed), 0)), faults: map[string]int{}}
+			s.waking = scenario == jobsSleep
 			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: seed / 2 % 2, Configure: func(cfg *config.Config) {
 				if !leaving {
 					cfg.StateEvents.VacatedDelay = 10 * time.Minute

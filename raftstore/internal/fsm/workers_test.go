@@ -115,3 +115,35 @@ func TestGoldenFollowUps(t *testing.T) {
 		t.Errorf("the jobs are %+v and %+v", job(r, "chat:a"), job(r, "chat:b"))
 	}
 }
+
+func TestGoldenWakes(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	apply := func(c workers.Command) {
+		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs = "app", "g", 1_700_000_000_000, true, 300_000
+		encoded := EncodeWorkers(c)
+		if c.ConcernsWakes() {
+			encoded = golden(t, filepath.Join("commands", "workers9-"+string(c.Op)), encoded)
+		}
+		mustApply(t, s, encoded)
+		s = reloaded(t, s)
+	}
+	job := func() workers.Job { return s.workers.Jobs("app", "chat:a")[0] }
+	names, channel := []string{"question"}, []byte("chat:a")
+	apply(workers.Command{Op: workers.OpCreate, Prefix: "chat:"})
+	apply(workers.Command{Op: workers.OpDeclare, Wake: names})
+	apply(workers.Command{Op: workers.OpWake, Channels: [][]byte{channel}})
+	apply(workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000, Wake: names})
+	apply(workers.Command{
+		Op: workers.OpUpdate, Worker: "w", Session: s.workers.Workers("app", "g")[0].Session, Capacity: 2,
+		Releases: []workers.Release{{Token: job().Token, Settled: true}},
+	})
+	golden(t, "snapshot-workers9", snapshotBytes(t, s))
+	check := s.workers.Checks("app", "g", 1)[0]
+	apply(workers.Command{Op: workers.OpChecked, Results: []workers.CheckResult{
+		{Channel: channel, Token: check.Token - 1}, {Channel: channel, Token: check.Token, Unread: "serial"},
+	}})
+	if rules := *s.workers.WakeRules(); !job().FollowUp || job().Token <= check.Token || len(rules["app"]) != 1 {
+		t.Errorf("the job is %+v, and the rules are %v", job(), rules)
+	}
+}

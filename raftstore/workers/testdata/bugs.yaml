@@ -87,3 +87,10 @@
   run: TestAnswersOutlastTheirUsers
   in: ./cmd/node/wholenode
   says: 'G15: '
+- name: a channel sleeps without a check for unread questions
+  file: check.go
+  old: 'if !g.wakes() {'
+  new: 'if true {'
+  run: TestWakingJobsUnderFaults/1
+  in: ./cmd/node/wholenode
+  says: 'G15: '

@@ -32,7 +32,7 @@ type commands struct {
 
 // bench is one run of scenarios.
 type bench struct {
-	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, usage, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and usage, tenants and failover, which take several minutes each."`
+	Scenarios []string      `arg:"" optional:"" help:"What to measure: fanout, spread, tls, wss, cycles, cycles3, members, workers, wake, moves, log, connections, dialects, crowd, channels, list, memory, growth, gateways, persist, meter, usage, tenants, failover, stored, targets, blackout. Default: all but stored, which takes 5 GB of disk, targets, which needs servers, and usage, tenants and failover, which take several minutes each."`
 	Quick     bool          `help:"Smaller and shorter: to see that it works, not to compare."`
 	Bin       string        `default:"bin/innkeeper" help:"The innkeeper program." type:"path"`
 	Dir       string        `help:"Where servers keep their data while they are measured. Default: the system's temporary directory." type:"path"`
@@ -63,6 +63,7 @@ func (b *bench) all() []scenario {
 		{"cycles3", func(ctx context.Context) error { return b.cycles(ctx, 3, 250) }},
 		{"members", b.members},
 		{"workers", b.workers},
+		{"wake", b.wake},
 		{"moves", b.moves},
 		{"log", b.log},
 		{"connections", b.connections},

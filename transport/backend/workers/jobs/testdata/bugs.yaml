@@ -13,3 +13,10 @@
   run: TestJobsUnderFaults/1
   in: ./cmd/node/wholenode
   says: 'G15: '
+- name: a check does not wait until the owner knows that the job has ended
+  file: unread.go
+  old: 'Fence: c.Token, '
+  new: ''
+  run: TestQuestionArrivesAsItsJobEnds
+  in: ./cmd/node/wholenode
+  says: 'G15: '
