@@ -164,6 +164,51 @@ func TestReasonsSurviveParkingAndRestarts(t *testing.T) {
 	})
 }
 
+func TestLongOutageIsNotPartOfAChannelsTime(t *testing.T) {
+	for _, row := range []struct {
+		name           string
+		nodes, stopped int
+		graceful       bool
+	}{{"stop", 1, 1, true}, {"crash", 1, 1, false}, {"all nodes", 3, 3, false}, {"lost quorum", 3, 2, false}} {
+		t.Run(row.name, func(t *testing.T) {
+			nodetest.Run(t, nodetest.Options{Nodes: row.nodes}, func(c *nodetest.Cluster) {
+				app := c.App().CreateWithAllDialects()
+				events := watchReasons(app)
+				openRooms(app, "presence:room")
+				time.Sleep(3 * time.Minute)
+				stopped := time.Now()
+				for _, n := range c.Nodes[:row.stopped] {
+					if row.graceful {
+						app.Must(n.Stop())
+					} else {
+						n.Kill()
+					}
+				}
+				time.Sleep(5 * time.Minute)
+				c.Start()
+				for i := range socketEntries {
+					events.expect(fmt.Sprint("presence:room", i), "cluster_outage", stopped, stopped.Add(2*time.Minute))
+				}
+			})
+		})
+	}
+}
+
+func TestRestoredChannelsWereLeftAtTheBackup(t *testing.T) {
+	var disk restorer
+	nodetest.Run(t, nodetest.Options{Tune: disk.tune}, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		events := watchReasons(app)
+		app.MustOpen("pusher/websocket", nodetest.Ann, "presence:room")
+		time.Sleep(3 * time.Minute)
+		backup, err := app.Admin("GET", "/backup", "")
+		app.Must(err)
+		saved := time.Now()
+		disk.restore(billedApp{app}, []byte(backup), "2000-01-03 12:00:00")
+		events.expect("presence:room", "cluster_outage", saved, saved.Add(2*time.Minute))
+	})
+}
+
 // The start of a new cluster is no outage.
 func TestCrashInANewClusterIsANodeFailure(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Gateways: 1}, func(c *nodetest.Cluster) {

@@ -4,6 +4,7 @@
 //   - coverage.go: the entries, and what they mean for a period.
 //   - writer.go: the leader commits each entry before the watermark passes it.
 //   - failure.go: the entries for nodes that have failed.
+//   - downtime.go: when an outage began, for the departure times of events.
 //   - affected.go: the accounts or apps to which a gap applies.
 //   - survey.go: the entries for usage that an older release has stored.
 //   - loss.go: the entries for files that an operator has given up, and for saved usage that cannot be billed.

@@ -48,7 +48,7 @@ func TestManualBillsChannelTimeWithoutWaits(t *testing.T) {
 	}
 	query = strings.ReplaceAll(query, "innkeeper_events", destination.Config.Settings.Postgres.Table)
 	got := execute(t, "SELECT channel || ' ' || seconds::int FROM ("+query+") AS bill ORDER BY channel")
-	if want := []string{"before the upgrade 90", "restored 20", "twice 100"}; !slices.Equal(got, want) {
+	if want := []string{"before the upgrade 90", "outage 80", "restored 20", "twice 100"}; !slices.Equal(got, want) {
 		t.Errorf("the bill has %q, want %q", got, want)
 	}
 }

@@ -7,7 +7,11 @@ import (
 )
 
 // ChannelLog is the partition log for the channel host.
-type ChannelLog struct{ Store *raftstore.Store }
+type ChannelLog struct {
+	Store *raftstore.Store
+	// Downtime dates the departures that an outage has hidden. Owners only know when it ended.
+	Downtime interface{ LastServed(recoveredMs int64) int64 }
+}
 
 // Occupied implements host.Log.
 func (l ChannelLog) Occupied(part uint32, yield func(host.Held) bool) {
@@ -25,5 +29,8 @@ func (l ChannelLog) Opened(part uint32, yield func(host.Held) bool) {
 
 // Propose implements host.Log.
 func (l ChannelLog) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
+	if t.Left.Reason == event.ReasonClusterOutage {
+		t.Left.TimeMs = l.Downtime.LastServed(t.Left.TimeMs)
+	}
 	l.Store.Channels().Propose(part, epoch, t, done)
 }
