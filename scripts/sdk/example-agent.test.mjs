@@ -28,7 +28,10 @@ async function scriptedModel(t) {
     const prompt = JSON.parse(body).messages.map(({ role, content }) => `${role}: ${content}`), voice = new EventEmitter();
     questions.push(prompt.at(-1).replace('user: ', ''));
     if (questions.at(-1) === 'error') return refuseCompletion(response);
-    calls.push({ prompt, say: (text) => voice.emit('text', text), end: () => voice.emit('end'), drop: () => response.destroy(), closed: once(response, 'close') });
+    calls.push({
+      prompt, say: (text) => voice.emit('text', text), end: () => voice.emit('end'), drop: () => response.destroy(), closed: once(response, 'close'),
+      endWithoutReason: () => response.end(),
+    });
     return streamCompletion(response, (async function* () {
       for await (const [text] of on(voice, 'text', { close: ['end'] })) yield text;
     })());
@@ -110,13 +113,17 @@ for (const name of ['openai', 'ai']) {
     await tab.shows(...turns, 'Bye [streaming] Half');
     voice.drop();
     voice = await model.next();
+    voice.say('Most');
+    await tab.shows(...turns, 'Bye [streaming] Most');
+    voice.endWithoutReason();
+    voice = await model.next();
     assert.deepEqual(voice.prompt, ['user: Hello', 'assistant: Hi', 'user: Why?', 'assistant: Because it is so.', 'user: Bye']);
     voice.say('Farewell');
     voice.end();
     await tab.shows(...turns, 'Bye [complete] Farewell');
     await tab.page.reload();
     await tab.shows(...turns, 'Bye [complete] Farewell');
-    assert.deepEqual(model.questions, ['Hello', 'Why?', 'error', 'error', 'error', 'Go on', 'Bye', 'Bye']);
+    assert.deepEqual(model.questions, ['Hello', 'Why?', 'error', 'error', 'error', 'Go on', 'Bye', 'Bye', 'Bye']);
     await tab.page.close();
   });
 }
@@ -135,6 +142,10 @@ test("the example's own mock answers, and the manual's recipes fail when the mod
     t.after(() => worker.kill('SIGKILL'));
     const viewer = await fetch(`${broker}/sse?v=1.2&channels=${channel}&key=${key}`);
     for (const data of ['error', 'why']) await call(`/channels/${channel}/messages`, { method: 'POST', body: new URLSearchParams({ name: 'question', data }) });
+    const cut = await model.next();
+    cut.say('be');
+    await eventually(`the draft with ${name}`, 'be', async () => (await call(`/channels/${channel}/messages`))[0].data, patience);
+    cut.endWithoutReason();
     const voice = await model.next();
     voice.say('because');
     voice.end();

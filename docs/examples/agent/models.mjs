@@ -14,9 +14,12 @@ const client = new OpenAI({ maxRetries })
  * @param {AbortSignal} signal
  */
 async function* withOpenai(messages, signal) {
+  let finished = false
   for await (const chunk of await client.chat.completions.create({ model, messages, stream: true }, { signal })) {
+    finished ||= Boolean(chunk.choices[0]?.finish_reason)
     yield chunk.choices[0]?.delta.content
   }
+  if (!finished) throw new Error('the stream has ended without a finish reason')
 }
 
 /**
@@ -26,10 +29,13 @@ async function* withOpenai(messages, signal) {
  */
 async function* withAi(messages, abortSignal) {
   const { fullStream } = streamText({ model: openai.chat(model), messages, abortSignal, maxRetries, onError() {} })
+  let finished = false
   for await (const part of fullStream) {
     if (part.type === 'error') throw part.error
     if (part.type === 'text-delta') yield part.text
+    if (part.type === 'finish') finished = Boolean(part.rawFinishReason)
   }
+  if (!finished) throw new Error('the stream has ended without a finish reason')
 }
 
 export const models = { openai: withOpenai, ai: withAi }
