@@ -1,6 +1,7 @@
 package history
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ const loadedLifetime = 10 * time.Second
 type Disk struct {
 	Since   serial.Stamp  // it has all publishes after this one; zero if that is unknown
 	Refusal frame.Refusal // why it accepts no publishes, or frame.Accepted
-	// Overdraft exempts the writes of jobs from Refusal if their messages are smaller than this.
+	// Overdraft exempts the writes of jobs from Refusal if their messages are smaller than this. Drafts and other progress need math.MaxInt.
 	Overdraft int
 	// Recovered is the latest publish that the disk has and memory skips, because it was merged from another node.
 	Recovered serial.Stamp
@@ -29,7 +30,15 @@ type Disk struct {
 
 // Refuses reports whether Refusal applies to a publish.
 func (d *Disk) Refuses(p *frame.Publish) bool {
-	return d.Refusal != frame.Accepted && (p.Receipt == nil || frame.Size(p.Messages) >= d.Overdraft)
+	if d.Refusal == frame.Accepted || p.Receipt == nil {
+		return d.Refusal != frame.Accepted
+	}
+	// Appends are short too, and would use up the part of the overdraft with which questions are ended.
+	isProgress := len(p.Messages) > 0 && (p.Receipt.Role == frame.RoleDraft || !p.Receipt.Role.HasPosition())
+	if isProgress {
+		return d.Overdraft < math.MaxInt
+	}
+	return frame.Size(p.Messages) >= d.Overdraft
 }
 
 // readable returns up to where publishes on disk are visible. If none is pending, that is all of them, even above the high watermark.

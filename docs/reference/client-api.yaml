@@ -1736,10 +1736,12 @@ paths:
       summary: Receive the messages of all jobs of a worker
       description: >-
         Requires an API key with work, and counts as one connection. Each line is a JSON object with a type, or an empty heartbeat. The first is
-        opened, with the session, and the last is closed, possibly with an error. The others name a reader. A message has serial, name, data,
+        opened, with the session, and the last is closed, possibly with an error. The others, except for erased, name a reader. A message has serial, name, data,
         encoding, extras (as JSON text), client_id, time_ms and origin. skipped has a serial up to which nothing more was selected. live follows the backlog.
         expired means that the history does not reach back to after, which is usual on idle channels, and gap that later messages may have been
-        missed. After detached, attach a new reader. refused is permanent.
+        missed. After detached, attach a new reader. refused is permanent. deleted has the serial of a deleted message. erased selects the messages
+        whose origin, which has the form TIME:SENDER, is not later than its time_ms. If it has a channel or a sender, those must match too. A new stream
+        repeats the erasures of the last five minutes.
       responses:
         '200':
           description: Success.
@@ -1793,7 +1795,8 @@ paths:
         Requires the API key that has received the assignments. The writes run concurrently. Each gets one line with its id, and either an error or the
         next position. For open, gap says that messages may have expired while the channel had no job. For append, lost says that the draft is gone and
         nothing was written; send begin with the whole text. Code 40009 means that the message exceeds messageSize. Messages count toward the message rates,
-        and the request does not count toward apiRequestRate. Retry an error with the status 429 or 5xx, which here includes unavailable hooks and monthly quotas.
+        and the request does not count toward apiRequestRate. Retry an error with the status 429 or 5xx, which here includes unavailable hooks.
+        A monthly quota or persist_app_bytes refuses the parts of an answer with status 403.
       requestBody:
         content:
           application/json:
@@ -1857,6 +1860,7 @@ paths:
                 names: {type: array, maxItems: 32, items: {type: string}, description: The names of questions. The default is all names.}
                 cancel: {type: string, description: A name that is never a question.}
                 limit: {type: integer, default: 20, minimum: 1, maximum: 1000, description: The newest turns are returned.}
+                published: {type: boolean, description: Also return the messages of the write publish. Nodes before version 0.9 ignore it.}
             example: {token: from-the-assignment, before: '01797610919000-000@abcdefghij:000', names: [question], limit: 20}
       responses:
         '200':
@@ -1877,6 +1881,8 @@ paths:
                         question: {type: object, description: 'A message as in /jobs/stream, without reader and origin.'}
                         status: {type: string, enum: [complete, cancelled, failed, unanswered]}
                         reply: {type: object, description: 'Likewise. A cancelled turn has the partial text, and a failed one has no reply.'}
+                        published: {type: array, items: {type: object}, description: 'What the group has published for the question, oldest first.'}
+                  published: {type: array, items: {type: object}, description: The same for the current message. It is present whenever it was requested.}
                   more: {type: boolean, description: 'Older turns may exist beyond limit, beyond 4 MiB, or behind 32 pages of history.'}
                   expired: {type: boolean, description: 'The history has ended, and older messages are known to have expired or exceeded a limit.'}
         '401':

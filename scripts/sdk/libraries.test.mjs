@@ -13,6 +13,7 @@ import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
 import * as conversations from './libraries/conversations.mjs';
 import { corrections } from './libraries/corrections.mjs';
+import * as endings from './libraries/endings.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
 import * as recipes from './libraries/recipes.mjs';
@@ -75,6 +76,8 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);
   scenario('turns', 'failures have reasons, publishes stay in order, and a handler reads the earlier turns', conversations.failuresAndTurns);
   scenario('draft', 'streaming continues in a new message when the draft is lost', conversations.lostDraft);
+  scenario('removed', 'deletions and erasures cancel questions, and a quota fails one after one call', endings.removalsAndQuota);
+  scenario('repeats', 'a handler reads what it published before a deployment or a crash, and outlasts a suspension', endings.repeatsAndSuspension);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 
@@ -105,6 +108,7 @@ if (long) {
   scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
   scenario('latency', 'the time from a question to its reply', replies.latency);
   scenario('recipes', "the manual's recipes work in their frameworks", recipes.frameworks);
+  scenario('bun', 'a worker exits on SIGTERM beside Bun.serve', recipes.besideBunServe);
   scenario('store', "the manual's PostgreSQL store handles a burst and a restore", recipes.postgresStore);
 
   test("types: the README's example passes tsc --strict with the installed package", async () => {

@@ -75,7 +75,9 @@ func Refused(r frame.Refusal) *Error {
 	case frame.Damaged:
 		return Errorf(Busy, "stored messages of the channel are damaged, and no intact copy has been found yet; try again, and if this persists, have the operator start the nodes that are down or run innkeeper messages accept-loss")
 	case frame.StorageLimit:
-		return Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
+		e := Errorf(Busy, "the message cannot be stored: the app has reached channels.persist_app_bytes; delete stored messages, or raise the limit")
+		e.Detail = map[string]string{"cause": CauseStorageLimit}
+		return e
 	case frame.StoreUnavailable:
 		return Errorf(Busy, "the stored messages of the channel cannot be read now: a disk does not respond, or the nodes that have them are down; try again")
 	case frame.CopiesDown:
@@ -137,3 +139,6 @@ func From(err error) *Error {
 	}
 	return New(Internal)
 }
+
+// CauseStorageLimit is Detail["cause"] of a Busy error if the app has reached channels.persist_app_bytes.
+const CauseStorageLimit = "storage_limit"

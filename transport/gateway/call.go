@@ -71,7 +71,7 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 	var held credit
 	refusal := c.refusal(name)
 	if refusal == nil {
-		if r := spendMessageRate(c.hub.cfg.Limiters.Of(app), p); r != nil {
+		if r := spendMessageRate(ctx, c.hub.cfg.Limiters.Of(app), p); r != nil {
 			refusal = r.Info()
 		} else {
 			held, refusal = c.hub.flow.acquire(hash, app, size, callerPatience, func() <-chan struct{} { return giveUp(ctx) })
@@ -103,11 +103,21 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 }
 
 // spendMessageRate applies the message rate and the monthly quotas. A job can record its position even if those are used up.
-func spendMessageRate(l *limits.Limiter, p *frame.Publish) *limits.Refusal {
+func spendMessageRate(ctx context.Context, l *limits.Limiter, p *frame.Publish) *limits.Refusal {
 	if p.Receipt != nil && len(p.Messages) == 0 {
 		return nil
 	}
+	if p.Receipt != nil && ctx.Value(withoutMonthlyQuota{}) != nil {
+		return l.SpendRate(limits.MessageRate, len(p.Messages), p.Receipt.HasPriority())
+	}
 	return l.SpendAhead(limits.MessageRate, len(p.Messages), p.Receipt.HasPriority())
+}
+
+type withoutMonthlyQuota struct{}
+
+// WithoutMonthlyQuota returns a context in which a job can publish although a monthly quota is used up. Rates still apply.
+func WithoutMonthlyQuota(ctx context.Context) context.Context {
+	return context.WithValue(ctx, withoutMonthlyQuota{}, true)
 }
 
 // giveUp returns a channel that is closed when a publish must no longer wait for flow control.

@@ -10,7 +10,8 @@ import (
 const progressEvery = 1024
 
 // JobReader is the option of an attachment through which a worker's job reads. It receives only new messages with certain names, and none
-// that its own group has written. The outbound rate limit does not apply, because one connection serves all jobs of a worker.
+// that its own group has written. It also receives deletions, which cancel questions.
+// The outbound rate limit does not apply, because one connection serves all jobs of a worker.
 type JobReader struct {
 	Group string
 	Names []string // empty selects all
@@ -19,8 +20,10 @@ type JobReader struct {
 // Selects implements Selector.
 func (j *JobReader) Selects(m *frame.Message) bool {
 	created := m.Edit == nil || m.Edit.Action == frame.MessageCreate
-	return created && j.selectsName(m.Name)
+	return created && j.selectsName(m.Name) || isDeletion(m)
 }
+
+func isDeletion(m *frame.Message) bool { return m.Edit != nil && m.Edit.Action == frame.MessageDelete }
 
 func (j *JobReader) selectsName(name string) bool {
 	return len(j.Names) == 0 || slices.Contains(j.Names, name)
@@ -29,7 +32,7 @@ func (j *JobReader) selectsName(name string) bool {
 // selection returns the parts of a delivery that a job receives. Another group's streamed reply is one message, when it is complete.
 func (j *JobReader) selection(d *frame.Delivery) []*frame.Delivery {
 	switch m := &d.Messages[0]; {
-	case d.Receipt == nil:
+	case d.Receipt == nil, isDeletion(m):
 		return selectedRuns(d, j)
 	case !d.IsFrom(j.Group) && d.Receipt.Standalone(m) && j.selectsName(m.Name):
 		return []*frame.Delivery{d}

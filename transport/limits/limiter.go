@@ -90,6 +90,12 @@ func (l *Limiter) SpendAhead(name Name, n int, priority bool) *Refusal {
 		l.all.Refused(Key{v.exhausted.Scope, v.exhausted.Name})
 		return v.exhausted
 	}
+	return l.SpendRate(name, n, priority)
+}
+
+// SpendRate is SpendAhead without the check of the monthly quotas.
+func (l *Limiter) SpendRate(name Name, n int, priority bool) *Refusal {
+	v := l.view.Load()
 	if v == nil || !v.rates[name] {
 		return nil
 	}

@@ -133,7 +133,8 @@ func TestJobErrorsAreErased(t *testing.T) {
 				c := newChatApp(a, "")
 				defer c.work(backend.WorkConfig{}, eachQuestion(func(_ *backend.Job, m *backend.Message) error {
 					time.Sleep(10 * time.Second)
-					return fmt.Errorf("the model refuses %s", m.Text())
+					// An erasure cancels the question, and an error counts only if that has been acknowledged.
+					return cmp.Or(m.Reply("answer", nil), fmt.Errorf("the model refuses %s", m.Text()))
 				}))()
 				c.visit()
 				c.askAs("eve", "secret", "secret in progress")

@@ -183,7 +183,10 @@ var fullPlanCases = map[string]func(*chatApp){
 		}
 	},
 	"a question expires while its reply is refused": func(c *chatApp) {
-		c.askUntilFull("monthlyMessages", "a", "b")
+		c.agent()()
+		c.visit()
+		c.ask("a", "b")
+		c.failHook()
 		defer c.agent()()
 		time.Sleep(200 * time.Second)
 		c.Expect(c.reported(), "may have expired")
@@ -259,9 +262,8 @@ func (c *chatApp) failHook() (repair func()) {
 }
 
 // exhaust sets a limit that the app has already exceeded.
-func (c *chatApp) exhaust(name string) (repair func()) {
+func (c *chatApp) exhaust(name string) {
 	c.limit(`{"` + name + `":{"hard":1}}`)
-	return func() { c.limit(`{"` + name + `":{"hard":100000000}}`) }
 }
 
 // Each outage begins in the middle of an answer that has only one attempt.
@@ -279,10 +281,6 @@ func TestJobsKeepAttemptsThroughOutages(t *testing.T) {
 		"a hook fails during a deployment": func(c *chatApp, deploy func()) func() {
 			defer deploy()
 			return c.failHook()
-		},
-		"monthlyMessages": func(c *chatApp, _ func()) func() {
-			defer time.Sleep(long)
-			return c.exhaust("monthlyMessages")
 		},
 	}
 	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {

@@ -89,7 +89,9 @@ export interface Message<Data = any> {
   readonly timestamp: number;
   /** Counts from 1. */
   readonly attempt: number;
-  /** Aborted when the user cancels the message, or when the job must stop. */
+  /** An earlier job has begun this message, so its side effects may have happened. Unlike `attempt`, it includes deployments. */
+  readonly repeat: boolean;
+  /** Aborted when the message is cancelled, deleted or erased, or when the job must stop. */
   readonly signal: AbortSignal;
   /**
    * Publishes the one reply, and acknowledges the message in the same write. `data` is text, bytes, a value for JSON, an async iterable of
@@ -97,7 +99,9 @@ export interface Message<Data = any> {
    */
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
   /** Returns the latest turns before this message: 20 by default, and at most 1,000. Rejects if all nodes are older than 0.8. */
-  history(options?: { limit?: number | undefined }): Promise<History<Data>>;
+  history(options?: { limit?: number | undefined; published?: boolean | undefined }): Promise<History<Data>>;
+  /** Returns what `job.publish` has published for this message, also in earlier jobs, oldest first. Rejects if all nodes are older than 0.9. */
+  published(): Promise<PastMessage[]>;
 }
 
 export type PastMessage<Data = any> = Pick<Message<Data>, 'name' | 'data' | 'extras' | 'serial' | 'clientId' | 'timestamp'>;
@@ -108,6 +112,8 @@ export interface Turn<Data = any> {
   readonly status: 'complete' | 'cancelled' | 'failed' | 'unanswered';
   /** The complete reply, or the partial text of a cancelled one. */
   readonly reply: PastMessage | undefined;
+  /** The messages of `job.publish` for the question. Empty without the option `published`. */
+  readonly published: PastMessage[];
 }
 
 export interface History<Data = any> {
@@ -117,6 +123,8 @@ export interface History<Data = any> {
   readonly more: boolean;
   /** The cluster has dropped older messages. */
   readonly expired: boolean;
+  /** The messages of `job.publish` for the current message. Empty without the option `published`. */
+  readonly published: PastMessage[];
 }
 
 export interface Job {

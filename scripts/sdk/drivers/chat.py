@@ -42,14 +42,18 @@ async def main() -> None:
             async for m in job.messages(name, cancel="cancel", cancel_own=cancel_own, max_attempts=2):
                 if m.data.startswith("history"):
                     await m.reply("answer", await describe_history(m))
+                elif m.repeat and m.data.startswith("refund"):
+                    published, history = await m.published(), await m.history(published=True)
+                    await m.reply("answer", f"{published[0].name} after {sum(len(turn.published) for turn in history.turns)}")
                 else:
                     await m.reply("answer", text(job, await call_model(session, m.data)))
         finally:
             print(job.channel)
 
     group, prefix, limit = os.environ["GROUP"], os.environ["PREFIX"], int(os.environ.get("VACATED_MS", "300000")) / 1000
+    lease = int(os.environ.get("LEASE_MS", "24000")) / 1000
     async with aiohttp.ClientSession() as session:
-        await work(handle, group=group, prefix=prefix, lease=24, finish_timeout=0.001, vacated_timeout=limit)
+        await work(handle, group=group, prefix=prefix, lease=lease, finish_timeout=0.001, vacated_timeout=limit)
 
 
 asyncio.run(main())

@@ -126,3 +126,22 @@ console.log(String((await sql.unsafe("SELECT * FROM events WHERE id LIKE '%vacat
     await server.closed;
   }
 }
+
+/** @param {Scene} scene */
+export async function besideBunServe(scene) {
+  const { dir, build } = scene.libraries.find(({ name }) => name === 'node'), prefix = `${dir}-bun`;
+  await run(dir, 'npm', 'install', '--no-audit', '--no-fund', '--prefix', prefix, 'bun@1.5.0');
+  const [, script] = await build('bun', `import { work } from 'innkeeper'
+Bun.serve({ port: 0, hostname: '127.0.0.1', fetch: () => new Response() })
+await work({ group: process.env.GROUP, prefix: process.env.PREFIX, lease: 24_000 }, async (job) => {
+  for await (const m of job.messages('question')) await m.reply('answer', m.data)
+  console.log(job.reason)
+})`);
+  const worker = startWorker(scene, 'bun', [`${prefix}/node_modules/.bin/bun`, script]), chat = new Chat(scene, `${worker.prefix}a`);
+  await joined(scene, [worker]);
+  await chat.subscribe();
+  await chat.ask('why');
+  await scene.each([worker], () => assert.deepEqual(chat.replies, ['why']));
+  worker.signal('SIGTERM');
+  await scene.each([worker], () => assert.deepEqual([worker.lines, worker.status], [['shutdown'], 'SIGTERM']));
+}

@@ -70,6 +70,9 @@ func (r *workRun) answer(abort context.Context, job *backend.Job, m *backend.Mes
 	if !strings.ContainsRune(m.ClientID, 0) {
 		cmd.Env = append(cmd.Env, config.EnvPrefix+"MESSAGE_CLIENT_ID="+m.ClientID)
 	}
+	if m.Repeat {
+		cmd.Env = append(cmd.Env, config.EnvPrefix+"MESSAGE_REPEAT=1")
+	}
 	var result subprocess.Result
 	broadcasts := r.supervisor.Broadcasts()
 	output, err := throughPipes(m.Text(), func(stdin, stdout *os.File) error {

@@ -56,9 +56,11 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 		},
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return workerapi.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
-	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, &jobs.API{
+	messages := &jobs.API{
 		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
-	})
+	}
+	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, messages)
+	view.Follow(tables.Handler{Table: stored.TableDeletions, Update: messages.ApplyDeletions})
 	groups := func(app string) (list []workers.Group) {
 		view.Store.Workers().Read(func(state *workers.State) { list = state.Groups(app) })
 		return list

@@ -1,6 +1,10 @@
 package backend
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+)
 
 // cancellation is a user's request to cancel earlier messages.
 type cancellation struct {
@@ -22,6 +26,13 @@ func newCancellation(line streamLine, ownOnly bool) cancellation {
 		question = fields["question"]
 	}
 	return cancellation{question: question, sender: line.ClientID, ownOnly: ownOnly}
+}
+
+// erases reports whether the line of an erasure selects a message.
+func (l *streamLine) erases(item *inboxItem) bool {
+	asked, sender, _ := strings.Cut(item.Origin, ":")
+	askedMs, err := strconv.ParseInt(asked, 10, 64)
+	return err == nil && askedMs <= l.TimeMs && (l.Sender == "" || l.Sender == sender)
 }
 
 func (c cancellation) covers(item *inboxItem) bool {

@@ -28,6 +28,9 @@ const (
 
 	codeTooLarge           = 40009
 	codeExpired            = 40011
+	codeMonthlyQuota       = 40112
+	codeAppDisabled        = 40120
+	codeBusy               = 50004 // with a permanent status, persist_app_bytes is reached
 	codeWorkerGone         = 41000
 	codeChannelMessageRate = 42913
 	codeMessageRate        = 42917
@@ -48,6 +51,15 @@ func (e *Error) Error() string {
 // permanent reports whether the same request would be refused again.
 func (e *Error) permanent() bool {
 	return e.StatusCode < 500 && e.StatusCode != http.StatusTooManyRequests && e.StatusCode != http.StatusRequestTimeout
+}
+
+// endsWorker is false while the app is disabled or its account is suspended, because the key becomes valid again.
+func (e *Error) endsWorker() bool { return e.permanent() && e.Code != codeAppDisabled }
+
+// isOverQuota reports whether a write was refused by a monthly quota or by persist_app_bytes.
+func isOverQuota(err error) bool {
+	refusal, ok := errors.AsType[*Error](err)
+	return ok && (refusal.Code == codeMonthlyQuota || refusal.Code == codeBusy)
 }
 
 // client makes authenticated requests. It is safe for concurrent use.

@@ -26,6 +26,7 @@ const (
 	failureTooLarge failure = "too_large"
 	failureTimeout  failure = "timeout"
 	failureExpired  failure = "expired"
+	failureQuota    failure = "quota"
 )
 
 var errGap = errors.New("messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace")
@@ -70,6 +71,8 @@ type conversation struct {
 	// For Job.Publish: the message that the handler has, and the reply that it streams.
 	current atomic.Pointer[inboxItem]
 	draft   atomic.Pointer[draft]
+	// unrecorded is the position at which the latest message was taken, until a write records it.
+	unrecorded atomic.Pointer[jobPosition]
 
 	mu        sync.Mutex // held by the loop except in its body, by a reply, and by close
 	inbox     *inbox
@@ -210,6 +213,9 @@ func (c *conversation) offer(item *inboxItem, yield func(*Message) bool) (more b
 	if err != nil || c.stopped() {
 		return false, err
 	}
+	if item.cancelled() { // during that write
+		return true, c.acknowledge()
+	}
 	more = c.handle(item, yield)
 	c.aborted = !more && c.job.Err() != nil
 	if !more || c.stopped() {
@@ -218,18 +224,28 @@ func (c *conversation) offer(item *inboxItem, yield func(*Message) bool) (more b
 	if c.finishing.Load() {
 		c.stop(ErrShutdown)
 	}
+	if c.failsAtQuota() {
+		return true, c.giveUp(failureQuota)
+	}
 	return true, c.acknowledge()
+}
+
+// failsAtQuota reports whether a quota has refused a write for the open message. What the handler has done with that error does not matter.
+func (c *conversation) failsAtQuota() bool {
+	return c.open != nil && c.open.overQuota.Load() && !c.open.cancelled()
 }
 
 // take makes a message the open one, and counts its attempt.
 func (c *conversation) take(item *inboxItem) error {
-	if c.position.Question != item.Serial {
+	item.repeat = c.position.Question == item.Serial
+	if !item.repeat {
 		if err := c.forgetQuestion(); err != nil {
 			return err
 		}
 	}
 	c.open, c.position.Question, c.position.Origin = item, item.Serial, item.Origin
 	c.position.Attempts++
+	c.unrecorded.Store(new(c.position))
 	c.draftName = ""
 	return nil
 }
@@ -239,7 +255,7 @@ func (c *conversation) handle(item *inboxItem, yield func(*Message) bool) bool {
 	p := item.message()
 	m := &Message{
 		Name: p.Name, Data: p.Data, Encoding: p.Encoding, Extras: p.Extras, Serial: p.Serial, ClientID: p.ClientID, Time: p.Time,
-		Attempt: c.position.Attempts, conversation: c, item: item,
+		Attempt: c.position.Attempts, Repeat: item.repeat, conversation: c, item: item,
 	}
 	c.current.Store(item)
 	defer c.current.Store(nil)
@@ -341,6 +357,8 @@ func (f failure) explain(attempts int) string {
 		return "because its reply exceeds the limit messageSize; shorten it, or raise the limit"
 	case failureTimeout:
 		return "because its channel was vacant for too long; raise VacatedTimeout"
+	case failureQuota:
+		return "because the app has used up a monthly quota or persist_app_bytes; raise that limit"
 	case failureExpired:
 		return "because it has expired; to keep messages longer, set persist on the namespace"
 	}
@@ -414,17 +432,37 @@ func (c *conversation) send(w *write) (written, error) {
 	}
 	c.writing.Lock()
 	defer c.writing.Unlock()
+	// A publish records no position, so after a crash, the next job would not know that the handler has begun.
+	belongsToQuestion := w.Op == "publish" && w.Position.Question != ""
+	if start := c.unrecorded.Load(); belongsToQuestion && start != nil {
+		if _, err := c.perform(&write{Op: "save", Position: *start}); err != nil {
+			return written{}, err
+		}
+	}
+	return c.perform(w)
+}
+
+// perform makes one write. The caller holds c.writing.
+func (c *conversation) perform(w *write) (written, error) {
 	if c.unknown != nil {
 		return written{}, c.unknown
 	}
 	c.used.Store(true)
 	w.Token = c.assignment.Token
 	c.blocked.Store(c.recorded)
+	item, start := c.current.Load(), c.unrecorded.Load()
 	result, err := c.cluster.write(c.writable, w)
 	if !isRefusal(err) {
 		c.unknown = err
 	}
-	c.recorded = c.recorded || err == nil && !result.deferred && w.Op != "open" && w.Op != "publish"
+	if item != nil && isOverQuota(err) {
+		item.overQuota.Store(true)
+	}
+	hasRecorded := err == nil && !result.deferred && w.Op != "open" && w.Op != "publish"
+	if hasRecorded {
+		c.recorded = true
+		c.unrecorded.CompareAndSwap(start, nil)
+	}
 	c.blocked.Store(c.recorded && c.unknown != nil)
 	return result, err
 }
@@ -474,6 +512,8 @@ func (c *conversation) settleOpenMessage(job *Job, result error, expired bool) (
 	refusal, _ := errors.AsType[*Error](result)
 	hasSuccessor := c.vacancy.state.Load() != vacant || c.cluster.followUps.Load() || c.cluster.finalRuns
 	switch {
+	case c.failsAtQuota():
+		err = c.giveUp(failureQuota)
 	case c.open.cancelled() || cause == nil && outcome == finished:
 		err = c.acknowledge()
 		if outcome == failed { // the handler has let the cancellation propagate

@@ -23,6 +23,8 @@ type History struct {
 	More bool
 	// Expired is set if the cluster has dropped older messages.
 	Expired bool
+	// Published are the messages of [Job.Publish] for the current message. Only [Message.HistoryWithPublished] sets it.
+	Published []PastMessage
 }
 
 // Turn is an earlier message with its final reply.
@@ -32,6 +34,8 @@ type Turn struct {
 	Status string
 	// Reply is the complete reply, the partial text of a cancelled one, or nil.
 	Reply *PastMessage
+	// Published are the messages of [Job.Publish] for the question. Only [Message.HistoryWithPublished] sets it.
+	Published []PastMessage
 }
 
 // PastMessage is a message of a [History]. Its fields are those of [Message].
@@ -51,26 +55,45 @@ func (m *PastMessage) Text() string { return textOf(m.Data, m.Encoding) }
 // History returns the latest turns before this message, up to a limit of at most 1,000. A limit of 0 means 20.
 //
 // The error wraps [errors.ErrUnsupported] if all nodes are older than 0.8.
-func (m *Message) History(limit int) (History, error) {
+func (m *Message) History(limit int) (History, error) { return m.history(limit, false) }
+
+// HistoryWithPublished is like [Message.History], and includes the messages of [Job.Publish]. It needs a node of version 0.9.
+func (m *Message) HistoryWithPublished(limit int) (History, error) { return m.history(limit, true) }
+
+// Published returns what [Job.Publish] has published for this message, also in earlier jobs, oldest first. It needs a node of version 0.9.
+func (m *Message) Published() ([]PastMessage, error) {
+	history, err := m.history(1, true)
+	return history.Published, err
+}
+
+func (m *Message) history(limit int, published bool) (History, error) {
 	if limit < 0 || limit > maxTurns {
 		return History{}, fmt.Errorf("the limit is %d; it must be from 1 to %d", limit, maxTurns)
 	}
 	c := m.conversation
 	found, err := c.cluster.turns(m.Context(), turnsRequest{
 		Token: c.assignment.Token, Before: m.item.Serial, Names: c.options.Names, Cancel: c.options.Cancel, Limit: cmp.Or(limit, defaultTurns),
+		Published: published,
 	})
 	if err != nil {
 		return History{}, err
 	}
-	history := History{More: found.More, Expired: found.Expired}
+	history := History{More: found.More, Expired: found.Expired, Published: messagesOf(found.Published)}
 	for _, t := range found.Turns {
-		turn := Turn{Question: t.Question.message(), Status: t.Status}
+		turn := Turn{Question: t.Question.message(), Status: t.Status, Published: messagesOf(t.Published)}
 		if t.Reply != nil {
 			turn.Reply = new(t.Reply.message())
 		}
 		history.Turns = append(history.Turns, turn)
 	}
 	return history, nil
+}
+
+func messagesOf(lines []streamLine) (messages []PastMessage) {
+	for i := range lines {
+		messages = append(messages, lines[i].message())
+	}
+	return messages
 }
 
 func (l *streamLine) message() PastMessage {
@@ -85,17 +108,21 @@ type turnsRequest struct {
 	Names  []string `json:"names,omitempty"`
 	Cancel string   `json:"cancel,omitempty"`
 	Limit  int      `json:"limit"`
+
+	Published bool `json:"published,omitempty"`
 }
 
 type turnsResponse struct {
 	Turns         []turnLines
 	More, Expired bool
+	Published     []streamLine
 }
 
 type turnLines struct {
-	Question streamLine
-	Status   string
-	Reply    *streamLine
+	Question  streamLine
+	Status    string
+	Reply     *streamLine
+	Published []streamLine
 }
 
 // turns tries one node after the other, for as long as a write is retried.
@@ -110,7 +137,12 @@ func (l *link) turns(ctx context.Context, request turnsRequest) (turnsResponse, 
 		cancel()
 		refusal, _ := errors.AsType[*Error](err)
 		lacksRoute := refusal != nil && refusal.StatusCode == http.StatusNotFound
+		lacksPublished := err == nil && request.Published && found.Published == nil
 		switch {
+		case lacksPublished && outdated[url]:
+			return found, fmt.Errorf("%w: reading published messages needs Innkeeper 0.9 or later; upgrade the nodes", errors.ErrUnsupported)
+		case lacksPublished:
+			outdated[url] = true
 		case err == nil, ctx.Err() != nil:
 			return found, ctx.Err()
 		case lacksRoute && outdated[url]:

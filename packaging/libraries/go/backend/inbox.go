@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // maxUnreadBytes is how much a job may leave unread. It then receives nothing until it has caught up.
@@ -14,6 +15,9 @@ type inboxItem struct {
 	streamLine
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+
+	repeat    bool        // an earlier job has begun it
+	overQuota atomic.Bool // a quota has refused a write for it
 }
 
 func (i *inboxItem) size() int       { return 512 + len(i.Name) + len(i.text()) + len(i.Extras) }
@@ -52,6 +56,10 @@ func (b *inbox) receive(line streamLine) (more bool) {
 		b.status.live = true
 	case "gap":
 		b.status.gap = true
+	case "deleted":
+		b.cancel(cancellation{question: line.Serial}.covers)
+	case "erased":
+		b.cancel(line.erases)
 	case "message", "skipped":
 		b.add(line)
 	}
@@ -68,7 +76,7 @@ func (b *inbox) fail(err error) {
 
 func (b *inbox) add(line streamLine) {
 	if b.cancelName != "" && line.Name == b.cancelName {
-		b.cancel(newCancellation(line, b.cancelOwn))
+		b.cancel(newCancellation(line, b.cancelOwn).covers)
 		return
 	}
 	item := &inboxItem{streamLine: line}
@@ -79,13 +87,13 @@ func (b *inbox) add(line streamLine) {
 	}
 }
 
-func (b *inbox) cancel(c cancellation) {
+func (b *inbox) cancel(covers func(*inboxItem) bool) {
 	for _, item := range b.items {
-		if c.covers(item) {
+		if covers(item) {
 			item.cancel(ErrCancelled)
 		}
 	}
-	if b.current != nil && c.covers(b.current) {
+	if b.current != nil && covers(b.current) {
 		b.current.cancel(ErrCancelled)
 	}
 }

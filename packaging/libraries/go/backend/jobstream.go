@@ -28,6 +28,8 @@ type streamLine struct {
 	Origin   string
 	ClientID string `json:"client_id"`
 	TimeMs   int64  `json:"time_ms"`
+
+	Channel, Sender string // of an erasure; empty selects all
 }
 
 // reader is one attachment of a job. After attach, it belongs to the stream.
@@ -126,6 +128,8 @@ func (s *jobStream) connect(ctx context.Context, url string) (opened bool, err e
 			updating.Go(func() { end(s.update(ctx, url, line.Session)) })
 		case line.Type == "closed" && line.Error != nil:
 			end(line.Error)
+		case line.Type == "erased":
+			s.announce(line)
 		case line.Type == "detached" && line.Error != nil:
 			s.report(line.Error)
 			fallthrough
@@ -137,6 +141,16 @@ func (s *jobStream) connect(ctx context.Context, url string) (opened bool, err e
 		err = context.Cause(ctx)
 	}
 	return opened, err
+}
+
+func (s *jobStream) announce(erasure streamLine) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.readers {
+		if erasure.Channel == "" || erasure.Channel == r.Channel {
+			r.receive(erasure)
+		}
+	}
 }
 
 func (s *jobStream) dispatch(line streamLine) {

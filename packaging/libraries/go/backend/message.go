@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// ErrCancelled is the cause of a message's context if its user has cancelled it.
+// ErrCancelled is the cause of a message's context if it was cancelled, deleted or erased.
 var ErrCancelled = errors.New("the message was cancelled")
 
 // MessageOptions configures [Job.Messages].
@@ -40,6 +40,8 @@ type Message struct {
 	Time     time.Time
 	// Attempt counts from 1.
 	Attempt int
+	// Repeat is set if an earlier job has begun this message, so its side effects may have happened. Unlike Attempt, it includes deployments.
+	Repeat bool
 
 	conversation *conversation
 	item         *inboxItem

@@ -274,7 +274,7 @@ func (w *worker) receive(ctx context.Context, r *request) error {
 	case r.poll.Cursor == 0 && w.cursor != 0: // a repeated join, which may belong to another session
 	case refusal != nil && refusal.Code == codeWorkerGone:
 		w.reset()
-	case refusal != nil && w.cursor == 0 && refusal.permanent():
+	case refusal != nil && w.cursor == 0 && refusal.endsWorker():
 		return refusal
 	case r.err == nil:
 		w.healthy, w.answered, w.announce = true, time.Now(), w.announce && !r.poll.Draining

@@ -86,11 +86,12 @@ type writer struct {
 func (w *writer) write(ctx context.Context, one *write) (written, error) {
 	one.ID = rand.Text()
 	began := time.Now()
+	uncertain := false // an earlier try may have been written
 	for first := true; ctx.Err() == nil; first = false {
 		one.Overdue = time.Since(began) > overdueAfter
 		result, err := w.attempt(ctx, &queuedWrite{write: one, done: make(chan error, 1)})
 		switch {
-		case err == nil || first && isRefusal(err):
+		case err == nil || !uncertain && isRefusal(err):
 			return result, err
 		case first && one.canWait(err):
 			w.report(err)
@@ -100,6 +101,8 @@ func (w *writer) write(ctx context.Context, one *write) (written, error) {
 		case isRefusal(err) || time.Since(began) > retryTime:
 			return result, fmt.Errorf("a write was not confirmed: %v", err)
 		default:
+			refusal, ok := errors.AsType[*Error](err)
+			uncertain = uncertain || !ok || refusal.StatusCode != http.StatusTooManyRequests
 			w.report(err)
 			sleep(ctx, max(retryPause, time.Since(began)/retrySlowdown))
 		}

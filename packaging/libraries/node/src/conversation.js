@@ -1,7 +1,7 @@
 // A job's loop over its messages: its position, the attempts of each message, and the replies.
 import { InnkeeperError } from './client.js';
 import { Draft, isStream } from './draft.js';
-import { explain, isTooLarge } from './failure.js';
+import { explain, isOverQuota, isTooLarge } from './failure.js';
 import { historyOf, messageOf } from './history.js';
 import { Inbox } from './inbox.js';
 import { encode } from './payload.js';
@@ -14,12 +14,18 @@ import { encode } from './payload.js';
 
 /**
  * @typedef {{ item: Item, controller: AbortController, acknowledged: boolean, replying?: Promise<unknown> | undefined, draft?: Draft | undefined,
- *   draftName?: string }} Turn
+ *   draftName?: string, repeat: boolean, overQuota?: boolean }} Turn
  */
 
 /** The shortest time between two writes that only acknowledge. */
 const SAVE_INTERVAL = 1000;
 const MAX_TURNS = 1000;
+
+/**
+ * A quota has refused a write for a question that is still open. What the handler has done with that error does not matter.
+ * @param {Turn} turn
+ */
+const failsAtQuota = (turn) => turn.overQuota && !turn.acknowledged && !turn.item.cancelled;
 
 export class Conversation {
   /** The handler is working on a message. */
@@ -35,6 +41,11 @@ export class Conversation {
   /** It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt. */
   blocked = false;
   #recorded = false;
+  /**
+   * The position at which the current message was taken, until a write records it.
+   * @type {Position | undefined}
+   */
+  #unrecorded;
   #run;
   /** @type {Inbox | undefined} */
   #inbox;
@@ -141,10 +152,11 @@ export class Conversation {
    */
   async #take(item) {
     /** @type {Turn} */
-    const turn = { item, controller: new AbortController(), acknowledged: false };
+    const turn = { item, controller: new AbortController(), acknowledged: false, repeat: this.#position.question === item.serial };
     this.#turn = turn;
-    if (this.#position.question !== item.serial) await this.#dropQuestion('expired');
+    if (!turn.repeat) await this.#dropQuestion('expired');
     this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: (this.#position.attempts ?? 0) + 1 };
+    this.#unrecorded = this.#position;
     return turn;
   }
 
@@ -158,17 +170,19 @@ export class Conversation {
     if (item.cancelled) return this.#acknowledge(turn);
     if (attempt > this.#maxAttempts) return this.#giveUp(turn, 'error');
     if (this.#suspect) await this.#write({ op: 'save' });
+    if (item.cancelled) return this.#acknowledge(turn); // during that write
     if (this.#stopped) return;
     this.busy = true;
     try {
       yield {
-        ...messageOf(item), attempt, signal: turn.controller.signal,
+        ...messageOf(item), attempt, repeat: turn.repeat, signal: turn.controller.signal,
         reply: (name, data) => this.#reply(turn, name, data),
-        history: ({ limit = 20 } = {}) => this.#history(turn, limit),
+        history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
+        published: async () => (await this.#history(turn, 1, true)).published,
       };
       await turn.replying; // in case the handler has not awaited it
       this.aborted = false;
-      if (!this.#stopped) await this.#acknowledge(turn);
+      if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, 'quota') : this.#acknowledge(turn));
     } finally {
       this.busy = false;
     }
@@ -230,12 +244,13 @@ export class Conversation {
   /**
    * @param {Turn} turn
    * @param {number} limit
+   * @param {boolean} published
    */
-  async #history(turn, limit) {
+  async #history(turn, limit, published) {
     if (!Number.isInteger(limit) || limit < 1 || limit > MAX_TURNS) {
       throw new RangeError(`the option limit is ${limit}; it must be a whole number from 1 to ${MAX_TURNS}`);
     }
-    const request = { token: this.#run.assignment.token, before: turn.item.serial, names: this.#names, cancel: this.#cancel, limit };
+    const request = { token: this.#run.assignment.token, before: turn.item.serial, names: this.#names, cancel: this.#cancel, limit, published };
     return historyOf(await this.#run.environment.turns(request, turn.controller.signal));
   }
 
@@ -308,7 +323,6 @@ export class Conversation {
     this.#writes.catch(() => {}); // the next write reports it
     const result = await written;
     if (write.op === 'publish' || result.deferred) return result;
-    this.#recorded ||= write.op !== 'open';
     this.#position = result.position;
     this.#unsaved = false;
     this.#saveAt = performance.now() + SAVE_INTERVAL;
@@ -317,14 +331,22 @@ export class Conversation {
 
   /** @param {Write} write */
   async #send(write) {
+    const turn = this.#turn;
+    // A publish records no position, so after a crash, the next job would not know that the handler has begun.
+    const belongsToQuestion = write.op === 'publish' && write.position?.question;
+    if (belongsToQuestion && this.#unrecorded) await this.#send({ op: 'save', position: this.#unrecorded });
     const { environment, assignment: { token } } = this.#run;
     this.blocked = this.#recorded;
     try {
       const result = await environment.writer.write({ position: this.#position, ...write, token }, this.#run);
       this.blocked = false;
+      const hasRecorded = write.op !== 'open' && write.op !== 'publish' && !result.deferred;
+      this.#recorded ||= hasRecorded;
+      if (hasRecorded && turn === this.#turn) this.#unrecorded = undefined;
       return result;
     } catch (error) {
       if (error instanceof InnkeeperError) this.blocked = false;
+      if (turn && isOverQuota(error)) turn.overQuota = true;
       throw error;
     }
   }
@@ -389,7 +411,9 @@ export class Conversation {
   async #settleOpenMessage(turn, result, reason) {
     const { vacancy } = this.#run, attempts = this.#position.attempts ?? 1;
     this.#unsaved = true;
-    if (turn.item.cancelled || (!reason && result.outcome === 'finished')) {
+    if (failsAtQuota(turn)) {
+      await this.#giveUp(turn, 'quota');
+    } else if (turn.item.cancelled || (!reason && result.outcome === 'finished')) {
       await this.#acknowledge(turn);
       if (result.outcome === 'failed') return { outcome: 'released' }; // the handler has let the cancellation propagate
     } else if (vacancy.expired) {

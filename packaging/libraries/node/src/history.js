@@ -8,8 +8,14 @@ import { RETRY_SLOWDOWN, RETRY_TIME } from './writer.js';
 /** @import { Client } from './client.js' */
 /** @import { Line } from './stream.js' */
 
-/** @typedef {{ token: string | undefined, before: string, names: readonly string[], cancel: string | undefined, limit: number }} TurnsRequest */
-/** @typedef {{ turns: { question: Line, status: Turn['status'], reply?: Line | undefined }[], more?: boolean, expired?: boolean }} TurnsResponse */
+/**
+ * @typedef {{ token: string | undefined, before: string, names: readonly string[], cancel: string | undefined, limit: number,
+ *   published: boolean }} TurnsRequest
+ */
+/**
+ * @typedef {{ turns: { question: Line, status: Turn['status'], reply?: Line | undefined, published?: Line[] }[], more?: boolean,
+ *   expired?: boolean, published?: Line[] }} TurnsResponse
+ */
 
 /**
  * @param {Line} line
@@ -24,8 +30,11 @@ export const messageOf = (line) => ({
  * @param {TurnsResponse} response
  * @returns {History}
  */
-export const historyOf = ({ turns, more = false, expired = false }) => ({
-  turns: turns.map(({ question, status, reply }) => ({ question: messageOf(question), status, reply: reply && messageOf(reply) })), more, expired,
+export const historyOf = ({ turns, more = false, expired = false, published = [] }) => ({
+  turns: turns.map((turn) => ({
+    question: messageOf(turn.question), status: turn.status, reply: turn.reply && messageOf(turn.reply), published: (turn.published ?? []).map(messageOf),
+  })),
+  more, expired, published: published.map(messageOf),
 });
 
 /**
@@ -41,11 +50,14 @@ export async function fetchTurns(client, body, signal) {
     const url = client.urls[node % client.urls.length];
     try {
       const timeout = MAX_SILENCE + elapsed(); // a long history may need more time
-      return /** @type {TurnsResponse} */ (await client.request('POST', url, '/jobs/turns', { body, timeout, signal }));
+      const response = /** @type {TurnsResponse} */ (await client.request('POST', url, '/jobs/turns', { body, timeout, signal }));
+      if (body.published && !response.published) throw new InnkeeperError('the node does not list published messages', 40400, 404);
+      return response;
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof InnkeeperError && error.status === 404) {
-        if (outdated.has(url)) throw new Error('m.history() needs Innkeeper 0.8 or later; upgrade the nodes', { cause: error });
+        const need = body.published ? 'reading published messages needs Innkeeper 0.9' : 'm.history() needs Innkeeper 0.8';
+        if (outdated.has(url)) throw new Error(`${need} or later; upgrade the nodes`, { cause: error });
         outdated.add(url);
         continue;
       }

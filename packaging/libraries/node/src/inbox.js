@@ -26,6 +26,16 @@ function coveredBy(cancel, ownOnly) {
   return (item) => !ownOnly || item.client_id === cancel.client_id;
 }
 
+/**
+ * Returns a test for the messages that an erasure selects.
+ * @param {Line} erasure
+ * @returns {(item: Item) => boolean}
+ */
+const erasedBy = ({ sender, time_ms: until = 0 }) => ({ origin }) => {
+  const [asked, digest] = origin?.split(':') ?? [];
+  return Number(asked) <= until && (!sender || sender === digest);
+};
+
 /** @implements {Reader} */
 export class Inbox {
   after = '';
@@ -68,6 +78,8 @@ export class Inbox {
   receive(line) {
     if (line.type === 'live') this.live = true;
     else if (line.type === 'gap') this.#listener.onGap();
+    else if (line.type === 'deleted') this.#cancelAll(({ serial }) => serial === line.serial);
+    else if (line.type === 'erased') this.#cancelAll(erasedBy(line));
     else if (line.type === 'message' || line.type === 'skipped') this.#add(line);
     this.bell.ring();
   }
@@ -82,9 +94,7 @@ export class Inbox {
   #add(line) {
     this.after = line.serial;
     if (this.#cancel && line.name === this.#cancel) {
-      const covers = coveredBy(line, this.#cancelOwn);
-      for (const item of this.#items.filter(covers)) item.cancelled = true;
-      this.#listener.onCancel(covers);
+      this.#cancelAll(coveredBy(line, this.#cancelOwn));
       return;
     }
     this.#items.push(line);
@@ -93,6 +103,12 @@ export class Inbox {
     this.#paused = true;
     this.live = false;
     this.#stream.detach(this);
+  }
+
+  /** @param {(item: Item) => boolean} covers */
+  #cancelAll(covers) {
+    for (const item of this.#items.filter(covers)) item.cancelled = true;
+    this.#listener.onCancel(covers);
   }
 
   /** Empties the inbox of a loop that has ended. */

@@ -12,6 +12,9 @@ const workers = new Set();
  */
 let intercepted;
 
+/** Bun does not list its resources, so whatever keeps its process alive counts as a server. */
+const mayBeListening = () => 'bun' in process.versions || process.getActiveResourcesInfo().includes('TCPServerWrap');
+
 function unlisten() {
   for (const name of SIGNALS) process.off(name, notify);
 }
@@ -38,6 +41,6 @@ export function onTermination(shutDown) {
     const name = intercepted;
     intercepted = undefined;
     // A process that is still listening would never exit, so it receives the signal again. Any other may take its time to clean up.
-    if (name) setTimeout(() => process.getActiveResourcesInfo().includes('TCPServerWrap') && process.kill(process.pid, name), EXIT_DELAY).unref();
+    if (name) setTimeout(() => mayBeListening() && process.kill(process.pid, name), EXIT_DELAY).unref();
   };
 }

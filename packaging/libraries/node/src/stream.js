@@ -8,7 +8,7 @@ import { RETRY_PAUSE, describe, errorOf, isPermanent } from './client.js';
 
 /**
  * @typedef {Payload & { type?: string, session?: string, reader?: string, serial: string, error?: Failure, name?: string, extras?: string,
- *   client_id?: string, time_ms?: number, origin?: string }} Line
+ *   client_id?: string, time_ms?: number, origin?: string, channel?: string, sender?: string }} Line
  */
 /**
  * @typedef {object} Reader
@@ -87,6 +87,7 @@ export class Stream {
       await this.#client.lines(url, '/jobs/stream', undefined, signal, (/** @type {Line} */ line) => {
         if (line.type === 'opened') updating = this.#update(url, line.session, signal);
         else if (line.type === 'closed' && line.error) throw errorOf(line.error);
+        else if (line.type === 'erased') this.#announce(line);
         else this.#dispatch(line);
       }).catch((error) => {
         if (this.#closed) return;
@@ -108,6 +109,13 @@ export class Stream {
     const error = new Error(`the worker cannot receive messages: ${describe(cause)}`), overdue = performance.now() - MAX_OUTAGE;
     for (const reader of this.#readers.values()) {
       if (reader.since < overdue) reader.fail(error);
+    }
+  }
+
+  /** @param {Line} erasure */
+  #announce(erasure) {
+    for (const reader of this.#readers.values()) {
+      if (!erasure.channel || erasure.channel === reader.channel) reader.receive(erasure);
     }
   }
 

@@ -32,6 +32,7 @@ import { Writer } from './writer.js';
  */
 
 const WORKER_GONE = 41000;
+const APP_DISABLED = 40120;
 /** A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains. */
 const RENEWAL = 1 / 8;
 /** After this fraction of the lease, a request is late, and another one is sent. */
@@ -75,6 +76,12 @@ function inRange(name, value, min, max) {
   }
   return value;
 }
+
+/**
+ * A worker waits while its app is disabled or its account is suspended, because its key becomes valid again.
+ * @param {unknown} error of a join
+ */
+const endsWorker = (error) => error instanceof InnkeeperError && isPermanent(error) && error.code !== APP_DISABLED;
 
 class Worker {
   #options;
@@ -314,7 +321,7 @@ class Worker {
       this.#apply(poll, update);
     } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
       this.#reset('the cluster has ended the session');
-    } else if (this.#cursor === 0 && isPermanent(error)) {
+    } else if (this.#cursor === 0 && endsWorker(error)) {
       this.#refusal = error;
     } else if (!late || error instanceof InnkeeperError) {
       this.#answeredAt = performance.now();

@@ -54,6 +54,7 @@ export class Writer {
    */
   async write(write, job) {
     const id = randomUUID(), began = performance.now();
+    let uncertain = false; // an earlier try may have been written
     for (let first = true; !job.revoked; first = false) {
       const json = JSON.stringify({ ...write, id, overdue: performance.now() - began > OVERDUE_AFTER });
       try {
@@ -61,7 +62,8 @@ export class Writer {
           if (this.#queue.push({ id, json, resolve, reject }) === 1) setImmediate(() => this.#flush());
         });
       } catch (error) {
-        if (first && isPermanent(error)) throw error;
+        if (!uncertain && isPermanent(error)) throw error;
+        uncertain ||= !(error instanceof InnkeeperError && error.status === 429);
         if (job.revoked) break;
         const elapsed = performance.now() - began;
         if (isPermanent(error) || elapsed > RETRY_TIME) throw new Error(`a write was not confirmed: ${describe(error)}`, { cause: error });

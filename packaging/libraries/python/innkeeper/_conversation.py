@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ._client import InnkeeperError, Line
 from ._draft import Draft
-from ._failure import Failure, explain, is_too_large
+from ._failure import QUOTA_CODES, Failure, explain, is_too_large
 from ._history import History, history_of
 from ._inbox import Inbox
 from ._message import Message, Status
@@ -36,6 +36,8 @@ class Conversation:
         self.blocked = False
         """It has written a position, and a later write is not confirmed. The release then takes back the recorded attempt."""
         self._recorded = False
+        self._unrecorded: Line | None = None  # the position at which the latest message was taken, until a write records it
+        self._over_quota: Message | None = None  # a quota has refused a write for it
         self._latest: Line = {}  # the latest message
         self._draft: Draft | None = None
         self._draft_name: str | None = None
@@ -80,7 +82,7 @@ class Conversation:
                 if self._replying:
                     raise RuntimeError("the loop has continued before its reply was complete; await reply()")
                 if not self._stopped:
-                    await self._acknowledge()
+                    await (self._give_up(message, "quota") if self._fails_at_quota(message) else self._acknowledge())
                 self.busy, message = False, None
                 if self._run.finishing:
                     self._run.stop("shutdown")
@@ -128,10 +130,12 @@ class Conversation:
         self._latest, self._draft_name = item, None
         if item.get("cancelled"):
             message.cancelled.set()
-        if self._position.get("question") != message.serial:
+        message.repeat = self._position.get("question") == message.serial
+        if not message.repeat:
             await self._drop_question("expired")
         message.attempt = self._position.get("attempts", 0) + 1
         self._position.update(question=message.serial, origin=item.get("origin"), attempts=message.attempt)
+        self._unrecorded = dict(self._position)
         return message
 
     async def _begin(self, item: Line) -> None:
@@ -143,6 +147,8 @@ class Conversation:
             await self._give_up(message, "error")
         elif self._suspect:
             await self._write("save")
+            if message.cancelled.is_set():  # during that write
+                await self._acknowledge()
 
     async def _reply(self, message: Message, name: str, data: object) -> Status:
         if message is not self._open or self._replying:
@@ -167,9 +173,13 @@ class Conversation:
         async with self._draft.interjection() if self._draft else contextlib.nullcontext():
             await self._write("publish", payload)
 
-    async def _history(self, message: Message, limit: int) -> History:
+    async def _history(self, message: Message, limit: int, published: bool) -> History:
         request = {"token": self._run.assignment["token"], "before": message.serial, "names": self._names, "cancel": self._cancel}
-        return history_of(await self._run.environment.turns({**request, "limit": limit}))
+        return history_of(await self._run.environment.turns({**request, "limit": limit, "published": published}))
+
+    def _fails_at_quota(self, message: Message) -> bool:
+        """Report whether a quota has refused a write for a message that is still open, whatever the handler has done with that error."""
+        return message is self._over_quota and message is self._open and not message.cancelled.is_set()
 
     async def _acknowledge(self) -> None:
         """Acknowledge the open message, if there is one, without a reply."""
@@ -235,16 +245,21 @@ class Conversation:
             write = {"op": op, "token": self._run.assignment["token"], "position": self._position, **payload}
             self.blocked = self._recorded
             try:
+                if op == "publish" and payload["position"]:
+                    await self._record_start()
                 result = await self._run.environment.write(write)
             except Exception as error:
                 self._unknown = None if isinstance(error, InnkeeperError) else error
                 self.blocked &= self._unknown is not None
+                if isinstance(error, InnkeeperError) and error.code in QUOTA_CODES:
+                    self._over_quota = message
                 return error
             self.blocked = False
             if result.get("deferred"):
                 return result
             if op != "publish":
                 self._recorded |= op != "open"
+                self._unrecorded = None
                 self._position, self._unsaved, self._save_at = result["position"], False, time.monotonic() + SAVE_INTERVAL
             ends_open_message = self._open and write["position"].get("question") == self._open.serial  # not so for an expired question
             if op in ("reply", "cancel", "fail") and ends_open_message:
@@ -252,6 +267,13 @@ class Conversation:
             if result.get("gap"):
                 self.on_gap()
             return result
+
+    async def _record_start(self) -> None:
+        """A publish records no position, so after a crash, the next job would not know that the handler has begun."""
+        position, self._unrecorded = self._unrecorded, None
+        if position:
+            await self._run.environment.write({"op": "save", "token": self._run.assignment["token"], "position": position})
+            self._recorded = self.blocked = True
 
     def _report(self, text: str) -> None:
         self._run.environment.client.report(RuntimeError(f"on {self._run.assignment['channel']!r}, {text}"))
@@ -307,6 +329,9 @@ class Conversation:
     ) -> "Outcome":
         """Acknowledge or fail the message at which the handler has ended, or leave it to the next job."""
         self._unsaved = True
+        if self._fails_at_quota(message):
+            await self._give_up(message, "quota")
+            return outcome
         if message.cancelled.is_set() or (not reason and outcome == "finished"):
             await self._acknowledge()
             return "released" if outcome == "failed" else outcome  # the handler has let the cancellation propagate

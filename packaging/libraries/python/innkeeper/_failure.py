@@ -4,10 +4,12 @@ from typing import Literal
 
 from ._client import InnkeeperError
 
-Failure = Literal["error", "too_large", "timeout", "expired"]
+Failure = Literal["error", "too_large", "timeout", "expired", "quota"]
 """Users receive it, so it is never the text of an error."""
 
 TOO_LARGE = 40009
+QUOTA_CODES = (40112, 50004)
+"""A monthly quota, and persist_app_bytes."""
 MAX_CAUSES = 8
 """Causes can form a cycle."""
 
@@ -19,6 +21,7 @@ def explain(reason: Failure, attempts: int) -> str:
         "too_large": "because its reply exceeds the limit messageSize; shorten it, or raise the limit",
         "timeout": "because its channel was vacant for too long; raise vacated_timeout",
         "expired": "because it has expired; to keep messages longer, set persist on the namespace",
+        "quota": "because the app has used up a monthly quota or persist_app_bytes; raise that limit",
     }[reason]
 
 

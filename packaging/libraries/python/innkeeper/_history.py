@@ -3,7 +3,7 @@
 import asyncio
 import itertools
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any, Literal
 
@@ -37,6 +37,8 @@ class Turn:
     status: Literal["complete", "cancelled", "failed", "unanswered"]
     reply: PastMessage | None
     """The complete reply, or the partial text of a cancelled one."""
+    published: list[PastMessage] = field(default_factory=list, hash=False)
+    """The messages of job.publish() for the question, if they were requested."""
 
 
 @dataclass(frozen=True)
@@ -47,14 +49,20 @@ class History:
     """Older turns may exist beyond the limit."""
     expired: bool
     """The cluster has dropped older messages."""
+    published: list[PastMessage] = field(default_factory=list)
+    """The messages of job.publish() for the current message, if they were requested."""
+
+
+def published_in(part: Line) -> list[PastMessage]:
+    return [PastMessage(line) for line in part.get("published", ())]
 
 
 def history_of(response: Line) -> History:
     turns = [
-        Turn(PastMessage(turn["question"]), turn["status"], PastMessage(turn["reply"]) if turn.get("reply") else None)
+        Turn(PastMessage(turn["question"]), turn["status"], PastMessage(turn["reply"]) if turn.get("reply") else None, published_in(turn))
         for turn in response["turns"]
     ]
-    return History(turns, response.get("more", False), response.get("expired", False))
+    return History(turns, response.get("more", False), response.get("expired", False), published_in(response))
 
 
 async def fetch_turns(client: Client, body: Line) -> Line:
@@ -66,11 +74,15 @@ async def fetch_turns(client: Client, body: Line) -> Line:
         url = client.urls[next(nodes) % len(client.urls)]
         try:
             timeout = MAX_SILENCE + time.monotonic() - began  # a long history may need more time
-            return dict(await client.request("POST", url, "/jobs/turns", timeout, body=body))
+            response = dict(await client.request("POST", url, "/jobs/turns", timeout, body=body))
+            if body["published"] and "published" not in response:
+                raise InnkeeperError("the node does not list published messages", 40400, HTTPStatus.NOT_FOUND)
+            return response
         except (InnkeeperError, ConnectionError) as error:
             if isinstance(error, InnkeeperError) and error.status == HTTPStatus.NOT_FOUND:
                 if url in outdated:
-                    raise RuntimeError("history() needs Innkeeper 0.8 or later; upgrade the nodes") from error
+                    need = "reading published messages needs Innkeeper 0.9" if body["published"] else "history() needs Innkeeper 0.8"
+                    raise RuntimeError(f"{need} or later; upgrade the nodes") from error
                 outdated.add(url)
                 continue
             elapsed = time.monotonic() - began

@@ -36,6 +36,11 @@ def covered_by(cancel: Line, own_only: bool) -> Callable[[Line], bool]:
     return lambda item: not own_only or item.get("client_id") == message.client_id
 
 
+def is_erased(item: Line, erasure: Line) -> bool:
+    asked, _, sender = item.get("origin", "").partition(":")
+    return bool(asked.isdecimal() and int(asked) <= erasure["time_ms"] and erasure.get("sender") in (None, sender))
+
+
 class Inbox:
     def __init__(
         self, source: Source, channel: str, names: Sequence[str], cancel: str | None, cancel_own: bool, listener: Listener
@@ -63,6 +68,10 @@ class Inbox:
                 self.live = True
             case "gap":
                 self._listener.on_gap()
+            case "deleted":
+                self._cancel_all(lambda item: item["serial"] == line["serial"])
+            case "erased":
+                self._cancel_all(lambda item: is_erased(item, line))
             case "message" | "skipped":
                 self._add(line)
         self.wake()
@@ -74,16 +83,18 @@ class Inbox:
     def _add(self, line: Line) -> None:
         self.reader.after = line["serial"]
         if self._cancel and line.get("name") == self._cancel:
-            covers = covered_by(line, self._cancel_own)
-            for item in filter(covers, self._items):
-                item["cancelled"] = True
-            self._listener.on_cancel(covers)
+            self._cancel_all(covered_by(line, self._cancel_own))
             return
         self._items.append(line)
         self._size += size_of(line)
         if self._size >= MAX_UNREAD:
             self._paused, self.live = True, False
             self._source.detach(self.reader)
+
+    def _cancel_all(self, covers: Callable[[Line], bool]) -> None:
+        for item in filter(covers, self._items):
+            item["cancelled"] = True
+        self._listener.on_cancel(covers)
 
     def take(self) -> Line | None:
         """Return nothing while the backlog is arriving, because that may cancel its first messages."""

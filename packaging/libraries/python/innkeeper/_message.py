@@ -17,14 +17,16 @@ class Message(PastMessage):
         self,
         line: Line,
         reply: Callable[["Message", str, object], Awaitable[Status]],
-        history: Callable[["Message", int], Awaitable[History]] | None = None,
+        history: Callable[["Message", int, bool], Awaitable[History]] | None = None,
     ) -> None:
         super().__init__(line)
         self._reply = reply
         self._history = history
         self.attempt: int = 1
+        self.repeat = False
+        """An earlier job has begun this message, so its side effects may have happened. Unlike attempt, it includes deployments."""
         self.cancelled = asyncio.Event()
-        """Set when the user cancels the message. That also cancels an awaitable or a stream that was passed to reply()."""
+        """Set when the message is cancelled, deleted or erased. That also cancels an awaitable or a stream that was passed to reply()."""
 
     async def reply(self, name: str, data: object = None) -> Status:
         """Publish the one reply, and acknowledge the message in the same write. Code that follows may never run.
@@ -33,10 +35,17 @@ class Message(PastMessage):
         """
         return await self._reply(self, name, data)
 
-    async def history(self, *, limit: int = 20) -> History:
-        """Return the latest turns before this message, up to 1,000. Raise RuntimeError if all nodes are older than 0.8."""
+    async def history(self, *, limit: int = 20, published: bool = False) -> History:
+        """Return the latest turns before this message, up to 1,000. Raise RuntimeError if all nodes are older than 0.8.
+
+        With `published`, the result includes the messages of job.publish(). That needs version 0.9.
+        """
         if not 1 <= limit <= MAX_TURNS:
             raise ValueError(f"the argument limit is {limit}; it must be from 1 to {MAX_TURNS}")
         if not self._history:
             raise RuntimeError("the message does not come from job.messages(); in a test, use FakeJob")
-        return await self._history(self, limit)
+        return await self._history(self, limit, published)
+
+    async def published(self) -> list[PastMessage]:
+        """Return what job.publish() has published for this message, also in earlier jobs, oldest first."""
+        return (await self.history(limit=1, published=True)).published

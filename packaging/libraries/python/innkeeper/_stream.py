@@ -78,6 +78,8 @@ class Stream:
                 updating.append(asyncio.create_task(self._update(url, line["session"])))
             elif line.get("type") == "closed" and "error" in line:
                 raise error_of(line)
+            elif line.get("type") == "erased":
+                self._announce(line)
             elif reader := self._readers.get(line.get("reader", "")):
                 self._dispatch(reader, line)
 
@@ -97,6 +99,11 @@ class Stream:
         for reader in self._readers.values():
             if reader.since < overdue:
                 reader.fail(ConnectionError(f"the worker cannot receive messages: {cause}"))
+
+    def _announce(self, erasure: Line) -> None:
+        for reader in self._readers.values():
+            if erasure.get("channel") in (None, reader.channel):
+                reader.receive(erasure)
 
     def _dispatch(self, reader: Reader, line: Line) -> None:
         if line["type"] == "detached":

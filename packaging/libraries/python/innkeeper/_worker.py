@@ -22,6 +22,8 @@ from ._stream import Stream
 from ._writer import MAX_REQUESTS, Writer
 
 WORKER_GONE = 41000
+APP_DISABLED = 40120
+"""A worker waits while its app is disabled or its account is suspended, because its key becomes valid again."""
 RENEWAL = 1 / 8
 """A node holds a poll for this fraction of the lease. Jobs are stopped when as much of it remains."""
 HEDGE = 1 / 16
@@ -95,6 +97,10 @@ async def work(
         worker = Worker(client, handler, settings)
         with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
             await worker.run()
+
+
+def ends_worker(error: Exception) -> bool:
+    return isinstance(error, InnkeeperError) and is_permanent(error) and error.code != APP_DISABLED
 
 
 @dataclass(frozen=True)
@@ -299,7 +305,7 @@ class Worker:
             self._apply(poll, result)
         elif isinstance(result, InnkeeperError) and result.code == WORKER_GONE:
             self._reset("the cluster has ended the session")
-        elif self._cursor == 0 and is_permanent(result):
+        elif self._cursor == 0 and ends_worker(result):
             self._refusal = result
         elif not late or isinstance(result, InnkeeperError):
             self._answered_at = time.monotonic()

@@ -45,6 +45,7 @@ class Writer:
     async def write(self, write: Line) -> Line:
         """Raise InnkeeperError only if nothing was written. After any other error, the outcome is unknown."""
         write_id, began, first = secrets.token_urlsafe(12), time.monotonic(), True
+        uncertain = False  # an earlier try may have been written
         while True:
             overdue = time.monotonic() - began > OVERDUE_AFTER
             body = json.dumps({**write, "id": write_id, "overdue": overdue}, ensure_ascii=False).encode(errors="replace")
@@ -54,8 +55,9 @@ class Writer:
             result = await entry.result
             if not isinstance(result, Exception):
                 return result
-            if first and is_permanent(result):
+            if not uncertain and is_permanent(result):
                 raise result
+            uncertain |= not (isinstance(result, InnkeeperError) and result.status == 429)
             elapsed = time.monotonic() - began
             if is_permanent(result) or elapsed > RETRY_TIME:
                 raise ConnectionError(f"a write was not confirmed: {result}")

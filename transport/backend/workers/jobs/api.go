@@ -51,7 +51,8 @@ type API struct {
 	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)
 
-	reserve reserve
+	reserve  reserve
+	erasures erasures
 }
 
 // ServeHTTP implements http.Handler.

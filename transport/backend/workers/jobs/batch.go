@@ -63,7 +63,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, worker auth.Identity
 	for _, one := range batch.Writes {
 		go func() {
 			done, err := a.perform(ctx, &worker, one)
-			done.ID, done.Error = one.ID, failureOf(retryable(err))
+			done.ID, done.Error = one.ID, failureOf(one.refusal(err))
 			results <- done
 		}()
 	}
@@ -144,6 +144,10 @@ func (a *API) publish(ctx context.Context, id *auth.Identity, w *write) (positio
 			return position{}, err
 		}
 	}
+	if w.isNotice() {
+		ctx = gateway.WithoutMonthlyQuota(ctx)
+		p.MaxBytes = 0 // a draft must be closed even if it has reached messageSize
+	}
 	published, err := a.Gateway.Channels().Publish(ctx, id.App, job.Channel, p)
 	if err != nil {
 		return position{}, explain(err)
@@ -182,19 +186,6 @@ func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *er
 	}
 	r.Gap = !since.Complete
 	return r, nil
-}
-
-// retryable gives a status that workers retry to the refusals that do not depend on the message. For clients, these have the status that
-// Ably's SDKs expect. err may be nil.
-func retryable(err *errcode.Error) *errcode.Error {
-	switch {
-	case err == nil:
-	case err.Code == errcode.RejectedByRule && err.Detail["cause"] == errcode.CauseHookUnavailable:
-		return err.WithStatus(http.StatusServiceUnavailable)
-	case err.Code == errcode.MonthlyQuota, err.Code == errcode.ChannelLimit:
-		return err.WithStatus(http.StatusTooManyRequests)
-	}
-	return err
 }
 
 func explain(err error) *errcode.Error {

@@ -28,6 +28,10 @@ type event struct {
 	TimeMs   int64   `json:"time_ms,omitempty"`
 
 	Origin frame.Origin `json:"origin,omitempty"`
+
+	// An erasure selects the origins up to TimeMs. Sender is a frame.ClientDigest. An empty field selects all.
+	Channel string `json:"channel,omitempty"`
+	Sender  string `json:"sender,omitempty"`
 }
 
 // encoder implements gateway.Encoder.
@@ -35,6 +39,10 @@ type encoder struct{}
 
 func (encoder) AppendDelivery(dst []byte, v gateway.View, d *frame.Delivery) []byte {
 	for i := range d.Messages {
+		if edit := d.Messages[i].Edit; edit != nil && edit.Action == frame.MessageDelete {
+			dst = appendLine(dst, event{Type: "deleted", Reader: v.Name, Serial: edit.Serial})
+			continue
+		}
 		serial := frame.MessageSerial(d.Serial, i)
 		if edit := d.Messages[i].Edit; edit != nil { // the delivery may be a part of its publish
 			serial = edit.Version

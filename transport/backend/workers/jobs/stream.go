@@ -34,12 +34,13 @@ func (a *API) stream(w http.ResponseWriter, r *http.Request, id auth.Identity) *
 	if reserved {
 		defer a.reserve.release(id.App)
 	}
-	a.Gateway.Relay().ServeStream(w, r, dialect{id, reserved}, "jobs")
+	a.Gateway.Relay().ServeStream(w, r, dialect{a, id, reserved}, "jobs")
 	return nil
 }
 
 // dialect implements gateway.Dialect for one authenticated request.
 type dialect struct {
+	api      *API
 	id       auth.Identity
 	reserved bool
 }
@@ -48,7 +49,7 @@ func (dialect) Subprotocols() []string { return nil }
 
 func (d dialect) Open(*http.Request) gateway.Handshake {
 	return gateway.Handshake{
-		Format: format, Handler: handler{}, Login: &gateway.Login{Identity: d.id, Reserved: d.reserved}, Scope: scopeOf(d.id.App), NoResume: true,
+		Format: format, Handler: handler{d.api, d.id.App}, Login: &gateway.Login{Identity: d.id, Reserved: d.reserved}, Scope: scopeOf(d.id.App), NoResume: true,
 		Ping: gateway.PingPolicy{Interval: time.Second}, NoLifetime: true,
 	}
 }
@@ -92,8 +93,17 @@ func (a *API) attach(w http.ResponseWriter, r *http.Request, id auth.Identity) *
 	return nil
 }
 
-// handler implements gateway.Handler.
-type handler struct{}
+// handler implements gateway.Handler, gateway.Opener and gateway.Finalizer.
+type handler struct {
+	api *API
+	app string
+}
+
+func (h handler) Opened(conn *gateway.Conn) {
+	h.api.erasures.subscribe(h.app, conn, h.api.replayStartMs())
+}
+
+func (h handler) Closed(conn *gateway.Conn) { h.api.erasures.unsubscribe(h.app, conn) }
 
 func (handler) Receive(conn *gateway.Conn, message []byte) {
 	var c changes

@@ -16,9 +16,10 @@ const statusUnanswered = "unanswered"
 
 // turn is a question with the way in which it has ended.
 type turn struct {
-	Question *event `json:"question"`
-	Status   string `json:"status"`
-	Reply    *event `json:"reply,omitempty"`
+	Question  *event   `json:"question"`
+	Status    string   `json:"status"`
+	Reply     *event   `json:"reply,omitempty"`
+	Published []*event `json:"published,omitempty"`
 }
 
 // conversation is the response to a turnsRequest.
@@ -26,6 +27,8 @@ type conversation struct {
 	Turns   []turn `json:"turns"`
 	More    bool   `json:"more"`
 	Expired bool   `json:"expired"`
+	// Published belongs to the current question. If it was requested, it is never omitted, so that workers can recognize an older node.
+	Published []*event `json:"published,omitzero"`
 }
 
 // transcript pairs the questions of a channel with the replies of one group. It receives the current versions of the messages, newest first.
@@ -33,9 +36,10 @@ type transcript struct {
 	group   string
 	request turnsRequest
 
-	endings         map[string]ending // by the serial of a question that has not been reached yet
-	turns           []turn            // newest first
-	messages, bytes int               // in turns
+	endings         map[string]ending   // by the serial of a question that has not been reached yet
+	published       map[string][]*event // likewise; newest first
+	turns           []turn              // newest first
+	messages, bytes int                 // in turns
 	more, expired   bool
 }
 
@@ -47,7 +51,7 @@ type ending struct {
 }
 
 func newTranscript(group string, request turnsRequest) *transcript {
-	return &transcript{group: group, request: request, endings: map[string]ending{}, turns: []turn{}}
+	return &transcript{group: group, request: request, endings: map[string]ending{}, published: map[string][]*event{}, turns: []turn{}}
 }
 
 func (t *transcript) add(d *frame.Delivery) {
@@ -63,6 +67,10 @@ func (t *transcript) add(d *frame.Delivery) {
 func (t *transcript) addReply(d *frame.Delivery, i int) {
 	m := &d.Messages[i]
 	h := headersOf(m)
+	if h.Status == "" {
+		t.addPublished(d, i, h.Question)
+		return
+	}
 	_, superseded := t.endings[h.Question]
 	if superseded || !isFinal(h.Status) || !t.precedesCurrent(h.Question) {
 		return
@@ -73,6 +81,30 @@ func (t *transcript) addReply(d *frame.Delivery, i int) {
 		e.reply, e.bytes = eventOf(d, i, currentSerial(d, i)), frame.Size(d.Messages[i:i+1])
 	}
 	t.endings[h.Question] = e
+}
+
+func (t *transcript) addPublished(d *frame.Delivery, i int, question string) {
+	relevant := question == t.request.Before || question != "" && t.precedesCurrent(question)
+	if !t.request.Published || !relevant || t.more || isRemoved(&d.Messages[i]) {
+		return
+	}
+	if t.bytes >= maxTranscriptBytes {
+		t.more = true
+		return
+	}
+	t.published[question] = append(t.published[question], eventOf(d, i, currentSerial(d, i)))
+	t.messages++
+	t.bytes += frame.Size(d.Messages[i : i+1])
+}
+
+// publishedFor returns the messages oldest first, or nil if they were not requested.
+func (t *transcript) publishedFor(question string) []*event {
+	if !t.request.Published {
+		return nil
+	}
+	list := append([]*event{}, t.published[question]...)
+	slices.Reverse(list)
+	return list
 }
 
 func (t *transcript) addQuestion(d *frame.Delivery, i int) {
@@ -89,7 +121,7 @@ func (t *transcript) addQuestion(d *frame.Delivery, i int) {
 	if !answered {
 		e.status = statusUnanswered
 	}
-	t.turns = append(t.turns, turn{Question: eventOf(d, i, at), Status: e.status, Reply: e.reply})
+	t.turns = append(t.turns, turn{Question: eventOf(d, i, at), Status: e.status, Reply: e.reply, Published: t.publishedFor(at)})
 	t.messages++
 	if e.reply != nil {
 		t.messages++
@@ -119,7 +151,7 @@ func (t *transcript) end(lossKnown bool) { t.expired = lossKnown || len(t.ending
 func (t *transcript) result() conversation {
 	turns := slices.Clone(t.turns)
 	slices.Reverse(turns)
-	return conversation{Turns: turns, More: t.more, Expired: t.expired}
+	return conversation{Turns: turns, More: t.more, Expired: t.expired, Published: t.publishedFor(t.request.Before)}
 }
 
 // currentSerial returns the serial of a message in a history. One that has outlived its publish may have another index there.

@@ -30,6 +30,8 @@ type turnsRequest struct {
 	Names  []string `json:"names"`
 	Cancel string   `json:"cancel"`
 	Limit  int      `json:"limit"`
+	// Published also asks for the messages of opPublish.
+	Published bool `json:"published"`
 }
 
 func (q *turnsRequest) validate() *errcode.Error {

@@ -28,6 +28,9 @@ func main() {
 	if ms, err := strconv.Atoi(os.Getenv("VACATED_MS")); err == nil {
 		cfg.VacatedTimeout = max(time.Nanosecond, time.Duration(ms)*time.Millisecond)
 	}
+	if ms, err := strconv.Atoi(os.Getenv("LEASE_MS")); err == nil {
+		cfg.Lease = time.Duration(ms) * time.Millisecond
+	}
 	cfg.OnError = func(err error) { log.Print(err) }
 	if err := backend.Work(ctx, cfg, handle); err != nil {
 		log.Fatal(err)
@@ -53,6 +56,9 @@ func handle(ctx context.Context, job *backend.Job) error {
 func answer(job *backend.Job, m *backend.Message) error {
 	if limit, ok := strings.CutPrefix(m.Text(), "history "); ok {
 		return describeHistory(m, limit)
+	}
+	if m.Repeat && strings.HasPrefix(m.Text(), "refund") {
+		return describeRepeat(m)
 	}
 	request, err := http.NewRequestWithContext(m.Context(), http.MethodGet, os.Getenv("MODEL")+"/"+m.Text(), nil)
 	if err != nil {
@@ -80,6 +86,22 @@ func text(job *backend.Job, body io.Reader) iter.Seq2[string, error] {
 			}
 		}
 	}
+}
+
+func describeRepeat(m *backend.Message) error {
+	published, err := m.Published()
+	if err != nil {
+		return err
+	}
+	history, err := m.HistoryWithPublished(0)
+	if err != nil {
+		return err
+	}
+	earlier := 0
+	for _, turn := range history.Turns {
+		earlier += len(turn.Published)
+	}
+	return m.Reply("answer", fmt.Sprintf("%s after %d", published[0].Name, earlier))
 }
 
 func describeHistory(m *backend.Message, limit string) error {

@@ -13,3 +13,10 @@
   run: TestJobsUnderFaults/1
   in: ./cmd/node/wholenode
   says: 'G15: '
+- name: a used-up quota restarts the handler
+  file: refusals.go
+  old: 'http.StatusForbidden'
+  new: 'http.StatusTooManyRequests'
+  run: TestJobIsDisturbedThroughAGatewayNode
+  in: ./cmd/node/wholenode
+  says: 'G15: '
