@@ -191,11 +191,29 @@ func TestOnlyWakingCostsCommits(t *testing.T) {
 		if running > questions/3 || sleeping < questions || sleeping > 4*questions {
 			c.Fatalf("%d questions took %d commits with a running job, and %d with a sleeping one", questions, running, sleeping)
 		}
-		time.Sleep(3 * time.Minute)
-		c.ask("after-the-retention")
-		c.expectReplies("complete: after-the-retention")
-		if reported := c.reported(); reported != "" {
-			c.Fatalf("the worker has reported: %s", reported)
+	})
+}
+
+// The namespace's stream keeps questions for longer than the retention of two minutes.
+func TestWakingAfterTheRetention(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		for _, idle := range []time.Duration{time.Second, 3 * time.Minute} {
+			for _, namespace := range []string{"", `,"persist_last":true`} {
+				cluster.Go(fmt.Sprint(idle, namespace), func(a *nodetest.App) {
+					c := newChatApp(a, namespace)
+					var calls atomic.Int32
+					defer c.work(waking(idle), answerObserved(0, func(*backend.Message) { calls.Add(1) }))()
+					c.visit()
+					c.ask("ignore")
+					time.Sleep(4 * time.Minute)
+					c.expectGroup(`"total":0`)
+					c.ask("why")
+					c.expectReplies("complete: why")
+					if calls.Load() != 2 || c.reported() != "" {
+						c.Fatalf("two questions caused %d calls, and the reports %q", calls.Load(), c.reported())
+					}
+				})
+			}
 		}
 	})
 }

@@ -60,6 +60,7 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 	})
 	cfg.Server.HandleClient(func(r *http.Request) bool { return workerapi.Serves(r.URL.Path) && !handshake.Asked(r) }, s)
 	cfg.Server.HandleClient(func(r *http.Request) bool { return jobs.Serves(r.URL.Path) && !handshake.Asked(r) }, jobAPI)
+	view.Follow(tables.Handler{Table: stored.TableDeletions, Update: jobAPI.ApplyDeletions})
 	groups := func(app string) (list []workers.Group) {
 		view.Store.Workers().Read(func(state *workers.State) { list = state.Groups(app) })
 		return list

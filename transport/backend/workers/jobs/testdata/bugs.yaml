@@ -20,3 +20,10 @@
   run: TestQuestionArrivesAsItsJobEnds
   in: ./cmd/node/wholenode
   says: 'G15: '
+- name: a used-up quota restarts the handler
+  file: refusals.go
+  old: 'http.StatusForbidden'
+  new: 'http.StatusTooManyRequests'
+  run: TestJobIsDisturbedThroughAGatewayNode
+  in: ./cmd/node/wholenode
+  says: 'G15: '
