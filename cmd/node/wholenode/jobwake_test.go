@@ -194,13 +194,15 @@ func TestOnlyWakingCostsCommits(t *testing.T) {
 	})
 }
 
-// The namespace's stream keeps questions for longer than the retention of two minutes.
+// A long sleep must neither repeat an acknowledged question nor be reported as a gap.
 func TestWakingAfterTheRetention(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
 		for _, idle := range []time.Duration{time.Second, 3 * time.Minute} {
-			for _, namespace := range []string{"", `,"persist_last":true`} {
+			for _, namespace := range []string{"", `,"persist_last":"1h"`, `,"persist":"1h"`} {
 				cluster.Go(fmt.Sprint(idle, namespace), func(a *nodetest.App) {
 					c := newChatApp(a, namespace)
+					a.Change("PUT", "/dialects/centrifugo", a.CentrifugoSettings(`{}`)) // its stream would store the messages
+					time.Sleep(nodetest.Spread)
 					var calls atomic.Int32
 					defer c.work(waking(idle), answerObserved(0, func(*backend.Message) { calls.Add(1) }))()
 					c.visit()
