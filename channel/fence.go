@@ -41,7 +41,7 @@ func (x *stepper) checkFence(p *frame.Publish) frame.Refusal {
 
 // mustAwaitFence reports whether a publish has to wait for its token to become known, or behind others.
 func (x *stepper) mustAwaitFence(p *frame.Publish) bool {
-	if p.Fence == 0 {
+	if fromClient := p.Fence == 0; fromClient {
 		return x.s.extras.holdsClients()
 	}
 	return x.s.extras.awaitsFence() || x.checkFence(p) == frame.NotOwner

@@ -93,6 +93,7 @@ class Worker {
   #capacity;
   #lease;
   #drainTimeout;
+  /** @type {string[]} */
   #wakeNames;
   /** @type {Environment} */
   #environment;
