@@ -152,8 +152,9 @@ class Worker:
         self._wake = asyncio.Event()
         turns = functools.partial(fetch_turns, client)
         self._environment = Environment(
-            client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs, settings.idle_timeout
+            client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs
         )
+        self._environment.idle_timeout = settings.idle_timeout
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
         self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
