@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strconv"
@@ -122,7 +123,7 @@ func (c checker) node() {
 var addressHeaderForm = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 // Proxies returns the addresses that may report those of clients. The settings must be valid.
-func (n *Node) Proxies() forwarded.Trusted {
+func (n *Node) Proxies() []netip.Prefix {
 	list := n.TrustedProxies
 	if len(list) == 0 && n.ClientAddressHeader != "" {
 		list = forwarded.PrivateRanges
