@@ -207,14 +207,17 @@ func misspelledPrefix(name string, known []string) string {
 }
 
 var (
-	// originForm matches what browsers send as Origin, and patterns whose wildcard stands for the scheme.
-	originForm = regexp.MustCompile(`^([^/\s]+://[^/\s]+|\*[^/\s]*|null|file://)$`)
+	// originForm matches what browsers send as Origin, and patterns whose wildcard stands for the scheme or for its end.
+	originForm = regexp.MustCompile(`(?i)^([^/\s]+://[^/\s]+|([a-z+?-]*|https?:/?)\*(//[^/\s])?[^/\s]*|null|file://)$`)
+	// alternatives matches {a,b} in a pattern, and captures the first alternative.
+	alternatives = regexp.MustCompile(`\{([^{},]*)[^{}]*\}`)
 	// defaultPort matches the ports that browsers leave out.
 	defaultPort = regexp.MustCompile(`^(https://.*:443|http://.*:80)$`)
 )
 
 // CheckOrigin returns why an allowed origin of Centrifugo's protocol matches no page, or "".
 func CheckOrigin(origin string) string {
+	origin = alternatives.ReplaceAllString(origin, "$1")
 	if originForm.MatchString(origin) && !defaultPort.MatchString(origin) {
 		return ""
 	}

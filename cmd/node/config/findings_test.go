@@ -4,7 +4,20 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"innkeeper/transport/centrifugo/settings"
 )
+
+func TestOriginPatterns(t *testing.T) {
+	for _, pattern := range strings.Fields(`http* HTTPS* https:* https:/* http*.example http*://a.example *//a.example http{,s}* {https://a.example,http://b}
+		https://a.example/ http*/ *.example/page a.example* localhost:* http {a.example,b.example} http*://a.example/*`) {
+		compiled, err := settings.CompileOrigins([]string{pattern})
+		matches, reported := compiled.Allows("https://a.example"), CheckOrigin(pattern) != ""
+		if err != nil || matches == reported {
+			t.Errorf("%s: matches %v, reported %v, error %v", pattern, matches, reported, err)
+		}
+	}
+}
 
 func TestFindings(t *testing.T) {
 	const (
