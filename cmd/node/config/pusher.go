@@ -106,6 +106,9 @@ func (c checker) pusherOf(at string, app *App) {
 	for _, field := range [][2]string{{"app_id", p.AppID}, {"key", p.Key}} {
 		if key, value := at+"."+field[0], field[1]; value == "" {
 			c.bad(key, "is missing; use the value that your clients and backends already have")
+		} else if strings.Contains(value, "/") {
+			c.bad(key, "%q is not valid, because Pusher's libraries put it into URL paths unescaped, where a slash ends it; "+
+				"choose a value without a slash, and give it to your clients and backends too", value)
 		} else if !pusherName.MatchString(value) {
 			c.bad(key, "%q is not valid; it must be 1 to 128 letters, digits or _ . @ ~ = + -", value)
 		}

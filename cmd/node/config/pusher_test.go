@@ -22,6 +22,7 @@ func TestPusherProblems(t *testing.T) {
 	for apps, want := range map[string]string{
 		`{id: a, pusher: {` + valid + `}}`:                                                                      "",
 		`{id: a, pusher: {app_id: "1", key: k}}`:                                                                "pusher.secret: is missing",
+		`{id: a, pusher: {app_id: "1", key: "a/b", secret: s}}`:                                                 `where a slash ends it`,
 		`{id: a, pusher: {app_id: "1", key: "a:b", secret: s}}`:                                                 `pusher.key: "a:b" is not valid`,
 		`{id: a, pusher: {app_id: "1", key: k, secret: k}}`:                                                     "equals the key",
 		`{id: a, pusher: {` + valid + `, client_event: true}}`:                                                  "pusher.client_events",
