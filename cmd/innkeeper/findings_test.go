@@ -74,6 +74,10 @@ func TestCheckLogAndStatusShowTheSameFindings(t *testing.T) {
 	if anonymous := health(s.reach()); len(anonymous.Findings) > 0 {
 		t.Errorf("without a token, the status has %v", anonymous.Findings)
 	}
+	const hidden = "not shown without a valid admin token"
+	if anonymous := begin(t, s.reach(), nil, "status").done(); !strings.Contains(anonymous, hidden) || strings.Contains(status, hidden) {
+		t.Errorf("without a token:\n%swith one:\n%s", anonymous, status)
+	}
 
 	request(t, "GET", "http://"+s.client+"/time", "", "X-Forwarded-For", "198.51.100.1")
 	if err := os.WriteFile(s.file, []byte(strings.Replace(read(t, s.file), "geheim", strongSecret, 1)), 0o600); err != nil {

@@ -75,7 +75,7 @@ paths:
       parameters:
       - name: health
         in: query
-        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy. Its field customers summarizes the problems of customers. Its field findings lists unsafe or doubtful settings, each with kind, severity, setting, text and nodes; if admin tokens are configured, only a request with one receives it.
+        description: Ask all nodes, and add the field health. It has the status (healthy, degraded or unavailable) and the problems, each with a kind, a severity, a summary and a remedy. Its field customers summarizes the problems of customers. Its field findings lists unsafe or doubtful settings, each with kind, severity, setting, text and nodes; if admin tokens are configured, only a request with one receives it, and for others findings_hidden is true.
         schema:
           type: boolean
       responses:

@@ -31,6 +31,8 @@ type Health struct {
 	// Findings are about the settings of the nodes. They do not affect the status. Only GET /cluster has them, and if the node has
 	// admin tokens, only for a request with one.
 	Findings []Finding `json:"findings,omitempty"`
+	// FindingsHidden is set for a request without that token, whether or not there are findings.
+	FindingsHidden bool `json:"findings_hidden,omitempty"`
 }
 
 // CustomerProblems summarizes the problems of one kind that customers have.

@@ -165,7 +165,7 @@ func (s *Server) clusterRoutes() []control.Route {
 		Health: func(r *http.Request) any {
 			health, access := cfg.Monitor.Health(r.Context()), s.access.Load()
 			if _, err := access.Check(r); err != nil && access.HasTokens() { // findings would show a stranger where to attack
-				health.Findings = nil
+				health.Findings, health.FindingsHidden = nil, true
 			}
 			return s.status(&health)
 		},
