@@ -45,7 +45,7 @@ before(async () => {
   backend = await startBackend();
   cluster = await serve(2, ['--node.trusted_proxies', '127.0.0.1'], [{ id: 'state', source: 'channel.state', target: { url: backend.url } }], {
     keys: [{ key, capability: { '[*]*': ['*'] } }, { key: viewerKey, capability: { lobby: ['subscribe'] } }],
-    pusher, centrifugo: { http_api: { key: 'api-key' } },
+    pusher, centrifugo: { sse: { enabled: true }, http_api: { key: 'api-key' } },
   });
 });
 after(async () => {
@@ -57,15 +57,30 @@ after(async () => {
 const through = (port, path) => new Promise((resolve, reject) => get({ host: '127.0.0.1', port, path, ca, agent: false }, resolve).on('error', reject));
 
 // behind runs a recipe until the test ends, and returns its port.
-async function behind(t, kind, changes = [], nodes = [0, 1].map(cluster.port)) {
+async function behind(t, kind, changes = [], nodes = [0, 1].map(cluster.port), forwarded = '/time') {
   const port = await freeBase([0]);
   const child = (await prepareProxy(kind, { dir, id: `${kind}-${launched++}`, port, nodes, changes }))();
   const exited = once(child, 'exit');
   child.stderr.resume();
   t.after(() => (child.kill('SIGTERM'), exited));
-  const reachesNode = (response) => (response.destroy(), 'x-ably-serverid' in response.headers);
-  await eventually(`${kind} reaches a node`, true, () => through(port, '/time').then(reachesNode, () => false), 60_000);
+  const reachesNode = (response) => (response.destroy(), 'x-ably-serverid' in response.headers || 'innkeeper-probe' in response.headers);
+  await eventually(`${kind} reaches a node`, true, () => through(port, forwarded).then(reachesNode, () => false), 60_000);
   return port;
+}
+
+// besideWebsite runs nginx's recipe for the paths that match a pattern. The others go to a website, which must receive no key and no POST.
+async function besideWebsite(t, pattern, example, changes = []) {
+  const leaks = [];
+  const website = createServer((request, response) => {
+    if (request.headers.authorization || request.method !== 'GET') leaks.push(request.url);
+    response.end('<title>Shop</title>');
+  });
+  await once(website.listen(0, '127.0.0.1'), 'listening');
+  backends.push(website);
+  const others = `location ~ ^/(?!${pattern}) { proxy_pass http://127.0.0.1:${website.address().port}; }\nlocation / {`;
+  const port = await behind(t, 'nginx', [['location / {', others], ...changes], undefined, `${example}?innkeeper_probe=echo`);
+  t.after(() => assert.deepEqual(leaks, []));
+  return `https://127.0.0.1:${port}`;
 }
 
 // doctor returns the exit code, the results, and by status the names of the checks. Its address is no trusted proxy's.
@@ -80,8 +95,8 @@ async function doctor(url, ...args) {
   return { code, checks, names, stdout, of: (name) => checks.find((c) => c.check === name) };
 }
 
-const everyCheck = ['address', 'tls', 'key', 'ably', 'pusher', 'centrifugo', 'host', 'stream-buffering', 'long-tokens', 'large-requests', 'channel-names',
-  'websocket-close', 'stream-close', 'client-address', 'address-forgery', 'admin-routes'];
+const everyCheck = ['address', 'tls', 'key', 'ably', 'pusher', 'centrifugo', 'pusher-api', 'centrifugo-api', 'host', 'stream-buffering', 'long-tokens',
+  'large-requests', 'channel-names', 'websocket-close', 'stream-close', 'client-address', 'address-forgery', 'admin-routes'];
 const timed = ['stream-buffering', 'websocket-close', 'stream-close']; // they warn on a busy machine
 
 function assertSound(report, expected = everyCheck) {
@@ -151,6 +166,34 @@ describe('doctor', { concurrency: 3 }, () => {
     });
   }
 
+  test("measures behind a proxy that forwards only Pusher's paths", async (t) => {
+    const url = await besideWebsite(t, 'apps?/', '/app/key');
+    const report = await doctor(url, '--key', 'pusher-key:pusher-secret');
+    assertSound(report, everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel/.test(name)));
+    assert.match(report.of('pusher-api').detail, /\/apps\/1\/events/);
+    const withAPIKey = await doctor(url);
+    assert.deepEqual([withAPIKey.code, withAPIKey.of('ably').status, withAPIKey.of('pusher').status], [0, 'warning', 'ok'], withAPIKey.stdout);
+    assert.deepEqual((await doctor(url, '--key', 'centrifugo:api-key')).names('failed'), ['centrifugo']);
+  });
+
+  test("measures behind a proxy that forwards only Centrifugo's paths", async (t) => {
+    const report = await doctor(await besideWebsite(t, 'connection/|api/', '/api/info'), '--key', 'centrifugo:api-key');
+    assertSound(report, everyCheck.filter((name) => !/ably|pusher|channel/.test(name)));
+  });
+
+  test('names the faults of a proxy that forwards only the paths of WebSockets', async (t) => {
+    const url = await besideWebsite(t, 'app/|connection/websocket', '/app/key', [['proxy_set_header Forwarded "";', '']]);
+    const report = await doctor(url, '--key', 'centrifugo:api-key');
+    assert.deepEqual(report.names('failed'), ['address-forgery'], report.stdout);
+    assert.deepEqual(['stream-route', 'pusher-api', 'centrifugo-api'].map((name) => report.of(name).status), ['warning', 'warning', 'info']);
+  });
+
+  test('names a publish route that the proxy rewrites', async (t) => {
+    const url = await besideWebsite(t, 'apps?/', '/app/key', [['location / {', 'location /apps/ { proxy_pass http://innkeeper/; }\nlocation / {']]);
+    const report = await doctor(url, '--key', 'pusher-key:pusher-secret');
+    assert.deepEqual(report.names('failed'), ['pusher-api'], report.stdout);
+  });
+
   test('sends the backend nothing and counts no usage, until it is asked to test the rules', async (t) => {
     const [own, broken] = [await startBackend(), await startBackend(500)];
     const sources = ['state', 'lifecycle', 'message', 'presence'];
@@ -183,7 +226,7 @@ describe('doctor', { concurrency: 3 }, () => {
     t.after(() => node.stop());
     const withoutAbly = everyCheck.filter((name) => !['tls', 'ably', 'channel-names'].includes(name));
     assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-secret'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
-    assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => name !== 'pusher'));
+    assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => !/pusher|stream|long/.test(name)));
     for (const wrong of ['pusher-key:wrong', 'centrifugo:wrong', 'p.root:wrong']) {
       const refused = await doctor(`${node.url(0)}/shop`, '--key', wrong);
       assert.deepEqual(refused.names('failed'), ['key']);

@@ -1,7 +1,9 @@
 package server
 
 import (
+	"cmp"
 	"net/http"
+	"strings"
 
 	"innkeeper/transport/auth"
 )
@@ -15,15 +17,27 @@ func (s *Server) AppOfAPIKey(r *http.Request, key string) string {
 	return a.ID
 }
 
-// WebSocketPath reports whether an app has Centrifugo settings. path is empty unless the app serves WebSockets at host.
-func (s *Server) WebSocketPath(id, host string) (path string, enabled bool) {
+// Paths has some paths of an app on the client listener. Each is empty if it is not served.
+type Paths struct{ WebSocket, Stream, Publish string }
+
+// PathsAt returns the paths of an app at a host, and whether the app has Centrifugo settings.
+func (s *Server) PathsAt(id, host string) (paths Paths, enabled bool) {
 	a := s.apps.get(id)
 	if a == nil {
-		return "", false
+		return paths, false
 	}
-	path = a.settings.PathPrefix + a.settings.WebSocket.HandlerPrefix
-	if served, _ := s.apps.find(host, path); served != a || a.settings.WebSocket.Disabled {
-		return "", true
+	c := a.settings
+	pathIf := func(on bool, path string) string {
+		if served, _ := s.apps.find(host, c.PathPrefix+path); served != a || !on {
+			return ""
+		}
+		return c.PathPrefix + path
 	}
-	return path, true
+	publicAPI := !c.HTTPAPI.Disabled && (!s.cfg.InternalAPI || c.HTTPAPI.External)
+	return Paths{
+		WebSocket: pathIf(!c.WebSocket.Disabled, c.WebSocket.HandlerPrefix),
+		Stream: cmp.Or(pathIf(c.SSE.Enabled, c.SSE.HandlerPrefix), pathIf(c.UniSSE.Enabled, c.UniSSE.HandlerPrefix),
+			pathIf(c.HTTPStream.Enabled, c.HTTPStream.HandlerPrefix), pathIf(c.UniHTTPStream.Enabled, c.UniHTTPStream.HandlerPrefix)),
+		Publish: pathIf(publicAPI, strings.TrimSuffix(c.HTTPAPI.HandlerPrefix, "/")+"/publish"),
+	}, true
 }

@@ -46,6 +46,10 @@ type App struct {
 	Centrifugo bool   `json:"centrifugo"`
 	// CentrifugoPath is the path of its WebSocket. It is empty if the app serves none at the request's host.
 	CentrifugoPath string `json:"centrifugo_path"`
+	// These are the paths of one of its HTTP streams, and those on which backends publish. Each is empty unless this listener serves it.
+	CentrifugoStream  string `json:"centrifugo_stream"`
+	CentrifugoPublish string `json:"centrifugo_publish"`
+	PusherPublish     string `json:"pusher_publish"`
 }
 
 // Client is what the node knows about the sender of a request.

@@ -64,7 +64,7 @@ func (d *deployment) forgery(ctx context.Context) result {
 		if name == "Forwarded" {
 			value = "for=" + value
 		}
-		return d.echo(ctx, request{target: probeTarget("/time", probe.KindEcho), header: http.Header{name: {value}}})
+		return d.echo(ctx, request{target: probeTarget(d.entry, probe.KindEcho), header: http.Header{name: {value}}})
 	})
 	for i, name := range headers {
 		if errs[i] != nil {

@@ -21,6 +21,8 @@ const (
 
 	slowEvents = 60 * time.Millisecond // as the median delay
 	slowNotice = 2 * time.Second
+	// bufferingRounds is how many streams in a row must be late. A buffer delays every stream, and a busy machine only some.
+	bufferingRounds = 6
 	// maxConnections bounds the search for two connections on one node.
 	maxConnections = 64
 )
@@ -83,42 +85,55 @@ func (d *deployment) openStream(ctx context.Context, target string) (events, err
 	}}, nil
 }
 
-// streamPath returns a path on which the app's clients open event streams.
-func (d *deployment) streamPath() string {
-	if d.seen.App.Ably {
-		return "/sse"
-	}
-	return "/connection/sse"
-}
-
-// streamBuffering compares the times at which events are sent and received. The clocks need not agree, because only differences count.
-func (d *deployment) streamBuffering(ctx context.Context) result {
+// streamDelay returns the median delay of a stream's events, relative to the fastest one. The clocks therefore need not agree.
+func (d *deployment) streamDelay(ctx context.Context) (time.Duration, error) {
 	began := time.Now()
 	stream, err := d.openStream(ctx, probeTarget(d.streamPath(), probe.KindTicks))
-	if err == nil {
-		defer stream.close()
+	if err != nil {
+		return 0, err
 	}
+	defer stream.close()
 	var delays []time.Duration
-	for err == nil && len(delays) < probe.Ticks {
-		var event probe.Event
-		event, err = stream.next()
+	for range probe.Ticks {
+		event, err := stream.next()
+		if err != nil {
+			return 0, err
+		}
 		delays = append(delays, time.Since(began)-time.Duration(event.Ms)*time.Millisecond)
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
+	slices.Sort(delays)
+	return delays[len(delays)/2] - delays[0], nil
+}
+
+func (d *deployment) streamBuffering(ctx context.Context) result {
+	return judgeBuffering(d.streamPath(), func() (time.Duration, error) { return d.streamDelay(ctx) })
+}
+
+// judgeBuffering measures streams until one is on time.
+func judgeBuffering(path string, measure func() (time.Duration, error)) result {
+	var delays []time.Duration
+	var err error
+	for range bufferingRounds {
+		var delay time.Duration
+		if delay, err = measure(); err != nil {
+			break
+		}
+		if delay < slowEvents {
+			return report(passed, "each event of a stream arrives immediately")
+		}
+		delays = append(delays, delay)
+	}
+	switch {
+	case len(delays) > 0: // also if slow rounds have used up the command's time
+		return report(warning, "the events of a stream arrive in bursts, about %v late", slices.Min(delays).Round(10*time.Millisecond)).remedy(bufferingRemedy)
+	case errors.Is(err, context.DeadlineExceeded):
 		return report(failed, "the events of a stream are held back for more than %v", stepTimeout).remedy(bufferingRemedy)
 	}
-	if err != nil {
-		return failure(err, "forward "+d.streamPath()+", and keep its responses open")
-	}
-	slices.Sort(delays)
-	if median := delays[len(delays)/2] - delays[0]; median >= slowEvents {
-		return report(warning, "the events of a stream arrive in bursts, about %v late", median.Round(10*time.Millisecond)).remedy(bufferingRemedy)
-	}
-	return report(passed, "each event of a stream arrives immediately")
+	return failure(err, "forward "+path+", and keep its responses open")
 }
 
 func (d *deployment) webSocketClose(ctx context.Context) result {
-	r, err := measureClose(ctx, "WebSocket", "/", d.openWebSocket)
+	r, err := measureClose(ctx, "WebSocket", d.socketPath(), d.openWebSocket)
 	if err != nil {
 		return failure(err, upgradeRemedy)
 	}

@@ -18,19 +18,18 @@ import (
 
 // contact checks the address, TLS and the key. It returns their results, and the checks that are possible after them.
 func (d *deployment) contact(ctx context.Context) ([]result, []check) {
-	first := request{target: probeTarget("/time", probe.KindEcho)}
-	res, body, err := d.fetch(d.traced(ctx), d.anonymous, first) // the key is sent only after a node has responded
-	if err != nil {
-		return []result{failure(err, "").of("address")}, nil
+	entry := d.findEntry(ctx) // the key is sent only after a node has responded
+	if entry.err != nil {
+		return []result{failure(entry.err, "").of("address")}, nil
 	}
-	address, security := judgeAddress(res, body), judgeTLS(res.TLS, d.remote.Addr(), time.Now())
+	address, security := judgeAddress(entry.res, entry.body), judgeTLS(entry.res.TLS, entry.remote.Addr(), time.Now())
 	results, exposure := []result{address.of("address"), security.of("tls")}, named("admin-routes", d.adminRoutes)
 	if address.Status == failed || security.Status == failed {
 		return append(results, report(skipped, "not sent, so the checks that need it did not run").of("key")), []check{exposure}
 	}
 
-	d.seen, err = d.echo(d.traced(ctx), first)
-	d.old = errors.Is(err, errOldNode)
+	seen, err := d.echo(d.traced(ctx), request{target: probeTarget(entry.path, probe.KindEcho)})
+	d.entry, d.seen, d.old = entry.path, seen, errors.Is(err, errOldNode)
 	key := report(passed, "belongs to the app %s", d.seen.App.ID)
 	if err != nil {
 		key = failure(err, "pass an API key, PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY; the checks that need it did not run")
@@ -40,6 +39,12 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 		return results, []check{exposure}
 	}
 
+	d.served = d.findAppRoutes(ctx)
+	return results, append(d.appChecks(), exposure)
+}
+
+// appChecks returns the checks that apply to the app's protocols and to the paths that reach a node.
+func (d *deployment) appChecks() []check {
 	checks := d.protocolChecks()
 	probing := func(name string, applies bool, run func(context.Context) result) {
 		if d.old {
@@ -48,17 +53,23 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 			checks = append(checks, named(name, run))
 		}
 	}
-	ably, beyondPusher := d.seen.App.Ably, d.seen.App.Ably || d.seen.App.Centrifugo
+	publishing := func(protocol string, r route, ifMissing string) {
+		inUse := r.path != "" && (r.forwarded() || d.served.clients[protocol].forwarded())
+		probing(protocol+"-api", inUse, func(ctx context.Context) result { return d.publishRoute(ctx, r, ifMissing) })
+	}
+	publishing(pusher, d.served.pusherPublish, warning)
+	publishing(centrifugo, d.served.centrifugoPublish, info) // this API is usually kept private
+	streams := d.streamPath() != ""
 	probing("host", true, d.host)
-	probing("stream-buffering", beyondPusher, d.streamBuffering)
-	probing("long-tokens", beyondPusher, d.longTokens)
-	probing("large-requests", beyondPusher, d.largeRequests)
-	probing("channel-names", ably, d.channelNames)
-	probing("websocket-close", true, d.webSocketClose)
-	probing("stream-close", beyondPusher, d.streamClose)
+	probing("stream-buffering", streams, d.streamBuffering)
+	probing("long-tokens", streams, d.longTokens)
+	probing("large-requests", d.batchPath() != "", d.largeRequests)
+	probing("channel-names", d.served.clients[ably].forwarded(), d.channelNames)
+	probing("websocket-close", d.socketPath() != "", d.webSocketClose)
+	probing("stream-close", streams, d.streamClose)
 	probing("client-address", true, func(context.Context) result { return judgeClient(d.seen.Client, d.local, d.remote.Addr()) })
 	probing("address-forgery", true, d.forgery)
-	return results, append(checks, exposure)
+	return checks
 }
 
 // judgeAddress interprets the response to a probe without a key.
@@ -76,7 +87,8 @@ func judgeAddress(res *http.Response, body []byte) result {
 	case bytes.Contains(body, []byte(certs.TLSOnly)):
 		return report(failed, "this address serves only TLS").remedy("use https://")
 	}
-	return report(failed, "the response is not from a node: %v", status).remedy("check the scheme and the path of --url, and forward all paths below it to node.listen")
+	return report(failed, "the response is not from a node: %v", status).
+		remedy("check the scheme and the path of --url, and forward to node.listen all paths below it, or Pusher's /app/, or Centrifugo's /connection/")
 }
 
 // judgeTLS gets a nil state for plain HTTP. The handshake has already verified the certificate.

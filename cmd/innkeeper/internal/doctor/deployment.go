@@ -26,17 +26,26 @@ type deployment struct {
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
 
+	protocols []string         // the key's own is first
+	routes    map[string]route // by path
+	entry     string           // the path on which the key was checked
+	served    appRoutes
+
 	old  bool       // the node has no probes
 	seen probe.Echo // the first response
-	// local and remote are the ends of the connection of that response.
-	local, remote netip.AddrPort
+	ends            // of the connection of that response
 }
+
+// ends has the addresses of a connection.
+type ends struct{ local, remote netip.AddrPort }
 
 func newDeployment(base apiclient.Client) *deployment {
 	transport := base.Transport()
 	transport.DisableKeepAlives = true // a proxy may end a whole HTTP/2 connection because of one oversized request
 	return &deployment{
 		base:      base,
+		protocols: protocolsFor(base.Key),
+		routes:    map[string]route{},
 		anonymous: &http.Client{Transport: transport, CheckRedirect: noRedirects},
 		withKey:   &http.Client{Transport: authorizing{transport, base.Key}, CheckRedirect: noRedirects},
 	}
@@ -124,10 +133,10 @@ func (d *deployment) dial(ctx context.Context, with *http.Client, target string)
 }
 
 // traced returns a context whose request records the ends of its connection.
-func (d *deployment) traced(ctx context.Context) context.Context {
+func (e *ends) traced(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
-		d.local, _ = netip.ParseAddrPort(c.Conn.LocalAddr().String())
-		d.remote, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
+		e.local, _ = netip.ParseAddrPort(c.Conn.LocalAddr().String())
+		e.remote, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
 }
 

@@ -79,6 +79,22 @@ func TestTLS(t *testing.T) {
 	}
 }
 
+func TestOnlyPersistentDelaysAreBuffering(t *testing.T) {
+	for lateStreams, want := range map[int]string{0: passed, 1: passed, bufferingRounds - 1: passed, bufferingRounds: warning} {
+		streams := 0
+		r := judgeBuffering("/sse", func() (time.Duration, error) {
+			streams++
+			if streams <= lateStreams {
+				return 200 * time.Millisecond, nil
+			}
+			return time.Millisecond, nil
+		})
+		if r.Status != want {
+			t.Errorf("%d late streams: %+v, want %s", lateStreams, r, want)
+		}
+	}
+}
+
 // run returns the report as text.
 func run(c Cmd, url string) (string, error) {
 	var out strings.Builder
@@ -157,12 +173,8 @@ func TestProblemsAndFindings(t *testing.T) {
 
 func TestHiddenFindingsAreNoPass(t *testing.T) {
 	address := listen(t, func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.URL.Path == "/cluster": // as with admin.anonymous: viewer
-			json.NewEncoder(w).Encode(map[string]any{"health": admin.Health{Status: admin.Healthy}})
-		case r.Header.Get("Authorization") != "Bearer token":
-			w.WriteHeader(http.StatusUnauthorized)
-		}
+		health := admin.Health{Status: admin.Healthy, FindingsHidden: r.Header.Get("Authorization") != "Bearer token"}
+		json.NewEncoder(w).Encode(map[string]any{"health": health})
 	})
 	for token, hidden := range map[string]bool{"": true, "wrong": true, "token": false} {
 		if out, _ := run(Cmd{Admin: address, Token: token}, address); strings.Contains(out, "failed finding") != hidden {

@@ -84,18 +84,11 @@ func (o *operator) status(ctx context.Context) []result {
 	for _, f := range health.Findings {
 		results = append(results, report(severities[f.Severity], "%s", f).of("finding"))
 	}
-	if len(health.Findings) == 0 && o.lacksToken(ctx) {
+	if health.FindingsHidden {
 		hidden := report(failed, "the node shows its findings only to a valid admin token")
 		results = append(results, hidden.remedy("pass one in INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE").of("finding"))
 	}
 	return results
-}
-
-// lacksToken reports whether the token is missing or wrong. The status cannot tell, because anyone may be allowed to read it.
-func (o *operator) lacksToken(ctx context.Context) bool {
-	_, err := o.api.Control(ctx, stepTimeout, http.MethodGet, nil, url.Values{"limit": {"1"}}, "apps")
-	refusal, refused := errors.AsType[*apiclient.Refusal](err)
-	return refused && refusal.Status == http.StatusUnauthorized
 }
 
 type rule struct {

@@ -17,23 +17,30 @@ const upgradeRemedy = "forward WebSockets on this path over HTTP/1.1, with the h
 func (d *deployment) protocolChecks() (checks []check) {
 	app := d.seen.App
 	if app.Ably || d.old {
-		checks = append(checks, d.protocol("ably", "/?v=6&format=json", "", func(frame []byte, _ error) bool { return isAblyError(frame) }))
+		checks = append(checks, d.protocol(ably, "/?v=6&format=json", "", func(frame []byte, _ error) bool { return isAblyError(frame) }))
 	}
 	if app.Pusher || d.old {
-		checks = append(checks, d.protocol("pusher", "/app/innkeeper-doctor?protocol=7", "", func(frame []byte, _ error) bool {
+		checks = append(checks, d.protocol(pusher, usualPaths[pusher]+"?protocol=7", "", func(frame []byte, _ error) bool {
 			return bytes.Contains(frame, []byte(`"pusher:error"`)) && !bytes.Contains(frame, []byte("Pusher is not enabled"))
 		}))
 	}
-	path := strings.TrimPrefix(app.CentrifugoPath, d.unstrippedPrefix())
+	path := d.served.clients[centrifugo].path
 	if d.old {
-		path = "/connection/websocket"
+		path = usualPaths[centrifugo]
 	}
 	if path != "" {
 		const badRequest = 3501 // the response to a command before the login
-		checks = append(checks, d.protocol("centrifugo", path, `{"id":1,"rpc":{}}`, func(_ []byte, err error) bool { return client.CloseCode(err) == badRequest }))
+		checks = append(checks, d.protocol(centrifugo, path, `{"id":1,"rpc":{}}`, func(_ []byte, err error) bool { return client.CloseCode(err) == badRequest }))
 	} else if app.Centrifugo {
-		checks = append(checks, named("centrifugo", func(context.Context) result {
+		checks = append(checks, named(centrifugo, func(context.Context) result {
 			return report(warning, "the app serves no Centrifugo WebSocket at the host %s", d.seen.Host).remedy("check the app's centrifugo.hosts and centrifugo.websocket")
+		}))
+	}
+	stream := d.served.centrifugoStream
+	lacksStream := stream.path != "" && !stream.forwarded()
+	if lacksStream && d.served.clients[centrifugo].forwarded() {
+		checks = append(checks, named("stream-route", func(context.Context) result {
+			return d.notForwarded(warning, stream).remedy("forward it to node.listen, or disable this transport in the app's centrifugo section")
 		}))
 	}
 	return checks
@@ -44,12 +51,29 @@ func isAblyError(frame []byte) bool {
 	return err == nil && m.Action == wire.ActionError
 }
 
-// unstrippedPrefix returns the part of the address's path that has reached the node.
-func (d *deployment) unstrippedPrefix() string { return strings.TrimSuffix(d.seen.Path, "/time") }
+// missingProtocol judges an enabled protocol whose path reaches no node. A secret of Pusher or Centrifugo tells which protocol matters to
+// the user. An API key does not, because apps also have one for commands.
+func (d *deployment) missingProtocol(name string, r route) result {
+	const forward = "forward this protocol's paths to node.listen"
+	own := d.protocols[0]
+	required := name == own && own != ably
+	switch {
+	case required || d.socketPath() == "":
+		return d.notForwarded(failed, r).remedy(forward)
+	case own == ably:
+		return d.notForwarded(warning, r).remedy(forward + "; if your clients use only another one, pass PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY as the key")
+	}
+	return d.notForwarded(skipped, r)
+}
 
 // protocol opens a WebSocket, sends greeting unless that is empty, and passes the outcome of the first read to recognize.
 func (d *deployment) protocol(name, target, greeting string, recognize func(frame []byte, err error) bool) check {
 	return named(name, func(ctx context.Context) result {
+		// An older node does not tell which protocols are enabled. Ably's always is, so that check reveals a faulty proxy.
+		mayBeDisabled := d.old && name != ably
+		if r := d.served.clients[name]; !r.forwarded() && !mayBeDisabled {
+			return d.missingProtocol(name, r)
+		}
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		path, _, _ := strings.Cut(d.prefix()+target, "?")
@@ -62,8 +86,6 @@ func (d *deployment) protocol(name, target, greeting string, recognize func(fram
 			}
 			frame, err = conn.Read(ctx)
 		}
-		// An older node does not tell which protocols are enabled. Ably's always is, so that check reveals a faulty proxy.
-		mayBeDisabled := d.old && name != "ably"
 		switch {
 		case recognize(frame, err):
 			return report(passed, "a WebSocket at %s reaches this protocol", path)

@@ -30,10 +30,26 @@ func (d *deployment) arrives(ctx context.Context, q request, padding string) err
 	return err
 }
 
+// publishRoute posts a probe where backends publish. Its body is not JSON, so even a node without probes would publish nothing.
+func (d *deployment) publishRoute(ctx context.Context, r route, ifMissing string) result {
+	const body, remedy = "innkeeper doctor", "forward POST requests on this path unchanged, unless your backends publish at another address"
+	if !r.forwarded() {
+		return d.notForwarded(ifMissing, r).remedy(remedy)
+	}
+	seen, err := d.echo(ctx, request{target: probeTarget(r.path, probe.KindEcho), body: body})
+	switch {
+	case err != nil:
+		return failure(err, remedy).about("a POST to " + d.prefix() + r.path).tolerated()
+	case !strings.HasSuffix(seen.Path, r.path):
+		return report(failed, "%s arrives as %s", d.prefix()+r.path, seen.Path).remedy(remedy)
+	}
+	return report(passed, "a POST to %s reaches a node", d.prefix()+r.path)
+}
+
 func (d *deployment) longTokens(ctx context.Context) result {
 	const remedy = "allow URLs and headers of 64 KB, for tokens and channel lists: large_client_header_buffers in nginx, tune.bufsize in HAProxy"
 	send := func(kilobytes int) error {
-		token, target := strings.Repeat("aZ09-_.xyz", 100*kilobytes), probeTarget("/sse", probe.KindEcho)
+		token, target := strings.Repeat("aZ09-_.xyz", 100*kilobytes), probeTarget(d.streamPath(), probe.KindEcho)
 		if err := d.arrives(ctx, request{target: target + "&" + probe.Padding + "=" + token}, token); err != nil {
 			return err
 		}
@@ -52,7 +68,7 @@ func (d *deployment) longTokens(ctx context.Context) result {
 
 func (d *deployment) largeRequests(ctx context.Context) result {
 	body := strings.Repeat("x", 1100<<10) // just above nginx's default limit
-	if err := d.arrives(ctx, request{target: probeTarget("/messages", probe.KindEcho), body: body}, body); err != nil {
+	if err := d.arrives(ctx, request{target: probeTarget(d.batchPath(), probe.KindEcho), body: body}, body); err != nil {
 		return failure(err, "allow bodies of 16 MB, for batches: client_max_body_size in nginx").about("a body of 1.1 MB").tolerated()
 	}
 	return report(passed, "a body of 1.1 MB arrives intact")

@@ -33,7 +33,13 @@ func (s *Set) AuthenticateProbe(r *http.Request, key string) (probe.App, *errcod
 	if app == "" {
 		return probe.App{}, refusal
 	}
-	described := probe.App{ID: app, Ably: len(keys.OfApp(app)) > 0, Pusher: s.Pusher.Serves(app)}
-	described.CentrifugoPath, described.Centrifugo = s.Centrifugo.server.WebSocketPath(app, r.Host)
+	paths, centrifugo := s.Centrifugo.server.PathsAt(app, r.Host)
+	described := probe.App{
+		ID: app, Ably: len(keys.OfApp(app)) > 0,
+		Centrifugo: centrifugo, CentrifugoPath: paths.WebSocket, CentrifugoStream: paths.Stream, CentrifugoPublish: paths.Publish,
+	}
+	if p := s.Pusher.apps.ByID(app); p != nil {
+		described.Pusher, described.PusherPublish = true, "/apps/"+p.PusherID+"/events"
+	}
 	return described, nil
 }
