@@ -41,6 +41,12 @@ func TestManualBillsChannelTimeWithoutWaits(t *testing.T) {
 		Channel: "restored", Kind: dispatch.Vacated, TimeMs: 500_000, Ends: uint64(len(records) - 1),
 		Left: logevent.Departure{TimeMs: 495_000, Reason: logevent.ReasonGoodbye},
 	})
+	use("refilled", logevent.Departure{TimeMs: 30_000, Reason: logevent.ReasonGoodbye})
+	add(dispatch.Event{Channel: "refilled", Kind: dispatch.Occupied, TimeMs: 200_000})
+	add(dispatch.Event{ // the restored cluster knows only the first occupied
+		Channel: "refilled", Kind: dispatch.Vacated, TimeMs: 500_000, Ends: uint64(len(records) - 2),
+		Left: logevent.Departure{TimeMs: 495_000, Reason: logevent.ReasonGoodbye},
+	})
 
 	destination := direct(t, create(t, postgres(t)))
 	if err := destination.Open(t).Send(t.Context(), records); err != nil {
@@ -48,7 +54,7 @@ func TestManualBillsChannelTimeWithoutWaits(t *testing.T) {
 	}
 	query = strings.ReplaceAll(query, "innkeeper_events", destination.Config.Settings.Postgres.Table)
 	got := execute(t, "SELECT channel || ' ' || seconds::int FROM ("+query+") AS bill ORDER BY channel")
-	if want := []string{"before the upgrade 90", "outage 80", "restored 20", "twice 100"}; !slices.Equal(got, want) {
+	if want := []string{"before the upgrade 90", "outage 80", "refilled 315", "restored 20", "twice 100"}; !slices.Equal(got, want) {
 		t.Errorf("the bill has %q, want %q", got, want)
 	}
 }
