@@ -185,7 +185,26 @@ describe('doctor', { concurrency: 3 }, () => {
     const url = await besideWebsite(t, 'app/|connection/websocket', '/app/key', [['proxy_set_header Forwarded "";', '']]);
     const report = await doctor(url, '--key', 'centrifugo:api-key');
     assert.deepEqual(report.names('failed'), ['address-forgery'], report.stdout);
-    assert.deepEqual(['stream-route', 'pusher-api', 'centrifugo-api'].map((name) => report.of(name).status), ['warning', 'warning', 'info']);
+    assert.deepEqual(['stream-route', 'centrifugo-api'].map((name) => report.of(name).status), ['warning', 'info']);
+    assert.match(report.of('address-forgery').remedy, /proxy_set_header Forwarded ""/);
+    assert.equal((await doctor(url, '--key', 'pusher-key:pusher-secret')).of('pusher-api').status, 'warning');
+  });
+
+  test("a secret of Pusher or Centrifugo ignores faults on Ably's paths", async (t) => {
+    const plain = 'location = / { proxy_set_header Host $host; proxy_pass http://innkeeper; }\nlocation = /sse { return 404; }\nlocation / {';
+    const url = `https://127.0.0.1:${await behind(t, 'nginx', [['location / {', plain]])}`;
+    assertSound(await doctor(url, '--key', 'pusher-key:pusher-secret'), everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel/.test(name)));
+    for (const address of [url, `${url}/connection/websocket`]) {
+      assertSound(await doctor(address, '--key', 'centrifugo:api-key'), everyCheck.filter((name) => !/ably|pusher|channel/.test(name)));
+    }
+    const { status, remedy } = (await doctor(url)).of('ably');
+    assert.match(`${status} ${remedy}`, /^failed .*PUSHER_KEY:SECRET/);
+  });
+
+  test('names a node that is down beside a website', async (t) => {
+    const url = await besideWebsite(t, 'apps?/', '/apps/1', [['location / {', 'location ^~ /app/ { return 502; }\nlocation / {']]);
+    const { detail, remedy } = (await doctor(url)).of('address');
+    assert.match(`${detail} ${remedy}`, /502.*nodes are ready/);
   });
 
   test('names a publish route that the proxy rewrites', async (t) => {

@@ -80,6 +80,9 @@ func (d *deployment) forgery(ctx context.Context) result {
 // judgeForgery compares the node's view of a request without and with a forged header.
 func judgeForgery(header string, honest, forging probe.Client, local netip.Addr) result {
 	remedy := "make the proxy overwrite or remove " + header
+	if header == "Forwarded" {
+		remedy += ` (in nginx: proxy_set_header Forwarded "")`
+	}
 	forged, own := addressOf(forging).String() == forgedAddress, addressOf(honest)
 	onTrustedMachine := honest.Trusted && isInternal(own) && (honest.Forwarded || own == local)
 	switch {

@@ -29,8 +29,13 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	}
 
 	seen, err := d.echo(d.traced(ctx), request{target: probeTarget(entry.path, probe.KindEcho)})
+	own := d.protocols[0]
+	seen.App = limitTo(own, seen.App)
 	d.entry, d.seen, d.old = entry.path, seen, errors.Is(err, errOldNode)
 	key := report(passed, "belongs to the app %s", d.seen.App.ID)
+	if own != ably {
+		key.Detail += "; only the protocol " + own + " is checked, and an API key checks all"
+	}
 	if err != nil {
 		key = failure(err, "pass an API key, PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY; the checks that need it did not run")
 	}
@@ -88,7 +93,8 @@ func judgeAddress(res *http.Response, body []byte) result {
 		return report(failed, "this address serves only TLS").remedy("use https://")
 	}
 	return report(failed, "the response is not from a node: %v", status).
-		remedy("check the scheme and the path of --url, and forward to node.listen all paths below it, or Pusher's /app/, or Centrifugo's /connection/")
+		remedy("check the scheme and the path of --url, and forward to node.listen all paths below it, or Pusher's /app/, or Centrifugo's /connection/; " +
+			"this command also needs plain requests there, not only WebSockets")
 }
 
 // judgeTLS gets a nil state for plain HTTP. The handshake has already verified the certificate.

@@ -74,8 +74,11 @@ func (d *deployment) app() string {
 	return d.seen.App.ID
 }
 
-// prefix returns the escaped path of the address, without a final slash.
-func (d *deployment) prefix() string { return strings.TrimSuffix(d.base.EscapedPath(), "/") }
+// prefix returns the escaped path of the address, without a final slash. Users of Centrifugo know their address with the path of its
+// WebSocket, which is not part of the prefix.
+func (d *deployment) prefix() string {
+	return strings.TrimSuffix(strings.TrimSuffix(d.base.EscapedPath(), "/"), usualPaths[centrifugo])
+}
 
 // request is sent below the address. It is a POST if it has a body.
 type request struct {

@@ -36,7 +36,7 @@ type Cmd struct {
 func (Cmd) Help() string {
 	return `Pass the public address as --url, with its path prefix if it has one. The command checks TLS, each protocol, event streams, long tokens, channel names, how soon a node notices closed connections, client addresses and admin routes. It takes less than 30 seconds, and exits with code 1 if a check fails.
 
-The key can have any capability. For an app without API keys, use PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY. The command uses no channel, and your backend receives nothing unless you pass --test-rules.
+The key can have any capability. To check only Pusher or Centrifugo, use PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY. The command uses no channel, and your backend receives nothing unless you pass --test-rules.
 
 Examples:
   innkeeper doctor --url https://broker.example.com --key-file ./key

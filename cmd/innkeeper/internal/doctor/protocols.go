@@ -12,6 +12,9 @@ import (
 
 const upgradeRemedy = "forward WebSockets on this path over HTTP/1.1, with the headers Upgrade and Connection"
 
+// unusedRemedy follows the remedy for a protocol that the user of an API key may not need.
+const unusedRemedy = "; if your clients use only another protocol, pass PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY as the key"
+
 // protocolChecks connect without credentials, and expect each protocol's own refusal. A login would call the app's hooks, cause events
 // and count as usage.
 func (d *deployment) protocolChecks() (checks []check) {
@@ -61,7 +64,7 @@ func (d *deployment) missingProtocol(name string, r route) result {
 	case required || d.socketPath() == "":
 		return d.notForwarded(failed, r).remedy(forward)
 	case own == ably:
-		return d.notForwarded(warning, r).remedy(forward + "; if your clients use only another one, pass PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY as the key")
+		return d.notForwarded(warning, r).remedy(forward + unusedRemedy)
 	}
 	return d.notForwarded(skipped, r)
 }
@@ -95,6 +98,9 @@ func (d *deployment) protocol(name, target, greeting string, recognize func(fram
 			return report(failed, "a WebSocket at %s reaches another protocol", path).remedy("forward the path and the Host header unchanged, except for a prefix")
 		case errors.Is(err, context.DeadlineExceeded):
 			return report(failed, "a WebSocket at %s receives nothing", path).remedy(upgradeRemedy)
+		}
+		if mayBeUnused := name == ably && (d.seen.App.Pusher || d.seen.App.Centrifugo); mayBeUnused {
+			return failure(err, upgradeRemedy+unusedRemedy)
 		}
 		return failure(err, upgradeRemedy)
 	})

@@ -35,6 +35,17 @@ func protocolsFor(key string) []string {
 	return []string{pusher, ably, centrifugo}
 }
 
+// limitTo leaves out the other protocols if the key is a secret of Pusher or Centrifugo. Most apps also serve Ably's, but only for commands.
+func limitTo(protocol string, app probe.App) probe.App {
+	switch protocol {
+	case pusher:
+		return probe.App{ID: app.ID, Pusher: app.Pusher, PusherPublish: app.PusherPublish}
+	case centrifugo:
+		app.Ably, app.Pusher, app.PusherPublish = false, false, ""
+	}
+	return app
+}
+
 // route is the outcome of a probe without a key. The zero value stands for a path that the app does not serve.
 type route struct {
 	path string // below the address
@@ -59,11 +70,17 @@ func (d *deployment) tryPaths(ctx context.Context, paths ...string) {
 	}
 }
 
-// findEntry returns a route that reaches a node, or else that of the key's protocol.
+// findEntry returns a route that reaches a node, or else the one that best explains why none does.
 func (d *deployment) findEntry(ctx context.Context) route {
 	d.tryPaths(ctx, usualPaths[ably], usualPaths[pusher], usualPaths[centrifugo])
 	for _, name := range d.protocols {
 		if r := d.routes[usualPaths[name]]; r.forwarded() {
+			return r
+		}
+	}
+	for _, name := range d.protocols {
+		r := d.routes[usualPaths[name]]
+		if nodeMayBeDown := r.err != nil || r.res.StatusCode >= 500; nodeMayBeDown {
 			return r
 		}
 	}
