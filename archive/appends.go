@@ -3,15 +3,26 @@ package archive
 // Appends tells the archive about publishes that add data to an earlier one. They do not count toward Keep.Count, and consecutive ones
 // are indexed; see runs.go. In the zero value, no publish is an append.
 type Appends struct {
-	// Is reports whether a publish is an append.
-	Is func(data []byte) bool
+	// Added returns how many bytes a publish adds to an earlier one, or 0 if it is not an append.
+	Added func(data []byte) int
 	// Merge takes consecutive publishes. For each publish that they change, it returns one entry with the same effect and the serial of
 	// the last change. It returns nil if that is impossible, which includes that one of them is not an append.
 	Merge func(list [][]byte) []Entry
 	// Indexed reports whether the counts and the index may be written, which versions before 0.7 would mishandle.
 	Indexed func() bool
+	// StoreOverhead reports whether rows may have Usage.Overhead, which versions before 0.9 cannot read. Keep.Bytes does not depend on it.
+	StoreOverhead func() bool
 }
 
-func (a *Appends) is(data []byte) bool { return a.Is != nil && a.Is(data) }
+func (a *Appends) added(data []byte) int {
+	if a.Added == nil {
+		return 0
+	}
+	return a.Added(data)
+}
+
+func (a *Appends) is(data []byte) bool { return a.added(data) > 0 }
+
+func (a *Appends) storesOverhead() bool { return a.StoreOverhead != nil && a.StoreOverhead() }
 
 func (a *Appends) indexed() bool { return a.Indexed != nil && a.Indexed() }

@@ -9,8 +9,8 @@ import (
 // none. A channel may have an eighth more of each, so that it is not trimmed with every publish.
 type Keep struct {
 	Age   time.Duration
-	Count int64 // of messages; see counts.go
-	Bytes int64
+	Count int64         // of messages; see counts.go
+	Bytes int64         // without the overhead of appends; see overhead.go
 	Last  time.Duration // the newest message stays up to this age, with its changes, whatever the others say
 	Group string        // by which usage is summed, beside the app
 }
@@ -29,6 +29,8 @@ type Usage struct {
 	Channels int64 // in sums
 	Count    int64 // publishes
 	Bytes    int64 // of their keys and values, before they are compressed
+	// Overhead is the part of Bytes that appends take beyond their data. It is 0 until Appends.StoreOverhead allows it, and in remote listings.
+	Overhead int64
 	// Digest tells two archives that have as much of a channel whether it is the same. It is not in sums.
 	Digest uint64
 	// Sent is up to where rules have sent the messages of a channel to their targets, as far as this archive knows. It is not in sums.
@@ -51,6 +53,7 @@ func (u *Usage) add(v Usage, sign int64) {
 	u.Channels += sign * v.Channels
 	u.Count += sign * v.Count
 	u.Bytes += sign * v.Bytes
+	u.Overhead += sign * v.Overhead
 }
 
 // state is what the row of a channel says that changes.
@@ -62,17 +65,20 @@ type state struct {
 	newest  Serial // the newest publish that changes none, where keep.Last is set
 	appends classCount
 	others  classCount
+
+	overhead classCount // in bytes; Usage.Overhead is its value in the stored row
 }
 
 // Flags of a state's row.
 const (
-	hasChanges = 1 << iota
-	hasDigest  // always, but for rows that an early version wrote; without one channels are compared publish by publish
-	hasLast    // keep.Last follows
-	hasTrimmed // Trimmed follows
-	hasSent    // Sent follows
-	hasAppends // the complete number of appends follows
-	hasOthers  // likewise for classOther
+	hasChanges  = 1 << iota
+	hasDigest   // always, but for rows that an early version wrote; without one channels are compared publish by publish
+	hasLast     // keep.Last follows
+	hasTrimmed  // Trimmed follows
+	hasSent     // Sent follows
+	hasAppends  // the complete number of appends follows
+	hasOthers   // likewise for classOther
+	hasOverhead // the complete overhead follows
 )
 
 func (s *state) encode() []byte {
@@ -99,6 +105,9 @@ func (s *state) encode() []byte {
 	if s.others.complete() {
 		flags |= hasOthers
 	}
+	if s.changes && s.overhead.complete() {
+		flags |= hasOverhead
+	}
 	b = binary.BigEndian.AppendUint64(append(b, flags), s.Digest)
 	if s.keep.Last > 0 {
 		b = appendSerial(binary.AppendVarint(b, s.keep.Last.Milliseconds()), s.newest)
@@ -114,6 +123,9 @@ func (s *state) encode() []byte {
 	}
 	if flags&hasOthers != 0 {
 		b = binary.AppendVarint(b, s.others.n)
+	}
+	if flags&hasOverhead != 0 {
+		b = binary.AppendVarint(b, s.overhead.n)
 	}
 	return append(b, s.keep.Group...)
 }
@@ -172,6 +184,15 @@ func decodeState(b []byte) (s state, err error) {
 		}
 		s.others, b = classCount{n, last}, b[size:]
 	}
+	if flags&hasOverhead != 0 {
+		n, size := binary.Varint(b)
+		if size <= 0 {
+			return s, errKey
+		}
+		s.Overhead, s.overhead, b = n, classCount{n, last}, b[size:]
+	} else if s.appends == noneCounted {
+		s.overhead = noneCounted
+	}
 	s.Channels, s.keep.Age = 1, time.Duration(age)*time.Millisecond
 	s.changes, s.keep.Group = flags&hasChanges != 0, string(b)
 	return s, nil
@@ -179,7 +200,11 @@ func decodeState(b []byte) (s state, err error) {
 
 func (u *Usage) encode() []byte {
 	b := binary.AppendVarint(nil, u.Channels)
-	return binary.AppendVarint(binary.AppendVarint(b, u.Count), u.Bytes)
+	b = binary.AppendVarint(binary.AppendVarint(b, u.Count), u.Bytes)
+	if u.Overhead != 0 {
+		b = binary.AppendVarint(b, u.Overhead)
+	}
+	return b
 }
 
 func decodeUsage(b []byte) (u Usage, err error) {
@@ -190,5 +215,6 @@ func decodeUsage(b []byte) (u Usage, err error) {
 		}
 		*v, b = n, b[size:]
 	}
+	u.Overhead, _ = binary.Varint(b) // 0 if the row ends here
 	return u, nil
 }

@@ -25,6 +25,13 @@ func parseAppend(data []byte) (ms, of int64, text string) {
 	return ms, of, text
 }
 
+func testAppendBytes(data []byte) int {
+	if !isTestAppend(data) {
+		return 0
+	}
+	return len(data) - 1 - bytes.LastIndexByte(data, ' ')
+}
+
 func mergeTestAppends(list [][]byte) []Entry {
 	texts, merged := map[int64]string{}, map[int64]Entry{}
 	for _, data := range list {
@@ -42,7 +49,7 @@ func openWithAppends(t *testing.T, fs FS, indexed bool) *Store {
 	s, err := Open(Options{
 		Dir: "archive", Now: func() int64 { return 1 << 30 }, Every: time.Millisecond, FS: fs,
 		Kind:    func(data []byte) Kind { return map[bool]Kind{true: Change}[isTestAppend(data)] },
-		Appends: Appends{Is: isTestAppend, Merge: mergeTestAppends, Indexed: func() bool { return indexed }},
+		Appends: Appends{Added: testAppendBytes, Merge: mergeTestAppends, Indexed: func() bool { return indexed }},
 	})
 	must(t, err)
 	return s

@@ -125,8 +125,8 @@ func (w *writer) trim(r *row) error {
 			}
 			break
 		}
-		if r.appends.n+r.others.n > 0 {
-			r.noteClass(w.opt.classOf(iter.Value()), at, -1)
+		if r.appends.n+r.others.n+r.overhead.n > 0 {
+			r.noteClass(w.opt.weigh(iter.Value()), at, -1)
 		}
 		value := iter.LazyValue()
 		gone.Count++
@@ -154,8 +154,11 @@ func (w *writer) trim(r *row) error {
 
 // keeps says whether a publish is within the bounds of its channel when others are gone.
 func (r *row) keeps(at Serial, oldest int64, gone Usage) bool {
-	count, bytes := r.counted()-gone.Count, r.Bytes-gone.Bytes
-	return at.Ms >= oldest && (r.keep.Count == 0 || count <= r.keep.Count || !r.classesCounted()) && (r.keep.Bytes == 0 || bytes <= r.keep.Bytes)
+	count, bytes := r.counted()-gone.Count, r.limitedBytes()-gone.Bytes
+	// An incomplete count is too high, so nothing is removed because of it.
+	withinCount := r.keep.Count == 0 || count <= r.keep.Count || !r.classesCounted()
+	withinBytes := r.keep.Bytes == 0 || bytes <= r.keep.Bytes || !r.overhead.complete()
+	return at.Ms >= oldest && withinCount && withinBytes
 }
 
 // thinFrom is how many publishes are no reason to thin a channel out.
@@ -183,7 +186,7 @@ func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) e
 		}
 		size := int64(len(iter.Key()) + len(value))
 		one := Usage{Count: 1, Bytes: size}
-		r.noteClass(classOther, at, -1)
+		r.noteClass(weight{class: classOther}, at, -1)
 		gone.add(one, 1)
 		thinned.add(one, 1)
 		r.Digest -= digest(at, size)
@@ -261,7 +264,7 @@ func (w *writer) erase(r *row) error {
 	w.sum(r, Usage{Count: r.Count, Bytes: r.Bytes}, -1)
 	w.discard(r, Serial{}, last, r.Bytes)
 	r.Count, r.Bytes, r.Digest, r.gone, r.fresh = 0, 0, 0, last, nil
-	r.appends, r.others = noneCounted, noneCounted
+	r.appends, r.others, r.overhead = noneCounted, noneCounted, noneCounted
 	return errors.Join(
 		w.removeRuns(r, Serial{}, last),
 		w.batch.DeleteRange(numberKey(rowEntry, r.number), upTo(numberKey(rowEntry, r.number)), nil),

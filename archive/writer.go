@@ -115,6 +115,8 @@ type writer struct {
 	markSums  map[string]uint64  // the markDigest of each mark
 	discarded map[uint64]keySpan // what this batch deletes, by channel number
 	runs      runTracker
+
+	backfillFrom uint64 // the lowest number of a channel whose row may lack its overhead; 0 if there is none
 }
 
 func newWriter(s *Store, e *engine) *writer {
@@ -144,7 +146,7 @@ type sized struct {
 	at      Serial
 	size    int64
 	message bool
-	class   class
+	weight  weight
 }
 
 // rowsMax is of how many channels the writer knows without reading.
@@ -192,7 +194,7 @@ func (w *writer) run() (unwritten []op, damaged bool) {
 			return nil, false
 		}
 		late := w.nextDue <= w.opt.Now()
-		if len(ops) == 0 && len(w.over) == 0 && !late {
+		if len(ops) == 0 && len(w.over) == 0 && !late && !w.backfillDue() {
 			select {
 			case <-w.wake:
 			case <-tick.C:
@@ -341,6 +343,9 @@ func (w *writer) fill(ops []op, late bool) error {
 			w.rows[string(r.key)] = r // removeOld may come to it as well
 		}
 	}
+	if err := w.backfill(); err != nil {
+		return err
+	}
 	if late {
 		if err := w.removeOld(); err != nil {
 			return err
@@ -415,7 +420,7 @@ func (w *writer) apply(o *op) error {
 			return err
 		}
 	}
-	if k := r.keep; k.Count > 0 && r.counted() > k.Count+k.Count/slack || k.Bytes > 0 && r.Bytes > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
+	if k := r.keep; k.Count > 0 && r.counted() > k.Count+k.Count/slack || k.Bytes > 0 && r.limitedBytes() > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
 		w.isOver(r)
 	}
 	return nil
@@ -445,7 +450,8 @@ func (w *writer) row(c Channel, keep Keep) (*row, error) {
 			return nil, err
 		}
 	} else {
-		r.number, r.keep, r.appends, r.others = w.next, keep, noneCounted, noneCounted
+		r.number, r.keep = w.next, keep
+		r.appends, r.others, r.overhead = noneCounted, noneCounted, noneCounted
 		w.next++
 		w.numbers = true
 	}
@@ -525,7 +531,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 		if err := errors.Join(err, w.removeRuns(r, e.At, e.At)); err != nil {
 			return err
 		}
-		r.noteClass(old.class, e.At, -1)
+		r.noteClass(old.weight, e.At, -1)
 		if was := old.size; was > 0 {
 			u = Usage{Count: -1, Bytes: -was}
 			r.Digest -= digest(e.At, was)
@@ -551,8 +557,8 @@ func (w *writer) entry(r *row, e *Entry) error {
 		u.add(Usage{Count: 1, Bytes: size}, 1)
 		r.Digest += digest(e.At, size)
 		message := len(e.Of) == 0 && !e.Aside
-		of := w.opt.classOf(e.Data)
-		appends := of == classAppend
+		of := w.opt.weigh(e.Data)
+		appends := of.class == classAppend
 		if appends {
 			r.changes = true
 		}
@@ -604,7 +610,7 @@ func (w *writer) existing(r *row, at Serial, key []byte) (sized, error) {
 	if err != nil || !found {
 		return sized{}, err
 	}
-	return sized{size: int64(len(key) + len(b)), class: w.opt.classOf(b)}, nil
+	return sized{size: int64(len(key) + len(b)), weight: w.opt.weigh(b)}, nil
 }
 
 // name writes the rows of a new channel that do not change.
@@ -618,11 +624,13 @@ func (w *writer) name(r *row) error {
 // store writes the state of a channel, or removes its rows when nothing is left.
 func (w *writer) store(r *row) error {
 	key := numberKey(rowState, r.number)
+	overhead := w.settleOverhead(r)
 	w.committed.checksum -= r.summed
 	if r.summed = 0; r.Count > 0 {
 		r.summed = r.Digest
 		w.committed.checksum += r.summed
 		st := r.state
+		st.overhead = overhead
 		if st.changes && !w.opt.Appends.indexed() {
 			st.appends = classCount{}
 		}
@@ -659,9 +667,12 @@ func (w *writer) loadRows() (marks map[string][]byte, groups map[string]Usage, e
 			w.committed.checksum += w.markSums[name]
 			return nil
 		}),
-		w.each(rowState, func(_, value []byte) error {
+		w.each(rowState, func(key, value []byte) error {
 			st, err := decodeState(value)
 			w.committed.checksum += st.Digest
+			if !st.overhead.complete() {
+				w.noteMissingOverhead(numberOf(key))
+			}
 			return err
 		}),
 	)

@@ -48,8 +48,8 @@ func kindOf(data []byte) archive.Kind {
 }
 
 // archiveAppends is needed by every archive that is written to. Without it, appends count as messages, and trimming removes too many.
-func archiveAppends(indexed func() bool) archive.Appends {
-	return archive.Appends{Is: history.IsAppend, Merge: mergeAppends, Indexed: indexed}
+func archiveAppends(indexed, storeOverhead func() bool) archive.Appends {
+	return archive.Appends{Added: history.AppendedBytes, Merge: mergeAppends, Indexed: indexed, StoreOverhead: storeOverhead}
 }
 
 // mergeAppends implements archive.Appends.Merge.

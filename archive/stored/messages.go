@@ -94,6 +94,8 @@ type Config struct {
 	IndexAppends func() bool
 	// StoreCounts does the same for the feature MessageCounts.
 	StoreCounts func() bool
+	// StoreOverhead does the same for the feature AppendOverhead.
+	StoreOverhead func() bool
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -204,7 +206,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
-		Appends:      archiveAppends(m.IndexAppends),
+		Appends:      archiveAppends(m.IndexAppends, m.StoreOverhead),
 		StoreCounts:  m.StoreCounts,
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { m.repair.wake.Raise() },
 	})

@@ -13,7 +13,7 @@ import (
 	"innkeeper/channel/history"
 )
 
-// streamedBackup has one message and its appends, on a channel that keeps four messages. A large channel follows, so that a restore has
+// streamedBackup has one message and its appends, on a channel that keeps four messages and 1,000 bytes. A large channel follows, so that a restore has
 // to commit again after it has written the first.
 func streamedBackup(t *testing.T, appends int) *bytes.Buffer {
 	file := new(bytes.Buffer)
@@ -28,7 +28,7 @@ func streamedBackup(t *testing.T, appends int) *bytes.Buffer {
 		}
 		err = errors.Join(err, w.Publish(entryOf(history.Encode(d))))
 	}
-	err = w.Channel(channelOf(lobby), archive.Keep{Count: 4}, archive.Serial{})
+	err = w.Channel(channelOf(lobby), archive.Keep{Count: 4, Bytes: 1000}, archive.Serial{})
 	publish(0, 1, nil)
 	for n := range appends {
 		publish(1+n, 1, &frame.Edit{Action: frame.MessageAppend, Serial: fmt.Sprintf("%014d-000@x:000", began)})
@@ -51,7 +51,7 @@ func TestRestoreKeepsStreamedMessages(t *testing.T) {
 		if _, err := Restore(streamedBackup(t, appends), dir, selection); err != nil {
 			t.Fatal(err)
 		}
-		s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: archiveAppends(nil)})
+		s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: archiveAppends(nil, nil)})
 		if err != nil {
 			t.Fatal(err)
 		}

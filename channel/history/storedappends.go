@@ -28,6 +28,15 @@ func addsData(d *frame.Delivery) bool {
 // IsAppend reports whether a stored publish adds data to a message. The size limit of that message bounds the number of such publishes.
 func IsAppend(data []byte) bool { return addsData(decodeEdit(data)) }
 
+// AppendedBytes returns the size of the data that a stored publish adds to a message, or 0 if it is not an append.
+func AppendedBytes(data []byte) int {
+	d := decodeEdit(data)
+	if !addsData(d) {
+		return 0
+	}
+	return len(d.Messages[0].Data)
+}
+
 // MergeAppends takes consecutive stored appends. For each publish that they extend, it returns one append with the same effect, which is
 // the last one with the data of all. It returns nil if any is not an append, or if they extend several messages of one publish.
 func MergeAppends(appends [][]byte) (merged []Stored) {

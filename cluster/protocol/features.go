@@ -93,6 +93,8 @@ var (
 
 	PusherPlusSigns = Feature{"Pusher keys and app IDs with a plus sign", Level9} // an older node rejects the section
 
+	AppendOverhead = Feature{"stored sizes without the overhead of appends", Level9} // an older node cannot read the channel's row
+
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot
 
 	OpenRequests = Feature{"records of open requests to slow targets", Level9} // an older leader does not wait for them

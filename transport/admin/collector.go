@@ -117,6 +117,8 @@ type StoredSum struct {
 	Channels  int64  `json:"channels"`
 	Publishes int64  `json:"publishes"`
 	Bytes     int64  `json:"bytes"`
+	// AppendOverhead is the part of Bytes that usage reports exclude.
+	AppendOverhead int64 `json:"append_overhead,omitempty"`
 }
 
 // Sources are the functions that metrics are read from at each scrape. A nil one leaves its metrics out. They must be

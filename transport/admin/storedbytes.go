@@ -19,7 +19,7 @@ const singleApps = 32
 // StoredBytes adds up the stored messages of at least some apps, on this node and the given other nodes. complete is false if a node did not answer.
 func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp map[string]int64, complete bool) {
 	byApp = map[string]int64{}
-	return byApp, rl.EachStoredSum(ctx, others, apps, func(sum StoredSum) { byApp[sum.App] += sum.Bytes })
+	return byApp, rl.EachStoredSum(ctx, others, apps, func(sum StoredSum) { byApp[sum.App] += sum.Bytes - sum.AppendOverhead })
 }
 
 // EachStoredSum passes the sums that StoredBytes adds up to visit, one at a time. The app "" stands for all apps.

@@ -112,6 +112,7 @@ func (u *ClusterUsage) add(n nodeUsage) {
 			u.Messages = slices.Insert(u.Messages, i, admin.StoredSum{App: sum.App, Namespace: sum.Namespace})
 		}
 		addSum(&u.Messages[i], sum)
+		u.Messages[i].AppendOverhead += sum.AppendOverhead
 	}
 	// A channel is listed once, with the size of its largest replica.
 	u.Largest = append(u.Largest, n.Largest...)

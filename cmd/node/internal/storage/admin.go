@@ -35,7 +35,9 @@ func (s *Storage) StatsOf(wanted func(app string) bool) *admin.StoredStats {
 		Copying: copying(s.host.Stats().Uncopied, len(s.view.OtherCoreNodes()), *s.env.Config.Channels.Replicas),
 	}
 	for _, sum := range stats.Sums {
-		out.Sums = append(out.Sums, admin.StoredSum{App: sum.App, Namespace: sum.Group, Channels: sum.Channels, Publishes: sum.Count, Bytes: sum.Bytes})
+		out.Sums = append(out.Sums, admin.StoredSum{
+			App: sum.App, Namespace: sum.Group, Channels: sum.Channels, Publishes: sum.Count, Bytes: sum.Bytes, AppendOverhead: sum.Overhead,
+		})
 	}
 	return out
 }

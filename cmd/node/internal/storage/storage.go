@@ -71,9 +71,10 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
 		Forget:     s.forget, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
-		IndexAppends: func() bool { return view.Log.Active(protocol.AppendIndex) },
-		StoreCounts:  func() bool { return view.Log.Active(protocol.MessageCounts) },
-		Fail:         env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
+		IndexAppends:  func() bool { return view.Log.Active(protocol.AppendIndex) },
+		StoreCounts:   func() bool { return view.Log.Active(protocol.MessageCounts) },
+		StoreOverhead: func() bool { return view.Log.Active(protocol.AppendOverhead) },
+		Fail:          env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
 		c.Dir = MessagesDir(dir)
