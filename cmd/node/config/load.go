@@ -101,24 +101,33 @@ func (textOf) Read() (map[string]any, error) { return nil, errors.ErrUnsupported
 
 // parse is LoadWarned of a file that was read.
 func parse(base map[string]any, path string, text []byte, environ []string, flags map[string]string) (cfg Config, warnings []Problem, err error) {
-	k := koanf.New(".")
+	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
+	k, consumed, err := parseLayers(base, path, text, environ, ps)
+	if err != nil {
+		return Config{}, nil, err
+	}
+	return merge(k, Default(), path, environ, flags, ps, consumed)
+}
+
+// parseLayers combines base, a file and the app of the variables. consumed names the variables that k reflects.
+func parseLayers(base map[string]any, path string, text []byte, environ []string, ps *problems) (k *koanf.Koanf, consumed []string, err error) {
+	k = koanf.New(".")
 	fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: invent}
 	if path != "" {
 		if err := k.Load(textOf(text), fill); err != nil {
-			return Config{}, nil, fileError(path, text, err)
+			return nil, nil, fileError(path, text, err)
 		}
 		if len(k.Raw()) == 0 {
-			return Config{}, nil, fmt.Errorf("configuration %s: the file is empty; add settings, such as node: {data_dir: ./data}, or run without a file", path)
+			return nil, nil, fmt.Errorf("configuration %s: the file is empty; add settings, such as node: {data_dir: ./data}, or run without a file", path)
 		}
 	}
 	if err := k.Load(confmap.Provider(base, ""), nil, koanf.WithMergeFunc(underlay)); err != nil {
-		return Config{}, nil, fmt.Errorf("configuration: %w", err)
+		return nil, nil, fmt.Errorf("configuration: %w", err)
 	}
-	ps := &problems{from: map[string]string{}, meant: map[string]bool{}}
 	if apps := withAppVariables(k.Get("apps"), environ, fill.referenced, ps); apps != nil {
 		_ = k.Load(confmap.Provider(map[string]any{"apps": apps}, ""), nil) // never fails
 	}
-	return merge(k, Default(), path, environ, flags, ps, append(appVariableNames(), fill.referenced...))
+	return k, append(appVariableNames(), fill.referenced...), nil
 }
 
 // Override sets variables and flags over a configuration that was put together by code, and checks the result.

@@ -30,10 +30,12 @@ const devWebhookSecret = "whsec_aW5ua2VlcGVyLWRldi1zZWNyZXQtMDAx"
 
 // DevCmd is innkeeper dev.
 type DevCmd struct {
+	Config        string       `short:"c" filled:"" placeholder:"FILE" help:"Configuration file; its apps replace demo."`
+	JSON          bool         `name:"json" help:"Print only one line of JSON, when ready."`
 	Nodes         int          `placeholder:"N" help:"Number of nodes. Default: 1, or the number in the data directory."`
-	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Client address of the first node. Node i uses port + i for clients and port + 100 + i for the admin API. Default: ${default}."`
+	Listen        string       `default:"127.0.0.1:8080" placeholder:"HOST:PORT" help:"Node i serves clients on PORT + i, and the admin API on PORT + 100 + i. Port 0 picks free ports. Default: ${default}."`
 	DataDir       string       `name:"data-dir" placeholder:"DIR" help:"Data directory. Default: a temporary directory that is removed on exit."`
-	Webhook       string       `placeholder:"URL" help:"Send the occupied and vacated events of all channels to this URL."`
+	Webhook       string       `placeholder:"URL" help:"Send all occupied and vacated events here."`
 	WebhookFormat string       `name:"webhook-format" default:"" enum:",innkeeper,centrifugo,pusher" placeholder:"FORMAT" help:"Webhook format: innkeeper, centrifugo, or pusher for all Pusher webhooks. Default: centrifugo for gRPC URLs, otherwise innkeeper."`
 	TLS           bool         `name:"tls" help:"Use TLS with a self-signed certificate."`
 	TLSCert       string       `name:"tls-cert" filled:"" placeholder:"FILE" help:"Use TLS with this PEM certificate."`
@@ -48,7 +50,7 @@ func NewDevCmd() DevCmd { return DevCmd{Settings: settingFlags(DevDefaults(), de
 func (DevCmd) Help() string {
 	return `The nodes use real sockets and data directories, but they share one process and stop together. The app is "demo", and its key demo.root:secret has full access. Because that key is public, do not use this command in production.
 
-The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id. Two defaults differ: log.level is warn, and auth.apps_api is true.
+The command also accepts the settings that "innkeeper serve --help" lists, except node.* and cluster.id, which it ignores in a file. Two defaults differ: log.level is warn, and auth.apps_api is true.
 
 Examples:
   innkeeper dev
@@ -74,7 +76,7 @@ func (c DevCmd) Run(env terminal.Env, newNode NodeFactory) (err error) {
 	if c.Nodes < 0 || c.Nodes > maxDevNodes {
 		return terminal.UsageError(fmt.Errorf("--nodes: %d is out of range; it must be from 1 to %d", c.Nodes, maxDevNodes))
 	}
-	general, err := c.general(env.Environ)
+	general, ownApps, err := c.general(env.Environ)
 	if err != nil {
 		return err
 	}
@@ -108,23 +110,23 @@ func (c DevCmd) Run(env terminal.Env, newNode NodeFactory) (err error) {
 	if err != nil {
 		return err
 	}
-	s := newScreen(env, c, dir, nodes, cert)
+	s := newScreen(env, c, dir, nodes, cert, ownApps)
 	err = supervise(env, nodes, stopTimeout, events{
 		changed: s.changed,
 		// Nodes warn of others that go. Here all go at once, as the user wants.
 		stop: func() { level.Set(max(level.Level(), slog.LevelError)) },
 	})
 	if err == nil {
-		fmt.Fprintf(env.Stdout, "stopped after %v\n", time.Since(s.since).Round(time.Second))
+		fmt.Fprintf(s.out, "stopped after %v\n", time.Since(s.since).Round(time.Second))
 	}
 	return err
 }
 
-// general is the configuration that all nodes share.
-func (c DevCmd) general(environ []string) (config.Config, error) {
+// general is the configuration that all nodes share. ownApps means that the apps of the file have replaced demo.
+func (c DevCmd) general(environ []string) (cfg config.Config, ownApps bool, err error) {
 	for _, s := range config.Settings() {
 		if name := s.Env; !devSetting(s.Path) && (terminal.Env{Environ: environ}).Variable(name) != "" {
-			return config.Config{}, fmt.Errorf("the variable %s is set, but dev chooses %s of each node itself; unset it, use --listen and --data-dir, or run nodes with \"innkeeper serve\"", name, s.Path)
+			return cfg, false, fmt.Errorf("the variable %s is set, but dev chooses %s of each node itself; unset it, use --listen and --data-dir, or run nodes with \"innkeeper serve\"", name, s.Path)
 		}
 	}
 	base := DevDefaults()
@@ -140,11 +142,18 @@ func (c DevCmd) general(environ []string) (config.Config, error) {
 		app.Rules = []config.Rule{{ID: "webhook", Source: "channel.state", Target: target}}
 	}
 	base.Apps = []config.App{app}
-	cfg, err := config.Override(base, environ, given(c.Settings))
-	if wrong, ok := errors.AsType[*config.Error](err); ok {
+	if c.Config == "" {
+		cfg, err = config.Override(base, environ, given(c.Settings))
+	} else {
+		cfg, ownApps, err = config.OverrideFromFile(base, c.Config, environ, given(c.Settings))
+	}
+	if ownApps && (c.Webhook != "" || c.Snippets) {
+		return cfg, ownApps, terminal.UsageError(fmt.Errorf("--webhook and --snippets need the built-in app, which the apps of %s replace; remove the flag, and put any rule in that file", c.Config))
+	}
+	if wrong, ok := errors.AsType[*config.Error](err); ok && !ownApps {
 		c.nameFlags(wrong)
 	}
-	return cfg, err
+	return cfg, ownApps, err
 }
 
 // nameFlags tells what is wrong with the rule by the flags that it was made from.

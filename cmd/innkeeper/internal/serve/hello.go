@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -17,6 +18,8 @@ import (
 // screen tells a developer where the cluster is, how to use it and how its nodes are.
 type screen struct {
 	out     io.Writer
+	stdout  io.Writer // differs from out with --json
+	ownApps bool      // the file has replaced the built-in app; its keys are not printed
 	cmd     DevCmd
 	dir     string
 	nodes   []Node
@@ -27,14 +30,21 @@ type screen struct {
 	keySet  bool // a variable names a key, which commands would use
 }
 
-func newScreen(env terminal.Env, cmd DevCmd, dir string, nodes []Node, cert devCertificate) *screen {
+func newScreen(env terminal.Env, cmd DevCmd, dir string, nodes []Node, cert devCertificate, ownApps bool) *screen {
+	out := env.Stdout
+	if cmd.JSON {
+		out = env.Stderr
+	}
 	what := "a node"
 	if len(nodes) > 1 {
 		what = fmt.Sprintf("%d nodes", len(nodes))
 	}
-	fmt.Fprintf(env.Stdout, "starting %s\n", what)
+	fmt.Fprintf(out, "starting %s\n", what)
 	keySet := env.Variable(config.KeyEnv) != "" || env.Variable(config.KeyEnv+config.FileSuffix) != ""
-	return &screen{out: env.Stdout, cmd: cmd, dir: dir, nodes: nodes, cert: cert, since: time.Now(), ready: make([]bool, len(nodes)), keySet: keySet}
+	return &screen{
+		out: out, stdout: env.Stdout, ownApps: ownApps,
+		cmd: cmd, dir: dir, nodes: nodes, cert: cert, since: time.Now(), ready: make([]bool, len(nodes)), keySet: keySet,
+	}
 }
 
 // startPatience is how long nodes may take to start before what they wait for is shown.
@@ -59,7 +69,34 @@ func (s *screen) changed(node int, state error) {
 	}
 }
 
+// devReady is the output of --json. The first two fields describe the first node.
+type devReady struct {
+	URL           string   `json:"url"`
+	Admin         string   `json:"admin"`
+	URLs          []string `json:"urls"`
+	Key           string   `json:"key,omitempty"`
+	WebhookSecret string   `json:"webhook_secret,omitempty"`
+}
+
+func (s *screen) printJSON() {
+	ready := devReady{URL: s.endpoint(s.nodes[0]).url(), Admin: "http://" + reachable(s.nodes[0].AdminAddr())}
+	for _, n := range s.nodes {
+		ready.URLs = append(ready.URLs, s.endpoint(n).url())
+	}
+	if !s.ownApps {
+		ready.Key = apiclient.DevKey
+	}
+	if s.cmd.hasSignedRule() {
+		ready.WebhookSecret = devWebhookSecret
+	}
+	_ = json.NewEncoder(s.stdout).Encode(ready) // the nodes keep running if the reader has gone
+}
+
 func (s *screen) greet() {
+	if s.cmd.JSON {
+		s.printJSON()
+		return
+	}
 	first := s.cert.address(s.nodes[0].ClientAddr())
 	kept := "removed at the end; keep it with --data-dir DIR"
 	if s.cmd.DataDir != "" {
@@ -76,7 +113,11 @@ func (s *screen) greet() {
 	if s.cert.enabled() {
 		elsewhere += " --ca-file " + shellWord(s.cert.files.CertFile)
 	}
-	if u, err := apiclient.ParseAddress("url", first); s.keySet || err == nil && !apiclient.OnThisMachine(u) {
+	key := apiclient.DevKey
+	if s.ownApps {
+		key = "see " + s.cmd.Config
+		elsewhere += " --key KEY"
+	} else if u, err := apiclient.ParseAddress("url", first); s.keySet || err == nil && !apiclient.OnThisMachine(u) {
 		elsewhere += " --key " + apiclient.DevKey
 	}
 	fmt.Fprintf(s.out, `
@@ -94,7 +135,7 @@ In other terminals:
 %s
 Stop with Ctrl-C.
 
-`, plural.Count(len(s.nodes), "node"), apiclient.DevKey, urls, reachable(s.nodes[0].AdminAddr()), details, s.dir, kept, terminal.ProgramName(), elsewhere, terminal.ProgramName(), elsewhere, s.snippets())
+`, plural.Count(len(s.nodes), "node"), key, urls, reachable(s.nodes[0].AdminAddr()), details, s.dir, kept, terminal.ProgramName(), elsewhere, terminal.ProgramName(), elsewhere, s.snippets())
 }
 
 // webhookLines describe the webhook and the secret with which its receiver verifies requests.
@@ -134,6 +175,9 @@ func shellWord(path string) string {
 
 // snippets returns client code for the cluster's addresses, or how to get it.
 func (s *screen) snippets() string {
+	if s.ownApps {
+		return ""
+	}
 	if !s.cmd.Snippets {
 		return "For Ably, Centrifugo, Pusher, Laravel and curl examples, start with --snippets.\n"
 	}
