@@ -19,6 +19,7 @@ import * as recipes from './libraries/recipes.mjs';
 import * as replies from './libraries/replies.mjs';
 import { disabledApp, restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
+import * as testing from './libraries/testing.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
 
@@ -64,6 +65,8 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
   if (work.previousRelease) return;
+  scenario('fakes', 'fake jobs behave like real ones, and receivers accept fake deliveries', testing.fakes);
+  scenario('guides', 'the guides to feeds and tests work', testing.guides);
   scenario('starting', 'a worker shuts down before all its jobs have started', work.shutdownWhileStarting);
   scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
   scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);

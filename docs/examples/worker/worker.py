@@ -2,23 +2,16 @@
 
 import asyncio
 import time
-from urllib.parse import quote
-
-import aiohttp
 
 from innkeeper import Job, work
 
 
 async def clock(job: Job) -> None:
-    """Runs until its task is cancelled. Replace it with your own job. After an exception, it is started again."""
+    """Runs while a channel is occupied. Replace it with your own job. After an exception, it is started again."""
     print("started", job.channel, flush=True)
     try:
-        async with aiohttp.ClientSession(headers={"Authorization": f"Bearer {job.token}"}, raise_for_status=True) as session:
-            while True:
-                message = {"name": "time", "data": time.strftime("%X")}
-                async with session.post(f"{job.url}/channels/{quote(job.channel, safe='')}/messages", json=message) as response:
-                    await response.read()
-                await asyncio.sleep(1)
+        async for _ in job.every(1):
+            await job.publish("time", time.strftime("%X"))
     finally:
         print("stopped", job.channel, flush=True)
 

@@ -130,6 +130,13 @@ export interface Job {
    * the published one names it in extras.headers.question, and follows the text that has been streamed so far.
    */
   publish(name: string, data?: unknown): Promise<void>;
+  /**
+   * Yields 1 immediately, and the next number after each interval, until the job must stop. A slow round delays the next one, and a final run
+   * has only one.
+   */
+  every(ms: number): AsyncIterableIterator<number>;
+  /** Resolves with true after a time, or with false as soon as the job must stop. */
+  sleep(ms: number): Promise<boolean>;
   readonly channel: string;
   /** A passive token for this channel, which is valid until the job has ended. */
   readonly token: string;
@@ -144,7 +151,7 @@ export interface Job {
   readonly clientOptions: ClientOptions;
   /** Aborted when the job must stop. */
   readonly signal: AbortSignal;
-  /** Resolves when the job must stop, or with 'ended' when its handler has ended. It never rejects. */
+  /** Resolves when the job must stop, or with 'ended' when its handler has ended. It never rejects. Racing it in a loop leaks memory; use `sleep`. */
   readonly stopped: Promise<StopReason>;
   /** Undefined until the job must stop. */
   readonly reason: StopReason | undefined;
@@ -173,10 +180,29 @@ export interface FakeJob extends Job {
   readonly sent: readonly SentMessage[];
   /** Vacates the channel. That also happens when the loop has handled all messages. */
   stop(): void;
+  /** The handler has called `finish()`. */
+  readonly finished: boolean;
+  /** Runs a handler as a worker does, and rejects if the job fails, as it does after an early return. The job can then no longer publish. */
+  run(handler: (job: Job) => unknown): Promise<void>;
 }
 
 /** Returns a job for the unit tests of a handler. It needs no cluster. */
-export function fakeJob(options?: { channel?: string; messages?: readonly { name: string; data?: unknown; clientId?: string }[] }): FakeJob;
+export function fakeJob(options?: {
+  channel?: string;
+  messages?: readonly { name: string; data?: unknown; clientId?: string }[];
+  /** How many rounds `every` yields, without waiting, before the channel is vacated. Default: 1. */
+  rounds?: number;
+  /** The app's limit of that name, in bytes. Default: 65,536. */
+  messageSize?: number;
+}): FakeJob;
+
+/**
+ * Returns a signed webhook request for the tests of a receiver. Events get an id, seq, app and time_ms unless they have them. By default each
+ * request names a new rule, so that a receiver never skips its events because of another test.
+ */
+export function fakeDelivery(
+  events: readonly (Partial<WebhookEvent> & { type: string })[], options: { secret: string; app?: string; rule?: string },
+): { body: string; headers: Record<string, string> };
 
 export interface Change {
   type: 'occupied' | 'vacated';

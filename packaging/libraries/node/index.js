@@ -1,4 +1,5 @@
 export { InnkeeperError } from './src/client.js';
+export { fakeDelivery } from './src/delivery.js';
 export { fakeJob } from './src/fake.js';
 export { MemoryPositions } from './src/positions.js';
 export { SignatureError, receive } from './src/receive.js';

@@ -32,7 +32,7 @@ export async function post(port, { headers, body }) {
   return response.resume().statusCode;
 }
 
-async function receivers(scene) {
+export async function receivers(scene) {
   const drivers = scene.start('receive', () => ({ secrets: [otherSecret, secret] }));
   await scene.each(drivers, (driver) => (driver.port = driver.all('listening')[0].port));
   return drivers;

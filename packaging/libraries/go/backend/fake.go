@@ -1,11 +1,21 @@
 package backend
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
+)
+
+const (
+	defaultMessageSize = 64 << 10
+	// extrasBytes is the size of the extras with which a node links a message to its question. It varies by a few bytes.
+	extrasBytes = 80
 )
 
 // FakeMessage is a message that a [FakeJob] receives or has sent.
@@ -19,19 +29,55 @@ type FakeMessage struct {
 // FakeJob is a job for the unit tests of a handler. It runs the real loop, with lists in place of a cluster.
 type FakeJob struct {
 	*Job
+	// Rounds is how often [Job.Every] yields, without waiting, before the channel is vacated. The default is 1.
+	Rounds int
+	// MessageSize is the app's limit messageSize, in bytes. The default is 65,536.
+	MessageSize int
+
 	messages []FakeMessage
 
 	mu      sync.Mutex
+	drafted int // the size of the streamed text
 	sent    []FakeMessage
 	replies map[string]payload // by the serial of their question
 }
 
-// NewFakeJob returns a job whose loop yields the messages, and then ends. Call the handler with its field Job.
+// NewFakeJob returns a job whose loop yields the messages, and then ends. Pass the handler to [FakeJob.Run], or call it with the field Job.
 func NewFakeJob(channel string, messages ...FakeMessage) *FakeJob {
 	f := &FakeJob{Job: &Job{Channel: channel, FencingToken: 1, Since: time.Now()}, messages: messages, replies: map[string]payload{}}
 	cluster := &messaging{attach: f.attach, detach: func(*reader) {}, write: f.write, turns: f.turns, report: func(error) {}}
 	f.conversation = newConversation(context.Background(), cluster, assignment{Channel: channel, Receipts: true, FinalRun: true})
+	f.fake = f
 	return f
+}
+
+// Run runs a handler as a worker does, and returns an error if the job fails, as it does after an early return. The job can then no longer
+// publish. The end of ctx vacates the channel.
+func (f *FakeJob) Run(ctx context.Context, handler Handler) error {
+	c := f.conversation
+	if c.job.Err() != nil {
+		return errors.New("the job has already run or stopped; create another FakeJob")
+	}
+	defer c.stop(nil)
+	defer c.revoke()
+	defer context.AfterFunc(ctx, f.Stop)()
+	results := make(chan error, 2) // a handler that ignores its stop reports twice
+	go runHandler(c.job, handler, f.Job, defaultStopTimeout, func(result error) { results <- result })
+	result := <-results
+	_, err := judge(f.Job, context.Cause(c.job), result)
+	return err
+}
+
+// Stop vacates the channel. That also happens when the loop has handled all messages.
+func (f *FakeJob) Stop() { f.conversation.stop(ErrVacated) }
+
+// Finished reports whether the handler has called [Job.Finish].
+func (f *FakeJob) Finished() bool { return f.finished.Load() }
+
+func (f *FakeJob) endRound(round int) {
+	if round >= f.Rounds {
+		f.Stop()
+	}
 }
 
 // Sent returns what the handler has replied and published. A streamed reply appears once, with its whole text.
@@ -81,10 +127,33 @@ func (f *FakeJob) turns(_ context.Context, r turnsRequest) (turnsResponse, error
 	return turnsResponse{Turns: turns[max(0, len(turns)-r.Limit):], More: len(turns) > r.Limit}, nil
 }
 
-func (f *FakeJob) write(_ context.Context, w *write) (written, error) {
+// checkSize refuses a write that exceeds MessageSize, as a node does.
+func (f *FakeJob) checkSize(w *write) error {
+	data, _ := w.decode()
+	size, other := len(data), len(w.Name)
+	if w.Op == "append" {
+		size += f.drafted
+	}
+	if w.Position.Question != "" {
+		other += extrasBytes
+	}
+	if limit := cmp.Or(f.MessageSize, defaultMessageSize); size+other > limit {
+		text := fmt.Sprintf("the message exceeds the limit messageSize (%d bytes); shorten it, or raise that limit", limit)
+		return &Error{Message: text, Code: codeTooLarge, StatusCode: http.StatusBadRequest}
+	}
+	if w.Op == "begin" || w.Op == "append" {
+		f.drafted = size
+	}
+	return nil
+}
+
+func (f *FakeJob) write(ctx context.Context, w *write) (written, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w.Op == "reply" || w.Op == "publish" {
+	if err := cmp.Or(ctx.Err(), f.checkSize(w)); err != nil {
+		return written{}, err
+	}
+	if w.Op == "reply" || w.Op == "publish" || w.Op == "fail" {
 		data, encoding := w.decode()
 		f.sent = append(f.sent, FakeMessage{Name: w.Name, Data: string(data), Encoding: encoding})
 	}

@@ -56,6 +56,7 @@ type Job struct {
 	after        string
 	finished     atomic.Bool
 	conversation *conversation
+	fake         *FakeJob // nil in a real job
 }
 
 // newJob describes an assignment that arrived through urls[node].

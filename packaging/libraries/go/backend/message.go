@@ -63,9 +63,15 @@ func (e *MessageError) Unwrap() error { return e.Err }
 // An error ends the loop, and the handler should return it. It wraps [errors.ErrUnsupported] if the cluster has a node older than 0.7.
 func (j *Job) Messages(ctx context.Context, options MessageOptions) iter.Seq2[*Message, error] {
 	return func(yield func(*Message, error) bool) {
-		err := errNoCluster
+		more, err := true, errNoCluster
 		if c := j.conversation; c != nil {
-			err = c.loop(ctx, options, func(m *Message) bool { return yield(m, nil) })
+			err = c.loop(ctx, options, func(m *Message) bool {
+				more = yield(m, nil)
+				return more
+			})
+		}
+		if drained := more && err == nil && ctx.Err() == nil; drained && j.fake != nil {
+			j.fake.Stop()
 		}
 		if err != nil {
 			yield(nil, err)

@@ -58,10 +58,7 @@ func checkHeaders(h http.Header, now time.Time) error {
 
 func (keys signingKeys) verify(h http.Header, body []byte) error {
 	for _, key := range keys {
-		mac := hmac.New(sha256.New, key)
-		mac.Write([]byte(h.Get("Webhook-Id") + "." + h.Get("Webhook-Timestamp") + "."))
-		mac.Write(body)
-		expected := base64.StdEncoding.AppendEncode([]byte("v1,"), mac.Sum(nil))
+		expected := signatureOf(key, h, body)
 		for signature := range strings.FieldsSeq(h.Get("Webhook-Signature")) {
 			if hmac.Equal([]byte(signature), expected) {
 				return nil
@@ -69,4 +66,11 @@ func (keys signingKeys) verify(h http.Header, body []byte) error {
 		}
 	}
 	return errors.New("the signature matches no secret; use the rule's secret, and do not modify the body")
+}
+
+func signatureOf(key []byte, h http.Header, body []byte) []byte {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(h.Get("Webhook-Id") + "." + h.Get("Webhook-Timestamp") + "."))
+	mac.Write(body)
+	return base64.StdEncoding.AppendEncode([]byte("v1,"), mac.Sum(nil))
 }

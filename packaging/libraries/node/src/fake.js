@@ -1,10 +1,77 @@
 // A job for unit tests. It runs the real loop, with lists in place of a cluster.
-import { Client } from './client.js';
+import { Client, InnkeeperError } from './client.js';
 import { JobView, Run } from './job.js';
+import { every } from './pace.js';
 import { decode, encode } from './payload.js';
 
-/** @import { SentMessage } from '../index.js' */
+/** @import { Job, SentMessage } from '../index.js' */
+/** @import { Result } from './job.js' */
 /** @import { Line } from './stream.js' */
+/** @import { Write } from './writer.js' */
+
+const STOP_TIMEOUT = 5000;
+/** The size of the extras with which a node links a message to its question. It varies by a few bytes. */
+const EXTRAS_BYTES = 80;
+
+/**
+ * Returns a function that refuses the writes that exceed a limit, as a node does.
+ * @param {number} limit
+ */
+function sizeCheck(limit) {
+  let drafted = 0;
+  return (/** @type {Write} */ { op, name = '', data = '', encoding, position }) => {
+    const bytes = Buffer.byteLength(data, encoding === 'base64' ? 'base64' : 'utf8') + (op === 'append' ? drafted : 0);
+    if (bytes + Buffer.byteLength(name) + (position?.question ? EXTRAS_BYTES : 0) > limit) {
+      throw new InnkeeperError(`the message exceeds the limit messageSize (${limit} bytes); shorten it, or raise that limit`, 40009, 400);
+    }
+    if (op === 'begin' || op === 'append') drafted = bytes;
+  };
+}
+
+class FakeView extends JobView {
+  #run;
+  #rounds;
+  #started = false;
+
+  /**
+   * @param {Run} run
+   * @param {SentMessage[]} sent
+   * @param {number} rounds
+   */
+  constructor(run, sent, rounds) {
+    super(run);
+    this.#run = run;
+    this.#rounds = rounds;
+    this.sent = sent;
+  }
+
+  get finished() {
+    return this.#run.finished;
+  }
+
+  stop = () => (this.#started ? this.#run.stop('vacated') : this.#run.signalStop('vacated'));
+
+  /** @param {number} ms */
+  every(ms) {
+    let left = this.#rounds;
+    return every(this, ms, () => {
+      left--;
+      if (left <= 0) this.stop();
+    });
+  }
+
+  /** @param {(job: Job) => unknown} handler */
+  async run(handler) {
+    if (this.#started || this.reason) throw new Error('the job has already run or stopped; create another fake job');
+    this.#started = true;
+    /** @type {Result} */
+    const result = await new Promise((resolve) => {
+      this.#run.environment.onEnd = (_, ended) => resolve(ended);
+      this.#run.start(() => handler(this));
+    });
+    if (result.outcome === 'failed') throw typeof result.error === 'string' ? new Error(result.error) : result.error;
+  }
+}
 
 /**
  * @param {readonly string[]} names
@@ -13,7 +80,7 @@ import { decode, encode } from './payload.js';
 const selects = (names, { name = '' }) => names.length === 0 || names.includes(name);
 
 /** @type {typeof import('../index.js').fakeJob} */
-export function fakeJob({ channel = 'test', messages = [] } = {}) {
+export function fakeJob({ channel = 'test', messages = [], rounds = 1, messageSize = 65_536 } = {}) {
   /** @type {SentMessage[]} */
   const sent = [];
   /** @type {Line[]} */
@@ -22,9 +89,10 @@ export function fakeJob({ channel = 'test', messages = [] } = {}) {
   /** @type {Map<string | undefined, Line>} by the serial of their question */
   const replies = new Map();
   let attached = false;
+  const checkSize = sizeCheck(messageSize);
   const run = new Run({ channel, fencing_token: 1, receipts: true }, {
-    client: new Client({ urls: 'http://fake.invalid', key: 'fake.key:secret' }),
-    stopTimeout: 0, finishTimeout: 0, finalRunTimeout: 0, vacatedTimeout: 0, onEnd() {}, onIdle: () => run.signalStop('vacated'),
+    client: new Client({ urls: 'http://fake.invalid', key: 'fake.key:secret', onError() {} }),
+    stopTimeout: STOP_TIMEOUT, finishTimeout: 0, finalRunTimeout: 0, vacatedTimeout: 0, onEnd() {}, onIdle: () => run.signalStop('vacated'),
     async turns({ before, names, cancel, limit }) {
       const earlier = lines.slice(0, Number(before) - 1).filter((line) => selects(names, line) && line.name !== cancel);
       return {
@@ -43,13 +111,16 @@ export function fakeJob({ channel = 'test', messages = [] } = {}) {
       detach: () => (attached = false),
     },
     writer: {
-      async write({ op, name = '', position = {}, ...payload }) {
-        if (op === 'reply' || op === 'publish') sent.push({ name, data: decode(payload) });
+      async write(write, { revoked }) {
+        if (revoked) throw new DOMException('the job has ended or has lost its lease', 'AbortError');
+        checkSize(write);
+        const { op, name = '', position = {}, ...payload } = write;
+        if (['reply', 'publish', 'fail'].includes(op)) sent.push({ name, data: decode(payload) });
         if (op !== 'reply') return { position: op === 'begin' ? { ...position, draft: 'draft' } : position };
         replies.set(position.question, { serial: '', name, ...payload });
         return { position: { after: position.question } };
       },
     },
   });
-  return Object.assign(new JobView(run), { sent, stop: () => run.signalStop('vacated') });
+  return new FakeView(run, sent, rounds);
 }

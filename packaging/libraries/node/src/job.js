@@ -1,6 +1,7 @@
 // One assignment: the handler's view of it, its deadlines and its outcome.
 import { describe } from './client.js';
 import { Conversation } from './conversation.js';
+import { every, sleep } from './pace.js';
 import { Vacancy } from './vacancy.js';
 
 /** @import { ClientOptions, Job, MessageOptions, StopReason } from '../index.js' */
@@ -262,6 +263,22 @@ export class JobView {
    */
   async publish(name, data) {
     await this.#run.converse().publish(name, data);
+  }
+
+  /**
+   * @param {number} ms
+   * @returns {Promise<boolean>}
+   */
+  sleep(ms) {
+    return sleep(this, ms);
+  }
+
+  /**
+   * @param {number} ms
+   * @returns {AsyncIterableIterator<number>}
+   */
+  every(ms) {
+    return every(this, ms);
   }
 
   finish() {

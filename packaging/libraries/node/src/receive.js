@@ -73,11 +73,21 @@ function verify(body, headers, secrets) {
   }
   const given = signatures.split(' ').map((signature) => Buffer.from(signature));
   for (const secret of secrets) {
-    const key = secret.startsWith(SECRET_PREFIX) ? Buffer.from(secret.slice(SECRET_PREFIX.length), 'base64') : secret;
-    const expected = Buffer.from(`v1,${createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body).digest('base64')}`);
+    const expected = Buffer.from(sign(secret, id, timestamp, body));
     if (given.some((signature) => signature.length === expected.length && timingSafeEqual(signature, expected))) return;
   }
   throw new SignatureError('the signature matches none of the secrets; check them, and pass the body exactly as it was received');
+}
+
+/**
+ * @param {string} secret
+ * @param {string} id
+ * @param {string} timestamp
+ * @param {Buffer | string} body
+ */
+export function sign(secret, id, timestamp, body) {
+  const key = secret.startsWith(SECRET_PREFIX) ? Buffer.from(secret.slice(SECRET_PREFIX.length), 'base64') : secret;
+  return `v1,${createHmac('sha256', key).update(`${id}.${timestamp}.`).update(body).digest('base64')}`;
 }
 
 /**

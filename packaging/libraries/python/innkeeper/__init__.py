@@ -4,6 +4,7 @@ All durations are in seconds. Problems from which the library recovers go to the
 """
 
 from ._client import InnkeeperError
+from ._delivery import fake_delivery
 from ._fake import FakeJob
 from ._history import History, PastMessage, Turn
 from ._job import ClientOptions, Job, StopReason
@@ -28,6 +29,7 @@ __all__ = [
     "SignatureError",
     "StopReason",
     "Turn",
+    "fake_delivery",
     "receive",
     "watch",
     "work",

@@ -1,33 +1,103 @@
 """A job for unit tests. It runs the real loop, with lists in place of a cluster."""
 
+import asyncio
+import base64
 import time
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
-from ._client import Client, Line
-from ._job import Environment, Job, Run
+from ._client import Client, InnkeeperError, Line
+from ._job import Environment, Handler, Job, Outcome, Run
+from ._pace import every
 from ._payload import decode, encode
 from ._stream import Reader
 
+STOP_TIMEOUT = 5
+EXTRAS_BYTES = 80
+"""The size of the extras with which a node links a message to its question. It varies by a few bytes."""
+
 
 class FakeJob(Job):
-    """A job for the unit tests of a handler. Its loop yields the messages, which are pairs of a name and data."""
+    """A job for the unit tests of a handler. Its loop yields the messages, which are pairs of a name and data.
 
-    def __init__(self, messages: Sequence[tuple[str, object]] = (), *, channel: str = "test", client_id: str | None = None) -> None:
+    every() yields `rounds` times without waiting, and then vacates the channel. `message_size` is the app's limit messageSize.
+    """
+
+    def __init__(
+        self,
+        messages: Sequence[tuple[str, object]] = (),
+        *,
+        channel: str = "test",
+        client_id: str | None = None,
+        rounds: int = 1,
+        message_size: int = 65_536,
+    ) -> None:
         self.sent: list[tuple[str, Any]] = []
         """What the handler has replied and published. A streamed reply appears once, with its whole text."""
-        client = Client("http://fake.invalid", "fake.key:secret", None)
+        self._rounds, self._message_size = rounds, message_size
+        self._drafted = 0
+        self._started = False
+        self._errors: list[Exception] = []
+        client = Client("http://fake.invalid", "fake.key:secret", self._errors.append)
         self._source = ListSource(messages, client_id)
         self._replies: dict[str, Line] = {}  # by the serial of their question
-        environment = Environment(client, self._source, self._write, self._turns, 0, 0, 0, 0, lambda *_: None)
+        environment = Environment(client, self._source, self._write, self._turns, STOP_TIMEOUT, 0, 0, 0, lambda *_: None)
         super().__init__(FakeRun({"channel": channel, "token": "", "fencing_token": 1, "receipts": True}, environment))
 
     def stop(self) -> None:
         """Vacate the channel. That also happens when the loop has handled all messages."""
-        self._run.signal_stop("vacated")
+        if self._started:
+            self._run.stop("vacated")
+        else:
+            self._run.signal_stop("vacated")
+
+    @property
+    def finished(self) -> bool:
+        """The handler has called finish()."""
+        return self._run.finished
+
+    async def run(self, handler: Handler) -> None:
+        """Run a handler as a worker does, and raise if the job fails, as it does after an early return. It can then no longer publish."""
+        if self._started or self.reason:
+            raise RuntimeError("the job has already run or stopped; create another FakeJob")
+        self._started = True
+        outcomes: asyncio.Queue[Outcome] = asyncio.Queue()
+        self._run.environment.on_end = lambda _run, outcome, _message: outcomes.put_nowait(outcome)
+        self._run.start(lambda _: handler(self))
+        try:
+            outcome = await outcomes.get()
+        finally:
+            self.stop()  # the test may have timed out
+        if outcome == "failed":
+            raise self._errors[-1].__cause__ or self._errors[-1]
+
+    def every(self, seconds: float) -> AsyncIterator[int]:
+        left = self._rounds
+
+        async def end_round(_: float) -> None:
+            nonlocal left
+            left -= 1
+            if left <= 0:
+                self.stop()
+            await self.sleep(0)  # receives the cancellation
+
+        return every(self, seconds, end_round)
+
+    def _check_size(self, write: Line) -> None:
+        data = (write.get("data") or "").encode(errors="replace")
+        size = len(base64.b64decode(data) if write.get("encoding") == "base64" else data)
+        if write["op"] == "append":
+            size += self._drafted
+        extras = EXTRAS_BYTES if write["position"].get("question") else 0
+        if size + len(write.get("name", "").encode(errors="replace")) + extras > self._message_size:
+            text = f"the message exceeds the limit messageSize ({self._message_size} bytes); shorten it, or raise that limit"
+            raise InnkeeperError(text, 40009, 400)
+        if write["op"] in ("begin", "append"):
+            self._drafted = size
 
     async def _write(self, write: Line) -> Line:
-        if write["op"] in ("reply", "publish"):
+        self._check_size(write)
+        if write["op"] in ("reply", "publish", "fail"):
             self.sent.append((write["name"], decode(write)))
         position = write["position"]
         if write["op"] == "reply":

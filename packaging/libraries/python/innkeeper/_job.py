@@ -13,6 +13,7 @@ from urllib.parse import SplitResult, urlsplit
 from ._client import Client, Line, logger
 from ._conversation import Conversation
 from ._message import Message
+from ._pace import every, sleep
 from ._stream import Source
 from ._vacancy import Vacancy
 
@@ -332,6 +333,17 @@ class Job:
         While the handler has a message, the published one names it in extras.headers.question, and follows the text streamed so far.
         """
         await self._run.converse().publish(name, data)
+
+    async def sleep(self, seconds: float) -> bool:
+        """Return True after a time, or False as soon as the job must stop. The caller then continues instead of being cancelled."""
+        return await sleep(self._run, seconds)
+
+    def every(self, seconds: float) -> AsyncIterator[int]:
+        """Yield 1 immediately, and the next number after each interval, until the job must stop.
+
+        A slow round delays the next one, and a final run has only one. A stop during a round cancels the handler.
+        """
+        return every(self, seconds, self.sleep)
 
     def finish(self) -> None:
         """Declare that the work is complete, so that the handler may return before a stop.

@@ -89,13 +89,17 @@ def _verify(body: bytes, headers: Headers, secrets: Sequence[str]) -> None:
         raise SignatureError("the request is not signed; set target.secrets in the rule")
     if not re.fullmatch("[0-9]{1,15}", timestamp) or abs(time.time() - int(timestamp)) > TOLERANCE_SECONDS:
         raise SignatureError(f"the request's timestamp is more than {TOLERANCE_SECONDS} seconds from this machine's clock")
-    signed = f"{request_id}.{timestamp}.".encode(errors="replace") + body
     for secret in secrets:
-        key = base64.b64decode(secret.removeprefix(SECRET_PREFIX) + "==") if secret.startswith(SECRET_PREFIX) else secret.encode()
-        expected = b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256"))
+        expected = sign(secret, request_id, timestamp, body)
         if any(hmac.compare_digest(signature, expected) for signature in signatures.encode(errors="replace").split()):
             return
     raise SignatureError("the signature matches none of the secrets; check them, and pass the body exactly as it was received")
+
+
+def sign(secret: str, request_id: str, timestamp: str, body: bytes) -> bytes:
+    key = base64.b64decode(secret.removeprefix(SECRET_PREFIX) + "==") if secret.startswith(SECRET_PREFIX) else secret.encode()
+    signed = f"{request_id}.{timestamp}.".encode(errors="replace") + body
+    return b"v1," + base64.b64encode(hmac.digest(key, signed, "sha256"))
 
 
 async def _deliver(key: str, events: list[Event], receiver: Receiver, without_floor: set[str]) -> None:
