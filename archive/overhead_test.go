@@ -92,6 +92,7 @@ func TestOverheadOfOlderRowsIsCounted(t *testing.T) {
 	s = openWithOverhead(t, fs, &stored)
 	defer s.Close()
 	write(t, s, channelNo(1), keep) // it seems too large until it has been counted
+	write(t, s, channelNo(1), keep) // counting takes two batches
 	write(t, s, channelNo(1), keep)
 	if st := storedState(t, s); st.overhead.complete() {
 		t.Fatalf("version 0.8 cannot read the row %+v", st)

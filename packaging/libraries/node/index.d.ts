@@ -198,6 +198,8 @@ export interface FakeJob extends Job {
 export function fakeJob(options?: {
   channel?: string;
   messages?: readonly { name: string; data?: unknown; clientId?: string }[];
+  /** Makes the first message a repeat, for which an earlier job has published these. */
+  alreadyPublished?: readonly { name: string; data?: unknown }[];
   /** How many rounds `every` yields, without waiting, before the channel is vacated. Default: 1. */
   rounds?: number;
   /** The app's limit of that name, in bytes. Default: 65,536. */

@@ -14,10 +14,21 @@ async function* endless(job) {
 }
 
 /** @param {Job} job */
+async function repeat(job) {
+  for await (const m of job.messages('question')) {
+    await job.publish(m.repeat ? 'note' : 'refund');
+    const { turns, published } = await m.history({ published: true });
+    if (!m.repeat && turns.length === 0) throw new Error('planted failure');
+    await m.reply([...turns.flatMap((turn) => turn.published), ...published].map(({ name }) => name).join('+'));
+  }
+}
+
+/** @param {Job} job */
 async function handle(job) {
   const behavior = job.channel.split(':')[1];
   if (behavior === 'early') return;
   if (behavior === 'finish') return job.finish();
+  if (behavior === 'repeat') return repeat(job);
   if (behavior === 'sizes') {
     for (const data of [Buffer.alloc(LIMIT - 4), Buffer.alloc(LIMIT - 3), 'é'.repeat(LIMIT / 2)]) {
       await job.publish('fits', data).catch((error) => job.publish(`${error.code}/${error.status}`));
@@ -52,7 +63,9 @@ assert.ok(slept < raced / 2, `a wait keeps ${slept} bytes, and a race ${raced}`)
 
 const jobs = {};
 for (const behavior of process.env.BEHAVIORS.split(',')) {
-  const job = fakeJob({ channel: `test:${behavior}`, messages: [{ name: 'question' }] });
+  const question = { name: 'question' };
+  const options = behavior === 'repeat' ? { messages: [question, question], alreadyPublished: [{ name: 'refund' }] } : { messages: [question] };
+  const job = fakeJob({ channel: `test:${behavior}`, ...options });
   const failed = await job.run(handle).then(() => false, () => true);
   await assert.rejects(job.publish('late'));
   jobs[behavior] = { failed, finished: job.finished, sent: job.sent.map(({ name }) => name) };

@@ -25,12 +25,24 @@ async def answer(job: Job, behavior: str) -> None:
             await job.publish("refused")
 
 
+async def repeat(job: Job) -> None:
+    async for m in job.messages("question"):
+        await job.publish("note" if m.repeat else "refund")
+        history = await m.history(published=True)
+        if not m.repeat and not history.turns:
+            raise RuntimeError("planted failure")
+        earlier = [message for turn in history.turns for message in turn.published]
+        await m.reply("+".join(message.name for message in earlier + history.published))
+
+
 async def handle(job: Job) -> None:
     match job.channel.split(":")[1]:
         case "early":
             pass
         case "finish":
             job.finish()
+        case "repeat":
+            await repeat(job)
         case "sizes":
             for data in (bytes(LIMIT - 4), bytes(LIMIT - 3), "é" * (LIMIT // 2)):
                 try:
@@ -50,6 +62,8 @@ async def main() -> None:
     jobs, deliveries = {}, []
     for behavior in os.environ["BEHAVIORS"].split(","):
         job = FakeJob([("question", None)], channel=f"test:{behavior}")
+        if behavior == "repeat":
+            job = FakeJob([("question", None)] * 2, channel=job.channel, already_published=[("refund", None)])
         (error,) = await asyncio.gather(job.run(handle), return_exceptions=True)
         with contextlib.suppress(asyncio.CancelledError):
             await job.publish("late")

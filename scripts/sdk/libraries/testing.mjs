@@ -26,6 +26,7 @@ const behaviors = {
   sizes: { failed: false, finished: true, sent: ['fits', '40009/400', '40009/400'] },
   feed: { failed: false, finished: false, sent: ['round1', 'stopped'] },
   twice: { failed: false, finished: false, sent: ['answer', 'refused'] },
+  repeat: { failed: false, finished: false, sent: ['note', 'refund+note', 'refund', 'refund+note+refund'] },
   large: { failed: true, finished: false, sent: ['question.failed'] },
   endless: { failed: true, finished: false, sent: ['question.failed'] },
 };
@@ -36,7 +37,9 @@ const behaviors = {
  * @param {keyof typeof behaviors} behavior
  */
 async function checkRealJob(scene, worker, behavior) {
-  const chat = new Chat(scene, worker.prefix + behavior), { sent, failed } = behaviors[behavior];
+  const chat = new Chat(scene, worker.prefix + behavior);
+  // The fake of "repeat" is the second job. The real channel also has the first, which fails.
+  const { sent, failed } = behavior === 'repeat' ? { failed: true, sent: ['refund', ...behaviors.repeat.sent] } : behaviors[behavior];
   const expect = (names) => scene.each([worker], async () => {
     const messages = await scene.get(`/channels/${chat.name}/messages?direction=forwards`);
     const fromJob = messages.filter(({ name, extras }) => name !== 'question' && extras?.headers?.status !== 'interrupted');
@@ -44,6 +47,7 @@ async function checkRealJob(scene, worker, behavior) {
   });
   await chat.subscribe();
   await chat.ask('why');
+  if (behavior === 'repeat') await chat.ask('how');
   await expect(sent.filter((name) => name !== 'stopped'));
   await chat.channel.detach();
   await expect(sent);

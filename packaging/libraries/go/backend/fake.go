@@ -29,6 +29,8 @@ type FakeMessage struct {
 // FakeJob is a job for the unit tests of a handler. It runs the real loop, with lists in place of a cluster.
 type FakeJob struct {
 	*Job
+	// AlreadyPublished, unless it is nil, makes the first message a repeat, for which an earlier job has published these.
+	AlreadyPublished []FakeMessage
 	// Rounds is how often [Job.Every] yields, without waiting, before the channel is vacated. The default is 1.
 	Rounds int
 	// MessageSize is the app's limit messageSize, in bytes. The default is 65,536.
@@ -36,10 +38,11 @@ type FakeJob struct {
 
 	messages []FakeMessage
 
-	mu      sync.Mutex
-	drafted int // the size of the streamed text
-	sent    []FakeMessage
-	replies map[string]payload // by the serial of their question
+	mu        sync.Mutex
+	drafted   int // the size of the streamed text
+	sent      []FakeMessage
+	replies   map[string]payload      // by the serial of their question
+	published map[string][]streamLine // likewise
 }
 
 // NewFakeJob returns a job whose loop yields the messages, and then ends. Pass the handler to [FakeJob.Run], or call it with the field Job.
@@ -47,7 +50,7 @@ func NewFakeJob(channel string, messages ...FakeMessage) *FakeJob {
 	f := &FakeJob{Job: &Job{Channel: channel, FencingToken: 1, Since: time.Now()}, messages: messages, replies: map[string]payload{}}
 	cluster := &messaging{attach: f.attach, detach: func(*reader) {}, write: f.write, turns: f.turns, report: func(error) {}}
 	f.conversation = newConversation(context.Background(), cluster, assignment{Channel: channel, Receipts: true, FinalRun: true})
-	f.fake = f
+	f.fake, f.published = f, map[string][]streamLine{}
 	return f
 }
 
@@ -113,9 +116,14 @@ func (f *FakeJob) turns(_ context.Context, r turnsRequest) (turnsResponse, error
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	before, _ := strconv.Atoi(r.Before)
+	var published map[string][]streamLine
+	if r.Published {
+		published = f.published
+	}
 	var turns []turnLines
 	for i := range before - 1 {
 		turn := turnLines{Question: f.line(i), Status: "unanswered"}
+		turn.Published = published[turn.Question.Serial]
 		if reply, ok := f.replies[turn.Question.Serial]; ok {
 			turn.Status, turn.Reply = "complete", &streamLine{payload: reply}
 		}
@@ -124,7 +132,7 @@ func (f *FakeJob) turns(_ context.Context, r turnsRequest) (turnsResponse, error
 			turns = append(turns, turn)
 		}
 	}
-	return turnsResponse{Turns: turns[max(0, len(turns)-r.Limit):], More: len(turns) > r.Limit}, nil
+	return turnsResponse{Turns: turns[max(0, len(turns)-r.Limit):], More: len(turns) > r.Limit, Published: published[r.Before]}, nil
 }
 
 // checkSize refuses a write that exceeds MessageSize, as a node does.
@@ -159,6 +167,15 @@ func (f *FakeJob) write(ctx context.Context, w *write) (written, error) {
 	}
 	position := w.Position
 	switch w.Op {
+	case "open":
+		if f.AlreadyPublished != nil {
+			position.Question = "1"
+		}
+		for _, m := range f.AlreadyPublished {
+			f.published["1"] = append(f.published["1"], streamLine{payload: payload{m.Name, &m.Data, m.Encoding}})
+		}
+	case "publish":
+		f.published[position.Question] = append(f.published[position.Question], streamLine{payload: w.payload})
 	case "begin":
 		position.Draft = "draft"
 	case "reply":

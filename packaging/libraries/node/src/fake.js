@@ -80,7 +80,7 @@ class FakeView extends JobView {
 const selects = (names, { name = '' }) => names.length === 0 || names.includes(name);
 
 /** @type {typeof import('../index.js').fakeJob} */
-export function fakeJob({ channel = 'test', messages = [], rounds = 1, messageSize = 65_536 } = {}) {
+export function fakeJob({ channel = 'test', messages = [], alreadyPublished, rounds = 1, messageSize = 65_536 } = {}) {
   /** @type {SentMessage[]} */
   const sent = [];
   /** @type {Line[]} */
@@ -88,15 +88,22 @@ export function fakeJob({ channel = 'test', messages = [], rounds = 1, messageSi
     { type: 'message', serial: String(i + 1), name, time_ms: Date.now(), ...encode(data), ...(clientId ? { client_id: clientId } : {}) }));
   /** @type {Map<string | undefined, Line>} by the serial of their question */
   const replies = new Map();
+  /** @type {(Line & { question: string | undefined })[]} */
+  const publishes = (alreadyPublished ?? []).map(({ name, data }) => ({ question: '1', serial: '', name, ...encode(data) }));
   let attached = false;
   const checkSize = sizeCheck(messageSize);
   const run = new Run({ channel, fencing_token: 1, receipts: true }, {
     client: new Client({ urls: 'http://fake.invalid', key: 'fake.key:secret', onError() {} }),
     stopTimeout: STOP_TIMEOUT, finishTimeout: 0, finalRunTimeout: 0, vacatedTimeout: 0, onEnd() {}, onIdle: () => run.signalStop('vacated'),
-    async turns({ before, names, cancel, limit }) {
+    async turns({ before, names, cancel, limit, published }) {
+      const publishedFor = (/** @type {string} */ serial) => (published ? publishes.filter(({ question }) => question === serial) : []);
       const earlier = lines.slice(0, Number(before) - 1).filter((line) => selects(names, line) && line.name !== cancel);
       return {
-        turns: earlier.slice(-limit).map((question) => ({ question, status: replies.has(question.serial) ? 'complete' : 'unanswered', reply: replies.get(question.serial) })),
+        turns: earlier.slice(-limit).map((question) => ({
+          question, status: replies.has(question.serial) ? 'complete' : 'unanswered', reply: replies.get(question.serial),
+          published: publishedFor(question.serial),
+        })),
+        published: publishedFor(before),
         more: earlier.length > limit,
       };
     },
@@ -116,6 +123,8 @@ export function fakeJob({ channel = 'test', messages = [], rounds = 1, messageSi
         checkSize(write);
         const { op, name = '', position = {}, ...payload } = write;
         if (['reply', 'publish', 'fail'].includes(op)) sent.push({ name, data: decode(payload) });
+        if (op === 'publish') publishes.push({ question: position.question, serial: '', name, ...payload });
+        if (op === 'open' && alreadyPublished) return { position: { question: '1' } };
         if (op !== 'reply') return { position: op === 'begin' ? { ...position, draft: 'draft' } : position };
         replies.set(position.question, { serial: '', name, ...payload });
         return { position: { after: position.question } };

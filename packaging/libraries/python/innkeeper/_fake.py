@@ -21,6 +21,7 @@ class FakeJob(Job):
     """A job for the unit tests of a handler. Its loop yields the messages, which are pairs of a name and data.
 
     every() yields `rounds` times without waiting, and then vacates the channel. `message_size` is the app's limit messageSize.
+    `already_published` makes the first message a repeat, for which an earlier job has published those messages.
     """
 
     def __init__(
@@ -29,12 +30,15 @@ class FakeJob(Job):
         *,
         channel: str = "test",
         client_id: str | None = None,
+        already_published: Sequence[tuple[str, object]] | None = None,
         rounds: int = 1,
         message_size: int = 65_536,
     ) -> None:
         self.sent: list[tuple[str, Any]] = []
         """What the handler has replied and published. A streamed reply appears once, with its whole text."""
         self._rounds, self._message_size = rounds, message_size
+        self._repeats = already_published is not None
+        self._published = [{**encode(*message), "serial": "", "question": "1"} for message in already_published or ()]
         self._drafted = 0
         self._started = False
         self._errors: list[Exception] = []
@@ -100,22 +104,30 @@ class FakeJob(Job):
         if write["op"] in ("reply", "publish", "fail"):
             self.sent.append((write["name"], decode(write)))
         position = write["position"]
+        if write["op"] == "publish":
+            self._published.append({**write, "serial": "", "question": position.get("question")})
+        if write["op"] == "open" and self._repeats:
+            return {"position": {"question": "1"}}
         if write["op"] == "reply":
             self._replies[position["question"]] = {**write, "serial": ""}
             return {"position": {"after": position["question"]}}
         return {"position": {**position, "draft": "draft"} if write["op"] == "begin" else position}
 
     async def _turns(self, request: Line) -> Line:
+        def published_for(serial: str) -> list[Line]:
+            return [line for line in self._published if line["question"] == serial] if request["published"] else []
+
         turns = [
             {
                 "question": line,
                 "status": "complete" if line["serial"] in self._replies else "unanswered",
                 "reply": self._replies.get(line["serial"]),
+                "published": published_for(line["serial"]),
             }
             for line in self._source.select(request["names"])
             if int(line["serial"]) < int(request["before"]) and line["name"] != request["cancel"]
         ]
-        return {"turns": turns[-request["limit"] :], "more": len(turns) > request["limit"]}
+        return {"turns": turns[-request["limit"] :], "more": len(turns) > request["limit"], "published": published_for(request["before"])}
 
 
 class FakeRun(Run):

@@ -22,6 +22,8 @@ func handle(ctx context.Context, job *backend.Job) (err error) {
 	case "early":
 	case "finish":
 		job.Finish()
+	case "repeat":
+		return repeat(ctx, job)
 	case "sizes":
 		for _, data := range []any{make([]byte, limit-4), make([]byte, limit-3), strings.Repeat("é", limit/2)} {
 			if refusal, ok := errors.AsType[*backend.Error](job.Publish("fits", data)); ok {
@@ -67,6 +69,29 @@ func answer(ctx context.Context, job *backend.Job, behavior string) error {
 	return nil
 }
 
+func repeat(ctx context.Context, job *backend.Job) error {
+	for m, err := range job.Messages(ctx, backend.MessageOptions{Names: []string{"question"}}) {
+		if err != nil {
+			return err
+		}
+		_ = job.Publish(map[bool]string{true: "note", false: "refund"}[m.Repeat], nil) // the scenario expects it
+		history, err := m.HistoryWithPublished(0)
+		if !m.Repeat && len(history.Turns) == 0 {
+			return errors.Join(err, errors.New("planted failure"))
+		}
+		var names []string
+		for _, turn := range append(history.Turns, backend.Turn{Published: history.Published}) {
+			for _, published := range turn.Published {
+				names = append(names, published.Name)
+			}
+		}
+		if err := m.Reply(strings.Join(names, "+"), nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func delivery(event map[string]any) map[string]any {
 	event["type"], event["channel"] = "occupied", "a"
 	r, err := backend.FakeDelivery{Secret: os.Getenv("SECRET"), Events: []map[string]any{event}}.Request("/")
@@ -84,7 +109,12 @@ func delivery(event map[string]any) map[string]any {
 func main() {
 	ctx, jobs := context.Background(), map[string]any{}
 	for behavior := range strings.SplitSeq(os.Getenv("BEHAVIORS"), ",") {
-		job := backend.NewFakeJob("test:"+behavior, backend.FakeMessage{Name: "question"})
+		question := backend.FakeMessage{Name: "question"}
+		job := backend.NewFakeJob("test:"+behavior, question)
+		if behavior == "repeat" {
+			job = backend.NewFakeJob(job.Channel, question, question)
+			job.AlreadyPublished = []backend.FakeMessage{{Name: "refund"}}
+		}
 		err := job.Run(ctx, handle)
 		_ = job.Publish("late", nil) // it must not appear
 		sent := []string{}
