@@ -53,7 +53,9 @@ type Error struct {
 	Unfinished bool
 	// Internal marks an error of the class Refused that an outage causes too, such as a handler's exception.
 	Internal bool
-	Err      error
+	// Stalled is the reason that the system has given for not responding. It is added to the text of a timeout.
+	Stalled string
+	Err     error
 }
 
 func (e *Error) Error() string { return e.Err.Error() }
@@ -106,7 +108,11 @@ func (c *Config) Request(ctx context.Context, do func(context.Context) error) er
 		<-ctx.Done() // a socket deadline can expire just before the context does
 	}
 	if out.Stage != Response && ctx.Err() != nil {
-		out = Error{Stage: Timeout, Err: context.Cause(ctx)}
+		cause := context.Cause(ctx)
+		if out.Stalled != "" {
+			cause = fmt.Errorf("%w: %s", cause, out.Stalled)
+		}
+		out = Error{Stage: Timeout, Err: cause}
 	}
 	out.Err = errors.New(c.hideSecrets(out.Err.Error()))
 	return &out

@@ -17,6 +17,7 @@ type rabbitMQ struct {
 	*host
 	epmd   *process.Process
 	latest atomic.Pointer[string] // the name of the last destination
+	extra  string                 // further lines of its configuration
 }
 
 func (r *rabbitMQ) Start(ctx context.Context) (err error) {
@@ -38,7 +39,7 @@ default_pass = %s
 max_message_size = %d
 log.console = true
 `, r.addr(0), r.path("cert.pem"), r.path("key.pem"), user, password, BrokerMaxBytes)
-	if err := errors.Join(os.WriteFile(r.path("rabbitmq.conf"), []byte(settings), 0o600), os.WriteFile(r.path("env.conf"), nil, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(r.path("rabbitmq.conf"), []byte(settings+r.extra), 0o600), os.WriteFile(r.path("env.conf"), nil, 0o600)); err != nil {
 		return err
 	}
 	ready := func(context.Context) error { return r.with(r.bindLatest) }

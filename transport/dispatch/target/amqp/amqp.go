@@ -103,7 +103,7 @@ func (e *exchange) connect(ctx context.Context, sockets *target.Sockets, server 
 		return nil, classify(err, nil)
 	}
 	return &publisher{
-		exchange: e, conn: conn, channel: channel,
+		exchange: e, conn: conn, channel: channel, blocks: watchBlocks(conn),
 		returned: channel.NotifyReturn(make(chan amqp.Return, maxUnconfirmed)), closed: channel.NotifyClose(make(chan *amqp.Error, 1)),
 	}, nil
 }
@@ -114,6 +114,7 @@ type publisher struct {
 	channel  *amqp.Channel
 	returned chan amqp.Return // buffered for every unconfirmed message, so the library never blocks on it
 	closed   chan *amqp.Error
+	blocks   *blockWatch
 }
 
 func (p *publisher) Write(ctx context.Context, records []*target.Record) error {
@@ -122,7 +123,7 @@ func (p *publisher) Write(ctx context.Context, records []*target.Record) error {
 	}
 	for part := range slices.Chunk(records, maxUnconfirmed) {
 		if err := p.publish(ctx, part); err != nil {
-			return err
+			return p.blocks.explain(err)
 		}
 	}
 	return nil
@@ -211,7 +212,10 @@ func (p *publisher) closeReason(ctx context.Context, records []*target.Record) e
 	}
 }
 
-func (p *publisher) Close() { p.conn.Close() }
+func (p *publisher) Close() {
+	p.conn.Close()
+	p.blocks.close()
+}
 
 func (e *exchange) routingKey(r *target.Record) string {
 	key := e.key.Expand(r, target.Token)
