@@ -43,7 +43,21 @@ func TestRequestsOfAblysCommandLine(t *testing.T) {
 
 	expect("GET", "/apps/demo", "", "created", 0.0)
 	expect("GET", "/apps/demo/keys/root", "", "created", 0.0)
-	expect("POST", "/accounts/acme/apps", `{"id":"shop","tlsOnly":false}`)
+	expect("POST", "/accounts/acme/apps", `{"id":"shop","tlsOnly":false}`, "tlsOnly", false)
+	for status, path := range map[int]string{400: "/apps/shop", 404: "/apps/absent"} {
+		type fields struct {
+			Message          string
+			Code, StatusCode int
+		}
+		var refusal struct {
+			fields
+			Error fields
+		}
+		n.steer("PATCH", path, fmt.Sprintf(`{"name":"a","tlsOnly":%t}`, status == 400), status, &refusal)
+		if refusal.fields != refusal.Error || refusal.Message == "" || refusal.Code != status*100 {
+			t.Errorf("PATCH %s: the top level must repeat the error: %+v", path, refusal)
+		}
+	}
 	expect("POST", "/apps/shop/keys", `{"name":"web","capability":{"*":["*"]}}`)
 
 	const namespace = "/apps/shop/namespaces/chat"

@@ -6,6 +6,7 @@
 // each operation of openapi.json, which declares its role (x-role, admin by default) and its auditing (x-audit). An operation without an
 // [Op], or the other way round, is an error.
 //
-// Errors are {"error": {"message", "code", "statusCode", "details": [{"field", "message"}]}}. A body that is wrong is told
+// Errors are {"error": {"message", "code", "statusCode", "details": [{"field", "message"}]}}, with the first three
+// repeated at the top level. A body that is wrong is told
 // with all that is wrong in it, each with the field, its value and the remedy.
 package control

@@ -293,7 +293,11 @@ func Refuse(w http.ResponseWriter, e *Error) {
 		StatusCode int       `json:"statusCode"`
 		Details    []Problem `json:"details,omitempty"`
 	}
-	Reply(w, e.Status, map[string]body{"error": {e.Message, e.Code, e.Status, e.Details}})
+	// Clients of Ably's Control API read the top level, where details would have another type.
+	Reply(w, e.Status, struct {
+		Error body `json:"error"`
+		body
+	}{body{e.Message, e.Code, e.Status, e.Details}, body{e.Message, e.Code, e.Status, nil}})
 }
 
 // Reply writes a response as indented JSON.

@@ -17,6 +17,8 @@ func RefuseAdmin(coreAddresses func() []string) http.HandlerFunc {
 		}
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusNotFound)
-		json.NewEncoder(w).Encode(map[string]any{"error": map[string]any{"message": message, "statusCode": http.StatusNotFound}})
+		json.NewEncoder(w).Encode(map[string]any{
+			"error": map[string]any{"message": message, "statusCode": http.StatusNotFound}, "message": message, "statusCode": http.StatusNotFound,
+		})
 	}
 }

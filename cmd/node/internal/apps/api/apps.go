@@ -36,6 +36,7 @@ type shownApp struct {
 	Name     string            `json:"name"`
 	Account  string            `json:"accountId"`
 	Status   string            `json:"status"`
+	TLSOnly  bool              `json:"tlsOnly"` // always false; Ably's tools expect it
 	Source   definition.Origin `json:"keptIn"`
 	Created  int64             `json:"created"`
 	Modified int64             `json:"modified"`
