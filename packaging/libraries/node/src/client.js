@@ -1,7 +1,9 @@
 // HTTP requests to the nodes of a cluster.
 import http from 'node:http';
 import https from 'node:https';
+import { clearTimeout, setTimeout } from 'node:timers'; // the global timers of other runtimes may lack refresh()
 import { Resolver } from './resolver.js';
+import { isWorkerd } from './workerd.js';
 
 /** @import { ConnectionOptions } from '../index.js' */
 
@@ -173,7 +175,7 @@ export class Client {
       const secure = base.startsWith('https:');
       const request = (secure ? https : http).request(base + path, {
         method, headers: { authorization: this.#authorization, 'content-type': 'application/json', 'user-agent': 'node' },
-        agent: secure ? this.#agents.https : this.#agents.http, lookup: this.#resolver.lookup,
+        agent: secure ? this.#agents.https : this.#agents.http, lookup: isWorkerd ? undefined : this.#resolver.lookup,
       });
       const finish = (/** @type {Error | undefined} */ error) => {
         clearTimeout(silence);

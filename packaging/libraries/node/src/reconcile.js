@@ -2,6 +2,7 @@
 // last event the cluster has lost, so an ordinary restart changes nothing.
 import { Client, InnkeeperError, isPermanent } from './client.js';
 import { digest, enqueue, format, isState, parse, placeOf, withLatest } from './positions.js';
+import { isWorkerd, withLease } from './workerd.js';
 
 /** @import { ConnectionOptions, Positions, WebhookEvent } from '../index.js' */
 /** @import { Occupancy, Position } from './positions.js' */
@@ -40,9 +41,11 @@ class OlderNodeError extends Error {
   }
 }
 
+/** @typedef {{ result: Promise<boolean>, settled: boolean, repeatAt: number }} RunState */
+
 /**
  * The runs of each store that are in progress or have succeeded. A run can outlast the webhook's timeout, so retries wait for it.
- * @type {WeakMap<object, Map<string, Promise<boolean>>>}
+ * @type {WeakMap<object, Map<string, RunState>>}
  */
 const runs = new WeakMap();
 
@@ -58,9 +61,9 @@ export async function reconcile(receiver, event) {
   const cause = isState(event) ? timeline : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
   const known = runs.get(receiver.positions) ?? new Map();
   runs.set(receiver.positions, known);
-  if (!known.has(name)) {
+  const start = () => {
     if (known.size >= MAX_RUNS) known.clear();
-    known.set(name, new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
+    const result = new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
       const refused = error instanceof RefusedKeyError;
       if (refused && !isState(event)) { // the next event must find that a comparison is owed
         for (const other of known.keys()) {
@@ -69,16 +72,26 @@ export async function reconcile(receiver, event) {
         return false;
       }
       if (refused || (error instanceof OlderNodeError && isState(event))) {
-        setTimeout(() => known.delete(name), POSTPONEMENT).unref?.();
+        run.repeatAt = performance.now() + POSTPONEMENT;
         // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced. After a refusal, the
         // timeline may be that of a restore.
         return error instanceof OlderNodeError ? error.cluster.startsWith(timeline) : true;
       }
       known.delete(name);
       throw error;
-    }));
-  }
-  return known.get(name) ?? false;
+    });
+    /** @type {RunState} */
+    const run = { result: result.finally(() => (run.settled = true)), settled: false, repeatAt: Infinity };
+    known.set(name, run);
+    return run.result;
+  };
+  const join = () => {
+    const run = known.get(name);
+    const abandoned = isWorkerd && !run?.settled; // its request has lost the lease
+    const current = run && !abandoned && performance.now() < run.repeatAt;
+    return current ? run.result : start();
+  };
+  return isWorkerd ? withLease(name, join) : join();
 }
 
 /** The history of the event log, as of a listing. */
