@@ -24,7 +24,8 @@ type AttachRequest struct {
 	Options *AttachOptions
 	Invalid *errcode.Error // refuses the request, and ends an existing attachment of that name
 
-	MaxChannels int // replaces Config.MaxChannels for this request
+	MaxChannels  int    // replaces Config.MaxChannels for this request
+	LimitSetting string // the setting from which MaxChannels comes, if any
 }
 
 // AttachOptions are the less common options of an attachment. They must not be modified after the request.
@@ -150,7 +151,7 @@ func screenAttaches(c *Conn, requests []AttachRequest) []AttachRequest {
 		if err == nil && wanted.limited() {
 			counted[req.Name] = true
 			if limit := cmp.Or(req.MaxChannels, c.g.cfg.MaxChannels); len(counted) > limit {
-				err = errTooManyChannels(limit)
+				err = refuseChannel(c, &req, limit)
 			}
 		}
 		if err != nil {
@@ -161,9 +162,29 @@ func screenAttaches(c *Conn, requests []AttachRequest) []AttachRequest {
 	return requests
 }
 
-func errTooManyChannels(limit int) *errcode.Error {
+// refuseChannel reports that a connection has reached its limit on channels, and returns the error for the client.
+func refuseChannel(c *Conn, req *AttachRequest, limit int) *errcode.Error {
+	setting := "channels.per_connection"
+	if req.MaxChannels != 0 {
+		setting = cmp.Or(req.LimitSetting, setting)
+	}
+	if report := c.g.cfg.ChannelLimitReached; report != nil {
+		report(setting, c.Identity().App, limit)
+	}
 	return errcode.Errorf(errcode.TooManyChannels,
-		"a connection can attach to at most %d channels (channels.per_connection); detach from some, or use another connection", limit)
+		"a connection can attach to at most %d channels (%s); detach from some, or use another connection", limit, setting)
+}
+
+// errNoModes names the token if its key would have allowed the attach, and otherwise the key.
+func errNoModes(c *Conn, wanted subscription, resource string) *errcode.Error {
+	id, credential := c.Identity(), "key"
+	if id.Token != nil {
+		key, known := c.g.cfg.Auth.LookupName(id.KeyName)
+		if !known || wanted.restrict(key.Capability.Ops(resource), id).modes != 0 {
+			credential = "token"
+		}
+	}
+	return errcode.Errorf(errcode.NoCapability, "the %s's capability on %q grants none of the requested modes", credential, resource)
 }
 
 func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bool) (granted subscription, err *errcode.Error) {
@@ -180,11 +201,11 @@ func (c *Conn) authorizeAttach(req *AttachRequest, wanted subscription, isNew bo
 	case granted.passive && wanted.modes == frame.ModePresence:
 		return granted, errPassivePresence
 	case granted.modes == 0:
-		return granted, errcode.Errorf(errcode.NoCapability, "the key's capability on %q grants none of the requested modes", resource)
+		return granted, errNoModes(c, wanted, resource)
 	case req.Options != nil && req.Options.Occupancy && !ops.Has(auth.ChannelMetadata):
 		return granted, auth.Denied(auth.ChannelMetadata, resource)
 	case isNew && wanted.limited() && !c.attachments.makeRoom(maxChannels):
-		return granted, errTooManyChannels(maxChannels)
+		return granted, refuseChannel(c, req, maxChannels)
 	}
 	return granted, admitEntrant(c, wanted.member(), granted.member() != nil)
 }

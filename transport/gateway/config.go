@@ -51,6 +51,9 @@ type Config struct {
 	Lifecycle func(app string) bool                 // reports whether an app has channel lifecycle events; nil means that all do
 	Grace     func() time.Duration                  // how long connections survive the loss of the lease; nil means not at all
 
+	// ChannelLimitReached is called when a setting's limit on the channels of one connection refuses an attach. It is optional.
+	ChannelLimitReached func(setting, app string, limit int)
+
 	// ReconnectGrace is how long channels and users wait for a client that this gateway has asked to reconnect. If it is 0, they wait
 	// only for their vacate delay.
 	ReconnectGrace time.Duration

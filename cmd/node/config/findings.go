@@ -27,6 +27,7 @@ const (
 	KindIgnoredVariable = "ignored_variable"
 	KindUnmatchedOrigin = "unmatched_origin"
 	KindClientAddress   = "client_address"
+	KindChannelLimit    = "channel_limit"
 	KindDataDir         = "data_dir"
 )
 

@@ -85,6 +85,7 @@ func overridden(override *bool, value bool) bool {
 func planSubscription(x exchange, p subscriptionPlan) (gateway.AttachRequest, error) {
 	ch, r, o := p.channel, p.request, p.grant.Override
 	attach := gateway.AttachRequest{Name: ch.Name, Channel: ch.Name, Modes: frame.ModeSubscribe, MaxChannels: max(x.settings.Client.ChannelLimit, 0)}
+	attach.LimitSetting = "centrifugo.client.channel_limit"
 	if p.grant.ExpireAt > 0 && p.grant.ExpireAt < x.now() {
 		return attach, codes.Expired
 	}

@@ -124,7 +124,7 @@ func newGateway(env *component.Env, cfg Config, router *routing.Router, director
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
 		Auth: cfg.Keys, Limiters: cfg.Limits.Limiters, Quotas: cfg.Limits.Quotas, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
-		Standing: view.Standing, Watch: view.Lease.Watch,
+		Standing: view.Standing, Watch: view.Lease.Watch, ChannelLimitReached: env.Findings.ChannelLimitReached,
 		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime, TrustedProxies: c.Node.Proxies(), Now: view.Clock.Now,
 		VacateDelay:  func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).VacateDelay },
 		LossGrace:    func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },

@@ -17,8 +17,8 @@ import (
 const (
 	// listed limits the findings of the configuration that a node reports to the others.
 	listed = 50
-	// proxyShown is how long an untrusted proxy is reported after its last request, which is recorded to within proxyRenewed.
-	proxyShown, proxyRenewed = time.Hour, time.Minute
+	// shownFor is how long a finding is reported after the last request that revealed it, which is recorded to within renewedAfter.
+	shownFor, renewedAfter = time.Hour, time.Minute
 )
 
 // Log writes findings to the log.
@@ -38,7 +38,7 @@ type Set struct {
 	// Configured returns the findings of the latest configuration.
 	Configured func() []config.Problem
 
-	proxy atomic.Pointer[sighting]
+	proxy, channelLimit atomic.Pointer[sighting]
 }
 
 type sighting struct {
@@ -63,14 +63,29 @@ func (s *Set) MissingHeader(remote, header string) {
 
 // noteProxy records a finding whose format takes a peer's address and a header.
 func (s *Set) noteProxy(setting, format, remote, header string) {
-	last := s.proxy.Load()
-	if last.within(proxyRenewed) {
+	s.note(&s.proxy, func() config.Problem {
+		peer, _, _ := net.SplitHostPort(remote)
+		return config.Problem{Kind: config.KindClientAddress, Key: setting, Text: fmt.Sprintf(format, peer, header)}
+	})
+}
+
+// ChannelLimitReached records that a connection was refused a channel. Pusher has no such limit, so its applications rarely handle the error.
+func (s *Set) ChannelLimitReached(setting, app string, limit int) {
+	s.note(&s.channelLimit, func() config.Problem {
+		return config.Problem{Kind: config.KindChannelLimit, Key: setting, Text: fmt.Sprintf(
+			"is %d, and a connection of the app %s was refused further subscriptions; raise it, or make clients unsubscribe from unused channels", limit, app)}
+	})
+}
+
+// note renews a sighting, and logs it unless the status already shows one.
+func (s *Set) note(latest *atomic.Pointer[sighting], describe func() config.Problem) {
+	last := latest.Load()
+	if last.within(renewedAfter) {
 		return
 	}
-	peer, _, _ := net.SplitHostPort(remote)
-	next := &sighting{time.Now(), config.Problem{Kind: config.KindClientAddress, Key: setting, Text: fmt.Sprintf(format, peer, header)}}
-	recorded := s.proxy.CompareAndSwap(last, next)
-	if recorded && !last.within(proxyShown) {
+	next := &sighting{time.Now(), describe()}
+	recorded := latest.CompareAndSwap(last, next)
+	if recorded && !last.within(shownFor) {
 		Log(s.Logger, next.finding)
 	}
 }
@@ -78,8 +93,10 @@ func (s *Set) noteProxy(setting, format, remote, header string) {
 // List returns the findings for the status. Those with a kind come first, so that the limit does not hide them.
 func (s *Set) List() []admin.Finding {
 	problems := s.Configured()
-	if last := s.proxy.Load(); last.within(proxyShown) {
-		problems = slices.Concat([]config.Problem{last.finding}, problems)
+	for _, last := range []*sighting{s.channelLimit.Load(), s.proxy.Load()} {
+		if last.within(shownFor) {
+			problems = slices.Concat([]config.Problem{last.finding}, problems)
+		}
 	}
 	var warnings, notes []admin.Finding
 	for _, p := range problems {
