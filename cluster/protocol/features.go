@@ -91,6 +91,9 @@ var (
 
 	WebhookIdentities = Feature{"Pusher webhooks that keep their progress when they change", Level8} // an older leader drops their cursors
 
+	ChatResources    = Feature{"tokens with [chat] resources", Level9} // an older node refuses them
+	CompressedTokens = Feature{"compressed tokens", Level9}            // as ChatResources
+
 	PusherPlusSigns = Feature{"Pusher keys and app IDs with a plus sign", Level9} // an older node rejects the section
 
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot

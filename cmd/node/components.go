@@ -139,6 +139,8 @@ func (b *boot) addChannels() error {
 	hooks, store := b.node.opts.hooks, b.view.Store
 	b.console = console.NewHub(cmp.Or(b.env.Name, b.env.NodeID), b.view.Clock.Now)
 	b.console.IsKeyName = b.catalog.Keys.HasKey
+	warnings := &debugconsole.TokenWarnings{Hub: b.console, Logger: b.env.Logger}
+	b.catalog.Keys.Warn.Store(new(warnings.Report))
 	b.group.Defer(b.console.Close)
 	b.delivery = delivery.New(b.env, delivery.Config{
 		Console: b.console,

@@ -44,6 +44,11 @@ step_real_receivers() {
 	application_servers
 	(cd scripts/sdk && npm ci --no-progress && node --test-reporter=spec receivers/run.mjs)
 }
+step_runtimes() {
+	[ -n "${INNKEEPER:-}" ] || go build -o bin/ ./cmd/innkeeper
+	(cd scripts/sdk && npm ci --no-progress && cd runtimes && npm ci --no-progress && node --test-reporter=spec run.mjs)
+}
+step_broker_alarm() { backends -run TestMemoryAlarm -broker-alarm; }
 step_new_seeds_grace() { new_seeds --grace --seeds 100 --nodes 0 --minutes 3; }
 step_returns() {
 	build
@@ -67,7 +72,7 @@ step_doctor() {
 		git archive --prefix=release-0.8/ "$commit" | tar -x -C "$results"
 		go build -C "$results/release-0.8" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$old" ./cmd/innkeeper
 	fi
-	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long RELEASE_0_8=$old node --test --test-reporter=spec doctor.test.mjs)
+	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long RELEASE_0_8=$old node --test --test-concurrency=1 --test-reporter=spec doctor.test.mjs tokens.test.mjs)
 }
 step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed" -return-seeds 300; }
 step_rolling() { scripts/chaos rolling -sdks; }
@@ -174,7 +179,7 @@ nightly_plan() {
 	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends ;;
 	hosts) echo systemd podman ;;
 	packaging) echo helm packages installations ;;
-	nightly-backends) echo real-receivers doctor libraries centrifugo vulnerabilities-latest ;;
+	nightly-backends) echo real-receivers runtimes broker-alarm doctor libraries centrifugo vulnerabilities-latest ;;
 	nightly-chaos) echo campaign status workers ;;
 	nightly-load) echo overload memory small-node large-restore ;;
 	nightly-deliveries) echo receivers outbox rewinds dns ;;

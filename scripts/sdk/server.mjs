@@ -75,7 +75,7 @@ export async function start({ nodes = 1, args = [] } = {}) {
 
 // serve runs one node as in production, on a configuration of the test's own, until stop(). Addresses and the data directory are
 // chosen here.
-export async function serve(config) {
+export async function serve(config, program = binary) {
   const base = await freeBase([0, 100, 200, 300]);
   const at = (offset) => `127.0.0.1:${base + offset}`;
   return run(1, base, async (dir) => {
@@ -83,10 +83,10 @@ export async function serve(config) {
     const file = join(dir, 'innkeeper.yaml');
     await writeFile(file, JSON.stringify({ ...config, node })); // JSON is YAML
     return ['serve', '--config', file];
-  });
+  }, program);
 }
 
-async function run(nodes, base, args) {
+async function run(nodes, base, args, program = binary) {
   const dir = await mkdtemp(join(tmpdir(), 'innkeeper-sdk-'));
   const words = await args(dir);
   let child, exited, gone;
@@ -94,7 +94,7 @@ async function run(nodes, base, args) {
   const clients = [];
   const begin = async () => {
     gone = false;
-    child = spawn(binary, words, { stdio: ['ignore', 'pipe', 'pipe'] });
+    child = spawn(program, words, { stdio: ['ignore', 'pipe', 'pipe'] });
     child.stdout.on('data', (d) => (output += d));
     child.stderr.on('data', (d) => (output += d));
     exited = once(child, 'exit');

@@ -114,7 +114,7 @@ type Capability struct{ rules []rule }
 // rule is one resource with its operations.
 type rule struct {
 	resource string
-	kind     string   // "" for ordinary channels, "*" for all, else "meta", "queue", "filter"
+	kind     string   // "" for ordinary channels, "*" for all, else "meta", "queue", "filter", kindChat
 	segments []string // behind the kind, split at ":"
 	ops      OpSet
 	literal  bool // resource is the name of one channel, and segments is nil
@@ -132,9 +132,13 @@ func AllowAll() Capability {
 // ParseCapability reads a capability given as resource → operations. The error names the resource at fault. An empty
 // map allows nothing.
 func ParseCapability(m map[string][]string) (Capability, error) {
+	return parseCapability(m, parseKeyResource)
+}
+
+func parseCapability(m map[string][]string, parse func(resource string) (rule, error)) (Capability, error) {
 	var c Capability
 	for resource, names := range m {
-		r, err := parseResource(resource)
+		r, err := parse(resource)
 		if err == nil {
 			r.ops, err = parseOps(names)
 		}
@@ -149,11 +153,28 @@ func ParseCapability(m map[string][]string) (Capability, error) {
 
 // ParseCapabilityJSON reads a capability given as JSON text.
 func ParseCapabilityJSON(text string) (Capability, error) {
+	return parseCapabilityJSON(text, parseKeyResource)
+}
+
+// parseTokenCapability is ParseCapabilityJSON, but also accepts [chat] resources.
+func parseTokenCapability(text string) (Capability, error) {
+	return parseCapabilityJSON(text, parseResource)
+}
+
+func parseCapabilityJSON(text string, parse func(resource string) (rule, error)) (Capability, error) {
 	var m map[string][]string
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		return Capability{}, fmt.Errorf("capability: not a JSON object of resources with lists of operations: %w", err)
 	}
-	return ParseCapability(m)
+	return parseCapability(m, parse)
+}
+
+func parseKeyResource(resource string) (rule, error) {
+	r, err := parseResource(resource)
+	if r.kind == kindChat {
+		return r, errors.New("the [chat] qualifier is no longer used in keys; name the rooms directly, such as dms:* or *")
+	}
+	return r, err
 }
 
 func parseResource(resource string) (rule, error) {
@@ -166,9 +187,7 @@ func parseResource(resource string) (rule, error) {
 		}
 		r.kind, rest = rest[1:end], rest[end+1:]
 		switch r.kind {
-		case "*", "meta", "queue", "filter":
-		case "chat":
-			return r, errors.New("the [chat] qualifier is no longer used; name the rooms directly, such as dms:* or *")
+		case "*", "meta", "queue", "filter", kindChat:
 		default:
 			return r, fmt.Errorf("there is no kind of resource [%s]", r.kind)
 		}
@@ -195,6 +214,10 @@ func (c Capability) Ops(name string) OpSet {
 	for i := range c.rules {
 		if r := &c.rules[i]; r.literal {
 			if r.resource == name {
+				s |= r.ops
+			}
+		} else if r.kind == kindChat {
+			if isRoom && matchSegments(r.segments, room) {
 				s |= r.ops
 			}
 		} else if (r.kind == kind || r.kind == "*") && (matchSegments(r.segments, rest) || isRoom && matchSegments(r.segments, room)) {

@@ -11,23 +11,43 @@ import (
 // share, on the names they share.
 func (c Capability) Intersect(with Capability) Capability {
 	var both Capability
+	var overlaps []rule
 	for i := range c.rules {
 		for j := range with.rules {
-			r, ok := c.rules[i].overlap(&with.rules[j])
-			if !ok {
-				continue
-			}
-			at, found := slices.BinarySearchFunc(both.rules, r.resource, func(x rule, resource string) int {
-				return strings.Compare(x.resource, resource)
-			})
-			if found {
-				both.rules[at].ops |= r.ops
-			} else {
-				both.rules = slices.Insert(both.rules, at, r)
+			overlaps = appendOverlaps(overlaps[:0], &c.rules[i], &with.rules[j])
+			for _, r := range overlaps {
+				both.add(r)
 			}
 		}
 	}
 	return both
+}
+
+func (c *Capability) add(r rule) {
+	at, found := slices.BinarySearchFunc(c.rules, r.resource, func(x rule, resource string) int {
+		return strings.Compare(x.resource, resource)
+	})
+	if found {
+		c.rules[at].ops |= r.ops
+	} else {
+		c.rules = slices.Insert(c.rules, at, r)
+	}
+}
+
+// appendOverlaps appends the rules that allow what both a and b allow.
+func appendOverlaps(list []rule, a, b *rule) []rule {
+	if b.kind == kindChat {
+		a, b = b, a
+	}
+	ops := a.ops & b.ops
+	matchesChannels := b.kind == "" || b.kind == "*"
+	if ops != 0 && a.kind == kindChat && matchesChannels {
+		return appendRooms(list, a.segments, b.segments, ops)
+	}
+	if r, ok := a.overlap(b); ok {
+		return append(list, r)
+	}
+	return list
 }
 
 // HasResource says whether the capability names exactly this resource.
@@ -57,11 +77,15 @@ func (r *rule) overlap(with *rule) (rule, bool) {
 	if !ok {
 		return rule{}, false
 	}
-	both.resource = strings.Join(both.segments, ":")
-	if both.kind != "" {
-		both.resource = "[" + both.kind + "]" + both.resource
+	return newRule(both.kind, both.segments, both.ops), true
+}
+
+func newRule(kind string, segments []string, ops OpSet) rule {
+	r := rule{resource: strings.Join(segments, ":"), kind: kind, segments: segments, ops: ops}
+	if kind != "" {
+		r.resource = "[" + kind + "]" + r.resource
 	}
-	return both, true
+	return r
 }
 
 // overlapSegments is the pattern of the names that two patterns share. At one place a "*" gives way to the other

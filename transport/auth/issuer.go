@@ -75,6 +75,7 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	if why := issuer.capability(claims, t); why != "" {
 		return nil, Key{}, badJWT(why)
 	}
+	k.checkSpelling(&key, t, claims, issuer.ClientIDClaim, issuer.CapabilityClaim)
 	return t, key, nil
 }
 

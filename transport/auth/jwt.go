@@ -99,6 +99,7 @@ func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *er
 	if why != "" { // the signature is valid, so the key is not the problem
 		return nil, Key{}, badJWT(why + "; correct the code that creates the token")
 	}
+	k.checkSpelling(&key, t, claims)
 	return t, key, nil
 }
 
@@ -206,7 +207,7 @@ func capabilityOfClaim(claim any) (Capability, error) {
 		encoded, _ := json.Marshal(claim) // it was decoded from JSON
 		text = string(encoded)
 	}
-	return ParseCapabilityJSON(text)
+	return parseTokenCapability(text)
 }
 
 // readClaims reads the claims that mean the same whoever signed the JWT: its times, revocation key and user claims.

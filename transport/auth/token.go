@@ -52,6 +52,10 @@ const (
 	tokenVersion = 1
 	tokenPurpose = "innkeeper token 1"
 	tokenNonce   = 12
+
+	// compressedResources precedes the compressed form of the count and the resources. As a count, it means no resources, so older
+	// releases grant nothing, and refuse the token for its trailing bytes.
+	compressedResources = 1
 )
 
 var errToken = errors.New("not a token of this server")
@@ -73,8 +77,20 @@ func sealer(key *Key) cipher.AEAD {
 	return aead
 }
 
+// resources encodes the capability.
+func (t *Token) resources() []byte {
+	if t.Whole {
+		return []byte{0}
+	}
+	b := binary.AppendUvarint(nil, uint64(1+len(t.Capability.rules)))
+	for _, r := range t.Capability.rules {
+		b = binary.AppendUvarint(appendText(b, r.resource), uint64(r.ops))
+	}
+	return b
+}
+
 // text lays out and seals a token.
-func (t *Token) text(key *Key) string {
+func (t *Token) text(key *Key, resources []byte) string {
 	b := append(make([]byte, 0, 256), tokenVersion)
 	b = appendText(b, key.ID)
 	open := len(b)
@@ -84,15 +100,7 @@ func (t *Token) text(key *Key) string {
 	plain = binary.AppendUvarint(plain, uint64(t.ExpiresMs-t.IssuedMs))
 	plain = appendText(plain, t.ClientID)
 	plain = appendText(plain, t.RevocationKey)
-	if t.Whole {
-		plain = append(plain, 0)
-	} else {
-		plain = binary.AppendUvarint(plain, uint64(1+len(t.Capability.rules)))
-		for i := range t.Capability.rules {
-			plain = appendText(plain, t.Capability.rules[i].resource)
-			plain = binary.AppendUvarint(plain, uint64(t.Capability.rules[i].ops))
-		}
-	}
+	plain = append(plain, resources...)
 	b = sealer(key).Seal(b, b[open:open+tokenNonce], plain, []byte(key.App+string(b[:open])))
 	return key.App + "." + opaque.Text(b)
 }
@@ -139,6 +147,14 @@ func (t *Token) read(plain []byte) bool {
 	t.ExpiresMs = t.IssuedMs + int64(r.Uvarint())
 	t.ClientID, t.RevocationKey = r.Text(), r.Text()
 	n := r.Uvarint()
+	if n == compressedResources && len(r.Rest) > 0 {
+		resources, ok := decompress(r.Rest)
+		if !ok {
+			return false
+		}
+		r.Rest = resources
+		n = r.Uvarint()
+	}
 	t.Whole = n == 0
 	for ; n > 1 && r.Err == nil; n-- {
 		one, err := parseResource(r.Text())

@@ -475,7 +475,7 @@ func FuzzSealedToken(f *testing.F) {
 	f.Add([]byte("\x02\x02\x01a\x01b\x02\x01x\x03"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var token Token
-		if token.read(b) && !token.Whole && len(token.Capability.rules) > len(b) {
+		if token.read(b) && !token.Whole && len(token.Capability.rules) > max(len(b), decompressedLen(b)) {
 			t.Fatal("resources from nowhere")
 		}
 	})

@@ -105,7 +105,7 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 	}
 	text := key.Text()
 	if r.Capability != "" {
-		asked, bad := ParseCapabilityJSON(r.Capability)
+		asked, bad := parseTokenCapability(r.Capability)
 		if bad != nil {
 			return nil, errcode.Errorf(errcode.BadRequest, "%v", bad)
 		}
@@ -114,8 +114,12 @@ func (k *Keys) Issue(keyName string, r *TokenRequest, by *Identity, now time.Tim
 		}
 		t.Whole, text = false, t.Capability.String()
 	}
+	sealed, err := k.seal(t, &key)
+	if err != nil {
+		return nil, err
+	}
 	return &TokenDetails{
-		Token: t.text(&key), KeyName: keyName, Issued: t.IssuedMs, Expires: t.ExpiresMs, Capability: text, ClientID: t.ClientID,
+		Token: sealed, KeyName: keyName, Issued: t.IssuedMs, Expires: t.ExpiresMs, Capability: text, ClientID: t.ClientID,
 	}, nil
 }
 

@@ -22,7 +22,7 @@ const (
 	Unsubscribe Type = "unsubscribe"
 	Presence    Type = "presence"
 	Publish     Type = "publish"
-	Request     Type = "request" // any other command of a client, or a call of an HTTP API; reported only if it is refused
+	Request     Type = "request" // any other command of a client, or a call of an HTTP API; reported only if it is refused or causes a warning
 	State       Type = "state"   // an event of the partition log
 	Rule        Type = "rule"    // a rule's request to its target
 

@@ -79,6 +79,7 @@ var stepsByPath = map[string]string{
 	"scripts/hosts/kubernetes": "kubernetes",
 	"scripts/hosts/lib.sh":     "systemd podman kubernetes",
 	"scripts/sdk/kubernetes/":  "eslint kubernetes",
+	"scripts/sdk/runtimes/":    "eslint runtimes",
 }
 
 // selection is what runs for a change.

@@ -1,0 +1,61 @@
+package auth
+
+import (
+	"fmt"
+	"slices"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/transport/errcode"
+)
+
+// SDKs send a token in base64, so its header is a third longer than these limits.
+const (
+	maxTokenBytes     = 45 << 10 // leaves 4 KiB of a node's 64 KiB for the other headers
+	proxiedTokenBytes = 6100     // fits into a header line of 8 KiB, which is nginx's default limit
+)
+
+// compressAbove is the size of encoded resources up to which a token keeps the form that all releases read.
+const compressAbove = 1024
+
+const shorterCapability = "name fewer channels, or match them with a wildcard such as team-7:*"
+
+// seal returns the text of a token, unless some node would refuse it.
+func (k *Keys) seal(t *Token, key *Key) (string, *errcode.Error) {
+	if slices.ContainsFunc(t.Capability.rules, func(r rule) bool { return r.kind == kindChat }) {
+		if err := k.supports(protocol.ChatResources); err != nil {
+			return "", errcode.Errorf(errcode.BadRequest, "%v", err)
+		}
+	}
+	resources := t.resources()
+	if len(resources) > maxResourceBytes {
+		return "", k.refuseSize(t, key, "its capability", len(resources), maxResourceBytes)
+	}
+	if len(resources) > compressAbove && k.supports(protocol.CompressedTokens) == nil {
+		resources = append([]byte{compressedResources}, compress(resources)...)
+	}
+	text := t.text(key, resources)
+	if len(text) > maxTokenBytes {
+		return "", k.refuseSize(t, key, "it", len(text), maxTokenBytes)
+	}
+	if len(text) > proxiedTokenBytes {
+		k.warn(key, t, "a token may be too long for proxies", fmt.Sprintf(
+			"it has %d bytes, which need a header of more than 8 KB; raise the proxy's limit, %s", len(text), shorterCapability))
+	}
+	return text, nil
+}
+
+// refuseSize also warns, because the error goes to a client although the backend has chosen the capability.
+func (k *Keys) refuseSize(t *Token, key *Key, subject string, size, limit int) *errcode.Error {
+	const event = "a requested token is too long"
+	detail := fmt.Sprintf("with %d resources, %s has %d bytes, and the limit is %d; %s", len(t.Capability.rules), subject, size, limit, shorterCapability)
+	k.warn(key, t, event, detail)
+	return errcode.Errorf(errcode.BadParamValue, "%s: %s", event, detail)
+}
+
+// supports does not raise the feature level. A node that is rolled back answers a newer token with 40145, and SDKs then request another.
+func (k *Keys) supports(f protocol.Feature) error {
+	if k.Features == nil {
+		return nil
+	}
+	return k.Features.Check(f).Err()
+}

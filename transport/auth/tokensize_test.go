@@ -1,0 +1,111 @@
+package auth
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
+	"innkeeper/cluster/wire"
+	"innkeeper/transport/errcode"
+)
+
+func uuidRooms(n int) string {
+	rooms := make([]string, n)
+	for i := range rooms {
+		u := sha256.Sum256(fmt.Append(nil, i))
+		rooms[i] = fmt.Sprintf(`"room:%x-%x-%x-%x-%x":["publish"]`, u[:4], u[4:6], u[6:8], u[8:10], u[10:16])
+	}
+	return "{" + strings.Join(rooms, ",") + "}"
+}
+
+func TestLongTokensAreCompressedOnceAllNodesReadThem(t *testing.T) {
+	k, gate := tokenKeys(t), protocoltest.WithOlder(protocol.Level8)
+	k.Features = gate
+	capability := uuidRooms(275)
+	plain := issue(t, k, "demo.root", "capability", capability)
+	for refused, want := range map[string]string{`{"[chat]*":["*"]}`: protocoltest.OlderNode, uuidRooms(1000): "too long"} {
+		_, err := k.Issue("demo.root", request("demo.root", "capability", refused), nil, time.Now())
+		if err == nil || !strings.Contains(err.Message, want) {
+			t.Errorf("beside an older node: %v, want %q", err, want)
+		}
+	}
+	gate.SetOlder(0)
+	compressed := issue(t, k, "demo.root", "capability", capability)
+	if len(compressed.Token) > proxiedTokenBytes || len(plain.Token) < 2*proxiedTokenBytes {
+		t.Errorf("the tokens have %d and %d bytes", len(plain.Token), len(compressed.Token))
+	}
+	for _, d := range []*TokenDetails{plain, compressed} {
+		id, err := k.Authenticate(Credentials{Token: d.Token})
+		if err != nil || id.Capability.String() != parse(t, capability).String() {
+			t.Errorf("the token of %d bytes has lost its capability: %v", len(d.Token), err)
+		}
+	}
+}
+
+func TestDecompressionIsBounded(t *testing.T) {
+	k := tokenKeys(t)
+	key, _ := k.LookupName("demo.root")
+	for _, capability := range []string{uuidRooms(3100), `{"` + strings.Repeat("a", maxResourceBytes) + `":["*"]}`} {
+		token := &Token{Capability: parse(t, capability)}
+		if _, err := k.seal(token, &key); err == nil {
+			t.Error("an unreadable token was issued")
+		}
+		text := token.text(&key, append([]byte{compressedResources}, compress(token.resources())...))
+		if _, _, err := k.readToken(text); err == nil || err.Code != errcode.BadToken {
+			t.Errorf("reading %d bytes of resources: %v", len(token.resources()), err)
+		}
+	}
+}
+
+// decompressedLen returns the size of an unsealed token's resources if they are compressed.
+func decompressedLen(token []byte) int {
+	r := wire.Reader{Rest: token}
+	_, _, _, _ = r.Varint(), r.Uvarint(), r.Text(), r.Text()
+	if r.Uvarint() != compressedResources {
+		return 0
+	}
+	resources, _ := decompress(r.Rest)
+	return len(resources)
+}
+
+func FuzzCompressedResources(f *testing.F) {
+	f.Add([]byte(uuidRooms(3)))
+	f.Add(compress([]byte(uuidRooms(3))))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if plain, ok := decompress(b); ok && len(plain) > maxResourceBytes {
+			t.Fatalf("%d bytes were accepted", len(plain))
+		}
+		again, ok := decompress(compress(b))
+		if restored := ok && bytes.Equal(again, b); restored != (len(b) <= maxResourceBytes) {
+			t.Fatalf("%q became %q", b, again)
+		}
+	})
+}
+
+func TestMisspelledClaimsAreReported(t *testing.T) {
+	k := tokenKeys(t)
+	var got Warning
+	k.Warn.Store(new(func(w Warning) { got = w }))
+	for claim, want := range map[string]bool{
+		"x-ably-capabilities": true, "X-Ably-Capability": true, "x_ably_capability": true, "capability": true, "x-ably-clientid": true,
+		"x-innkeeper-pasive": true, claimCapability: false, claimClientID: false, "ably.room.*": false, "sub": false,
+	} {
+		got = Warning{}
+		claims := jwt.MapClaims{claim: `{"a":["*"]}`}
+		k.Authenticate(Credentials{Token: sign(t, "demo.root", "wrong", claims)})
+		if got != (Warning{}) {
+			t.Errorf("a wrong signature has caused %+v", got)
+		}
+		_, err := k.Authenticate(Credentials{Token: sign(t, "demo.root", "secret", claims)})
+		if err != nil || strings.Contains(got.Detail, `"`+claim+`"`) != want {
+			t.Errorf("%s: %+v, %v", claim, got, err)
+		}
+	}
+}
