@@ -89,7 +89,9 @@ export interface Message<Data = any> {
   readonly timestamp: number;
   /** Counts from 1. */
   readonly attempt: number;
-  /** Aborted when the user cancels the message, or when the job must stop. */
+  /** An earlier job has begun this message, so its side effects may have happened. Unlike `attempt`, it includes deployments. */
+  readonly repeat: boolean;
+  /** Aborted when the message is cancelled, deleted or erased, or when the job must stop. */
   readonly signal: AbortSignal;
   /**
    * Publishes the one reply, and acknowledges the message in the same write. `data` is text, bytes, a value for JSON, an async iterable of
@@ -97,7 +99,9 @@ export interface Message<Data = any> {
    */
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
   /** Returns the latest turns before this message: 20 by default, and at most 1,000. Rejects if all nodes are older than 0.8. */
-  history(options?: { limit?: number | undefined }): Promise<History<Data>>;
+  history(options?: { limit?: number | undefined; published?: boolean | undefined }): Promise<History<Data>>;
+  /** Returns what `job.publish` has published for this message, also in earlier jobs, oldest first. Rejects if all nodes are older than 0.9. */
+  published(): Promise<PastMessage[]>;
 }
 
 export type PastMessage<Data = any> = Pick<Message<Data>, 'name' | 'data' | 'extras' | 'serial' | 'clientId' | 'timestamp'>;
@@ -108,6 +112,8 @@ export interface Turn<Data = any> {
   readonly status: 'complete' | 'cancelled' | 'failed' | 'unanswered';
   /** The complete reply, or the partial text of a cancelled one. */
   readonly reply: PastMessage | undefined;
+  /** The messages of `job.publish` for the question. Empty without the option `published`. */
+  readonly published: PastMessage[];
 }
 
 export interface History<Data = any> {
@@ -117,6 +123,8 @@ export interface History<Data = any> {
   readonly more: boolean;
   /** The cluster has dropped older messages. */
   readonly expired: boolean;
+  /** The messages of `job.publish` for the current message. Empty without the option `published`. */
+  readonly published: PastMessage[];
 }
 
 export interface Job {
@@ -130,6 +138,13 @@ export interface Job {
    * the published one names it in extras.headers.question, and follows the text that has been streamed so far.
    */
   publish(name: string, data?: unknown): Promise<void>;
+  /**
+   * Yields 1 immediately, and the next number after each interval, until the job must stop. A slow round delays the next one, and a final run
+   * has only one.
+   */
+  every(ms: number): AsyncIterableIterator<number>;
+  /** Resolves with true after a time, or with false as soon as the job must stop. */
+  sleep(ms: number): Promise<boolean>;
   readonly channel: string;
   /** A passive token for this channel, which is valid until the job has ended. */
   readonly token: string;
@@ -144,7 +159,7 @@ export interface Job {
   readonly clientOptions: ClientOptions;
   /** Aborted when the job must stop. */
   readonly signal: AbortSignal;
-  /** Resolves when the job must stop, or with 'ended' when its handler has ended. It never rejects. */
+  /** Resolves when the job must stop, or with 'ended' when its handler has ended. It never rejects. Racing it in a loop leaks memory; use `sleep`. */
   readonly stopped: Promise<StopReason>;
   /** Undefined until the job must stop. */
   readonly reason: StopReason | undefined;
@@ -173,10 +188,31 @@ export interface FakeJob extends Job {
   readonly sent: readonly SentMessage[];
   /** Vacates the channel. That also happens when the loop has handled all messages. */
   stop(): void;
+  /** The handler has called `finish()`. */
+  readonly finished: boolean;
+  /** Runs a handler as a worker does, and rejects if the job fails, as it does after an early return. The job can then no longer publish. */
+  run(handler: (job: Job) => unknown): Promise<void>;
 }
 
 /** Returns a job for the unit tests of a handler. It needs no cluster. */
-export function fakeJob(options?: { channel?: string; messages?: readonly { name: string; data?: unknown; clientId?: string }[] }): FakeJob;
+export function fakeJob(options?: {
+  channel?: string;
+  messages?: readonly { name: string; data?: unknown; clientId?: string }[];
+  /** Makes the first message a repeat, for which an earlier job has published these. */
+  alreadyPublished?: readonly { name: string; data?: unknown }[];
+  /** How many rounds `every` yields, without waiting, before the channel is vacated. Default: 1. */
+  rounds?: number;
+  /** The app's limit of that name, in bytes. Default: 65,536. */
+  messageSize?: number;
+}): FakeJob;
+
+/**
+ * Returns a signed webhook request for the tests of a receiver. Events get an id, seq, app and time_ms unless they have them. By default each
+ * request names a new rule, so that a receiver never skips its events because of another test.
+ */
+export function fakeDelivery(
+  events: readonly (Partial<WebhookEvent> & { type: string })[], options: { secret: string; app?: string; rule?: string },
+): { body: string; headers: Record<string, string> };
 
 export interface Change {
   type: 'occupied' | 'vacated';
