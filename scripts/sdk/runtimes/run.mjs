@@ -111,16 +111,26 @@ test('a request that workerd has ended does not block its retry', async (t) => {
     export default { fetch: (request, env) => new Promise(async (resolve) => {
       const respond = (status) => resolve(new Response(null, { status }))
       receive(await request.text(), request.headers, { secrets: env.WEBHOOK_SECRET, reconcileKey: env.INNKEEPER_KEY }, async (event) => {
+        await scheduler.wait(300) // as a database query would
         if (!request.url.endsWith('/abandon')) return console.log(event.type, event.channel)
+        console.log('abandoning', event.type)
+        await scheduler.wait(1000)
         respond(504)
         await scheduler.wait(3_600_000)
-      }).then(() => respond(204), () => respond(401))
+      }).then(() => respond(204), (error) => {
+        console.error(error)
+        respond(401)
+      })
     }) }`));
   await visit(receiver);
-  for (const event of [ghost(receiver.timeline), gap(receiver.timeline)]) {
-    assert.equal(await receiver.post(event, 'abandon'), 504);
+  for (const [type, event] of [['occupied', ghost(receiver.timeline)], ['vacated', gap(receiver.timeline)]]) {
+    const original = receiver.post(event, 'abandon');
+    await receiver.printedOnce(`abandoning ${type}`);
+    await receiver.post(event); // it may share the failure of the original
+    assert.equal(await original, 504);
     assert.equal(await receiver.post(event), 204);
   }
+  await receiver.printedOnce('occupied ghost');
   await receiver.printedOnce('vacated ghost');
 });
 

@@ -3,7 +3,6 @@ import http from 'node:http';
 import https from 'node:https';
 import { clearTimeout, setTimeout } from 'node:timers'; // the global timers of other runtimes may lack refresh()
 import { Resolver } from './resolver.js';
-import { isWorkerd } from './workerd.js';
 
 /** @import { ConnectionOptions } from '../index.js' */
 
@@ -14,6 +13,8 @@ export const MAX_SILENCE = 3000;
 /** How long an unused connection stays open. */
 const MAX_IDLE = 4000;
 export const RETRY_PAUSE = 200;
+/** Cloudflare Workers resolve names themselves, and refuse the option lookup. */
+const isWorkerd = 'WebSocketPair' in globalThis;
 
 /** @typedef {{ message: string, code: number, statusCode: number }} Failure */
 

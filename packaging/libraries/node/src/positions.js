@@ -1,6 +1,5 @@
 // What a receiver remembers about each channel. The Python library uses the same keys and positions.
 import { createHash } from 'node:crypto';
-import { isWorkerd, withLease } from './workerd.js';
 
 /** @import { Positions, WebhookEvent } from '../index.js' */
 
@@ -128,7 +127,6 @@ const queues = new Map();
  * @param {() => Promise<unknown>} task
  */
 export async function enqueue(key, task) {
-  if (isWorkerd) return withLease(key, task);
   const turn = (queues.get(key) ?? Promise.resolve()).then(task, task);
   queues.set(key, turn);
   try {

@@ -2,7 +2,6 @@
 // last event the cluster has lost, so an ordinary restart changes nothing.
 import { Client, InnkeeperError, isPermanent } from './client.js';
 import { digest, enqueue, format, isState, parse, placeOf, withLatest } from './positions.js';
-import { isWorkerd, withLease } from './workerd.js';
 
 /** @import { ConnectionOptions, Positions, WebhookEvent } from '../index.js' */
 /** @import { Occupancy, Position } from './positions.js' */
@@ -41,11 +40,9 @@ class OlderNodeError extends Error {
   }
 }
 
-/** @typedef {{ result: Promise<boolean>, settled: boolean, repeatAt: number }} RunState */
-
 /**
  * The runs of each store that are in progress or have succeeded. A run can outlast the webhook's timeout, so retries wait for it.
- * @type {WeakMap<object, Map<string, RunState>>}
+ * @type {WeakMap<object, Map<string, { result: Promise<boolean>, repeatAt: number }>>}
  */
 const runs = new WeakMap();
 
@@ -61,7 +58,9 @@ export async function reconcile(receiver, event) {
   const cause = isState(event) ? timeline : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
   const known = runs.get(receiver.positions) ?? new Map();
   runs.set(receiver.positions, known);
-  const start = () => {
+  // Cloudflare Workers drop the timers and callbacks of a request that has ended, so each caller checks for an expired or failed run.
+  let run = known.get(name);
+  if (!run || performance.now() >= run.repeatAt) {
     if (known.size >= MAX_RUNS) known.clear();
     const result = new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
       const refused = error instanceof RefusedKeyError;
@@ -77,21 +76,17 @@ export async function reconcile(receiver, event) {
         // timeline may be that of a restore.
         return error instanceof OlderNodeError ? error.cluster.startsWith(timeline) : true;
       }
-      known.delete(name);
       throw error;
     });
-    /** @type {RunState} */
-    const run = { result: result.finally(() => (run.settled = true)), settled: false, repeatAt: Infinity };
+    run = { result, repeatAt: Infinity };
     known.set(name, run);
-    return run.result;
-  };
-  const join = () => {
-    const run = known.get(name);
-    const abandoned = isWorkerd && !run?.settled; // its request has lost the lease
-    const current = run && !abandoned && performance.now() < run.repeatAt;
-    return current ? run.result : start();
-  };
-  return isWorkerd ? withLease(name, join) : join();
+  }
+  try {
+    return await run.result;
+  } catch (error) {
+    if (known.get(name) === run) known.delete(name);
+    throw error;
+  }
 }
 
 /** The history of the event log, as of a listing. */
