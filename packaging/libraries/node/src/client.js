@@ -1,6 +1,7 @@
 // HTTP requests to the nodes of a cluster.
 import http from 'node:http';
 import https from 'node:https';
+import { clearTimeout, setTimeout } from 'node:timers'; // the global timers of other runtimes may lack refresh()
 import { Resolver } from './resolver.js';
 
 /** @import { ConnectionOptions } from '../index.js' */
@@ -12,6 +13,8 @@ export const MAX_SILENCE = 3000;
 /** How long an unused connection stays open. */
 const MAX_IDLE = 4000;
 export const RETRY_PAUSE = 200;
+/** Cloudflare Workers resolve names themselves, and refuse the option lookup. */
+const isWorkerd = 'WebSocketPair' in globalThis;
 
 /** @typedef {{ message: string, code: number, statusCode: number }} Failure */
 
@@ -173,7 +176,7 @@ export class Client {
       const secure = base.startsWith('https:');
       const request = (secure ? https : http).request(base + path, {
         method, headers: { authorization: this.#authorization, 'content-type': 'application/json', 'user-agent': 'node' },
-        agent: secure ? this.#agents.https : this.#agents.http, lookup: this.#resolver.lookup,
+        agent: secure ? this.#agents.https : this.#agents.http, lookup: isWorkerd ? undefined : this.#resolver.lookup,
       });
       const finish = (/** @type {Error | undefined} */ error) => {
         clearTimeout(silence);

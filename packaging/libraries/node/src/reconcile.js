@@ -42,7 +42,7 @@ class OlderNodeError extends Error {
 
 /**
  * The runs of each store that are in progress or have succeeded. A run can outlast the webhook's timeout, so retries wait for it.
- * @type {WeakMap<object, Map<string, Promise<boolean>>>}
+ * @type {WeakMap<object, Map<string, { result: Promise<boolean>, repeatAt: number }>>}
  */
 const runs = new WeakMap();
 
@@ -58,9 +58,11 @@ export async function reconcile(receiver, event) {
   const cause = isState(event) ? timeline : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
   const known = runs.get(receiver.positions) ?? new Map();
   runs.set(receiver.positions, known);
-  if (!known.has(name)) {
+  // Cloudflare Workers drop the timers and callbacks of a request that has ended, so each caller checks for an expired or failed run.
+  let run = known.get(name);
+  if (!run || performance.now() >= run.repeatAt) {
     if (known.size >= MAX_RUNS) known.clear();
-    known.set(name, new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
+    const result = new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
       const refused = error instanceof RefusedKeyError;
       if (refused && !isState(event)) { // the next event must find that a comparison is owed
         for (const other of known.keys()) {
@@ -69,16 +71,22 @@ export async function reconcile(receiver, event) {
         return false;
       }
       if (refused || (error instanceof OlderNodeError && isState(event))) {
-        setTimeout(() => known.delete(name), POSTPONEMENT).unref?.();
+        run.repeatAt = performance.now() + POSTPONEMENT;
         // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced. After a refusal, the
         // timeline may be that of a restore.
         return error instanceof OlderNodeError ? error.cluster.startsWith(timeline) : true;
       }
-      known.delete(name);
       throw error;
-    }));
+    });
+    run = { result, repeatAt: Infinity };
+    known.set(name, run);
   }
-  return known.get(name) ?? false;
+  try {
+    return await run.result;
+  } catch (error) {
+    if (known.get(name) === run) known.delete(name);
+    throw error;
+  }
 }
 
 /** The history of the event log, as of a listing. */
