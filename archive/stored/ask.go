@@ -26,6 +26,7 @@ const (
 	askErased              // which deletions are not yet erased from your files? (level 3)
 	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part (level 3)
 	askWatched             // for which publishes do you expect a retry? Then the first and the last hash (level 6)
+	askSelected            // how many messages of your partitions does a deletion select? Then a channel.Forgotten as JSON (level 9)
 )
 
 // errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
@@ -71,6 +72,8 @@ func (ps *peerServer) Answer(ctx context.Context, asker string, request []byte) 
 		return remote.Serve(s, request[1:])
 	case request[0] == askErased && len(request) == 1:
 		return ps.eraser.erasureStatus().encode(), nil
+	case request[0] == askSelected:
+		return ps.answerSelected(ctx, request[1:])
 	case request[0] == askWatched && len(request) == watchedRequestBytes:
 		return ps.dedup.describeWatched(request)
 	case request[0] == askFenced && s != nil && len(request) > 8:

@@ -40,10 +40,15 @@ type deletionLog struct {
 	eraser *eraser
 }
 
+// Selection returns what Delete would select now.
+func (dl *deletionLog) Selection(app, name, clientID string) channel.Forgotten {
+	return channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: dl.Clock.Now().UnixMilli(), Incarnation: dl.Incarnation(app)}
+}
+
 // Delete has all nodes delete messages, and waits for those that can be reached: their memory has none of them then, and their disks follow.
 // An empty channel or client is any.
 func (dl *deletionLog) Delete(ctx context.Context, app, name, clientID string) error {
-	f := channel.Forgotten{App: app, Name: name, ClientID: clientID, UntilMs: dl.Clock.Now().UnixMilli(), Incarnation: dl.Incarnation(app)}
+	f := dl.Selection(app, name, clientID)
 	value, err := json.Marshal(f)
 	if err != nil {
 		return err

@@ -48,6 +48,8 @@ type Cluster interface {
 	Nodes() []string
 	// VerifiesMessages reports whether a node is known to run a version that reports its verification state (level 3).
 	VerifiesMessages(node string) bool
+	// CountsSelected reports whether a node is known to count the messages that a deletion selects (level 9).
+	CountsSelected(node string) bool
 	IsLive(node string) bool
 	// IsLeaving reports whether a live node has begun to stop.
 	IsLeaving(node string) bool
@@ -79,6 +81,8 @@ type Config struct {
 	Patience func() time.Duration
 	// Quoted reports whether this node may still hold quotations of what a version of TableDeletions has deleted. It may be nil.
 	Quoted func(version uint64) bool
+	// CountInMemory returns how many messages Forget would delete in the channels that this node owns, by name. The map is not nil.
+	CountInMemory func(channel.Forgotten) map[string]int
 	// Forget deletes messages in this node's memory, which keeps them for Retention.
 	Forget    func(channel.Forgotten)
 	Retention time.Duration

@@ -73,6 +73,8 @@ func (peers) IsLeaving(string) bool          { return false }
 func (peers) IsMember(string) bool           { return true }
 func (peers) KeepsMessages(node string) bool { return node != "old" }
 
+func (peers) CountsSelected(string) bool { return true }
+
 func (peers) VerifiesMessages(node string) bool { return node != "level2" }
 
 func (p peers) Nodes() []string {
@@ -119,7 +121,8 @@ func (w *world) config(node string) Config {
 			defer w.mu.Unlock()
 			return slices.Clone(w.inSync)
 		},
-		Forget: func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
+		CountInMemory: func(channel.Forgotten) map[string]int { return map[string]int{} },
+		Forget:        func(channel.Forgotten) {}, Fail: func(err error) { w.Error(err) },
 		free: func(*archive.Store) (free, total uint64, err error) {
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -48,9 +48,7 @@ func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
 	case late || f.ClientID == "":
 		return d.Light()
 	}
-	mine := func(m *frame.Message) bool {
-		return m.ClientID == f.ClientID || m.Edit != nil && m.Edit.By == f.ClientID
-	}
+	mine := f.selectsAuthor
 	member := func(m frame.Member) bool { return m.ClientID == f.ClientID }
 	if !slices.ContainsFunc(d.Messages, func(m frame.Message) bool { return mine(&m) }) && !slices.ContainsFunc(d.Presence, member) {
 		return d
@@ -75,6 +73,11 @@ func (f *Forgotten) from(d *frame.Delivery) *frame.Delivery {
 		return d.Light()
 	}
 	return &left
+}
+
+// selectsAuthor reports whether the selected client has written a message or an edit.
+func (f *Forgotten) selectsAuthor(m *frame.Message) bool {
+	return m.ClientID == f.ClientID || m.Edit != nil && m.Edit.By == f.ClientID
 }
 
 // selectsOrigin reports whether a question is erased. Its replies may quote it, so they are erased too, however late they are.

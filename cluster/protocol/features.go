@@ -93,6 +93,9 @@ var (
 
 	PusherPlusSigns = Feature{"Pusher keys and app IDs with a plus sign", Level9} // an older node rejects the section
 
+	PlanPeriods    = Feature{"statements with the usage of each plan", Level9}        // an older node serves them without their periods
+	DeletionCounts = Feature{"counting the messages that a deletion selects", Level9} // an older node refuses the request
+
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot
 
 	OpenRequests = Feature{"records of open requests to slow targets", Level9} // an older leader does not wait for them

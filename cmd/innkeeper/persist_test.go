@@ -78,14 +78,18 @@ func (s site) deletes(t *testing.T, first, second int) {
 	if code, _, errs := command("messages", "delete", "dmeo", "chat:0", "--admin", s.admin); code != terminal.ExitRefused || !strings.Contains(errs, "there are: demo") {
 		t.Errorf("delete from an unknown app: code %d, %s", code, errs)
 	}
-	if code, _, errs := command("messages", "delete", "demo", "chat:0", "--wait", "--admin", s.admin); code != terminal.ExitOK {
-		t.Fatalf("delete: code %d, %s", code, errs)
+	counted := fmt.Sprintf("(messages: %d, channels: 1)", first)
+	if code, out, errs := command("messages", "delete", "demo", "chat:0", "--wait", "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, counted) {
+		t.Fatalf("delete: code %d, %s%s", code, out, errs)
 	}
 	if left := export("chat:0"); left != "" {
 		t.Errorf("deleted messages are still there: %s", left)
 	}
 	if code, out, errs := command("messages", "deletions", "--admin", s.admin); code != terminal.ExitOK || !strings.HasSuffix(out, "demo  chat:0   *       erased\n") {
 		t.Errorf("deletions: code %d, %s%s", code, out, errs)
+	}
+	if code, out, errs := command("messages", "delete", "demo", "--client-id", "nobody", "--admin", s.admin); code != terminal.ExitOK || !strings.HasPrefix(out, "found no messages") {
+		t.Errorf("delete of an unknown client: code %d, %s%s", code, out, errs)
 	}
 	if code, out, errs := command("messages", "accept-loss", "--admin", s.admin); code != terminal.ExitOK || !strings.Contains(out, "no damaged messages") {
 		t.Errorf("accept-loss: code %d, %s%s", code, out, errs)

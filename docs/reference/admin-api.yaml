@@ -473,7 +473,7 @@ paths:
     post:
       operationId: deleteMessages
       summary: Permanently delete stored messages on all nodes
-      description: Specify channel, client_id or both.
+      description: Specify channel, client_id or both. The field found counts the selected messages and their channels. Those are lower bounds unless found.complete is true.
       parameters:
       - name: app
         in: query

@@ -126,11 +126,11 @@ func TestIndexNamesWhatExists(t *testing.T) {
 			Node: "n1", List: func(string) *StoredStats {
 				return &StoredStats{Sums: []StoredSum{{App: "demo", Namespace: "chat", Publishes: 3}}}
 			},
-			Delete: func(_ context.Context, app, channel, client string) error {
+			Delete: func(_ context.Context, app, channel, client string) (FoundMessages, error) {
 				if app+channel+client != "demochat:aada" {
-					return errors.New("something else was to be deleted")
+					return FoundMessages{}, errors.New("something else was to be deleted")
 				}
-				return nil
+				return FoundMessages{}, nil
 			},
 			Deletions:  func(context.Context) []Deletion { return nil },
 			AcceptLoss: func() (int, error) { return 0, errors.New("the repair is still running") },

@@ -20,13 +20,21 @@ type Stored struct {
 	// Largest are the channels that take most of this node's disk.
 	Largest func(most int) ([]StoredChannel, error)
 	// Delete deletes the messages of a channel, of a client or of a client on a channel, in memory and on the disks of all nodes. "" is any.
-	Delete func(ctx context.Context, app, channel, clientID string) error
+	Delete func(ctx context.Context, app, channel, clientID string) (FoundMessages, error)
 	// Deletions asks all members for the progress of the deletions.
 	Deletions func(ctx context.Context) []Deletion
 	// AcceptLoss gives up this node's damaged messages of which no copy is reachable.
 	AcceptLoss func() (partitions int, err error)
 	// Backup gets ready to write the messages of all nodes.
 	Backup func(ctx context.Context) (write func(io.Writer) error, err error)
+}
+
+// FoundMessages counts what a deletion has selected, without replicas. Edits and presence events count as messages.
+type FoundMessages struct {
+	Messages int `json:"messages"`
+	Channels int `json:"channels"`
+	// Complete is false if the numbers are lower bounds. That does not limit the deletion.
+	Complete bool `json:"complete"`
 }
 
 // StoredPage is the answer to GET /messages.
@@ -136,8 +144,8 @@ func (h *handler) deleteStored(w http.ResponseWriter, r *http.Request) {
 			app, cmp.Or(strings.Join(h.Apps(), ", "), "none"))
 		return
 	}
-	err := h.Stored.Delete(r.Context(), app, channel, client)
-	h.report(w, r, map[string]any{"deleted": map[string]string{"app": app, "channel": channel, "client_id": client}}, err)
+	found, err := h.Stored.Delete(r.Context(), app, channel, client)
+	h.report(w, r, map[string]any{"deleted": map[string]string{"app": app, "channel": channel, "client_id": client}, "found": found}, err)
 }
 
 // knows reports whether an app exists, or existed and left messages here. A node that is cut off may not know new ones, and refuses none.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/client"
+	"innkeeper/transport/admin"
 )
 
 type MessagesCmd struct {
@@ -108,15 +110,34 @@ func (c messagesDeleteCmd) Run(env terminal.Env) error {
 	if err := c.confirm(env, impactf("This permanently deletes %s in app %s.", what, terminal.Printable(c.App))); err != nil {
 		return err
 	}
-	got, err := post[map[string]any](env, c.OperatorFlags, query, "messages", "delete")
+	got, err := post[deletionResult](env, c.OperatorFlags, query, "messages", "delete")
 	if err != nil {
 		return err
 	}
 	if !c.Wait {
-		return c.tell(env, got, "deleted\n")
+		return c.tell(env, got, "%s\n", got.describe(""))
 	}
 	if err := c.awaitErasure(env); err != nil {
 		return err
 	}
-	return c.tell(env, got, "deleted, and erased from the files of all nodes\n")
+	return c.tell(env, got, "%s\n", got.describe(", and erased from the files of all nodes"))
+}
+
+// deletionResult is the answer to POST /messages/delete.
+type deletionResult struct {
+	Deleted map[string]string    `json:"deleted"`
+	Found   *admin.FoundMessages `json:"found,omitempty"` // nodes before 0.9 omit it
+}
+
+func (r deletionResult) describe(erased string) string {
+	switch f := r.Found; {
+	case f == nil:
+		return "deleted" + erased + "; this node is too old to count the messages"
+	case !f.Complete:
+		return fmt.Sprintf("deleted%s (messages: at least %d; the count did not finish, but the deletion applies to all)", erased, f.Messages)
+	case f.Messages == 0:
+		return "found no messages to delete; if you expected some, check the spelling and case of the channel or client ID"
+	default:
+		return fmt.Sprintf("deleted%s (messages: %d, channels: %d)", erased, f.Messages, f.Channels)
+	}
 }

@@ -15,8 +15,14 @@ import (
 func (s *Storage) Admin() *admin.Stored {
 	return &admin.Stored{
 		Node: s.env.NodeID, List: s.statsOfApp, Largest: s.largest, Backup: s.backup,
-		Delete: s.Messages.Delete, Deletions: s.deletions, AcceptLoss: s.Messages.AcceptLoss,
+		Delete: s.deleteMessages, Deletions: s.deletions, AcceptLoss: s.Messages.AcceptLoss,
 	}
+}
+
+func (s *Storage) deleteMessages(ctx context.Context, app, name, clientID string) (admin.FoundMessages, error) {
+	found := s.Messages.CountSelected(ctx, s.Messages.Selection(app, name, clientID))
+	err := s.Messages.Delete(ctx, app, name, clientID)
+	return admin.FoundMessages(found), err
 }
 
 func (s *Storage) statsOfApp(id string) *admin.StoredStats {

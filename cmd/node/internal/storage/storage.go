@@ -69,7 +69,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		EraseDelay: func() time.Duration { return env.Live.Load().Channels.EraseDelay },
 		AppBytes:   func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
 		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
-		Forget:     s.forget, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
+		Forget:     s.forget, CountInMemory: s.countInMemory, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
 		IndexAppends: func() bool { return view.Log.Active(protocol.AppendIndex) },
 		StoreCounts:  func() bool { return view.Log.Active(protocol.MessageCounts) },
@@ -121,6 +121,8 @@ func (s *Storage) WatchDisk(ctx context.Context) {
 		s.env.Fail(errors.New("the disk does not complete writes"))
 	}
 }
+
+func (s *Storage) countInMemory(f channel.Forgotten) map[string]int { return s.host.CountSelected(f) }
 
 func (s *Storage) forget(f channel.Forgotten) { s.host.Forget(f) }
 
@@ -191,6 +193,10 @@ func (h holders) Nodes() (nodes []string) {
 
 func (h holders) VerifiesMessages(node string) bool {
 	return protocol.VerifiedMessages.SupportedBy(h.Cluster.PeerLevel(node))
+}
+
+func (h holders) CountsSelected(node string) bool {
+	return protocol.DeletionCounts.SupportedBy(h.Cluster.PeerLevel(node))
 }
 func (h holders) IsLive(node string) bool        { return slices.Contains(h.Others(), node) }
 func (h holders) KeepsMessages(node string) bool { return !h.TooOld(node, protocol.KindStored) }
