@@ -20,6 +20,7 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/internal/jsonscan"
+	"innkeeper/transport/internal/queryparams"
 )
 
 // Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
@@ -130,6 +131,8 @@ const openAPIPath = "/openapi.json"
 type route struct {
 	Route
 	id string
+	// parameters has the query parameters of an operation with x-warns-of-parameters, and is otherwise nil.
+	parameters []string
 }
 
 // auditTraits are the values of an operation's x-audit.
@@ -138,7 +141,8 @@ var auditTraits = map[string]Traits{"": 0, "routine": Routine, "never": Unaudite
 // routes reads the operations off the document.
 func routes(document []byte) ([]route, error) {
 	var doc struct {
-		Paths map[string]map[string]json.RawMessage
+		Paths      map[string]map[string]json.RawMessage
+		Components struct{ Parameters map[string]parameter }
 	}
 	if err := json.Unmarshal(document, &doc); err != nil {
 		return nil, fmt.Errorf("control: openapi.json: %w", err)
@@ -154,6 +158,8 @@ func routes(document []byte) ([]route, error) {
 				Role        string `json:"x-role"`
 				Audit       string `json:"x-audit"`
 				Index       string `json:"x-index"`
+				Warns       bool   `json:"x-warns-of-parameters"`
+				Parameters  []parameter
 			}
 			err := json.Unmarshal(doc.Paths[path][method], &op)
 			role, roleErr := ParseRole(cmp.Or(op.Role, Admin.String()))
@@ -164,7 +170,11 @@ func routes(document []byte) ([]route, error) {
 			if err = cmp.Or(err, roleErr); err != nil {
 				return nil, fmt.Errorf("control: openapi.json: %s %s: %w", method, path, err)
 			}
-			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index}, op.OperationID})
+			var parameters []string
+			if op.Warns {
+				parameters = queryNames(op.Parameters, doc.Components.Parameters)
+			}
+			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index}, op.OperationID, parameters})
 		}
 	}
 	return list, nil
@@ -222,6 +232,10 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 				return
 			}
 		}
+		var warnings []string
+		if route.parameters != nil {
+			warnings = queryparams.Warn(w.Header(), r.URL.Query(), route.parameters)
+		}
 		var answer any
 		var err error
 		if request.body, err = readBody(r, route.bodyMax()); err == nil {
@@ -232,6 +246,7 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 		}
 		if err == nil {
 			paging.Link(w.Header(), r.URL.Query(), request.next)
+			SetWarnings(answer, warnings)
 		}
 		h.answer(w, answer, err)
 	}

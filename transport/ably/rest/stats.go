@@ -6,6 +6,13 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/queryparams"
+)
+
+var (
+	statsParameters = []string{"unit", "start", "end", "limit", "direction"}
+	// implicitParameters are added by SDKs and by the links between pages.
+	implicitParameters = []string{"by", "begin", "v", "format", "envelope", "key", "access_token", "accessToken", "clientId", "request_id", "rnd", "agent"}
 )
 
 // statsAPI authorizes requests for usage statistics.
@@ -23,6 +30,7 @@ func (c statsAPI) stats() *errcode.Error {
 	if late := c.cfg.Standing().Current(); late != nil {
 		return late
 	}
+	queryparams.Warn(c.w.Header(), c.query, statsParameters, implicitParameters...)
 	link := func(rel string, q url.Values) { c.link(rel, "stats", q) }
 	page, failure := c.cfg.Stats(id.App, c.query, c.version, c.cfg.Keys.Clock.Now().UnixMilli(), link)
 	if failure != nil {

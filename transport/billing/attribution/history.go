@@ -41,6 +41,8 @@ type Entry struct {
 	Ended bool `json:"ended,omitempty"`
 	// Shared marks a move to another account from which the meter records shares.
 	Shared bool `json:"shared,omitempty"`
+	// Reading is the account's usage when its plan changed. It is nil in other entries, and below feature level 9.
+	Reading *meter.Reading `json:"reading,omitempty"`
 }
 
 // Source is the current state of the cluster.
@@ -69,6 +71,7 @@ func (h History) Last() Entry {
 // shares reports whether the meter records shares.
 func (h History) Next(now Entry, known, shares bool) (next Entry, needed bool) {
 	last := h.Last()
+	last.Reading = nil
 	switch {
 	case known && now.Ended && now.Incarnation > last.Incarnation: // its whole life was missed
 		return now, true
@@ -132,6 +135,19 @@ func (l Life) Before(ms int64) Entry {
 		return Entry{}
 	}
 	return l[0].Entry
+}
+
+// PlanChanges yields each entry that changes the plan within a period, after the previous plan.
+func (l Life) PlanChanges(p meter.Period) iter.Seq2[string, Entry] {
+	return func(yield func(string, Entry) bool) {
+		for i, s := range l {
+			changes := i > 0 && s.Plan != l[i-1].Plan
+			within := s.AtMs >= p.FromMs && s.AtMs < p.ToMs
+			if changes && within && !yield(l[i-1].Plan, s.Entry) {
+				return
+			}
+		}
+	}
 }
 
 // Overlaps reports whether the subject existed at some time in a period.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/billing/meter"
 )
 
 const (
@@ -68,6 +69,8 @@ type Pass struct {
 	Backdate bool
 	// Redate repeats the last entry of a history that a wrong clock has dated after AtMs, which lowers its times.
 	Redate bool
+	// Read returns the Reading for a change of an account's plan, or nil. The function may be nil.
+	Read func(account meter.Account, atMs int64) *meter.Reading
 }
 
 type write struct {
@@ -144,6 +147,11 @@ func (w *Writer) plan(dirty map[Subject]bool, kind Kind, p Pass) (writes []write
 		}
 		if next.AtMs = p.AtMs; p.Backdate && len(r.history) == 0 {
 			next.AtMs = min(now.AtMs, p.AtMs)
+		}
+		last := r.history.Last()
+		changesPlan := kind == Account && next.Incarnation == last.Incarnation && next.Plan != last.Plan
+		if changesPlan && p.Read != nil {
+			next.Reading = p.Read(meter.Account{ID: s.ID, Incarnation: next.Incarnation}, next.AtMs)
 		}
 		writes = append(writes, write{s, r.rows, next})
 	}

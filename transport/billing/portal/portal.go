@@ -17,6 +17,7 @@ import (
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/control"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/queryparams"
 	"innkeeper/transport/limits/exchange"
 	"innkeeper/transport/web/handshake"
 )
@@ -26,6 +27,13 @@ const Prefix = "/account/"
 
 // The requests that one account may make to one node. Loading the page takes four, and one more for each region.
 const requestsPerSecond, requestBurst = 5, 50
+
+// parameters has the query parameters of the operations that warn of others.
+var parameters = map[string][]string{
+	"usage":      {"month", "start", "end", "timezone", "format", "progress"},
+	"stats":      {"unit", "by", "start", "end", "limit", "direction", "region"},
+	"statements": {"month", "format", "rows", "revisions", "id", "limit", "after"},
+}
 
 // Op answers a request about one account.
 type Op func(*control.Request, meter.Account) (any, error)
@@ -66,7 +74,8 @@ func New(c Config) http.Handler {
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	op := h.Ops[strings.TrimPrefix(r.URL.Path, Prefix)]
+	name := strings.TrimPrefix(r.URL.Path, Prefix)
+	op := h.Ops[name]
 	if op == nil {
 		exchange.Exempt(r.Context())
 		h.Page.ServeHTTP(w, r)
@@ -87,6 +96,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, refused := errors.AsType[*control.Error](err); err != nil && !refused { // its text is about the cluster
 		h.Logger.Warn("cannot read the usage of an account", "account", account.ID, "err", err)
 		err = &control.Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: "the usage cannot be read at the moment; retry later"}
+	}
+	if known := parameters[name]; known != nil && err == nil {
+		w.Header().Add("Access-Control-Expose-Headers", queryparams.Header)
+		warnings := queryparams.Warn(w.Header(), r.URL.Query(), known)
+		control.SetWarnings(answer, warnings)
 	}
 	control.Answer(w, answer, err)
 }

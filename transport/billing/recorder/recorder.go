@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/actor/std/sleep"
@@ -120,10 +121,12 @@ type Recorder struct {
 	c               Config
 	due             wakeup.Signal // capacity 1: there may be something to write
 	attributionsDue wakeup.Signal // capacity 1
-	local           localApps
-	announcer       announcer
-	reports         reportPool
-	marker          crashMarker
+	// sampleDone is closed when the reports of the current second have been sampled.
+	sampleDone atomic.Pointer[chan struct{}]
+	local      localApps
+	announcer  announcer
+	reports    reportPool
+	marker     crashMarker
 
 	mu             sync.Mutex
 	n              uint64 // of the last report
@@ -215,6 +218,8 @@ func (r *Recorder) Run(ctx context.Context) {
 			return
 		}
 		bounded, at := r.c.Clock.Bounded(), r.c.Clock.Earliest()
+		done := make(chan struct{})
+		r.sampleDone.Store(&done)
 		r.attributionsDue.Raise() // before the sample, which follows what is committed
 		if bounded && r.c.founding() {
 			r.due.Raise()
@@ -222,11 +227,13 @@ func (r *Recorder) Run(ctx context.Context) {
 		r.report()
 		timer.Reset(hearing)
 		if !sleep.Until(ctx, timer.C) {
+			close(done)
 			return
 		}
 		if bounded { // a leader neither takes over nor samples before that
 			r.sample(at.Truncate(time.Second).UnixMilli())
 		}
+		close(done)
 		timer.Reset(untilSecond(r.c.Clock.Earliest()))
 	}
 }

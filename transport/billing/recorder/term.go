@@ -187,7 +187,21 @@ func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
 	return r.c.Attributions.Record(t.ctx, attribution.Pass{
 		AtMs: max(r.c.Clock.Earliest().UnixMilli(), floorMs), Shares: shares, Backdate: t.hadUsage && t.watermark.FinalMs == 0,
 		Redate: len(t.watermark.Corrections) > 0 && clock.reachedMs == 0,
+		Read:   func(account meter.Account, atMs int64) *meter.Reading { return r.readAccount(t, account, atMs) },
 	})
+}
+
+// readAccount implements attribution.Pass.Read. It waits for a sample in progress, which has the last usage under the previous plan.
+func (r *Recorder) readAccount(t *term, account meter.Account, atMs int64) *meter.Reading {
+	if !r.c.Features.Active(protocol.PlanPeriods) {
+		return nil
+	}
+	if done := r.sampleDone.Load(); done != nil {
+		<-*done
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return t.meter.Read(account.Series(), atMs)
 }
 
 // advanceWatermark makes the minutes final whose figures and attributions are all committed.

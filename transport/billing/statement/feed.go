@@ -23,6 +23,7 @@ const (
 
 // Feed is a page of the statements that were issued or revised after a position.
 type Feed struct {
+	control.Warned
 	Statements []Statement `json:"statements"`
 	// Cursor continues after this page.
 	Cursor string `json:"cursor"`
@@ -101,7 +102,7 @@ func (s *Service) Feed(r *control.Request) (any, error) {
 		return nil, err
 	}
 	reader.page.Cursor = reader.after.encode()
-	return reader.page, nil
+	return &reader.page, nil
 }
 
 // feedReader fills one page.

@@ -305,7 +305,12 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 			next := revisions[b.account]
 			r, own := ref{b.account, b.ToMs, next.number}, report.Only(rows[b.account])
 			if r.revision > 0 && len(own.Rows) > 0 && own.Rows[0].App == "" {
-				writes.Go(func() { errs[i] = p.store.write(ctx, r, p.compose(r, b.billed(p.Features), own, late, next.reissued)) })
+				s := p.compose(r, b.billed(p.Features), own, late, next.reissued)
+				p.addPeriods(ctx, &s.Statement, period)
+				errs[i] = ctx.Err() // an interrupted split must not be stored
+				if errs[i] == nil {
+					writes.Go(func() { errs[i] = p.store.write(ctx, r, s) })
+				}
 			}
 		}
 		writes.Wait()

@@ -245,6 +245,7 @@ func (p presenter) statement(h head, found *stored, q query) Statement {
 	p.usage.AddDropped(&found.Report, h.account, p.dropped)
 	life := lifeOf(p.usage.Book, h.account)
 	found.Key, found.SignedUp, found.Deleted = h.cycleKey(), timeOf(signUpOf(life)), timeOf(deletionBefore(life, h.endMs))
+	found.noteMissingPeriods()
 	return found.Statement
 }
 

@@ -4,6 +4,7 @@
 //   - statement.go: the format.
 //   - issuer.go: the leader stores the statements that are due.
 //   - revision.go, attempts.go: which statements have to be replaced.
+//   - periods.go: the split by plan.
 //   - delay.go: what the status reports if that stalls.
 //   - store.go: statements as documents of the meter.
 //   - life.go: the sign-up and the deletion of an account, and its first cycle.
@@ -20,6 +21,7 @@ import (
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/usage"
+	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
 )
 
@@ -45,6 +47,10 @@ type Statement struct {
 	Superseded bool `json:"superseded,omitempty"`
 	// Limits applied at the end of the cycle. They are nil if that is unknown.
 	Limits *limits.Set `json:"limits,omitempty"`
+	// Periods divides the account's row by plan, oldest first. Statements from below feature level 9 have none.
+	Periods []usage.PlanPeriod `json:"periods,omitempty"`
+	// PeriodsUnavailable says why there are no Periods although the plan has changed.
+	PeriodsUnavailable string `json:"periodsUnavailable,omitempty"`
 	// Report has the row of the account, followed by its share of each app.
 	usage.Report
 }
@@ -83,6 +89,7 @@ func (s *stored) supersededBy(corrections []coverage.Gap) bool {
 
 // List is a page of statements.
 type List struct {
+	control.Warned
 	Statements []Statement `json:"statements"`
 	// Next is the value of after for the next page, or "".
 	Next string `json:"next,omitempty"`

@@ -46,11 +46,16 @@ func (s *Service) newBuilder(period meter.Period, selection Selection) *builder 
 	return b
 }
 
+// setPlanner must precede any read of the archive.
+func (b *builder) setPlanner() {
+	covered := b.coverage()
+	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
+}
+
 // Report returns the usage in a period.
 func (s *Service) Report(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
 	b := s.newBuilder(period, selection)
-	covered := s.coverage()
-	b.planner = meter.Planner{Losses: covered.Losses(), Expiry: covered, Watermark: b.watermark, NowMs: b.nowMs}
+	b.setPlanner()
 	records := s.Records()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
 	report.Final = period.ToMs <= min(b.watermark.FinalMs, b.nowMs)
@@ -67,11 +72,15 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 		return nil, err
 	}
 	stored, complete := s.Stored(ctx, apps)
-	rows, err := b.rows(ctx, accounts, apps, stored)
+	var retained map[string]int64
+	if b.Retained != nil {
+		retained = b.Retained()
+	}
+	rows, err := b.rows(ctx, accounts, apps, stored, retained)
 	if err != nil {
 		return nil, err
 	}
-	covered = s.coverage()
+	covered := s.coverage()
 	if len(covered.Losses()) != len(b.planner.Losses) { // blocks were given up while they were read
 		return s.Report(ctx, period, selection)
 	}

@@ -5,6 +5,7 @@
 //   - service.go: the operation of the control API.
 //   - build.go, rows.go: which rows a report has, and their labels and figures.
 //   - loss.go, dropped.go: which accounts a lost file or a late node affects.
+//   - plans.go: the usage of an account under each of its plans.
 //   - statistics.go: usage by interval.
 //   - explain.go: the parts of a peak, and how to lower it.
 package usage
@@ -14,10 +15,12 @@ import (
 	"time"
 
 	"innkeeper/transport/billing/meter"
+	"innkeeper/transport/control"
 )
 
 // Report is the answer to GET /v1/usage.
 type Report struct {
+	control.Warned
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"` // excluded
 	// InProgress reports that the figures can still change.

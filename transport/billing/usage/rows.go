@@ -15,11 +15,7 @@ type accountTotals struct {
 }
 
 // rows returns the rows of some accounts and apps. A row exists if its subject existed during the period, or has usage in it.
-func (b *builder) rows(ctx context.Context, accounts, apps []string, stored map[string]int64) ([]Row, error) {
-	var retained map[string]int64
-	if b.Retained != nil {
-		retained = b.Retained()
-	}
+func (b *builder) rows(ctx context.Context, accounts, apps []string, stored, retained map[string]int64) ([]Row, error) {
 	rows, totals := make([]Row, 0, len(accounts)+len(apps)), map[meter.Account]*accountTotals{}
 	totalsOf := func(account meter.Account) *accountTotals {
 		if totals[account] == nil {
@@ -118,8 +114,9 @@ func (b *builder) appendAppRows(rows []Row, app *appUsage) []Row {
 }
 
 // appendAccountRow takes the peaks from the account's own series. The other figures are the sums of its shares, so that they reconcile.
+// It leaves the result in b.sums.
 func (b *builder) appendAccountRow(rows []Row, account meter.Account, totals *accountTotals) []Row {
-	sum, life := *b.sums[account.Series()], b.history(attribution.Account, account.ID).Life(account.Incarnation)
+	sum, life := b.sums[account.Series()], b.history(attribution.Account, account.ID).Life(account.Incarnation)
 	b.noteLost(account, life, b.missingOf(account.Series()))
 	if shares := &totals.shares; b.exact {
 		sum.Counters, sum.Channels.Area, sum.Connections.Area = shares.Counters, shares.Channels.Area, shares.Connections.Area
@@ -131,7 +128,7 @@ func (b *builder) appendAccountRow(rows []Row, account meter.Account, totals *ac
 		Scope: "account", Account: account.ID, Incarnation: account.Incarnation, AccountIncarnation: account.Incarnation, Deleted: !life.Exists(),
 		StoredBytes: totals.stored, RetainedBytes: totals.retained, Regions: b.regionsOf(account.Series()),
 	})
-	row.fill(&sum)
+	row.fill(sum)
 	return append(rows, row)
 }
 
@@ -139,10 +136,8 @@ func (b *builder) appendAccountRow(rows []Row, account meter.Account, totals *ac
 func (b *builder) labeled(life attribution.Life, row Row) Row {
 	last := life.Before(b.period.ToMs)
 	row.Name, row.Plan = last.Name, last.Plan
-	for i, s := range life {
-		if i > 0 && s.Plan != life[i-1].Plan && s.AtMs >= b.period.FromMs && s.AtMs < b.period.ToMs {
-			row.PlanChanges = append(row.PlanChanges, PlanChange{time.UnixMilli(s.AtMs).UTC().Truncate(time.Second), life[i-1].Plan, s.Plan})
-		}
+	for previous, s := range life.PlanChanges(b.period) {
+		row.PlanChanges = append(row.PlanChanges, PlanChange{time.UnixMilli(s.AtMs).UTC().Truncate(time.Second), previous, s.Plan})
 	}
 	return row
 }

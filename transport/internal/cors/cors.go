@@ -19,7 +19,7 @@ var requestHeaders = strings.Join([]string{
 }, ", ")
 
 // responseHeaders are those that a page may read.
-const responseHeaders = "Link, Content-Length, Retry-After, X-Ably-Errorcode, X-Ably-Errormessage, X-Ably-ServerId, X-Innkeeper-Cluster, X-Innkeeper-Timeline, Server"
+const responseHeaders = "Link, Content-Length, Retry-After, X-Ably-Errorcode, X-Ably-Errormessage, X-Ably-ServerId, X-Innkeeper-Cluster, X-Innkeeper-Timeline, X-Innkeeper-Warning, Server"
 
 // Serve sets the headers with which a page may read the response. It answers OPTIONS, which browsers send as a preflight,
 // and then returns true: there is nothing left to serve.

@@ -40,6 +40,12 @@ func (c UsageCmd) writeStatements(env terminal.Env, body []byte, list *statement
 	var gaps []usage.Gap
 	for _, s := range list.Statements {
 		gaps = append(gaps, s.Gaps...)
+		switch {
+		case s.PeriodsUnavailable != "":
+			fmt.Fprintf(env.Stderr, "warning: statement %s has several plans but is not split, because %s\n", terminal.Printable(s.Key), terminal.Printable(s.PeriodsUnavailable))
+		case len(s.Periods) > 1 && (c.CSV || c.XLSX):
+			fmt.Fprintf(env.Stderr, "warning: statement %s has several plans, and this format names only the last; use --json for the usage of each\n", terminal.Printable(s.Key))
+		}
 	}
 	warnOfGaps(env, gaps)
 	switch {
@@ -107,6 +113,13 @@ func drawStatements(env terminal.Env, list *statement.List) error {
 				fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%t\t%t\n", terminal.Printable(s.Account), s.Start.In(zone).Format(minutes), s.End.In(zone).Format(minutes), zone,
 					terminal.OrDash(terminal.Printable(row.Plan)), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Reissued, s.Complete)
 			}
+		}
+		if len(s.Periods) < 2 {
+			continue
+		}
+		for _, p := range s.Periods {
+			fmt.Fprintf(out, "  (period)\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t-\t-\t-\n", p.Start.In(zone).Format(minutes), p.End.In(zone).Format(minutes), zone,
+				terminal.OrDash(terminal.Printable(p.Plan)), p.Channels.Peak, p.Connections.Peak, p.Messages.Total, p.Bytes.Total)
 		}
 	}
 	return out.Flush()

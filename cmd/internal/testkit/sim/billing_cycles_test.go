@@ -24,6 +24,7 @@ type cycleCustomer struct {
 	day      int
 	signedUp time.Time
 	batches  []publishedBatch
+	plans    []planUse             // since the sign-up
 	invoiced []statement.Statement // as the feed has delivered them
 }
 
@@ -70,6 +71,7 @@ func (r *cyclesRun) signUp() {
 	r.call("POST", "/accounts/"+c.id+"/apps", fmt.Sprintf(`{"id":%q}`, c.id), nil)
 	var created struct{ Key string }
 	r.call("POST", "/apps/"+c.id+"/keys", "{}", &created)
+	c.plans = []planUse{{plan: "small"}}
 	c.key, r.customers = created.Key, append(r.customers, c)
 	r.note("%s signs up on %v with billing day %d in %v", c.id, c.signedUp.UTC(), c.day, zone)
 }
@@ -103,6 +105,14 @@ func (r *cyclesRun) publishAll() {
 		}
 	}
 	time.Sleep(usageSettled)
+}
+
+func (r *cyclesRun) changePlan(c *cycleCustomer) {
+	time.Sleep(recordingDelay) // for a sign-up
+	next := planUse{[]string{"small", "other"}[len(c.plans)%2], time.Now()}
+	r.call("PATCH", "/accounts/"+c.id, fmt.Sprintf(`{"plan":%q}`, next.plan), nil)
+	c.plans = append(c.plans, next)
+	time.Sleep(recordingDelay)
 }
 
 func (r *cyclesRun) restartAt(at time.Time) {
@@ -166,6 +176,8 @@ func (r *cyclesRun) checkInvoices(c *cycleCustomer) {
 		if !s.Start.Equal(next) || !s.End.Equal(end) || got != want || !s.Complete {
 			r.violate("%s has %d messages from %v to %v and the gaps %v, want %d from %v to %v", s.Key, got, s.Start, s.End, s.Gaps, want, next.UTC(), end.UTC())
 		}
+		r.checkPeriodsAddUp(&s)
+		r.checkPeriods(&s, c.plans, c.batches)
 		next, billed = s.End, billed+got
 	}
 	if want := c.published(c.signedUp, time.Now()); billed != want {
@@ -191,7 +203,9 @@ func runCycles(t *testing.T, seed uint64) {
 		}
 	}}, func(c *nodetest.Cluster) {
 		r.App = c.App()
-		r.call("POST", "/plans", fmt.Sprintf(`{"id":"small","monthlyMessages":{"hard":%d}}`, cycleQuota), nil)
+		for _, plan := range []string{"small", "other"} {
+			r.call("POST", "/plans", fmt.Sprintf(`{"id":%q,"monthlyMessages":{"hard":%d}}`, plan, cycleQuota), nil)
+		}
 		for step := range 15 {
 			if step%3 == 2 {
 				r.crossBoundary()
@@ -202,6 +216,7 @@ func runCycles(t *testing.T, seed uint64) {
 			if step%3 == 0 {
 				r.signUp()
 			}
+			r.changePlan(r.customers[step%len(r.customers)])
 			r.publishAll()
 			r.readFeed()
 		}

@@ -245,6 +245,7 @@ func (r *billingRun) januaryFromStatements() (report usage.Report) {
 		if !s.SignedUp.IsZero() && !s.Start.Equal(s.SignedUp.Truncate(time.Minute)) {
 			r.violate("statement %s begins at %v, but the sign-up was at %v", s.Key, s.Start, s.SignedUp)
 		}
+		r.checkPeriodsAddUp(&s)
 		report.Rows = append(report.Rows, s.Rows...)
 	}
 	return report

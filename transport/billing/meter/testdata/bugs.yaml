@@ -48,3 +48,10 @@
   run: TestAMoveRaisesNoPeak
   in: ./transport/billing/meter
   says: has a peak of
+- name: the reading at a change of the plan omits the running minute
+  file: split.go
+  old: 'row.Merge(&s.now[Minute])'
+  new: 'row.Merge(new(Row))'
+  run: TestBillingOfPlanChanges
+  want: G8
+  says: messages under the plan

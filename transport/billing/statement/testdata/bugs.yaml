@@ -20,3 +20,10 @@
   run: TestBillingOfCustomersWithTheirOwnCycles
   want: G8
   says: but the feed has delivered
+- name: a statement omits the period of its first plan
+  file: periods.go
+  old: 's.Periods = periods'
+  new: 's.Periods = periods[min(1, len(periods)-1):]'
+  run: TestBillingOfPlanChanges
+  want: G8
+  says: do not add up

@@ -1,0 +1,47 @@
+package wholenode
+
+import (
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+)
+
+func TestUsageRoutesNameUnknownParameters(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
+		a := billedApp{c.App()}
+		a.signUp(`"name":"Acme"`, "shop")
+		time.Sleep(usageCommitted)
+		admin, token := "http://"+nodetest.NodeIP(0)+nodetest.AdminPort+"/v1", a.token("acme").Token
+		get := func(url string) (warning, body string) {
+			var header []string
+			if strings.Contains(url, "/account/") {
+				header = []string{"Authorization", "Bearer " + token}
+			}
+			response, err := a.Do("GET", url, "", header...)
+			a.Must(err)
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
+			a.Must(err)
+			a.Expect(response.Status+string(text), "200 OK")
+			return response.Header.Get("X-Innkeeper-Warning"), string(text)
+		}
+		for _, url := range []string{
+			admin + "/usage?month=2000-01", admin + "/usage?progress=true", admin + "/usage?format=csv", admin + "/statements?month=2000-01&limit=5",
+			admin + "/statements/feed?cursor=", admin + "/accounts/acme/statements?rows=account", admin + "/accounts/acme/stats?by=day",
+			admin + "/apps/shop/stats?unit=day", a.URL("/account/usage?timezone=UTC"), a.URL("/account/statements?limit=1"),
+			a.URL("/account/stats?unit=day"), a.URL("/stats?v=6&key=" + a.Key),
+		} {
+			if warning, body := get(url); warning != "" || strings.Contains(body, `"warning`) {
+				c.T.Errorf("%s has a warning: %s %s", url, warning, body)
+			}
+			warning, body := get(url + "&period=2026-11")
+			a.Expect(url+warning, `the unknown parameter "period" was ignored`)
+			if strings.HasPrefix(body, "{") {
+				a.Expect(url+body, `"warnings"`, `\"period\"`)
+			}
+		}
+	})
+}
