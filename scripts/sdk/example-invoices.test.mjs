@@ -1,5 +1,5 @@
 // docs/examples/invoices with the real package stripe against a mock. The original cluster has the statements of January to March 2025. It is
-// then lost, and restored from a backup of 5 March. This command writes a backup of each of the two:
+// then lost, and restored from a backup of 5 March. A third cluster has a customer who changes its plan. This command writes their backups:
 // go test ./cmd/node/wholenode -run InvoicingExample -update-invoice-backups
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -17,7 +17,7 @@ import { StripeMock } from './stripe-mock.mjs';
 
 const run = promisify(execFile), example = exampleDir('invoices'), token = 'a-token-of-the-billing-job';
 const source = await readFile(join(example, 'invoice.mjs'), 'utf8');
-let dir, original, restored;
+let dir, original, restored, changing;
 
 /** @param {string} name */
 async function restore(name) {
@@ -32,10 +32,11 @@ before(async () => {
   await symlink(join(example, 'node_modules'), join(dir, 'node_modules'));
   original = await restore('late');
   restored = await restore('restored');
+  changing = await restore('plans');
 }, { timeout: 180_000 });
 
 after(async () => {
-  await Promise.all([original?.stop(), restored?.stop()]);
+  await Promise.all([original?.stop(), restored?.stop(), changing?.stop()]);
   if (dir) await rm(dir, { recursive: true, force: true });
 });
 
@@ -106,12 +107,56 @@ async function scenario(t, program) {
 
 test('each cycle is invoiced once through kills and a restore, and an incomplete one is held back', (t) => scenario(t, source));
 
-test('the job skips earlier cycles, and stops at a statement that it cannot price', async (t) => {
+test('the job skips earlier cycles, and keeps a statement that it cannot price', async (t) => {
   const { mock, job } = await install(t, source), since = '2025-03-01T00:00:00Z';
-  await assert.rejects(job(original, { since, plans: {} }), /has the plan "pro"; add it to plans/);
-  await assert.rejects(job(original, { since, customers: { acme: 'cus_acme' } }), /account beta has no Stripe customer/);
+  await assert.rejects(job(original, { since, plans: {} }), { code: 1, stdout: /has the plan "pro"; add it to plans/ });
+  await assert.rejects(job(original, { since, customers: { acme: 'cus_acme' } }), { code: 1, stdout: /account beta has no Stripe customer/ });
   assert.match(await job(original, { since }), /^beta-20250401T0000Z-1: invoiced/, 'the job does not continue where it has stopped');
   assert.deepEqual(mock.invoices.map(({ metadata, status }) => `${metadata.statement} ${status}`), ['acme-20250401T0000Z-1 open', 'beta-20250401T0000Z-1 open']);
+});
+
+test('each plan is priced for its own period, and what cannot be priced stays a draft', async (t) => {
+  const { mock, job } = await install(t, source), output = await job(changing);
+  assert.deepEqual(invoices(mock), [
+    'cus_acme draft held',
+    'cus_acme draft held',
+    'cus_acme open collected 03-01T00:00/03-10T12:07 22×price_messages 20×price_channels',
+    'cus_acme open collected 04-10T12:07/04-10T12:07 5×price_messages 7×price_channels 7×price_messages',
+    'cus_acme draft held',
+  ]);
+  assert.match(output, /^acme-20250201T0000Z-1: review: .* the plan changed, but the statement was issued before/m);
+  assert.match(output, /^acme-20250601T0000Z-1: review: .* app shop has a plan of its own$/m);
+
+  const other = await install(t, source), plans = { free: {}, pro: { storedBytes: 'price_messages' } };
+  assert.match(await other.job(changing, { plans }), /^acme-20250401T0000Z-1: review: .* storedBytes is not available by plan$/m);
+});
+
+test('the command line shows the periods, and warns of a statement without them', async () => {
+  const { stdout, stderr } = await run(binary, ['usage', '--statements', '--account', 'acme', '--admin', changing.admin(0)], { env: { INNKEEPER_ADMIN_TOKEN: token } });
+  assert.match(stdout, /\(period\) +2025-03-01 00:00 +2025-03-10 12:07 +UTC +pro +20 +0 +22 /);
+  assert.match(stderr, /acme-20250201T0000Z-1 has several plans but is not split/);
+});
+
+test('a customer that was deleted in Stripe holds up nobody else', async (t) => {
+  const { mock, job } = await install(t, source), invoiced = () => mock.invoices.map(({ customer, status }) => `${customer} ${status}`);
+  mock.customers = ['cus_beta', 'cus_new'];
+  for (let runs = 0; runs < 2; runs++) {
+    await assert.rejects(job(original), { code: 1, stdout: /^acme-20250401T0000Z-1: review: failed.*No such customer/m });
+    assert.deepEqual(invoiced(), Array(3).fill('cus_beta open'));
+  }
+  await job(original, { customers: { acme: 'cus_new' }, since: '2025-02-01T00:00:00Z' });
+  assert.deepEqual(invoiced().slice(3), Array(2).fill('cus_new open'));
+  assert.equal(await job(original), '');
+});
+
+test('a 500 is retried with new idempotency keys, whether or not its request took effect', async (t) => {
+  const { mock, job } = await install(t, source), settings = { since: '2025-03-01T00:00:00Z', customers: { acme: 'cus_acme', beta: null } };
+  for (const [end, when] of [['invoices', 'before'], ['invoices', 'after'], ['invoiceitems', 'before'], ['invoiceitems', 'after'], ['finalize', 'after']]) {
+    mock.fails = (path) => path.endsWith(end) ? when : undefined;
+    await assert.rejects(job(original, settings), { code: 1, stdout: /An unknown error/ });
+  }
+  assert.match(await job(original, settings), /already invoiced/);
+  assert.deepEqual(invoices(mock), ['cus_acme open collected 03-01T00:00/03-20T12:01 33×price_messages 30×price_channels']);
 });
 
 test('the job reads the feed in whole pages, because each request examines all accounts', async (t) => {
@@ -122,11 +167,11 @@ test('the job reads the feed in whole pages, because each request examines all a
 
 for (const [name, old, planted, failure] of [
   ['only idempotency keys prevent duplicates', 'await findInvoice(customer, statement) ??', '', /invoices are wrong/],
-  ['an incomplete statement is invoiced', 'if (!complete) return', 'if (!complete) console.log(`${statement.key}: review: it is incomplete`);\nif (false) return', /invoices are wrong/],
+  ['an incomplete statement is invoiced', 'if (doubts.length) return', 'if (!complete) console.log(`${statement.key}: review: it is incomplete`);\nif (false) return', /invoices are wrong/],
   ['times are in milliseconds', 'Date.parse(time) / 1000', 'Date.parse(time)', /Invalid timestamp/],
 ]) {
   test(`planted bug: ${name}`, (t) => {
     assert.ok(source.includes(old), `the example no longer has ${old}`);
-    return assert.rejects(scenario(t, source.replace(old, planted)), (error) => failure.test(error.message + error.actual?.stderr));
+    return assert.rejects(scenario(t, source.replace(old, planted)), (error) => failure.test(error.message + error.actual?.stdout));
   });
 }

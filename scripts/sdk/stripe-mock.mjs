@@ -41,6 +41,8 @@ export class StripeMock {
   items = [];
   /** Runs after each request that changed something. If it returns true, the response is lost. @type {() => boolean} */
   afterWrite = () => false;
+  /** Decides whether a write fails with status 500, before or after it takes effect. @type {(path: string) => 'before' | 'after' | undefined} */
+  fails = () => undefined;
   #now = 0;
   #results = new Map(); // by idempotency key
   #server = createServer((request, response) => this.#serve(request, response));
@@ -76,7 +78,8 @@ export class StripeMock {
       if (writes && this.afterWrite()) return;
       response.writeHead(200, { 'content-type': 'application/json' }).end(body);
     } catch ({ type, message }) {
-      response.writeHead(400, { 'content-type': 'application/json' }).end(JSON.stringify({ error: { type, message } }));
+      response.writeHead(type === 'api_error' ? 500 : 400, { 'content-type': 'application/json', 'stripe-should-retry': 'false' });
+      response.end(JSON.stringify({ error: { type, message } }));
     }
   }
 
@@ -85,10 +88,13 @@ export class StripeMock {
     const earlier = this.#results.get(key);
     if (earlier && this.#now - earlier.at < 24 * hour) {
       need(earlier.request === path + form, `The key ${key} was used with other parameters`, 'idempotency_error');
+      need(!earlier.failure, 'An unknown error occurred', 'api_error');
       return earlier.body;
     }
-    const body = JSON.stringify(this.#write(path, form));
-    if (key) this.#results.set(key, { at: this.#now, request: path + form, body });
+    const failure = this.fails(path);
+    const body = failure === 'before' ? '' : JSON.stringify(this.#write(path, form));
+    if (key) this.#results.set(key, { at: this.#now, request: path + form, body, failure });
+    need(!failure, 'An unknown error occurred', 'api_error');
     return body;
   }
 

@@ -1,5 +1,6 @@
 // Turns Innkeeper's new statements into Stripe invoices, and exits. Run it periodically: node invoice.mjs settings.json
 // It can be killed at any time. Stripe records what is invoiced, so the cursor only saves work.
+import { randomUUID } from 'node:crypto';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import Stripe from 'stripe';
 
@@ -8,13 +9,20 @@ import Stripe from 'stripe';
  * @property {string} admin the URL of a node's admin listener
  * @property {string} cursorFile
  * @property {string} since cycles that ended by this time were invoiced in another way
- * @property {Record<string, string>} customers the Stripe customer of each account
+ * @property {Record<string, string | null>} customers the Stripe customer of each account, or null to skip the account
  * @property {Record<string, Record<string, string>>} plans for each plan, the Stripe price of each figure, such as messages.total
  * @property {Stripe.StripeConfig} [stripe]
  */
 /**
- * @typedef {{key: string, account: string, revision: number, complete: boolean, start: string, end: string, signedUp?: string, deleted?: string,
- *   rows: Record<string, any>[]}} Statement
+ * @typedef {Record<string, any>} Usage a row or a period of a statement
+ * @typedef {{id: string, key: string, account: string, revision: number, complete: boolean, start: string, end: string, signedUp?: string,
+ *   deleted?: string, rows: Usage[], periods?: Usage[], periodsUnavailable?: string}} Statement
+ * @typedef {{figure: string, price: string, quantity: number, period: {start: number, end: number}}} Line figure is unique within an invoice
+ * @typedef {{id: string, key: string, account: string, attempt: string}} Task a statement, and the suffix of its idempotency keys
+ * @typedef {object} Position
+ * @property {string} cursor a page of the feed
+ * @property {string[]} done the statements of that page that were attempted
+ * @property {Record<string, Task>} failed the statements to retry, by key
  */
 
 /** @type {Settings} */
@@ -29,88 +37,162 @@ if (!Number.isFinite(seconds(settings.since))) throw new Error(`since is ${setti
  * @param {Statement} statement
  */
 async function findInvoice(customer, { key }) {
+  let draft;
   for await (const invoice of stripe.invoices.list({ customer, limit: 100 })) {
-    if (invoice.metadata?.statement === key) return invoice;
+    if (invoice.metadata?.statement !== key) continue;
+    if (invoice.status !== 'draft') return invoice;
+    draft = invoice; // a request that failed with status 500 may have left a second draft
   }
+  return draft;
+}
+
+/** @param {string} [plan] */
+function pricesOf(plan = '') {
+  if (!Object.hasOwn(settings.plans, plan)) throw new Error(`it has the plan "${plan}"; add it to plans, with {} if it is free`);
+  return Object.entries(settings.plans[plan]);
+}
+
+/** @param {Usage} row @returns {string[]} */
+const plansOf = (row) => [row.plan ?? '', ...(row.planChanges ?? []).map((/** @type {{from: string}} */ change) => change.from)];
+const isPaid = (/** @type {string} */ plan) => pricesOf(plan).length > 0;
+/** @param {Usage} usage @param {string} figure */
+const quantityOf = (usage, figure) => Math.ceil(Number(figure.split('.').reduce((value, field) => value?.[field], usage)));
+
+/**
+ * Returns the lines of a statement's invoice, and the reasons why they may be wrong.
+ * @param {Statement} statement
+ */
+function priceStatement(statement) {
+  const [account, ...apps] = statement.rows, changed = plansOf(account).length > 1, paid = plansOf(account).some(isPaid);
+  const doubts = apps.filter((app) => plansOf(app).some((plan) => plan && (paid || isPaid(plan)))).map(({ app }) => `app ${app} has a plan of its own`);
+  /** @type {Usage[] | undefined} */
+  const periods = changed ? statement.periods : [{ ...account, start: statement.start, end: statement.end }];
+  if (paid && !periods) doubts.push(`the plan changed, but ${statement.periodsUnavailable ?? 'the statement has no periods'}`);
+
+  /** @type {Map<string, Line>} */
+  const lines = new Map();
+  for (const [index, usage] of (periods ?? []).entries()) {
+    const start = Math.max(seconds(usage.start), seconds(statement.signedUp ?? usage.start));
+    const end = Math.min(seconds(usage.end), seconds(statement.deleted ?? usage.end));
+    const period = { start, end: Math.max(start, end - 1) }; // Stripe's end is inclusive
+    for (const [field, price] of pricesOf(usage.plan)) {
+      if (Number.isNaN(quantityOf(account, field))) throw new Error(`statements have no figure ${field}; correct it in plans`);
+      const figure = changed ? `${index}/${field}` : field, quantity = quantityOf(usage, field);
+      const group = field.endsWith('.peak') ? `${price}/${field}` : figure; // of the peaks with one price, only the highest is charged
+      if (Number.isNaN(quantity)) doubts.push(`${field} is not available by plan`);
+      else if (quantity > (lines.get(group)?.quantity ?? -1)) lines.set(group, { figure, price, quantity, period });
+    }
+  }
+  return { lines: [...lines.values()], doubts };
 }
 
 /**
- * Adds the lines that a draft does not have yet.
+ * Adds the lines that a draft does not have yet, and returns whether it then has exactly those.
  * @param {string} customer
  * @param {string} invoice
- * @param {Statement} statement
- * @param {Record<string, string>} prices
+ * @param {Line[]} lines
+ * @param {string} attempt
  */
-async function addLines(customer, invoice, statement, prices) {
-  const start = Math.max(seconds(statement.start), seconds(statement.signedUp ?? statement.start));
-  const period = { start, end: Math.max(start, seconds(statement.deleted ?? statement.end) - 1) }; // Stripe's end is inclusive
-  const { data: lines } = await stripe.invoiceItems.list({ invoice, limit: 100 });
-  for (const [figure, price] of Object.entries(prices)) {
-    if (lines.some((line) => line.metadata?.figure === figure)) continue;
-    const quantity = Math.ceil(Number(figure.split('.').reduce((value, field) => value?.[field], statement.rows[0])));
-    if (Number.isNaN(quantity)) throw new Error(`statements have no figure ${figure}; correct it in plans`);
-    await stripe.invoiceItems.create({ customer, invoice, pricing: { price }, quantity, period, metadata: { figure } }, { idempotencyKey: `${invoice}/${figure}` });
+async function addLines(customer, invoice, lines, attempt) {
+  const list = () => stripe.invoiceItems.list({ invoice, limit: 100 }).autoPagingToArray({ limit: 1000 });
+  const existing = await list();
+  for (const { figure, price, quantity, period } of lines) {
+    if (existing.some((line) => line.metadata?.figure === figure)) continue;
+    const idempotencyKey = `${invoice}/${figure}${attempt}`;
+    await stripe.invoiceItems.create({ customer, invoice, pricing: { price }, quantity, period, metadata: { figure } }, { idempotencyKey });
   }
+  return (await list()).length === lines.length;
 }
 
 /**
  * Invoices a statement unless that has been done, and returns the outcome.
  * @param {Statement} statement
+ * @param {string} attempt
  */
-async function bill(statement) {
+async function bill(statement, attempt) {
+  const customer = settings.customers[statement.account];
   if (seconds(statement.end) <= seconds(settings.since)) return 'skipped, because it precedes since';
-  const plan = statement.rows[0].plan ?? '', prices = settings.plans[plan], customer = settings.customers[statement.account];
-  if (!prices) throw new Error(`${statement.key} has the plan "${plan}"; add it to plans, with {} if it is free`);
-  if (!Object.keys(prices).length) return 'skipped, because its plan is free';
+  if (customer === null) return 'skipped, because its customer is null';
+  const { lines, doubts } = priceStatement(statement);
+  if (!lines.length && !doubts.length) return 'skipped, because its plan is free';
   if (!customer) throw new Error(`account ${statement.account} has no Stripe customer; add it to customers`);
 
   const metadata = { statement: statement.key, revision: String(statement.revision), complete: String(statement.complete) };
   const invoice = await findInvoice(customer, statement) ??
-    await stripe.invoices.create({ customer, auto_advance: false, metadata }, { idempotencyKey: statement.key });
+    await stripe.invoices.create({ customer, auto_advance: false, metadata }, { idempotencyKey: statement.key + attempt });
   const revised = invoice.metadata?.revision !== metadata.revision;
   if (revised) return `review: ${invoice.id} has revision ${invoice.metadata?.revision}, but the statement now has ${metadata.revision}`;
   if (invoice.status !== 'draft') return `already invoiced in ${invoice.id}`;
 
-  await addLines(customer, invoice.id, statement, prices);
+  const exact = await addLines(customer, invoice.id, lines, attempt);
+  if (!exact) doubts.push('it has unexpected lines');
   const complete = statement.complete && invoice.metadata?.complete === 'true'; // a restore may have changed it since the draft was created
-  if (!complete) return `review: ${invoice.id} stays a draft, because the statement is incomplete`;
+  if (!complete) doubts.push('the statement is incomplete');
+  if (doubts.length) return `review: ${invoice.id} stays a draft, because ${doubts.join(', and ')}`;
   await stripe.invoices.finalizeInvoice(invoice.id, { auto_advance: true });
   return `invoiced in ${invoice.id}`;
 }
 
 /**
- * @param {string} cursor
+ * @param {string} path
+ * @param {Record<string, string>} query
  * @returns {Promise<{statements: Statement[], cursor: string, more: boolean}>}
  */
-async function readFeed(cursor) {
-  const token = process.env.INNKEEPER_ADMIN_TOKEN, query = new URLSearchParams({ cursor, rows: 'account' });
-  const response = await fetch(`${settings.admin}/v1/statements/feed?${query}`, {
+async function read(path, query) {
+  const token = process.env.INNKEEPER_ADMIN_TOKEN;
+  const response = await fetch(`${settings.admin}/v1${path}?${new URLSearchParams(query)}`, {
     headers: token ? { authorization: `Bearer ${token}` } : {}, signal: AbortSignal.timeout(60_000),
   });
   if (!response.ok) throw new Error(`Innkeeper returned status ${response.status}: ${await response.text()}`);
   return response.json();
 }
 
-/** @typedef {{cursor: string, done: string[]}} Position a page of the feed, and its statements that need no further work */
+/** @type {Position} */
+const position = { cursor: '', done: [], failed: {} };
+if (existsSync(settings.cursorFile)) Object.assign(position, JSON.parse(readFileSync(settings.cursorFile, 'utf8')));
 
-/** @param {Position} position */
-function save(position) {
+function save() {
   writeFileSync(`${settings.cursorFile}.new`, JSON.stringify(position), { flush: true });
   renameSync(`${settings.cursorFile}.new`, settings.cursorFile);
 }
 
-/** @type {Position} */
-let position = existsSync(settings.cursorFile) ? JSON.parse(readFileSync(settings.cursorFile, 'utf8')) : { cursor: '', done: [] };
+/**
+ * Bills a statement, or keeps it for the next run.
+ * @param {Task} task
+ * @param {Statement} [statement] a retry reads it again, because it may have been withdrawn or have gained a gap
+ */
+async function settle({ id, key, account, attempt }, statement) {
+  try {
+    statement ??= (await read(`/accounts/${encodeURIComponent(account)}/statements`, { id })).statements[0];
+    if (!statement) throw new Error('the statement was withdrawn, and has no new revision yet');
+    const outcome = await bill(statement, attempt);
+    console.log(`${key}: ${outcome}`);
+    delete position.failed[key];
+  } catch (error) {
+    // Stripe replays a key's first response, even a 500, so a retry needs new keys. Without a response, or after 409, the request may still be running.
+    const finished = error instanceof Stripe.errors.StripeError && error.statusCode && error.statusCode !== 409;
+    position.failed[key] = { id, key, account, attempt: finished ? `/${randomUUID()}` : attempt };
+    console.log(`${key}: review: failed, and the next run retries it: ${error instanceof Error ? error.message : error}`);
+    process.exitCode = 1;
+  }
+}
+
+const retries = new Map(Object.entries(position.failed));
 for (let more = true; more;) {
-  const page = await readFeed(position.cursor);
+  const page = await read('/statements/feed', { cursor: position.cursor });
   for (const statement of page.statements) {
     const revision = `${statement.key}/${statement.revision}`;
     if (position.done.includes(revision)) continue;
-    console.log(`${statement.key}: ${await bill(statement)}`);
+    retries.delete(statement.key); // this revision replaces one that has failed
+    await settle({ ...statement, attempt: position.failed[statement.key]?.attempt ?? '' }, statement);
     position.done.push(revision);
-    save(position);
+    save();
   }
-  position = { cursor: page.cursor, done: [] };
-  save(position);
+  Object.assign(position, { cursor: page.cursor, done: [] });
+  save();
   more = page.more;
+}
+for (const task of retries.values()) {
+  await settle(task);
+  save();
 }
