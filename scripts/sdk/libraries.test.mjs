@@ -13,12 +13,14 @@ import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
 import * as conversations from './libraries/conversations.mjs';
 import { corrections } from './libraries/corrections.mjs';
+import * as endings from './libraries/endings.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
 import * as recipes from './libraries/recipes.mjs';
 import * as replies from './libraries/replies.mjs';
 import { disabledApp, restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
+import * as testing from './libraries/testing.mjs';
 import { repeatedWebhooks, unusualWebhooks, webhookTarget } from './libraries/webhooks.mjs';
 import * as work from './libraries/work.mjs';
 
@@ -64,6 +66,8 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
   if (work.previousRelease) return;
+  scenario('fakes', 'fake jobs behave like real ones, and receivers accept fake deliveries', testing.fakes);
+  scenario('guides', 'the guides to feeds and tests work', testing.guides);
   scenario('starting', 'a worker shuts down before all its jobs have started', work.shutdownWhileStarting);
   scenario('each', 'innkeeper work --each runs one process for each message', replies.eachMessage);
   scenario('loops', 'loops handle any data, a long backlog, cancellations and final runs', replies.loops);
@@ -75,6 +79,8 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);
   scenario('turns', 'failures have reasons, publishes stay in order, and a handler reads the earlier turns', conversations.failuresAndTurns);
   scenario('draft', 'streaming continues in a new message when the draft is lost', conversations.lostDraft);
+  scenario('removed', 'deletions and erasures cancel questions, and a quota fails one after one call', endings.removalsAndQuota);
+  scenario('repeats', 'a handler reads what it published before a deployment or a crash, and outlasts a suspension', endings.repeatsAndSuspension);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 
@@ -105,6 +111,7 @@ if (long) {
   scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
   scenario('latency', 'the time from a question to its reply', replies.latency);
   scenario('recipes', "the manual's recipes work in their frameworks", recipes.frameworks);
+  scenario('bun', 'a worker exits on SIGTERM beside Bun.serve', recipes.besideBunServe);
   scenario('store', "the manual's PostgreSQL store handles a burst and a restore", recipes.postgresStore);
 
   test("types: the README's example passes tsc --strict with the installed package", async () => {
