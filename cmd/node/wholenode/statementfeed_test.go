@@ -200,6 +200,9 @@ func TestStatementsOfTheLastReleaseKeepTheirFigures(t *testing.T) {
 		for i, s := range (&billingJob{billedApp: a}).expect(want...) {
 			a.Expect(s.SignedUp.String(), "2025-01-17 18:00:")
 			s.Key, s.SignedUp = "", time.Time{}
+			if len(old[i].Rows[0].PlanChanges) > 0 { // like the key, this note is added when reading
+				old[i].PeriodsUnavailable = "the statement was issued before the cluster recorded usage by plan"
+			}
 			if !reflect.DeepEqual(s, old[i]) {
 				a.Fatalf("%+v\nhas become\n%+v", old[i], s)
 			}
