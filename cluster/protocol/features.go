@@ -98,7 +98,9 @@ var (
 
 	JobWakes = Feature{"messages that wake jobs", Level9} // an older owner accepts a question without a job
 
-	AppendOverhead = Feature{"stored sizes without the overhead of appends", Level9} // an older node cannot read the channel's row
+	PlanPeriods    = Feature{"statements with the usage of each plan", Level9}        // an older node serves them without their periods
+	DeletionCounts = Feature{"counting the messages that a deletion selects", Level9} // an older node refuses the request
+	AppendOverhead = Feature{"stored sizes without the overhead of appends", Level9}  // an older node cannot read the channel's row
 
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot
 
