@@ -115,7 +115,8 @@ func judgeBuffering(path string, measure func() (time.Duration, error)) result {
 	var err error
 	for range bufferingRounds {
 		var delay time.Duration
-		if delay, err = measure(); err != nil {
+		delay, err = measure()
+		if err != nil {
 			break
 		}
 		if delay < slowEvents {
