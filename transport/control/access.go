@@ -50,6 +50,7 @@ type Identity struct {
 	Until time.Time // when it ends; zero for never
 
 	session string // id of the session by which it is known, "" for none
+	proven  bool   // the request has the proof of its session
 }
 
 // HasTokens reports whether clients can show a token at all.
@@ -110,7 +111,8 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 // require is Check for what needs a role.
 func (a *Access) require(r *http.Request, role Role) (Identity, error) {
 	who, err := a.Check(r)
-	if err == nil && who.Role < role && who.session != "" {
+	readOnly := who.session != "" && !who.proven
+	if err == nil && who.Role < role && readOnly {
 		err = &Error{Status: http.StatusForbidden, Code: 40300, Message: fmt.Sprintf(
 			"a dashboard session is read-only, and this needs the role %v; enter a token with that role", role)}
 	} else if err == nil && who.Role < role {

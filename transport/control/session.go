@@ -32,6 +32,16 @@ func newSession(key, person string, end time.Time) string {
 	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
+// proofHeader carries the proof of a session: in the response to signing in, and in the requests of the dashboard.
+const proofHeader = "Innkeeper-Session-Proof"
+
+// proofOf returns the CSRF token of a session. It cannot be derived from the cookie, which browsers also send to other ports of the host.
+func proofOf(token, cookie string) string {
+	mac := hmac.New(sha256.New, []byte(token))
+	mac.Write([]byte("innkeeper dashboard proof " + cookie))
+	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
+}
+
 // SignedOut knows the sessions that somebody has signed out of, for all nodes. They are named by a hash.
 type SignedOut interface {
 	Has(session string) bool
@@ -70,8 +80,8 @@ func nameOf(cookie string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// session is who has signed in with a browser. Whatever the token may do, a session only reads: browsers send cookies without being
-// asked to.
+// session is who has signed in with a browser. The cookie alone only reads, because browsers send cookies without being asked to.
+// Together with its proof, it has the role of the token.
 func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 	for _, cookie := range r.CookiesNamed(sessionCookie) {
 		text, rest, _ := strings.Cut(cookie.Value, ".")
@@ -94,7 +104,12 @@ func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 		}
 		for _, known := range a.credentials() {
 			if hmac.Equal([]byte(newSession(known.Token, "", end)), []byte(cookie.Value)) {
-				return Identity{Name: known.Name, Role: Viewer, Until: end, session: name}, true
+				who := Identity{Name: known.Name, Role: Viewer, Until: end, session: name}
+				who.proven = hmac.Equal([]byte(proofOf(known.Token, cookie.Value)), []byte(r.Header.Get(proofHeader)))
+				if who.proven {
+					who.Role = known.Role
+				}
+				return who, true
 			}
 		}
 	}
@@ -113,7 +128,8 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
 		who, _ := a.session(r, a.Clock.Now())
-		Reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn})
+		Reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn,
+			"role": a.roleOf(r).String(), "tokens": a.HasTokens()})
 		return
 	case http.MethodPost:
 		who, err := a.Check(r)
@@ -127,6 +143,7 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		value, age = newSession(token, "", a.Clock.Now().Add(sessionLength)), sessionLength
+		w.Header().Set(proofHeader, proofOf(token, value))
 	case http.MethodDelete:
 		// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
 		if who, ok := a.session(r, a.Clock.Now()); ok && a.SignedOut != nil {
@@ -145,6 +162,15 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 	setSession(w, value, age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")) // TLS may end at a proxy
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// roleOf returns the role of a request, which is zero without valid credentials.
+func (a *Access) roleOf(r *http.Request) Role {
+	who, err := a.Check(r)
+	if err != nil {
+		return 0
+	}
+	return who.Role
 }
 
 func setSession(w http.ResponseWriter, value string, age time.Duration, secure bool) {

@@ -6,3 +6,9 @@
   run: TestAdminRoutesMatchRelease
   in: ./cmd/node
   says: access differs from 0.7
+- name: a cookie without its proof has the role of the token
+  file: session.go
+  old: 'if who.proven {'
+  new: 'if true {'
+  run: TestSessionProof
+  says: only the cookie

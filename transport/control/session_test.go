@@ -1,0 +1,55 @@
+package control
+
+import (
+	"net/http"
+	"testing"
+	"time"
+)
+
+func TestSessionProof(t *testing.T) {
+	a := withRoles(AnonymousNone)
+	a.SignedOut, a.People = &endedSessions{}, "the-secret-of-the-client"
+	here := "http://" + local("GET", "/", "").Host
+	start := func(token string) (cookie, proof string) {
+		w := signIn(t, a, token, here)
+		return w.Result().Cookies()[0].Value, w.Header().Get(proofHeader)
+	}
+	send := func(method, path, cookie, proof, origin string) int {
+		r := local(method, path, "")
+		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: cookie})
+		r.Header.Set(proofHeader, proof)
+		r.Header.Set("Origin", origin)
+		w := request(t, a, r)
+		if w.Header().Get(proofHeader) != "" {
+			t.Errorf("%s %s returns a proof without a token", method, path)
+		}
+		return w.Code
+	}
+	admin, adminProof := start(adminToken)
+	viewer, viewerProof := start(viewerToken)
+	soon := time.Now().Add(time.Hour)
+	person := newSession(a.People, "ann", soon)
+	for _, c := range []struct {
+		name, cookie, proof, origin string
+		want                        int
+	}{
+		{"an admin", admin, adminProof, here, 200},
+		{"a viewer", viewer, viewerProof, here, 403},
+		{"only the cookie", admin, "", here, 403},
+		{"only the proof", "", adminProof, here, 401},
+		{"the proof of another token", admin, viewerProof, here, 403},
+		{"the proof of another session", newSession(adminToken, "", soon), adminProof, here, 403},
+		{"single sign-on", person, proofOf(a.People, person), here, 403},
+		{"another site", admin, adminProof, "https://other.example", 403},
+	} {
+		if got := send("POST", "/cluster/drain", c.cookie, c.proof, c.origin); got != c.want {
+			t.Errorf("%s: status %d, want %d", c.name, got, c.want)
+		}
+	}
+	for _, method := range []string{"GET", "POST", "DELETE"} {
+		send(method, SessionPath, admin, adminProof, here)
+	}
+	if got := send("POST", "/cluster/drain", admin, adminProof, here); got != 401 {
+		t.Errorf("after signing out: status %d, want 401", got)
+	}
+}
