@@ -1,4 +1,4 @@
-// The views that change apps, keys, namespaces, rules and limits. Who signs in may only read; changes need a token of an administrator.
+// The views that change apps, keys, namespaces, rules and limits. Changes need a token of an administrator.
 import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
@@ -59,7 +59,7 @@ test('a viewer reads the apps, and a change asks for a token until one allows it
   await shot('token-needed');
   await dialog.getByLabel('Token with the role admin').fill('a-wrong-token');
   await dialog.getByRole('button', { name: 'Continue' }).click();
-  await dialog.getByText('The token is not in').waitFor();
+  await dialog.getByText('does not know the token').waitFor();
   await dialog.getByRole('button', { name: 'Cancel' }).click();
   await open('limits');
   await open('apps');
@@ -77,12 +77,8 @@ test('a viewer reads the apps, and a change asks for a token until one allows it
   await page.getByLabel('Name').fill('');
   await press('Save');
   await row('Web shop').waitFor({ state: 'detached' }); // it is called by its id
-  await page.reload(); // the token is forgotten
+  await page.reload(); // the session keeps the role
   await open('app?id=shop');
-  await page.getByText(/^Sign in .*to see this/).waitFor();
-  await press('Sign in');
-  await page.getByLabel('Token with the role admin').fill(admin);
-  await page.getByLabel('Token with the role admin').press('Enter');
   await page.getByText('There are no keys.').waitFor();
 });
 

@@ -27,7 +27,7 @@ const admin = (path) => `http://${cluster.address(100)}${path}`;
 const call = (path, bearer, init) => fetch(admin(path), { ...init, headers: { 'content-type': 'application/json', ...(bearer && { authorization: `Bearer ${bearer}` }) } });
 const press = (name) => page.getByRole('button', { name, exact: true }).click();
 const entry = (...texts) => texts.reduce((found, hasText) => found.filter({ hasText }), page.locator('.entry')).first();
-const open = (view) => page.evaluate((hash) => { globalThis.location.hash = hash; }, `#/${view}`); // a reload would forget the token
+const open = (view) => page.evaluate((hash) => { globalThis.location.hash = hash; }, `#/${view}`);
 
 function pusherClient(node, signWith) {
   const signer = new Backend({ appId: '1', key: 'shop-key', secret: signWith });
@@ -84,7 +84,7 @@ test('the console needs the role admin, offers to sign in, and is audited', asyn
     await page.getByText(offer).waitFor();
     if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, 'sign-in-offer.png') });
     await press('Sign in');
-    await page.getByLabel('Token with the role admin').fill(given);
+    await page.getByLabel('Token').fill(given);
     await press('Continue');
   }
   await page.getByText('Watching 3 nodes.').waitFor();
@@ -111,6 +111,7 @@ test('the page and the command show a refusal of each protocol, each from anothe
   }
   await entry('payroll').locator('summary').click();
   await entry('payroll').getByText(/^ably-js\//).waitFor();
+  assert.equal(await entry('payroll').getByRole('link').getAttribute('href'), '#/channel?app=demo&channel=payroll');
   const shown = await page.locator('main').textContent();
   for (const hidden of [pusherSecret, secret, 'the-limited-secret', 'eyJhbGci']) assert.ok(!shown.includes(hidden), hidden);
 });
@@ -180,6 +181,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
 
   await open('connections');
   await row('Pusher', 'js/8.', 'private-orders').waitFor();
+  assert.equal(await row('Pusher', 'private-orders').getByRole('link', { name: 'private-orders' }).getAttribute('href'), '#/channel?app=demo&channel=private%3Aorders');
   await row('ada', 'Ably', 'ably-js/').waitFor();
   await row('carol', 'Centrifugo', '4 channels', 'room:2').waitFor();
   await screenshots('connections');

@@ -52,9 +52,6 @@ async function nextEvent(matches) {
 
 test('an operator signs a new webhook, tests it, and retries and skips parked events', async () => {
   await page.goto(`${node.admin(0)}/dashboard/#/app?id=demo&part=rules`);
-  await press('Sign in');
-  await page.getByLabel('Token with the role admin').fill(token);
-  await press('Continue');
   await press('New rule');
   await page.getByLabel('Id', { exact: false }).first().fill('worker');
   await page.getByLabel('Target').fill(`http://127.0.0.1:${backend.address().port}/`);
@@ -77,6 +74,7 @@ test('an operator signs a new webhook, tests it, and retries and skips parked ev
   await nextEvent((e) => e.channel === 'other');
   await page.getByText('2 channels parked').waitFor();
   await rowsOf('Recent attempts').filter({ hasText: '400' }).filter({ hasText: '<i>unknown</i> room' }).first().waitFor();
+  for (const table of ['Recent attempts', 'Parked channels']) await rowsOf(table).locator('a[href^="#/channel?app=demo&channel="]').first().waitFor();
   await screenshot('deliveries');
 
   await press('Skip <b>skipped</b>');

@@ -129,8 +129,7 @@ test('a browser that comes to / is sent to the dashboard, a program is not', asy
 
 test('empty: every view says so', async () => {
   await page.locator('#status[data-level=good], #status[data-level=info]').waitFor(); // a busy machine is worth a note
-  await page.getByText('There are no open channels.').waitFor();
-  await page.getByText('No channel has been occupied or vacated yet.').waitFor();
+  await page.getByRole('heading', { name: 'Get started' }).waitFor();
   await page.getByText('Nodes responding').locator('..').getByText('3 of 3').waitFor();
   await shot('empty-light');
   await page.getByRole('link', { name: 'Nodes', exact: true }).click();
@@ -140,6 +139,10 @@ test('empty: every view says so', async () => {
   assert.equal(await page.locator('#members tbody tr').count(), 3);
   assert.equal(await page.locator('#partitions > span').count(), 128);
   for (const name of names) await page.locator('#members').getByRole('rowheader', { name }).waitFor();
+  await open('channels');
+  await page.getByText('There are no open channels.').waitFor();
+  await open('events');
+  await page.getByText('No channel has been occupied or vacated yet.').waitFor();
   await open('targets');
   await page.getByText('up to date').waitFor();
   await open('limits');
@@ -335,9 +338,9 @@ test('the history has the right peak, and says it of one app and of none', async
   // An hour may have begun since: the peak need not stand in the first row.
   await page.locator('#history tbody td:nth-child(4)').getByText(String(peak), { exact: true }).first().waitFor();
   await shot('overview');
-  await page.locator('#history').getByLabel('App').fill('nobody');
+  await open('?app=nobody');
   await chart.getByText('no open channels').waitFor();
-  await page.locator('#history').getByLabel('App').fill('demo');
+  await open('?app=demo');
   await chart.getByText(`highest peak ${peak}`).waitFor();
 });
 

@@ -84,12 +84,12 @@ const signIn = async (text) => {
 test('a wrong token is refused with the reason, a right one opens the dashboard', async () => {
   await page.goto(node.admin(0) + '/');
   await signIn('a-wrong-token');
-  await page.getByRole('alert').getByText('Not signed in: the token is not in admin.tokens').waitFor();
+  await page.getByRole('alert').getByText('Not signed in: this server does not know the token').waitFor();
   await picture('sign-in');
   await signIn(token);
   await page.locator('#connection[data-state=live]').waitFor();
   await page.getByText('grafana', { exact: true }).waitFor();
-  await page.getByText('There are no open channels.').waitFor();
+  await page.getByRole('heading', { name: 'Get started' }).waitFor();
   await picture('signed-in');
 });
 

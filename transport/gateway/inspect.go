@@ -25,6 +25,9 @@ type ConnectionInfo struct {
 
 	OtherClientIDs []string `json:"other_client_ids,omitempty"` // further IDs under which it has joined presence channels
 	Channels       []string `json:"channels,omitempty"`         // see Gateway.AddChannels
+
+	// NativeChannels maps an entry of Channels to its Innkeeper name if that differs, or to "" if that name is too long to list.
+	NativeChannels map[string]string `json:"native_channels,omitempty"`
 }
 
 // Connections describes up to limit connections, starting with the fullest outbox.
@@ -73,10 +76,24 @@ func (g *Gateway) AddChannels(list []ConnectionInfo) {
 		info := byID[c.session.id]
 		for _, a := range c.attachments.list {
 			if len(info.Channels) < maxListedChannels && !a.hasFailed() && !a.wanted.hidden() {
-				info.Channels = append(info.Channels, eventText(a.name))
+				info.addChannel(eventText(a.name), a.key.name)
 			}
 		}
 	})
+}
+
+func (info *ConnectionInfo) addChannel(listed, native string) {
+	info.Channels = append(info.Channels, listed)
+	if listed == native {
+		return
+	}
+	if eventText(native) != native {
+		native = ""
+	}
+	if info.NativeChannels == nil {
+		info.NativeChannels = map[string]string{}
+	}
+	info.NativeChannels[listed] = native
 }
 
 // PartitionInfo describes to an operator what a gateway holds in one partition.

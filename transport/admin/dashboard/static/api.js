@@ -1,11 +1,12 @@
 // Requests to the admin API next to the page.
+import { proofHeaders } from './credentials.js';
 
 export const patience = 15_000; // ms for one answer
 
 // read fetches JSON; errors say what the server says.
 export async function read(url, signal) {
   const limit = AbortSignal.timeout(patience);
-  const r = await fetch(url, { signal: signal ? AbortSignal.any([signal, limit]) : limit, headers: { accept: 'application/json' } });
+  const r = await fetch(url, { signal: signal ? AbortSignal.any([signal, limit]) : limit, headers: { accept: 'application/json', ...proofHeaders() } });
   const body = await r.json().catch(() => null);
   if (!r.ok || !body) throw new Error(body?.error?.message ?? `the node returned status ${r.status}`);
   return body;

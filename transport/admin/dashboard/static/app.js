@@ -1,13 +1,15 @@
 // The page: a stream of summaries for all views, one view at a time, and the line that says what needs somebody.
 import { $, redate, say } from './dom.js';
-import { clock, count, span as duration } from './format.js';
+import { clock, span as duration } from './format.js';
 import { feed } from './feed.js';
 import { follow } from './live.js';
 import { meet, nodeName } from './nodes.js';
 import { read } from './api.js';
+import { unlock } from './control.js';
 import { route } from './router.js';
 import { memory } from './series.js';
 import { session } from './session.js';
+import { sidebar } from './sidebar.js';
 import { showCustomers, showStatus } from './status.js';
 import { account, accounts } from './views/accounts.js';
 import { app } from './views/app.js';
@@ -34,6 +36,7 @@ sessionStorage.removeItem('view');
 if (back && !location.hash) history.replaceState(null, '', back);
 
 const view = route({ '': overview, channels, channel, connections, console: debugConsole, events, nodes, targets, workers, usage, deliveries, limits, apps, app, account, customers: accounts, try: trial }, world);
+const showSidebar = sidebar(world);
 const slow = 5000; // ms that figures may be behind
 let connection = { state: 'connecting' }, heard = 0, missed = true; // heard: when the figures were gathered; missed: samples of the last minutes are to be read
 let least = Infinity, late = 0; // ms between the clocks of node and page at the best summary of this connection, and how much longer the last one took
@@ -60,7 +63,8 @@ function summary(s) {
   notice(s.partitions, s.time_ms);
   Object.assign(world, { summary: s, sums: world.past.take(s) });
   view.summary(s, world.sums);
-  say($('about'), `Node ${nodeName(s.node)} · version ${s.version || 'unknown'} · cluster ${s.cluster_id || 'not founded'} · events ${count(s.first_seq)} to ${count(s.last_seq)}`);
+  showSidebar();
+  say($('about'), `Innkeeper ${s.version} on ${nodeName(s.node)}`);
   status();
   redate();
   if (missed) catchUp();
@@ -87,4 +91,9 @@ function state(next) {
   status();
 }
 
+$('sign-in').addEventListener('click', async (event) => {
+  const signedIn = await unlock();
+  if (signedIn) view.show(event);
+});
+addEventListener('surveyed', () => world.summary && view.summary(world.summary, world.sums));
 follow('../live', { summary, events: world.feed.take, state });

@@ -1,9 +1,11 @@
-// The control API: apps, keys, namespaces, rules and limits. Whoever has signed in to this page may only read, so changes ask for a
-// token with the role that allows them. It is forgotten when the page is reloaded.
+// The control API: apps, keys, namespaces, rules and limits. If the session lacks the role for a change, the page asks for a
+// token and signs in with it.
 import { patience, read } from './api.js';
+import { proofHeaders, startSession } from './credentials.js';
 import { el, note, say } from './dom.js';
+import { session } from './session.js';
 
-let token = '';
+let token = ''; // kept until the page is reloaded, because the sessions of older nodes only read
 
 export class Refusal extends Error {
   constructor(status, error) {
@@ -17,7 +19,7 @@ export class Refusal extends Error {
 }
 
 async function ask(method, path, body) {
-  const headers = { accept: 'application/json' }, used = token;
+  const headers = { accept: 'application/json', ...proofHeaders() }, used = token;
   if (used) headers.authorization = `Bearer ${used}`;
   if (body !== undefined) headers['content-type'] = 'application/json';
   const signal = method === 'GET' && !path.endsWith('&format=csv') ? AbortSignal.timeout(patience) : undefined; // an export, or the outcome of a change, is worth waiting for
@@ -37,7 +39,7 @@ export async function stream(url, signal, take) {
   const watchdog = () => setTimeout(() => silent.abort(new Error('the node is not responding')), patience);
   let timer = watchdog();
   try {
-    const r = await fetch(url, { headers: used ? { authorization: `Bearer ${used}` } : {}, signal: AbortSignal.any([signal, silent.signal]) });
+    const r = await fetch(url, { headers: used ? { authorization: `Bearer ${used}` } : proofHeaders(), signal: AbortSignal.any([signal, silent.signal]) });
     if (r.status === 401 && token === used) token = '';
     if (!r.ok) throw new Refusal(r.status, (await r.json().catch(() => null))?.error);
     const reader = r.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -64,35 +66,52 @@ export const look = (where) => ask('GET', where);
 export async function change(method, where, body) {
   for (;;) {
     try {
-      return await ask(method, where, body);
+      const answer = await ask(method, where, body);
+      dispatchEvent(new Event('configured'));
+      return answer;
     } catch (e) {
       if (!e.unlocks || !(await unlock(e))) throw e;
     }
   }
 }
 
-// unlock asks for a token and resolves to whether one was given.
+const roleOf = (refusal) => /needs the role (\w+)/.exec(refusal?.message)?.[1];
+
+// unlock asks for a token, signs in with it, and resolves to whether that succeeded.
 export function unlock(refusal) {
+  const role = roleOf(refusal);
+  const reason = role ? `This needs the role ${role}.` : refusal?.status === 403 ? `Refused: ${refusal.message}.` : 'Enter an admin token from the server’s configuration.';
   const input = el('input', { type: 'password', autocomplete: 'off', required: true, autofocus: true });
+  const problem = el('p', { class: 'note bad', role: 'alert' });
+  async function submit(event) {
+    event.preventDefault();
+    const given = input.value.trim();
+    try {
+      await startSession(given);
+      token = given;
+      await session(true);
+      dialog.close('signed in');
+    } catch (e) {
+      say(problem, `Not signed in: ${e.message}.`);
+      input.select();
+    }
+  }
   const dialog = el('dialog', { 'aria-labelledby': 'unlock' },
-    el('form', { method: 'dialog', class: 'stack' },
-      el('h2', { id: 'unlock' }, 'Admin token required'), el('p', {}, refusal.anonymous ? 'Enter a token from admin.tokens or admin.access.'
-        : /session is read-only/.test(refusal.message) ? `Signing in only lets you read, and this needs the role ${/needs the role (\w+)/.exec(refusal.message)?.[1]}. If the token that you signed in with has that role, enter it again.` : `Refused: ${refusal.message}.`),
-      el('label', {}, 'Token with the role admin ', input), note('It is kept until this page is reloaded.'),
-      el('div', { class: 'controls' }, el('button', { class: 'first', value: 'use' }, 'Continue'), el('button', { value: 'cancel', formnovalidate: true }, 'Cancel'))));
+    el('form', { class: 'stack', onsubmit: submit },
+      el('h2', { id: 'unlock' }, 'Sign in'), el('p', {}, reason),
+      el('label', {}, role ? `Token with the role ${role} ` : 'Token ', input), problem, note('You stay signed in for 12 hours.'),
+      el('div', { class: 'controls' }, el('button', { class: 'first' }, 'Continue'), el('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'))));
   document.body.append(dialog);
   dialog.showModal();
   return new Promise((resolve) => dialog.addEventListener('close', () => {
-    const given = dialog.returnValue === 'use' && input.value.trim();
-    if (given) token = given;
     dialog.remove();
-    resolve(Boolean(given));
+    resolve(dialog.returnValue === 'signed in');
   }));
 }
 
 // signInOffer replaces what needs a credential, or one with a higher role. Single sign-on gives only the role viewer.
 function signInOffer(refusal, again) {
-  const role = /needs the role (\w+)/.exec(refusal.message)?.[1];
+  const role = roleOf(refusal);
   const buttons = el('div', { class: 'controls' }, el('button', { type: 'button', class: 'first', onclick: async () => { if (await unlock(refusal)) again(); } }, 'Sign in'));
   if (refusal.anonymous) {
     read('../session').then(({ signOn }) => signOn && buttons.append(

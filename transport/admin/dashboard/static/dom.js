@@ -57,7 +57,7 @@ export function sync(parent, items, key, make, update) {
 // labeled gives the cells of a stacked table the titles of their columns, which a phone shows in place of the table's head.
 export function labeled(body, row) {
   if (body.parentNode.classList.contains('stacked')) {
-    [...body.parentNode.tHead.rows[0].cells].forEach((th, i) => i > 0 && th.textContent && row.cells[i].setAttribute('data-label', th.textContent));
+    [...body.parentNode.tHead.rows[0].cells].forEach((th, i) => i > 0 && !th.querySelector('.unseen') && row.cells[i].setAttribute('data-label', th.textContent));
   }
   return row;
 }
@@ -81,7 +81,7 @@ export const redate = () => document.querySelectorAll('[data-ms]').forEach((cell
 // table makes a table that has its own scroll bars. Columns are texts, or [text, class, title]. With props.stacked, a phone shows each row as a card.
 export function table(label, columns, props = {}) {
   const body = el('tbody');
-  const head = columns.map((c) => (Array.isArray(c) ? c : [c])).map(([text, cls, title]) => el('th', { scope: 'col', class: cls, title }, text));
+  const head = columns.map((c) => (Array.isArray(c) ? c : [c])).map(([text, cls, title]) => el('th', { scope: 'col', class: cls, title }, text || el('span', { class: 'unseen' }, cls === 'actions' ? 'Actions' : 'Name')));
   const node = el('div', { class: `scroll ${props.tall ? 'tall' : ''}`, tabindex: 0, role: 'region', 'aria-label': label }, el('table', { id: props.id, class: props.stacked && 'stacked' }, el('thead', {}, el('tr', {}, head)), body));
   return { node, body, head };
 }

@@ -1,15 +1,17 @@
 // Addresses of views: #/view?parameters. They can be reloaded and sent to others, and what they name never reaches a server's log.
-import { $, el } from './dom.js';
+import { $, el, visible } from './dom.js';
 
 export const link = (view, params = {}) => {
   const ask = new URLSearchParams(Object.entries(params).filter(([, v]) => v !== undefined && v !== null && v !== ''));
   return `#/${view}${ask.size ? `?${ask}` : ''}`;
 };
 
+export const channelLink = (app, channel, text = channel) => el('a', { class: 'name', href: link('channel', { app, channel }) }, visible(text));
+
 // Addresses of the page before it had views.
 const former = { '#history': '#/', '#cluster': '#/nodes', '#traffic': '#/nodes', '#channels': '#/channels', '#events': '#/events', '#deliveries': '#/targets', '#limits': '#/limits', '#/rules': '#/targets' };
 
-function place() {
+export function place() {
   let hash = former[location.hash] ?? location.hash;
   if (hash.startsWith('#channel?')) hash = `#/${hash.slice(1)}`;
   const [view, ask] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
@@ -17,6 +19,10 @@ function place() {
 }
 
 let shownHash; // the address of the view that is shown
+let shownSection = '';
+
+// section is the entry of the sidebar that the view belongs to. The event "placed" follows each change of it or of the address.
+export const section = () => shownSection;
 
 // moved notes new parameters of the view in the address, without a step in the browser's history. A debounced call can arrive after
 // a click has changed the address but before hashchange has ended the view, and must not undo that navigation.
@@ -24,6 +30,7 @@ export function moved(view, params) {
   if (location.hash !== shownHash) return;
   history.replaceState(null, '', link(view, params));
   shownHash = location.hash;
+  dispatchEvent(new Event('placed'));
 }
 
 // route shows the view of the address in #main, now and whenever it changes. A view is a function of its parameters and the world. It
@@ -42,10 +49,8 @@ export function route(views, world) {
     main.className = `view-${view || 'overview'}`;
     main.replaceChildren(title, ...shown.parts);
     document.title = `${shown.title} · Innkeeper`;
-    for (const a of $('views').children) {
-      if (a.hash === link(shown.of ?? view)) a.setAttribute('aria-current', 'page');
-      else a.removeAttribute('aria-current');
-    }
+    shownSection = shown.of ?? view;
+    dispatchEvent(new Event('placed'));
     if (world.summary) shown.summary?.(world.summary, world.sums);
     if (event) {
       scrollTo(0, 0);
@@ -58,5 +63,5 @@ export function route(views, world) {
     $('main').focus();
   });
   show();
-  return { summary: (s, sums) => shown.summary?.(s, sums) };
+  return { show, summary: (s, sums) => shown.summary?.(s, sums) };
 }

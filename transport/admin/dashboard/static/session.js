@@ -1,25 +1,39 @@
 // Who is signed in. A page that may not be read any more gives way to the one to sign in, and the API keys in a tab are not for the next
 // person who signs in.
-import { $, say } from './dom.js';
+import { forgetProof, proofHeaders } from './credentials.js';
+import { $, say, visible } from './dom.js';
 
 const place = 'signed in'; // the name of who may use the keys of this tab
 
-export async function session() {
-  const answer = await fetch('../session').catch(() => null); // the node is gone: the page says so elsewhere
+// user has the role of this browser, and whether the node has tokens. The event "identified" follows a change.
+export const user = { role: 'none', tokens: false };
+
+// plainName replaces the position in the configuration by which the node knows a token without a name.
+const plainName = (name) => name.replace(/^admin\.tokens\[\d+\]$/, 'Administrator');
+
+// session reads who is signed in. signedInHere says that a new name is still the same person.
+export async function session(signedInHere = false) {
+  const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the page says so elsewhere
   if (!answer?.ok) return;
-  const { name, reads } = await answer.json();
-  const before = sessionStorage.getItem(place);
+  const { name, reads, role = 'admin', tokens = false } = await answer.json(); // an older node names no role, so all pages are listed
+  const before = !signedInHere && sessionStorage.getItem(place);
   if (!reads || (before && before !== name)) {
     sessionStorage.clear();
     return location.reload(); // forgets the token for changes; the node sends those who may not read to the page to sign in
   }
   sessionStorage.setItem(place, name);
   $('session').hidden = !name;
-  say($('signed-in'), name);
+  $('sign-in').hidden = role !== 'none' || !tokens;
+  say($('signed-in'), visible(plainName(name)));
+  say($('role'), tokens ? `Role: ${role}` : '');
+  const changed = role !== user.role;
+  Object.assign(user, { role, tokens });
+  if (changed) dispatchEvent(new Event('identified'));
 }
 
 $('sign-out').addEventListener('click', async () => {
   sessionStorage.clear(); // API keys
+  forgetProof();
   const answer = await fetch('../session', { method: 'DELETE' }).catch(() => null);
   if (!answer) alert('The node is not responding, so this browser may still be signed in.');
   else if (!answer.ok) { // the page is about to go, so this has to be read first

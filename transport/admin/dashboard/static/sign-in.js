@@ -1,17 +1,11 @@
 // The form that exchanges a token for a cookie, and the way to an identity provider, which leads back here. Browsers keep the view's
 // address on the way to this page, and it is kept for the way back.
+import { startSession } from './credentials.js';
 import { $, say } from './dom.js';
 
 const view = sessionStorage.getItem('view');
 sessionStorage.clear(); // API keys of whoever was signed in
 if (view) sessionStorage.setItem('view', view); // on the way back from the identity provider
-
-async function signIn() {
-  const answer = await fetch('../session', { method: 'POST', body: new URLSearchParams({ token: $('token').value.trim() }) });
-  if (answer.ok) return location.replace(`./${location.hash}`);
-  const said = await answer.json().catch(() => null);
-  throw new Error(said?.error?.message ?? `the node returned status ${answer.status}`);
-}
 
 $('sign-in').addEventListener('submit', async (event) => {
   event.preventDefault();
@@ -19,7 +13,8 @@ $('sign-in').addEventListener('submit', async (event) => {
   button.disabled = true;
   say($('problem'), '');
   try {
-    await signIn();
+    await startSession($('token').value.trim());
+    location.replace(`./${location.hash}`);
   } catch (e) {
     say($('problem'), `Not signed in: ${e.message}.`);
     $('token').select();

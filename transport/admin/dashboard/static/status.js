@@ -1,7 +1,7 @@
 // The banner on top of every view. It shows the problems that the node reports, and links each to the view that explains it.
 import { el, sync, visible } from './dom.js';
 import { count } from './format.js';
-import { current } from './nodes.js';
+import { current, nodeName } from './nodes.js';
 import { link } from './router.js';
 
 const shown = 5;
@@ -19,14 +19,29 @@ export function viewOf(p) {
 
 export const sentence = (text) => visible(text[0].toUpperCase() + text.slice(1));
 
+// statement is the summary of a problem, with its names set apart: a rule may be called "broken".
+export function statement(p) {
+  const known = [p.app, p.account, p.scope?.split('/')[1], p.node && nodeName(p.node)], words = sentence(p.summary).split(' ');
+  const owner = (i) => words[i] === 'of' && ['app', 'account'].includes(words[i + 1]);
+  return words.flatMap((word, i) => {
+    const afterNoun = /^(rule|group|outbox|limit|namespace|key|app|account|node)$/i.test(words[i - 1] ?? '');
+    const isName = afterNoun && (known.includes(word) || owner(i + 1) || owner(i - 2));
+    return [i > 0 && ' ', isName ? el('code', { class: 'tag' }, word) : word];
+  });
+}
+
+const part = (p) => el(p.href ? 'a' : 'span', { href: p.href }, p.problem ? statement(p.problem) : p.text);
+
 const plural = (n, noun) => `${count(n)} ${noun}${n === 1 ? '' : 's'}`;
 
 // headline does not blame the nodes for a failing target.
 function headline(status, problems, nodes) {
   const serious = problems.filter((p) => p.severity !== 'info');
+  const subject = nodes === 1 ? 'Server' : 'Cluster';
+  if (!serious.length && nodes === 1) return `Server ${status ?? 'status unknown'}`;
   if (!serious.length) return `Cluster ${status ?? 'status unknown'}: ${plural(nodes, 'node')}`;
-  if (serious.every((p) => p.kind.startsWith('rule_'))) return `Deliveries degraded, ${plural(nodes, 'node')} healthy`;
-  return `Cluster ${status}: ${plural(serious.length, 'problem')}`;
+  if (serious.every((p) => p.kind.startsWith('rule_'))) return `Deliveries degraded, ${nodes === 1 ? 'server' : plural(nodes, 'node')} healthy`;
+  return `${subject} ${status}: ${plural(serious.length, 'problem')}`;
 }
 
 // mostUrgent chooses the problems for the banner. Each kind gets a place before any kind gets a second one.
@@ -39,9 +54,9 @@ function mostUrgent(list) {
 // showCustomers fills the line below the banner, which has no alarm color.
 export function showCustomers(line, groups = []) {
   line.hidden = !groups.length;
-  const parts = groups.slice(0, 3).map((g) => ({ text: sentence(g.summary), href: viewOf(g.count === 1 ? g.examples[0] : g) }));
+  const parts = groups.slice(0, 3).map((g) => ({ text: g.summary, problem: g, href: viewOf(g.count === 1 ? g.examples[0] : g) }));
   if (groups.length > parts.length) parts.push({ text: `and ${count(groups.length - parts.length)} more`, href: link('') });
-  sync(line, [{ text: 'Customers:' }, ...parts], (p) => `${p.href ?? ''} ${p.text}`, (p) => el(p.href ? 'a' : 'span', { href: p.href }, p.text));
+  sync(line, [{ text: 'Customers:' }, ...parts], (p) => `${p.href ?? ''} ${p.text}`, part);
 }
 
 // showStatus fills the banner. lost is the text to show while no updates arrive, else "".
@@ -53,8 +68,8 @@ export function showStatus(line, summary, lost) {
   if (lost || !summary) parts.push({ text: lost || 'Loading…' });
   else {
     parts.push({ text: headline(summary.health?.status, list, current(summary.members).length) });
-    parts.push(...mostUrgent(list).map((p) => ({ text: sentence(p.summary), href: viewOf(p), title: sentence(p.detail ? `${p.detail}; ${p.remedy}` : p.remedy) })));
+    parts.push(...mostUrgent(list).map((p) => ({ text: p.summary, problem: p, href: viewOf(p), title: sentence(p.detail ? `${p.detail}; ${p.remedy}` : p.remedy) })));
     if (list.length > shown) parts.push({ text: `and ${count(list.length - shown)} more: run innkeeper status` });
   }
-  sync(line, parts, (p) => `${p.href ?? ''} ${p.text}`, (p) => el(p.href ? 'a' : 'span', p.href ? { href: p.href } : {}, p.text), (node, p) => { node.title = p.title ?? ''; });
+  sync(line, parts, (p) => `${p.href ?? ''} ${p.text}`, part, (node, p) => { node.title = p.title ?? ''; });
 }

@@ -212,12 +212,12 @@ function figures(period, row, stats) {
   const lines = [
     ['Channels', least(channels.map((r) => r.min)), activeMean(channels), row.channels.peak, timeIn(row.channels.peakAt, period.zone)],
     ['Connections', least(connections.map((r) => r.min)), activeMean(connections), row.connections.peak, timeIn(row.connections.peakAt, period.zone)],
-    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, busiest.label],
+    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, `${busiest.label} UTC`],
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
     [count(min), average(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));
   const charts = [chartOf('Channels', channels), chartOf('Connections', connections), chartOf('Messages', messages)];
-  const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for channels.idle_close after its last use. The charts are in UTC.`);
+  const legend = note(rangeLegend(), `. The table’s mean covers the ${period.unit}s with activity. A channel is open while clients are attached, and for a short time after its last use. The charts are in UTC.`);
   return { charts, totals, detail: section(`By ${period.unit}`, {}, summary.node, el('div', { class: 'charts' }, charts.map((c) => c.figure)), legend) };
 }
 

@@ -14,14 +14,11 @@ const parts = { keys: ['Keys', keys], namespaces: ['Namespaces', namespaces], ru
 export function app({ id = '', part = 'keys' }) {
   const [title, show] = parts[part] ?? parts.keys;
   return {
-    title: `${title} of ${visible(id)}`, of: 'apps',
+    title: `${title} of ${visible(id)}`,
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('apps') }, 'Apps'), ' /'), el('h1', {}, name(id))),
     parts: [
       suspensionOf(id),
-      el('nav', { class: 'parts', 'aria-label': 'Parts of the app' }, ...Object.entries(parts).map(([p, [text]]) => el('a', { href: link('app', { id, part: p }), 'aria-current': text === title && 'page' }, text)),
-        el('a', { href: link('usage', { of: `app/${id}` }) }, 'Usage'),
-        el('a', { href: link('channels', { app: id }) }, 'Open channels'),
-        el('a', { href: link('console', { app: id }) }, 'Debug console')),
+      el('nav', { class: 'parts', 'aria-label': 'Parts of the app' }, ...Object.entries(parts).map(([p, [text]]) => el('a', { href: link('app', { id, part: p }), 'aria-current': text === title && 'page' }, text))),
       el('section', { 'aria-label': title }, show(id)),
     ],
   };

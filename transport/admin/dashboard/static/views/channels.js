@@ -3,7 +3,7 @@ import { read, repeat } from '../api.js';
 import { cells, el, name, ofApp, rows, say, table, visible } from '../dom.js';
 import { count } from '../format.js';
 import { measure, measureTitles as columns } from '../measures.js';
-import { link, moved } from '../router.js';
+import { channelLink, link, moved } from '../router.js';
 
 const pageSize = 25;
 
@@ -14,13 +14,12 @@ export function channels(params) {
   const minor = (k) => (k === 'subscribers' || k === second ? '' : ['messages', 'bytes', 'connections', 'publishers', 'presenceMembers'].includes(k) ? 'minor' : 'minor least');
   let before = [], next = '', typed; // cursors of the pages before this one
   const search = el('input', { name: 'search', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 2048, value: ask.search, placeholder: 'any part of the name' });
-  const app = el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, value: ask.app, placeholder: 'all' });
   const states = { '': 'all open channels', true: 'occupied', false: 'vacant' };
   const occupied = el('select', { name: 'occupied' }, Object.entries(states).map(([value, text]) => el('option', { value, selected: value === ask.occupied }, text)));
-  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search channels ', search), el('label', {}, 'App ', app), el('label', {}, 'Show ', occupied));
+  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search channels ', search), el('label', {}, 'Show ', occupied));
   const state = el('p', { class: 'note', role: 'status' }, 'Loading…');
   const sortable = (key, text) => el('a', { href: link('channels', { ...ask, sort: key, cursor: '' }) }, text);
-  const list = table('Open channels', [[sortable('name', 'Channel')], ['App', 'minor'], 'State', ...Object.entries(columns).map(([k, text]) => [sortable(k, text), `number ${minor(k)}`])], { id: 'channel-table' });
+  const list = table('Open channels', [[sortable('name', 'Channel')], ['App', 'minor with-apps'], 'State', ...Object.entries(columns).map(([k, text]) => [sortable(k, text), `number ${minor(k)}`])], { id: 'channel-table' });
   list.head[ask.sort === 'name' ? 0 : 3 + Object.keys(columns).indexOf(ask.sort)]?.setAttribute('aria-sort', ask.sort === 'name' ? 'ascending' : 'descending');
   const previous = el('button', { type: 'button', disabled: true }, 'Previous page'), following = el('button', { type: 'button', disabled: true }, 'Next page');
   const first = el('button', { type: 'button', hidden: !ask.cursor }, 'First page');
@@ -33,8 +32,8 @@ export function channels(params) {
     previous.disabled = !before.length;
     following.disabled = !next;
     first.hidden = !ask.cursor;
-    rows(list.body, page.channels, total ? 'Nothing is left on this page.' : 'No channels.', (c) => JSON.stringify([c.app, c.channel]),
-      (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel)), ofApp(c.app, 'narrow')), el('td', { class: 'minor' }, name(c.app)), el('td', {}, el('span')), ...Object.keys(columns).map((k) => el('td', { class: `number ${minor(k)}` }))),
+    rows(list.body, page.channels, total ? 'Nothing is left on this page.' : 'A channel appears here while clients use it.', (c) => JSON.stringify([c.app, c.channel]),
+      (c) => el('tr', {}, el('td', {}, channelLink(c.app, c.channel), ofApp(c.app, 'narrow')), el('td', { class: 'minor with-apps' }, name(c.app)), el('td', {}, el('span')), ...Object.keys(columns).map((k) => el('td', { class: `number ${minor(k)}` }))),
       (row, c) => {
         say(row.children[2].firstChild, c.occupied ? 'occupied' : 'vacant', c.occupied ? 'event occupied' : 'event');
         cells(row, 3, Object.keys(columns).map((k) => measure(c, k)));
@@ -64,7 +63,7 @@ export function channels(params) {
   const renew = () => {
     clearTimeout(typed);
     before = [];
-    go({ search: search.value, app: app.value, occupied: occupied.value, cursor: '' });
+    go({ search: search.value, occupied: occupied.value, cursor: '' });
     [...list.head].forEach((th) => th.firstChild.nodeName === 'A' && (th.firstChild.href = link('channels', { ...ask, sort: new URLSearchParams(th.firstChild.hash.split('?')[1]).get('sort') })));
   };
   form.addEventListener('submit', (e) => { e.preventDefault(); renew(); });
@@ -78,7 +77,7 @@ export function channels(params) {
   first.addEventListener('click', () => { before = []; go({ cursor: '' }); });
   return {
     title: 'Channels',
-    parts: [el('section', { 'aria-label': 'Open channels' }, form, state, list.node, el('div', { class: 'controls pager' }, first, previous, following))],
+    parts: [el('section', {}, form, state, list.node, el('div', { class: 'controls pager' }, first, previous, following))],
     end() { clearTimeout(typed); polling.end(); },
   };
 }

@@ -6,7 +6,7 @@ import { change } from '../control.js';
 import { cells, el, moment, name, rows, say, table, visible } from '../dom.js';
 import { bytes, count, failed } from '../format.js';
 import { nodeLink } from '../nodes.js';
-import { link, moved } from '../router.js';
+import { channelLink, link, moved } from '../router.js';
 import { protocols } from './console.js';
 
 /**
@@ -18,6 +18,7 @@ import { protocols } from './console.js';
  * @property {string} [protocol]
  * @property {string} [sdk]
  * @property {string[]} [channels] some of them; absent while the connection is busy, and on older nodes
+ * @property {Record<string, string>} [native_channels] the Innkeeper names that differ; "" if one is too long to list
  * @property {string} remote
  * @property {string} since
  * @property {number} attachments
@@ -36,11 +37,11 @@ const mostPerNode = 10_000; // the limit of GET /connections
 export function connections(params, world) {
   const field = { type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 1024 };
   const search = el('input', { ...field, value: params.search, placeholder: 'client ID, connection ID or address' });
-  const app = el('input', { ...field, value: params.app, placeholder: 'all' });
-  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search connections ', search), el('label', {}, 'App ', app));
+  const app = params.app ?? '';
+  const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search connections ', search));
   const state = el('p', { class: 'note' }, 'Loading…'), outcome = el('p', { class: 'note', role: 'status' });
   const list = table('Connections', [
-    'Client', ['App', 'minor'], 'Protocol', ['Connection', 'minor least'], ['Address', 'minor least'], ['Node', 'minor least'], ['Since', 'minor'], 'Channels',
+    'Client', ['App', 'minor with-apps'], 'Protocol', ['Connection', 'minor least'], ['Address', 'minor least'], ['Node', 'minor least with-nodes'], ['Since', 'minor'], 'Channels',
     ['Queued', 'number minor', 'Data that the client has not read yet'], ['', 'actions'],
   ], { id: 'connection-table' });
 
@@ -76,17 +77,17 @@ export function connections(params, world) {
 
   /** @param {Connection} c */
   const row = (c) => el('tr', {},
-    el('td', {}, c.client_id ? name(c.client_id) : 'anonymous'), el('td', { class: 'minor' }, name(c.app)),
+    el('td', {}, c.client_id ? name(c.client_id) : 'anonymous'), el('td', { class: 'minor with-apps' }, name(c.app)),
     el('td', {}, protocols[c.protocol ?? ''] ?? '–', c.sdk && el('small', { class: 'sdk' }, visible(c.sdk))),
     el('td', { class: 'id minor least' }, c.app ? el('a', { href: link('console', { app: c.app, connection: c.id }), title: `Watch ${c.id} in the debug console` }, c.id) : c.id),
-    el('td', { class: 'id minor least' }, c.remote), el('td', { class: 'minor least' }, nodeLink(c.node)), Object.assign(moment(Date.parse(c.since)), { className: 'time minor' }),
+    el('td', { class: 'id minor least' }, c.remote), el('td', { class: 'minor least with-nodes' }, nodeLink(c.node)), Object.assign(moment(Date.parse(c.since)), { className: 'time minor' }),
     el('td', { class: 'channels' }), el('td', { class: 'number minor' }),
     el('td', { class: 'actions' }, el('button', { type: 'button', class: 'link', onclick: () => disconnect(c) }, 'Disconnect')));
 
   const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
     if (!world.summary) return false;
     try {
-      const { found, total, warning } = await find({ contains: search.value.trim(), app: app.value.trim(), limit: String(pageSize) }, signal);
+      const { found, total, warning } = await find({ contains: search.value.trim(), app, limit: String(pageSize) }, signal);
       if (signal.aborted) return true;
       found.sort((a, b) => b.outbox_bytes - a.outbox_bytes || Date.parse(a.since) - Date.parse(b.since) || a.id.localeCompare(b.id)); // as each node does
       const part = total > pageSize ? ` Showing ${pageSize}, slowest readers first; search to find others.` : '';
@@ -105,7 +106,7 @@ export function connections(params, world) {
 
   let typing = 0, started = Boolean(world.summary);
   const renew = () => {
-    moved('connections', { search: search.value, app: app.value });
+    moved('connections', { search: search.value, app });
     polling.now();
   };
   form.addEventListener('submit', (/** @type {Event} */ e) => { e.preventDefault(); renew(); });
@@ -131,7 +132,8 @@ function showChannels(cell, c) {
   const names = c.channels ?? [], key = JSON.stringify([names, c.attachments]);
   if (key === cell.shown || (cell.shown && c.attachments && !c.channels)) return;
   cell.shown = key;
-  const lines = names.map((channel) => el('div', {}, name(channel)));
+  const native = new Map(Object.entries(c.native_channels ?? {}));
+  const lines = names.map((channel) => el('div', {}, native.get(channel) === '' ? name(channel) : channelLink(c.app, native.get(channel) ?? channel, channel)));
   if (names.length === mostListed && c.attachments > mostListed) lines.push(el('small', {}, `and ${count(c.attachments - mostListed)} more`));
   if (!names.length) cell.replaceChildren(c.attachments ? count(c.attachments) : el('small', {}, 'no channels'));
   else if (names.length <= channelsShown) cell.replaceChildren(...lines);

@@ -1,10 +1,9 @@
 // The debug console: a live feed of one app on all nodes, and a form that sends a test event.
-import { change, locked, stream } from '../control.js';
+import { change, locked, look, stream } from '../control.js';
 import { el, name, note, say, visible } from '../dom.js';
 import { bytes, clock, count, failed } from '../format.js';
 import { nodeName } from '../nodes.js';
-import { link, moved } from '../router.js';
-import { appField } from '../search.js';
+import { channelLink, link, moved } from '../router.js';
 
 /**
  * @typedef {{time_ms: number, type: string, node?: string, protocol?: string, summary?: string, channel?: string, native_channel?: string,
@@ -46,16 +45,17 @@ function trim(items) {
 const sentence = (text = '') => `${visible(text)}${/[.?!]$/.test(text) ? '' : '.'}`;
 
 /**
+ * @param {string} app
  * @param {Entry} e
  * @param {(field: keyof Filter, value: string) => void} narrow
  */
-function details(e, narrow) {
+function details(app, e, narrow) {
   /** @type {(field: keyof Filter, value?: string) => Node | undefined} */
   const filterBy = (field, value) => value && el('button', { type: 'button', class: 'link', title: `Show only this ${field}`, onclick: () => narrow(field, value) }, name(value));
   const facts = [
-    ['Channel', filterBy('channel', e.channel)], ['Innkeeper channel', e.native_channel && name(e.native_channel)], ['User', filterBy('user', e.user)],
+    ['Channel', filterBy('channel', e.channel)], ['Channel’s page', e.channel && channelLink(app, e.native_channel || e.channel)], ['User', filterBy('user', e.user)],
     ['Connection', filterBy('connection', e.connection)], ['Socket ID', e.socket_id && name(e.socket_id)], ['Address', e.remote && name(e.remote)],
-    ['SDK', e.sdk && name(e.sdk)], ['Node', e.node && name(e.node)], ['Code', e.code], ['Time', new Date(e.time_ms).toISOString()],
+    ['SDK', e.sdk && name(e.sdk)], ['Node', e.node && name(e.node)], ['Code', e.code], ['Time', new Date(e.time_ms).toISOString().replace('T', ' ').replace('Z', ' UTC')],
   ].filter(([, value]) => value);
   const size = `Data, ${bytes(e.data_bytes)}${e.base64 ? ', in base64' : ''}${e.truncated ? ', truncated' : ''}`;
   return el('div', { class: 'entry-details' },
@@ -64,10 +64,11 @@ function details(e, narrow) {
 }
 
 /**
+ * @param {string} app
  * @param {Entry} e
  * @param {(field: keyof Filter, value: string) => void} narrow
  */
-function row(e, narrow) {
+function row(app, e, narrow) {
   const verb = ['connect', 'subscribe', 'publish', 'presence', 'request'].includes(e.type) ? 'refused' : 'failed';
   const node = el('details', { class: `entry ${e.failed ? 'failed' : ''}` }, el('summary', {},
     el('span', { class: 'time' }, clock(e.time_ms)),
@@ -75,9 +76,9 @@ function row(e, narrow) {
     el('span', { class: 'protocol' }, protocols[e.protocol ?? ''] ?? visible(e.protocol ?? '')),
     el('span', { class: 'what' }, e.channel && name(e.channel), e.summary && el('span', {}, visible(e.summary)), e.user && el('small', {}, 'user ', name(e.user)),
       e.unknown_app && el('small', {}, 'app unknown'), e.data && !e.base64 && el('small', { class: 'preview' }, visible(e.data.slice(0, 120)))),
-    el('small', { class: 'where' }, visible(e.node ?? '')),
+    el('small', { class: 'where with-nodes' }, visible(e.node ?? '')),
     e.failed && el('span', { class: 'why' }, el('span', { class: 'cause' }, el('b', {}, 'Cause: '), sentence(e.cause)), el('span', {}, el('b', {}, 'Remedy: '), sentence(e.remedy)))));
-  node.addEventListener('toggle', () => node.append(details(e, narrow)), { once: true });
+  node.addEventListener('toggle', () => node.append(details(app, e, narrow)), { once: true });
   return node;
 }
 
@@ -106,24 +107,24 @@ function testEventForm(app) {
 /** @param {{app?: string} & Partial<Filter>} params */
 export function debugConsole(params) {
   const field = { type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256 };
-  const { input: app, suggestions, suggest } = appField(params.app);
+  let app = params.app ?? '';
   const inputs = {
     type: el('select', {}, Object.entries(types).map(([value, text]) => el('option', { value, selected: value === params.type }, text))),
     channel: el('input', { ...field, value: params.channel, placeholder: 'any part' }),
     user: el('input', { ...field, value: params.user, placeholder: 'user or client ID' }),
     connection: el('input', { ...field, value: params.connection, placeholder: 'ID or socket ID' }),
   };
-  const form = el('form', { class: 'controls filters', role: 'search' }, el('label', {}, 'App ', app), suggestions, el('label', {}, 'Show ', inputs.type),
+  const form = el('form', { class: 'controls filters', role: 'search' }, el('label', {}, 'Show ', inputs.type),
     el('label', {}, 'Channel ', inputs.channel), el('label', {}, 'User ', inputs.user), el('label', {}, 'Connection ', inputs.connection));
   const pause = el('button', { type: 'button', 'aria-pressed': 'false' }, 'Pause'), clear = el('button', { type: 'button' }, 'Clear');
   const state = el('p', { class: 'note', role: 'status' }, 'Connecting…'), sampling = el('p', { class: 'notice', hidden: true }), missing = el('p', { class: 'notice', hidden: true });
   const list = el('div', { id: 'entries' }), empty = el('p', { class: 'empty' }), problem = el('div');
   const feed = el('div', { hidden: true }, el('div', { class: 'controls feed-controls' }, pause, clear, state), el('div', { class: 'notices' }, sampling, missing), list, empty);
-  const tools = el('div', { hidden: true }, form, testEventForm(() => app.value));
+  const tools = el('div', { hidden: true }, form, testEventForm(() => app));
 
   /** @type {Item[]} */
   let items = [];
-  let running = new AbortController(), paused = false, arrived = 0, skipped = 0, timer = 0, typing = 0, watched = '', watchedApp = '', nodes = 0, hasApps = false;
+  let running = new AbortController(), paused = false, arrived = 0, skipped = 0, timer = 0, typing = 0, watched = '', nodes = 0;
   /** @returns {Filter} */
   const filter = () => ({ type: inputs.type.value, channel: inputs.channel.value.trim(), user: inputs.user.value.trim(), connection: inputs.connection.value.trim() });
 
@@ -136,7 +137,7 @@ export function debugConsole(params) {
   // render moves no element that stays, so that an expanded entry keeps its focus and its selected text.
   function render() {
     const f = filter(), key = JSON.stringify(f);
-    const shown = items.filter((item) => item.selected === key || matches(f, item.entry)).map((item) => (item.node ??= row(item.entry, narrow)));
+    const shown = items.filter((item) => item.selected === key || matches(f, item.entry)).map((item) => (item.node ??= row(app, item.entry, narrow)));
     const stays = new Set(shown);
     for (const node of [...list.children]) if (!stays.has(node)) node.remove();
     let at = list.firstElementChild;
@@ -174,22 +175,22 @@ export function debugConsole(params) {
     running.abort();
     const { signal } = (running = new AbortController());
     try {
-      if (!hasApps) {
-        const ids = await suggest('');
-        if (!ids.length) return problem.replaceChildren(note('There are no apps yet. ', el('a', { href: link('apps') }, 'Create one'), '.'));
-        app.value ||= ids[0];
-        hasApps = true;
+      if (!app) {
+        const [first] = await look('apps?limit=1');
+        if (signal.aborted) return;
+        if (!first) return problem.replaceChildren(note('There are no apps yet. ', el('a', { href: link('apps') }, 'Create one'), '.'));
+        app = first.id;
+        moved('console', { app, ...filter() });
       }
-      const f = filter(), selected = JSON.stringify(f), query = Object.entries({ app: app.value, ...f }).filter(([, value]) => value);
-      if (app.value !== watchedApp) items = [];
-      [watched, watchedApp, skipped] = [selected, app.value, 0];
+      const f = filter(), selected = JSON.stringify(f), query = Object.entries({ app, ...f }).filter(([, value]) => value);
+      [watched, skipped] = [selected, 0];
       await stream(`../console?${new URLSearchParams(query)}`, signal, (/** @type {Batch} */ batch) => take(batch, selected));
     } catch (error) {
       const e = /** @type {Error & {status?: number, unlocks?: boolean}} */ (error);
       if (signal.aborted) return;
       if (feed.hidden || (e.status && e.status < 500)) {
         feed.hidden = true;
-        tools.hidden = Boolean(e.unlocks) || !hasApps;
+        tools.hidden = Boolean(e.unlocks) || !app;
         return problem.replaceChildren(locked(e, watch));
       }
       say(state, `Not connected: ${e.message}. Trying again; entries until then are not shown.`, 'note bad');
@@ -199,8 +200,8 @@ export function debugConsole(params) {
 
   function renew() {
     clearTimeout(typing);
-    moved('console', { app: app.value, ...filter() });
-    if (app.value !== watchedApp || JSON.stringify(filter()) !== watched) {
+    moved('console', { app, ...filter() });
+    if (JSON.stringify(filter()) !== watched) {
       say(state, 'Connecting…', 'note');
       watch();
     }

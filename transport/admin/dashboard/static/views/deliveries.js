@@ -4,7 +4,7 @@ import { change, locked, look, path } from '../control.js';
 import { el, name, note, rows, say, section, table, visible } from '../dom.js';
 import { count, failed, when } from '../format.js';
 import { nodeName } from '../nodes.js';
-import { link } from '../router.js';
+import { channelLink, link } from '../router.js';
 import { judge, rulesOf } from './targets.js';
 
 /**
@@ -13,15 +13,15 @@ import { judge, rulesOf } from './targets.js';
  * @typedef {{channel: string, since: string, events: number, skipping: boolean, next_event: {id: string, type: string}, last_error?: string}} Parked
  */
 
-/** @param {Attempt} a */
-const attemptRow = (a) => el('tr', {},
+/** @type {(app: string, a: Attempt) => HTMLElement} */
+const attemptRow = (app, a) => el('tr', {},
   el('td', { class: 'time' }, when(Date.parse(a.time))),
   el('td', {}, el('span', { class: `state ${a.accepted ? 'good' : 'bad'}` }, `${a.accepted ? 'ok' : 'failed'}${a.test ? ' (test)' : ''}`)),
   el('td', { class: 'minor' }, visible(a.status ?? '–')),
   el('td', { class: 'number minor' }, `${a.latency_ms.toFixed(1)} ms`),
   el('td', { class: 'number minor' }, count(a.events)),
-  el('td', { class: 'minor' }, name(a.channel ?? '–')),
-  el('td', { class: 'minor' }, visible(nodeName(a.node))),
+  el('td', { class: 'minor' }, a.channel ? channelLink(app, a.channel) : '–'),
+  el('td', { class: 'minor with-nodes' }, visible(nodeName(a.node))),
   el('td', {}, name((a.response || a.error || a.status || '–').trim()),
     a.request && el('details', {}, el('summary', {}, 'Request body'), el('pre', { class: 'payload', tabindex: 0 }, visible(a.request)))));
 
@@ -32,8 +32,8 @@ export function deliveries({ app = '', rule = '' }) {
   const result = el('div', { role: 'status' });
   const problem = el('div');
   const unreachable = note();
-  const parked = table('Parked channels', ['Channel', ['Events', 'number'], 'Since', 'Next event', 'Last error', ['', 'actions']]);
-  const attempts = table('Recent attempts', ['Time', 'Result', ['Status', 'minor'], ['Latency', 'number minor'], ['Events', 'number minor'], ['First channel', 'minor'], ['Node', 'minor'], 'Response'], { id: 'attempts' });
+  const parked = table('Parked channels', ['Channel', ['Events', 'number'], 'Since', 'Next event', 'Last error', ['', 'actions']], { stacked: true });
+  const attempts = table('Recent attempts', ['Time', 'Result', ['Status', 'minor'], ['Latency', 'number minor'], ['Events', 'number minor'], ['First channel', 'minor'], ['Node', 'minor with-nodes'], 'Response'], { id: 'attempts' });
   const parkedSection = section('Parked channels', { hidden: true },
     note('The target rejects the events of these channels. They are retried until it accepts them or you skip them.'), parked.node);
   let loading = false;
@@ -69,7 +69,7 @@ export function deliveries({ app = '', rule = '' }) {
 
   /** @param {Parked} p */
   const parkedRow = (p) => el('tr', {},
-    el('td', {}, name(p.channel || '–')), el('td', { class: 'number' }, count(p.events)), el('td', { class: 'time' }, when(Date.parse(p.since))),
+    el('td', {}, p.channel ? channelLink(app, p.channel) : '–'), el('td', { class: 'number' }, count(p.events)), el('td', { class: 'time' }, when(Date.parse(p.since))),
     el('td', {}, visible(p.skipping ? 'gap marker' : `${p.next_event.type} ${p.next_event.id}`)), el('td', {}, name(p.last_error ?? '–')),
     el('td', { class: 'actions' }, el('span', { class: 'controls' },
       el('button', { type: 'button', class: 'link', 'aria-label': `Retry ${p.channel}`, onclick: () => retry(p.channel) }, 'Retry'),
@@ -80,7 +80,7 @@ export function deliveries({ app = '', rule = '' }) {
     loading = true;
     try {
       const recent = await look(`${where}/attempts`);
-      rows(attempts.body, recent.attempts, 'There are no attempts since the nodes started or the rule changed.', JSON.stringify, attemptRow);
+      rows(attempts.body, recent.attempts, 'There are no attempts since the nodes started or the rule changed.', JSON.stringify, (/** @type {Attempt} */ a) => attemptRow(app, a));
       say(unreachable, recent.unreachable.length ? `Nodes that did not respond: ${visible(recent.unreachable.map(nodeName).join(', '))}.` : '');
       const { channels } = await look(`${where}/parked`);
       parkedSection.hidden = channels.length === 0;
@@ -107,7 +107,7 @@ export function deliveries({ app = '', rule = '' }) {
   load();
   return {
     title: `Deliveries of ${visible(rule)}`, of: 'targets', summary,
-    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('targets', { app, rule }) }, 'Rules'), ' /'), el('h1', {}, name(rule), ' of ', name(app))),
+    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('targets', { app, rule }) }, 'Rules'), ' /'), el('h1', {}, name(rule), el('small', {}, ' of app ', name(app)))),
     parts: [
       el('section', { 'aria-label': 'Health' }, el('div', { class: 'controls' },
         el('button', { type: 'button', class: 'first', onclick: () => retry() }, 'Retry now'),

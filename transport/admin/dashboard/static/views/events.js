@@ -1,32 +1,35 @@
 // Events as they happen, newest first.
 import { el, moment, name, note, ofApp, rows, say, table, visible } from '../dom.js';
 import { count } from '../format.js';
-import { link, moved } from '../router.js';
+import { channelLink, moved } from '../router.js';
 
 const show = 100; // rows
 
 export const eventAbout = (e) => (e.note ? visible(e.note)
-  : [el('a', { class: 'name', href: link('channel', { app: e.app, channel: e.channel }) }, visible(e.channel)), e.region && ` in ${visible(e.region)}`]);
+  : [channelLink(e.app, e.channel), e.region && ` in ${visible(e.region)}`]);
 
-export function events({ search = '' }, { feed }) {
+export const eventsOf = (feed, app) => (app ? feed.all.filter((e) => e.app === app) : feed.all);
+export const noEvents = (feed) => (feed.all.length ? `None of the last ${count(feed.all.length)} events match.` : 'No channel has been occupied or vacated yet.');
+
+export function events({ search = '', app = '' }, { feed }) {
   const input = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', value: search });
   const pause = el('button', { type: 'button', 'aria-pressed': 'false' }, 'Pause');
   const announce = el('button', { type: 'button', 'aria-pressed': 'false', title: 'Announce new events to screen readers' }, 'Announce');
   const state = note();
-  const list = table('Events', ['Time', 'Type', 'About', ['App', 'minor'], ['Seq', 'number minor']], { id: 'event-table' });
+  const list = table('Events', ['Time', 'Type', 'About', ['App', 'minor with-apps'], ['Number', 'number minor']], { id: 'event-table' });
   list.body.setAttribute('aria-live', 'off');
   let held = 0, paused = false;
 
   function render() {
     const part = input.value.toLowerCase();
-    const wanted = part ? feed.all.filter((e) => `${e.note ?? e.channel}\n${e.app}`.toLowerCase().includes(part)) : feed.all;
+    const wanted = eventsOf(feed, app).filter((e) => `${e.note ?? e.channel}\n${e.app}`.toLowerCase().includes(part));
     const shown = wanted.slice(0, show);
-    rows(list.body, shown, part && feed.all.length ? `None of the last ${count(feed.all.length)} events match.` : 'No channel has been occupied or vacated yet.', (e) => e.seq,
-      (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app, 'narrow')), el('td', { class: 'minor' }, name(e.app)), el('td', { class: 'number minor' }, e.seq)));
+    rows(list.body, shown, noEvents(feed), (e) => e.seq,
+      (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app, 'narrow')), el('td', { class: 'minor with-apps' }, name(e.app)), el('td', { class: 'number minor' }, e.seq)));
     said();
   }
   const said = () => say(state, [
-    paused ? `Paused; ${count(held)} came since.` : feed.all.length && `The newest ${count(Math.min(show, feed.all.length))} of all apps.`,
+    paused ? `Paused; ${count(held)} came since.` : feed.all.length && (app ? `This app’s events among the newest ${count(feed.all.length)} of all apps.` : `The newest ${count(Math.min(show, feed.all.length))}.`),
     feed.skipped && `${count(feed.skipped)} were skipped because they arrived too quickly or while the page was hidden. Read them from /events.`,
   ].filter(Boolean).join(' '));
 
@@ -37,7 +40,7 @@ export function events({ search = '' }, { feed }) {
   });
   press(pause, (on) => { paused = on; held = 0; render(); });
   press(announce, (on) => list.body.setAttribute('aria-live', on ? 'polite' : 'off'));
-  input.addEventListener('input', () => { moved('events', { search: input.value }); render(); });
+  input.addEventListener('input', () => { moved('events', { app, search: input.value }); render(); });
   render();
   const off = feed.on((n) => {
     if (!paused) return render();
@@ -46,7 +49,7 @@ export function events({ search = '' }, { feed }) {
   });
   return {
     title: 'Events',
-    parts: [el('section', { 'aria-label': 'Events' }, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Channel or app contains ', input), pause, announce), state, list.node)],
+    parts: [el('section', {}, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Search events ', input), pause, announce), state, list.node)],
     end: off,
   };
 }

@@ -4,8 +4,6 @@ import { cells, el, note, rows, say, section, table, visible } from '../dom.js';
 import { average, count, when, zone } from '../format.js';
 import { rangeChart, rangeLegend, rangeText } from '../ranges.js';
 
-const pause = 5000; // ms between two readings
-
 // start is when the interval began that lies n intervals before that of a moment, in UTC, as the meter's do.
 const lengths = { minute: 60_000, hour: 3_600_000, day: 86_400_000 };
 function start(unit, ms, n) {
@@ -25,11 +23,11 @@ const from = (unit, ms) => (unit === 'day' || unit === 'month' ? new Date(ms).to
 
 const units = { minute: 'minute, last hour', hour: 'hour, last 2 days', day: 'day, last month', month: 'month, last year' };
 
-export function history() {
+// history reads the usage of an app, or of all apps, every pause ms.
+export function history(app, pause, showPeaks = () => {}) {
   const form = el('form', { class: 'controls' },
     el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))),
-    el('label', {}, 'App ', el('input', { name: 'app', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })),
-    el('label', {}, 'Account ', el('input', { name: 'account', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })));
+    el('label', { class: 'with-customers', hidden: Boolean(app) }, 'Account ', el('input', { name: 'account', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })));
   const chart = rangeChart(el('b', {}, 'Channels (open)'), rangeLegend());
   chart.figure.classList.add('history');
   const state = note('Loading…');
@@ -62,15 +60,17 @@ export function history() {
   }
 
   const polling = repeat(async (signal) => {
-    const app = form.elements.app.value.trim(), account = form.elements.account.value.trim();
+    const account = form.elements.account.value.trim();
     const ask = { unit: form.elements.unit.value, ...(app ? { app } : account ? { account } : { scope: 'cluster' }), consistency: 'stale' };
     try {
       const got = await read(`../meter?${new URLSearchParams(ask)}`, signal);
       if (signal.aborted) return;
-      const subject = app ? `App “${visible(app)}”` : got.account ? `All apps of the account “${visible(got.account)}”` : 'All apps of all accounts';
+      const subject = app ? `App “${visible(app)}”` : got.account ? `All apps of the account “${visible(got.account)}”` : 'All apps';
       answer = got;
       render();
       fill();
+      const peakOf = (key) => Math.max(0, ...got.intervals.map((r) => r[key].peak));
+      showPeaks({ channels: peakOf('channels'), connections: peakOf('connections'), period: units[got.unit].split(', ')[1] });
       say(state, `${got.stale ? `May be stale: ${got.stale}. ` : ''}${subject}. Empty where nothing was recorded; the last interval is not over. ${ask.unit === 'day' || ask.unit === 'month' ? 'Days begin at 00:00 UTC.' : `Times are in ${zone(Date.now())}.`}`, 'note');
     } catch (e) {
       if (!signal.aborted) say(state, `Usage statistics are unavailable: ${e.message}. Trying again…`, 'note bad');
@@ -79,9 +79,7 @@ export function history() {
   }, pause);
 
   form.addEventListener('submit', (e) => { e.preventDefault(); polling.now(); });
-  form.addEventListener('input', ({ target }) => {
-    const other = { app: 'account', account: 'app' }[target.name];
-    if (other) form.elements[other].value = '';
+  form.addEventListener('input', () => {
     clearTimeout(typed);
     typed = setTimeout(polling.now, 250);
   });

@@ -21,9 +21,9 @@ function describe(s) {
   return `${count(set)} ${set === 1 ? 'limit is' : 'limits are'} set, ${raised ? count(raised) : 'none'} near or exceeded.${part}`;
 }
 
-export function limits({ of, search }, world) {
+export function limits({ of, search, app }, world) {
   const state = note('Loading…'), problem = el('div'), units = new Map();
-  const list = table('Limits', ['Of', 'Limit', ['Now', 'number'], ['Soft', 'number'], ['Hard', 'number'], 'State'], { id: 'limits-table' });
+  const list = table('Limits', ['App or account', 'Limit', ['Now', 'number'], ['Soft', 'number'], ['Hard', 'number'], 'State'], { id: 'limits-table' });
   const chosen = (l) => `${l.scope} ${l.id}` === of;
   let located = !of;
 
@@ -51,7 +51,7 @@ export function limits({ of, search }, world) {
       return false;
     }
   }, (text) => {
-    moved('limits', { of, search: text });
+    moved('limits', { app, of, search: text });
     problem.replaceChildren();
     if (world.summary) summary(world.summary);
   });
@@ -64,6 +64,6 @@ export function limits({ of, search }, world) {
     say(state, describe(s));
     show(s.limits);
   }
-  return { title: 'Limits', parts: [el('section', { 'aria-label': 'Limits' }, finder.node, state, problem, list.node,
+  return { title: 'Limits', parts: [el('section', {}, finder.node, state, problem, list.node,
     note('Limits are set for ', el('a', { href: link('apps') }, 'an app'), ' or for ', el('a', { href: link('account', { id: 'default' }) }, 'all apps of the account'), '.'))], summary, end: finder.end };
 }

@@ -53,7 +53,7 @@ export function notice(p, t) {
 
 // membersTable shows each boot, as one that has died stays until another takes its place.
 function membersTable(chosen) {
-  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Time since the node last renewed its lease'], ['Link', '', 'State of the link from the node that serves this page'], 'Client listener', ['Access', '', 'Who can join the cluster through this node: only nodes with the secret (closed), only localhost (local), or anyone (open). Also shows whether clients use TLS.'], 'Version', 'Id, boot'], { id: 'members', stacked: true });
+  const list = table('Members', ['Node', 'State', 'Role', ['Partitions', 'number'], ['Lease age', 'number', 'Time since the node last renewed its lease'], ['Link', '', 'State of the link from the node that serves this page'], 'Client listener', ['Access', '', 'Who can join the cluster through this node: only nodes with the secret (closed), only localhost (local), or anyone (open). Also shows whether clients use TLS.'], 'Version', ['ID and run', '', 'The second ID changes each time the node starts']], { id: 'members', stacked: true });
   return {
     node: list.node,
     show(s) {
@@ -149,12 +149,15 @@ function movesList() {
 export function nodes({ node }, world) {
   const parts = [membersTable(node), trafficTable(), partitions(), movesList()];
   const [members, traffic, grid, list] = parts;
+  const heading = el('h1', {}, 'Nodes'), identity = note();
   const remedy = note(), disk = stored(world), domains = zones();
   return {
-    title: 'Nodes',
-    parts: [section('Members', {}, members.node, remedy), domains.node, section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns' }, grid.node, list.node), disk.node],
+    title: 'Nodes', heading,
+    parts: [section('Status', {}, members.node, remedy, identity), domains.node, section('Traffic', {}, traffic.node, note('Rates are averaged over the last 5 seconds.')), el('div', { class: 'columns with-nodes' }, grid.node, list.node), disk.node],
     end: disk.end,
     summary(s, sums) {
+      say(heading, current(s.members).length === 1 ? 'Server' : 'Nodes');
+      say(identity, s.cluster_id ? `Cluster ID: ${s.cluster_id}` : 'The cluster has not been bootstrapped.');
       members.show(s);
       domains.show(s);
       disk.summary();

@@ -1,25 +1,28 @@
 // The state of the cluster on one page: what is open now, the last minutes, and where to look closer.
 import { read, repeat } from '../api.js';
+import { appRules } from '../apprules.js';
 import { chart } from '../chart.js';
 import { cells, el, moment, name, ofApp, rows, say, section, sync, table, tiles, visible } from '../dom.js';
 import { count, rate, span as duration } from '../format.js';
 import { measure, measureTitles } from '../measures.js';
 import { current, nodeLink, nodeName } from '../nodes.js';
-import { link } from '../router.js';
+import { channelLink, link } from '../router.js';
 import { span } from '../series.js';
 import { customers } from './customers.js';
-import { eventAbout } from './events.js';
+import { eventAbout, eventsOf, noEvents } from './events.js';
+import { firstSteps, isUnused } from './firststeps.js';
 import { history } from './history.js';
 import { memberState } from './nodes.js';
 import { regions } from './regions.js';
 import { judge, rulesOf } from './targets.js';
 
 const few = 8; // rows of each list
+const historyPause = 5000; // ms
 
-const more = (view, text) => el('p', { class: 'more' }, el('a', { href: link(view) }, text));
+const more = (view, text, app) => el('p', { class: 'more' }, el('a', { href: link(view, { app }) }, text));
 
 // busiest lists the channels with the most subscribers, messages or data.
-function busiest() {
+function busiest(app, counted = () => {}) {
   const keys = ['subscribers', 'messages', 'bytes'];
   let sort = keys[0];
   const style = (key) => (key === 'bytes' ? 'number minor' : 'number');
@@ -30,10 +33,11 @@ function busiest() {
   const state = el('p', { class: 'note bad' });
   const polling = repeat(async (signal) => {
     try {
-      const page = await read(`../channels?sort=${sort}&limit=${few}`, signal);
+      const page = await read(`../channels?${new URLSearchParams({ sort, limit: few, app })}`, signal);
       if (signal.aborted) return;
+      counted(page.total);
       rows(list.body, page.channels, 'There are no open channels.', (c) => JSON.stringify([c.app, c.channel]),
-        (c) => el('tr', {}, el('td', {}, el('a', { class: 'name', href: link('channel', { app: c.app, channel: c.channel }) }, visible(c.channel)), ofApp(c.app)), keys.map((key) => el('td', { class: style(key) }))),
+        (c) => el('tr', {}, el('td', {}, channelLink(c.app, c.channel), ofApp(c.app)), keys.map((key) => el('td', { class: style(key) }))),
         (row, c) => cells(row, 1, keys.map((key) => measure(c, key))));
       say(state, '');
     } catch (e) {
@@ -41,18 +45,57 @@ function busiest() {
       return false;
     }
   }, 3000);
-  return { node: section('Busiest channels', {}, state, list.node, more('channels', 'All channels')), end: polling.end };
+  return { node: section('Busiest channels', {}, state, list.node, more('channels', 'All channels', app)), end: polling.end };
 }
 
-function latest(feed) {
+function latest(feed, app) {
   const list = table('Latest events', ['Time', 'Type', 'About']);
-  const render = () => rows(list.body, feed.all.slice(0, few), 'No channel has been occupied or vacated yet.', (e) => e.seq,
+  const render = () => rows(list.body, eventsOf(feed, app).slice(0, few), noEvents(feed), (e) => e.seq,
     (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app))));
   render();
-  return { node: section('Latest events', {}, list.node, more('events', 'All events')), end: feed.on(render) };
+  return { node: section('Latest events', {}, list.node, more('events', 'All events', app)), end: feed.on(render) };
 }
 
-export function overview(_, world) {
+function ruleList(app) {
+  const list = el('ul', { class: 'plain' });
+  const item = (r) => el('li', {}, el('span', {}, el('a', { href: link('targets', { app: r.app, rule: r.rule }) }, name(r.rule)), ofApp(r.app)), el('span'));
+  function show(s) {
+    const rules = rulesOf(s), empty = s.problem || 'There are no rules.';
+    sync(list, rules.length ? rules.slice(0, few) : [null], (r) => (r ? JSON.stringify([r.app, r.rule]) : empty),
+      (r) => (r ? item(r) : el('li', { class: 'empty' }, empty)), (node, r) => r && say(node.lastChild, judge(r)[1], `state ${judge(r)[0]}`));
+  }
+  return { node: section('Rules', {}, list, more('targets', 'All rules', app)), show };
+}
+
+export const overview = ({ app }, world) => (app ? ofOneApp(app, world) : ofAllApps(world));
+
+// ofOneApp reads the history half as often as ofAllApps, which makes up for its requests for rules.
+function ofOneApp(app, world) {
+  const main = el('dl', { class: 'tiles main' }), figures = {};
+  function showFigures(news) {
+    const { open, rules, channels, connections, period } = Object.assign(figures, news);
+    tiles(main, [['Open channels', count(open)], ['Peak channels', count(channels), period], ['Peak connections', count(connections), period],
+      ['Failing rules', count(rules?.filter((r) => judge(r)[0] === 'bad').length), rules && `of ${count(rules.length)}`]]);
+  }
+  const channels = busiest(app, (open) => showFigures({ open })), events = latest(world.feed, app), past = history(app, 2 * historyPause, showFigures);
+  const own = appRules(app, 2 * historyPause, world, summary), targets = ruleList(app), steps = firstSteps(app);
+  const activity = el('div', { class: 'group' }, el('div', { class: 'columns' }, channels.node, events.node), targets.node, past.node);
+  function summary(s) {
+    const part = own.of(s);
+    showFigures({ rules: part.rules && rulesOf(part) });
+    targets.show(part);
+    steps.show(s);
+    activity.hidden = isUnused(s);
+  }
+  return {
+    title: 'Overview', parts: [main, steps.node, activity], summary,
+    end() {
+      for (const part of [channels, events, past, own, steps]) part.end();
+    },
+  };
+}
+
+function ofAllApps(world) {
   const main = el('dl', { class: 'tiles main' }), others = el('dl', { class: 'tiles' });
   const notes = el('div', { class: 'notices' });
   const charts = [
@@ -60,9 +103,13 @@ export function overview(_, world) {
     [chart({ title: 'Connections', unit: 'open', series: ['connections'], span, whole: true }), ['connections']],
     [chart({ title: 'Messages', unit: 'per second', series: ['published', 'delivered'], span, whole: false }), ['messages_in', 'messages_out']],
   ];
-  const channels = busiest(), events = latest(world.feed), past = history(), places = regions(), trouble = customers();
+  const channels = busiest(''), events = latest(world.feed), past = history('', historyPause), places = regions(), trouble = customers();
   const nodes = table('Nodes', ['Node', 'State', ['Connections', 'number'], ['Channels', 'number']], { stacked: true });
-  const targets = el('ul', { class: 'plain' });
+  const targets = ruleList(), steps = firstSteps('');
+  const activity = el('div', { class: 'group' },
+    el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
+    trouble.node, places.node, el('div', { class: 'columns' }, channels.node, events.node),
+    el('div', { class: 'columns' }, section('Nodes', { class: 'with-nodes' }, nodes.node, more('nodes', 'Traffic, partitions and moves')), targets.node), past.node);
 
   function summary(s, sums) {
     const members = current(s.members), rules = rulesOf(s);
@@ -70,16 +117,21 @@ export function overview(_, world) {
     tiles(main, [
       ['Open channels', count(sums.total.channels_open), s.occupied ? `${count(s.occupied)} occupied` : ''],
       ['Connections', count(sums.total.connections)],
-      ['Messages in', rate(sums.total.messages_in), 'per s'],
-      ['Deliveries', rate(sums.total.messages_out), 'per s'],
+      ['Messages in', rate(sums.total.messages_in), 'per second'],
+      ['Deliveries', rate(sums.total.messages_out), 'per second'],
     ]);
     const dead = members.filter((m) => m.state === 'dead').length;
-    tiles(others, [
+    const ofCluster = [
       ['Nodes responding', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
       ['Leader', s.leader ? visible(nodeName(s.leader)) : 'none'],
+    ];
+    others.hidden = members.length === 1 && isUnused(s);
+    tiles(others, [
+      ...(members.length > 1 ? ofCluster : []),
       ['Attachments', count(sums.total.attachments)],
       ['Maximum rule lag', worst ? duration(worst.lag_seconds) : '–', !rules.length ? 'no rules' : worst?.lag_seconds >= 1 && `app ${visible(worst.app)}`],
     ]);
+    activity.hidden = isUnused(s);
     for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
     places.show(s);
     trouble.show(s.health?.customers ?? []);
@@ -90,9 +142,8 @@ export function overview(_, world) {
         say(row.children[1].firstChild, text.split(':')[0], `state ${cls}`); // the view of the nodes says why
         cells(row, 2, [count(m.figures?.connections), count(m.figures?.channels_open)]);
       });
-    sync(targets, rules.length ? rules.slice(0, few) : [null], (r) => (r ? JSON.stringify([r.app, r.rule]) : 'none'),
-      (r) => (r ? el('li', {}, el('a', { href: link('targets', { app: r.app, rule: r.rule }) }, name(r.rule), ' of ', name(r.app)), el('span')) : el('li', { class: 'empty' }, 'There are no rules.')),
-      (node, r) => r && say(node.lastChild, judge(r)[1], `state ${judge(r)[0]}`));
+    targets.show(s);
+    steps.show(s);
     const list = [];
     if (s.not_ready.length) list.push(`Node ${visible(nodeName(s.node))}, which serves this page, is not ready: ${s.not_ready.join('; ')}.`);
     if (s.stale) list.push(`Members, partitions, occupied channels, events, rules and limits may be stale: ${s.stale}.`);
@@ -102,16 +153,10 @@ export function overview(_, world) {
   }
   return {
     title: 'Overview',
-    parts: [
-      notes, main, others,
-      el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
-      trouble.node, places.node,
-      el('div', { class: 'columns' }, channels.node, events.node, section('Nodes', {}, nodes.node, more('nodes', 'Traffic, partitions and moves')), section('Rules', {}, targets, more('targets', 'All targets'))),
-      past.node,
-    ],
+    parts: [notes, main, others, steps.node, activity],
     summary,
     end() {
-      for (const part of [channels, events, past]) part.end();
+      for (const part of [channels, events, past, steps]) part.end();
     },
   };
 }

@@ -4,7 +4,7 @@ import { eachNode } from '../cluster.js';
 import { cells, el, name, note, rows, say, section, table } from '../dom.js';
 import { bytes, count } from '../format.js';
 import { nodeLink } from '../nodes.js';
-import { link } from '../router.js';
+import { channelLink, link } from '../router.js';
 
 const namespacesShown = 20;
 
@@ -42,7 +42,7 @@ export function stored(world) {
       (row, m) => cells(row, 2, [count(m.channels), count(m.publishes), bytes(m.bytes)]));
     const channels = grouped(pages.flatMap((page) => page.largest_channels ?? []).sort((a, b) => b.bytes - a.bytes), channelKey).map((replicas) => replicas[0]);
     rows(largest.body, channels.slice(0, 10), empty, channelKey,
-      (c) => el('tr', {}, el('td', {}, el('a', { href: link('channel', { app: c.app, channel: c.channel }) }, name(c.channel))), el('td', {}, name(c.app)), ...numbers(2)),
+      (c) => el('tr', {}, el('td', {}, channelLink(c.app, c.channel)), el('td', {}, name(c.app)), ...numbers(2)),
       (row, c) => cells(row, 2, [count(c.publishes), bytes(c.bytes)]));
     rows(byNode.body, pages, '', (page) => page.node, (page) => el('tr', {}, el('td', {}, nodeLink(page.node)), ...numbers(3), el('td')),
       (row, page) => cells(row, 1, [count(page.total?.publishes ?? total(page.messages, 'publishes')), bytes(page.total?.bytes ?? total(page.messages, 'bytes')), bytes(page.disk_bytes), condition(page)]));

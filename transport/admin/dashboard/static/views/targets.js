@@ -1,8 +1,12 @@
 // How the deliveries of each rule fare.
+import { appRules } from '../apprules.js';
 import { read } from '../api.js';
 import { el, name, note, say, sync, visible } from '../dom.js';
 import { count, span, when } from '../format.js';
-import { nodeName } from '../nodes.js';
+import { allows } from '../credentials.js';
+import { onlyApp } from '../installation.js';
+import { user } from '../session.js';
+import { current, nodeName } from '../nodes.js';
 import { link, moved } from '../router.js';
 import { liveSearch } from '../search.js';
 
@@ -17,10 +21,9 @@ const figures = [
   ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}${r.parked_events ? `, ${count(r.parked_events)} parked` : ''}`; }],
   ['Lag', (r) => (r.leading || r.owners ? span(r.lag_seconds) : '–')],
   ['Delivered', (r) => count(r.sent)],
-  ['Cursor (seq)', (r) => (r.owners ? '–' : count(r.cursor))],
   ['Requests', (r) => count(r.attempts)],
   ['Failed requests', (r) => count(r.failures)],
-  ['In flight', (r) => count(r.in_flight)],
+  ['Open requests', (r) => count(r.in_flight)],
   ['Skipped', (r) => count(r.skipped)],
 ];
 
@@ -40,12 +43,13 @@ export function rulesOf(summary) {
 }
 
 // senders says who sends the events of some rules.
-function senders(s, rules) {
-  if (!rules.length) return 'There are no rules. Events are retained for GET /events but are not delivered to any target.';
+function senders(s, rules, alone) {
+  if (!rules.length) return 'There are no rules. A rule delivers events, such as occupied and vacated, to your backend.';
+  const part = s.rules_set > rules.length && `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Choose an app to see all of its rules.`;
+  if (alone && s.rules.leading) return ['Counters reset when the server restarts.', part].filter(Boolean).join(' ');
   const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are delivered by each channel’s owner. Their counters are summed over the nodes that respond.';
   const others = rules.some((r) => !r.owners) && (s.rules.leading ? `${owned ? 'State events are delivered' : 'Delivered'} by ${visible(nodeName(s.rules_from))}. Counters reset when the leader changes.`
     : `No node is delivering${owned ? ' state events' : ''}. The backlog shown may be stale.`);
-  const part = s.rules_set > rules.length && `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Search to find the others.`;
   return [others, owned, part].filter(Boolean).join(' ');
 }
 
@@ -53,7 +57,8 @@ export function targets({ app, rule, search }, world) {
   const state = note('Loading…');
   const list = el('div', { id: 'rules', class: 'cards' });
   let chosen = rule && JSON.stringify([app, rule]); // scrolled to once
-  let located = !app;
+  const own = appRules(app, 2000, world, summary);
+  const edit = el('a', { class: 'button' }, 'Add or edit rules');
 
   const finder = liveSearch({ label: 'Find the rules of an app', value: search }, async (text, signal) => {
     try {
@@ -72,18 +77,19 @@ export function targets({ app, rule, search }, world) {
   });
 
   function summary(s) {
-    const rules = rulesOf(s);
-    if (!located && s.rules_set > rules.length && !rules.some((r) => r.app === app && r.rule === rule)) finder.set(app);
-    located = true;
+    const edited = app || onlyApp();
+    edit.hidden = !allows(user.role, 'admin');
+    edit.href = edited ? link('app', { id: edited, part: 'rules' }) : link('apps');
     if (finder.text()) return;
-    say(state, senders(s, rules), 'note');
+    const part = own.of(s), rules = rulesOf(part);
+    say(state, part.problem || senders(part, rules, current(s.members).length === 1), 'note');
     show(rules);
   }
 
   function show(rules) {
     sync(list, rules, (r) => JSON.stringify([r.app, r.rule]),
-      (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)}` },
-        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format}`)), el('span')),
+      (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)} of app ${visible(r.app)}` },
+        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of app ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format}`)), el('span')),
         el('p', { class: 'note target' }),
         el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
         note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
@@ -101,5 +107,12 @@ export function targets({ app, rule, search }, world) {
         chosen = null;
       });
   }
-  return { title: 'Rules', parts: [finder.node, state, list], summary, end: finder.end };
+  return {
+    title: 'Rules', heading: el('div', { class: 'title' }, el('h1', {}, 'Rules'), edit), summary,
+    parts: search ? [finder.node, state, list] : [state, list], // only released addresses have a search
+    end() {
+      finder.end();
+      own.end();
+    },
+  };
 }

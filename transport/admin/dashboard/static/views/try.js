@@ -1,8 +1,8 @@
 // A client in the page: it connects with a key, attaches, and shows what comes.
 import { connect } from '../client.js';
-import { el, moment, name, note, rows, say, section, table, visible } from '../dom.js';
+import { el, moment, name, note, rows, say, section, table } from '../dom.js';
 import { appOf, keep, keyOf, problemOf } from '../keys.js';
-import { link, moved } from '../router.js';
+import { channelLink, moved } from '../router.js';
 import { dataOf, keyOfMessage, messageColumns, messageRow, publisher } from './messages.js';
 
 const shown = 100; // messages
@@ -59,7 +59,7 @@ export function trial({ channel = '', app = '' }) {
       keep(given);
       moved('try', { app: appOf(given), channel: to });
       say(state, '');
-      state.append(`Connected as ${client.id}, attached to `, el('a', { class: 'name', href: link('channel', { app: appOf(given), channel: to }) }, visible(to)), '.');
+      state.append(`Connected as ${client.id}, attached to `, channelLink(appOf(given), to), '.');
       say(button, 'Disconnect');
       for (const b of [enter, leave]) b.disabled = !who.value;
       say(presenceState, who.value ? '' : 'Entering presence requires a client ID.');

@@ -60,7 +60,7 @@ function customers(query, period, chosen) {
   }
 
   show([]);
-  return section('All customers in this period', {}, list.node, footer);
+  return section('All customers in this period', { class: 'with-others' }, list.node, footer);
 }
 
 /**
@@ -146,7 +146,7 @@ export function usage(params) {
   /** @param {Event} event */
   const stay = (event) => event.preventDefault();
   const form = el('form', { class: 'controls', onsubmit: stay }, el('label', {}, 'Account or app ', field), options, report.controls,
-    el('button', { type: 'button', onclick: () => report.download({ read: look, usage: 'usage?', id: 'all' }) }, 'CSV of all accounts'), report.outcome);
+    el('button', { type: 'button', class: 'with-others', onclick: () => report.download({ read: look, usage: 'usage?', id: 'all' }) }, 'CSV of all accounts'), report.outcome);
   if (scope) report.load();
   else openFirst();
   return {

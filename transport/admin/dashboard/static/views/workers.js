@@ -1,8 +1,9 @@
 // The worker groups, and for one of them its workers, channels and recent failures.
 import { read, repeat } from '../api.js';
+import { command, urlFlag } from '../commands.js';
 import { el, moment, name, note, rows, say, section, table, visible } from '../dom.js';
 import { count } from '../format.js';
-import { link } from '../router.js';
+import { channelLink, link } from '../router.js';
 
 const groupsShown = 100;
 
@@ -33,22 +34,22 @@ const show = (list, items, empty, columns) => rows(list.body, items, empty, JSON
 /** @param {{app?: string, group?: string}} params */
 export function workers({ app = '', group = '' }) {
   const status = el('p', { class: 'note', role: 'status' }, 'Loading…');
-  const groups = table('Worker groups', ['Group', 'App', 'Prefix', ...['Workers', 'Capacity', 'Assigned', 'Waiting', 'Failures'].map((title) => [title, 'number'])]);
+  const groups = table('Worker groups', ['Group', ['App', 'with-apps'], 'Prefix', ...['Workers', 'Capacity', 'Assigned', 'Waiting', 'Failures'].map((title) => [title, 'number'])]);
   const members = table('Workers', ['Worker', 'State', ['Assigned', 'number'], ['Capacity', 'number'], 'Joined']);
   const channels = table('Channels', ['Channel', 'State', 'Worker', 'Fencing token', 'Occupied since']);
   const failures = table('Recent failures', ['Time', 'Worker', 'Channel', 'Error']);
   const search = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'full name' });
-  const appPrefix = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', placeholder: 'beginning of the ID', value: app });
-  /** @param {string} channel */
-  const channelLink = (channel) => el('a', { href: link('channel', { app, channel }) }, name(channel));
+  const start = el('div', { class: 'stack', hidden: true });
 
   const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
     try {
-      const query = new URLSearchParams({ app: group ? app : '', group, channel: search.value, search: group ? '' : appPrefix.value.trim(), limit: String(groupsShown) });
+      const query = new URLSearchParams({ app, group, channel: search.value, limit: String(groupsShown) });
       const { groups: list, details, next, stale } = await read(`../workers?${query}`, signal);
-      say(status, stale ? `This may be out of date: ${stale}` : next ? `Showing the first ${groupsShown} groups. Search to find the others.` : '', stale ? 'note bad' : 'note');
-      show(groups, list, appPrefix.value ? 'No worker group matches.' : 'There are no worker groups. Start one with innkeeper work.', (g) => [
-        cell(el('a', { href: link('workers', { app: g.app, group: g.id }) }, name(g.id))), cell(name(g.app)), cell(name(g.prefix)),
+      say(status, stale ? `This may be out of date: ${stale}` : next ? `Showing the first ${groupsShown} groups. Choose an app to see only its groups.` : '', stale ? 'note bad' : 'note');
+      groups.node.hidden = !list.length;
+      start.hidden = list.length > 0;
+      show(groups, list, '', (g) => [
+        cell(el('a', { href: link('workers', { app: g.app, group: g.id }) }, name(g.id))), el('td', { class: 'with-apps' }, name(g.app)), cell(name(g.prefix)),
         ...[g.workers, g.capacity, g.assigned, g.waiting, g.failed].map(number),
       ]);
       if (!details) return true;
@@ -56,10 +57,10 @@ export function workers({ app = '', group = '' }) {
         cell(name(w.id)), w.draining ? state('draining', 'warn') : w.failing ? state('failing', 'bad') : state('active', 'good'), number(w.assigned), number(w.capacity), moment(w.joined_ms),
       ]);
       show(channels, details.channels, 'No channels.', (c) => [
-        cell(channelLink(c.channel)), jobState(c.state), cell(name(c.worker ?? '–')), cell(String(c.fencing_token ?? '–')), moment(c.since_ms),
+        cell(channelLink(app, c.channel)), jobState(c.state), cell(name(c.worker ?? '–')), cell(String(c.fencing_token ?? '–')), moment(c.since_ms),
       ]);
       show(failures, details.recent_failures, 'No failures.', (f) => [
-        moment(f.time_ms), cell(name(f.worker || '–')), cell(f.channel ? channelLink(f.channel) : '–'), cell(visible(f.error) + (during[f.during] ?? '')),
+        moment(f.time_ms), cell(name(f.worker || '–')), cell(f.channel ? channelLink(app, f.channel) : '–'), cell(visible(f.error) + (during[f.during] ?? '')),
       ]);
       return true;
     } catch (e) {
@@ -68,9 +69,15 @@ export function workers({ app = '', group = '' }) {
     }
   }, 2000);
   search.addEventListener('input', polling.now);
-  appPrefix.addEventListener('input', polling.now);
 
-  const parts = [el('section', { 'aria-label': 'Groups' }, !group && el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Find the groups of an app ', appPrefix)), status, groups.node)];
+  /** @param {any} s */
+  function summary(s) {
+    if (start.firstChild) return;
+    start.append(el('p', {}, 'There are no worker groups. A worker runs your command for each occupied channel:'),
+      command(`innkeeper work --group chats --prefix chat: ${urlFlag(s)} --key KEY -- YOUR_COMMAND`));
+  }
+
+  const parts = [el('section', { 'aria-label': 'Groups' }, status, start, groups.node)];
   if (group) {
     parts.push(
       section('Workers', {}, members.node),
@@ -78,5 +85,5 @@ export function workers({ app = '', group = '' }) {
         note('Up to 100 waiting and 100 assigned channels are listed.'), channels.node),
       section('Recent failures', {}, failures.node));
   }
-  return { title: group ? `Worker group ${visible(group)}` : 'Workers', parts, end: polling.end };
+  return { title: group ? `Worker group ${visible(group)}` : 'Workers', parts, summary, end: polling.end };
 }
