@@ -782,6 +782,7 @@ paths:
     post:
       operationId: signIn
       summary: Start a dashboard session with the bearer token
+      description: The cookie has the role viewer. Requests that also repeat the response header Innkeeper-Session-Proof have the token's role.
       responses:
         2XX:
           description: Success.

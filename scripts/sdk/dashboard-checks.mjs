@@ -18,28 +18,29 @@ async function violations(page, options) {
 const clipped = (page) => page.locator('html, .scroll').evaluateAll((all) => all.filter((e) => e.scrollWidth > e.clientWidth + 1).map((e) => `too wide: ${e.ariaLabel ?? 'the page'}`));
 
 /**
- * Presses Tab until it has left the content, and returns the controls that did not get a visible focus.
+ * Presses Tab through the content, and returns the controls that did not get a visible focus.
  * @param {Page} page
  * @returns {Promise<string[]>}
  */
 async function unreachable(page) {
   const state = await page.evaluateHandle(() => {
     const root = document.querySelector('dialog[open]') ?? document.querySelector('main');
-    const controls = [...root.querySelectorAll('a, button, input, select, textarea, summary')];
+    const left = new Set(root.querySelectorAll('a, button, input, select, textarea, summary'));
+    root.addEventListener('focusin', ({ target }) => {
+      if (getComputedStyle(target).outlineStyle !== 'none') left.delete(target);
+    });
     root.tabIndex = -1;
     root.focus();
-    return { root, left: new Set(controls), visited: new Set() };
+    return left;
   });
-  for (let inside = true; inside;) {
+  const missed = () => state.evaluate((left) => [...left].filter((e) => e.checkVisibility() && !e.disabled).map((e) => `no keyboard focus: ${e.outerHTML.slice(0, 160)}`));
+  const otherStops = 40; // tables, charts, and rows that arrive meanwhile
+  let faults = await missed();
+  for (let presses = faults.length + otherStops; presses > 0 && faults.length; presses--) {
     await page.keyboard.press('Tab');
-    inside = await state.evaluate(({ root, left, visited }) => {
-      const focused = document.activeElement, first = !visited.has(focused);
-      visited.add(focused);
-      if (getComputedStyle(focused).outlineStyle !== 'none') left.delete(focused);
-      return first && root.contains(focused);
-    });
+    faults = await missed();
   }
-  return state.evaluate(({ left }) => [...left].filter((e) => e.checkVisibility() && !e.disabled).map((e) => `no keyboard focus: ${e.outerHTML.slice(0, 160)}`));
+  return faults;
 }
 
 /**

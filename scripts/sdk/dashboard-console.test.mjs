@@ -16,6 +16,7 @@ import WebSocket from 'ws';
 import { ablyAddress } from './ably-address.mjs';
 import { secret, startCentrifugoCluster, token } from './centrifuge-cluster.mjs';
 import { launchChromium } from './chromium.mjs';
+import { pageFaults } from './dashboard-checks.mjs';
 import { binary, key, queue } from './server.mjs';
 
 const adminToken = 'a-token-with-the-role-admin', operatorToken = 'a-token-with-the-role-operator';
@@ -184,7 +185,10 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   assert.equal(await row('Pusher', 'private-orders').getByRole('link', { name: 'private-orders' }).getAttribute('href'), '#/channel?app=demo&channel=private%3Aorders');
   await row('ada', 'Ably', 'ably-js/').waitFor();
   await row('carol', 'Centrifugo', '4 channels', 'room:2').waitFor();
-  await screenshots('connections');
+  assert.deepEqual(await pageFaults(page, 'cluster-connections'), []);
+  await open('nodes');
+  await row('leader').waitFor();
+  assert.deepEqual(await pageFaults(page, 'cluster-nodes'), []);
 
   await open('channels?search=private-orders');
   await row('private:orders').waitFor();

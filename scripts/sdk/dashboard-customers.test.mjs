@@ -122,6 +122,18 @@ test('limits show the default soft threshold, and searches find what a page lack
   await shot('rules');
 });
 
+test('an open overview asks for no more apps than the sidebar needs', async () => {
+  await page.goto('about:blank');
+  const asked = [], record = (request) => asked.push(...request.url().split('/v1/').slice(1));
+  page.on('request', record);
+  await open('?app=shop-109');
+  await page.locator('.plain li', { hasText: 'up to date' }).waitFor(); // the summary has no room for this rule
+  await page.getByRole('link', { name: 'Customers', exact: true }).waitFor();
+  await page.waitForResponse(/\/channels\?/);
+  page.off('request', record);
+  assert.deepEqual(asked.sort(), ['accounts?limit=2', 'apps?limit=2']);
+});
+
 test('apps are loaded one page at a time', async () => {
   await open('apps');
   await page.getByText('Page 1,').waitFor();

@@ -338,7 +338,8 @@ test('the history has the right peak, and says it of one app and of none', async
   // An hour may have begun since: the peak need not stand in the first row.
   await page.locator('#history tbody td:nth-child(4)').getByText(String(peak), { exact: true }).first().waitFor();
   await shot('overview');
-  await open('?app=nobody');
+  await fetch(`${nodes[0].admin}/v1/accounts/default/apps`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"id": "idle"}' });
+  await open('?app=idle');
   await chart.getByText('no open channels').waitFor();
   await open('?app=demo');
   await chart.getByText(`highest peak ${peak}`).waitFor();

@@ -6,6 +6,7 @@ import { createSign, generateKeyPairSync } from 'node:crypto';
 import { createServer, request } from 'node:http';
 import { join } from 'node:path';
 import { launchChromium } from './chromium.mjs';
+import { pageFaults } from './dashboard-checks.mjs';
 import { key, serve } from './server.mjs';
 
 const token = 'a-token-to-look-with';
@@ -85,7 +86,7 @@ test('a wrong token is refused with the reason, a right one opens the dashboard'
   await page.goto(node.admin(0) + '/');
   await signIn('a-wrong-token');
   await page.getByRole('alert').getByText('Not signed in: this server does not know the token').waitFor();
-  await picture('sign-in');
+  assert.deepEqual(await pageFaults(page, 'sign-in'), []);
   await signIn(token);
   await page.locator('#connection[data-state=live]').waitFor();
   await page.getByText('grafana', { exact: true }).waitFor();

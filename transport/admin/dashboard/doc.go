@@ -8,14 +8,15 @@
 // # Reading order
 //
 // [New] and [Welcome]; then static/app.js, which wires the others: live.js (the stream and its reconnecting), router.js
-// (addresses of views), status.js (the line on top), dom.js (elements from text), api.js (requests), format.js, chart.js,
+// (addresses of views), navigation.js and sidebar.js (the pages and the chosen app),
+// status.js (the line on top), dom.js (elements from text), api.js (requests), format.js, chart.js,
 // series.js (what the charts remember), and views/ with a module for each view.
 //
 // A view is a function of the parameters in its address. It ends its requests when another one is shown, and keeps no more than a page
 // of what there may be many of.
 //
 // Where the admin API wants a token for what is read, [SignIn] sends browsers to static/sign-in.html, which exchanges one for a
-// cookie. The files themselves hold nothing of the cluster and are open.
+// session (credentials.js). The files themselves hold nothing of the cluster and are open.
 //
 // # Hostile names
 //

@@ -97,7 +97,7 @@ export function form({ fields, item, title, verb, save, cancel }) {
     }
     button.disabled = false;
   }
-  const node = el('form', { class: 'editor', novalidate: true, onsubmit: submit, 'aria-label': title }, el('h3', {}, title), el('div', { class: 'fields' }, ...inputs.map((i) => i.node)),
+  const node = el('form', { class: 'editor', novalidate: true, onsubmit: submit, 'aria-label': title }, el('h2', {}, title), el('div', { class: 'fields' }, ...inputs.map((i) => i.node)),
     answer, el('div', { class: 'controls' }, button, el('button', { type: 'button', onclick: cancel }, 'Cancel')));
   return node;
 }

@@ -53,7 +53,7 @@ function details(app, e, narrow) {
   /** @type {(field: keyof Filter, value?: string) => Node | undefined} */
   const filterBy = (field, value) => value && el('button', { type: 'button', class: 'link', title: `Show only this ${field}`, onclick: () => narrow(field, value) }, name(value));
   const facts = [
-    ['Channel', filterBy('channel', e.channel)], ['Channel’s page', e.channel && channelLink(app, e.native_channel || e.channel)], ['User', filterBy('user', e.user)],
+    ['Channel', e.channel && channelLink(app, e.native_channel || e.channel)], ['Filter by channel', filterBy('channel', e.channel)], ['User', filterBy('user', e.user)],
     ['Connection', filterBy('connection', e.connection)], ['Socket ID', e.socket_id && name(e.socket_id)], ['Address', e.remote && name(e.remote)],
     ['SDK', e.sdk && name(e.sdk)], ['Node', e.node && name(e.node)], ['Code', e.code], ['Time', new Date(e.time_ms).toISOString().replace('T', ' ').replace('Z', ' UTC')],
   ].filter(([, value]) => value);

@@ -19,7 +19,8 @@ export const isUnused = (s) => !s.last_seq && !s.stale && !['connections', 'chan
  * @returns {Step[]}
  */
 function stepsOf(s, chosen) {
-  const existing = chosen || installation.apps?.[0], app = shellWord(existing ?? 'my-app');
+  const isID = /^\w[\w-]*$/.test(chosen); // it comes from the address, and must not become a flag of the command
+  const existing = isID ? chosen : installation.apps?.[0], app = shellWord(existing ?? 'my-app');
   const admin = adminFlag(), client = `${urlFlag(s)} --key KEY`, subscribed = s.last_seq > 0;
   return [
     { title: 'Create an app', text: 'An app has its own channels, keys and rules.', line: `apps create ${app} ${admin}`, done: Boolean(existing) },

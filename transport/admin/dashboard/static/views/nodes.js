@@ -81,7 +81,7 @@ const rates = ['messages_in', 'messages_out', 'connects'];
 const sums = ['nacks', 'mailbox_full', 'outbox_full'];
 
 function trafficTable() {
-  const list = table('Traffic by node', ['Node', ['Connections', 'number'], ['Attachments', 'number'], ['Channels owned', 'number'], ['Messages in per s', 'number'], ['Deliveries per s', 'number'], ['Connects per s', 'number'],
+  const list = table('Traffic by node', ['Node', ['Connections', 'number'], ['Attachments', 'number'], ['Channels owned', 'number'], ['Messages in/s', 'number'], ['Deliveries/s', 'number'], ['Connects/s', 'number'],
     ['Refused publishes', 'number', 'Since the node started'], ['Too busy', 'number', 'Commands rejected because a channel was overloaded, since the node started'], ['Too slow', 'number', 'Connections closed because the client read too slowly, since the node started']], { id: 'traffic', stacked: true });
   const foot = el('tfoot');
   list.body.after(foot);

@@ -89,7 +89,7 @@ export function targets({ app, rule, search }, world) {
   function show(rules) {
     sync(list, rules, (r) => JSON.stringify([r.app, r.rule]),
       (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)} of app ${visible(r.app)}` },
-        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of app ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format}`)), el('span')),
+        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of app ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format} format`)), el('span')),
         el('p', { class: 'note target' }),
         el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
         note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
