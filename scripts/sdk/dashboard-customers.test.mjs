@@ -127,7 +127,7 @@ test('an open overview asks for no more apps than the sidebar needs', async () =
   const asked = [], record = (request) => asked.push(...request.url().split('/v1/').slice(1));
   page.on('request', record);
   await open('?app=shop-109');
-  await page.locator('.plain li', { hasText: 'up to date' }).waitFor(); // the summary has no room for this rule
+  await page.locator('.plain li', { hasText: 'up to date' }).waitFor(); // the summary omits this rule
   await page.getByRole('link', { name: 'Customers', exact: true }).waitFor();
   await page.waitForResponse(/\/channels\?/);
   page.off('request', record);

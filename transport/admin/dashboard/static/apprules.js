@@ -1,4 +1,4 @@
-// The rules of the chosen app. They are requested only while the summary has no room for all rules.
+// The rules of the chosen app. They are requested only while the summary omits some rules.
 import { read, repeat } from './api.js';
 
 /**

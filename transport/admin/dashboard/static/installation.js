@@ -1,4 +1,4 @@
-// What the installation has, so that the dashboard can leave out what it lacks. The cost is the same for any number of apps.
+// What the installation has, so that the dashboard can omit unused concepts. The cost is the same for any number of apps.
 import { look } from './control.js';
 
 export const installation = {

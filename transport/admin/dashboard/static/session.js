@@ -13,7 +13,7 @@ const plainName = (name) => name.replace(/^admin\.tokens\[\d+\]$/, 'Administrato
 
 // session reads who is signed in. signedInHere says that a new name is still the same person.
 export async function session(signedInHere = false) {
-  const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the page says so elsewhere
+  const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the banner reports that
   if (!answer?.ok) return;
   const { name, reads, role = 'admin', tokens = false } = await answer.json(); // an older node names no role, so all pages are listed
   const before = !signedInHere && sessionStorage.getItem(place);
