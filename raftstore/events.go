@@ -34,8 +34,8 @@ func (e *Events) Lookup(app string, seqs []uint64) (events []Event, ok bool) {
 	return e.ofApp(app).Lookup(seqs)
 }
 
-// Latest returns up to limit of the newest retained events of one channel whose kind is wanted, oldest first. It may read all events of
-// the app.
+// Latest returns up to limit of the newest retained events of one channel whose kind is wanted, oldest first. It uses an index, so
+// the events of other channels add little to its cost.
 func (e *Events) Latest(app, channel string, limit int, wanted func(event.Kind) bool) []Event {
 	return e.ofApp(app).Latest(channel, limit, wanted)
 }

@@ -61,11 +61,14 @@ func (l *sharedLog) erase(c eraseCommand) {
 		v.walkRaw(max(start, l.first), func(e *rawEvent, raw []byte) bool {
 			if c.selects(e) {
 				raw = erasedEvent
+			} else {
+				next.channels.add(&e.rawTransition, e.seq%chunkEvents)
 			}
 			next.off[e.seq%chunkEvents] = uint32(len(next.data))
 			next.data = append(next.data, raw...)
 			return e.seq+1 < start+chunkEvents
 		})
+		slices.Sort(next.channels)
 		if l.chunks[i] = next; i < len(l.chunks)-1 {
 			l.sealed += next.bytes() - old.bytes()
 		}

@@ -98,29 +98,14 @@ func (e AppEvents) Lookup(seqs []uint64) (events []Event, ok bool) {
 	return events, true
 }
 
-// Latest returns up to limit of the newest events of one channel whose kind is wanted, oldest first. It may read all events of the app.
+// Latest returns up to limit of the newest events of one channel whose kind is wanted, oldest first.
 func (e AppEvents) Latest(channel string, limit int, wanted func(event.Kind) bool) (events []Event) {
-	matches := func(raw *rawEvent) bool { return wanted(raw.kind) && text(raw.channel()) == channel }
-	for _, seq := range slices.Backward(e.view.seqs) {
-		if len(events) == limit {
-			break
-		}
-		if raw, _ := e.view.shared.at(seq); matches(&raw) {
-			events = append(events, raw.event(e.ids))
-		}
+	search := channelSearch{app: e.view.app, channel: channel, limit: limit, wanted: wanted}
+	search.run(&e.view)
+	for _, raw := range slices.Backward(search.found[:min(len(search.found), limit)]) {
+		events = append(events, raw.event(e.ids))
 	}
-	slices.Reverse(events)
-	missing := limit - len(events)
-	var older []Event // the backlog can only be read forward
-	e.view.walk(0, func(raw *rawEvent) bool {
-		inBacklog := missing > 0 && raw.seq < e.view.shared.first
-		if inBacklog && matches(raw) {
-			older = append(older, raw.event(e.ids))
-			older = older[max(len(older)-missing, 0):]
-		}
-		return inBacklog
-	})
-	return append(older, events...)
+	return events
 }
 
 // Progress interprets a cursor. Cursors do not move for the events of other apps, so position is the seq before the app's next event,

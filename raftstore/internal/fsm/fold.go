@@ -34,6 +34,7 @@ type foldChunk struct {
 	first, last uint64
 	count       int
 	data        []byte
+	channels    channelIndex // nil unless the chunk is full
 }
 
 // foldChunkBytes is the size at which a chunk is closed.
@@ -97,6 +98,7 @@ func (w *foldWriter) add(seq uint64, raw []byte) {
 	c.last, w.last = seq, seq
 	c.count++
 	w.count++
+	c.indexIfFull()
 }
 
 // finish returns the fold. It releases the spare capacity of the last chunk, which matters when many apps have a small backlog.
@@ -279,6 +281,7 @@ func (f *fold) load(b []byte) error {
 	if err != nil || n == 0 || n != c.count {
 		return fmt.Errorf("folded events from %d: %d of %d: %w", c.first, n, c.count, err)
 	}
+	c.indexIfFull()
 	f.chunks = append(f.chunks, c)
 	f.count += n
 	f.size += len(c.data)

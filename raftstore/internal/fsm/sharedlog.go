@@ -21,6 +21,8 @@ const chunkEvents = 1024
 type eventChunk struct {
 	data []byte
 	off  [chunkEvents]uint32 // by seq modulo chunkEvents
+
+	channels channelIndex // views may read it once a later chunk exists
 }
 
 // sharedLog holds the newest events of all apps. Written bytes never change, so a view stays valid while the log grows.
@@ -56,11 +58,14 @@ func (l *sharedLog) append(t *rawTransition, ends uint64, sinceMs int64) {
 			size := len(l.chunks[n-1].data)
 			l.sealed += l.chunks[n-1].bytes()
 			c.data = make([]byte, 0, size+size/16)
+			c.channels = make(channelIndex, 0, chunkEvents)
+			slices.Sort(l.chunks[n-1].channels)
 		}
 		l.chunks = append(l.chunks, c)
 	}
 	c := l.chunks[len(l.chunks)-1]
 	c.off[l.last%chunkEvents] = uint32(len(c.data))
+	c.channels.add(t, l.last%chunkEvents)
 	c.data = append(c.data, kindFlags(t.kind, t.left))
 	c.data = wire.AppendBytes(c.data, t.app)
 	c.data = wire.AppendBytes(c.data, t.name)

@@ -82,3 +82,10 @@
   run: TestRewinds/1
   in: ./cmd/node/wholenode
   says: 'G18: the '
+- name: the search for a channel decodes the whole backlog
+  file: channelindex.go
+  old: 'c.channels = index'
+  new: '_ = index'
+  run: TestLatestSkipsOtherChannels
+  in: ./raftstore/internal/fsm
+  says: want 4 among few
