@@ -271,6 +271,11 @@ paths:
     get:
       operationId: getChannel
       summary: Show a channel's counts, attachments, presence members, events and the jobs of worker groups
+      description: >-
+        `events` has the newest 50 retained events, and `timeline` the newest 50 of the types occupied and vacated. `deliveries` has an entry
+        for each enabled rule for state, lifecycle or member events. It has the `rule`, the `seq`, `type` and `time_ms` of the latest event
+        that the rule selects, and a `state`, which is delivered, delivered_or_skipped, waiting, parked, before_rule, no_event or unknown.
+        A waiting or parked event can also have `rule_detail`, `last_error` and `next_attempt_ms`.
       parameters:
       - name: app
         in: query

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"log/slog"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -15,18 +14,18 @@ import (
 	"innkeeper/cluster/topology"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/control"
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/web/standing"
 )
 
 // What the live API allows itself.
 const (
-	liveEvery    = time.Second      // between two summaries
-	liveTimeout  = 10 * time.Second // a reader that takes nothing for so long is gone
-	liveReaders  = 128              // at the same time: half of the connections that the admin listener takes
-	liveBacklog  = 100              // events that a new reader is told
-	liveEvents   = 200              // events told per summary, at most: a person reads them
-	channelDepth = 10_000           // events looked through for those of one channel
-	channelTold  = 50               // of which so many are told
+	liveEvery   = time.Second      // between two summaries
+	liveTimeout = 10 * time.Second // a reader that takes nothing for so long is gone
+	liveReaders = 128              // at the same time: half of the connections that the admin listener takes
+	liveBacklog = 100              // events that a new reader is told
+	liveEvents  = 200              // events told per summary, at most: a person reads them
+	channelTold = 50               // events in each list of one channel
 )
 
 // LiveConfig is what the live API shows. All functions may be called from many goroutines at once.
@@ -40,6 +39,8 @@ type LiveConfig struct {
 	Query func(ctx context.Context, app, name string) (open bool, counts frame.Counts, err error)
 	// Holders says who is attached to a channel, on all nodes, and who is present. Nil: nobody can tell.
 	Holders func(ctx context.Context, app, name string, q HoldersQuery) Holders
+	// History returns a channel's retained events, up to limit in each list, and their deliveries. It may be nil.
+	History func(ctx context.Context, app, name string, limit int) ChannelHistory
 	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them.
 	Meter func(of MeterScope, unit string, limit int) ([]MeterRow, error)
 	// MetersCluster reports whether the usage of the whole cluster is recorded. Nil means that it is.
@@ -315,15 +316,22 @@ func said(b *bytes.Buffer, event, id string, v any) {
 	b.WriteString("\n\n")
 }
 
+// ChannelHistory is what has happened to a channel, newest first.
+type ChannelHistory struct {
+	Events     []LiveEvent         `json:"events"`
+	Timeline   []LiveEvent         `json:"timeline"` // only occupied and vacated, so that member events cannot displace them
+	Deliveries []dispatch.Delivery `json:"deliveries"`
+}
+
 // oneChannel is the answer to GET /channel.
 type oneChannel struct {
-	App       string      `json:"app"`
-	Channel   string      `json:"channel"`
-	Open      bool        `json:"open"`
-	Occupancy occupancy   `json:"occupancy"`
-	Events    []LiveEvent `json:"events"` // newest first
-	Since     uint64      `json:"since"`  // events from this seq on were looked through
-	Holders   *Holders    `json:"holders,omitempty"`
+	App       string    `json:"app"`
+	Channel   string    `json:"channel"`
+	Open      bool      `json:"open"`
+	Occupancy occupancy `json:"occupancy"`
+	ChannelHistory
+	Since   uint64   `json:"since"` // events from this seq on were looked through
+	Holders *Holders `json:"holders,omitempty"`
 
 	Jobs []workers.Job `json:"jobs,omitempty"`
 }
@@ -331,7 +339,7 @@ type oneChannel struct {
 // channel answers GET /channel?app=…&channel=…. Names go into parameters, since they may look like paths.
 func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	answer := oneChannel{App: q.Get("app"), Channel: q.Get("channel"), Events: []LiveEvent{}}
+	answer := oneChannel{App: q.Get("app"), Channel: q.Get("channel")}
 	if answer.App == "" || answer.Channel == "" {
 		refuse(w, http.StatusBadRequest, "parameters app and channel must name a channel")
 		return
@@ -352,7 +360,10 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	answer.Open, answer.Occupancy = open, occupancyOf(counts)
-	answer.Events, answer.Since = h.past(answer.App, answer.Channel)
+	if h.History != nil {
+		answer.ChannelHistory = h.History(r.Context(), answer.App, answer.Channel, channelTold)
+	}
+	answer.Since, _, _ = h.Events(0, 1)
 	if h.Holders != nil {
 		holders := h.Holders(r.Context(), answer.App, answer.Channel, ask)
 		answer.Holders = &holders
@@ -361,26 +372,4 @@ func (h *live) channel(w http.ResponseWriter, r *http.Request) {
 		answer.Jobs = h.Jobs(answer.App, answer.Channel)
 	}
 	respond(w, answer)
-}
-
-// past looks for the newest events of a channel.
-func (h *live) past(app, name string) (newest []LiveEvent, since uint64) {
-	newest = []LiveEvent{}
-	first, last, _ := h.Events(0, 1)
-	after := last - min(last, channelDepth)
-	since = max(after+1, first)
-	for after < last {
-		_, _, events := h.Events(after, 1000)
-		if len(events) == 0 {
-			break
-		}
-		for _, e := range events {
-			if e.App == app && e.Channel == name {
-				newest = append(newest, e)
-			}
-		}
-		after = events[len(events)-1].Seq
-	}
-	slices.Reverse(newest)
-	return newest[:min(len(newest), channelTold)], since
 }

@@ -304,11 +304,15 @@ func TestMeterOfWhoCannotKnow(t *testing.T) {
 func TestOneChannel(t *testing.T) {
 	log := &tape{first: 1}
 	const name = "../a//b?c#d"
-	log.add(1, name)
-	log.add(2500, "x")
-	log.add(60, name)
-	log.add(9000, "x")
-	h := newLive(LiveConfig{Events: log.events, Query: func(_ context.Context, app, name string) (bool, frame.Counts, error) {
+	log.add(70, name)
+	log.forget(5)
+	history := func(_ context.Context, app, channel string, limit int) ChannelHistory {
+		if app != "a" || channel != name {
+			t.Errorf("read the history of %q in app %q", channel, app)
+		}
+		return ChannelHistory{Events: log.all[len(log.all)-limit:]}
+	}
+	h := newLive(LiveConfig{Events: log.events, History: history, Query: func(_ context.Context, app, name string) (bool, frame.Counts, error) {
 		if name == "lost" {
 			return false, frame.Counts{}, errors.New("no owner")
 		}
@@ -323,10 +327,10 @@ func TestOneChannel(t *testing.T) {
 	if w := get("app=a&channel=..%2Fa%2F%2Fb%3Fc%23d"); json.Unmarshal(w.Body.Bytes(), &got) != nil || w.Code != 200 {
 		t.Fatalf("answered %d %s", w.Code, w.Body)
 	}
-	if got.Channel != name || !got.Open || got.Occupancy.Subscribers != 7 || got.Since != 1562 {
+	if got.Channel != name || !got.Open || got.Occupancy.Subscribers != 7 || got.Since != 5 {
 		t.Errorf("the channel is %+v", got)
 	}
-	if len(got.Events) != channelTold || got.Events[0].Seq != 2561 || got.Events[channelTold-1].Seq != 2512 {
+	if len(got.Events) != channelTold || got.Events[0].Seq != 21 {
 		t.Errorf("its events are %v", fmt.Sprint(got.Events))
 	}
 	for query, code := range map[string]int{"app=a": 400, "channel=x": 400, "app=a&channel=lost": 503} {

@@ -25,7 +25,6 @@ const scansTheStore = "the message store is ordered by hash, so finding an app's
 var growsWithTheCluster = map[string]string{
 	"admin GET /backup": "it has everything", "admin GET /backup/messages": "it has everything",
 	"control POST /configuration/changes": "it compares a file with all apps",
-	"admin GET /channel":                  "it searches the newest events of all apps, up to a fixed number",
 	"admin GET /messages/deletions":       "it reads the recent deletions of all apps",
 	"control GET /statements/feed":        "it merges the statements of all accounts",
 

@@ -12,6 +12,7 @@ import (
 	"innkeeper/channel/occupancy"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
 )
 
 // How many attachments and events an explanation lists. The events are limited separately for the channel and its members.
@@ -55,7 +56,7 @@ func (s *Service) latestEvents(ctx context.Context, app, name string, withMember
 
 // retainedEvents returns a channel's latest events in this node's replica.
 func (s *Service) retainedEvents(app, name string, withMembers bool) (list []admin.ChannelEvent) {
-	events := s.c.Log.Latest(app, name, explainedEvents, func(k event.Kind) bool { return k == event.Occupied || k == event.Vacated })
+	events := s.c.Log.Latest(app, name, explainedEvents, ofSource(dispatch.SourceChannelState))
 	if withMembers {
 		events = append(events, s.c.Log.Latest(app, name, explainedEvents, func(k event.Kind) bool { return k == event.MemberRemoved })...)
 	}

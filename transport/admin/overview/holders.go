@@ -14,6 +14,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
 )
 
@@ -25,6 +26,7 @@ type attachmentsAsked struct {
 
 	Events       bool `json:",omitempty"` // also the channel's latest events; older nodes disregard it
 	MemberEvents bool `json:",omitempty"` // including those that name users
+	Deliveries   bool `json:",omitempty"` // also what the rules have done with them; older nodes disregard it
 }
 
 type attachmentsTold struct {
@@ -35,7 +37,8 @@ type attachmentsTold struct {
 	OccupiedMs int64             `json:",omitempty"` // for a gateway node, which has no copy of the occupied set
 	Vacated    *admin.DueVacated `json:",omitempty"` // from the channel's owner
 
-	Events []admin.ChannelEvent `json:",omitempty"`
+	Events     []admin.ChannelEvent `json:",omitempty"`
+	Deliveries []dispatch.Delivery  `json:",omitzero"`
 }
 
 // attachmentsMax bounds what one node tells of its attachments.
@@ -57,6 +60,9 @@ func (s *Service) attachments(q attachmentsAsked) (list attachmentsTold) {
 	list.List, list.Total = s.c.Gateway.Attachments(q.App, q.Channel, q.After, min(max(q.Limit, 0), attachmentsMax))
 	list.Paged, list.Vacated = q.After != nil, s.dueVacated(q.App, q.Channel)
 	list.OccupiedMs, _ = s.c.Log.OccupiedSince(q.App, q.Channel)
+	if q.Deliveries {
+		list.Deliveries = s.deliveries(q.App, q.Channel)
+	}
 	if q.Events {
 		list.Events = s.retainedEvents(q.App, q.Channel, q.MemberEvents)
 	}

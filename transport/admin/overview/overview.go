@@ -103,6 +103,8 @@ type Config struct {
 	Rules interface {
 		Select(dispatch.Selection) dispatch.Status
 	}
+	// Deliveries is events.Dispatcher.Deliveries.
+	Deliveries func(ctx context.Context, app string, events []dispatch.Event) []dispatch.Delivery
 	// Taps are the rules that each node serves for the channels it owns.
 	Taps interface {
 		Select(dispatch.Selection) []dispatch.RuleStatus

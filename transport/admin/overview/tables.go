@@ -23,7 +23,11 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 		return first, last, nil
 	}
 	evs = slices.DeleteFunc(evs, func(e dispatch.Event) bool { return e.App == "" }) // erased with their app
-	events = make([]admin.LiveEvent, len(evs))
+	return first, last, liveEvents(evs)
+}
+
+func liveEvents(evs []dispatch.Event) []admin.LiveEvent {
+	events := make([]admin.LiveEvent, len(evs))
 	for i, e := range evs {
 		events[i] = admin.LiveEvent{Seq: e.Seq, ID: e.ID, App: e.App, Channel: e.Channel, Type: e.Kind.String(), TimeMs: e.TimeMs, Ends: e.Ends}
 		events[i].LeftMs, events[i].Reason = e.Left.TimeMs, e.Left.Reason.String()
@@ -40,7 +44,7 @@ func (s *Service) Events(after uint64, limit int) (first, last uint64, events []
 		}
 		events[i].Note = n.String()
 	}
-	return first, last, events
+	return events
 }
 
 // MeterRows implements admin.LiveConfig.Meter.

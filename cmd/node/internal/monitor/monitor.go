@@ -69,6 +69,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Reasons:         func() []string { return cfg.Health.Readiness().Reasons() },
 		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
 		HasEvents:       func(node string) bool { return !cluster.IsGateway(node) },
+		Deliveries:      cfg.Delivery.Dispatcher.Deliveries,
 		Short:           m.shortages,
 		Findings:        env.Findings.List,
 		Conditions:      m.conditions, Diagnose: m.diagnose,

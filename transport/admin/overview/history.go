@@ -1,0 +1,61 @@
+package overview
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"innkeeper/channel/event"
+	"innkeeper/transport/admin"
+	"innkeeper/transport/dispatch"
+)
+
+// History implements admin.LiveConfig.History.
+func (s *Service) History(ctx context.Context, app, name string, limit int) admin.ChannelHistory {
+	newest := func(wanted func(event.Kind) bool) []admin.LiveEvent {
+		events := liveEvents(s.c.Log.Latest(app, name, limit, wanted))
+		slices.Reverse(events)
+		return events
+	}
+	return admin.ChannelHistory{
+		Events:     newest(func(k event.Kind) bool { return !ofSource(dispatch.SourceLimits)(k) }),
+		Timeline:   newest(ofSource(dispatch.SourceChannelState)),
+		Deliveries: s.askDeliveries(ctx, app, name),
+	}
+}
+
+func ofSource(source string) func(event.Kind) bool {
+	kinds := dispatch.KindsOf(source)
+	return func(k event.Kind) bool { return slices.Contains(kinds[:], k) }
+}
+
+// askDeliveries asks the leader. If that fails, or the leader is older than 0.9, this node lists the rules with unknown states.
+func (s *Service) askDeliveries(ctx context.Context, app, name string) []dispatch.Delivery {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	leader := s.c.Cluster.Status().Leader
+	for _, m := range s.c.Cluster.Members() {
+		if m.Node != leader {
+			continue
+		}
+		answer := s.askAttachments(ctx, m, attachmentsAsked{App: app, Channel: name, Deliveries: true})
+		if answer != nil && answer.Deliveries != nil {
+			return answer.Deliveries
+		}
+	}
+	return s.deliveries(app, name)
+}
+
+// deliveries returns what this node's rules have done with a channel's latest events.
+func (s *Service) deliveries(app, name string) []dispatch.Delivery {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout/2) // the asking node must still receive the response
+	defer cancel()
+	var events []dispatch.Event
+	for _, source := range []string{dispatch.SourceChannelState, dispatch.SourceChannelLifecycle, dispatch.SourceChannelMembers} {
+		for _, kind := range dispatch.KindsOf(source) { // a Pusher webhook can select one kind of a pair
+			events = append(events, s.c.Log.Latest(app, name, 1, func(k event.Kind) bool { return k == kind })...)
+		}
+	}
+	slices.SortFunc(events, func(a, b dispatch.Event) int { return cmp.Compare(a.Seq, b.Seq) })
+	return s.c.Deliveries(ctx, app, events)
+}
