@@ -185,7 +185,7 @@ test('a channel appears, fills and empties, and its own page follows', async () 
   await present.getByText('No presence members.').waitFor();
   await page.getByText('1 attachment.', { exact: true }).waitFor();
   a.close();
-  await region('Recent events of the channel').getByText('vacated').waitFor();
+  await region('Recent events of the channel').getByText('vacated', { exact: true }).waitFor();
   await page.getByText('App demo: not open, vacant').waitFor();
   await page.getByRole('link', { name: 'Channels', exact: true }).first().click();
   await row('room:1').waitFor({ state: 'detached' });

@@ -14,8 +14,8 @@ const (
 	DeliveryUnknown    DeliveryState = "unknown"
 )
 
-// Delivery describes the latest event of a channel that a rule selects. Viewers may read it, so it names no user and has no body. Nodes
-// exchange it, so its fields keep their names.
+// Delivery describes the latest event of a channel that a rule selects. Viewers may read it, so it names no user and has no request body.
+// Nodes exchange it, so its fields keep their names.
 type Delivery struct {
 	Rule   string        `json:"rule"`
 	State  DeliveryState `json:"state"`

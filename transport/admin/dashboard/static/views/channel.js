@@ -1,11 +1,12 @@
 // One channel: who holds it, how that changes, and its events.
 import { read, repeat } from '../api.js';
 import { chart } from '../chart.js';
-import { cells, el, moment, name, note, rows, say, section, table, tiles, visible } from '../dom.js';
+import { cells, el, moment, name, note, rows, say, section, sync, table, tiles, visible } from '../dom.js';
 import { count, span as duration, when } from '../format.js';
 import { nodeLink } from '../nodes.js';
 import { link } from '../router.js';
 import { span } from '../series.js';
+import { latestDeliveries, timeline } from './channelhistory.js';
 import { messages } from './messages.js';
 import { jobState } from './workers.js';
 
@@ -49,24 +50,37 @@ function occupiedSpans(events, now) {
   return spans;
 }
 
+// whoHolds names the first few clients. The table of attachments has the others.
+function whoHolds(h) {
+  const silent = h.silent.length ? ' Nodes that did not respond may have more.' : '';
+  if (!h.attached) return [h.vacated ? 'Nobody is attached. The channel is waiting for a client to return.' : 'Nobody is attached.', silent];
+  const named = h.attachments.filter((a) => !a.passive).slice(0, 3);
+  const others = h.attached - named.length;
+  const parts = named.map((a) => (a.client_id ? ['client ', name(a.client_id)] : ['connection ', name(a.connection)]));
+  if (others) parts.push([`${count(others)} ${named.length ? 'more ' : ''}in the table below`]);
+  return [...parts.flatMap((part, i) => [i ? ', ' : 'Attached: ', ...part]), '.', silent];
+}
+
 export function channel({ app, channel }) {
   const state = el('span', { role: 'status' }, 'Loading…'), held = el('span'); // how long is not spoken: it changes all the time
   const lead = el('p', { class: 'lead' }, state, held);
-  const due = note();
+  const due = el('p', { class: 'notice warn', hidden: true });
   const figures = el('dl', { class: 'tiles' });
   const picture = chart({ title: 'Occupancy', unit: 'shaded while occupied', series: ['subscribers', 'connections'], span, whole: true });
   const samples = []; // of the last minutes, since the page was opened
 
   const attached = pages(() => polling.now()), present = pages(() => polling.now());
-  const attachments = table('Attachments to the channel', ['Client', 'Connection', 'Node', ['Modes', 'minor'], 'Connected', ['From', 'minor']]);
-  const attachedNote = note(), presentNote = note(), since = note();
+  const attachments = table('Attachments to the channel', ['Client', 'Connection', 'Node', ['Modes', 'minor'], 'Connected', ['From', 'minor']], { stacked: true });
+  const attachedNote = note(), presentNote = note();
   const members = table('Members present on the channel', ['Client', ['Connection', 'minor'], 'Last change', 'Data']);
-  const events = table('Recent events of the channel', ['Time', 'Type', ['Seq', 'number'], ['Ends', 'number minor'], ['Reason', 'minor']], { tall: true });
+  const holding = el('p');
+  const past = timeline(), deliveries = latestDeliveries(app ?? '');
   const jobs = table('Jobs of worker groups for the channel', ['Group', 'State', 'Worker', 'Last error']);
-  const jobsPart = section('Workers', { hidden: true }, jobs.node);
+  const jobsPart = section('Jobs', { hidden: true }, jobs.node);
 
   function show(c) {
-    const last = c.events.find((e) => e.type === 'occupied' || e.type === 'vacated'); // may be too long ago to be among them
+    const changes = c.timeline ?? c.events.filter((e) => e.type === 'occupied' || e.type === 'vacated');
+    const [last] = changes; // may be too long ago to be among them
     const began = c.holders?.occupied_since_ms ?? (last?.type === 'occupied' ? last.time_ms : 0);
     say(state, `App ${visible(c.app)}: ${c.open ? 'open' : 'not open'}, ${began ? 'occupied' : 'vacant'}`, '');
     say(held, began ? ` for ${duration(Math.max(0, Date.now() - began) / 1000)}` : '');
@@ -77,18 +91,17 @@ export function channel({ app, channel }) {
     const now = Date.now();
     samples.push({ t: now, v: [c.occupancy.subscribers, c.occupancy.connections] });
     while (samples[0].t < now - span) samples.shift();
-    picture.draw(samples, now, began && !last ? [[began, now]] : occupiedSpans(c.events, now));
+    picture.draw(samples, now, began && !last ? [[began, now]] : occupiedSpans(changes, now));
     if (c.holders) holders(c.holders);
     jobsPart.hidden = !c.jobs;
     if (c.jobs) rows(jobs.body, c.jobs, 'No worker group serves this channel.', JSON.stringify, (j) => el('tr', {},
       el('td', {}, el('a', { href: link('workers', { app: c.app, group: j.group }) }, name(j.group))), jobState(j.state), el('td', {}, name(j.worker ?? '–')), el('td', {}, visible(j.error ?? '–'))));
-    rows(events.body, c.events, 'No events of this channel.', (e) => e.seq,
-      (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', { class: 'number' }, e.seq), el('td', { class: 'number minor' }, e.ends ?? ''),
-        el('td', { class: 'minor' }, e.reason ?? '')));
-    say(since, `All events from seq ${count(c.since)} on were searched.`);
+    past.show(c);
+    deliveries.show(c.deliveries);
   }
 
   function holders(h) {
+    sync(holding, [el('span', {}, whoHolds(h))], (line) => line.textContent, (line) => line);
     const silent = h.silent.length ? ' Some nodes did not respond.' : '';
     say(attachedNote, `${count(h.attached)} ${h.attached === 1 ? 'attachment' : 'attachments'}.${silent}`);
     rows(attachments.body, h.attachments, 'No clients are attached.', (a) => `${a.node} ${a.connection} ${a.as ?? ''}`,
@@ -120,11 +133,12 @@ export function channel({ app, channel }) {
     title: visible(channel ?? ''), of: 'channels',
     heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('channels') }, 'Channels'), ' /'), el('h1', {}, name(channel ?? ''))),
     parts: [
-      lead, due, figures, jobsPart,
-      el('section', { 'aria-label': 'Occupancy' }, picture.figure),
-      said.node,
-      el('div', { class: 'columns' }, section('Presence', {}, presentNote, members.node, present.node), section('Events', {}, since, events.node)),
+      lead, due,
+      el('div', { class: 'channel-answers' }, past.node, el('div', {}, section('Who holds it now', {}, holding), jobsPart, deliveries.node)),
+      figures,
       section('Attachments', {}, attachedNote, attachments.node, attached.node),
+      el('div', { class: 'columns' }, section('Presence', {}, presentNote, members.node, present.node), el('section', { 'aria-label': 'Occupancy' }, picture.figure)),
+      said.node,
     ],
     end() { said.end(); polling.end(); },
   };

@@ -1,0 +1,112 @@
+// A channel's page explains a late vacated event and a missing webhook to a viewer. LOSS_GRACE=75 runs it with the recommended grace.
+import { test, before, after } from 'node:test';
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import process from 'node:process';
+import { json } from 'node:stream/consumers';
+import axe from 'axe-core';
+import { launchChromium } from './chromium.mjs';
+import { key, queue, serve } from './server.mjs';
+
+const token = 'a-token-that-may-only-read';
+const grace = Number(process.env.LOSS_GRACE ?? 2);
+const rejected = 'order:<b>17</b>';
+const accepted = queue('an accepted event');
+const pageErrors = [];
+let node, browser, page, backend;
+let repaired = false;
+
+before(async () => {
+  backend = createServer(async (req, res) => {
+    const { events } = await json(req);
+    if (req.url === '/search') return res.writeHead(503).end('down for maintenance');
+    const rejects = req.url === '/billing' && !repaired && events.some((e) => e.channel === rejected);
+    if (rejects) return res.writeHead(400).end('<i>unknown</i> order');
+    events.forEach(accepted.push);
+    res.end();
+  }).listen(0, '127.0.0.1');
+  await once(backend, 'listening');
+  const rule = (id, channels) => ({ id, source: 'channel.state', channels, target: { url: `http://127.0.0.1:${backend.address().port}/${id}`, format: 'innkeeper' } });
+  node = await serve({
+    apps: [{ id: 'demo', keys: [{ key }], rules: [rule('audit'), rule('billing'), rule('search', '^order:'), { ...rule('chat', '^chat:'), source: 'channel.lifecycle' }] }],
+    admin: { access: [{ name: 'support', role: 'viewer', token }], anonymous: 'none' },
+    state_events: { vacated_delay: '100ms', loss_grace: `${grace}s` }, channels: { idle_close: '1s' },
+  });
+  browser = await launchChromium();
+  page = await browser.context.newPage();
+  page.on('pageerror', (e) => pageErrors.push(String(e)));
+  await page.goto(node.admin(0) + '/');
+  await page.getByLabel('Token').fill(token);
+  await page.getByRole('button', { name: 'Sign in', exact: true }).click();
+  await page.locator('#connection[data-state=live]').waitFor();
+});
+after(async () => {
+  await browser?.close();
+  await node?.stop();
+  backend?.close();
+});
+
+const region = (name) => page.getByRole('region', { name });
+const delivery = (rule) => page.getByRole('list', { name: 'Deliveries by rule' }).getByRole('listitem').filter({ has: page.getByRole('link', { name: rule }) });
+const awaitState = (rule, state) => delivery(rule).getByText(state, { exact: true }).waitFor();
+
+async function clickFromOverview(channel) {
+  await page.goto(`${node.admin(0)}/dashboard/#/`);
+  await region('Latest events').getByRole('link', { name: channel }).first().click();
+  await page.getByRole('heading', { name: channel, level: 1 }).waitFor();
+}
+
+async function checkLayout(name) {
+  await page.evaluate(axe.source);
+  for (const [width, colorScheme] of [[390, 'dark'], [1280, 'light']]) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${width}.png`), fullPage: true });
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `the page is wider than ${width} pixels`);
+    const { violations } = await page.evaluate(() => globalThis.axe.run('main'));
+    assert.deepEqual(violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
+  }
+}
+
+test('one click shows why a channel that has closed was vacated late', async () => {
+  const stream = await fetch(`${node.url(0)}/sse?v=1.2&channels=phone:1&key=${key}`);
+  await accepted.until((e) => e.type === 'occupied', 30_000);
+  await stream.body.cancel(); // the end of a stream is a loss
+  const vacated = await accepted.until((e) => e.type === 'vacated', (grace + 30) * 1000);
+
+  await clickFromOverview('phone:1');
+  await page.getByText('not open, vacant').waitFor();
+  const events = region('Recent events of the channel').locator('tbody tr');
+  const text = await events.first().textContent();
+  assert.match(text, /The last subscriber lost its connection at .* UTC.*loss_grace/);
+  const shown = Number(/followed ([\d.]+) s later/.exec(text)[1]);
+  assert.ok(Math.abs(shown - (vacated.time_ms - vacated.left_ms) / 1000) <= 0.5 && shown > grace / 2, text);
+  await awaitState('billing', 'delivered');
+  await delivery('billing').getByText(`Event ${vacated.seq}: vacated`).waitFor();
+  await checkLayout('channel-late');
+
+  assert.equal(await events.count(), 2);
+  await page.getByLabel('Include lifecycle').press('Space');
+  await events.getByText('closed', { exact: true }).waitFor();
+});
+
+test('one click shows why a webhook has not arrived, and who holds the channel', async () => {
+  await node.realtime(0, { clientId: 'ann' }).channels.get(rejected).attach();
+  await clickFromOverview(rejected);
+  await region('Attachments to the channel').getByText('ann', { exact: true }).waitFor();
+  for (const [rule, state] of Object.entries({ audit: 'delivered', billing: 'parked', search: 'waiting', chat: 'nothing to send' })) await awaitState(rule, state);
+  await delivery('billing').getByText(/Last error: .*400.*<i>unknown/).waitFor();
+  await delivery('search').getByText(/Last error: .*503/).waitFor();
+  // The page shows no more of an error than the viewer can read in the rule's status.
+  const { rules } = await (await fetch(`${node.admin(0)}/rules`, { headers: { authorization: `Bearer ${token}` } })).json();
+  await delivery('billing').getByText(`Last error: ${rules.find((r) => r.rule === 'billing').last_error}`, { exact: true }).waitFor();
+  await checkLayout('channel-webhook');
+
+  await delivery('billing').getByRole('link').focus();
+  repaired = true;
+  await delivery('billing').getByText('delivered', { exact: true }).waitFor({ timeout: 120_000 }); // after the current backoff
+  assert.equal(await page.locator(':focus').textContent(), 'billing');
+  assert.deepEqual(pageErrors, []);
+});
