@@ -53,7 +53,7 @@ function occupiedSpans(events, now) {
 // whoHolds names the first few clients. The table of attachments has the others.
 function whoHolds(h) {
   const silent = h.silent.length ? ' Nodes that did not respond may have more.' : '';
-  if (!h.attached) return [h.vacated ? 'Nobody is attached. The channel is waiting for a client to return.' : 'Nobody is attached.', silent];
+  if (!h.attached) return [h.vacated ? 'No client is attached. The channel is waiting for a client to return.' : 'No client is attached.', silent];
   const named = h.attachments.filter((a) => !a.passive).slice(0, 3);
   const others = h.attached - named.length;
   const parts = named.map((a) => (a.client_id ? ['client ', name(a.client_id)] : ['connection ', name(a.connection)]));
