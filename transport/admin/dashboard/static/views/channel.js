@@ -131,7 +131,7 @@ export function channel({ app, channel }) {
 
   return {
     title: visible(channel ?? ''), of: 'channels',
-    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('channels') }, 'Channels'), ' /'), el('h1', {}, name(channel ?? ''))),
+    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('channels', { app }) }, 'Channels'), ' /'), el('h1', {}, name(channel ?? ''))),
     parts: [
       lead, due,
       el('div', { class: 'channel-answers' }, past.node, el('div', {}, section('Who holds it now', {}, holding), jobsPart, deliveries.node)),
