@@ -341,6 +341,7 @@ paths:
     get:
       operationId: listConnections
       summary: List this node's connections, slowest readers first
+      description: A connection's channels have the names that its client uses. Its native_channels maps those that differ to their Innkeeper names, or to an empty string if a name is too long.
       parameters:
       - name: node
         in: query

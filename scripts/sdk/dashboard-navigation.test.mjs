@@ -56,7 +56,7 @@ async function signIn(role) {
 }
 
 before(async () => {
-  node = await serve({ admin: { tokens: [tokens.admin], access: ['operator', 'viewer'].map((role) => ({ name: `the-${role}`, role, token: tokens[role] })) } });
+  node = await serve({ node: { name: 'fra-1' }, admin: { tokens: [tokens.admin], access: ['operator', 'viewer'].map((role) => ({ name: `the-${role}`, role, token: tokens[role] })) } });
   backend = await listen((req, res) => req.resume().on('end', () => res.writeHead(req.url === '/broken' ? 503 : 200).end(hostile)));
   proxy = await listen((req, res) => {
     if (!req.url.startsWith('/ops/')) errors.push(`outside the prefix: ${req.url}`);
