@@ -11,4 +11,5 @@
   old: 'if who.proven {'
   new: 'if true {'
   run: TestSessionProof
+  in: ./transport/control
   says: only the cookie
