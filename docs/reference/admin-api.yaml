@@ -271,6 +271,11 @@ paths:
     get:
       operationId: getChannel
       summary: Show a channel's counts, attachments, presence members, events and the jobs of worker groups
+      description: >-
+        `events` has the newest 50 retained events, and `timeline` the newest 50 of the types occupied and vacated. `deliveries` has an entry
+        for each enabled rule for state, lifecycle or member events. It has the `rule`, the `seq`, `type` and `time_ms` of the latest event
+        that the rule selects, and a `state`, which is delivered, delivered_or_skipped, waiting, parked, before_rule, no_event or unknown.
+        A waiting or parked event can also have `rule_detail`, `last_error` and `next_attempt_ms`.
       parameters:
       - name: app
         in: query
@@ -336,6 +341,7 @@ paths:
     get:
       operationId: listConnections
       summary: List this node's connections, slowest readers first
+      description: A connection's channels have the names that its client uses. Its native_channels maps those that differ to their Innkeeper names, or to an empty string if a name is too long.
       parameters:
       - name: node
         in: query
@@ -782,6 +788,7 @@ paths:
     post:
       operationId: signIn
       summary: Start a dashboard session with the bearer token
+      description: The cookie has the role viewer. Requests that also repeat the response header Innkeeper-Session-Proof have the token's role.
       responses:
         2XX:
           description: Success.

@@ -129,8 +129,7 @@ test('a browser that comes to / is sent to the dashboard, a program is not', asy
 
 test('empty: every view says so', async () => {
   await page.locator('#status[data-level=good], #status[data-level=info]').waitFor(); // a busy machine is worth a note
-  await page.getByText('There are no open channels.').waitFor();
-  await page.getByText('No channel has been occupied or vacated yet.').waitFor();
+  await page.getByRole('heading', { name: 'Get started' }).waitFor();
   await page.getByText('Nodes responding').locator('..').getByText('3 of 3').waitFor();
   await shot('empty-light');
   await page.getByRole('link', { name: 'Nodes', exact: true }).click();
@@ -140,6 +139,10 @@ test('empty: every view says so', async () => {
   assert.equal(await page.locator('#members tbody tr').count(), 3);
   assert.equal(await page.locator('#partitions > span').count(), 128);
   for (const name of names) await page.locator('#members').getByRole('rowheader', { name }).waitFor();
+  await open('channels');
+  await page.getByText('There are no open channels.').waitFor();
+  await open('events');
+  await page.getByText('No channel has been occupied or vacated yet.').waitFor();
   await open('targets');
   await page.getByText('up to date').waitFor();
   await open('limits');
@@ -185,7 +188,7 @@ test('a channel appears, fills and empties, and its own page follows', async () 
   await present.getByText('No presence members.').waitFor();
   await page.getByText('1 attachment.', { exact: true }).waitFor();
   a.close();
-  await region('Recent events of the channel').getByText('vacated').waitFor();
+  await region('Recent events of the channel').getByText('vacated', { exact: true }).waitFor();
   await page.getByText('App demo: not open, vacant').waitFor();
   await page.getByRole('link', { name: 'Channels', exact: true }).first().click();
   await row('room:1').waitFor({ state: 'detached' });
@@ -335,9 +338,10 @@ test('the history has the right peak, and says it of one app and of none', async
   // An hour may have begun since: the peak need not stand in the first row.
   await page.locator('#history tbody td:nth-child(4)').getByText(String(peak), { exact: true }).first().waitFor();
   await shot('overview');
-  await page.locator('#history').getByLabel('App').fill('nobody');
+  await fetch(`${nodes[0].admin}/v1/accounts/default/apps`, { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"id": "idle"}' });
+  await open('?app=idle');
   await chart.getByText('no open channels').waitFor();
-  await page.locator('#history').getByLabel('App').fill('demo');
+  await open('?app=demo');
   await chart.getByText(`highest peak ${peak}`).waitFor();
 });
 
