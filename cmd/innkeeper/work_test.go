@@ -175,6 +175,7 @@ func TestWork(t *testing.T) {
 		s.runClient(t, "work", "--group", "made", "--", "./no-such-command").refused(terminal.ExitUsage, `cannot run "./no-such-command"`)
 		s.runClient(t, "work", "--group", "made", "--capacity", "0", "--", "true").refused(terminal.ExitUsage, "--capacity is 0")
 		s.runClient(t, "work", "--group", "made", "--lease-grace=-1s", "--", "true").refused(terminal.ExitUsage, "--lease-grace is -1s")
+		s.runClient(t, "workers", "create", "made", "--prefix", "made:", "--wake", "").refused(terminal.ExitRefused, "--wake is empty")
 		s.runClient(t, "workers", "delete", "made").refused(terminal.ExitOK)
 		s.runClient(t, "workers", "made").refused(terminal.ExitRefused, `no worker group "made"`)
 	})

@@ -11,7 +11,7 @@ func (s *State) assign(g *group, nowMs int64) {
 	}
 }
 
-// assignNext assigns the channel that has waited longest, if that is possible.
+// assignNext assigns the first waiting channel, if that is possible.
 func (s *State) assignNext(g *group, nowMs int64) bool {
 	t, w := g.next(nowMs)
 	if w == nil {
@@ -27,10 +27,18 @@ func (s *State) assignNext(g *group, nowMs int64) bool {
 	return true
 }
 
-// next returns the channel that has waited longest among those that a worker can take, and that worker. Both are nil if there is none.
+// precedes orders waiting channels. Those with a question go first, because each of the others can hold a job for its whole idle time.
+func (t *task) precedes(other *task) bool {
+	if t.Asked != other.Asked {
+		return t.Asked
+	}
+	return t.OccupiedMs < other.OccupiedMs
+}
+
+// next returns the first channel among those that a worker can take, and that worker. Both are nil if there is none.
 func (g *group) next(nowMs int64) (t *task, w *worker) {
 	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting} {
-		if len(q) == 0 || t != nil && t.OccupiedMs <= q[0].OccupiedMs || g.exhausted() != "" {
+		if len(q) == 0 || t != nil && !q[0].precedes(t) || g.exhausted() != "" {
 			continue
 		}
 		if chosen := g.choose(q[0], nowMs); chosen != nil {

@@ -52,6 +52,7 @@ func (t *task) hasCheck(token uint64) bool {
 
 // endWork handles a channel, between two phases, whose last job has reported that nothing is left to do.
 func (s *State) endWork(g *group, t *task, vacant bool) {
+	t.Asked = false
 	if !g.wakes() {
 		g.sleep(t, vacant)
 		return

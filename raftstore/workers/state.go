@@ -128,8 +128,9 @@ type taskRecord struct {
 	Error    string   `json:"e,omitempty"`         // of its last failure
 	ErasedMs int64    `json:"erased_ms,omitempty"` // the latest Erasure.UntilMs that has named the channel
 
-	CheckToken uint64 `json:"k,omitempty"` // of its latest check
-	Unread     string `json:"x,omitempty"` // see CheckResult
+	CheckToken uint64 `json:"k,omitempty"`     // of its latest check
+	Unread     string `json:"x,omitempty"`     // see CheckResult
+	Asked      bool   `json:"asked,omitempty"` // a question has woken it; changes only between two phases, because it orders the queues
 	obligation
 	Start
 }
@@ -334,8 +335,8 @@ func (q taskQueue) Less(i, j int) bool {
 	switch a, b := q[i], q[j]; {
 	case a.RetryMs != b.RetryMs:
 		return a.RetryMs < b.RetryMs
-	case a.OccupiedMs != b.OccupiedMs:
-		return a.OccupiedMs < b.OccupiedMs
+	case a.Asked != b.Asked, a.OccupiedMs != b.OccupiedMs:
+		return a.precedes(b)
 	default:
 		return a.channel < b.channel
 	}

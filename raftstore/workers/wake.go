@@ -87,10 +87,16 @@ func (s *State) declare(g *group, c *Command) error {
 	return nil
 }
 
-// Awake reports whether a channel has a job in a group, or waits for one.
+// Awake reports whether a channel has a job in a group, or waits for one because of a question or a failure.
 func (s *State) Awake(app, group, channel string) bool {
 	g := s.group(app, group)
-	return g != nil && g.tasks[channel] != nil && !g.tasks[channel].Phase.asleep()
+	return g != nil && g.tasks[channel] != nil && !g.tasks[channel].needsWake()
+}
+
+// needsWake reports whether a question would give the channel a job, or an earlier place in its queue.
+func (t *task) needsWake() bool {
+	queued := t.Phase == Waiting || t.Phase == FinalWaiting
+	return t.Phase.asleep() || queued && !t.Asked
 }
 
 // CanWake reports whether OpWake would change a channel.
@@ -104,7 +110,7 @@ func (g *group) canWake(channel string) bool {
 		return false
 	}
 	if t := g.tasks[channel]; t != nil {
-		return t.Phase.asleep()
+		return t.needsWake()
 	}
 	return g.counts[FinalWaiting]+g.counts[FinalBackoff] < MaxFinalRuns
 }
@@ -119,7 +125,7 @@ func (g *group) wake(channel string, nowMs int64) {
 		return
 	}
 	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: nowMs, Start: g.startOf(nowMs)}}
-	t.Unanswered = true
+	t.Unanswered, t.Asked = true, true
 	g.tasks[channel] = t
 	g.enterPhase(t, FinalWaiting)
 }
@@ -129,6 +135,6 @@ func (g *group) wakeTask(t *task, nowMs int64) {
 		t.UnservedMs = nowMs
 	}
 	g.leavePhase(t)
-	t.Unanswered = t.Phase.final()
+	t.Unanswered, t.Asked = t.Phase.final(), g.wakes()
 	g.enterPhase(t, waitingPhase(t.Phase.final()))
 }

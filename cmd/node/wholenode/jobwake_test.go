@@ -64,6 +64,21 @@ var wakeCases = map[string]func(*chatApp){
 		c.expectReplies("complete: why", "interrupted: poison pill ", "question.failed")
 		c.expectGroup(`"total":0,"finished":0`)
 	},
+	"questions overtake tabs that have asked nothing": func(c *chatApp) {
+		cfg := waking(10 * time.Second)
+		cfg.Capacity = 1
+		defer c.work(cfg, answerQuestions(0))()
+		c.MustOpen("ably/websocket", nodetest.Ann, "private:1", "private:2", "private:3")
+		time.Sleep(time.Second)
+		c.send("private:vacant", "question", "why")
+		time.Sleep(time.Second)
+		c.visit()
+		time.Sleep(time.Second)
+		c.ask("why")
+		time.Sleep(cfg.IdleTimeout)
+		c.Expect(fmt.Sprint(c.history("private:vacant")), "complete")
+		c.Expect(fmt.Sprint(c.history(chatChannel)), "complete")
+	},
 	"a rollback gives sleeping channels their jobs back": func(c *chatApp) {
 		stop := c.work(waking(time.Second), answerQuestions(0))
 		c.visit()

@@ -198,6 +198,9 @@ Example:
 
 // Run creates a group.
 func (c workersCreateCmd) Run(env terminal.Env) error {
+	if givenEmpty := c.Wake != nil && len(c.Wake) == 0; givenEmpty {
+		return errors.New("--wake is empty; give it a name, or a single comma for messages that have none")
+	}
 	fields := map[string]any{"prefix": c.Prefix}
 	if len(c.Wake) > 0 { // older nodes refuse the field
 		fields["wake"] = c.Wake
