@@ -84,6 +84,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('draft', 'streaming continues in a new message when the draft is lost', conversations.lostDraft);
   scenario('removed', 'deletions and erasures cancel questions, and a quota fails one after one call', endings.removalsAndQuota);
   scenario('repeats', 'a handler reads what it published before a deployment or a crash, and outlasts a suspension', endings.repeatsAndSuspension);
+  scenario('killed', 'a question is a repeat after a deployment has killed its worker before any write', endings.killedDuringShutdown);
   scenario('process', 'a worker shares its process with a server, failing handlers and busy threads', recipes.sharedProcess);
 });
 

@@ -230,6 +230,26 @@ func TestJobEndsItsQuestionBeyondTheStorageOverdraft(t *testing.T) {
 	})
 }
 
+func TestLastingOutageUsesAttempts(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
+		c := newChatApp(cluster.App(), `,"persist":"1h"`)
+		var calls atomic.Int32
+		defer c.work(backend.WorkConfig{}, answerObserved(0, func(*backend.Message) { calls.Add(1) }))()
+		c.visit()
+		c.ask(disturbedQuestion)
+		question := c.lastSerial("question")
+		time.Sleep(time.Second)
+		repair := c.failHook()
+		time.Sleep(12 * time.Minute)
+		repair()
+		time.Sleep(2 * time.Minute)
+		const most = 4 + 3 // the jobs that end within five minutes, and the attempts
+		if endings := c.endingsOf(question); calls.Load() > most || !slices.Equal(endings, []string{"failed error"}) {
+			t.Fatalf("G15: after %d model calls, the endings are %q", calls.Load(), endings)
+		}
+	})
+}
+
 func TestJobCannotSendContentPastAQuota(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
 		j, stop := newChatApp(cluster.App(), "").holdJob()

@@ -3,7 +3,7 @@ import { get } from 'node:http';
 import { createInterface } from 'node:readline';
 import { work } from 'innkeeper';
 
-const { GROUP, PREFIX, MODEL, NAME = 'question', CANCEL_OWN, VACATED_MS, LEASE_MS = '24000' } = process.env;
+const { GROUP, PREFIX, MODEL, NAME = 'question', CANCEL_OWN, VACATED_MS, LEASE_MS = '24000', FINISH_MS = '1' } = process.env;
 
 /**
  * Like the clients of real models, it has its own error for an abort.
@@ -34,6 +34,8 @@ async function handle(job) {
       if (m.data.startsWith('history')) {
         const { turns, more, expired } = await m.history({ limit: Number(m.data.split(' ')[1]) });
         await m.reply('answer', { turns: turns.map(({ question, status, reply }) => `${question.data} ${status} ${reply?.data ?? '-'}`), more, expired });
+      } else if (m.repeat && m.data === 'attempt') {
+        await m.reply('answer', String(m.attempt));
       } else if (m.repeat && m.data.startsWith('refund')) {
         const [{ name }] = await m.published(), { turns } = await m.history({ published: true });
         await m.reply('answer', `${name} after ${turns.flatMap(({ published }) => published).length}`);
@@ -47,4 +49,5 @@ async function handle(job) {
 }
 
 const sleeping = process.env.IDLE_MS ? { wake: 'question', idleTimeout: Number(process.env.IDLE_MS) } : {};
-await work({ ...sleeping, group: GROUP, prefix: PREFIX, lease: Number(LEASE_MS), finishTimeout: 1, vacatedTimeout: VACATED_MS ? Number(VACATED_MS) : undefined }, handle);
+const timeouts = { finishTimeout: Number(FINISH_MS), vacatedTimeout: VACATED_MS ? Number(VACATED_MS) : undefined };
+await work({ ...sleeping, ...timeouts, group: GROUP, prefix: PREFIX, lease: Number(LEASE_MS) }, handle);

@@ -42,6 +42,8 @@ async def main() -> None:
             async for m in job.messages(name, cancel="cancel", cancel_own=cancel_own, max_attempts=2):
                 if m.data.startswith("history"):
                     await m.reply("answer", await describe_history(m))
+                elif m.repeat and m.data == "attempt":
+                    await m.reply("answer", str(m.attempt))
                 elif m.repeat and m.data.startswith("refund"):
                     published, history = await m.published(), await m.history(published=True)
                     await m.reply("answer", f"{published[0].name} after {sum(len(turn.published) for turn in history.turns)}")
@@ -52,11 +54,12 @@ async def main() -> None:
 
     group, prefix, limit = os.environ["GROUP"], os.environ["PREFIX"], int(os.environ.get("VACATED_MS", "300000")) / 1000
     lease = int(os.environ.get("LEASE_MS", "24000")) / 1000
+    finish = int(os.environ.get("FINISH_MS", "1")) / 1000
     idle = int(os.environ.get("IDLE_MS", "0")) / 1000
     wake = ["question"] if idle else []
     async with aiohttp.ClientSession() as session:
         await work(
-            handle, group=group, prefix=prefix, lease=lease, finish_timeout=0.001, vacated_timeout=limit, wake=wake, idle_timeout=idle
+            handle, group=group, prefix=prefix, lease=lease, finish_timeout=finish, vacated_timeout=limit, wake=wake, idle_timeout=idle
         )
 
 

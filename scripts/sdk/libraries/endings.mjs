@@ -1,6 +1,7 @@
 // Scenarios in which a deployment, a quota, a suspension or an erasure disturbs an answer. Each receives a Scene.
 import assert from 'node:assert/strict';
 import { serve } from '../faults.mjs';
+import { intercept } from './replies.mjs';
 import { withAgents } from './room.mjs';
 
 /** @import { Scene } from './scene.mjs' */
@@ -85,5 +86,24 @@ export async function repeatsAndSuspension(scene) {
     await room.ask('again');
     (await agent.called('again')).end('yes');
     await room.expect('again complete yes');
+  });
+}
+
+/** @param {Scene} scene */
+export async function killedDuringShutdown(scene) {
+  const saved = new Set(); // the origins of the recorded questions
+  const proxy = await intercept(scene, (url, body, response) => {
+    const saves = url === '/jobs/write' ? JSON.parse(String(body)).writes.filter(({ op, position }) => op === 'save' && position.origin) : [];
+    for (const { position } of saves) response.on('finish', () => saved.add(position.origin));
+  });
+  await withAgents(scene, { INNKEEPER_URL: proxy.url, LEASE_MS: '8000', FINISH_MS: '600000' }, async (agent) => {
+    const room = await agent.enter('a');
+    await room.ask('attempt', { clientId: agent.name });
+    await agent.called('attempt');
+    agent.worker.signal('SIGTERM');
+    await agent.until(() => assert.equal(saved.size, scene.libraries.length, 'a worker has not recorded its question'));
+    agent.worker.signal('SIGKILL');
+    await agent.start({});
+    await room.expect('attempt complete 1');
   });
 }

@@ -146,12 +146,13 @@ export async function oneAnswerEach(scene) {
 
 /** @param {Scene} scene */
 export async function eachMessage(scene) {
-  const script = 'q=$(cat); case $q in bad) exit 3;; silent) ;; slow|hang) echo "$q" >&2; sleep "$(test "$q" = slow && echo 1 || echo 600)"; echo done;; *) echo "$q" | tr a-z A-Z;; esac';
+  const script = 'q=$(cat); case $q in bad) exit 3;; again) printenv INNKEEPER_MESSAGE_REPEAT;;'
+    + ' silent) ;; slow|hang) echo "$q" >&2; sleep "$(test "$q" = slow && echo 1 || echo 600)"; echo done;; *) echo "$q$INNKEEPER_MESSAGE_REPEAT" | tr a-z A-Z;; esac';
   const flags = ['--group', 'each-cli', '--prefix', 'each-cli:', '--each', 'question', '--cancel', 'cancel', '--cancel-own', '--vacated-timeout', '1s', '--max-attempts', '2', '--drain-timeout', '10m', '--lease', '24s'];
   const worker = startWorker(scene, 'cli', [binary, 'work', ...flags, '--', 'sh', '-c', script]), chat = new Chat(scene, `${worker.prefix}a`);
   await joined(scene, [worker]);
   await chat.subscribe();
-  for (const question of ['why $(not)', 'bad', 'silent', 'hang']) await chat.ask(question);
+  for (const question of ['why $(not)', 'bad', 'again', 'silent', 'hang']) await chat.ask(question);
   await scene.each([worker], () => assert.match(worker.stderr, /\] hang/));
   await chat.ask('', { name: 'cancel' });
   const abandoned = new Chat(scene, `${worker.prefix}b`);
@@ -164,7 +165,7 @@ export async function eachMessage(scene) {
   await chat.ask('slow');
   await scene.each([worker], () => assert.match(worker.stderr, /\] slow/));
   worker.signal('SIGTERM');
-  await scene.each([worker], () => assert.deepEqual([worker.status, chat.replies], [0, ['WHY $(NOT)', 'failed', 'done']]));
+  await scene.each([worker], () => assert.deepEqual([worker.status, chat.replies], [0, ['WHY $(NOT)', 'failed', '1', 'done']]));
 }
 
 /**

@@ -107,6 +107,17 @@ func (c *conversation) shutDown(timeout time.Duration) {
 	}
 }
 
+// prepareForKill records that the handler has begun its message, without using an attempt. A deployment may kill the process before the job ends.
+func (c *conversation) prepareForKill() {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if start := c.unrecorded.Load(); start != nil {
+		w := &write{Op: "save", Position: *start}
+		w.Position.Attempts--
+		_, _ = c.perform(w) // the next write reports an unknown outcome
+	}
+}
+
 func (c *conversation) loop(ctx context.Context, options MessageOptions, yield func(*Message) bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

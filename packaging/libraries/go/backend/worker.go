@@ -135,6 +135,9 @@ func (w *worker) run(caller context.Context) error {
 		case <-drained:
 			for _, job := range w.jobs {
 				job.conversation.shutDown(w.FinishTimeout)
+				if job.conversation.busy.Load() {
+					w.requests.Go(job.conversation.prepareForKill)
+				}
 			}
 		}
 	}

@@ -161,7 +161,7 @@ export class Conversation {
     this.#turn = turn;
     if (!turn.repeat) await this.#dropQuestion('expired');
     this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: (this.#position.attempts ?? 0) + 1 };
-    this.#unrecorded = this.#position;
+    this.#unrecorded = { ...this.#position };
     return turn;
   }
 
@@ -323,15 +323,31 @@ export class Conversation {
   /** @param {Write} write */
   async #write(write) {
     if ('name' in write && typeof write.name !== 'string') throw new TypeError("a message needs a name, as in reply('answer', data)");
-    const written = this.#writes.then(() => this.#send(write));
-    this.#writes = written.then(() => {}, (error) => error instanceof InnkeeperError || Promise.reject(error));
-    this.#writes.catch(() => {}); // the next write reports it
-    const result = await written;
+    const result = await this.#enqueue(() => this.#send(write));
     if (write.op === 'publish' || result.deferred) return result;
     this.#position = result.position;
     this.#unsaved = false;
     this.#saveAt = performance.now() + SAVE_INTERVAL;
     return result;
+  }
+
+  /**
+   * @template T
+   * @param {() => Promise<T>} send
+   */
+  #enqueue(send) {
+    const written = this.#writes.then(send);
+    this.#writes = written.then(() => {}, (error) => error instanceof InnkeeperError || Promise.reject(error));
+    this.#writes.catch(() => {}); // the next write reports it
+    return written;
+  }
+
+  /** Records that the handler has begun its message, without using an attempt. A deployment may kill the process before the job ends. */
+  prepareForKill() {
+    this.#enqueue(async () => {
+      const start = this.#unrecorded;
+      if (start) await this.#send({ op: 'save', position: { ...start, attempts: (start.attempts ?? 1) - 1 } });
+    });
   }
 
   /** @param {Write} write */

@@ -108,6 +108,7 @@ export class Run {
   shutDown() {
     if (this.reason || !this.conversation?.busy) return this.stop('shutdown');
     this.finishing = true;
+    this.conversation.prepareForKill();
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.stop('shutdown'), this.environment.finishTimeout);
   }

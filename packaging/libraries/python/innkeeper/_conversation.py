@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import math
 import time
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING
 
 from ._client import InnkeeperError, Line
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 SAVE_INTERVAL = 1.0
 """The shortest time between two writes that only acknowledge."""
+RECORD_START = "record-start"
+"""A local operation, which saves the position at which the open message was taken unless another write has."""
 
 
 class Conversation:
@@ -231,13 +233,22 @@ class Conversation:
 
     async def _write(self, op: str, payload: Line | None = None) -> Line:
         """A write completes even if its caller is cancelled, so that the position stays known."""
-        task = asyncio.create_task(self._perform(op, payload or {}, self._open))
-        self._writes.append(task)
-        task.add_done_callback(self._writes.remove)
-        result = await asyncio.shield(task)
+        result = await asyncio.shield(self._enqueue(self._perform(op, payload or {}, self._open)))
         if isinstance(result, Exception):
             raise result
         return result
+
+    def _enqueue(self, write: Coroutine[None, None, Exception | Line]) -> asyncio.Task[Exception | Line]:
+        task = asyncio.create_task(write)
+        self._writes.append(task)
+        task.add_done_callback(self._writes.remove)
+        return task
+
+    def prepare_for_kill(self) -> None:
+        """Record that the handler has begun, without using an attempt. A deployment may kill the process before the job ends."""
+        if self._unrecorded:
+            self._unrecorded["attempts"] = self._position.get("attempts", 1) - 1
+            self._enqueue(self._perform(RECORD_START, {}, self._open))
 
     async def _await_writes(self) -> None:
         if self._writes:
@@ -252,6 +263,10 @@ class Conversation:
             write = {"op": op, "token": self._run.assignment["token"], "position": self._position, **payload}
             self.blocked = self._recorded
             try:
+                if op == RECORD_START:
+                    await self._record_start()
+                    self.blocked = False
+                    return {}
                 if op == "publish" and payload["position"]:
                     await self._record_start()
                 result = await self._run.environment.write(write)

@@ -144,6 +144,7 @@ class Run:
             self.stop("shutdown")
         else:
             self.finishing = True
+            self.conversation.prepare_for_kill()
             self._set_deadline(self.environment.finish_timeout, lambda: self.stop("shutdown"))
 
     def stop(self, reason: StopReason) -> None:

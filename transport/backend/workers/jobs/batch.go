@@ -24,6 +24,9 @@ const (
 	flushDelay = 2 * time.Millisecond
 	// briefWait is how long a channel may have had no job without a check for expired messages.
 	briefWait = 10 * time.Second
+	// outageGrace is the age of a question up to which a job with an unconfirmed write uses no attempt. Without that bound, a hook that
+	// stays unavailable would make the handler call its model every minute.
+	outageGrace = 5 * time.Minute
 )
 
 // result is one line of the response to a batch.
@@ -168,7 +171,9 @@ func (a *API) findStart(ctx context.Context, id *auth.Identity) (r result, _ *er
 	}
 	for _, d := range found.Deliveries {
 		r.Position = positionAfter(d.Receipt, d.Serial)
-		if d.Receipt.Attempts > 0 && d.Receipt.Fence == job.Blocked {
+		wasBlocked := d.Receipt.Attempts > 0 && d.Receipt.Fence == job.Blocked
+		age := a.Keys.Clock.Now().Sub(time.UnixMilli(serial.PublishOf(r.Position.Question).UnixMs()))
+		if wasBlocked && age < outageGrace {
 			r.Position.Attempts--
 		}
 	}

@@ -34,6 +34,9 @@ func main() {
 	if ms, err := strconv.Atoi(os.Getenv("LEASE_MS")); err == nil {
 		cfg.Lease = time.Duration(ms) * time.Millisecond
 	}
+	if ms, err := strconv.Atoi(os.Getenv("FINISH_MS")); err == nil {
+		cfg.FinishTimeout = time.Duration(ms) * time.Millisecond
+	}
 	cfg.OnError = func(err error) { log.Print(err) }
 	if err := backend.Work(ctx, cfg, handle); err != nil {
 		log.Fatal(err)
@@ -59,6 +62,9 @@ func handle(ctx context.Context, job *backend.Job) error {
 func answer(job *backend.Job, m *backend.Message) error {
 	if limit, ok := strings.CutPrefix(m.Text(), "history "); ok {
 		return describeHistory(m, limit)
+	}
+	if m.Repeat && m.Text() == "attempt" {
+		return m.Reply("answer", strconv.Itoa(m.Attempt))
 	}
 	if m.Repeat && strings.HasPrefix(m.Text(), "refund") {
 		return describeRepeat(m)
