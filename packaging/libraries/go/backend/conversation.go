@@ -63,9 +63,9 @@ type conversation struct {
 	busy, finishing atomic.Bool // the handler has a message, and the worker shuts down
 	settled         atomic.Bool // it has ended on a vacated channel, and left no message unanswered
 
-	writing  sync.Mutex
-	unknown  error // of a write with an unknown outcome; another write could move the position back
-	recorded bool  // it has written a position
+	writing  chan struct{} // a lock; waiting for a mutex would stop the clock of testing/synctest
+	unknown  error         // of a write with an unknown outcome; another write could move the position back
+	recorded bool          // it has written a position
 	// blocked is set during each later write, and stays set if that is not confirmed. The release then takes back the recorded attempt.
 	blocked atomic.Bool
 
@@ -89,7 +89,7 @@ type conversation struct {
 }
 
 func newConversation(ctx context.Context, cluster *messaging, a assignment) *conversation {
-	c := &conversation{cluster: cluster, assignment: a, suspect: a.Failures > 0}
+	c := &conversation{cluster: cluster, assignment: a, suspect: a.Failures > 0, writing: make(chan struct{}, 1)}
 	c.job, c.stop = context.WithCancelCause(ctx)
 	c.writable, c.revoke = context.WithCancel(ctx)
 	c.vacancy.stop, c.vacancy.wake = func() { c.stop(ErrVacated) }, make(bell, 1)
@@ -109,8 +109,8 @@ func (c *conversation) shutDown(timeout time.Duration) {
 
 // prepareForKill records that the handler has begun its message, without using an attempt. A deployment may kill the process before the job ends.
 func (c *conversation) prepareForKill() {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	if start := c.unrecorded.Load(); start != nil {
 		w := &write{Op: "save", Position: *start}
 		w.Position.Attempts--
@@ -453,8 +453,8 @@ func (c *conversation) send(w *write) (written, error) {
 	if !c.assignment.Receipts {
 		return written{}, fmt.Errorf("%w: reading and publishing in a job need Innkeeper 0.7 or later on every node; upgrade them", errors.ErrUnsupported)
 	}
-	c.writing.Lock()
-	defer c.writing.Unlock()
+	c.writing <- struct{}{}
+	defer func() { <-c.writing }()
 	// A publish records no position, so after a crash, the next job would not know that the handler has begun.
 	belongsToQuestion := w.Op == "publish" && w.Position.Question != ""
 	if start := c.unrecorded.Load(); belongsToQuestion && start != nil {
