@@ -16,8 +16,9 @@ import { kinds } from './recipes.mjs';
 import { freeBase, key, serve } from './server.mjs';
 
 const narrowKey = 'demo.narrow:secret';
+const revocableKey = 'demo.revocable:secret';
 const apps = [
-  { id: 'demo', keys: [{ key }, { key: narrowKey, capability: { 'dms:*': ['*'], status: ['*'] } }] },
+  { id: 'demo', keys: [{ key }, { key: revocableKey, revocable_tokens: true }, { key: narrowKey, capability: { 'dms:*': ['*'], status: ['*'] } }] },
   { id: 'shop', keys: [{ key: 'shop.root:secret' }], pusher: { app_id: '1', key: 'shop', secret: 'secret', public_channels: true } },
 ];
 const limited = { timeout: 120_000 };
@@ -55,6 +56,17 @@ test('[chat] grants rooms and nothing else, within the key', limited, async () =
     await assert.rejects(client.channels.get('dms:a').attach(), { code: 40160, message: /the token's capability/ });
     await assert.rejects(client.channels.get('lobby::$chat').attach(), { code: 40160, message: /the key's capability/ });
   }
+});
+
+test('revoking a room also revokes the tokens that name it with [chat]', limited, async () => {
+  const [lobby, other] = ['lobby', 'other'].map((room) => {
+    const token = jwt(revocableKey, { 'x-ably-capability': JSON.stringify({ [`[chat]${room}`]: ['history'] }) });
+    return async () => (await (await fetch(`${node.url(0)}/chat/v4/rooms/${room}/messages`, { headers: { authorization: `Bearer ${token}` } })).json()).error?.code ?? 'allowed';
+  });
+  assert.equal(await lobby(), 'allowed');
+  await node.rest(0, { key: revocableKey }).auth.revokeTokens([{ type: 'channel', value: 'lobby' }]);
+  await eventually('the token is revoked', 40141, lobby);
+  assert.equal(await other(), 'allowed');
 });
 
 test('a token for 275 rooms passes a stock nginx, and one that no node would accept is refused', limited, async (t) => {

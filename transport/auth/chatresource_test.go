@@ -62,3 +62,16 @@ func TestChatResourceStaysWithinEveryKey(t *testing.T) {
 		}
 	}
 }
+
+func TestNameDoesNotBecomeQualifier(t *testing.T) {
+	key := parse(t, `{"*:*:*":["*"],"[meta]*":["*"]}`)
+	for _, resource := range []string{"[chat][*]a:*", "[chat][meta]a:*", "[chat][unknown]a:*", "[chat][a:*", "[*][meta]a:*"} {
+		asked := tokenCapability(t, fmt.Sprintf(`{%q:["*"]}`, resource))
+		issued := tokenCapability(t, asked.Intersect(key).String())
+		for _, name := range []string{"a:b::$chat", "[meta]a:b::$chat"} {
+			if issued.Ops(name) != 0 {
+				t.Errorf("%s is issued as %s, which grants %s", asked, issued, name)
+			}
+		}
+	}
+}

@@ -16,7 +16,11 @@ func (c Capability) Intersect(with Capability) Capability {
 		for j := range with.rules {
 			overlaps = appendOverlaps(overlaps[:0], &c.rules[i], &with.rules[j])
 			for _, r := range overlaps {
-				both.add(r)
+				// Such a name matches no channel, but its brackets would become a qualifier when a token is read.
+				looksQualified := r.kind == "" && strings.HasPrefix(r.resource, "[")
+				if !looksQualified {
+					both.add(r)
+				}
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -71,8 +72,8 @@ func (k *Keys) RemoveRevocation(r Revocation) {
 }
 
 // Revoked finds the revocation that ends an identity's token first, be it now or at a later time. There is none for an
-// API key. A revocation of a channel is for tokens whose capability names that very resource. None applies before its client
-// can renew the token.
+// API key. A revocation of a channel is for tokens whose capability names that very resource, with or without [chat].
+// None applies before its client can renew the token.
 func (k *Keys) Revoked(id *Identity) (first Revocation, found bool) {
 	if k.revoked.count.Load() == 0 || id.Token == nil {
 		return first, false
@@ -92,7 +93,11 @@ func (k *Keys) Revoked(id *Identity) (first Revocation, found bool) {
 		look(TargetRevocationKey, id.Token.RevocationKey)
 	}
 	for i := range id.Capability.rules {
-		look(TargetChannel, id.Capability.rules[i].resource)
+		resource := id.Capability.rules[i].resource
+		look(TargetChannel, resource)
+		if room, isRoom := strings.CutPrefix(resource, "["+kindChat+"]"); isRoom {
+			look(TargetChannel, room)
+		}
 	}
 	return first, found
 }
