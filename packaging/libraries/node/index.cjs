@@ -1198,7 +1198,7 @@ var Conversation = class {
     this.#turn = turn;
     if (!turn.repeat) await this.#dropQuestion("expired");
     this.#position = { ...this.#position, question: item.serial, origin: item.origin, attempts: (this.#position.attempts ?? 0) + 1 };
-    this.#unrecorded = this.#position;
+    this.#unrecorded = { ...this.#position };
     return turn;
   }
   /**
@@ -1352,17 +1352,31 @@ var Conversation = class {
   /** @param {Write} write */
   async #write(write) {
     if ("name" in write && typeof write.name !== "string") throw new TypeError("a message needs a name, as in reply('answer', data)");
-    const written = this.#writes.then(() => this.#send(write));
-    this.#writes = written.then(() => {
-    }, (error) => error instanceof InnkeeperError || Promise.reject(error));
-    this.#writes.catch(() => {
-    });
-    const result = await written;
+    const result = await this.#enqueue(() => this.#send(write));
     if (write.op === "publish" || result.deferred) return result;
     this.#position = result.position;
     this.#unsaved = false;
     this.#saveAt = performance.now() + SAVE_INTERVAL;
     return result;
+  }
+  /**
+   * @template T
+   * @param {() => Promise<T>} send
+   */
+  #enqueue(send) {
+    const written = this.#writes.then(send);
+    this.#writes = written.then(() => {
+    }, (error) => error instanceof InnkeeperError || Promise.reject(error));
+    this.#writes.catch(() => {
+    });
+    return written;
+  }
+  /** Records that the handler has begun its message, without using an attempt. A deployment may kill the process before the job ends. */
+  prepareForKill() {
+    this.#enqueue(async () => {
+      const start = this.#unrecorded;
+      if (start) await this.#send({ op: "save", position: { ...start, attempts: (start.attempts ?? 1) - 1 } });
+    });
   }
   /** @param {Write} write */
   async #send(write) {
@@ -1614,6 +1628,7 @@ var Run2 = class {
   shutDown() {
     if (this.reason || !this.conversation?.busy) return this.stop("shutdown");
     this.finishing = true;
+    this.conversation.prepareForKill();
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.stop("shutdown"), this.environment.finishTimeout);
   }
