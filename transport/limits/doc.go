@@ -1,5 +1,5 @@
 // Package limits decides how much an app or an account may use: what it has open, what it does per second, and how large a message may be.
-// Reaching a soft threshold produces an event, and reaching a hard one refuses the request. Package enforcer connects these decisions to
+// Reaching a soft threshold produces an event, and reaching a hard one refuses the request. Package quota connects these decisions to
 // the partition log and to the other nodes.
 //
 // # Reading order

@@ -10,7 +10,7 @@
 //     series (accrual.go, series.go, dormant.go).
 //  4. The stateWriter commits the peak immediately, in a format that all nodes can read (statewriter.go, changes.go, chunkrows.go). The
 //     intervalWriter commits closed intervals (intervalwriter.go, pack.go). The [Watermark] then declares them final (final.go).
-//  5. Package history compacts them into blocks, and moves those to files (compact.go, block.go, frames.go).
+//  5. Package usagefiles compacts them into blocks, and moves those to files (compact.go, block.go, frames.go).
 //  6. On any core node, the [Archive] reads one series through an index, or sums up many in one pass (scan.go, index.go, sums.go).
 //  7. Package usage labels the sums from package attribution, and adds the gaps from package coverage. Package statement stores the result.
 //
