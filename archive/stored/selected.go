@@ -23,11 +23,11 @@ type Found struct {
 	Complete bool
 }
 
-// CountSelected asks the owners of all partitions how many messages a Selection has.
+// CountSelected asks the owners of the affected partitions how many messages a Selection has.
 func (ps *peerServer) CountSelected(ctx context.Context, f channel.Forgotten) Found {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout+time.Second)
 	defer cancel()
-	before := ps.owners()
+	before := ps.owners(f)
 	nodes := slices.Compact(slices.Sorted(slices.Values(before)))
 	answers := make([]Found, len(nodes))
 	var asking sync.WaitGroup
@@ -35,18 +35,30 @@ func (ps *peerServer) CountSelected(ctx context.Context, f channel.Forgotten) Fo
 		asking.Go(func() { answers[i] = ps.countOn(ctx, node, f) })
 	}
 	asking.Wait()
-	total := Found{Complete: len(nodes) > 0 && slices.Equal(before, ps.owners())}
+	total := Found{Complete: len(nodes) > 0 && slices.Equal(before, ps.owners(f))}
 	for _, a := range answers {
 		total = Found{total.Messages + a.Messages, total.Channels + a.Channels, total.Complete && a.Complete}
 	}
 	return total
 }
 
-func (ps *peerServer) owners() (byPartition []string) {
-	for _, slot := range ps.Cluster.Table().Slots {
-		byPartition = append(byPartition, slot.Owner)
+func (ps *peerServer) owners(f channel.Forgotten) (nodes []string) {
+	slots := ps.Cluster.Table().Slots
+	for i, slot := range slots {
+		if _, _, affected := selectedHashes(f, uint32(i), len(slots)); affected {
+			nodes = append(nodes, slot.Owner)
+		}
 	}
-	return byPartition
+	return nodes
+}
+
+// selectedHashes returns the range of a partition's hashes in which f can select channels.
+func selectedHashes(f channel.Forgotten, part uint32, partitions int) (first, last uint64, affected bool) {
+	if f.Name == "" {
+		return ring.First(part, partitions), ring.Last(part, partitions), true
+	}
+	hash := ring.Hash(f.App, f.Name)
+	return hash, hash, ring.Partition(hash, partitions) == part
 }
 
 // countOn returns an incomplete result for a node that does not answer, or is below level 9.
@@ -80,11 +92,13 @@ func (ps *peerServer) countOwned(ctx context.Context, f channel.Forgotten) Found
 	counts, found := ps.CountInMemory(f), Found{Complete: true}
 	s, table := ps.store.Load(), ps.Cluster.Table()
 	for i, slot := range table.Slots {
-		if s == nil || slot.Owner != ps.Node {
+		first, last, affected := selectedHashes(f, uint32(i), len(table.Slots))
+		storedHere := s != nil && slot.Owner == ps.Node
+		if !affected || !storedHere {
 			continue
 		}
-		part, intact := uint32(i), ps.hasAll(s, place{table.Began, uint32(i)})
-		err := s.Channels(ring.First(part, len(table.Slots)), ring.Last(part, len(table.Slots)), archive.Channel{}, func(c archive.Channel, _ archive.Usage) bool {
+		intact := ps.hasAll(s, place{table.Began, uint32(i)})
+		err := s.Channels(first, last, archive.Channel{}, func(c archive.Channel, _ archive.Usage) bool {
 			if !f.In(c.App, c.Name) {
 				return ctx.Err() == nil
 			}
