@@ -46,7 +46,7 @@ after(async () => {
  * @param {string} program
  */
 async function install(t, program) {
-  const cwd = await mkdtemp(join(dir, 'job-')), mock = new StripeMock(['cus_acme', 'cus_beta'], ['price_messages', 'price_channels']);
+  const cwd = await mkdtemp(join(dir, 'job-')), mock = new StripeMock(['cus_acme', 'cus_beta'], ['price_messages', 'price_channels', 'price_other']);
   const settings = { ...JSON.parse(await readFile(join(example, 'settings.json'), 'utf8')), stripe: await mock.start() };
   t.after(() => mock.stop());
   await writeFile(join(cwd, 'invoice.mjs'), program);
@@ -67,7 +67,7 @@ function invoices(mock) {
   const minute = (seconds) => new Date(seconds * 1000).toISOString().slice(5, 16);
   return mock.invoices.map(({ id, customer, status, auto_advance: collected }) => {
     const lines = mock.items.filter(({ invoice }) => invoice === id), periods = new Set(lines.map(({ period }) => `${minute(period.start)}/${minute(period.end)}`));
-    return [customer, status, collected ? 'collected' : 'held', ...periods, ...lines.map(({ price, quantity }) => `${quantity}×${price}`)].join(' ');
+    return [customer, status, collected ? 'collected' : 'held', ...periods, ...lines.map(({ pricing, quantity }) => `${quantity}×${pricing.price_details.price}`)].join(' ');
   });
 }
 
@@ -121,14 +121,33 @@ test('each plan is priced for its own period, and what cannot be priced stays a 
     'cus_acme draft held',
     'cus_acme draft held',
     'cus_acme open collected 03-01T00:00/03-10T12:07 22×price_messages 20×price_channels',
-    'cus_acme open collected 04-10T12:07/04-10T12:07 5×price_messages 7×price_channels 7×price_messages',
+    'cus_acme draft held 04-10T12:07/04-10T12:07 12×price_messages 7×price_channels',
     'cus_acme draft held',
   ]);
   assert.match(output, /^acme-20250201T0000Z-1: review: .* the plan changed, but the statement was issued before/m);
+  assert.match(output, /^acme-20250501T0000Z-1: review: .* channels.peak had the price price_channels for less than a day$/m);
   assert.match(output, /^acme-20250601T0000Z-1: review: .* app shop has a plan of its own$/m);
 
   const other = await install(t, source), plans = { free: {}, pro: { storedBytes: 'price_messages' } };
   assert.match(await other.job(changing, { plans }), /^acme-20250401T0000Z-1: review: .* storedBytes is not available by plan$/m);
+});
+
+test('a change between paid plans does not collect a peak twice', async (t) => {
+  const since = '2025-03-01T00:00:00Z', pro = { 'channels.peak': 'price_channels' }, different = await install(t, source), same = await install(t, source);
+  const output = await different.job(changing, { since, plans: { pro, free: { 'channels.peak': 'price_other' } } });
+  assert.equal(invoices(different.mock)[0], 'cus_acme draft held 03-01T00:00/03-10T12:07 03-10T12:07/03-31T23:59 20×price_channels 3×price_other');
+  assert.match(output, /^acme-20250401T0000Z-1: review: .* because channels.peak has several prices$/m);
+
+  await same.job(changing, { since, plans: { pro: { ...pro, 'messages.total': 'price_messages' }, free: { ...pro, 'messages.total': 'price_other' } } });
+  assert.equal(invoices(same.mock)[1], 'cus_acme open collected 04-01T00:00/04-30T23:59 04-10T12:07/04-10T12:07 7×price_channels 10×price_other 12×price_messages');
+});
+
+test('a retry does not collect a line whose price has been corrected since', async (t) => {
+  const { mock, job } = await install(t, source), since = '2025-03-01T00:00:00Z';
+  const plans = { pro: { 'messages.total': 'price_other', 'channels.peak': 'price_misspelled' } };
+  await assert.rejects(job(original, { since, plans }), { code: 1, stdout: /No such price/ });
+  assert.match(await job(original, { since }), /^acme-20250401T0000Z-1: review: .* unexpected lines$/m);
+  assert.deepEqual(mock.invoices.map(({ status }) => status), ['draft', 'draft']);
 });
 
 test('the command line shows the periods, and warns of a statement without them', async () => {

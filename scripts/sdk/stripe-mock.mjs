@@ -117,7 +117,8 @@ export class StripeMock {
       need(this.#draft(invoice).customer === customer, `${invoice} belongs to another customer`);
       need(this.prices.includes(pricing?.price), `No such price: ${pricing?.price}`);
       need(period.end >= period.start, 'The end of the period must be greater than or equal to the start');
-      this.items.push({ id: `ii_${this.items.length}`, invoice, price: pricing.price, quantity: integer(given.quantity, 'quantity'), period, metadata });
+      const quantity = integer(given.quantity, 'quantity');
+      this.items.push({ id: `ii_${this.items.length}`, invoice, pricing: { price_details: { price: pricing.price } }, quantity, period, metadata });
       return this.items.at(-1);
     }
     const [, id] = /^\/v1\/invoices\/(\w+)\/finalize$/.exec(path) ?? [];

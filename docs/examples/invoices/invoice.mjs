@@ -17,7 +17,8 @@ import Stripe from 'stripe';
  * @typedef {Record<string, any>} Usage a row or a period of a statement
  * @typedef {{id: string, key: string, account: string, revision: number, complete: boolean, start: string, end: string, signedUp?: string,
  *   deleted?: string, rows: Usage[], periods?: Usage[], periodsUnavailable?: string}} Statement
- * @typedef {{figure: string, price: string, quantity: number, period: {start: number, end: number}}} Line figure is unique within an invoice
+ * @typedef {{figure: string, field: string, price: string, quantity: number, period: {start: number, end: number}, duration: number}} Line
+ *   the usage of one field at one price, which applied for duration seconds; figure is unique within an invoice
  * @typedef {{id: string, key: string, account: string, attempt: string}} Task a statement, and the suffix of its idempotency keys
  * @typedef {object} Position
  * @property {string} cursor a page of the feed
@@ -57,6 +58,20 @@ const plansOf = (row) => [row.plan ?? '', ...(row.planChanges ?? []).map((/** @t
 const isPaid = (/** @type {string} */ plan) => pricesOf(plan).length > 0;
 /** @param {Usage} usage @param {string} figure */
 const quantityOf = (usage, figure) => Math.ceil(Number(figure.split('.').reduce((value, field) => value?.[field], usage)));
+const isPeak = (/** @type {string} */ field) => field.endsWith('.peak');
+
+/**
+ * A peak's price is for a whole cycle. After a change of the plan, this returns the reasons not to charge it in full.
+ * @param {Line[]} lines
+ */
+function doubtsAboutPeaks(lines) {
+  const peaks = lines.filter(({ field, quantity }) => isPeak(field) && quantity > 0), day = 24 * 3600;
+  return new Set(peaks.flatMap(({ field, price, duration }) => {
+    const chargedTwice = peaks.some((other) => other.field === field && other.price !== price);
+    if (chargedTwice) return [`${field} has several prices`];
+    return duration < day ? [`${field} had the price ${price} for less than a day`] : [];
+  }));
+}
 
 /**
  * Returns the lines of a statement's invoice, and the reasons why they may be wrong.
@@ -78,11 +93,19 @@ function priceStatement(statement) {
     for (const [field, price] of pricesOf(usage.plan)) {
       if (Number.isNaN(quantityOf(account, field))) throw new Error(`statements have no figure ${field}; correct it in plans`);
       const figure = changed ? `${index}/${field}` : field, quantity = quantityOf(usage, field);
-      const group = field.endsWith('.peak') ? `${price}/${field}` : figure; // of the peaks with one price, only the highest is charged
-      if (Number.isNaN(quantity)) doubts.push(`${field} is not available by plan`);
-      else if (quantity > (lines.get(group)?.quantity ?? -1)) lines.set(group, { figure, price, quantity, period });
+      if (Number.isNaN(quantity)) {
+        doubts.push(`${field} is not available by plan`);
+        continue;
+      }
+      // Periods with the same price share a line, because a package price is rounded up on each line.
+      const group = `${price}/${field}`, line = lines.get(group) ?? { figure, field, price, quantity: 0, period, duration: 0 };
+      line.quantity = isPeak(field) ? Math.max(line.quantity, quantity) : line.quantity + quantity;
+      line.period = { start: line.period.start, end: period.end };
+      line.duration += end - start;
+      lines.set(group, line);
     }
   }
+  if (changed) doubts.push(...doubtsAboutPeaks([...lines.values()]));
   return { lines: [...lines.values()], doubts };
 }
 
@@ -101,7 +124,9 @@ async function addLines(customer, invoice, lines, attempt) {
     const idempotencyKey = `${invoice}/${figure}${attempt}`;
     await stripe.invoiceItems.create({ customer, invoice, pricing: { price }, quantity, period, metadata: { figure } }, { idempotencyKey });
   }
-  return (await list()).length === lines.length;
+  const actual = (await list()).map(({ pricing, quantity }) => `${quantity} ${pricing?.price_details?.price}`);
+  const expected = lines.map(({ price, quantity }) => `${quantity} ${price}`);
+  return actual.sort().join() === expected.sort().join();
 }
 
 /**
