@@ -6,7 +6,7 @@ type DeliveryState string
 // The states of a delivery.
 const (
 	DeliveryDone       DeliveryState = "delivered"
-	DeliveryPassed     DeliveryState = "delivered_or_skipped" // the rule has skipped some events, and does not record which
+	DeliveryPassed     DeliveryState = "delivered_or_skipped" // the rule has skipped some events, or has restarted since this one
 	DeliveryWaiting    DeliveryState = "waiting"
 	DeliveryParked     DeliveryState = "parked"
 	DeliveryBeforeRule DeliveryState = "before_rule" // the rule was created or enabled after the event

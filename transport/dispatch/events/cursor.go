@@ -2,6 +2,7 @@ package events
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"innkeeper/transport/dispatch"
@@ -44,6 +45,7 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 
 // start lets a rule run during a term, as soon as it is woken.
 func (t *term) start(w, predecessor *runner.Worker, from origin) {
+	knownAfter := uint64(math.MaxUint64)
 	w.Start(t.Group, predecessor, func(s *runner.Session) (idle bool) {
 		d := &driver{Session: s, config: t.config, term: t, row: parkedRow{store: t.config.Parked, key: s.Rule.Cursor()}}
 		t.sessions.Store(s, nil)
@@ -52,6 +54,8 @@ func (t *term) start(w, predecessor *runner.Worker, from origin) {
 		if err != nil {
 			return false
 		}
+		knownAfter = min(knownAfter, max(d.queue.position(), d.skip))
+		d.knownAfter = knownAfter
 		idle = s.Run(d)
 		from = d.close(idle, missed)
 		return idle

@@ -19,7 +19,7 @@ func (d *Dispatcher) Deliveries(ctx context.Context, app string, events []dispat
 		delivery := dispatch.Delivery{Rule: w.Rule.ID, State: dispatch.DeliveryNoEvent}
 		if e := lastSelected(&w.Rule, events); e != nil {
 			err := d.command(ctx, app, w.Rule.ID, func(rule *driver, now time.Time) error {
-				delivery = rule.queue.delivery(now, e, rule.Rule.After, rule.Status(rule.queue.progress()))
+				delivery = rule.queue.delivery(now, e, rule.Rule.After, rule.knownAfter, rule.Status(rule.queue.progress()))
 				return nil
 			})
 			if err != nil {
@@ -43,7 +43,7 @@ func lastSelected(rule *dispatch.Rule, events []dispatch.Event) *dispatch.Event 
 
 // delivery returns the state of the latest selected event of a channel, for a rule that began after a seq. The cursor cannot decide that,
 // because it passes parked events, and stays behind delivered ones while another channel waits.
-func (q *queue) delivery(now time.Time, e *dispatch.Event, began uint64, status dispatch.RuleStatus) dispatch.Delivery {
+func (q *queue) delivery(now time.Time, e *dispatch.Event, began, knownAfter uint64, status dispatch.RuleStatus) dispatch.Delivery {
 	c := q.channels[e.Channel]
 	if c == nil {
 		c = q.channels[totalOrder]
@@ -60,7 +60,7 @@ func (q *queue) delivery(now time.Time, e *dispatch.Event, began uint64, status 
 		return waitingDelivery(now, status, q.ordered())
 	case e.Seq <= began:
 		return dispatch.Delivery{State: dispatch.DeliveryBeforeRule}
-	case status.Skipped > 0:
+	case status.Skipped > 0, e.Seq <= knownAfter:
 		return dispatch.Delivery{State: dispatch.DeliveryPassed}
 	}
 	return dispatch.Delivery{State: dispatch.DeliveryDone}

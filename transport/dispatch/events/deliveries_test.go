@@ -28,9 +28,9 @@ func TestDeliveriesOfAChannel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newParkingWorld(t, 400, func(r *dispatch.Rule) { r.Channels = regexp.MustCompile("bad|good") })
 		w.log.occupy("bad", "good", "filtered")
-		for range 2 {
+		for _, finished := range []dispatch.DeliveryState{dispatch.DeliveryDone, dispatch.DeliveryPassed} {
 			w.expectDelivery("bad", dispatch.DeliveryParked, "400")
-			w.expectDelivery("good", dispatch.DeliveryDone, "")
+			w.expectDelivery("good", finished, "")
 			w.expectDelivery("filtered", dispatch.DeliveryNoEvent, "")
 			w.elect()
 		}
@@ -39,6 +39,13 @@ func TestDeliveriesOfAChannel(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.expectDelivery("bad", dispatch.DeliveryPassed, "")
+		w.rule.Channels = nil
+		w.elect()
+		w.expectDelivery("bad", dispatch.DeliveryPassed, "")
+		w.expectDelivery("filtered", dispatch.DeliveryPassed, "")
+		w.log.occupy("later")
+		rest(time.Hour) // the rule is suspended
+		w.expectDelivery("later", dispatch.DeliveryDone, "")
 
 		w.sink.set(always(503, ""))
 		w.rule.After = w.log.last()

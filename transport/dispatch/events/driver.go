@@ -37,6 +37,8 @@ type driver struct {
 	skip      uint64 // events up to here belong to a gap of which nothing is sent
 	exhausted bool   // a full parked set has been logged
 
+	knownAfter uint64 // events up to here were passed by an earlier leader or version of the rule, which may not have sent them
+
 	restore    event.Restore
 	restoreDue bool // its marker has not been queued yet
 	recording  bool // the acceptance of its marker is being committed

@@ -69,7 +69,7 @@ export function timeline() {
  */
 const states = {
   delivered: ['delivered', 'good', ''],
-  delivered_or_skipped: ['delivered or skipped', '', 'Nothing is waiting. The rule has skipped some events, and does not record which.'],
+  delivered_or_skipped: ['delivered or skipped', '', 'Nothing is waiting. The outcome is not recorded, because the rule has skipped some events, or was changed or restarted after this one.'],
   waiting: ['waiting', 'warn', 'The target has not accepted the event yet.'],
   parked: ['parked', 'bad', 'The target rejects an event of this channel. It is retried until it is accepted or skipped.'],
   before_rule: ['not due', '', 'The rule was created or enabled after this event.'],
