@@ -76,6 +76,21 @@ test('a peak before a downgrade is not compared with the lower limit', async () 
   assert.equal(await page.locator('.quota.bad').count(), 0);
 });
 
+test('a statement shows the usage under each plan, or why it cannot', async (t) => {
+  t.after(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
+  await openAsCustomer(february);
+  await page.getByText('not split by plan, because the statement was issued before').waitFor();
+  await page.route(/\/statements\?/, async (route) => {
+    const list = await (await route.fetch()).json();
+    const periods = (s) => s.rows[0].planChanges?.map(({ at, to }) => ({ ...s.rows[0], plan: to, start: at }));
+    await route.fulfill({ json: { ...list, statements: list.statements.map((s) => ({ ...s, periods: periods(s), periodsUnavailable: undefined })) } });
+  });
+  await openAsCustomer(february);
+  await row('Usage by plan', /^pro2025-02-10 13:00:\d\d Europe\/Berlin80/).waitFor();
+  await row('Usage by plan', /^free2025-02-20 13:00/).waitFor();
+  await checkLayouts('plans');
+});
+
 test('a statement names the time that it does not cover', async () => {
   await openAsCustomer('20250331T2200Z-1-1');
   await page.getByText('Usage from 2025-03-02 13:00:00 to 2025-04-01 00:00:00 Europe/Berlin is missing').waitFor();

@@ -1,5 +1,6 @@
 // Billing cycles and their statements, in the time zone of the account.
-import { el, note, visible } from './dom.js';
+import { el, labeled, note, section, table, visible } from './dom.js';
+import { bytes, count } from './format.js';
 
 /** @typedef {{start: string, end: string, timezone: string, signedUp?: string}} Cycle */
 /** @typedef {Cycle & {id: string, incarnation: number, revision: number, complete: boolean, rows: any[]}} Statement */
@@ -131,4 +132,19 @@ export function standingOf(report, row, zone) {
     report.final ? 'These figures are final.' : 'These figures can still change.',
     (row.planChanges ?? []).slice(-5).map((c) => ` The plan changed from ${plan(c.from)} to ${plan(c.to)} on ${timeIn(c.at, zone).slice(0, 10)}.`),
     report.final && Boolean(row.plan) && !row.planChanges && ` The plan was ${plan(row.plan ?? '')}.`);
+}
+
+/**
+ * Returns the usage under each plan, if the plan changed during a statement's cycle.
+ * @param {{periods?: any[], periodsUnavailable?: string}} report
+ * @param {string} zone
+ */
+export function usageByPlan({ periods = [], periodsUnavailable }, zone) {
+  const title = 'Usage by plan';
+  if (periodsUnavailable) return [section(title, {}, note(`The usage is not split by plan, because ${periodsUnavailable}.`))];
+  if (periods.length < 2) return [];
+  const list = table(title, ['Plan', 'From', ...['Peak channels', 'Peak connections', 'Messages', 'Data'].map((text) => [text, 'number'])], { stacked: true });
+  list.body.append(...periods.map((p) => labeled(list.body, el('tr', {}, el('th', { scope: 'row' }, visible(p.plan || 'none')), el('td', {}, timeIn(p.start, zone)),
+    [count(p.channels.peak), count(p.connections.peak), count(p.messages.total), bytes(p.bytes.total)].map((text) => el('td', { class: 'number' }, text))))));
+  return [section(title, {}, list.node)];
 }

@@ -2,7 +2,7 @@
 import { el, labeled, name, note, say, section, table, tiles, visible } from './dom.js';
 import { average, bytes, count, failed } from './format.js';
 import { rangeChart, rangeLegend, rangeText } from './ranges.js';
-import { daysOf, gapNotices, isMonthInUTC, readBilling, readPartialDays, standingOf, timeIn, withinCycle } from './statements.js';
+import { daysOf, gapNotices, isMonthInUTC, readBilling, readPartialDays, standingOf, timeIn, usageByPlan, withinCycle } from './statements.js';
 
 /** @import {Billing, Cycle, Statement} from './statements.js' */
 /** @import {Range} from './ranges.js' */
@@ -360,7 +360,7 @@ export function usageReport(params, source, more, refused) {
       made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
       if (parts.some((p) => !p.row)) made.detail.append(note('The first and the last day may include usage of the adjacent billing cycles, because their hours are no longer stored.'));
       if ([stats, ...regionStats].flat().some((s) => s.lost)) made.detail.append(note(`Some ${period.unit}s may be missing from the charts, because a file was lost.`));
-      shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals,
+      shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals, ...usageByPlan(report, zone),
         ...(applied ? [limitBars(applied, row, current)] : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
     } catch (e) {
       if (mine === latest) shown.replaceChildren(refused(e, load));
