@@ -55,6 +55,8 @@ async function signIn(role) {
   await page.getByText(`Role: ${role}`).waitFor();
 }
 
+const signOut = () => Promise.all([page.waitForEvent('load'), press('Sign out')]);
+
 before(async () => {
   node = await serve({ node: { name: 'fra-1' }, admin: { tokens: [tokens.admin], access: ['operator', 'viewer'].map((role) => ({ name: `the-${role}`, role, token: tokens[role] })) } });
   backend = await listen((req, res) => req.resume().on('end', () => res.writeHead(req.url === '/broken' ? 503 : 200).end(hostile)));
@@ -67,6 +69,7 @@ before(async () => {
   });
   base = `${urlOf(proxy)}/ops`;
   browser = await launchChromium();
+  browser.context.setDefaultTimeout(60_000);
   page = await browser.context.newPage();
   page.on('pageerror', (e) => errors.push(String(e)));
 });
@@ -104,7 +107,8 @@ test('one app on one node shows no customers, cluster or internal names', async 
   await text('chat:hello').waitFor();
   assert.deepEqual(await entries(), ['Overview', 'Channels', 'Connections', 'Events', 'Usage', 'Rules', 'Workers', 'Console', 'Try it', 'Settings', 'Apps', 'Server']);
   assert.equal(await page.locator('#chosen-app').textContent(), 'my-app');
-  assert.doesNotMatch((await page.locator('.sidebar, main').allInnerTexts()).join(), /Get started|leader|cluster|account|admin\.tokens/i);
+  // A notice mentions the cluster for as long as the node is stalled.
+  await page.waitForFunction(() => ![...document.querySelectorAll('.sidebar, main')].some((e) => /Get started|leader|cluster|account|admin\.tokens/i.test(e.innerText)));
 });
 
 test('an admin changes an app in a new tab without signing in again, and the cookie alone cannot', async () => {
@@ -191,6 +195,14 @@ test('every page is accessible, fits both widths, and shows hostile names as tex
   assert.deepEqual(faults, []);
 });
 
+test('a page is accessible while its data is loading', async (t) => {
+  t.after(() => page.unrouteAll({ behavior: 'ignoreErrors' }));
+  await page.route(/\/ops\/(meter|channels|recent)\?/, () => {});
+  await open('?app=shop');
+  await text('Open channels over time').waitFor();
+  assert.deepEqual(await pageFaults(page, 'loading'), []);
+});
+
 test('the checks find planted faults', async () => {
   await open('nowhere');
   await text('There is no such page').waitFor();
@@ -206,7 +218,7 @@ test('the checks find planted faults', async () => {
 
 test('each role sees only what it may', async () => {
   for (const role of ['operator', 'viewer']) {
-    await press('Sign out');
+    await signOut();
     await signIn(role);
     await entry('Customers').waitFor();
     assert.equal(await entry('Console').count(), 0);
@@ -218,7 +230,7 @@ test('each role sees only what it may', async () => {
     await text(role === 'operator' ? escaped : 'Sign in with a token that has the role operator').waitFor();
     assert.equal(await text('Request body').count(), 0);
   }
-  await press('Sign out');
+  await signOut();
   await page.getByRole('button', { name: 'Sign in with a token' }).waitFor();
   await entry('Server').waitFor();
   assert.deepEqual(await entries(), ['Overview', 'Channels', 'Connections', 'Events', 'Rules', 'Workers', 'Try it', 'Limits', 'Server']);

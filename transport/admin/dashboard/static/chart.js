@@ -33,7 +33,7 @@ export function summarize(samples) {
 // chart makes a figure. draw takes samples {t, v: [one value or null per series]}, oldest first, the time at the right end, and spans
 // [from, to] to shade.
 export function chart({ title, unit, series, span, whole }) {
-  const picture = svg('svg', { role: 'img', tabindex: 0 });
+  const picture = svg('svg', { role: 'img', tabindex: 0, 'aria-label': 'No data yet' });
   const readout = el('div', { class: 'readout' });
   const legend = series.length > 1 && el('span', {}, ...series.flatMap((s, i) => [el('span', { class: i ? 'key second' : 'key' }), s + ' ']));
   const figure = el('figure', { class: 'chart' }, el('figcaption', {}, el('b', {}, `${title} (${unit})`), legend), picture, readout);

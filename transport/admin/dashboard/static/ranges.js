@@ -61,7 +61,7 @@ function shapes(ranges, selected, width, height) {
  * @returns {{figure: HTMLElement, show: (ranges: Range[], name: string, overall: string) => void, end: () => void}}
  */
 export function rangeChart(...caption) {
-  const picture = svg('svg', { role: 'img', tabindex: 0 }), readout = el('div', { class: 'readout' });
+  const picture = svg('svg', { role: 'img', tabindex: 0, 'aria-label': 'No data yet' }), readout = el('div', { class: 'readout' });
   const figure = el('figure', { class: 'chart' }, el('figcaption', {}, caption), picture, readout);
   /** @type {Range[]} */
   let ranges = [];
