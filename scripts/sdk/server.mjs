@@ -115,6 +115,7 @@ async function run(nodes, base, args, program = binary) {
     port: (i) => base + i,
     admin: (i) => `http://127.0.0.1:${base + 100 + i}`,
     url: (i) => `http://127.0.0.1:${base + i}`,
+    pid: () => child.pid,
     output: () => output,
     signal: (name) => child.kill(name),
     // realtime and rest are unmodified SDK clients; only the addresses are ours.
