@@ -40,6 +40,9 @@ func (e *Events) Latest(app, channel string, limit int, wanted func(event.Kind) 
 	return e.ofApp(app).Latest(channel, limit, wanted)
 }
 
+// Newest returns up to limit of an app's newest events in the shared log, oldest first.
+func (e *Events) Newest(app string, limit int) []Event { return e.ofApp(app).Newest(limit) }
+
 // Progress interprets a cursor of an app. Cursors do not move for the events of other apps, so position is the seq before the app's
 // next event, or the newest seq of the log. pending is the number of the app's retained events after the cursor.
 func (e *Events) Progress(app string, cursor uint64) (position, pending uint64) {

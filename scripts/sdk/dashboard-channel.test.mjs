@@ -30,11 +30,13 @@ before(async () => {
   await once(backend, 'listening');
   const rule = (id, channels) => ({ id, source: 'channel.state', channels, target: { url: `http://127.0.0.1:${backend.address().port}/${id}`, format: 'innkeeper' } });
   node = await serve({
-    apps: [{ id: 'demo', keys: [{ key }], rules: [rule('audit'), rule('billing'), rule('search', '^order:'), { ...rule('chat', '^chat:'), source: 'channel.lifecycle' }] }],
+    apps: [{ id: 'demo', keys: [{ key }], rules: [rule('audit'), rule('billing'), rule('search', '^order:'), { ...rule('chat', '^chat:'), source: 'channel.lifecycle' }] },
+      { id: 'busy', keys: [{ key: 'busy.root:secret' }] }],
     admin: { access: [{ name: 'support', role: 'viewer', token }], anonymous: 'none' },
     state_events: { vacated_delay: '100ms', loss_grace: `${grace}s` }, channels: { idle_close: '1s' },
   });
   browser = await launchChromium();
+  browser.context.setDefaultTimeout(60_000);
   page = await browser.context.newPage();
   page.on('pageerror', (e) => pageErrors.push(String(e)));
   await page.goto(node.admin(0) + '/');
@@ -109,4 +111,37 @@ test('one click shows why a webhook has not arrived, and who holds the channel',
   await delivery('billing').getByText('delivered', { exact: true }).waitFor({ timeout: 120_000 }); // after the current backoff
   assert.equal(await page.locator(':focus').textContent(), 'billing');
   assert.deepEqual(pageErrors, []);
+});
+
+test('a busy app hides neither the events nor the closed channels of a quiet one', async () => {
+  const gone = node.realtime(0).channels.get('private:gone'), busy = node.realtime(0, { key: 'busy.root:secret' });
+  await gone.attach();
+  await accepted.until((e) => e.channel === gone.name, 60_000);
+  await gone.detach();
+  await page.goto(`${node.admin(0)}/dashboard/#/events?app=busy`);
+  await Promise.all(Array.from({ length: 100 }, (_, i) => busy.channels.get(`room:${i}`).attach()));
+  await page.getByText('The newest 100.').waitFor();
+
+  await page.goto('about:blank');
+  await page.goto(`${node.admin(0)}/dashboard/#/events?app=demo`);
+  await region('Events').getByRole('link', { name: 'phone:1' }).first().waitFor();
+  assert.doesNotMatch(await region('Events').textContent(), /room:/);
+
+  await page.getByRole('link', { name: 'Channels', exact: true }).click();
+  for (const [typed, shown] of [['room:1', 'No closed channel'], ['private-gone', 'earlier events of private:gone'], ['phone:1', 'earlier events of phone:1']]) {
+    await page.getByLabel('Search channels').fill(typed);
+    await page.getByText(shown).waitFor();
+  }
+  await checkLayout('channel-closed');
+  await page.getByRole('link', { name: 'phone:1' }).click();
+  await page.getByText('The last subscriber lost its connection').waitFor();
+  assert.deepEqual(pageErrors, []);
+});
+
+test('the page stays readable without a connection', async () => {
+  await page.goto(`${node.admin(0)}/dashboard/#/channel?app=demo&channel=phone:1`);
+  await page.getByText('The last subscriber lost its connection').waitFor();
+  await node.stop();
+  await page.locator('body.stale').waitFor();
+  await checkLayout('channel-stale');
 });

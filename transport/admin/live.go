@@ -41,6 +41,8 @@ type LiveConfig struct {
 	Holders func(ctx context.Context, app, name string, q HoldersQuery) Holders
 	// History returns a channel's retained events, up to limit in each list, and their deliveries. It may be nil.
 	History func(ctx context.Context, app, name string, limit int) ChannelHistory
+	// AppEvents returns an app's newest events, oldest first, or only those of a channel if name is not empty.
+	AppEvents func(app, name string, limit int) []LiveEvent
 	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them.
 	Meter func(of MeterScope, unit string, limit int) ([]MeterRow, error)
 	// MetersCluster reports whether the usage of the whole cluster is recorded. Nil means that it is.
@@ -225,7 +227,7 @@ func LiveRoutes(c LiveConfig) []control.Route {
 		{Method: "GET", Path: "/meter", Role: control.Viewer, Handler: h.meter,
 			Summary: "usage in recent intervals; parameters unit (minute, hour, day or month), one of app, account and scope=cluster, and consistency: stale to read this node's copy without a quorum"},
 		{Method: "GET", Path: "/recent", Role: control.Viewer, Handler: h.recent,
-			Summary: "open channels, connections and messages per second of the last ten minutes"},
+			Summary: "open channels, connections and messages per second of the last ten minutes; with parameter app, and optionally channel, the newest events instead"},
 	}
 }
 

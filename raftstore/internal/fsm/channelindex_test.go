@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 
 	"innkeeper/channel/event"
@@ -104,6 +105,34 @@ func TestLatestAgreesWithAScan(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// A view is read without the lock, while its last chunk is sealed, erased and trimmed.
+func TestViewsAtTheBoundsOfAChunk(t *testing.T) {
+	for _, trimmed := range []uint64{chunkEvents - 2, chunkEvents - 1, chunkEvents, 2*chunkEvents - 2} {
+		s := crowdedLog(2*chunkEvents - 2)
+		var readers sync.WaitGroup
+		for step, change := range []func(){
+			func() { s.events.shared.trim(trimmed) },
+			func() { logVisit(s, "app", "quiet", event.Occupied) },
+			func() { s.events.eraseEvents(eraseCommand{"app", s.events.shared.last}) },
+			func() { logVisit(s, "app", "quiet", event.Occupied) },
+		} {
+			change()
+			view := s.AppEvents("app")
+			want, _ := scanChannel(view, "quiet", 50, anyKind)
+			_, _, all := view.Read(0, 3*chunkEvents)
+			readers.Go(func() {
+				if got := view.Latest("quiet", 50, anyKind); !slices.Equal(got, want) {
+					t.Errorf("trimmed to %d, step %d: the channel has %v, want %v", trimmed, step, got, want)
+				}
+				if got := view.Newest(3); !slices.Equal(got, all[max(len(all)-3, 0):]) {
+					t.Errorf("trimmed to %d, step %d: the newest of %d events are %v", trimmed, step, len(all), got)
+				}
+			})
+		}
+		readers.Wait()
 	}
 }
 

@@ -108,6 +108,12 @@ func (e AppEvents) Latest(channel string, limit int, wanted func(event.Kind) boo
 	return events
 }
 
+// Newest returns up to limit of one app's newest events in the shared log, oldest first.
+func (e AppEvents) Newest(limit int) []Event {
+	events, _ := e.Lookup(e.view.seqs[max(len(e.view.seqs)-limit, 0):])
+	return events
+}
+
 // Progress interprets a cursor. Cursors do not move for the events of other apps, so position is the seq before the app's next event,
 // or the newest seq of the log. pending is the number of the app's retained events after the cursor.
 func (e AppEvents) Progress(cursor uint64) (position, pending uint64) {

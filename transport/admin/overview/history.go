@@ -18,11 +18,21 @@ func (s *Service) History(ctx context.Context, app, name string, limit int) admi
 		return events
 	}
 	return admin.ChannelHistory{
-		Events:     newest(func(k event.Kind) bool { return !ofSource(dispatch.SourceLimits)(k) }),
+		Events:     newest(aboutChannel),
 		Timeline:   newest(ofSource(dispatch.SourceChannelState)),
 		Deliveries: s.askDeliveries(ctx, app, name),
 	}
 }
+
+// AppEvents implements admin.LiveConfig.AppEvents.
+func (s *Service) AppEvents(app, name string, limit int) []admin.LiveEvent {
+	if name == "" {
+		return liveEvents(s.c.Log.Newest(app, limit))
+	}
+	return liveEvents(s.c.Log.Latest(app, name, limit, aboutChannel))
+}
+
+func aboutChannel(k event.Kind) bool { return !ofSource(dispatch.SourceLimits)(k) }
 
 func ofSource(source string) func(event.Kind) bool {
 	kinds := dispatch.KindsOf(source)

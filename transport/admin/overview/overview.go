@@ -124,6 +124,7 @@ type Config struct {
 	Log interface {
 		Events(after uint64, limit int) (first, last uint64, events []dispatch.Event, err error)
 		OccupiedSince(app, channel string) (ms int64, ok bool) // Unix milliseconds
+		Newest(app string, limit int) []dispatch.Event
 		Latest(app, channel string, limit int, wanted func(dispatch.Kind) bool) []dispatch.Event
 	}
 	// HasEvents reports whether a node has a replica of the events, which gateway nodes do not.

@@ -232,6 +232,8 @@ func (*nodes) OccupiedSince(_, channel string) (ms int64, ok bool) {
 	return 0, false
 }
 
+func (*nodes) Newest(string, int) []dispatch.Event { return nil }
+
 func (*nodes) Latest(string, string, int, func(dispatch.Kind) bool) []dispatch.Event { return nil }
 
 func start(names ...string) *nodes {

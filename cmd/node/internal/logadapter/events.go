@@ -32,6 +32,11 @@ func (l EventLog) Latest(app, channel string, limit int, wanted func(event.Kind)
 	return eventsOf(l.Store.Events().Latest(app, channel, limit, wanted))
 }
 
+// Newest returns up to limit of an app's newest events in the shared log, oldest first.
+func (l EventLog) Newest(app string, limit int) []dispatch.Event {
+	return eventsOf(l.Store.Events().Newest(app, limit))
+}
+
 // Read implements dispatch.EventLog.
 func (l EventLog) Read(app string, after uint64, limit int) (floor, last uint64, events []dispatch.Event) {
 	floor, last, evs := l.Store.Events().Read(app, after, limit)

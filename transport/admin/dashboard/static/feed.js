@@ -1,4 +1,5 @@
 // The events of the stream, for the views that show them.
+import { read, repeat } from './api.js';
 
 const keep = 500; // events remembered
 
@@ -22,4 +23,37 @@ export function feed() {
     },
   };
   return self;
+}
+
+const rereadPause = 10_000; // ms
+
+/**
+ * Follows the events of one app, or of all if app is empty. Other apps can fill the stream, so the app's own events are read at the start, and
+ * again after the stream has skipped some.
+ * @param {ReturnType<typeof feed>} shared
+ * @param {string | undefined} app
+ * @param {(added: number) => void} changed
+ * @returns {{all: () => any[], end: () => void}}
+ */
+export function followEvents(shared, app, changed) {
+  if (!app) return { all: () => shared.all, end: shared.on(changed) };
+  const streamed = () => shared.all.filter((e) => e.app === app);
+  let all = streamed(), skippedAtRead = -1;
+  /** @param {{seq: number}[]} events */
+  function add(events) {
+    const bySeq = new Map([...all, ...events].map((e) => [e.seq, e])), added = bySeq.size - all.length;
+    all = [...bySeq.values()].sort((a, b) => b.seq - a.seq).slice(0, keep);
+    changed(added);
+  }
+  const off = shared.on(() => add(streamed()));
+  const polling = repeat(async (/** @type {AbortSignal} */ signal) => {
+    const { skipped } = shared;
+    if (skipped === skippedAtRead) return true;
+    const recent = await read(`../recent?${new URLSearchParams({ app })}`, signal).catch(() => null); // the banner reports a lost node
+    if (!recent || signal.aborted) return false;
+    skippedAtRead = skipped;
+    add(recent.events ?? []); // an older node has none
+    return true;
+  }, rereadPause);
+  return { all: () => all, end() { off(); polling.end(); } };
 }

@@ -1,11 +1,29 @@
 // Open channels, those with the most subscribers first, a page at a time.
 import { read, repeat } from '../api.js';
-import { cells, el, name, ofApp, rows, say, table, visible } from '../dom.js';
+import { cells, el, name, ofApp, rows, say, sync, table, visible } from '../dom.js';
 import { count } from '../format.js';
+import { onlyApp } from '../installation.js';
 import { measure, measureTitles as columns } from '../measures.js';
 import { channelLink, link, moved } from '../router.js';
 
 const pageSize = 25;
+
+/**
+ * Returns what to say about a channel with exactly the searched name that is not listed, usually because it has closed.
+ * @param {string} app
+ * @param {string} channel
+ * @param {{channel: string}[]} listed
+ * @param {AbortSignal} signal
+ * @returns {Promise<(string | Node)[]>}
+ */
+async function findUnlisted(app, channel, listed, signal) {
+  const isListed = (/** @type {string} */ wanted) => listed.some((c) => c.channel === wanted);
+  if (!channel || isListed(channel)) return [];
+  if (!app) return ['To find a closed channel, choose its app and enter its full name.'];
+  const { events = [] } = await read(`../recent?${new URLSearchParams({ app, channel })}`, signal); // an older node has none
+  if (!events.length) return ['No closed channel with exactly this name has retained events.'];
+  return isListed(events[0].channel) ? [] : ['See the earlier events of ', channelLink(app, events[0].channel), '.'];
+}
 
 export function channels(params) {
   let ask = { search: params.search ?? '', app: params.app ?? '', occupied: params.occupied ?? '', sort: params.sort ?? 'subscribers', cursor: params.cursor ?? '' };
@@ -18,6 +36,7 @@ export function channels(params) {
   const occupied = el('select', { name: 'occupied' }, Object.entries(states).map(([value, text]) => el('option', { value, selected: value === ask.occupied }, text)));
   const form = el('form', { class: 'controls', role: 'search' }, el('label', { class: 'wide' }, 'Search channels ', search), el('label', {}, 'Show ', occupied));
   const state = el('p', { class: 'note', role: 'status' }, 'Loading…');
+  const unlisted = el('div', { 'aria-live': 'polite' });
   const sortable = (key, text) => el('a', { href: link('channels', { ...ask, sort: key, cursor: '' }) }, text);
   const list = table('Open channels', [[sortable('name', 'Channel')], ['App', 'minor with-apps'], 'State', ...Object.entries(columns).map(([k, text]) => [sortable(k, text), `number ${minor(k)}`])], { id: 'channel-table' });
   list.head[ask.sort === 'name' ? 0 : 3 + Object.keys(columns).indexOf(ask.sort)]?.setAttribute('aria-sort', ask.sort === 'name' ? 'ascending' : 'descending');
@@ -45,6 +64,8 @@ export function channels(params) {
     try {
       const page = await read(`../channels?${new URLSearchParams({ limit: pageSize, sort, contains, app, occupied, cursor })}`, signal);
       if (!signal.aborted) show(page);
+      const hint = await findUnlisted(app || onlyApp(), contains, page.channels, signal);
+      if (!signal.aborted) sync(unlisted, hint.length ? [el('p', { class: 'note' }, hint)] : [], (line) => line.textContent, (line) => line);
     } catch (e) {
       if (!signal.aborted) say(state, `The channels cannot be listed: ${e.message}. Trying again…`, 'note bad');
       return false;
@@ -77,7 +98,7 @@ export function channels(params) {
   first.addEventListener('click', () => { before = []; go({ cursor: '' }); });
   return {
     title: 'Channels',
-    parts: [el('section', {}, form, state, list.node, el('div', { class: 'controls pager' }, first, previous, following))],
+    parts: [el('section', {}, form, state, unlisted, list.node, el('div', { class: 'controls pager' }, first, previous, following))],
     end() { clearTimeout(typed); polling.end(); },
   };
 }

@@ -1,5 +1,6 @@
 // Events as they happen, newest first.
 import { el, moment, name, note, ofApp, rows, say, table, visible } from '../dom.js';
+import { followEvents } from '../feed.js';
 import { count } from '../format.js';
 import { channelLink, moved } from '../router.js';
 
@@ -8,8 +9,7 @@ const show = 100; // rows
 export const eventAbout = (e) => (e.note ? visible(e.note)
   : [channelLink(e.app, e.channel), e.region && ` in ${visible(e.region)}`]);
 
-export const eventsOf = (feed, app) => (app ? feed.all.filter((e) => e.app === app) : feed.all);
-export const noEvents = (feed) => (feed.all.length ? `None of the last ${count(feed.all.length)} events match.` : 'No channel has been occupied or vacated yet.');
+export const noEvents = (app) => (app ? 'This app has no recent events.' : 'No channel has been occupied or vacated yet.');
 
 export function events({ search = '', app = '' }, { feed }) {
   const input = el('input', { type: 'search', autocomplete: 'off', spellcheck: 'false', value: search });
@@ -22,15 +22,16 @@ export function events({ search = '', app = '' }, { feed }) {
 
   function render() {
     const part = input.value.toLowerCase();
-    const wanted = eventsOf(feed, app).filter((e) => `${e.note ?? e.channel}\n${e.app}`.toLowerCase().includes(part));
+    const all = followed.all();
+    const wanted = all.filter((e) => `${e.note ?? e.channel}\n${e.app}`.toLowerCase().includes(part));
     const shown = wanted.slice(0, show);
-    rows(list.body, shown, noEvents(feed), (e) => e.seq,
+    rows(list.body, shown, all.length ? `None of the last ${count(all.length)} events match.` : noEvents(app), (e) => e.seq,
       (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app, 'narrow')), el('td', { class: 'minor with-apps' }, name(e.app)), el('td', { class: 'number minor' }, e.seq)));
     said();
   }
   const said = () => say(state, [
-    paused ? `Paused; ${count(held)} came since.` : feed.all.length && (app ? `This app’s events among the newest ${count(feed.all.length)} of all apps.` : `The newest ${count(Math.min(show, feed.all.length))}.`),
-    feed.skipped && `${count(feed.skipped)} were skipped because they arrived too quickly or while the page was hidden. Read them from /events.`,
+    paused ? `Paused; ${count(held)} came since.` : followed.all().length && `The newest ${count(Math.min(show, followed.all().length))}.`,
+    feed.skipped && `${count(feed.skipped)}${app && ' events of all apps'} were skipped because they arrived too quickly or while the page was hidden. Read them from /events.`,
   ].filter(Boolean).join(' '));
 
   const press = (button, fn) => button.addEventListener('click', () => {
@@ -41,15 +42,15 @@ export function events({ search = '', app = '' }, { feed }) {
   press(pause, (on) => { paused = on; held = 0; render(); });
   press(announce, (on) => list.body.setAttribute('aria-live', on ? 'polite' : 'off'));
   input.addEventListener('input', () => { moved('events', { app, search: input.value }); render(); });
-  render();
-  const off = feed.on((n) => {
+  const followed = followEvents(feed, app, (n) => {
     if (!paused) return render();
     held += n;
     said();
   });
+  render();
   return {
     title: 'Events',
     parts: [el('section', {}, el('div', { class: 'controls' }, el('label', { class: 'wide' }, 'Search events ', input), pause, announce), state, list.node)],
-    end: off,
+    end: followed.end,
   };
 }

@@ -3,13 +3,14 @@ import { read, repeat } from '../api.js';
 import { appRules } from '../apprules.js';
 import { chart } from '../chart.js';
 import { cells, el, moment, name, ofApp, rows, say, section, sync, table, tiles, visible } from '../dom.js';
+import { followEvents } from '../feed.js';
 import { count, rate, span as duration } from '../format.js';
 import { measure, measureTitles } from '../measures.js';
 import { current, nodeLink, nodeName } from '../nodes.js';
 import { channelLink, link } from '../router.js';
 import { span } from '../series.js';
 import { customers } from './customers.js';
-import { eventAbout, eventsOf, noEvents } from './events.js';
+import { eventAbout, noEvents } from './events.js';
 import { firstSteps, isUnused } from './firststeps.js';
 import { history } from './history.js';
 import { memberState } from './nodes.js';
@@ -50,10 +51,11 @@ function busiest(app, counted = () => {}) {
 
 function latest(feed, app) {
   const list = table('Latest events', ['Time', 'Type', 'About']);
-  const render = () => rows(list.body, eventsOf(feed, app).slice(0, few), noEvents(feed), (e) => e.seq,
+  const render = () => rows(list.body, followed.all().slice(0, few), noEvents(app), (e) => e.seq,
     (e) => el('tr', {}, moment(e.time_ms), el('td', {}, el('span', { class: `event ${e.type}` }, e.type)), el('td', {}, eventAbout(e), ofApp(e.app))));
+  const followed = followEvents(feed, app, render);
   render();
-  return { node: section('Latest events', {}, list.node, more('events', 'All events', app)), end: feed.on(render) };
+  return { node: section('Latest events', {}, list.node, more('events', 'All events', app)), end: followed.end };
 }
 
 function ruleList(app) {
