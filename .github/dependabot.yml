@@ -17,7 +17,7 @@ updates:
     go-test-tools:
       patterns: ["*"]
 - package-ecosystem: npm
-  directories: [/scripts/js, /scripts/sdk, /scripts/sdk/runtimes, /docs/examples/*]
+  directories: [/scripts/js, /scripts/sdk, /scripts/sdk/runtimes, /scripts/site, /docs/examples/*]
   schedule:
     interval: monthly
   groups:

@@ -24,14 +24,14 @@ const (
 // stepsByPath has the further steps for each path prefix. The longest prefix that matches counts. Some pages have
 // steps because tests run their examples.
 var stepsByPath = map[string]string{
-	"CHANGELOG.md": "", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "workflows", "docs/": "",
+	"CHANGELOG.md": "", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "workflows", "docs/": "site",
 	"README.md":                   "integration sdk",
-	"docs/backend/":               "sdk",
-	"docs/concepts/departures.md": "sdk",
-	"docs/start.md":               "integration sdk",
-	"docs/tutorial.md":            "sdk",
-	"docs/deploy/":                "first-cluster sdk",
-	"docs/examples/":              "staticcheck eslint lint-libraries integration sdk",
+	"docs/backend/":               "sdk site",
+	"docs/concepts/departures.md": "sdk site",
+	"docs/start.md":               "integration sdk site",
+	"docs/tutorial.md":            "sdk site",
+	"docs/deploy/":                "first-cluster sdk site",
+	"docs/examples/":              "staticcheck eslint lint-libraries integration sdk site",
 
 	"actor/": node, "archive/": node, "channel/": node, "cluster/": node, "raftstore/": node + " api",
 	"cmd/":                    goCode + " integration",
@@ -48,6 +48,7 @@ var stepsByPath = map[string]string{
 	"transport/billing/accounts/": node + " sdk",
 	"transport/centrifugo/":       node + " sdk flask centrifugo",
 	"transport/control/":          node + " sdk",
+	"transport/control/openapi":   node + " sdk site",
 	"transport/dispatch/":         node + " targets",
 	"transport/egress/":           node + " targets",
 	"transport/gateway/":          node + " sdk",
@@ -74,6 +75,7 @@ var stepsByPath = map[string]string{
 	"scripts/hosts/":       "systemd podman",
 	"scripts/image/":       "packages",
 	"scripts/release":      "packages",
+	"scripts/site/":        "eslint site",
 	"scripts/sdk/":         "eslint sdk",
 
 	"scripts/hosts/kubernetes": "kubernetes",

@@ -18,7 +18,7 @@ func TestSelectTests(t *testing.T) {
 	}
 	for _, c := range []struct{ paths, steps, raced string }{
 		{"", always, ""},
-		{"docs/concepts/glossary.md CHANGELOG.md", always, ""},
+		{"docs/concepts/glossary.md CHANGELOG.md", always + " site", ""},
 		{"raftstore/store.go", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"raftstore/testdata/bugs.yaml", always + " " + node + " api", "innkeeper/cmd/node innkeeper/raftstore"},
 		{"transport/pusher/session.go packaging/helm/innkeeper/values.yaml", always + " " + node + " sdk helm", "innkeeper/cmd/node innkeeper/transport/pusher"},

@@ -1,0 +1,75 @@
+// The search box and the language tabs.
+import MiniSearch from './minisearch.js';
+import { excerpt, indexOptions, search } from './search.js';
+
+const input = document.querySelector('header input');
+const results = document.querySelector('#search-results');
+/** @type {Promise<MiniSearch> | undefined} */
+let loading;
+
+/** @param {string} tag @param {...(Node | string)} children */
+function element(tag, ...children) {
+  const node = document.createElement(tag);
+  node.append(...children);
+  return node;
+}
+
+async function loadIndex() {
+  const response = await fetch(new URL('index.json', import.meta.url));
+  return MiniSearch.loadJSON(await response.text(), indexOptions);
+}
+
+/** @param {import('minisearch').SearchResult} result */
+function resultLink(result) {
+  const link = element('a', element('b', result.title), element('small', excerpt(result)));
+  link.href = new URL(`../${result.url}`, import.meta.url);
+  return link;
+}
+
+async function showResults() {
+  loading ??= loadIndex();
+  try {
+    const index = await loading;
+    const query = input.value.trim();
+    const links = search(index, query).map(resultLink);
+    const nothingMatches = query !== '' && links.length === 0;
+    results.replaceChildren(...(nothingMatches ? [element('p', `No page matches "${query}".`)] : links));
+  } catch {
+    loading = undefined;
+    results.replaceChildren(element('p', 'The search index could not be loaded. Check your connection, and type again.'));
+  }
+}
+
+input.addEventListener('focus', showResults);
+input.addEventListener('input', showResults);
+document.addEventListener('click', ({ target }) => {
+  if (target !== input) results.replaceChildren();
+});
+document.addEventListener('keydown', (event) => {
+  const opensSearch = event.key === '/' && !event.target.matches('input, textarea');
+  if (!opensSearch) return;
+  event.preventDefault();
+  input.focus();
+});
+input.parentElement.addEventListener('keydown', (event) => {
+  const stops = [input, ...results.querySelectorAll('a')];
+  const at = stops.indexOf(event.target);
+  if (event.key === 'ArrowDown') stops[at + 1]?.focus();
+  else if (event.key === 'ArrowUp') stops[at - 1]?.focus();
+  else if (event.key === 'Enter') stops[at || 1]?.click();
+  else if (event.key === 'Escape') results.replaceChildren();
+  else return;
+  event.preventDefault();
+});
+
+for (const tabs of document.querySelectorAll('.tabs')) {
+  const panels = [...tabs.children];
+  const buttons = panels.map((panel) => element('button', panel.dataset.language));
+  const select = (chosen) => panels.forEach((panel, i) => {
+    panel.hidden = i !== chosen;
+    buttons[i].setAttribute('aria-pressed', i === chosen);
+  });
+  buttons.forEach((button, i) => button.addEventListener('click', () => select(i)));
+  tabs.prepend(...buttons);
+  select(0);
+}

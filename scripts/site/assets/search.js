@@ -1,0 +1,39 @@
+// How text is indexed and results are ranked. Both the build and the browser use this file.
+
+/** @param {string} text @returns {string[]} */
+const words = (text) => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+/** @param {string} text */
+const phrase = (text) => ` ${words(text).join(' ')} `;
+
+export const indexOptions = { fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text'], tokenize: words };
+
+/** Prefers the row or section that defines the query, and then one that quotes it. @param {Record<string, string>} entry @param {string} query */
+function weight({ url, name, text }, query) {
+  const wanted = phrase(query);
+  const audience = url.startsWith('decisions/') ? 0.2 : 1;
+  const isDefinition = name.endsWith(`.${query}`) || name.split(',').some((part) => phrase(part) === wanted);
+  if (isDefinition) return 20 * audience;
+  return phrase(text).includes(wanted) ? 3 * audience : audience;
+}
+
+/** Returns the best passage of each of the best pages. @param {import('minisearch').default} index @param {string} query */
+export function search(index, query) {
+  const options = { boost: { name: 3 }, prefix: (_, i, terms) => i === terms.length - 1 };
+  let found = index.search(query, { ...options, combineWith: 'AND' });
+  if (found.length === 0) found = index.search(query, { ...options, fuzzy: (term) => (/\d/.test(term) ? false : 0.2) });
+  for (const result of found) result.score *= weight(result, query);
+  found.sort((a, b) => b.score - a.score);
+  const best = new Map();
+  for (const result of found) {
+    const [page] = result.url.split('#');
+    if (!best.has(page)) best.set(page, result);
+  }
+  return [...best.values()].slice(0, 10);
+}
+
+/** @param {{text: string, terms: string[]}} result */
+export function excerpt({ text, terms }) {
+  const start = text.lastIndexOf(' ', text.toLowerCase().indexOf(terms[0]) - 50) + 1;
+  const end = start + 170;
+  return `${start > 0 ? '…' : ''}${text.slice(start, end)}${end < text.length ? '…' : ''}`;
+}

@@ -1,0 +1,52 @@
+// Eleventy runs in the root of the repository.
+import { cpSync, writeFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import MiniSearch from 'minisearch';
+import { indexOptions } from './assets/search.js';
+import { apiReference, layout, redirect } from './layout.js';
+import { brokenLinks, rewriteLinks } from './links.js';
+import { apis, llmsText, readManual, redirects, searchEntries, urlOf } from './manual.js';
+import { markdown } from './markdown.js';
+
+const output = 'bin/site';
+const libraries = {
+  'highlight.css': '@highlightjs/cdn-assets/styles/github.min.css',
+  'mermaid.js': '@mermaid-js/tiny/dist/mermaid.tiny.js',
+  'minisearch.js': 'minisearch/dist/es/index.js',
+  'swagger.css': 'swagger-ui-dist/swagger-ui.css',
+  'swagger.js': 'swagger-ui-dist/swagger-ui-bundle.js',
+};
+
+export const config = { dir: { input: 'docs', output }, templateFormats: ['md', '11ty.js'], markdownTemplateEngine: false };
+
+/** @param {import('@11ty/eleventy').UserConfig} eleventy */
+export default function configure(eleventy) {
+  const { pages, groups } = readManual();
+  const addPage = (file, html) => eleventy.addTemplate(`${file}.11ty.js`, () => html, { permalink: urlOf(file) });
+
+  eleventy.setLibrary('md', markdown);
+  eleventy.addGlobalData('permalink', () => ({ page }) => urlOf(relative('docs', page.inputPath)));
+  eleventy.addTransform('layout', function (html) {
+    const page = pages.get(relative('docs', this.page.inputPath));
+    return page ? layout(rewriteLinks(html, page.file, pages), page, groups) : html;
+  });
+  for (const file of Object.values(apis)) addPage(file, layout(apiReference(file), pages.get(file), groups));
+  for (const [file, targets] of Object.entries(redirects(pages))) addPage(file, redirect(targets));
+
+  eleventy.addPassthroughCopy('docs/images');
+  eleventy.addPassthroughCopy('docs/innkeeper.yaml');
+  eleventy.on('eleventy.before', () => {
+    const sources = [...pages.keys()].filter((file) => file.endsWith('.md')).map((file) => [file, file]);
+    for (const [from, to] of [...sources, ...Object.entries(apis)]) cpSync(join('docs', from), join(output, to));
+    cpSync(join(import.meta.dirname, 'assets'), join(output, 'assets'), { recursive: true });
+    for (const [to, from] of Object.entries(libraries)) cpSync(join(import.meta.dirname, 'node_modules', from), join(output, 'assets', to));
+  });
+  eleventy.on('eleventy.after', ({ results }) => {
+    const broken = brokenLinks(results);
+    if (broken.length > 0) throw new Error(`Correct these broken links in docs/:\n${broken.join('\n')}`);
+    const index = new MiniSearch(indexOptions);
+    index.addAll(searchEntries(pages));
+    writeFileSync(join(output, 'assets/index.json'), JSON.stringify(index));
+    writeFileSync(join(output, 'llms.txt'), llmsText(groups));
+  });
+}

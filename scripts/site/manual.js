@@ -1,0 +1,116 @@
+// Derives the sidebar, llms.txt, redirects and search entries from the manual's files. Paths are relative to docs/.
+import { readFileSync, readdirSync } from 'node:fs';
+import { posix as path } from 'node:path';
+import yaml from 'js-yaml';
+import { markdown, plainText } from './markdown.js';
+
+/**
+ * @typedef {{anchor: string, heading: string, name: string, text: string, links: string[]}} Passage a section or a table row; name is a row's first cell
+ * @typedef {{file: string, title: string, passages: Passage[]}} Page
+ * @typedef {{title: string, pages: Page[]}} Group
+ */
+
+/** The OpenAPI documents, with their paths in the site. */
+export const apis = {
+  'reference/client-api.yaml': 'reference/client-api.yaml',
+  'reference/admin-api.yaml': 'reference/admin-api.yaml',
+  '../transport/control/openapi.json': 'reference/control-api.json',
+};
+
+/** @param {string} file a page or an OpenAPI document, with an optional anchor */
+export const urlOf = (file) => file.replace(/README\.md/, 'index.md').replace(/\.(md|yaml|json)(?=#|$)/, '.html');
+
+/** @param {string} dir @returns {string[]} */
+function markdownFiles(dir) {
+  return readdirSync(`docs/${dir}`, { withFileTypes: true }).flatMap((entry) => {
+    if (/^(\.|node_modules$)/.test(entry.name)) return [];
+    if (entry.isDirectory()) return markdownFiles(`${dir}${entry.name}/`);
+    return entry.name.endsWith('.md') ? [dir + entry.name] : [];
+  });
+}
+
+/** @param {string} file @returns {Page} */
+function readPage(file) {
+  const tokens = markdown.parse(readFileSync(`docs/${file}`, 'utf8'), {});
+  if (tokens[0]?.tag !== 'h1') throw new Error(`docs/${file} has no title; begin it with "# Title"`);
+  const passages = [];
+  let section, current;
+  const begin = (anchor, heading, name) => {
+    current = { anchor, heading, name, text: '', links: [] };
+    passages.push(current);
+  };
+  tokens.forEach((token, i) => {
+    const anchor = token.attrGet('id');
+    if (token.type === 'heading_open') {
+      begin(anchor, plainText(tokens[i + 1].children), '');
+      section = current;
+    } else if (anchor) {
+      begin(anchor, section.heading, plainText(tokens[i + 2].children));
+    } else if (token.type === 'table_close') {
+      current = section;
+    } else if (token.type === 'fence') {
+      current.text += token.content;
+    } else if (token.type === 'inline') {
+      current.text += `${plainText(token.children)} `;
+      for (const link of token.children.filter((t) => t.type === 'link_open')) current.links.push(path.join(path.dirname(file), link.attrGet('href')));
+    }
+  });
+  return { file, title: passages[0].heading, passages };
+}
+
+/** @param {[string, string]} paths @returns {Page} */
+function readAPI([source, file]) {
+  const { info, paths } = yaml.load(readFileSync(`docs/${source}`, 'utf8'));
+  const passages = Object.entries(paths).flatMap(([route, methods]) =>
+    Object.entries(methods).filter(([, operation]) => operation.operationId).map(([method, { tags, operationId, summary, description }]) => ({
+      anchor: `/${tags?.[0] ?? 'default'}/${operationId}`,
+      heading: `${method.toUpperCase()} ${route}`,
+      name: '',
+      text: [summary, description].join('. '),
+      links: [],
+    })));
+  return { file, title: info.title, passages };
+}
+
+/** Each section of the index is one group of the sidebar. @returns {{pages: Map<string, Page>, groups: Group[]}} */
+export function readManual() {
+  const references = Object.entries(apis).map(readAPI);
+  const pages = new Map([...markdownFiles('').map(readPage), ...references].map((page) => [page.file, page]));
+  const groups = pages.get('README.md').passages.map(({ heading, links }, i) => ({
+    title: i === 0 ? 'Start' : heading,
+    pages: [...new Set(links.flatMap((link) => pages.get(link.split('#')[0]) ?? []))],
+  }));
+  return { pages, groups: groups.toSpliced(-1, 0, { title: 'OpenAPI', pages: references }) };
+}
+
+/** @param {Page | undefined} page @param {string} heading */
+const rowsBelow = (page, heading) => page?.passages.filter((p) => p.name && p.heading === heading) ?? [];
+
+/** Maps each page that has moved to its new addresses, by former anchor. @param {Map<string, Page>} pages */
+export function redirects(pages) {
+  const moved = {};
+  for (const { name, links } of rowsBelow(pages.get('operate/upgrading-older.md'), 'Former paths')) {
+    const [file, anchor = ''] = name.split('#');
+    if (!pages.has(file)) moved[file] = { '': urlOf(links[0]), ...moved[file], [anchor]: urlOf(links[0]) };
+  }
+  return moved;
+}
+
+/** Another product's term leads to the page that the glossary names for it. @param {Map<string, Page>} pages */
+export function searchEntries(pages) {
+  const synonyms = rowsBelow(pages.get('concepts/glossary.md'), 'Terms of other products');
+  const entries = [...pages.values()].flatMap((page) => page.passages.map((passage) => {
+    const { anchor, heading, name, text, links } = passage;
+    if (synonyms.includes(passage)) return { url: urlOf(links[0]), title: pages.get(links[0].split('#')[0]).title, name, text };
+    const title = heading === page.title ? heading : `${page.title} › ${heading}`;
+    return { url: `${urlOf(page.file)}#${anchor}`, title, name: name || heading, text };
+  }));
+  return entries.map((entry, id) => ({ id, ...entry }));
+}
+
+/** @param {Group[]} groups */
+export function llmsText(groups) {
+  const summary = 'A self-hosted realtime broker for Ably, Centrifugo and Pusher clients, which reliably reports occupied and vacated channels.';
+  const lists = groups.map(({ title, pages }) => `## ${title}\n\n${pages.map((page) => `- [${page.title}](${page.file})\n`).join('')}`);
+  return `# Innkeeper\n\n> ${summary}\n\n${lists.join('\n')}`;
+}
