@@ -69,14 +69,14 @@ test('search', async (t) => {
   const settings = matches('reference/configuration.md', /^\| `([a-z][^`]*)` \|/gm);
   for (const [wanted, queries] of [
     ['reference/errors', matches('reference/errors.md', /^\| (\d{5}[^|]*)\|/gm).flatMap((cell) => cell.match(/\d{5,}/g))],
-    ['reference/pusher-compatibility', matches('reference/pusher-compatibility.md', /^\| (4\d{3})\b/gm)],
+    ['reference/pusher-compatibility', matches('reference/pusher-compatibility.md', /^\| (4\d{3}[^|]*)\|/gm).flatMap((cell) => cell.match(/\d{4}/g))],
     ['reference/configuration', settings],
     ['reference/configuration', settings.map((path) => path.split('.').at(-1)).filter((key) => key.includes('_'))],
     ['reference/pusher-compatibility', ['channel_vacated', 'member_added', 'cache_miss', 'soketi']],
     ['concepts/state-events', ['channel_vacated', 'channel lifecycle']],
     ['backend/feeds', ['cache recovery', 'last message', 'retained message', 'persist_last']],
     ['reference/centrifugo-compatibility', ['cache recovery']],
-    ['clients/presence', ['who is online', 'Who is online?', 'presense']],
+    ['clients/presence', ['who is online', 'Who is online?', 'presence', 'presense']],
     ['backend/disconnects', ['last will']],
     ['reference/centrifugo-clients', ['publish proxy']],
     ['reference/client-api', ['GET /time']],

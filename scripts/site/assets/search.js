@@ -7,10 +7,15 @@ const phrase = (text) => ` ${words(text).join(' ')} `;
 
 export const indexOptions = { fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text'], tokenize: words };
 
-/** Prefers the row or section that defines the query, and then one that quotes it. @param {Record<string, string>} entry @param {string} query */
-function weight({ url, name, text }, query) {
+/**
+ * Prefers a page whose title matches, then a row or section that defines the query, and then one that quotes it.
+ * @param {import('minisearch').SearchResult} result @param {string} query
+ */
+function weight({ url, name, title, text, terms }, query) {
   const wanted = phrase(query);
   const audience = url.startsWith('decisions/') ? 0.2 : 1;
+  const termsInTitle = name === title ? terms.filter((term) => words(title).includes(term)) : [];
+  if (termsInTitle.length >= words(query).length) return 30 * audience;
   const isDefinition = name.endsWith(`.${query}`) || name.split(',').some((part) => phrase(part) === wanted);
   if (isDefinition) return 20 * audience;
   return phrase(text).includes(wanted) ? 3 * audience : audience;
