@@ -1,7 +1,7 @@
 // The HTML around the content. All addresses are relative, so the site works below any path.
 import { basename } from 'node:path';
 import { urlOf } from './manual.js';
-import { escape } from './markdown.js';
+import { escape, wrappable } from './markdown.js';
 
 /** @param {string} content @param {import('./manual.js').Page} page @param {import('./manual.js').Group[]} groups */
 export function layout(content, page, groups) {
@@ -11,7 +11,7 @@ export function layout(content, page, groups) {
   const sidebar = groups.map((group) =>
     `<details${group === current ? ' open' : ''}><summary>${escape(group.title)}</summary>${group.pages.map(link).join('')}</details>`);
   const sections = page.file.endsWith('.md') ? page.passages.slice(1).filter(({ name }) => !name) : [];
-  const outline = sections.map(({ anchor, heading }) => `<a href="#${anchor}">${escape(heading)}</a>`);
+  const outline = sections.map(({ anchor, heading }) => `<a href="#${anchor}">${wrappable(heading)}</a>`);
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

@@ -29,6 +29,10 @@ markdown.core.ruler.push('anchors', ({ tokens }) => {
 /** Consecutive examples in different programming languages are alternatives. @param {Token} [a] @param {Token} [b] */
 const areAlternatives = (a, b) => a?.info in tabNames && b?.info in tabNames && a.info !== b.info;
 
+/** Escapes a name, and lets it wrap after its dots and slashes. @param {string} name */
+export const wrappable = (name) => escape(name).replace(/(?<=[^\s./]{4}[./])(?=\w)/g, '<wbr>');
+markdown.renderer.rules.code_inline = (tokens, i) => `<code>${wrappable(tokens[i].content)}</code>`;
+
 const renderFence = markdown.renderer.rules.fence;
 markdown.renderer.rules.fence = (tokens, i, ...rest) => {
   const token = tokens[i];

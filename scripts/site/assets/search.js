@@ -1,20 +1,20 @@
 // How text is indexed and results are ranked. Both the build and the browser use this file.
 
-/** @param {string} text @returns {string[]} */
-const words = (text) => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+/** Splits text into words, without the s of plurals. @param {string} text @returns {string[]} */
+const words = (text) => text.toLowerCase().replace(/(?<=[a-z]{2}[a-rt-z])s(?![a-z])/g, '').match(/[\p{L}\p{N}]+/gu) ?? [];
 /** @param {string} text */
 const phrase = (text) => ` ${words(text).join(' ')} `;
 
 export const indexOptions = { fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text'], tokenize: words };
 
 /**
- * Prefers a page whose title matches, then a row or section that defines the query, and then one that quotes it.
+ * Prefers a page whose title or file name matches, then a row or section that defines the query, and then one that quotes it.
  * @param {import('minisearch').SearchResult} result @param {string} query
  */
 function weight({ url, name, title, text, terms }, query) {
   const wanted = phrase(query);
-  const audience = url.startsWith('decisions/') ? 0.2 : 1;
-  const termsInTitle = name === title ? terms.filter((term) => words(title).includes(term)) : [];
+  const audience = url.startsWith('decisions/') ? 0.05 : 1;
+  const termsInTitle = name === title ? terms.filter((term) => words(`${title} ${url.match(/[\w-]+(?=\.html)/)}`).includes(term)) : [];
   if (termsInTitle.length >= words(query).length) return 30 * audience;
   const isDefinition = name.endsWith(`.${query}`) || name.split(',').some((part) => phrase(part) === wanted);
   if (isDefinition) return 20 * audience;
