@@ -39,6 +39,8 @@ export const apiReference = (file) => `<link rel="stylesheet" href="../assets/sw
 <script src="../assets/swagger.js"></script>
 <script>
 SwaggerUIBundle({ url: '${basename(file)}', dom_id: '#api', deepLinking: true, validatorUrl: null, supportedSubmitMethods: [], defaultModelsExpandDepth: 0 });
+// Swagger UI reads the anchor only when it starts.
+addEventListener('hashchange', () => { if (location.hash.length > 2) location.reload(); });
 </script>`;
 
 /** @param {Record<string, string>} targets new addresses, by former anchor */

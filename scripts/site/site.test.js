@@ -119,11 +119,12 @@ test('every diagram is drawn', async () => {
 });
 
 test('the OpenAPI references show their operations', async () => {
-  for (const name of ['admin', 'control']) {
+  for (const name of ['admin', 'control', 'client']) {
     await page.goto(`reference/${name}-api.html`);
     await page.locator('.opblock').first().waitFor();
   }
-  await page.goto('reference/client-api.html#/default/getTime');
+  await page.getByRole('searchbox').fill('GET /time');
+  await page.locator('#search-results [href*=getTime]').click();
   assert.match(await page.locator('.opblock.is-open').innerText(), /server time/);
   await screenshot('api');
 });

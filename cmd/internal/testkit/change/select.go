@@ -48,7 +48,6 @@ var stepsByPath = map[string]string{
 	"transport/billing/accounts/": node + " sdk",
 	"transport/centrifugo/":       node + " sdk flask centrifugo",
 	"transport/control/":          node + " sdk",
-	"transport/control/openapi":   node + " sdk site",
 	"transport/dispatch/":         node + " targets",
 	"transport/egress/":           node + " targets",
 	"transport/gateway/":          node + " sdk",
@@ -82,6 +81,8 @@ var stepsByPath = map[string]string{
 	"scripts/hosts/lib.sh":     "systemd podman kubernetes",
 	"scripts/sdk/kubernetes/":  "eslint kubernetes",
 	"scripts/sdk/runtimes/":    "eslint runtimes",
+
+	"transport/control/openapi.json": node + " sdk site",
 }
 
 // selection is what runs for a change.
