@@ -38,7 +38,7 @@ const proofHeader = "Innkeeper-Session-Proof"
 // proofOf returns the CSRF token of a session. It cannot be derived from the cookie, which browsers also send to other ports of the host.
 func proofOf(token, cookie string) string {
 	mac := hmac.New(sha256.New, []byte(token))
-	mac.Write([]byte("innkeeper dashboard proof " + cookie))
+	mac.Write([]byte("innkeeper-session-proof " + cookie))
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
