@@ -69,6 +69,7 @@ test('search', async (t) => {
   const settings = matches('reference/configuration.md', /^\| `([a-z][^`]*)` \|/gm);
   for (const [wanted, queries] of [
     ['reference/errors', matches('reference/errors.md', /^\| (\d{5}[^|]*)\|/gm).flatMap((cell) => cell.match(/\d{5,}/g))],
+    ['reference/errors', matches('../../transport/centrifugo/codes/codes.go', /\{(\d+), "/g)],
     ['reference/pusher-compatibility', matches('reference/pusher-compatibility.md', /^\| (4\d{3}[^|]*)\|/gm).flatMap((cell) => cell.match(/\d{4}/g))],
     ['reference/configuration', settings],
     ['reference/configuration', settings.map((path) => path.split('.').at(-1)).filter((key) => key.includes('_'))],
@@ -78,6 +79,7 @@ test('search', async (t) => {
     ['reference/centrifugo-compatibility', ['cache recovery']],
     ['clients/presence', ['who is online', 'Who is online?', 'presence', 'presense']],
     ['clients/history', ['rewind']],
+    ['deploy/tls', ['https', 'ssl']],
     ['operate/backups', ['backup']],
     ['backend/limits', ['rate limits']],
     ['backend/disconnects', ['last will']],

@@ -1,7 +1,7 @@
 // How text is indexed and results are ranked. Both the build and the browser use this file.
 
 /** Splits text into words, without the s of plurals. @param {string} text @returns {string[]} */
-const words = (text) => text.toLowerCase().replace(/(?<=[a-z]{2}[a-rt-z])s(?![a-z])/g, '').match(/[\p{L}\p{N}]+/gu) ?? [];
+const words = (text) => text.toLowerCase().replace(/(?<=[a-z]{2}[a-rt-z])(?<!http)s(?![a-z])/g, '').match(/[\p{L}\p{N}]+/gu) ?? [];
 /** @param {string} text */
 const phrase = (text) => ` ${words(text).join(' ')} `;
 
