@@ -204,9 +204,11 @@ func TestPackageSystemdPage(t *testing.T) {
 		n.shell(t, t.TempDir(), functions, u.within(strings.ReplaceAll(each, addressOf(0), addressOf(i))))
 	}
 	first := hosts[0]
-	section = section.after("replace `/etc/innkeeper/innkeeper.yaml`")
+	functions += fmt.Sprintf("\ninnkeeper() { %s/usr/bin/innkeeper \"$@\"; }", first.root)
+	functions += fmt.Sprintf("\nchgrp() { command chgrp \"$1\" %s \"${@:3}\"; }", strings.Split(service, ":")[1])
+	n.shell(t, t.TempDir(), functions, first.within(section.after("generate the configuration").block("sh")))
 	config := filepath.Join(first.root, "etc/innkeeper/innkeeper.yaml")
-	if err := os.WriteFile(config, []byte(section.block("yaml")), 0o644); err != nil {
+	if err := os.WriteFile(config, []byte(strings.ReplaceAll(read(t, config), first.root, "")), 0o640); err != nil {
 		t.Fatal(err)
 	}
 	n.shell(t, t.TempDir(), functions, first.within(section.after("copy the configuration").block("sh")))
@@ -224,14 +226,14 @@ func TestPackageSystemdPage(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		b := box{network: n.hosts[i], root: u.root, user: service, env: []string{"PATH=/usr/bin:/bin"}}
+		b := box{network: n.hosts[i], root: u.root, user: service, env: []string{"PATH=/usr/bin:/bin", "INNKEEPER_CONFIG=/etc/innkeeper/innkeeper.yaml"}}
+		b.env = append(b.env, strings.Fields(read(t, filepath.Join(u.root, "etc/innkeeper/environment")))...)
 		b.mounts = []boxMount{{state, "/var/lib/innkeeper", true}}
 		boxes, running = append(boxes, b), append(running, b.start(t, strings.Fields(start[1])...))
 	}
 	for i, b := range boxes {
 		b.healthy(t, running[i])
 	}
-	functions += fmt.Sprintf("\ninnkeeper() { %s /usr/bin/innkeeper \"$@\"; }", boxes[0].enter(running[0]))
 	out := n.shell(t, t.TempDir(), functions, first.within(section.after("look at the cluster").block("sh")))
 	if strings.Count(out, " alive ") != 3 || !strings.Contains(out, `"data":"hello"`) {
 		t.Errorf("the commands of the page print\n%s", out)

@@ -82,7 +82,8 @@ func TestFirstCluster(t *testing.T) {
 		hosts := ranAlone(t, current)
 		hosts[0].await("apps create kept", 0)
 		hosts[1].await("apps create other", 0)
-		configure(hosts, "cluster.secret")
+		configure(hosts)
+		hosts[1].write("secrets/cluster", hosts[1].read("cluster.secret")) // a secret of its own
 		hosts[2].stop(syscall.SIGTERM)
 		restart(hosts[:2]...)
 		hosts[0].await("status", 1, "runs alone", "cluster.secrets")

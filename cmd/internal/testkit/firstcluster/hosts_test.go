@@ -48,9 +48,8 @@ func install(t *testing.T, program string) []*host {
 	hosts := make([]*host, 3)
 	for i := range hosts {
 		h := &host{t: t, dir: t.TempDir(), program: program, ports: ports, local: fmt.Sprint("127.0.1.", i+1), ip: fmt.Sprint("127.0.2.", i+1)}
-		h.paths = strings.NewReplacer("/etc/", h.dir+"/etc/", "/var/", h.dir+"/var/", "127.0.0.1", h.local, "10.0.0.", "127.0.2.", "0.0.0.0", h.ip,
+		h.paths = strings.NewReplacer("/etc/", h.dir+"/etc/", "/var/", h.dir+"/var/", "127.0.0.1", h.local, "10.0.0.", "127.0.2.", "${NODE_ADDRESS}", h.ip,
 			":8080", fmt.Sprint(":", ports[0]), ":8180", fmt.Sprint(":", ports[1]), ":7900", fmt.Sprint(":", ports[2]), ":7910", fmt.Sprint(":", ports[3]))
-		h.write("address", h.ip+"\n")
 		h.write("innkeeper.yaml", h.paths.Replace(string(must(os.ReadFile(repository+"/packaging/innkeeper.yaml")))))
 		script := exec.Command("sh", repository+"/packaging/postinstall.sh")
 		script.Env = append(os.Environ(), "DPKG_ROOT="+h.dir)
@@ -70,7 +69,7 @@ func (h *host) etc(name string) string  { return filepath.Join(h.dir, "etc/innke
 func (h *host) read(name string) string { return string(must(os.ReadFile(h.etc(name)))) }
 
 func (h *host) write(name, text string) {
-	must(0, os.MkdirAll(h.etc(""), 0o700))
+	must(0, os.MkdirAll(h.etc("secrets"), 0o700))
 	must(0, os.WriteFile(h.etc(name), []byte(text), 0o600))
 }
 
@@ -79,23 +78,30 @@ func (h *host) log() string {
 	return string(text)
 }
 
-// configure follows steps 2 and 3 of the manual. It leaves out the lines of the file and the secrets that contain one of forgotten.
-func configure(hosts []*host, forgotten ...string) {
+// generate follows step 2 of the manual with a host's program and API key. It returns the file, with the manual's paths, and the secrets.
+func (h *host) generate() (file string, secrets map[string]string) {
 	manual := string(must(os.ReadFile(repository + "/docs/deploy/systemd.md")))
-	file := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(manual)[1]
-	secrets := "root.secret admin.secret cluster.secret"
-	for _, word := range forgotten {
-		if strings.Contains(secrets, word) {
-			secrets = strings.Replace(secrets, word, "", 1)
-		} else {
-			file = regexp.MustCompile("(?m)^.*"+word+".*\n").ReplaceAllString(file, "")
-		}
+	flags := regexp.MustCompile(`sudo innkeeper config init \S+ (.*--host .*)`).FindStringSubmatch(manual)[1]
+	dir := h.t.TempDir()
+	run(h.t, dir, append([]string{h.program, "config", "init", dir + "/innkeeper.yaml"}, strings.Fields(flags)...)...)
+	secrets = map[string]string{}
+	for _, entry := range must(os.ReadDir(dir + "/secrets")) {
+		secrets[entry.Name()] = string(must(os.ReadFile(dir + "/secrets/" + entry.Name())))
 	}
-	hosts[0].write("admin.secret", "a-token-for-the-operators-of-this-test\n")
+	secrets["root"] = h.read("root.secret")
+	return strings.ReplaceAll(string(must(os.ReadFile(dir+"/innkeeper.yaml"))), dir, "/etc/innkeeper"), secrets
+}
+
+// configure follows steps 2 and 3 of the manual. It leaves out the lines of the file that contain one of forgotten.
+func configure(hosts []*host, forgotten ...string) {
+	file, secrets := hosts[0].generate()
+	for _, word := range forgotten {
+		file = regexp.MustCompile("(?m)^.*"+word+".*\n").ReplaceAllString(file, "")
+	}
 	for _, h := range hosts {
 		h.write("innkeeper.yaml", h.paths.Replace(file))
-		for _, name := range strings.Fields(secrets) {
-			h.write(name, hosts[0].read(name))
+		for name, secret := range secrets {
+			h.write("secrets/"+name, secret)
 		}
 		h.listens = h.ip
 	}
@@ -125,7 +131,7 @@ func (h *host) await(command string, code int, parts ...string) {
 		cmd := exec.Command(h.program, append(strings.Fields(command), "--admin", fmt.Sprint(h.listens, ":", h.ports[1]))...)
 		cmd.Env = []string{"HOME=" + h.dir}
 		if h.listens == h.ip {
-			cmd.Env = append(cmd.Env, "INNKEEPER_ADMIN_TOKEN_FILE="+h.etc("admin.secret"))
+			cmd.Env = append(cmd.Env, "INNKEEPER_ADMIN_TOKEN_FILE="+h.etc("secrets/admin"))
 		}
 		out, _ := cmd.CombinedOutput()
 		ok := cmd.ProcessState.ExitCode() == code
@@ -149,7 +155,7 @@ func (h *host) messages(body string) string {
 		method = http.MethodGet
 	}
 	r := must(http.NewRequest(method, fmt.Sprintf("http://%s:%d/channels/chat:hello/messages", h.listens, h.ports[0]), strings.NewReader(body)))
-	r.SetBasicAuth("main.root", h.read("root.secret"))
+	r.SetBasicAuth("main.root", h.read("secrets/root"))
 	r.Header.Set("Content-Type", "application/json")
 	response := must(process.Web.Do(r))
 	defer response.Body.Close()
