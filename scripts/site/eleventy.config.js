@@ -1,11 +1,11 @@
 // Eleventy runs in the root of the repository.
-import { cpSync, writeFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import MiniSearch from 'minisearch';
 import { indexOptions } from './assets/search.js';
 import { apiReference, layout, redirect } from './layout.js';
 import { brokenLinks, rewriteLinks } from './links.js';
-import { apis, llmsText, readManual, redirects, searchEntries, urlOf } from './manual.js';
+import { apis, llmsText, readManual, redirects, searchEntries, sourceOf, urlOf } from './manual.js';
 import { markdown } from './markdown.js';
 
 const output = 'bin/site';
@@ -30,14 +30,18 @@ export default function configure(eleventy) {
     const page = pages.get(relative('docs', this.page.inputPath));
     return page ? layout(rewriteLinks(html, page.file, pages), page, groups) : html;
   });
+  eleventy.addTemplate('changelog.md', sourceOf('changelog.md'));
   for (const file of Object.values(apis)) addPage(file, layout(apiReference(file), pages.get(file), groups));
   for (const [file, targets] of Object.entries(redirects(pages))) addPage(file, redirect(targets));
 
   eleventy.addPassthroughCopy('docs/images');
   eleventy.addPassthroughCopy('docs/innkeeper.yaml');
   eleventy.on('eleventy.before', () => {
-    const sources = [...pages.keys()].filter((file) => file.endsWith('.md')).map((file) => [file, file]);
-    for (const [from, to] of [...sources, ...Object.entries(apis)]) cpSync(join('docs', from), join(output, to));
+    for (const file of [...pages.keys()].filter((file) => file.endsWith('.md'))) {
+      mkdirSync(dirname(join(output, file)), { recursive: true });
+      writeFileSync(join(output, file), sourceOf(file));
+    }
+    for (const [from, to] of Object.entries(apis)) cpSync(join('docs', from), join(output, to));
     cpSync(join(import.meta.dirname, 'assets'), join(output, 'assets'), { recursive: true });
     for (const [to, from] of Object.entries(libraries)) cpSync(join(import.meta.dirname, 'node_modules', from), join(output, 'assets', to));
   });

@@ -11,7 +11,7 @@ export function layout(content, page, groups) {
   const sidebar = groups.map((group) =>
     `<details${group === current ? ' open' : ''}><summary>${escape(group.title)}</summary>${group.pages.map(link).join('')}</details>`);
   const sections = page.file.endsWith('.md') ? page.passages.slice(1).filter(({ name }) => !name) : [];
-  const outline = sections.map(({ anchor, heading }) => `<a href="#${anchor}">${wrappable(heading)}</a>`);
+  const outline = sections.map(({ anchor, headings }) => `<a href="#${anchor}" style="margin-left: ${headings.length - 2}em">${wrappable(headings.at(-1))}</a>`);
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">

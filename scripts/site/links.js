@@ -1,7 +1,7 @@
 // Turns links between the repository's files into links of the site, and checks the result.
 import { existsSync } from 'node:fs';
 import { posix as path } from 'node:path';
-import { apis, urlOf } from './manual.js';
+import { sitePaths, urlOf } from './manual.js';
 
 const external = /^([a-z]+:|\/\/)/;
 
@@ -11,7 +11,7 @@ export function rewriteLinks(html, file, pages) {
   return html.replace(/<a href="([^"#]+)(#[^"]*)?"/g, (link, href, anchor = '') => {
     if (external.test(href)) return link;
     const target = path.join(dir, decodeURI(href));
-    const page = [apis[target], target, path.join(target, 'README.md')].find((name) => pages.has(name));
+    const page = [sitePaths[target], target, path.join(target, 'README.md')].find((name) => pages.has(name));
     if (page) return `<a href="${path.relative(dir, urlOf(page))}${anchor}"`;
     const source = path.join('docs', target);
     const isSourceCode = target !== 'innkeeper.yaml' && existsSync(source);

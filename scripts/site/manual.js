@@ -5,7 +5,8 @@ import yaml from 'js-yaml';
 import { markdown, plainText } from './markdown.js';
 
 /**
- * @typedef {{anchor: string, heading: string, name: string, text: string, links: string[]}} Passage a section or a table row; name is a row's first cell
+ * @typedef {{anchor: string, headings: string[], name: string, text: string, links: string[]}} Passage a section or a table row.
+ *   headings leads from the page's title to the section, and name is a row's first cell.
  * @typedef {{file: string, title: string, passages: Passage[]}} Page
  * @typedef {{title: string, pages: Page[]}} Group
  */
@@ -16,6 +17,14 @@ export const apis = {
   'reference/admin-api.yaml': 'reference/admin-api.yaml',
   '../transport/control/openapi.json': 'reference/control-api.json',
 };
+
+/** The files that have another path in the site. */
+export const sitePaths = { ...apis, '../CHANGELOG.md': 'changelog.md' };
+
+/** @param {string} file a page of the site @returns {string} its Markdown */
+export function sourceOf(file) {
+  return file === 'changelog.md' ? readFileSync('CHANGELOG.md', 'utf8').replaceAll('](docs/', '](') : readFileSync(`docs/${file}`, 'utf8');
+}
 
 /** @param {string} file a page or an OpenAPI document, with an optional anchor */
 export const urlOf = (file) => file.replace(/README\.md/, 'index.md').replace(/\.(md|yaml|json)(?=#|$)/, '.html');
@@ -31,31 +40,33 @@ function markdownFiles(dir) {
 
 /** @param {string} file @returns {Page} */
 function readPage(file) {
-  const tokens = markdown.parse(readFileSync(`docs/${file}`, 'utf8'), {});
+  const tokens = markdown.parse(sourceOf(file), {});
   if (tokens[0]?.tag !== 'h1') throw new Error(`docs/${file} has no title; begin it with "# Title"`);
   const passages = [];
   let section, current;
-  const begin = (anchor, heading, name) => {
-    current = { anchor, heading, name, text: '', links: [] };
+  const begin = (anchor, headings, name) => {
+    current = { anchor, headings, name, text: '', links: [] };
     passages.push(current);
   };
   tokens.forEach((token, i) => {
     const anchor = token.attrGet('id');
     if (token.type === 'heading_open') {
-      begin(anchor, plainText(tokens[i + 1].children), '');
+      const parents = section?.headings.slice(0, Number(token.tag[1]) - 1) ?? [];
+      begin(anchor, [...parents, plainText(tokens[i + 1].children)], '');
       section = current;
     } else if (anchor) {
-      begin(anchor, section.heading, plainText(tokens[i + 2].children));
+      begin(anchor, section.headings, plainText(tokens[i + 2].children));
     } else if (token.type === 'table_close') {
       current = section;
     } else if (token.type === 'fence') {
       current.text += token.content;
     } else if (token.type === 'inline') {
       current.text += `${plainText(token.children)} `;
-      for (const link of token.children.filter((t) => t.type === 'link_open')) current.links.push(path.join(path.dirname(file), link.attrGet('href')));
+      const targets = token.children.filter((t) => t.type === 'link_open').map((link) => path.join(path.dirname(file), link.attrGet('href')));
+      current.links.push(...targets.map((target) => sitePaths[target] ?? target));
     }
   });
-  return { file, title: passages[0].heading, passages };
+  return { file, title: passages[0].headings[0], passages };
 }
 
 /** @param {[string, string]} paths @returns {Page} */
@@ -64,7 +75,7 @@ function readAPI([source, file]) {
   const passages = Object.entries(paths).flatMap(([route, methods]) =>
     Object.entries(methods).filter(([, operation]) => operation.operationId).map(([method, { tags, operationId, summary, description }]) => ({
       anchor: `/${tags?.[0] ?? 'default'}/${operationId}`,
-      heading: `${method.toUpperCase()} ${route}`,
+      headings: [info.title, `${method.toUpperCase()} ${route}`],
       name: '',
       text: [summary, description].join('. '),
       links: [],
@@ -74,17 +85,18 @@ function readAPI([source, file]) {
 
 /** Each section of the index is one group of the sidebar. @returns {{pages: Map<string, Page>, groups: Group[]}} */
 export function readManual() {
+  const texts = [...markdownFiles(''), 'changelog.md'].map(readPage);
   const references = Object.entries(apis).map(readAPI);
-  const pages = new Map([...markdownFiles('').map(readPage), ...references].map((page) => [page.file, page]));
-  const groups = pages.get('README.md').passages.map(({ heading, links }, i) => ({
-    title: i === 0 ? 'Start' : heading,
+  const pages = new Map([...texts, ...references].map((page) => [page.file, page]));
+  const groups = pages.get('README.md').passages.map(({ headings, links }, i) => ({
+    title: i === 0 ? 'Start' : headings.at(-1),
     pages: [...new Set(links.flatMap((link) => pages.get(link.split('#')[0]) ?? []))],
   }));
   return { pages, groups: groups.toSpliced(-1, 0, { title: 'OpenAPI', pages: references }) };
 }
 
 /** @param {Page | undefined} page @param {string} heading */
-const rowsBelow = (page, heading) => page?.passages.filter((p) => p.name && p.heading === heading) ?? [];
+const rowsBelow = (page, heading) => page?.passages.filter((p) => p.name && p.headings.at(-1) === heading) ?? [];
 
 /** Maps each page that has moved to its new addresses, by former anchor. @param {Map<string, Page>} pages */
 export function redirects(pages) {
@@ -96,14 +108,20 @@ export function redirects(pages) {
   return moved;
 }
 
+/** Adds the environment variable to the name of a setting that has one. @param {Page} page @param {string} name */
+function withVariable(page, name) {
+  const hasVariable = page.file === 'reference/configuration.md' && /^[a-z][\w.]+$/.test(name);
+  return hasVariable ? `INNKEEPER_${name.replaceAll('.', '_').toUpperCase()}, ${name}` : name;
+}
+
 /** Another product's term leads to the page that the glossary names for it. @param {Map<string, Page>} pages */
 export function searchEntries(pages) {
   const synonyms = rowsBelow(pages.get('concepts/glossary.md'), 'Terms of other products');
   const entries = [...pages.values()].flatMap((page) => page.passages.map((passage) => {
-    const { anchor, heading, name, text, links } = passage;
-    if (synonyms.includes(passage)) return { url: urlOf(links[0]), title: pages.get(links[0].split('#')[0]).title, name, text };
-    const title = heading === page.title ? heading : `${page.title} › ${heading}`;
-    return { url: `${urlOf(page.file)}#${anchor}`, title, name: name || heading, text };
+    const { anchor, headings, name, text, links } = passage;
+    if (synonyms.includes(passage)) return { url: urlOf(links[0]), title: pages.get(links[0].split('#')[0]).title, name, text, isSynonym: true };
+    const title = [...new Set([page.title, ...headings.slice(-2)])].join(' › ');
+    return { url: `${urlOf(page.file)}#${anchor}`, title, name: withVariable(page, name) || headings.at(-1), text };
   }));
   return entries.map((entry, id) => ({ id, ...entry }));
 }

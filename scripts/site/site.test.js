@@ -73,9 +73,11 @@ test('search', async (t) => {
     ['reference/pusher-compatibility', matches('reference/pusher-compatibility.md', /^\| (4\d{3}[^|]*)\|/gm).flatMap((cell) => cell.match(/\d{4}/g))],
     ['reference/configuration', settings],
     ['reference/configuration', settings.map((path) => path.split('.').at(-1)).filter((key) => key.includes('_'))],
+    ['reference/configuration', settings.filter((path) => /^[\w.]+$/.test(path)).map((path) => `INNKEEPER_${path.replaceAll('.', '_').toUpperCase()}`)],
     ['reference/pusher-compatibility', ['channel_vacated', 'member_added', 'cache_miss', 'soketi']],
     ['concepts/state-events', ['channel_vacated', 'channel lifecycle']],
     ['backend/feeds', ['cache recovery', 'last message', 'retained message', 'persist_last']],
+    ['backend/feeds', ['get the last message', 'What is the last message?', 'cache recovery mode']],
     ['reference/centrifugo-compatibility', ['cache recovery']],
     ['clients/presence', ['who is online', 'Who is online?', 'presence', 'presense']],
     ['clients/history', ['rewind']],
@@ -85,6 +87,9 @@ test('search', async (t) => {
     ['backend/disconnects', ['last will']],
     ['reference/centrifugo-clients', ['publish proxy']],
     ['reference/client-api', ['GET /time']],
+    ['start', ['send a message']],
+    ['changelog', ['changelog', 'release notes']],
+    ['operate/upgrading', ['upgrade', 'upgrade from 0.8']],
   ]) await t.test(`${queries.length} queries such as ${queries[0]} find ${wanted}`, () => assertFinds(wanted, queries));
 });
 
@@ -107,6 +112,35 @@ test('the sidebar leads to a page with tabs for three languages', async () => {
   assert.deepEqual(await tabs.getByRole('button').allInnerTexts(), ['JavaScript', 'Python', 'Go']);
   assert.match(await tabs.locator('pre:visible').innerText(), /async def/);
   await screenshot('tabs');
+});
+
+test('the sidebar shows a page from the end of a long group', async () => {
+  await page.goto('reference/pusher-compatibility.html');
+  const { y, height } = await page.locator('nav [aria-current]').boundingBox();
+  assert.ok(y > 0 && y + height < page.viewportSize().height, `the link is at ${y}`);
+});
+
+test('the upgrade guide and the changelog lead to each other', async () => {
+  await page.goto('operate/upgrading.html');
+  await page.locator('main').getByRole('link', { name: 'changelog' }).first().click();
+  await page.getByRole('link', { name: 'steps from 0.8' }).click();
+  await page.waitForURL('**/operate/upgrading.html#from-08');
+  await page.getByRole('searchbox').fill('abortonclose upgrade');
+  await page.locator('#search-results b', { hasText: 'From 0.8' }).waitFor();
+  await screenshot('upgrade');
+});
+
+test('the search box says that its index is loading', async () => {
+  const gate = new EventTarget();
+  const opened = once(gate, 'open');
+  await page.route('**/index.json', (route) => opened.then(() => route.continue()), { times: 1 });
+  await page.goto('index.html');
+  const notice = () => page.locator('#search-results').evaluate((results) => getComputedStyle(results, '::before').content);
+  await page.getByRole('searchbox').fill('presence');
+  assert.match(await notice(), /Loading/);
+  gate.dispatchEvent(new Event('open'));
+  await page.locator('#search-results a').first().waitFor();
+  assert.equal(await notice(), 'none');
 });
 
 test('every diagram is drawn', async () => {
@@ -151,6 +185,7 @@ test('broken links fail the build', (t) => {
   };
   for (const name of Object.keys(apis)) write(name, '{"info": {"title": "API"}, "paths": {}}');
   write('../eleventy.config.mjs', `export { default, config } from '${new URL('eleventy.config.js', import.meta.url)}';`);
+  write('../CHANGELOG.md', '# Changelog');
   write('page.md', '# Page');
   write('README.md', '# Index\n[good](page.md#page) [a](gone.md) [b](page.md#gone) [c](#gone) [d](../gone.go) ![e](gone.png)');
   const { status, stderr } = spawnSync(join(here, 'node_modules/.bin/eleventy'), { cwd, encoding: 'utf8' });

@@ -1,4 +1,4 @@
-// The search box and the language tabs.
+// The search box, the sidebar's position and the language tabs.
 import MiniSearch from './minisearch.js';
 import { excerpt, indexOptions, search } from './search.js';
 
@@ -28,6 +28,7 @@ function resultLink(result) {
 
 async function showResults() {
   loading ??= loadIndex();
+  results.ariaBusy = 'true';
   try {
     const index = await loading;
     const query = input.value.trim();
@@ -38,6 +39,7 @@ async function showResults() {
     loading = undefined;
     results.replaceChildren(element('p', 'The search index could not be loaded. Check your connection, and type again.'));
   }
+  results.ariaBusy = 'false';
 }
 
 input.addEventListener('focus', showResults);
@@ -61,6 +63,11 @@ input.parentElement.addEventListener('keydown', (event) => {
   else return;
   event.preventDefault();
 });
+
+// scrollIntoView would also scroll the page, whose end has the menu on a phone.
+const menu = document.querySelector('#site-menu');
+const currentLink = menu.querySelector('[aria-current]');
+if (currentLink) menu.scrollTop = currentLink.offsetTop - menu.clientHeight * 0.8;
 
 for (const tabs of document.querySelectorAll('.tabs')) {
   const panels = [...tabs.children];

@@ -24,7 +24,7 @@ const (
 // stepsByPath has the further steps for each path prefix. The longest prefix that matches counts. Some pages have
 // steps because tests run their examples.
 var stepsByPath = map[string]string{
-	"CHANGELOG.md": "", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "workflows", "docs/": "site",
+	"CHANGELOG.md": "site", "CONTRIBUTING.md": "", "LICENSE": "", "SECURITY.md": "", ".github/": "workflows", "docs/": "site",
 	"README.md":                   "integration sdk",
 	"docs/backend/":               "sdk site",
 	"docs/concepts/departures.md": "sdk site",
