@@ -69,7 +69,7 @@ func (g *group) sleep(t *task, vacant bool) {
 	}
 }
 
-func (g *group) endCheck(r CheckResult, nowMs int64) {
+func (s *State) endCheck(g *group, r CheckResult, nowMs int64) {
 	t := g.tasks[string(r.Channel)]
 	if !t.hasCheck(r.Token) {
 		return
@@ -88,7 +88,7 @@ func (g *group) endCheck(r CheckResult, nowMs int64) {
 		g.recordFailure(f)
 		t.rememberFailure(t.Session, f.Error)
 		t.Unanswered = t.Phase.final()
-		g.fail(t, false, OutcomeFailed, nowMs)
+		s.fail(g, t, false, OutcomeFailed, nowMs)
 	default:
 		g.wakeTask(t, nowMs)
 	}

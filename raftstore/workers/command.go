@@ -195,7 +195,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 		}
 	case OpChecked:
 		for _, r := range c.Results {
-			g.endCheck(r, c.TimeMs)
+			s.endCheck(g, r, c.TimeMs)
 		}
 	}
 	s.assignAmong(peers, c.TimeMs)

@@ -50,7 +50,7 @@ func (s *State) prepareUpdate(g *group, w *worker, c *Command) (p Preview) {
 		if t == nil || t.worker != w || seen[r.Token] {
 			continue
 		}
-		r.Error = g.redact(t, r.Error)
+		r.Error, r.Settled = g.redact(t, r.Error), c.settles(r)
 		if r.Outcome != OutcomeFailed {
 			r.Error = ""
 		} else if f := t.reportedFailure(r, c.TimeMs); f.During != "" {

@@ -43,14 +43,14 @@ func (s *State) release(g *group, t *task, r Release, nowMs int64) {
 	case outcome == OutcomeFinished:
 		s.endWork(g, t, false)
 	case outcome == OutcomeFailed || outcome == outcomeLost:
-		g.fail(t, w.failing(), outcome, nowMs)
+		s.fail(g, t, w.failing(), outcome, nowMs)
 	default:
 		g.enterPhase(t, waitingPhase(final))
 	}
 }
 
 // fail schedules the next attempt of a channel whose job has failed, or was lost with its worker.
-func (g *group) fail(t *task, workerFails bool, outcome Outcome, nowMs int64) {
+func (s *State) fail(g *group, t *task, workerFails bool, outcome Outcome, nowMs int64) {
 	t.Failures++
 	counted, final := t.Failures, t.Phase.final()
 	if outcome == outcomeLost {
@@ -58,13 +58,29 @@ func (g *group) fail(t *task, workerFails bool, outcome Outcome, nowMs int64) {
 	}
 	switch {
 	case final && t.Failures >= MaxFinalAttempts:
-		g.dropFinalRun(t, fmt.Sprintf("the final run was abandoned after %d failures", t.Failures), nowMs)
+		s.abandon(g, t, nowMs)
 	case counted <= 0, outcome == OutcomeFailed && workerFails && g.hasHealthyWorker(t.kind()):
 		g.enterPhase(t, waitingPhase(final))
 	default:
 		t.RetryMs = nowMs + backoff.After(counted, firstBackoff, maxBackoff).Milliseconds()
 		g.enterPhase(t, backoffPhase(final))
 	}
+}
+
+// abandon ends the attempts of a vacant channel. An acknowledged question must get an ending (G15), so in a group with wake names, a check
+// begins them again if one is still unread. They end when it has expired.
+func (s *State) abandon(g *group, t *task, nowMs int64) {
+	why := fmt.Sprintf("the final run was abandoned after %d failures", t.Failures)
+	if !g.wakes() {
+		g.dropFinalRun(t, why, nowMs)
+		return
+	}
+	if t.Unsaved {
+		g.recordFailure(t.failure(why, nowMs))
+	}
+	t.obligation, t.Unread = obligation{}, ""
+	t.forgetFailures()
+	s.endWork(g, t, true)
 }
 
 func (t *task) forgetFailures() { t.Failures, t.Tried, t.Error = 0, nil, "" }

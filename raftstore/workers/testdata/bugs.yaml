@@ -94,3 +94,10 @@
   run: TestWakingJobsUnderFaults/1
   in: ./cmd/node/wholenode
   says: 'G15: '
+- name: a question is dropped with its failing job
+  file: release.go
+  old: 'if !g.wakes() {'
+  new: 'if true {'
+  run: TestQuestionOutlastsAFailingHandler
+  in: ./raftstore/workers
+  says: 'G15: '
