@@ -77,6 +77,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('absence', 'answers finish without their user, also after an error or a deployment', conversations.absence);
   scenario('sleep', 'idle jobs end, and questions start new ones', sleeping.libraries);
   scenario('wake', 'so do those of innkeeper work --wake', sleeping.command);
+  scenario('busy', 'each question on a vacant channel extends the limit of its job', sleeping.busyVacantChannel);
   scenario('older', 'without follow-up jobs, an error on a vacant channel fails the question', conversations.withoutFollowUps);
   scenario('abort', 'an error that follows an abort is no failure', conversations.errorAfterAbort);
   scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);

@@ -64,6 +64,19 @@ var wakeCases = map[string]func(*chatApp){
 		c.expectReplies("complete: why", "interrupted: poison pill ", "question.failed")
 		c.expectGroup(`"total":0,"finished":0`)
 	},
+	"a question has its own time on a vacant channel": func(c *chatApp) {
+		cfg := waking(0)
+		cfg.VacatedTimeout = 10 * time.Second
+		defer c.work(cfg, eachQuestion(func(_ *backend.Job, m *backend.Message) error {
+			time.Sleep(6 * time.Second)
+			return m.Reply("answer", m.Text())
+		}))()
+		c.ask("a")
+		time.Sleep(5 * time.Second)
+		c.ask("b")
+		time.Sleep(time.Minute)
+		c.expectReplies("complete: a", "complete: b")
+	},
 	"questions overtake tabs that have asked nothing": func(c *chatApp) {
 		cfg := waking(10 * time.Second)
 		cfg.Capacity = 1

@@ -39,7 +39,7 @@ export interface WorkOptions extends ConnectionOptions {
   finishTimeout?: number | undefined;
   /**
    * How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0, the job stops immediately,
-   * and its messages stay unanswered. Default: 300,000.
+   * and its messages stay unanswered. With `wake`, each new message starts that time again. Default: 300,000.
    */
   vacatedTimeout?: number | undefined;
   /**

@@ -37,6 +37,28 @@ export const libraries = (scene) => withAgents(scene, { IDLE_MS: '200' }, async 
   assert.deepEqual(agent.calls, ['slow', 'vacant']);
 });
 
+/**
+ * The limit of a vacant channel counts from its latest question. The quiet room shows that the first question's time has passed.
+ * @param {Scene} scene
+ */
+export const busyVacantChannel = (scene) => withAgents(scene, { IDLE_MS: '200', VACATED_MS: '15000' }, async (agent) => {
+  const [busy, quiet] = [await agent.enter('busy'), await agent.enter('quiet')];
+  await asleep(scene, agent.worker, 2);
+  for (const room of [busy, quiet]) await room.channel.detach();
+  await asleep(scene, agent.worker, 0);
+  await busy.ask('first');
+  (await agent.called('first')).say('a');
+  await busy.expect('first streaming a');
+  await quiet.ask('stuck');
+  await agent.until(async () => {
+    await busy.ask('more');
+    assert.equal((await scene.get(`/channels/${quiet.name}/messages`))[0].name, 'question.failed');
+  });
+  await busy.channel.publish('cancel', '');
+  await busy.expect('first cancelled a');
+  await quiet.expect('stuck failed timeout');
+});
+
 /** @param {Scene} scene */
 export async function command(scene) {
   const flags = ['--group', 'wake-cli', '--prefix', 'wake-cli:', '--each', 'question', '--wake', '--idle-timeout', '200ms', '--lease', '24s'];

@@ -39,6 +39,7 @@ type messaging struct {
 	turns          func(context.Context, turnsRequest) (turnsResponse, error)
 	report         func(error)
 	finalRuns      bool
+	wakes          bool
 	idleTimeout    time.Duration
 
 	usesLoop, usesSDK atomic.Bool // how the handler reads
@@ -190,7 +191,7 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 	}
 	options.Names, options.MaxAttempts = slices.Clone(options.Names), cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 	c.options = options
-	c.inbox = &inbox{ctx: ctx, cancelName: options.Cancel, cancelOwn: options.CancelOwn, wake: c.vacancy.wake}
+	c.inbox = &inbox{ctx: ctx, cancelName: options.Cancel, cancelOwn: options.CancelOwn, wake: c.vacancy.wake, onMessage: c.onMessage}
 	names := slices.Clone(options.Names)
 	if len(names) > 0 && options.Cancel != "" {
 		names = append(names, options.Cancel)
@@ -199,6 +200,12 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 	return &reader{
 		Channel: c.assignment.Channel, Group: c.cluster.group, Names: names, After: c.position.After, since: time.Now(), receive: c.inbox.receive, fail: c.inbox.fail,
 	}, err
+}
+
+func (c *conversation) onMessage() {
+	if c.cluster.wakes {
+		c.vacancy.extend()
+	}
 }
 
 func (c *conversation) isIdle() bool { return !c.idleAt.IsZero() && !time.Now().Before(c.idleAt) }

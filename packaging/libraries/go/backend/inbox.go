@@ -30,6 +30,7 @@ type inbox struct {
 	cancelName string
 	cancelOwn  bool
 	wake       bell
+	onMessage  func()
 
 	mu      sync.Mutex
 	items   []*inboxItem
@@ -82,6 +83,9 @@ func (b *inbox) add(line streamLine) {
 	item := &inboxItem{streamLine: line}
 	item.ctx, item.cancel = context.WithCancelCause(b.ctx)
 	b.items, b.bytes = append(b.items, item), b.bytes+item.size()
+	if item.isMessage() {
+		b.onMessage()
+	}
 	if b.bytes >= maxUnreadBytes {
 		b.paused, b.status.live = true, false
 	}

@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -26,7 +27,10 @@ type vacancy struct {
 	state   atomic.Int32
 	reading atomic.Bool // the loop is running
 	expired atomic.Bool // the job was stopped by its limit
-	timer   *time.Timer // belongs to the goroutine of Work
+
+	mu    sync.Mutex
+	timer *time.Timer
+	limit time.Duration // of timer
 }
 
 // report applies a stop from the cluster.
@@ -48,6 +52,9 @@ func (v *vacancy) begin(limit time.Duration) {
 	v.stopTimer()
 	v.state.Store(vacant)
 	if limit != NoTimeout {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		v.limit = limit
 		v.timer = time.AfterFunc(limit, func() {
 			v.expired.Store(true)
 			v.stop()
@@ -55,7 +62,22 @@ func (v *vacancy) begin(limit time.Duration) {
 	}
 }
 
+// extend starts a running limit again, so that a question has as much time as if it had woken its own job.
+func (v *vacancy) extend() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.timer == nil {
+		return
+	}
+	wasRunning := v.timer.Stop()
+	if wasRunning {
+		v.timer.Reset(v.limit)
+	}
+}
+
 func (v *vacancy) stopTimer() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
 	if v.timer != nil {
 		v.timer.Stop()
 	}

@@ -72,7 +72,8 @@ type WorkConfig struct {
 	// default is 20 seconds.
 	FinishTimeout time.Duration
 	// VacatedTimeout is how long a job may keep handling messages after its channel was vacated. The remaining ones then fail. The default
-	// is 5 minutes. With less than a millisecond, the job stops immediately, and its messages stay unanswered.
+	// is 5 minutes. With less than a millisecond, the job stops immediately, and its messages stay unanswered. With Wake, each new
+	// message starts that time again.
 	VacatedTimeout time.Duration
 	// Wake has the names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with
 	// Job.Messages. It needs Innkeeper 0.9 or later on every node.

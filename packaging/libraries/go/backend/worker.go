@@ -156,7 +156,7 @@ func (w *worker) startMessaging(ctx context.Context) {
 	in, out := newJobStream(w.link), &writer{link: w.link, queue: make(chan *queuedWrite)}
 	w.messaging = &messaging{
 		group: w.Group, attach: in.attach, detach: in.detach, write: out.write, turns: w.link.turns, report: w.link.report,
-		firstLoop: make(bell, 1), finalRuns: w.FinalRuns, idleTimeout: w.IdleTimeout,
+		firstLoop: make(bell, 1), finalRuns: w.FinalRuns, wakes: len(w.Wake) > 0, idleTimeout: w.IdleTimeout,
 	}
 	w.messaging.usesSDK.Store(w.NoReceipts)
 	w.requests.Go(func() { in.run(ctx) })

@@ -377,6 +377,10 @@ export class Conversation {
     this.#run.environment.client.report(new Error(`on ${JSON.stringify(this.#run.assignment.channel)}, ${text}`));
   }
 
+  onMessage() {
+    this.#run.vacancy.extend();
+  }
+
   onGap() {
     this.#report('messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace');
   }

@@ -59,7 +59,7 @@ export class Inbox {
    * @param {string} channel
    * @param {readonly string[]} names
    * @param {MessageOptions} options
-   * @param {{ onCancel(covers: (item: Item) => boolean): void, onGap(): void }} listener
+   * @param {{ onCancel(covers: (item: Item) => boolean): void, onGap(): void, onMessage(): void }} listener
    */
   constructor(stream, channel, names, { cancel, cancelOwn = false }, listener) {
     this.channel = channel;
@@ -99,6 +99,7 @@ export class Inbox {
     }
     this.#items.push(line);
     this.#size += sizeOf(line);
+    if (line.type === 'message') this.#listener.onMessage();
     if (this.#size < MAX_UNREAD) return;
     this.#paused = true;
     this.live = false;

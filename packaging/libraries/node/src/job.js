@@ -27,6 +27,7 @@ import { Vacancy } from './vacancy.js';
  * @property {number} finalRunTimeout
  * @property {number} vacatedTimeout
  * @property {number} [idleTimeout]
+ * @property {boolean} [wakes] the worker has wake names
  * @property {boolean} [finalRuns]
  * @property {boolean} [followUps] the cluster starts another job for a vacant channel, unless a release is settled
  * @property {'messages' | 'sdk'} [reads] how the handler reads, once that is known

@@ -45,6 +45,11 @@ export class Vacancy {
     }, this.#run.environment.vacatedTimeout);
   }
 
+  /** Gives a question as much time as if it had woken its own job. */
+  extend() {
+    if (this.state === 'vacant' && this.#run.environment.wakes) this.begin();
+  }
+
   clearTimer() {
     clearTimeout(this.#timer);
   }

@@ -174,6 +174,7 @@ class Worker {
       finalRunTimeout: inRange('finalRunTimeout', options.finalRunTimeout ?? 60_000, 1, MAX_TIMER),
       vacatedTimeout: inRange('vacatedTimeout', options.vacatedTimeout ?? 300_000, 0, MAX_VACATED_TIMEOUT),
       idleTimeout: inRange('idleTimeout', options.idleTimeout ?? 0, 0, MAX_TIMER),
+      wakes: this.#wakeNames.length > 0,
       finalRuns: Boolean(options.finalRuns),
       onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result),

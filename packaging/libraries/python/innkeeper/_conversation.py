@@ -300,6 +300,9 @@ class Conversation:
     def _report(self, text: str) -> None:
         self._run.environment.client.report(RuntimeError(f"on {self._run.assignment['channel']!r}, {text}"))
 
+    def on_message(self) -> None:
+        self._run.vacancy.extend()
+
     def on_gap(self) -> None:
         self._report("messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace")
 

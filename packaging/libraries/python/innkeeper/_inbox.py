@@ -15,6 +15,7 @@ MAX_UNREAD = 1 << 20
 class Listener(Protocol):
     def on_cancel(self, covers: Callable[[Line], bool]) -> None: ...
     def on_gap(self) -> None: ...
+    def on_message(self) -> None: ...
 
 
 def size_of(line: Line) -> int:
@@ -87,6 +88,8 @@ class Inbox:
             return
         self._items.append(line)
         self._size += size_of(line)
+        if line["type"] == "message":
+            self._listener.on_message()
         if self._size >= MAX_UNREAD:
             self._paused, self.live = True, False
             self._source.detach(self.reader)

@@ -71,6 +71,8 @@ class Environment:
     """Called when the first handler starts a loop."""
     final_runs: bool = False
     idle_timeout: float = 0
+    wakes: bool = False
+    """The worker has wake names."""
     follow_ups: bool = False
     """The cluster starts another job for a vacant channel, unless a release is settled."""
     reads: Literal["messages", "sdk"] | None = None

@@ -38,6 +38,11 @@ class Vacancy:
         if not self._run.reason:
             self._timer = asyncio.get_running_loop().call_later(self._run.environment.vacated_timeout, self._expire)
 
+    def extend(self) -> None:
+        """Give a question as much time as if it had woken its own job."""
+        if self.state == "vacant" and self._run.environment.wakes:
+            self.begin()
+
     def cancel_timer(self) -> None:
         if self._timer:
             self._timer.cancel()

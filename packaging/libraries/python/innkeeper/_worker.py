@@ -75,7 +75,7 @@ async def work(
         drain_timeout: How long jobs keep running after a shutdown has begun.
         finish_timeout: How long a message that is being handled may take after drain_timeout. Another worker then starts it again.
         vacated_timeout: How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0,
-            the job stops immediately, and its messages stay unanswered.
+            the job stops immediately, and its messages stay unanswered. With wake, each new message starts that time again.
         wake: The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them
             with job.messages(). It needs Innkeeper 0.9 or later on every node.
         idle_timeout: Stop a job when its loop has waited this long for a message. It needs wake. With 0, jobs keep waiting.
@@ -155,6 +155,7 @@ class Worker:
             client, self._stream, self._writer.write, turns, *timeouts, self._ended, self._wake.set, settings.final_runs
         )
         self._environment.idle_timeout = settings.idle_timeout
+        self._environment.wakes = bool(settings.wake)
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
         self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
