@@ -24,6 +24,7 @@ var disturbedQuestion = strings.Repeat(strings.Repeat("x", 80)+" ", 19) + "else"
 // disturbedChat has an answer to Ann in progress, and a waiting question of Bob.
 type disturbedChat struct {
 	*chatApp
+	wake      []string
 	running   context.Context
 	workers   sync.WaitGroup
 	user      *nodetest.Session
@@ -37,6 +38,7 @@ type disturbance struct {
 	do     func(*disturbedChat)
 	want   string
 	aborts bool
+	wakes  bool // the questions start a job on a vacant channel
 }
 
 const (
@@ -76,7 +78,7 @@ func (c *disturbedChat) startWorker() {
 	})
 	cfg := backend.WorkConfig{
 		Group: "agents", Prefix: "private:", Key: c.workerKey, URLs: []string{c.On(len(c.Nodes) - 1).URL("")}, HTTPClient: &http.Client{Transport: c.HTTP.Transport},
-		OnError: func(err error) { c.reports.Store(err.Error(), nil) }, OnNotice: func(string) {},
+		OnError: func(err error) { c.reports.Store(err.Error(), nil) }, OnNotice: func(string) {}, Wake: c.wake,
 	}
 	c.workers.Go(func() { _ = backend.Work(c.running, cfg, handler) })
 	time.Sleep(time.Second)
@@ -85,7 +87,9 @@ func (c *disturbedChat) startWorker() {
 func disturbances() map[string]disturbance {
 	table := map[string]disturbance{
 		"monthlyMessages after the tab has closed": {want: bothOverQuota, do: func(c *disturbedChat) {
-			c.user.Close()
+			if c.user != nil {
+				c.user.Close()
+			}
 			c.exhaust("monthlyMessages")
 		}},
 		"monthlyMessages of the account": {want: bothOverQuota, do: func(c *disturbedChat) {
@@ -171,8 +175,13 @@ func (d disturbance) run(a *nodetest.App) {
 	c.Change("POST", "/namespaces", `{"id":"private","persist":"1h","mutable_messages":true}`)
 	c.Key, c.workerKey = c.CreateKey(`{"*":["*"]}`), c.CreateKey(`{"private:*":["work","subscribe","publish"]}`)
 	time.Sleep(nodetest.Spread)
+	if d.wakes {
+		c.wake = []string{"question"}
+	}
 	c.startWorker()
-	c.user = c.visit()
+	if !d.wakes {
+		c.user = c.visit()
+	}
 	c.askAs("ann", disturbedQuestion)
 	c.questions[0] = c.lastSerial("question")
 	c.askAs("bob", "short")
@@ -192,6 +201,8 @@ func TestDisturbedAnswersEndOnce(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(cluster *nodetest.Cluster) {
 		for name, row := range disturbances() {
 			cluster.Go(name, row.run)
+			row.wakes = true
+			cluster.Go(name+", with wake", row.run)
 		}
 	})
 }
