@@ -20,7 +20,8 @@ const SessionPath = "/session"
 const (
 	sessionCookie = "innkeeper_session"
 	sessionLength = 12 * time.Hour
-	sessionForm   = 4 << 10 // bytes of a request
+	sessionReuse  = time.Hour // signing in replaces a session that has less time left
+	sessionForm   = 4 << 10   // bytes of a request
 )
 
 // A session is the time of its end, the name of a person who has signed in without a token, and an HMAC of both. Its key is the token,
@@ -142,7 +143,7 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 			Refuse(w, &Error{Status: http.StatusBadRequest, Code: 40000, Message: "there is no need to sign in: " + who.Name + " may read the dashboard"})
 			return
 		}
-		value, age = newSession(token, "", a.Clock.Now().Add(sessionLength)), sessionLength
+		value, age = a.sessionFor(r, token)
 		w.Header().Set(proofHeader, proofOf(token, value))
 	case http.MethodDelete:
 		// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
@@ -162,6 +163,19 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 	setSession(w, value, age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://")) // TLS may end at a proxy
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(http.StatusNoContent)
+}
+
+// sessionFor returns the cookie for signing in with a token, and its lifetime. It keeps a session of the same token: all ports of a host
+// share the cookie but store their own proofs, so a new cookie would invalidate the proofs for the other nodes on that host.
+func (a *Access) sessionFor(r *http.Request, token string) (cookie string, age time.Duration) {
+	now := a.Clock.Now()
+	current, signedIn := a.session(r, now)
+	cookie, age = newSession(token, "", current.Until), current.Until.Sub(now)
+	sameToken := signedIn && current.session == nameOf(cookie)
+	if sameToken && age >= sessionReuse {
+		return cookie, age
+	}
+	return newSession(token, "", now.Add(sessionLength)), sessionLength
 }
 
 // roleOf returns the role of a request, which is zero without valid credentials.

@@ -53,3 +53,30 @@ func TestSessionProof(t *testing.T) {
 		t.Errorf("after signing out: status %d, want 401", got)
 	}
 }
+
+func TestSigningInAgainKeepsOnlyALastingSessionOfTheSameToken(t *testing.T) {
+	a := withRoles(AnonymousNone)
+	later, soon := time.Now().Add(2*sessionReuse), time.Now().Add(sessionReuse/2)
+	for name, c := range map[string]struct {
+		cookie string
+		kept   bool
+	}{
+		"the same token":     {newSession(adminToken, "", later), true},
+		"another token":      {newSession(viewerToken, "", later), false},
+		"about to expire":    {newSession(adminToken, "", soon), false},
+		"an invalid session": {newSession("unknown", "", later), false},
+	} {
+		r := local("POST", SessionPath, "")
+		r.Header.Set("Authorization", "Bearer "+adminToken)
+		r.AddCookie(&http.Cookie{Name: sessionCookie, Value: c.cookie})
+		w := request(t, a, r)
+		got := w.Result().Cookies()[0]
+		renewed := got.MaxAge == int(sessionLength/time.Second)
+		if kept := got.Value == c.cookie; kept != c.kept || renewed == c.kept {
+			t.Errorf("%s: kept is %v with a lifetime of %d s, want %v", name, kept, got.MaxAge, c.kept)
+		}
+		if w.Header().Get(proofHeader) != proofOf(adminToken, got.Value) {
+			t.Errorf("%s: the proof does not belong to the cookie", name)
+		}
+	}
+}
