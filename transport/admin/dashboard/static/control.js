@@ -5,8 +5,6 @@ import { proofHeaders, startSession } from './credentials.js';
 import { el, note, say } from './dom.js';
 import { session } from './session.js';
 
-let token = ''; // kept until the page is reloaded, because the sessions of older nodes only read
-
 export class Refusal extends Error {
   constructor(status, error) {
     super(error?.message ?? `the node returned status ${status}`);
@@ -19,8 +17,7 @@ export class Refusal extends Error {
 }
 
 async function ask(method, path, body) {
-  const headers = { accept: 'application/json', ...proofHeaders() }, used = token;
-  if (used) headers.authorization = `Bearer ${used}`;
+  const headers = { accept: 'application/json', ...proofHeaders() };
   if (body !== undefined) headers['content-type'] = 'application/json';
   const signal = method === 'GET' && !path.endsWith('&format=csv') ? AbortSignal.timeout(patience) : undefined; // an export, or the outcome of a change, is worth waiting for
   const r = await fetch(path.startsWith('../') ? path : `../v1/${path}`, { method, headers, signal, body: body === undefined ? undefined : JSON.stringify(body) })
@@ -28,19 +25,17 @@ async function ask(method, path, body) {
   if (r.status === 204) return null;
   if (r.ok && r.headers.has('content-disposition')) return r.blob();
   const answer = await r.json().catch(() => null);
-  if (r.status === 401 && token === used) token = ''; // else it would keep the session from being used
   if (!r.ok) throw new Refusal(r.status, answer?.error);
   return answer;
 }
 
 // stream calls take with each line of JSON until signal aborts it. It always ends with an error.
 export async function stream(url, signal, take) {
-  const used = token, silent = new AbortController();
+  const silent = new AbortController();
   const watchdog = () => setTimeout(() => silent.abort(new Error('the node is not responding')), patience);
   let timer = watchdog();
   try {
-    const r = await fetch(url, { headers: used ? { authorization: `Bearer ${used}` } : proofHeaders(), signal: AbortSignal.any([signal, silent.signal]) });
-    if (r.status === 401 && token === used) token = '';
+    const r = await fetch(url, { headers: proofHeaders(), signal: AbortSignal.any([signal, silent.signal]) });
     if (!r.ok) throw new Refusal(r.status, (await r.json().catch(() => null))?.error);
     const reader = r.body.pipeThrough(new TextDecoderStream()).getReader();
     for (let rest = ''; ;) {
@@ -85,10 +80,8 @@ export function unlock(refusal) {
   const problem = el('p', { class: 'note bad', role: 'alert' });
   async function submit(event) {
     event.preventDefault();
-    const given = input.value.trim();
     try {
-      await startSession(given);
-      token = given;
+      await startSession(input.value.trim());
       await session(true);
       dialog.close('signed in');
     } catch (e) {
@@ -99,7 +92,7 @@ export function unlock(refusal) {
   const dialog = el('dialog', { 'aria-labelledby': 'unlock' },
     el('form', { class: 'stack', onsubmit: submit },
       el('h2', { id: 'unlock' }, 'Sign in'), el('p', {}, reason),
-      el('label', {}, role ? `Token with the role ${role} ` : 'Token ', input), problem, note('You stay signed in for 12 hours.'),
+      el('label', {}, role ? `Token with the role ${role} ` : 'Token ', input), problem, note('You stay signed in for up to 12 hours.'),
       el('div', { class: 'controls' }, el('button', { class: 'first' }, 'Continue'), el('button', { type: 'button', onclick: () => dialog.close() }, 'Cancel'))));
   document.body.append(dialog);
   dialog.showModal();

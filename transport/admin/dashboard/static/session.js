@@ -19,7 +19,7 @@ export async function session(signedInHere = false) {
   const before = !signedInHere && sessionStorage.getItem(place);
   if (!reads || (before && before !== name)) {
     sessionStorage.clear();
-    return location.reload(); // forgets the token for changes; the node sends those who may not read to the page to sign in
+    return location.reload(); // the node sends those who may not read to the page to sign in
   }
   sessionStorage.setItem(place, name);
   $('session').hidden = !name;
@@ -31,10 +31,15 @@ export async function session(signedInHere = false) {
   if (changed) dispatchEvent(new Event('identified'));
 }
 
+// Other windows must drop their API keys, and what they have read with the role.
+const signOuts = new BroadcastChannel('sign-out');
+signOuts.addEventListener('message', () => session());
+
 $('sign-out').addEventListener('click', async () => {
   sessionStorage.clear(); // API keys
   forgetProof();
   const answer = await fetch('../session', { method: 'DELETE' }).catch(() => null);
+  signOuts.postMessage(null);
   if (!answer) alert('The node is not responding, so this browser may still be signed in.');
   else if (!answer.ok) { // the page is about to go, so this has to be read first
     const said = await answer.json().catch(() => null);
