@@ -58,6 +58,7 @@ func (t *term) start(w, predecessor *runner.Worker, from origin) {
 		d.knownAfter = knownAfter
 		idle = s.Run(d)
 		from = d.close(idle, missed)
+		knownAfter = d.knownAfter
 		return idle
 	})
 }

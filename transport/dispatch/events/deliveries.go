@@ -60,10 +60,18 @@ func (q *queue) delivery(now time.Time, e *dispatch.Event, began, knownAfter uin
 		return waitingDelivery(now, status, q.ordered())
 	case e.Seq <= began:
 		return dispatch.Delivery{State: dispatch.DeliveryBeforeRule}
-	case status.Skipped > 0, e.Seq <= knownAfter:
+	case e.Seq <= knownAfter:
 		return dispatch.Delivery{State: dispatch.DeliveryPassed}
 	}
 	return dispatch.Delivery{State: dispatch.DeliveryDone}
+}
+
+// countSkipped counts n events that will never be delivered. None of them is after the seq last.
+func (d *driver) countSkipped(n, last uint64) {
+	d.CountSkipped(n)
+	if n > 0 {
+		d.knownAfter = max(d.knownAfter, last)
+	}
 }
 
 func waitingDelivery(now time.Time, status dispatch.RuleStatus, ordered bool) dispatch.Delivery {

@@ -58,6 +58,25 @@ func TestDeliveriesOfAChannel(t *testing.T) {
 	})
 }
 
+func TestASkipDoesNotHideLaterDeliveries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, 400, func(*dispatch.Rule) {})
+		w.log.occupy("bad", "good")
+		w.expectDelivery("bad", dispatch.DeliveryParked, "400")
+		_, err := w.leader.Skip(t.Context(), "demo", "state", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.log.occupy("later")
+		for range 2 {
+			w.expectDelivery("bad", dispatch.DeliveryPassed, "")
+			w.expectDelivery("good", dispatch.DeliveryDone, "")
+			w.expectDelivery("later", dispatch.DeliveryDone, "")
+			rest(time.Hour) // the rule is suspended
+		}
+	})
+}
+
 func TestDeliveriesInATotalOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newParkingWorld(t, 400, func(r *dispatch.Rule) { r.Lanes = 1 })

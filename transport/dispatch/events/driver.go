@@ -37,7 +37,7 @@ type driver struct {
 	skip      uint64 // events up to here belong to a gap of which nothing is sent
 	exhausted bool   // a full parked set has been logged
 
-	knownAfter uint64 // events up to here were passed by an earlier leader or version of the rule, which may not have sent them
+	knownAfter uint64 // events up to here may have been skipped, or passed by an earlier leader or version of the rule
 
 	restore    event.Restore
 	restoreDue bool // its marker has not been queued yet
@@ -156,7 +156,7 @@ func (d *driver) record(r *request, o outcome, err error) {
 	if s := r.skip; s == nil {
 		d.CountSent(o.accepted, o.last)
 	} else if err == nil {
-		d.CountSkipped(uint64(s.events))
+		d.countSkipped(uint64(s.events), s.to)
 		d.CountGap()
 		d.Warn("parked events skipped by an operator", "channel", s.channel, "events", s.events, "from", s.from, "to", s.to, "gap_marker", !s.silent)
 	}

@@ -59,7 +59,7 @@ func (d *driver) readOnce(now time.Time, limit int) {
 	}
 	q.drop(end)
 	if inGap {
-		d.CountSkipped(q.position() - after - uint64(len(events)))
+		d.countSkipped(q.position()-after-uint64(len(events)), q.position())
 	}
 }
 
