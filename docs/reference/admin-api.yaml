@@ -275,7 +275,8 @@ paths:
         `events` has the newest 50 retained events, and `timeline` the newest 50 of the types occupied and vacated. `deliveries` has an entry
         for each enabled rule for state, lifecycle or member events. It has the `rule`, the `seq`, `type` and `time_ms` of the latest event
         that the rule selects, and a `state`, which is delivered, delivered_or_skipped, waiting, parked, before_rule, no_event or unknown.
-        A waiting or parked event can also have `rule_detail`, `last_error` and `next_attempt_ms`.
+        A waiting or parked event can also have `rule_detail`, `last_error` and `next_attempt_ms`. Other rules have only a `rule` and
+        the `state` disabled, invalid or, for messages, presence and occupancy, not_tracked.
       parameters:
       - name: app
         in: query

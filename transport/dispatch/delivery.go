@@ -6,12 +6,17 @@ type DeliveryState string
 // The states of a delivery.
 const (
 	DeliveryDone       DeliveryState = "delivered"
-	DeliveryPassed     DeliveryState = "delivered_or_skipped" // the rule has skipped some events, or has restarted since this one
+	DeliveryPassed     DeliveryState = "delivered_or_skipped" // the rule has skipped this or a later event, or has restarted since
 	DeliveryWaiting    DeliveryState = "waiting"
 	DeliveryParked     DeliveryState = "parked"
 	DeliveryBeforeRule DeliveryState = "before_rule" // the rule was created or enabled after the event
 	DeliveryNoEvent    DeliveryState = "no_event"    // the rule selects none of the channel's retained events
 	DeliveryUnknown    DeliveryState = "unknown"
+
+	// These describe a rule that has no queue of events. Nodes do not exchange them.
+	DeliveryDisabled   DeliveryState = "disabled"
+	DeliveryInvalid    DeliveryState = "invalid"     // the rule cannot run
+	DeliveryNotTracked DeliveryState = "not_tracked" // the rule is for messages, presence or occupancy
 )
 
 // Delivery describes the latest event of a channel that a rule selects. Viewers may read it, so it names no user and has no request body.

@@ -20,7 +20,7 @@ func (s *Service) History(ctx context.Context, app, name string, limit int) admi
 	return admin.ChannelHistory{
 		Events:     newest(aboutChannel),
 		Timeline:   newest(ofSource(dispatch.SourceChannelState)),
-		Deliveries: s.askDeliveries(ctx, app, name),
+		Deliveries: append(s.askDeliveries(ctx, app, name), s.c.OtherRules(app)...),
 	}
 }
 

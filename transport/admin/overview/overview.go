@@ -105,6 +105,8 @@ type Config struct {
 	}
 	// Deliveries is events.Dispatcher.Deliveries.
 	Deliveries func(ctx context.Context, app string, events []dispatch.Event) []dispatch.Delivery
+	// OtherRules lists the rules of an app about channels that Deliveries omits.
+	OtherRules func(app string) []dispatch.Delivery
 	// Taps are the rules that each node serves for the channels it owns.
 	Taps interface {
 		Select(dispatch.Selection) []dispatch.RuleStatus

@@ -98,6 +98,22 @@ func (s *ruleSource) ignoredRules(sel dispatch.Selection) (list []dispatch.RuleS
 	return list
 }
 
+// OtherRules implements overview.Config.OtherRules.
+func (d *Delivery) OtherRules(app string) (list []dispatch.Delivery) {
+	for _, r := range d.source.catalog.Apps.App(app).Rules {
+		switch {
+		case r.Source == dispatch.SourceLimits, r.Source == dispatch.SourceBeforePublish:
+		case !r.Enabled():
+			list = append(list, dispatch.Delivery{Rule: r.ID, State: dispatch.DeliveryDisabled})
+		case r.Err != nil:
+			list = append(list, dispatch.Delivery{Rule: r.ID, State: dispatch.DeliveryInvalid})
+		case dispatch.IsTap(r.Source):
+			list = append(list, dispatch.Delivery{Rule: r.ID, State: dispatch.DeliveryNotTracked})
+		}
+	}
+	return list
+}
+
 // settled returns when this node serves all rules that were created on any node before the call.
 func (s *ruleSource) settled(ctx context.Context) error {
 	if err := s.view.Store.ReadIndex(ctx); err != nil {

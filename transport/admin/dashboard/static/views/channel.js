@@ -50,15 +50,19 @@ function occupiedSpans(events, now) {
   return spans;
 }
 
-// whoHolds names the first few clients. The table of attachments has the others.
-function whoHolds(h) {
+// whoHolds names the first few clients that occupy the channel. The table of attachments has the others.
+function whoHolds(h, subscribers) {
   const silent = h.silent.length ? ' Nodes that did not respond may have more.' : '';
-  if (!h.attached) return [h.vacated ? 'No client is attached. The channel is waiting for a client to return.' : 'No client is attached.', silent];
-  const named = h.attachments.filter((a) => !a.passive).slice(0, 3);
-  const others = h.attached - named.length;
-  const parts = named.map((a) => (a.client_id ? ['client ', name(a.client_id)] : ['connection ', name(a.connection)]));
-  if (others) parts.push([`${count(others)} ${named.length ? 'more ' : ''}in the table below`]);
-  return [...parts.flatMap((part, i) => [i ? ', ' : 'Attached: ', ...part]), '.', silent];
+  const waiting = h.vacated ? ' The channel is waiting for a client to return.' : '';
+  if (!h.attached) return ['No client is attached.', waiting, silent];
+  const held = h.occupied_since_ms && !h.vacated;
+  if (!held) return ['None of the attached clients occupies the channel.', waiting, silent];
+  // A channel that is held without subscribers has occupied_by: connections.
+  const occupies = (a) => !a.passive && (!subscribers || a.modes.split(',').includes('subscribe'));
+  const named = h.attachments.filter(occupies).slice(0, 3), others = h.attached - named.length;
+  const names = named.flatMap((a, i) => [i ? ', ' : 'Held by ', a.client_id ? 'client ' : 'connection ', name(a.client_id || a.connection)]);
+  const rest = `The table below has ${count(others)} ${named.length ? 'more ' : ''}${others === 1 ? 'attachment' : 'attachments'}.`;
+  return [...names, named.length > 0 && '. ', others > 0 && rest, silent];
 }
 
 export function channel({ app, channel }) {
@@ -70,7 +74,7 @@ export function channel({ app, channel }) {
   const samples = []; // of the last minutes, since the page was opened
 
   const attached = pages(() => polling.now()), present = pages(() => polling.now());
-  const attachments = table('Attachments to the channel', ['Client', 'Connection', 'Node', ['Modes', 'minor'], 'Connected', ['From', 'minor']], { stacked: true });
+  const attachments = table('Attachments to the channel', ['Client', 'Connection', ['Node', 'with-nodes'], ['Modes', 'minor'], 'Connected', ['From', 'minor']], { stacked: true });
   const attachedNote = note(), presentNote = note();
   const members = table('Members present on the channel', ['Client', ['Connection', 'minor'], 'Last change', 'Data']);
   const holding = el('p');
@@ -92,7 +96,7 @@ export function channel({ app, channel }) {
     samples.push({ t: now, v: [c.occupancy.subscribers, c.occupancy.connections] });
     while (samples[0].t < now - span) samples.shift();
     picture.draw(samples, now, began && !last ? [[began, now]] : occupiedSpans(changes, now));
-    if (c.holders) holders(c.holders);
+    if (c.holders) holders(c.holders, c.occupancy.subscribers);
     jobsPart.hidden = !c.jobs;
     if (c.jobs) rows(jobs.body, c.jobs, 'No worker group serves this channel.', JSON.stringify, (j) => el('tr', {},
       el('td', {}, el('a', { href: link('workers', { app: c.app, group: j.group }) }, name(j.group))), jobState(j.state), el('td', {}, name(j.worker ?? '–')), el('td', {}, visible(j.error ?? '–'))));
@@ -100,12 +104,12 @@ export function channel({ app, channel }) {
     deliveries.show(c.deliveries);
   }
 
-  function holders(h) {
-    sync(holding, [el('span', {}, whoHolds(h))], (line) => line.textContent, (line) => line);
+  function holders(h, subscribers) {
+    sync(holding, [el('span', {}, whoHolds(h, subscribers))], (line) => line.textContent, (line) => line);
     const silent = h.silent.length ? ' Some nodes did not respond.' : '';
     say(attachedNote, `${count(h.attached)} ${h.attached === 1 ? 'attachment' : 'attachments'}.${silent}`);
     rows(attachments.body, h.attachments, 'No clients are attached.', (a) => `${a.node} ${a.connection} ${a.as ?? ''}`,
-      (a) => el('tr', {}, el('td', {}, name(a.client_id || '–')), el('td', {}, name(a.connection)), el('td', {}, nodeLink(a.node)), el('td', { class: 'minor' }), moment(a.since_ms), el('td', { class: 'minor' }, name(a.remote))),
+      (a) => el('tr', {}, el('td', {}, name(a.client_id || '–')), el('td', {}, name(a.connection)), el('td', { class: 'with-nodes' }, nodeLink(a.node)), el('td', { class: 'minor' }), moment(a.since_ms), el('td', { class: 'minor' }, name(a.remote))),
       (row, a) => cells(row, 3, [(a.attached ? '' : 'attaching: ') + (a.passive ? 'passive: ' : '') + a.modes.replaceAll(',', ', ') + (a.as ? ` as ${visible(a.as)}` : '')]));
     attached.told(h.next_attached);
     say(presentNote, h.unknown ? `Presence is unavailable: ${h.unknown}.` : h.more || present.cursor ? `${count(h.present.length)} members on this page.` : `${count(h.present.length)} ${h.present.length === 1 ? 'member' : 'members'}.`);

@@ -69,22 +69,33 @@ export function timeline() {
  */
 const states = {
   delivered: ['delivered', 'good', ''],
-  delivered_or_skipped: ['delivered or skipped', '', 'Nothing is waiting. The outcome is not recorded, because the rule has skipped some events, or was changed or restarted after this one.'],
+  delivered_or_skipped: ['delivered or skipped', '', 'Nothing is waiting. The outcome is not recorded, because the rule was changed or restarted after this event, or has skipped this or a later one.'],
   waiting: ['waiting', 'warn', 'The target has not accepted the event yet.'],
   parked: ['parked', 'bad', 'The target rejects an event of this channel. It is retried until it is accepted or skipped.'],
   before_rule: ['not due', '', 'The rule was created or enabled after this event.'],
   no_event: ['nothing to send', '', 'The rule selects none of the retained events.'],
+  disabled: ['disabled', 'warn', 'The rule sends nothing until it is enabled.'],
+  invalid: ['cannot run', 'bad', 'The rule has invalid settings. Open it to see the error.'],
+  not_tracked: ['not tracked', '', 'Deliveries of messages, presence and occupancy are not recorded by channel. Open the rule to see its health.'],
   unknown: ['unknown', 'warn', 'The node that delivers events did not respond, or runs an older version.'],
 };
 
+/** @type {(app: string, d: Delivery) => string} */
+function pageOfRule(app, { rule, state }) {
+  if (state === 'disabled') return link('app', { id: app, part: 'rules' });
+  return link(['invalid', 'not_tracked'].includes(state) ? 'targets' : 'deliveries', { app, rule });
+}
+
 /**
  * Updates an item in place, so that its link keeps the focus.
+ * @param {string} app
  * @param {HTMLElement} item
  * @param {Delivery} d
  */
-function showDelivery(item, d) {
+function showDelivery(app, item, d) {
   const [title, event, why, error] = item.children;
   const [label, level, text] = states[d.state] ?? states.unknown;
+  title.children[0].setAttribute('href', pageOfRule(app, d));
   say(title.lastChild, label, `state ${level}`);
   say(event, d.seq ? `Event ${d.seq}: ${d.type} at ${when(d.time_ms)}` : '');
   const sentences = [text, d.rule_detail && `The rule's status is: ${d.rule_detail}.`, d.next_attempt_ms && `The next attempt is at ${when(d.next_attempt_ms)}.`];
@@ -95,18 +106,17 @@ function showDelivery(item, d) {
 /** @param {string} app */
 export function latestDeliveries(app) {
   const list = el('ul', { 'aria-label': 'Deliveries by rule' });
-  const none = el('p', { hidden: true }, 'This app has no enabled rule for the events of channels.');
-  const node = section('Delivery of the latest event', { class: 'channel-deliveries', hidden: true }, none, list,
-    note('Disabled rules, and those for messages, presence and occupancy, are not listed.'));
+  const none = el('p', { hidden: true }, 'This app has no rule for the events of channels.');
+  const node = section('Delivery of the latest event', { class: 'channel-deliveries', hidden: true }, none, list);
   /** @param {Delivery} d */
-  const item = (d) => el('li', {}, el('p', {}, el('a', { href: link('deliveries', { app, rule: d.rule }) }, name(d.rule)), ' ', el('span')),
+  const item = (d) => el('li', {}, el('p', {}, el('a', {}, name(d.rule)), ' ', el('span')),
     note(), el('p'), el('p', { class: 'bad' }));
 
   /** @param {Delivery[]} [deliveries] */
   function show(deliveries) {
     node.hidden = !deliveries;
     none.hidden = Boolean(deliveries?.length);
-    sync(list, deliveries ?? [], (/** @type {Delivery} */ d) => d.rule, item, showDelivery);
+    sync(list, deliveries ?? [], (/** @type {Delivery} */ d) => d.rule, item, showDelivery.bind(null, app));
   }
   return { node, show };
 }

@@ -62,7 +62,7 @@ function ruleList(app) {
   const list = el('ul', { class: 'plain' });
   const item = (r) => el('li', {}, el('span', {}, el('a', { href: link('targets', { app: r.app, rule: r.rule }) }, name(r.rule)), ofApp(r.app)), el('span'));
   function show(s) {
-    const rules = rulesOf(s), empty = s.problem || 'There are no rules.';
+    const rules = rulesOf(s), empty = s.problem || 'There are no enabled rules.';
     sync(list, rules.length ? rules.slice(0, few) : [null], (r) => (r ? JSON.stringify([r.app, r.rule]) : empty),
       (r) => (r ? item(r) : el('li', { class: 'empty' }, empty)), (node, r) => r && say(node.lastChild, judge(r)[1], `state ${judge(r)[0]}`));
   }

@@ -44,7 +44,7 @@ export function rulesOf(summary) {
 
 // senders says who sends the events of some rules.
 function senders(s, rules, alone) {
-  if (!rules.length) return 'There are no rules. A rule delivers events, such as occupied and vacated, to your backend.';
+  if (!rules.length) return 'There are no enabled rules. A rule delivers events, such as occupied and vacated, to your backend.';
   const part = s.rules_set > rules.length && `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Choose an app to see all of its rules.`;
   if (alone && s.rules.leading) return ['Counters reset when the server restarts.', part].filter(Boolean).join(' ');
   const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are delivered by each channel’s owner. Their counters are summed over the nodes that respond.';
