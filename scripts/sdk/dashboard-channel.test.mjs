@@ -3,14 +3,13 @@ import { test, before, after } from 'node:test';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { join } from 'node:path';
 import process from 'node:process';
 import { json } from 'node:stream/consumers';
-import axe from 'axe-core';
 import { launchChromium } from './chromium.mjs';
+import { pageFaults } from './dashboard-checks.mjs';
 import { key, queue, serve } from './server.mjs';
 
-const token = 'a-token-that-may-only-read';
+const token = 'a-token-that-may-only-read', adminToken = 'a-token-that-may-add-rules';
 const grace = Number(process.env.LOSS_GRACE ?? 2);
 const rejected = 'order:<b>17</b>';
 const accepted = queue('an accepted event');
@@ -32,7 +31,7 @@ before(async () => {
   node = await serve({
     apps: [{ id: 'demo', keys: [{ key }], rules: [rule('audit'), rule('billing'), rule('search', '^order:'), { ...rule('chat', '^chat:'), source: 'channel.lifecycle' }] },
       { id: 'busy', keys: [{ key: 'busy.root:secret' }] }],
-    admin: { access: [{ name: 'support', role: 'viewer', token }], anonymous: 'none' },
+    admin: { tokens: [adminToken], access: [{ name: 'support', role: 'viewer', token }], anonymous: 'none' },
     state_events: { vacated_delay: '100ms', loss_grace: `${grace}s` }, channels: { idle_close: '1s' },
   });
   browser = await launchChromium();
@@ -60,17 +59,14 @@ async function clickFromOverview(channel) {
   await page.getByRole('heading', { name: channel, level: 1 }).waitFor();
 }
 
-async function checkLayout(name) {
-  await page.evaluate(axe.source);
-  for (const [width, colorScheme] of [[390, 'dark'], [1280, 'light']]) {
-    await page.setViewportSize({ width, height: 900 });
-    await page.emulateMedia({ colorScheme });
-    if (process.env.SCREENSHOTS) await page.screenshot({ path: join(process.env.SCREENSHOTS, `${name}-${width}.png`), fullPage: true });
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `the page is wider than ${width} pixels`);
-    const { violations } = await page.evaluate(() => globalThis.axe.run('main'));
-    assert.deepEqual(violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
-  }
-}
+const checkLayout = async (name) => assert.deepEqual(await pageFaults(page, name), []);
+
+test('an unused app is not credited with the rules of another, or with the time of a peak', async () => {
+  await page.goto(`${node.admin(0)}/dashboard/#/?app=busy`);
+  await page.getByText('innkeeper rules create busy').waitFor();
+  await page.getByRole('link', { name: 'Usage', exact: true }).click();
+  assert.doesNotMatch(await page.getByRole('row', { name: 'Messages per day' }).textContent(), /UTC/);
+});
 
 test('one click shows why a channel that has closed was vacated late', async () => {
   const stream = await fetch(`${node.url(0)}/sse?v=1.2&channels=phone:1&key=${key}`);
@@ -111,6 +107,29 @@ test('one click shows why a webhook has not arrived, and who holds the channel',
   await delivery('billing').getByText('delivered', { exact: true }).waitFor({ timeout: 120_000 }); // after the current backoff
   assert.equal(await page.locator(':focus').textContent(), 'billing');
   assert.deepEqual(pageErrors, []);
+});
+
+test('disabled rules and those for messages are listed too', async () => {
+  const target = { url: `http://127.0.0.1:${backend.address().port}/search` };
+  for (const rule of [{ id: 'old', source: 'channel.state', enabled: false, target }, { id: 'copies', source: 'channel.message', target: { ...target, format: 'ably' } }]) {
+    const headers = { authorization: `Bearer ${adminToken}`, 'content-type': 'application/json' };
+    const created = await fetch(`${node.admin(0)}/v1/apps/demo/rules`, { method: 'POST', headers, body: JSON.stringify(rule) });
+    assert.ok(created.ok, await created.text());
+  }
+  await clickFromOverview(rejected);
+  await awaitState('old', 'disabled');
+  await awaitState('copies', 'not tracked');
+  await delivery('copies').getByRole('link').click();
+  await region('Rule copies of app demo').getByText('healthy').waitFor();
+});
+
+test('only clients that occupy a channel are named as its holders', async () => {
+  const attach = (clientId, modes) => node.realtime(0, { clientId }).channels.get('feed', { modes }).attach();
+  for (const publisher of ['first', 'second', 'third']) await attach(publisher, ['PUBLISH']);
+  await page.goto(`${node.admin(0)}/dashboard/#/channel?app=demo&channel=feed`);
+  await page.getByText('None of the attached clients occupies the channel.').waitFor();
+  await attach('reader', ['SUBSCRIBE']);
+  await page.getByText('Held by client reader. The table below has 3 more attachments.').waitFor();
 });
 
 test('a busy app hides neither the events nor the closed channels of a quiet one', async () => {

@@ -28,6 +28,14 @@ async function listen(handler) {
   return server;
 }
 
+function forward(req, res) {
+  if (!req.url.startsWith('/ops/')) errors.push(`outside the prefix: ${req.url}`);
+  const to = request(node.admin(0) + req.url.replace('/ops', ''), { method: req.method, headers: req.headers }, (answer) => answer.pipe(res.writeHead(answer.statusCode, answer.headers)));
+  to.on('error', () => res.destroy());
+  res.on('close', () => to.destroy());
+  req.pipe(to);
+}
+
 async function control(method, path, body) {
   const r = await fetch(`${base}/v1/${path}`, { method, headers: { authorization: `Bearer ${tokens.admin}`, 'content-type': 'application/json' }, body: JSON.stringify(body) });
   const answer = await r.text();
@@ -60,13 +68,7 @@ const signOut = () => Promise.all([page.waitForEvent('load'), press('Sign out')]
 before(async () => {
   node = await serve({ node: { name: 'fra-1' }, admin: { tokens: [tokens.admin], access: ['operator', 'viewer'].map((role) => ({ name: `the-${role}`, role, token: tokens[role] })) } });
   backend = await listen((req, res) => req.resume().on('end', () => res.writeHead(req.url === '/broken' ? 503 : 200).end(hostile)));
-  proxy = await listen((req, res) => {
-    if (!req.url.startsWith('/ops/')) errors.push(`outside the prefix: ${req.url}`);
-    const to = request(node.admin(0) + req.url.replace('/ops', ''), { method: req.method, headers: req.headers }, (answer) => answer.pipe(res.writeHead(answer.statusCode, answer.headers)));
-    to.on('error', () => res.destroy());
-    res.on('close', () => to.destroy());
-    req.pipe(to);
-  });
+  proxy = await listen(forward);
   base = `${urlOf(proxy)}/ops`;
   browser = await launchChromium();
   browser.context.setDefaultTimeout(60_000);
@@ -109,6 +111,13 @@ test('one app on one node shows no customers, cluster or internal names', async 
   assert.equal(await page.locator('#chosen-app').textContent(), 'my-app');
   // A notice mentions the cluster for as long as the node is stalled.
   await page.waitForFunction(() => ![...document.querySelectorAll('.sidebar, main')].some((e) => /Get started|leader|cluster|account|admin\.tokens/i.test(e.innerText)));
+  await entry('Usage').click();
+  await text('Peak channels').waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /account|customer/i);
+  await entry('Channels').click();
+  await text('chat:hello').click();
+  await text('Held by').waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /fra-1/);
 });
 
 test('an admin changes an app in a new tab without signing in again, and the cookie alone cannot', async () => {
@@ -121,6 +130,37 @@ test('an admin changes an app in a new tab without signing in again, and the coo
   assert.equal(await tab.evaluate(() => fetch('../v1/apps/my-app', { method: 'DELETE' }).then((r) => r.status)), 403);
   assert.ok(!(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage]))).includes(tokens.admin));
   await tab.close();
+});
+
+test('signing in at another port of the host keeps the role at this one', async (t) => {
+  const other = await listen(forward), tab = await browser.context.newPage();
+  t.after(() => tab.close().then(() => other.close()));
+  await tab.goto(`${urlOf(other)}/ops/dashboard/#/app?id=my-app`);
+  await tab.getByRole('button', { name: 'Sign in', exact: true }).click();
+  await tab.getByLabel('Token').fill(tokens.admin);
+  await tab.keyboard.press('Enter');
+  await tab.getByText('Role: admin').waitFor();
+  await page.reload();
+  assert.equal(await page.getByText('Role:').textContent(), 'Role: admin');
+});
+
+test('a window loses its role when the session expires, or another window signs out', async () => {
+  await signOut();
+  await press('Sign in with a token');
+  await page.getByLabel('Token').fill(tokens.admin);
+  await press('Continue');
+  await page.getByText('Role: admin').waitFor();
+  await browser.context.clearCookies(); // as after 12 hours
+  const keys = await page.evaluate(() => import('./control.js').then(({ look }) => look('apps/my-app/keys')).catch((e) => e.status));
+  assert.equal(keys, 401);
+
+  await page.reload();
+  await signIn('admin');
+  const tab = await browser.context.newPage();
+  await tab.goto(`${base}/dashboard/`);
+  await Promise.all([page.waitForEvent('load'), tab.getByRole('button', { name: 'Sign out' }).click()]);
+  await tab.close();
+  await signIn('admin');
 });
 
 test('the switcher finds an app with the keyboard, and the choice stays in the address', async () => {
@@ -148,7 +188,7 @@ test('the switcher finds an app with the keyboard, and the choice stays in the a
     await page.getByRole('heading', { name, level: 1 }).waitFor();
     await text(shown).waitFor();
     assert.equal(await page.locator('#chosen-app').textContent(), 'shop', name);
-    if (name !== 'Usage') assert.doesNotMatch(await page.locator('main').textContent(), /chat:hello|my-app/, name); // Usage ends with all customers
+    assert.doesNotMatch(await page.locator('main').textContent(), /chat:hello|my-app|All usage/, name);
     if (shown === escaped) assert.equal(await page.getByRole('link', { name: escaped }).first().getAttribute('href'), `#/channel?${new URLSearchParams({ app: 'shop', channel: hostile })}`);
   }
   assert.deepEqual(faults, []);
@@ -204,7 +244,7 @@ test('a page is accessible while its data is loading', async (t) => {
 });
 
 test('the checks find planted faults', async () => {
-  await open('nowhere');
+  await open('constructor');
   await text('There is no such page').waitFor();
   await page.evaluate(() => {
     const field = Object.assign(document.createElement('input'), { tabIndex: -1 });

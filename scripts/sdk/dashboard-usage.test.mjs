@@ -95,8 +95,8 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
 
   await page.getByRole('row', { name: /^room\*|^Other channels/ }).waitFor();
 
-  await page.getByLabel('Account or app').fill('def');
-  await page.getByLabel('Account or app').press('Enter');
+  await page.locator('#switcher').click();
+  await page.getByRole('link', { name: 'All apps' }).click();
   await page.getByText('No limit applies').waitFor();
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
   const lines = (await readFile(await download.path(), 'utf8')).trim().split('\r\n');

@@ -33,6 +33,8 @@ export function moved(view, params) {
   dispatchEvent(new Event('placed'));
 }
 
+const notFound = () => ({ title: 'Not found', parts: [el('p', {}, 'There is no such page. ', el('a', { href: '#/' }, 'Go to the overview'), '.')] });
+
 // route shows the view of the address in #main, now and whenever it changes. A view is a function of its parameters and the world. It
 // returns {title, parts, of, summary, end}: of is the view in the navigation that it belongs to, summary is called with each summary,
 // end when the view is left.
@@ -43,7 +45,7 @@ export function route(views, world) {
     shownHash = location.hash;
     shown?.end?.();
     const main = $('main');
-    const make = views[view] ?? (() => ({ title: 'Not found', parts: [el('p', {}, 'There is no such page. ', el('a', { href: '#/' }, 'Go to the overview'), '.')] }));
+    const make = Object.hasOwn(views, view) ? views[view] : notFound;
     shown = make(params, world);
     const title = shown.heading ?? el('h1', {}, shown.title);
     main.className = `view-${view || 'overview'}`;

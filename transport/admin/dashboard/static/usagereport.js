@@ -212,7 +212,7 @@ function figures(period, row, stats) {
   const lines = [
     ['Channels', least(channels.map((r) => r.min)), activeMean(channels), row.channels.peak, timeIn(row.channels.peakAt, period.zone)],
     ['Connections', least(connections.map((r) => r.min)), activeMean(connections), row.connections.peak, timeIn(row.connections.peakAt, period.zone)],
-    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, `${busiest.label} UTC`],
+    [`Messages per ${period.unit}`, least(messages.map((r) => r.peak)), activeMean(messages), busiest.peak, busiest.label && `${busiest.label} UTC`],
   ];
   summary.body.append(...lines.map(([title, min, mean, peak, at]) => el('tr', {}, el('th', { scope: 'row' }, title),
     [count(min), average(mean), count(peak)].map((text) => el('td', { class: 'number' }, text)), el('td', { class: 'time minor' }, at))));

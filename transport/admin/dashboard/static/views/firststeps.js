@@ -22,6 +22,7 @@ function stepsOf(s, chosen) {
   const isID = /^\w[\w-]*$/.test(chosen); // it comes from the address, and must not become a flag of the command
   const existing = isID ? chosen : installation.apps?.[0], app = shellWord(existing ?? 'my-app');
   const admin = adminFlag(), client = `${urlFlag(s)} --key KEY`, subscribed = s.last_seq > 0;
+  const hasRule = (s.rules?.rules ?? []).some((/** @type {{app: string}} */ r) => r.app === existing);
   return [
     { title: 'Create an app', text: 'An app has its own channels, keys and rules.', line: `apps create ${app} ${admin}`, done: Boolean(existing) },
     { title: 'Get an API key', text: 'Use a key that you already have, or create one. Put it in place of KEY below.', line: `keys create ${app} ${admin}`, done: subscribed },
@@ -29,7 +30,7 @@ function stepsOf(s, chosen) {
     { title: 'Publish a message', text: 'Run this in a second terminal.', line: `publish chat:hello hello ${client}`, done: anyNodeHas(s, 'messages_in') },
     {
       title: 'Notify your backend', text: 'A rule calls your webhook when a channel becomes occupied or is vacated.',
-      line: `rules create ${app} state source=channel.state target.url=WEBHOOK_URL ${admin}`, done: s.rules_set > 0,
+      line: `rules create ${app} state source=channel.state target.url=WEBHOOK_URL ${admin}`, done: hasRule,
     },
   ];
 }

@@ -60,7 +60,7 @@ function customers(query, period, chosen) {
   }
 
   show([]);
-  return section('All customers in this period', { class: 'with-others' }, list.node, footer);
+  return section('All usage in this period', { class: 'with-others' }, list.node, footer);
 }
 
 /**
@@ -95,6 +95,7 @@ export function usage(params) {
   let typing;
   const options = el('datalist', { id: 'usage-scopes' });
   const field = el('input', { type: 'search', list: 'usage-scopes', value: scope, autocomplete: 'off', spellcheck: 'false', placeholder: 'The start of an ID', oninput: suggest, onchange: choose });
+  const allAccounts = el('button', { type: 'button', class: 'with-customers', onclick: () => report.download({ read: look, usage: 'usage?', id: 'all' }) }, 'CSV of all accounts');
 
   const report = usageReport(params, () => {
     if (!scope) throw new Error('no account or app is selected');
@@ -102,7 +103,9 @@ export function usage(params) {
     return { read: look, id, usage: `usage?${new URLSearchParams({ [kind]: id })}&`, stats: `${where}/stats`, limits: `${where}/limits`, statements: kind === 'account' ? `${where}/statements` : undefined };
   }, ({ report: { rows }, query, chosen, current, isStatement }) => {
     moved('usage', { of: scope, ...chosen });
-    return isStatement ? [appsOf(rows)] : [customers(query, chosen, scope), ...(current ? [memoryByApp(rows)] : [])];
+    if (isStatement) return [appsOf(rows)];
+    const others = scope.startsWith('app/') ? [] : [customers(query, chosen, scope)];
+    return [...others, ...(current ? [memoryByApp(rows)] : [])];
   }, locked);
 
   async function openFirst() {
@@ -145,8 +148,7 @@ export function usage(params) {
 
   /** @param {Event} event */
   const stay = (event) => event.preventDefault();
-  const form = el('form', { class: 'controls', onsubmit: stay }, el('label', {}, 'Account or app ', field), options, report.controls,
-    el('button', { type: 'button', class: 'with-others', onclick: () => report.download({ read: look, usage: 'usage?', id: 'all' }) }, 'CSV of all accounts'), report.outcome);
+  const form = el('form', { class: 'controls', onsubmit: stay }, el('label', { class: 'with-customers' }, 'Account or app ', field), options, report.controls, allAccounts, report.outcome);
   if (scope) report.load();
   else openFirst();
   return {
