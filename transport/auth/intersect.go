@@ -24,7 +24,16 @@ func (c Capability) Intersect(with Capability) Capability {
 			}
 		}
 	}
+	if both.equal(c) { // connections keep both a token's capability and the result
+		return c
+	}
 	return both
+}
+
+func (c Capability) equal(other Capability) bool {
+	return slices.EqualFunc(c.rules, other.rules, func(a, b rule) bool {
+		return a.resource == b.resource && a.ops == b.ops && a.literal == b.literal
+	})
 }
 
 func (c *Capability) add(r rule) {

@@ -52,6 +52,26 @@ func (k *Keys) refuseSize(t *Token, key *Key, subject string, size, limit int) *
 	return errcode.Errorf(errcode.BadParamValue, "%s: %s", event, detail)
 }
 
+// TokenMemory estimates the bytes that an identity holds for the capability of its token. A key's capability is shared, so it does not count.
+func (id *Identity) TokenMemory() int64 {
+	if id.Token == nil || id.Token.Whole {
+		return 0
+	}
+	size := id.Token.Capability.memory()
+	if !id.Capability.equal(id.Token.Capability) {
+		size += id.Capability.memory()
+	}
+	return size
+}
+
+func (c Capability) memory() (size int64) {
+	const ruleBytes, segmentBytes = 64, 16
+	for _, r := range c.rules {
+		size += int64(ruleBytes + len(r.resource) + segmentBytes*len(r.segments))
+	}
+	return size
+}
+
 // supports does not raise the feature level. A node that is rolled back answers a newer token with 40145, and SDKs then request another.
 func (k *Keys) supports(f protocol.Feature) error {
 	if k.Features == nil {

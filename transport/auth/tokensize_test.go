@@ -109,3 +109,15 @@ func TestMisspelledClaimsAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenMemoryCountsEachCopy(t *testing.T) {
+	token := &Token{Capability: tokenCapability(t, `{"a":["publish","subscribe"],"b":["subscribe"]}`)}
+	for key, copies := range map[string]int64{`{"*":["*"]}`: 1, `{"*":["subscribe"]}`: 2} {
+		id := Identity{Token: token}
+		id.permit(&Key{Capability: parse(t, key)})
+		shared := &id.Capability.rules[0] == &token.Capability.rules[0]
+		if shared != (copies == 1) || id.TokenMemory() != copies*token.Capability.memory() {
+			t.Errorf("with the key %s: shared is %v, and %d bytes are counted", key, shared, id.TokenMemory())
+		}
+	}
+}

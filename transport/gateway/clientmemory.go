@@ -1,6 +1,9 @@
 package gateway
 
-import "innkeeper/transport/errcode"
+import (
+	"innkeeper/transport/auth"
+	"innkeeper/transport/errcode"
+)
 
 // The estimated memory of a connection and of each of its attachments. The channels themselves are charged on their owners.
 const (
@@ -12,10 +15,10 @@ var errClientMemory = errcode.Overloaded(
 	"the app's connections and subscriptions have used up its share of this node's memory; try again later, or have the operator add memory or nodes")
 
 func (m *appMeter) clientBytes() int64 {
-	return m.connections.Load()*connectionBytes + m.attachments.Load()*attachmentBytes
+	return m.connections.Load()*connectionBytes + m.attachments.Load()*attachmentBytes + m.tokenBytes.Load()
 }
 
-// ClientMemory returns the estimated bytes of the connections and attachments of each app that has any.
+// ClientMemory returns the estimated bytes of the connections, tokens and attachments of each app that has any.
 func (g *Gateway) ClientMemory() map[string]int64 {
 	apps := map[string]int64{}
 	for app, m := range g.meters.all {
@@ -35,6 +38,12 @@ func chargeAttachments(c *Conn, before int) {
 	if change := len(c.attachments.list) - before; change != 0 {
 		c.meter.attachments.Add(int64(change))
 	}
+}
+
+// replaceIdentity gives an accepted connection another identity, and charges its app for the difference between their tokens.
+func replaceIdentity(c *Conn, next *auth.Identity) {
+	previous := c.identity.Swap(next)
+	c.meter.tokenBytes.Add(next.TokenMemory() - previous.TokenMemory())
 }
 
 // refuseForMemory answers an attach for which the app has no memory. The failure is temporary.

@@ -142,6 +142,7 @@ func (c *Conn) release() {
 	logClose(g.cfg.Logger, c)
 	if c.meter != nil {
 		c.meter.connections.Add(-1) // before lingering, so that a client that reconnects does not count twice towards a limit
+		c.meter.tokenBytes.Add(-c.Identity().TokenMemory())
 		c.meter.conns.remove(c)
 		c.limiter.gate.UsageChanged()
 	}

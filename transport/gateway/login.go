@@ -168,7 +168,7 @@ func (c *Conn) Reauthenticate(ref int64, id auth.Identity, err *errcode.Error) {
 		c.refuse(reason, err)
 		return
 	}
-	c.identity.Store(&id)
+	replaceIdentity(c, &id)
 	c.sendAccepted(c.describe(ref))
 	c.reauthorizeAttachments()
 	c.checkCredentials()
@@ -178,7 +178,7 @@ func (c *Conn) Reauthenticate(ref int64, id auth.Identity, err *errcode.Error) {
 func (c *Conn) SetIdentity(id auth.Identity) {
 	if c.requireLogin() {
 		id.App = c.Identity().App
-		c.identity.Store(&id)
+		replaceIdentity(c, &id)
 		c.reauthorizeAttachments()
 		c.checkCredentials()
 	}

@@ -103,7 +103,7 @@ type appMeter struct {
 	app      string
 	activity activeset.Member
 
-	connections, attachments                  atomic.Int64
+	connections, attachments, tokenBytes      atomic.Int64
 	connects, connectsRefused, connectsFailed atomic.Uint64
 	realtime, rest, out                       traffic
 	presenceIn, presenceOut, history          volume

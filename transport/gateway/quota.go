@@ -22,6 +22,7 @@ func admitConnection(c *Conn, reserved bool) *errcode.Error {
 		c.meter = c.g.meters.of(app) // again, because the app may have become inactive during the wait
 		meter.conns.add(c)
 		meter.connections.Add(1)
+		meter.tokenBytes.Add(c.Identity().TokenMemory())
 		c.limiter.gate.UsageChanged()
 		meter.connects.Add(1)
 	}
