@@ -76,6 +76,7 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 		return nil, Key{}, badJWT(why)
 	}
 	k.checkSpelling(&key, t, claims, issuer.ClientIDClaim, issuer.CapabilityClaim)
+	k.checkCapabilityClaim(&key, t, header, claims)
 	return t, key, nil
 }
 

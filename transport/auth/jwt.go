@@ -100,6 +100,7 @@ func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *er
 		return nil, Key{}, badJWT(why + "; correct the code that creates the token")
 	}
 	k.checkSpelling(&key, t, claims)
+	k.checkCapabilityClaim(&key, t, header, claims)
 	return t, key, nil
 }
 

@@ -48,6 +48,22 @@ func (k *Keys) checkSpelling(key *Key, t *Token, claims map[string]any, configur
 		ignored[:min(len(ignored), maxListed)], claimCapability, claimClientID, claimRevocation, ClaimPassive))
 }
 
+// checkCapabilityClaim warns if a verified JWT has all rights of its key although it names the claim for a capability.
+func (k *Keys) checkCapabilityClaim(key *Key, t *Token, header, claims map[string]any) {
+	if !t.Whole {
+		return
+	}
+	const event = "a JWT has no valid capability, so it has all rights of its key"
+	_, inHeader := header[claimCapability]
+	_, inClaims := claims[claimCapability]
+	switch {
+	case inHeader:
+		k.warn(key, t, event, claimCapability+" is in the header; move it to the payload")
+	case inClaims:
+		k.warn(key, t, event, claimCapability+" is null; give it a value, or omit it if the token needs all rights")
+	}
+}
+
 func looksMisspelled(name string, lacksCapability bool) bool {
 	name = strings.ToLower(name)
 	vendor := strings.TrimLeft(name, "x-_ ")
