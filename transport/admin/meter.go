@@ -1,6 +1,10 @@
 package admin
 
-import "net/http"
+import (
+	"net/http"
+
+	"innkeeper/transport/internal/queryparams"
+)
 
 // MeterRow is what was open in one interval.
 type MeterRow struct {
@@ -31,6 +35,7 @@ var meterRows = map[string]int{"minute": 60, "hour": 48, "day": 31, "month": 12}
 // A node that cannot know of the newest refuses; with consistency=stale one that is cut off tells what it has, and says so.
 func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
+	warnings := queryparams.Warn(w.Header(), q, []string{"unit", "app", "account", "scope", "consistency"})
 	unit := q.Get("unit")
 	limit, ok := meterRows[unit]
 	if !ok {
@@ -76,6 +81,9 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	}
 	if stale != "" {
 		answer["stale"] = stale
+	}
+	if len(warnings) > 0 {
+		answer["warnings"] = warnings
 	}
 	respond(w, answer)
 }

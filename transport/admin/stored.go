@@ -9,7 +9,9 @@ import (
 	"strconv"
 	"strings"
 
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
+	"innkeeper/transport/internal/queryparams"
 )
 
 // Stored is what an operator can ask about messages on disk, and have deleted.
@@ -39,6 +41,7 @@ type FoundMessages struct {
 
 // StoredPage is the answer to GET /messages.
 type StoredPage struct {
+	control.Warned
 	Node      string      `json:"node"`
 	DiskBytes uint64      `json:"disk_bytes"`
 	Lacking   int         `json:"partitions_lacking"` // of which messages are still fetched from other nodes
@@ -97,6 +100,7 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := StoredPage{Node: h.Stored.Node, Messages: []StoredSum{}}
+	page.Warnings = queryparams.Warn(w.Header(), r.URL.Query(), []string{"node", "app", "channels", "largest", "limit", "after", "search"})
 	if channels > 0 {
 		var err error
 		if page.Largest, err = h.Stored.Largest(channels); err != nil {

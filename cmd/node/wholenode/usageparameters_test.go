@@ -14,7 +14,8 @@ func TestUsageRoutesNameUnknownParameters(t *testing.T) {
 		a := billedApp{c.App()}
 		a.signUp(`"name":"Acme"`, "shop")
 		time.Sleep(usageCommitted)
-		admin, token := "http://"+nodetest.NodeIP(0)+nodetest.AdminPort+"/v1", a.token("acme").Token
+		listener := "http://" + nodetest.NodeIP(0) + nodetest.AdminPort
+		admin, token := listener+"/v1", a.token("acme").Token
 		get := func(url string) (warning, body string) {
 			var header []string
 			if strings.Contains(url, "/account/") {
@@ -33,6 +34,7 @@ func TestUsageRoutesNameUnknownParameters(t *testing.T) {
 			admin + "/statements/feed?cursor=", admin + "/accounts/acme/statements?rows=account", admin + "/accounts/acme/stats?by=day",
 			admin + "/apps/shop/stats?unit=day", a.URL("/account/usage?timezone=UTC"), a.URL("/account/statements?limit=1"),
 			a.URL("/account/stats?unit=day"), a.URL("/stats?v=6&key=" + a.Key),
+			listener + "/meter?unit=day&account=acme&consistency=stale", listener + "/messages?app=shop&channels=1&largest=1&limit=1",
 		} {
 			if warning, body := get(url); warning != "" || strings.Contains(body, `"warning`) {
 				c.T.Errorf("%s has a warning: %s %s", url, warning, body)
