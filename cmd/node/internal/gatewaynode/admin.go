@@ -1,10 +1,11 @@
 package gatewaynode
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
+
+	"innkeeper/transport/control"
 )
 
 // RefuseAdmin answers the admin requests that a gateway node does not serve, with the admin addresses of the core nodes. Most routes
@@ -15,10 +16,6 @@ func RefuseAdmin(coreAddresses func() []string) http.HandlerFunc {
 		if addresses := coreAddresses(); len(addresses) > 0 {
 			message += ": " + strings.Join(addresses, ", ")
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(http.StatusNotFound)
-		json.NewEncoder(w).Encode(map[string]any{
-			"error": map[string]any{"message": message, "statusCode": http.StatusNotFound}, "message": message, "statusCode": http.StatusNotFound,
-		})
+		control.Refuse(w, &control.Error{Status: http.StatusNotFound, Code: 40400, Message: message})
 	}
 }
