@@ -1006,7 +1006,7 @@ var Inbox = class {
    * @param {string} channel
    * @param {readonly string[]} names
    * @param {MessageOptions} options
-   * @param {{ onCancel(covers: (item: Item) => boolean): void, onGap(): void }} listener
+   * @param {{ onCancel(covers: (item: Item) => boolean): void, onGap(): void, onMessage(): void }} listener
    */
   constructor(stream, channel, names, { cancel, cancelOwn = false }, listener) {
     this.channel = channel;
@@ -1042,6 +1042,7 @@ var Inbox = class {
     }
     this.#items.push(line);
     this.#size += sizeOf(line);
+    if (line.type === "message") this.#listener.onMessage();
     if (this.#size < MAX_UNREAD) return;
     this.#paused = true;
     this.live = false;
@@ -1402,6 +1403,9 @@ var Conversation = class {
   #report(text) {
     this.#run.environment.client.report(new Error(`on ${JSON.stringify(this.#run.assignment.channel)}, ${text}`));
   }
+  onMessage() {
+    this.#run.vacancy.extend();
+  }
   onGap() {
     this.#report("messages may have expired or been lost before a job read them; to keep them longer, set persist on the namespace");
   }
@@ -1549,6 +1553,10 @@ var Vacancy = class {
       this.expired = true;
       this.#run.stop("vacated");
     }, this.#run.environment.vacatedTimeout);
+  }
+  /** Gives a question as much time as if it had woken its own job. */
+  extend() {
+    if (this.state === "vacant" && this.#run.environment.wakes) this.begin();
   }
   clearTimer() {
     clearTimeout(this.#timer);
@@ -2330,6 +2338,7 @@ var Worker = class {
       finalRunTimeout: inRange("finalRunTimeout", options.finalRunTimeout ?? 6e4, 1, MAX_TIMER),
       vacatedTimeout: inRange("vacatedTimeout", options.vacatedTimeout ?? 3e5, 0, MAX_VACATED_TIMEOUT),
       idleTimeout: inRange("idleTimeout", options.idleTimeout ?? 0, 0, MAX_TIMER),
+      wakes: this.#wakeNames.length > 0,
       finalRuns: Boolean(options.finalRuns),
       onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result)
