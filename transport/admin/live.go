@@ -23,7 +23,7 @@ const (
 	liveEvery   = time.Second      // between two summaries
 	liveTimeout = 10 * time.Second // a reader that takes nothing for so long is gone
 	liveReaders = 128              // at the same time: half of the connections that the admin listener takes
-	liveBacklog = 100              // events that a new reader is told
+	liveBacklog = 100              // events that a new reader receives
 	liveEvents  = 200              // events told per summary, at most: a person reads them
 	channelTold = 50               // events in each list of one channel
 )

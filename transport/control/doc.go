@@ -7,6 +7,6 @@
 // [Op], or the other way round, is an error.
 //
 // Errors are {"error": {"message", "code", "statusCode", "details": [{"field", "message"}]}}, with the first three
-// repeated at the top level. A body that is wrong is told
-// with all that is wrong in it, each with the field, its value and the remedy.
+// repeated at the top level. The error for an invalid body
+// lists every problem, each with the field, its value and the remedy.
 package control
