@@ -442,14 +442,14 @@ func (s *Sim) LateWord() (*History, []Violation) {
 	if st, err = s.Status(); err != nil || s.Owner(st, channel) != owner || s.byID(st.Leader) != leader {
 		s.fail("the owner is not what it was (%v)", err)
 	}
-	// The word is to leave soon after the delay begins, while the owner still knows who leads, and the delay soon after
-	// the owner renewed its lease, at a full second. It is as long as the link endures.
-	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1350 * time.Millisecond)))
+	// The owner renews its lease at each full second, and is replaced 4.6 to 4.8 s after the last renewal. Its link breaks 5 s after the last
+	// pong, which can be a second old. The delay therefore begins just before the next renewal, and the event arrives 4.9 s after the last one.
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1960 * time.Millisecond)))
 	c.Detach(channel)
-	time.Sleep(700 * time.Millisecond)
+	time.Sleep(995 * time.Millisecond)
 	s.note("what node %d says reaches node %d late from now on", owner.Index, leader.Index)
-	s.Net.DelayOneWay(owner.IP, leader.IP, 4600*time.Millisecond)
-	time.Sleep(3 * time.Second)
+	s.Net.DelayOneWay(owner.IP, leader.IP, 3940*time.Millisecond)
+	time.Sleep(2 * time.Second)
 	c.Attach(channel, 0)
 	time.Sleep(4 * time.Second)
 	s.Net.Delay(owner.IP, leader.IP, wireDelay, wireJitter)
