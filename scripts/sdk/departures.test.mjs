@@ -69,6 +69,15 @@ async function promised(client, departure, route) {
   return Number(route === 'nginx' ? figures.at(-1) : figures[0]);
 }
 
+// A script that counts the heartbeats in the responses to long polls.
+const countHeartbeats = `var heartbeats = 0;
+  XMLHttpRequest = class extends XMLHttpRequest {
+    constructor() {
+      super();
+      this.addEventListener('load', () => heartbeats += /"action":0\\b/.test(this.response));
+    }
+  };`;
+
 const libraries = { Ably: 'ably/build/ably.min.js', Centrifuge: 'centrifuge/dist/centrifuge.js', Pusher: 'pusher-js/dist/web/pusher.min.js' };
 const pages = new Map(); // HTML by path
 const events = new Map(); // the times of each channel's events, by "TYPE CHANNEL"
@@ -173,7 +182,7 @@ async function openPage(route, names) {
   const path = `/page${lastID}`, sitePort = site.address().port, source = scripts.join('\n');
   const tags = Object.keys(libraries).filter((name) => source.includes(`new ${name}`)).map((name) => `<script src="/${name}"></script>`);
   pages.set(path, `<!doctype html><a href="http://elsewhere.test:${sitePort}/">link</a>${tags.join('')}
-    <script>var kept = [], attached = [], received = [], opens = 0; ${source}</script>`);
+    <script>var kept = [], attached = [], received = [], opens = 0; ${countHeartbeats} ${source}</script>`);
   const tab = await browser.open(`http://site${lastID}.test:${sitePort}${path}`);
   const vacant = () => names.filter((_, i) => timesOf('occupied', channels[i]).length === timesOf('vacated', channels[i]).length);
   await eventually('the clients that have not subscribed', [], vacant, 120_000);
@@ -192,9 +201,17 @@ function visit(route, names) {
   return page;
 }
 
-/** Waits until a long-polling client is attached and its next poll is open. A node cannot see a tab close between two polls. */
-async function awaitOpenPoll(route, page, channel) {
+// A node cannot see a tab close between a response and the next poll, so the table's times need an open poll. Heartbeats end a poll every
+// 14 seconds, and the first can come at any time. The person therefore leaves soon after one.
+
+/** Waits until a long-polling client is attached, and has then received a heartbeat. */
+async function awaitHeartbeat(page, channel) {
   await eventually('the long-polling client is attached', true, () => page.evaluate(`attached.includes('${channel}')`), 30_000);
+  const earlier = await page.evaluate('heartbeats');
+  await eventually('a heartbeat has ended a poll', true, () => page.evaluate(`heartbeats > ${earlier}`), 30_000);
+}
+
+async function awaitOpenPoll(route) {
   const goroutines = () => fetch(routes[route].node.admin(0) + '/debug/pprof/goroutine?debug=1').then((r) => r.text());
   await eventually('a poll waits on the node', true, async () => (await goroutines()).includes('gateway.(*Relay).Poll'), 30_000);
 }
@@ -202,8 +219,10 @@ async function awaitOpenPoll(route, page, channel) {
 function measure(route, departure, names) {
   test(`${route}: ${names.length > 1 ? 'a page with every client' : names[0]} ${departure}`, async (t) => {
     const page = await visit(route, names), limits = await Promise.all(names.map((name) => promised(name, departure, route)));
-    if (all) await delay(15_000); // the connections become idle
-    if (names.includes(longPolling)) await awaitOpenPoll(route, page, page.channels[names.indexOf(longPolling)]);
+    const polls = names.includes(longPolling);
+    if (polls) await awaitHeartbeat(page, page.channels[names.indexOf(longPolling)]);
+    if (all) await delay(17_000); // the connections become idle, and the next heartbeat passes
+    if (polls) await awaitOpenPoll(route);
     assert.deepEqual(page.vacated(), [], 'vacated before the departure');
     const left = Date.now();
     await departures[departure](page);
