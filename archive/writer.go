@@ -258,6 +258,7 @@ func (w *writer) commit(ops []op, late bool) error {
 	clear(w.touched)
 	clear(w.discarded)
 	before := w.committed
+	ops = withNewest(ops, w.Newest())
 	err := w.fill(ops, late)
 	if err == nil {
 		err = w.writeBatch()

@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"time"
 
 	"innkeeper/archive"
 	"innkeeper/archive/dump"
@@ -14,13 +13,6 @@ import (
 	"innkeeper/channel/history"
 	"innkeeper/cluster/tables"
 )
-
-// restoredMark has the newest serial of a restored backup.
-const restoredMark = "restored"
-
-// floorLimit is how far ahead of the clock Floor can be. Serials decide when messages expire, so a clock that was once far ahead must not
-// move all of them.
-const floorLimit = 24 * time.Hour
 
 // Selection decides which publishes of a backup belong with a restored partition log, and notes their apps.
 type Selection struct {
@@ -82,27 +74,6 @@ func Restore(from io.Reader, dir string, selection *Selection) (n dump.Counts, e
 	if err != nil {
 		return n, err
 	}
-	var newest archive.Serial
-	n, err = dump.Load(from, s, func(c archive.Channel, e archive.Entry) bool {
-		newest = later(newest, e.At)
-		return selection != nil && selection.skips(c, e)
-	})
-	if err == nil {
-		err = s.SetMark(restoredMark, appendSerial(nil, newest), nil) // Close writes it
-	}
+	n, err = dump.Load(from, s, func(c archive.Channel, e archive.Entry) bool { return selection != nil && selection.skips(c, e) })
 	return n, errors.Join(err, s.Close())
-}
-
-// Floor returns a stamp after all restored messages, or zero. A new replica fetches only what precedes the owner's current stamp, and the
-// first node of a restored cluster has no other clock to correct its own.
-func (m *Messages) Floor() channel.Stamp {
-	s := m.store.Load()
-	if s == nil {
-		return channel.Stamp{}
-	}
-	mark, _ := s.Mark(restoredMark) // a closed archive has none
-	if len(mark) != serialBytes || readSerial(mark).Ms > m.Clock.Now().Add(floorLimit).UnixMilli() {
-		return channel.Stamp{}
-	}
-	return channel.StampOf(readSerial(mark).Ms+1, 0)
 }

@@ -130,6 +130,7 @@ func TestCustody(t *testing.T) {
 		"replaced-hosts":    {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up", 0},
 		"rollback":          {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait", 0},
 		"clock":             {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash", 0},
+		"clock-and-restart": {1, protocol.LevelNewest, "clock-ahead add clock-ahead drop clock-behind crash clock-behind add", 0},
 		"restore":           {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore", 0},
 		"slow-restore":      {3, protocol.LevelNewest, "create create' back-up slow-first-node restore", 0},
 		"late-messages":     {1, protocol.LevelNewest, "create back-up remove create restore-late", 0},

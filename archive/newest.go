@@ -1,0 +1,31 @@
+package archive
+
+// newestMark has the greatest serial that the archive has ever stored. Versions before 0.9 wrote it only in a restore, which explains
+// its name, and read it in the same way.
+const newestMark = "restored"
+
+// Newest returns the greatest serial that the archive has ever stored, in any channel, or zero. It does not read the disk.
+func (s *Store) Newest() Serial {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if mark := s.marks[newestMark]; len(mark) == serialBytes {
+		return serialAt(mark)
+	}
+	return Serial{}
+}
+
+// withNewest adds an op that raises newestMark if ops contain a publish after it. Both are then written in one commit.
+func withNewest(ops []op, recorded Serial) []op {
+	newest := recorded
+	for i := range ops {
+		for j := range ops[i].entries {
+			if e := &ops[i].entries[j]; e.Data != nil {
+				newest = later(newest, e.At)
+			}
+		}
+	}
+	if newest == recorded {
+		return ops
+	}
+	return append(ops, op{mark: newestMark, value: appendSerial(nil, newest)})
+}

@@ -1,0 +1,27 @@
+package stored
+
+import (
+	"time"
+
+	"innkeeper/archive"
+	"innkeeper/channel"
+)
+
+// floorLimit is how far ahead of the clock Floor can be. Serials decide when messages expire, so a clock that was once far ahead must not
+// move all of them.
+const floorLimit = 24 * time.Hour
+
+// Floor returns a stamp after all messages on this disk, or zero. A node continues from there even if its clock has gone back since they
+// were stored, because reads and new replicas get only what precedes the owner's current stamp.
+func (m *Messages) Floor() channel.Stamp {
+	s := m.store.Load()
+	if s == nil {
+		return channel.Stamp{}
+	}
+	newest := s.Newest()
+	tooFarAhead := newest.Ms > m.Clock.Now().Add(floorLimit).UnixMilli()
+	if newest == (archive.Serial{}) || tooFarAhead {
+		return channel.Stamp{}
+	}
+	return channel.StampOf(newest.Ms+1, 0)
+}
