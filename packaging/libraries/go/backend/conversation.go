@@ -196,7 +196,10 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 	if len(names) > 0 && options.Cancel != "" {
 		names = append(names, options.Cancel)
 	}
-	err := c.write("open", payload{})
+	// The write needs a deeper stack than waiting does. On the handler's goroutine, it would double the stack that an idle job keeps.
+	opened := make(chan error)
+	go func() { opened <- c.write("open", payload{}) }()
+	err := <-opened
 	return &reader{
 		Channel: c.assignment.Channel, Group: c.cluster.group, Names: names, After: c.position.After, since: time.Now(), receive: c.inbox.receive, fail: c.inbox.fail,
 	}, err
