@@ -28,6 +28,7 @@ import * as work from './libraries/work.mjs';
 const long = process.env.LIBRARIES === 'long';
 const jobs = long ? 1000 : 30;
 const flags = ['--log.level', 'error', '--state_events.vacated_delay', '1s', '--state_events.restart_grace', '4s', '--state_events.retention', '1000'];
+const endedScenes = [];
 let dir, libraries, cluster, target;
 
 before(async () => {
@@ -45,10 +46,12 @@ after(async () => {
 async function play(name, steps, t, settings = {}) {
   const scene = new Scene(name, { cluster, libraries, patience: 90_000, ...settings });
   try {
+    await scene.deleteGroupsOf(endedScenes);
     await steps(scene, t);
     await scene.converged();
   } finally {
     await scene.close();
+    endedScenes.push(name);
   }
 }
 

@@ -114,6 +114,18 @@ export class Scene {
     return response.json();
   }
 
+  /** Deletes the worker groups of other scenes, given by name, unless their killed workers still have a lease. An app can have only 100. */
+  async deleteGroupsOf(names) {
+    const { groups } = await this.until(() => this.get('/worker-groups'));
+    const unused = groups.filter(({ id, workers }) => workers === 0 && names.some((name) => id.startsWith(`${name}-`)));
+    for (const { id } of unused) {
+      await this.until(async () => {
+        const response = await fetch(`${this.url(this.home)}/worker-groups/${id}`, { method: 'DELETE', headers: { authorization }, signal: AbortSignal.timeout(10_000) });
+        assert.ok([200, 404].includes(response.status), await response.text()); // a concurrent scene may have deleted it
+      });
+    }
+  }
+
   async occupied(prefix = this.prefix) {
     const channels = [];
     for (let cursor = ''; cursor !== undefined;) {
