@@ -1,10 +1,10 @@
 package archive
 
-// newestMark has the greatest serial that the archive has ever stored. Versions before 0.9 wrote it only in a restore, which explains
-// its name, and read it in the same way.
+// newestMark has the value of Newest. Versions before 0.9 wrote it only in a restore, which explains its name, and read it in the same way.
 const newestMark = "restored"
 
-// Newest returns the greatest serial that the archive has ever stored, in any channel, or zero. It does not read the disk.
+// Newest returns the greatest serial that was stored in any channel, even if it has been removed, or zero. It omits what was written before
+// ResetNewest, or by a version before 0.9. It does not read the disk.
 func (s *Store) Newest() Serial {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -13,6 +13,9 @@ func (s *Store) Newest() Serial {
 	}
 	return Serial{}
 }
+
+// ResetNewest makes Newest start again from zero, with the next commit.
+func (s *Store) ResetNewest() error { return s.SetMark(newestMark, nil, nil) }
 
 // withNewest adds an op that raises newestMark if ops contain a publish after it. Both are then written in one commit.
 func withNewest(ops []op, recorded Serial) []op {

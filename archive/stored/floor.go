@@ -19,9 +19,20 @@ func (m *Messages) Floor() channel.Stamp {
 		return channel.Stamp{}
 	}
 	newest := s.Newest()
-	tooFarAhead := newest.Ms > m.Clock.Now().Add(floorLimit).UnixMilli()
-	if newest == (archive.Serial{}) || tooFarAhead {
+	if newest == (archive.Serial{}) || m.isTooFarAhead(newest) {
 		return channel.Stamp{}
 	}
 	return channel.StampOf(newest.Ms+1, 0)
+}
+
+func (m *Messages) isTooFarAhead(at archive.Serial) bool {
+	return at.Ms > m.Clock.Now().Add(floorLimit).UnixMilli()
+}
+
+// dropDistantFloor forgets a newest serial that Floor ignores. It would otherwise hide all lower ones, and become the floor of a later start.
+func (m *Messages) dropDistantFloor(s *archive.Store) error {
+	if !m.isTooFarAhead(s.Newest()) {
+		return nil
+	}
+	return s.ResetNewest()
 }

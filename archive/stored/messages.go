@@ -220,6 +220,9 @@ func (m *Messages) openArchive() error {
 	if err := m.retentions.load(s); err != nil {
 		return errors.Join(err, s.Close())
 	}
+	if err := m.dropDistantFloor(s); err != nil {
+		return errors.Join(err, s.Close())
+	}
 	m.adoptStoredLimits(s)
 	if err := m.readMarks(s); err != nil {
 		return errors.Join(err, s.Close())
