@@ -233,6 +233,7 @@ type Read struct {
 	from   serial.Stamp // with serials: the oldest publish in memory
 	keep   Persist      // with history
 	oldest serial.Stamp // with history: earlier publishes may have been removed for their age
+	nowMs  int64        // with history
 }
 
 // Request returns the query that needs the page. Both results are nil if the Read is for a publish.
@@ -252,7 +253,7 @@ func (r *Read) Run(archive Source, c frame.Position) (*Page, error) {
 }
 
 func (l *Log) readHistory(env *Env, q *frame.History) *Read {
-	r := &Read{history: q, upTo: l.readable(), keep: env.Persist}
+	r := &Read{history: q, upTo: l.readable(), keep: env.Persist, nowMs: env.UnixMs}
 	if r.keep.Age > 0 {
 		r.oldest = serial.Point(env.UnixMs - r.keep.Age.Milliseconds())
 	}

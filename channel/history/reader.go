@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/serial"
@@ -183,9 +182,6 @@ func (r *reader) applyNote(to *record, d *frame.Delivery, i int) (more bool) {
 	return more
 }
 
-// clockSlack is how far a serial's time may be ahead of its publish, after the clock went back.
-const clockSlack = time.Minute
-
 // readHistory reads one result's worth of what a history request selects.
 func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 	q, upTo := asked.history, asked.upTo
@@ -204,7 +200,7 @@ func readHistory(archive Source, c frame.Position, asked *Read) (*Page, error) {
 		until(serial.Parse(q.Until))
 	}
 	if q.EndMs > 0 {
-		until(serial.Point(q.EndMs + clockSlack.Milliseconds()))
+		until(r.boundOfTime(q.EndMs, asked.nowMs))
 	}
 	if span.Until.IsZero() && (q.Until != "" || q.EndMs > 0) {
 		return r.page(nil, false) // the range ends before all publishes
