@@ -129,7 +129,8 @@ func (a *allocator) grant(own *allocation, u Usage, c *Cluster) Grant {
 	g.SpareMax = min(free/parts, spareMax)
 	g.Amount += max(min((free+u.Spare)/(parts+1), spareMax)-u.Spare, 0)
 	own.quota += g.Amount
-	g.Exhausted, g.Exceeded = u.Waiting > 0 && used >= hard, used > hard
+	g.Exhausted = u.Waiting > 0 && used >= hard
+	g.Exceeded = quota > hard // a boot may have used all of its quota since its last report
 	if g.Exhausted {
 		g.AgeMs = (oldest + time.Millisecond - 1).Milliseconds()
 	}

@@ -39,6 +39,27 @@ func TestNewLeaderWaitsForEverybody(t *testing.T) {
 	}
 }
 
+// b has opened a channel with its grant, but has not reported it yet. If a replaced its own channel, two would be open again.
+func TestLoweredLimitCountsUnreportedGrants(t *testing.T) {
+	l, hard := NewLeader(), int64(2)
+	c := Cluster{Live: []string{"a", "b"}, Hard: func(Key) int64 { return hard }, Open: func(Key) int64 { return 0 }}
+	report := func(boot string, used, waiting int64) Grant {
+		return l.Handle(time.Time{}, boot, &Report{Usage: []Usage{{Key: channelsOfA, Used: used, Waiting: waiting}}}, c).Grants[0]
+	}
+	report("a", 1, 0)
+	if g := report("b", 0, 1); g.Amount != 1 || g.Exceeded {
+		t.Fatalf("1 of 2 is open, and b gets %+v", g)
+	}
+	hard = 1
+	if g := report("a", 1, 0); !g.Exceeded {
+		t.Errorf("b may have the only channel, and a keeps its quota: %+v", g)
+	}
+	report("b", 0, 0)
+	if g := report("a", 1, 0); g.Exceeded {
+		t.Errorf("b has returned its grant, and a still loses its quota: %+v", g)
+	}
+}
+
 func TestSharesSumUpToTheRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		asked := rapid.SliceOfN(rapid.Float64Range(0, 1000), 1, 8).Draw(t, "asked")

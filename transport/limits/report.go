@@ -56,7 +56,7 @@ type Grant struct {
 	Amount    int64 `json:"give"`              // quota in addition to Usage.Used and Usage.Spare
 	SpareMax  int64 `json:"spare"`             // how much unused quota the node may keep
 	Pending   bool  `json:"unheard,omitempty"` // some node has not reported yet, so nothing changes
-	Exceeded  bool  `json:"over,omitempty"`    // more is open than the limit allows, so the node must not replace what closes
+	Exceeded  bool  `json:"over,omitempty"`    // more may be open than the limit allows, so the node must not replace what closes
 	Exhausted bool  `json:"full,omitempty"`    // the limit is used up, so the requests that still wait are refused
 
 	// AgeMs is the age of the oldest report on which Exhausted depends. A request that is younger may come from a client that one of these
