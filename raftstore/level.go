@@ -39,6 +39,8 @@ const (
 	Level8 Level = protocol.Level8
 	// Level9 is the level of version 0.9.
 	Level9 Level = protocol.Level9
+	// Level10 is the level of version 0.10.
+	Level10 Level = protocol.Level10
 	// LevelNewest is what this version understands.
 	LevelNewest Level = protocol.LevelNewest
 )

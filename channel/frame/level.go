@@ -13,6 +13,7 @@ const (
 	Level7        = protocol.Level7
 	Level8        = protocol.Level8
 	Level9        = protocol.Level9
+	Level10       = protocol.Level10
 )
 
 // newerFrames has the level that brought each type of frame which came later. A frame goes only to nodes that understand its

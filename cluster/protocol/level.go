@@ -25,6 +25,8 @@ const (
 	Level8 = 8
 	// Level9 is version 0.9.
 	Level9 = 9
+	// Level10 is version 0.10.
+	Level10 = 10
 	// LevelNewest is the level of this version. It changes with each release, so a feature names a numbered level.
-	LevelNewest = Level9
+	LevelNewest = Level10
 )
