@@ -2,6 +2,7 @@
 package version
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"slices"
@@ -70,4 +71,18 @@ func Of(announced string, level int) string {
 		return name
 	}
 	return announced
+}
+
+// Compare orders versions by their numbers, so that 0.10.0 follows 0.9.0. Versions with the same numbers are ordered as text, and a
+// text that is not a version comes first.
+func Compare(a, b string) int {
+	return cmp.Or(slices.Compare(numbers(a), numbers(b)), strings.Compare(a, b))
+}
+
+func numbers(version string) []int {
+	var major, minor, patch int
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &major, &minor, &patch); err != nil {
+		return nil
+	}
+	return []int{major, minor, patch}
 }

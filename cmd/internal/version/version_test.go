@@ -26,6 +26,7 @@ func TestOf(t *testing.T) {
 		{"0.6.0-dev", 6, "0.6.0"},
 		{"0.7.0-dev", 7, "0.7.0"},
 		{"0.8.0-dev", 8, "0.8.0"},
+		{"0.9.0-dev", 9, "0.9.0"},
 		{Current, protocol.LevelNewest, Current},
 		{"", 0, ""},
 	} {

@@ -20,6 +20,7 @@ import (
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/internal/diagnosis"
+	"innkeeper/cmd/internal/version"
 	"innkeeper/cmd/node"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/dispatch"
@@ -257,8 +258,8 @@ func versions(s cluster.Status) string {
 		}
 	}
 	var list []string
-	for _, version := range slices.Sorted(maps.Keys(n)) {
-		list = append(list, fmt.Sprintf("%s on %d", version, n[version]))
+	for _, name := range slices.SortedFunc(maps.Keys(n), version.Compare) {
+		list = append(list, fmt.Sprintf("%s on %d", name, n[name]))
 	}
 	text := terminal.OrDash(strings.Join(list, ", "))
 	if len(s.Older) > 0 {
