@@ -1,7 +1,7 @@
 // The backend libraries of each release keep working. The release's own scenarios run its libraries against this server, and its public names
 // must still exist.
 //
-//   LIBRARIES=long   also runs the scenarios with failing nodes, and runs the release's programs on the current libraries
+//   LIBRARIES=long   runs the scenarios of every release, adds those with failing nodes, and runs the release's programs on the current libraries
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -17,6 +17,8 @@ import { binary } from './server.mjs';
 
 const withLibraries = releases.filter(({ level }) => level >= 6);
 const long = process.env.LIBRARIES === 'long';
+// The short form runs the oldest libraries and the latest two, so that it does not get slower with each release.
+const withScenarios = long ? withLibraries : [withLibraries[0], ...withLibraries.slice(-2)];
 Object.assign(process.env, { INSTALLED_PYTHON: await run(root, 'scripts/python-tools'), SOURCE_DATE_EPOCH: '1700000000' }); // for a checkout's scripts
 
 /** Returns a directory with a release's libraries, scenarios and manual. It uses the tools that this checkout has installed. */
@@ -56,7 +58,9 @@ async function missingNames(released, current) {
 
 for (const { version, commit } of withLibraries) {
   test(`the public names of ${version} still exist`, async (t) => assert.deepEqual(await missingNames(await checkout(t, commit), root), []));
+}
 
+for (const { version, commit } of withScenarios) {
   test(`the libraries of ${version} work with this server`, async (t) => runScenarios(await checkout(t, commit)));
 
   test(`the receivers of ${version} continue after a reverted disk and a restore`, async (t) => {
