@@ -23,6 +23,8 @@ type rollout struct {
 	rate     int // messages per second, over all channels
 	rounds   int // of all nodes
 	keep     bool
+
+	stall time.Duration // for which each node is suspended, before and after its restart
 }
 
 // rollingDelay is the vacate delay, within which clients have to be back. It is the default of innkeeper.
@@ -128,6 +130,9 @@ func (r *rollout) restart(ctx context.Context, s *stage, crowd talkers, p *proc)
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
+	if err := r.suspend(ctx, p); err != nil {
+		return err
+	}
 	select {
 	case <-p.Gone():
 	case <-time.After(30 * time.Second):
@@ -142,6 +147,9 @@ func (r *rollout) restart(ctx context.Context, s *stage, crowd talkers, p *proc)
 	if err := s.ps.ready(ctx, p); err != nil {
 		return err
 	}
+	if err := r.suspend(ctx, p); err != nil {
+		return err
+	}
 	fmt.Printf("      %s (%s, %d clients): stopped after %.2f s, ready again after %.2f s more\n", p.Name, role, here,
 		stopped.Seconds(), (time.Since(began) - stopped).Seconds())
 	for _, t := range crowd {
@@ -150,6 +158,18 @@ func (r *rollout) restart(ctx context.Context, s *stage, crowd talkers, p *proc)
 		}
 	}
 	return nil
+}
+
+// suspend gives a node no CPU for the duration of a stall.
+func (r *rollout) suspend(ctx context.Context, p *proc) error {
+	if r.stall == 0 {
+		return nil
+	}
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	pass(ctx, r.stall)
+	return p.Signal(syscall.SIGCONT)
 }
 
 // publishers is how many clients publish; each has its own channels.

@@ -19,6 +19,9 @@ import (
 // Afterwards each version opens what the other has written, and a feature begins that the release does not know: see
 // newfeature.go.
 
+// upgradeTimeout ends a run that hangs.
+const upgradeTimeout = 8 * time.Minute
+
 // upgrade is one run.
 type upgrade struct {
 	rollout
@@ -49,18 +52,22 @@ func upgradeMain(bin string, args []string) int {
 	waiting := flags.Bool("backlog", false, "instead, upgrade while events wait for a backend that is down, and check the release's cursors")
 	exporting := flags.Bool("usage", false, "instead, compare the exports of usage that the release has measured, before and after the upgrade")
 	fallen := flags.Bool("fallen-level", false, "instead, upgrade a cluster of 0.6 whose feature level has fallen")
+	stall := flags.Duration("stall", 0, "suspend each node for this long while it stops, and again when its replacement is ready")
 	flags.Parse(args)
 	if flags.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
 		return 2
 	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting, fallen: *fallen}
+	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200, stall: *stall}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting, fallen: *fallen}
 	if *quick {
 		u.clients, u.channels, u.rate = 60, 20, 100
 	}
+	// A node must show the same messages before and after its restart. With the default retention of two minutes, the oldest would
+	// expire between the two readings on a busy machine. The nodes of every version inherit this variable.
+	os.Setenv("INNKEEPER_CHANNELS_RETENTION", upgradeTimeout.String())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, 8*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
 	defer cancel()
 	return u.verdict(u.build(ctx, commitOf(*from), *keep))
 }
