@@ -7,13 +7,23 @@ on:
 permissions:
   contents: read
 
+defaults:
+  run:
+    shell: bash # adds pipefail
+
 jobs:
   version:
     runs-on: ubuntu-latest
+    timeout-minutes: 10
     steps:
     - uses: actions/checkout@v4
     - name: Compare the tag with the source
       run: |
+        # Helm and npm sort rc10 before rc9. Other suffixes put a plus sign into the wheel's name, which GitHub may replace.
+        if ! [[ $GITHUB_REF_NAME =~ ^v[0-9]+\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.[0-9]+)?$ ]]; then
+          echo "The tag is $GITHUB_REF_NAME. Use a tag such as v1.2.3 or v1.2.3-rc.1; the suffix can be alpha, beta or rc."
+          exit 1
+        fi
         source=$(scripts/releases current)
         if [ "v$source" != "$GITHUB_REF_NAME" ]; then
           echo "The tag is $GITHUB_REF_NAME, but cmd/internal/version/releases.txt ends with $source. Correct that row, and move the tag."
@@ -58,6 +68,7 @@ jobs:
     - name: Push the image and the chart
       env:
         GH_TOKEN: ${{ github.token }}
+        REGISTRY_AUTH_FILE: ${{ runner.temp }}/registry.json # skopeo's default is below /run, where only a login session can write
       run: |
         skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
         skopeo copy --all --preserve-digests "oci-archive:dist/innkeeper_${VERSION}_oci.tar" "docker://$IMAGE_REPOSITORY:$VERSION"
@@ -67,8 +78,9 @@ jobs:
       env:
         GH_TOKEN: ${{ github.token }}
       run: |
+        files=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME
         awk -v version="${VERSION%%-*}" '/^## / { within = $2 == version; next } within' CHANGELOG.md |
-          sed "s|](docs/|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/|g" >"$RUNNER_TEMP/notes.md"
+          sed -e "s|](docs/|]($files/docs/|g" -e "s|](#|]($files/CHANGELOG.md#|g" >"$RUNNER_TEMP/notes.md"
         flags=(--verify-tag --title "Innkeeper $VERSION" --notes-file "$RUNNER_TEMP/notes.md")
         [[ $VERSION != *-* ]] || flags+=(--prerelease)
         gh release create "$GITHUB_REF_NAME" "${flags[@]}" dist/*

@@ -137,6 +137,13 @@ func TestPackageContents(t *testing.T) {
 	sums := exec.Command("sha256sum", "--check", "--strict", "SHA256SUMS")
 	sums.Dir = *dist
 	outputOf(t, sums)
+	// GitHub renames files with other characters. Only the wheel of an untagged commit needs a plus sign, and it is not published.
+	published := regexp.MustCompile(`^\w+  ([\w.-]+|[\w.-]+\.dev0\+[\w.-]+\.whl)\n$`)
+	for line := range strings.Lines(read(t, filepath.Join(*dist, "SHA256SUMS"))) {
+		if !published.MatchString(line) {
+			t.Errorf("the download would have another name than in SHA256SUMS: %s", line)
+		}
+	}
 }
 
 // TestPackageUnit has systemd check the unit.
