@@ -117,7 +117,8 @@ step_systemd() {
 }
 step_podman() {
 	require_root
-	apt_install podman runc podman-compose containernetworking-plugins golang-github-containernetworking-plugin-dnsname dnsmasq-base iptables iproute2
+	command -v runc >/dev/null || apt_install runc # Docker's containerd.io has that program, and conflicts with the package
+	apt_install podman podman-compose containernetworking-plugins golang-github-containernetworking-plugin-dnsname dnsmasq-base iptables iproute2
 	compressor
 	SYSTEMS=linux ARCHS=amd64 DIST=bin/release scripts/release
 	scripts/hosts/podman bin/release

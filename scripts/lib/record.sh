@@ -1,5 +1,5 @@
 # Records the result of each step outside the checkout, so that a run can continue and a release knows what it lacks. scripts/test sources
-# this file. Each line of the record has these fields, separated by tabs: time, commit, step, seed, result, seconds.
+# this file. Each line of the record has these fields, separated by tabs: time, commit, step, seed, result, seconds, skipped tests.
 # A result is ok, failed or skipped. The lines of the step "nightly" have began or ended instead.
 
 record=${TEST_RECORD:-${XDG_STATE_HOME:-${HOME:-/tmp}/.local/state}/innkeeper/test-results.tsv}
@@ -20,13 +20,13 @@ require_commit() {
 	exit 2
 }
 
-# record_result COMMIT STEP RESULT SECONDS appends a line. COMMIT is what tested_commit printed when the step began.
+# record_result COMMIT STEP RESULT SECONDS [SKIPPED-TESTS] appends a line. COMMIT is what tested_commit printed when the step began.
 record_result() {
 	local commit=$1
 	[ "$3" != ok ] || [ "$commit" = "$(tested_commit)" ] || commit=${commit%+modified}+modified
 	{
 		mkdir -p "$(dirname "$record")" &&
-			printf '%s\t%s\t%s\t%s\t%s\t%s\n' "$(date -u +%FT%TZ)" "$commit" "$2" "$seed" "$3" "$4" >>"$record"
+			printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$(date -u +%FT%TZ)" "$commit" "$2" "$seed" "$3" "$4" "${5:-0}" >>"$record"
 	} 2>/dev/null || echo "scripts/test: $record is not writable, so the result of $2 is not recorded; set TEST_RECORD" >&2
 }
 

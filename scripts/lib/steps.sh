@@ -31,9 +31,42 @@ low_disk() {
 	}' || true
 }
 
+# seed_property_tests passes the step's seed to the property tests.
+seed_property_tests() {
+	# For rapid, 0 means a random seed. Its failure files would make later runs fail under another seed.
+	export RAPID_SEED=$((seed + 1)) RAPID_NOFAILFILE=true
+	# Go's test cache does not notice that variable, because rapid reads it before the tests begin. A run that repeats a seed must not
+	# reuse the results of another, so it also puts the seed into GODEBUG, which is part of every cache key. Go ignores unknown settings.
+	if [ -n "${NIGHTLY_SEED:-}" ] || [ "$seed" != "$seed_of_today" ]; then
+		export GODEBUG=${GODEBUG:+$GODEBUG,}testseed=$seed
+	fi
+}
+
+# skipped_tests STEP prints "TEST<tab>REASON" for each skipped test. go_test lists those of Go, and those of Node are in the step's output.
+# Node 20 also calls a test skipped if a pattern has not selected it.
+skipped_tests() {
+	[ ! -e "$results/$1.skipped-tests" ] || sort -u "$results/$1.skipped-tests"
+	LC_ALL=C sed -n -E -e $'s/\033\\[[0-9;]*m//g' -e '/# test name does not match pattern$/d' -e 's/# SKIP$/# /' \
+		-e $'s/^ *﹣ (.*) \\([0-9.]+ms\\) # (.*)$/\\1\t\\2/p' "$results/$1.log"
+}
+
+# count_reasons summarizes the output of skipped_tests.
+count_reasons() {
+	awk -F'\t' '
+		{ reason = $2 == "" ? "no reason given" : $2 }
+		!count[reason]++ { order[++reasons] = reason; first[reason] = $1 }
+		END {
+			if (NR) print "skipped tests: " NR
+			for (i = 1; i <= reasons; i++) {
+				reason = order[i]
+				printf "%6d  %s (%s%s)\n", count[reason], reason, (count[reason] > 1 ? "such as " : ""), first[reason]
+			}
+		}'
+}
+
 # Bash ignores "set -e" in everything that is called from a condition, so no caller of run_step may test its status.
 run_step() {
-	local name=$1 began=$SECONDS code commit result note= seed=$seed
+	local name=$1 began=$SECONDS code commit result skips note= seed=$seed
 	printf '\n== %s (at %d s)\n' "$name" "$SECONDS"
 	[ -z "$mode" ] || require_commit
 	seed=$(seed_of "$name")
@@ -50,11 +83,16 @@ run_step() {
 	(
 		set -e
 		running=$name
+		export SKIPPED_TESTS=$results/$name.skipped-tests
+		seed_property_tests
 		trap 'times >"$results/$name.times"' EXIT
 		"step_${name//-/_}"
 	) 2>&1 </dev/null | tee "$results/$name.log"
 	code=${PIPESTATUS[0]}
 	set -e
+	skipped_tests "$name" | count_reasons
+	skips=$(($(skipped_tests "$name" | wc -l)))
+	[ $skips = 0 ] || note="(skipped tests: $skips)"
 	[ "$code" = 0 ] || low_disk >>"$results/low-disk"
 	if [ "$code" != 0 ]; then
 		result=failed
@@ -63,7 +101,7 @@ run_step() {
 	else
 		result=ok
 	fi
-	record_result "$commit" "$name" $result $((SECONDS - began))
+	record_result "$commit" "$name" $result $((SECONDS - began)) $skips
 	[ $result != failed ] || [ -z "$mode" ] || cp "$results/$name.log" "$(kept_log "$name")" || true
 	echo "$name $code $((SECONDS - began)) $(cpu_seconds "$results/$name.times") $note" >>"$results/steps"
 }
@@ -95,18 +133,18 @@ in_background() {
 	set +m
 }
 
-# commands prints a command for each failed Go test and simulated seed in the log of a step.
+# commands STEP SEED prints a command for each failed Go test and simulated seed in the log of a step.
 commands() {
 	local flags='-tags integration'
 	[[ $1 != race* ]] || flags+=' -race'
-	awk -v flags="$flags" '
+	awk -v flags="$flags" -v seed="RAPID_SEED=$(($2 + 1))" '
 		/^--- FAIL: / { tests = tests (tests == "" ? "" : "|") $3 }
 		/^FAIL\tinnkeeper\// {
 			sub(/^innkeeper/, ".", $2)
-			print "go test -count=1 " flags " " $2 (tests == "" ? "" : " -run '\''^(" tests ")$'\''")
+			print seed " go test -count=1 " flags " " $2 (tests == "" ? "" : " -run '\''^(" tests ")$'\''")
 			tests = ""
 		}
-		/again: scripts\// { sub(/.*again: /, ""); print }' "$results/$1.log" | awk '!seen[$0]++' | head -20 || true
+		/again: scripts\// { sub(/.*again: /, ""); print (/^scripts\/test stress/ ? seed " " : "") $0 }' "$results/$1.log" | awk '!seen[$0]++' | head -20 || true
 }
 
 # excerpt prints the first lines that name a failure, because a test that hangs prints all its goroutines after them.
@@ -129,7 +167,7 @@ await_background() {
 
 # summary waits for the background steps, reports on all steps, and fails if any did.
 summary() {
-	local name code seconds cpu note result all_cpu=0 skipped=0 failed=()
+	local name code seconds cpu note result step_seed all_cpu=0 skipped=0 failed=()
 	await_background
 	for name in "${planned[@]}"; do # a step whose lane was killed has no line
 		has_ended "$name" || { echo "$name 1 0 0" >>"$results/steps" && echo "the step did not end" >>"$results/$name.log"; }
@@ -151,7 +189,8 @@ summary() {
 		printf '\n== %s failed with exit code %d:\n' "$name" "$(awk -v name="$name" '$1 == name { print $2; exit }' "$results/steps")"
 		excerpt "$name"
 		printf '\nTo repeat the failure of %s:\n' "$name"
-		{ commands "$name" && echo "NIGHTLY_SEED=$(cat "$results/$name.seed" 2>/dev/null || echo "$seed") scripts/test $name"; } | sed 's/^/  /'
+		step_seed=$(cat "$results/$name.seed" 2>/dev/null || echo "$seed")
+		{ commands "$name" "$step_seed" && echo "NIGHTLY_SEED=$step_seed scripts/test $name"; } | sed 's/^/  /'
 	done
 	[ ! -s "$results/low-disk" ] || { echo && tail -n 1 "$results/low-disk"; }
 	echo "steps: $((${#planned[@]} - ${#failed[@]} - skipped)) passed, ${#failed[@]} failed, $skipped skipped"

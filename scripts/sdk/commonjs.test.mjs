@@ -26,7 +26,7 @@ test('the library loads where require() cannot load ES modules', async () => {
   assert.equal(names, Object.keys(library).join());
 });
 
-test('elsewhere, require() and import share one copy', { skip: !process.features.require_module }, async () => {
+test('elsewhere, require() and import share one copy', { skip: !process.features.require_module && 'this Node cannot require() an ES module' }, async () => {
   const same = await run(dir, process.execPath, '-e', "import('innkeeper').then((m) => console.log(String(m.SignatureError === require('innkeeper').SignatureError)))");
   assert.equal(same, 'true');
 });

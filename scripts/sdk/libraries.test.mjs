@@ -105,7 +105,7 @@ describe('on a failing cluster', () => {
 });
 
 const longRewinds = process.env.REWINDS === 'long';
-describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 : 3, skip: Boolean(work.previousRelease) }, () => {
+describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 : 3, skip: work.previousRelease && 'only with the current server' }, () => {
   const all = ['revert', 'restore', 'recover'], channels = longRewinds ? 10_000 : 50;
   scenario('rewind1', 'receivers, watchers and workers converge with one node', rewinds(1, longRewinds ? all : ['revert', 'restore'], channels));
   scenario('rewind3', 'they converge with three nodes', rewinds(3, longRewinds ? all : ['revert', 'recover'], channels));

@@ -91,7 +91,7 @@ test('in Chromium', async () => {
   }
 });
 
-test('idle connections have no goroutines, and still answer', { skip: process.platform !== 'linux' }, async (t) => {
+test('idle connections have no goroutines, and still answer', { skip: process.platform !== 'linux' && 'needs Linux' }, async (t) => {
   const goroutines = async () => Number((await (await fetch(`${node.admin(0)}/metrics`)).text()).match(/^go_goroutines (\d+)/m)[1]);
   const before = await goroutines(), sockets = [];
   t.after(() => sockets.forEach((socket) => socket.terminate()));

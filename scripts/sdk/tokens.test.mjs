@@ -95,7 +95,7 @@ test('a token for 275 rooms passes a stock nginx, and one that no node would acc
   await loggedOnce(/a requested token is too long/);
 });
 
-test('tokens of 0.8 stay valid, and 0.8 asks for a new token if it cannot read one', { ...limited, skip: !process.env.RELEASE_0_8 }, async (t) => {
+test('tokens of 0.8 stay valid, and 0.8 asks for a new token if it cannot read one', { ...limited, skip: !process.env.RELEASE_0_8 && 'needs the program of 0.8; run scripts/test doctor' }, async (t) => {
   const old = await serve({ apps }, process.env.RELEASE_0_8);
   t.after(() => old.stop());
   const publish = async (issuer, reader, capability) => {

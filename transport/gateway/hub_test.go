@@ -1,11 +1,11 @@
 package gateway
 
 import (
-	"math/rand/v2"
 	"testing"
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/ring"
+	"innkeeper/transport/internal/seeded"
 )
 
 func TestShardCount(t *testing.T) {
@@ -21,13 +21,14 @@ func TestShardCount(t *testing.T) {
 // Every partition lies whole in one shard, and a channel's shard is that of its partition under every layout.
 func TestChannelsKeepTheirShard(t *testing.T) {
 	g := newHub(&Config{Shards: 8, Partitions: 8}, nil, nil)
+	random := seeded.Rand()
 	for n := ring.PartitionsMin; n <= ring.PartitionsMax; n *= 2 {
 		g.partitions.Store(int64(n))
 		for _, s := range g.shards {
 			s.relayout(n)
 		}
 		for range 2000 {
-			hash := rand.Uint64()
+			hash := random.Uint64()
 			part := ring.Partition(hash, n)
 			s := g.shardOf(hash)
 			if s != g.shardOfPartition(part) || s.partitions.at(hash).id != part || s.partitions.get(part) != s.partitions.at(hash) {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"regexp"
 	"strings"
@@ -16,13 +15,15 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/target"
+	"innkeeper/transport/internal/seeded"
 )
 
 func TestEventsArriveOnceAndInOrder(t *testing.T) {
+	random := seeded.Rand()
 	synctest.Test(t, func(t *testing.T) {
 		log, sink := newFakeLog(), &fakeSink{}
 		sink.set(func(*http.Request, []received) (*http.Response, error) {
-			time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
+			time.Sleep(time.Duration(random.IntN(20)) * time.Millisecond)
 			return reply(200, ""), nil
 		})
 		start(t, log, sink, rule())
@@ -318,12 +319,13 @@ func TestAnswersThatAccept(t *testing.T) {
 }
 
 func TestLeadershipFlaps(t *testing.T) {
+	random := seeded.Rand()
 	synctest.Test(t, func(t *testing.T) {
 		log := newFakeLog()
 		sink := &fakeSink{}
 		sink.set(func(r *http.Request, _ []received) (*http.Response, error) {
 			select {
-			case <-time.After(time.Duration(rand.IntN(30)) * time.Millisecond):
+			case <-time.After(time.Duration(random.IntN(30)) * time.Millisecond):
 				return reply(200, ""), nil
 			case <-r.Context().Done():
 				return nil, r.Context().Err()
@@ -335,15 +337,15 @@ func TestLeadershipFlaps(t *testing.T) {
 		}
 		var last uint64
 		for i := range 200 {
-			last = log.occupy(names(rand.IntN(20) + 1)...)
-			leader := rand.IntN(2)
+			last = log.occupy(names(random.IntN(20) + 1)...)
+			leader := random.IntN(2)
 			nodes[1-leader].Lead(false)
 			nodes[leader].Lead(true)
 			if i%3 == 0 { // away and back before the old term can end
 				nodes[leader].Lead(false)
 				nodes[leader].Lead(true)
 			}
-			time.Sleep(time.Duration(rand.IntN(60)) * time.Millisecond)
+			time.Sleep(time.Duration(random.IntN(60)) * time.Millisecond)
 		}
 		eventually(t, "committed", func() bool { return log.cursor("demo/state") == last })
 		expectAll(t, sink.take(), last)

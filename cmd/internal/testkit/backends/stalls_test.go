@@ -38,9 +38,7 @@ func (r *lastReport) await(t *testing.T, part string) {
 
 func TestOccupiedTableKeepsNamesDistinct(t *testing.T) {
 	long := make([]byte, 2048) // incompressible, and much longer when it is escaped
-	for i := range long {
-		long[i] = byte(rand.N(256))
-	}
+	rand.NewChaCha8([32]byte{}).Read(long)
 	names := []string{"a\nb", "a\x00b", "a\ufffdb", "a\xffb", "a\xfeb", "a\ufffd00b", "a\ufffd\ufffd00b", string(long) + "1", string(long) + "2"}
 	var channels []target.OccupiedChannel
 	var vacated, occupied []target.Record

@@ -14,7 +14,7 @@ func TestCoreStep(t *testing.T) {
 	const checkout = `mkdir -p "$1"/{scripts,cmd/internal/testkit/gatewaytest,bin,actor,channel,cluster,raftstore} "$1"/transport/{gateway,ably,centrifugo,pusher,dispatch,billing}
 		cp -R ../../../../scripts/{test,toolchain,lib} "$1/scripts"
 		cd "$1"
-		echo 'module innkeeper' >go.mod
+		printf 'module innkeeper\ngo 1.26.0\n' >go.mod
 		echo 'package actor; import "testing"; func TestRuns(*testing.T) {}' >actor/actor_test.go
 		export GOFLAGS= GOPROXY=off GOTOOLCHAIN=local TEST_RECORD="$PWD/record" PATH="$PWD/bin:$PATH"
 		`

@@ -13,7 +13,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -125,9 +127,16 @@ func stress(ctx context.Context, program, dir, selected string) error {
 	}
 	defer compete(*load)()
 	began := time.Now()
+	var started atomic.Uint64
 	r := repeat(ctx, *runs, *parallel, *budget, func(ctx context.Context) ([]byte, error) {
 		cmd := exec.CommandContext(ctx, program, "-test.run", selected, "-test.skip", *skip, "-test.shuffle=on", "-test.failfast", "-test.timeout=30m")
 		cmd.Dir, cmd.WaitDelay = dir, 10*time.Second
+		if first, err := strconv.ParseUint(os.Getenv("RAPID_SEED"), 10, 64); err == nil {
+			// Each run gets its own order and cases. The cases of a property test use the seeds that follow the one it is given.
+			seed := first + started.Add(1)<<32
+			cmd.Args = append(cmd.Args, fmt.Sprint("-test.shuffle=", int64(seed)))
+			cmd.Env = append(cmd.Environ(), fmt.Sprint("RAPID_SEED=", seed))
+		}
 		return cmd.CombinedOutput()
 	})
 	if r.err == nil {
