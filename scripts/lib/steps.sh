@@ -56,7 +56,7 @@ count_reasons() {
 		{ reason = $2 == "" ? "no reason given" : $2 }
 		!count[reason]++ { order[++reasons] = reason; first[reason] = $1 }
 		END {
-			if (NR) print "skipped tests: " NR
+			print "skipped tests: " NR
 			for (i = 1; i <= reasons; i++) {
 				reason = order[i]
 				printf "%6d  %s (%s%s)\n", count[reason], reason, (count[reason] > 1 ? "such as " : ""), first[reason]
@@ -66,7 +66,7 @@ count_reasons() {
 
 # Bash ignores "set -e" in everything that is called from a condition, so no caller of run_step may test its status.
 run_step() {
-	local name=$1 began=$SECONDS code commit result skips note= seed=$seed
+	local name=$1 began=$SECONDS code commit result skips=0 note= seed=$seed
 	printf '\n== %s (at %d s)\n' "$name" "$SECONDS"
 	[ -z "$mode" ] || require_commit
 	seed=$(seed_of "$name")
@@ -90,9 +90,12 @@ run_step() {
 	) 2>&1 </dev/null | tee "$results/$name.log"
 	code=${PIPESTATUS[0]}
 	set -e
-	skipped_tests "$name" | count_reasons
-	skips=$(($(skipped_tests "$name" | wc -l)))
-	[ $skips = 0 ] || note="(skipped tests: $skips)"
+	skipped_tests "$name" >"$results/$name.skips"
+	if [ -s "$results/$name.skips" ]; then
+		count_reasons <"$results/$name.skips"
+		skips=$(($(wc -l <"$results/$name.skips")))
+		note="(skipped tests: $skips)"
+	fi
 	[ "$code" = 0 ] || low_disk >>"$results/low-disk"
 	if [ "$code" != 0 ]; then
 		result=failed

@@ -63,6 +63,7 @@ var stepsByPath = map[string]string{
 	kit + "conformance/":    goCode + " slow",
 	kit + "nodetest/":       goCode + " slow",
 	kit + "process/":        goCode + " slow integration",
+	kit + "testreport/":     goCode + " slow",
 	kit + "firstcluster/":   goCode + " first-cluster",
 	kit + "sim":             goCode + " scenarios seeds-change", // and simulate
 
