@@ -86,3 +86,20 @@ func TestAStepCountsSkippedNodeTests(t *testing.T) {
 	c.expect(true, want, "FORCE_COLOR=1 scripts/test script")
 	c.expect(true, "CPU\ntotal", "ARGS=--test-name-pattern=passes scripts/test script")
 }
+
+func TestAStepShowsEachFailureInFull(t *testing.T) {
+	c := newModule(t, `package sample
+		import ("fmt"; "testing")
+		var runs int
+		func TestFlaky(t *testing.T) { if runs++; runs == 1 { t.Error("only the first run") } }
+		func TestQuotes(t *testing.T) { fmt.Println("=== a heading"); t.Error("a child process:\n--- FAIL: TestOfTheChild (0.00s)") }
+		func fail(t *testing.T) { t.Parallel(); t.Run("a/b", func(t *testing.T) { t.Parallel(); t.Fail() }) }
+		func TestFirst(t *testing.T) { fail(t) }
+		func TestSecond(t *testing.T) { fail(t) }`)
+	c.expect(false, "", "GOFLAGS=$GOFLAGS' -count=2' scripts/test sample >../out")
+	const output = "sed '/^== summary/,$d' ../out"
+	for _, want := range []string{"only the first run", "=== a heading", "--- FAIL: TestOfTheChild"} {
+		c.expect(true, want, output)
+	}
+	c.expect(true, "", output+` | grep -A1 -e '^--- FAIL: TestFirst' | grep 'FAIL: TestFirst/a/b'`)
+}

@@ -20,16 +20,18 @@ type event struct{ Action, Package, Test, Output string }
 
 // test is the output of one test or subtest.
 type test struct {
-	name   string
-	result string // its line "--- FAIL: ..."
-	log    []string
+	name     string
+	parent   *test
+	subtests []*test // those that have failed or not ended
+	result   string  // its line "--- FAIL: ..."
+	log      []string
 }
 
 // suite is the output of a package that has not ended. Packages run concurrently, so each is printed at its end.
 type suite struct {
-	tests []*test  // those that have failed or not ended, in the order in which they began
-	stray []string // what was printed, not logged, during other tests; a report of the race detector can be among it
-	log   []string
+	root   test             // its subtests are the top-level tests, and its log is the output of the package itself
+	latest map[string]*test // the latest run of each test that has failed or not ended; -count and -cpu repeat names
+	stray  []string         // what was printed, not logged, during other tests; a report of the race detector can be among it
 }
 
 type report struct {
@@ -39,8 +41,9 @@ type report struct {
 }
 
 var (
-	logPrefix  = regexp.MustCompile(`^ +\S+\.go:\d+: `) // package testing puts this before each message
-	resultLine = regexp.MustCompile(`^ *--- (PASS|FAIL|SKIP): `)
+	logPrefix    = regexp.MustCompile(`^ +\S+\.go:\d+: `) // package testing puts this before each message
+	resultLine   = regexp.MustCompile(`^ *--- (?:PASS|FAIL|SKIP): (\S+) `)
+	progressLine = regexp.MustCompile(`^=== (?:RUN|PAUSE|CONT|NAME) `)
 )
 
 // isLogged reports whether a line begins or continues a message of package testing.
@@ -91,7 +94,7 @@ func (r *report) add(e event) error {
 	}
 	s := r.suites[e.Package]
 	if s == nil {
-		s = &suite{}
+		s = &suite{latest: map[string]*test{}}
 		r.suites[e.Package] = s
 	}
 	if e.Test != "" {
@@ -99,7 +102,7 @@ func (r *report) add(e event) error {
 	}
 	switch e.Action {
 	case "output":
-		s.log = append(s.log, e.Output)
+		s.root.log = append(s.root.log, e.Output)
 	case "pass", "fail", "skip":
 		r.print(s, e.Action == "fail")
 		delete(r.suites, e.Package)
@@ -108,26 +111,58 @@ func (r *report) add(e event) error {
 }
 
 func (r *report) addToTest(s *suite, e event) error {
-	i := slices.IndexFunc(s.tests, func(t *test) bool { return t.name == e.Test })
-	if i < 0 {
-		i = len(s.tests)
-		s.tests = append(s.tests, &test{name: e.Test})
+	t := s.latest[e.Test]
+	if t == nil || e.Action == "run" {
+		t = s.begin(e.Test)
 	}
-	t := s.tests[i]
 	if e.Action == "pass" || e.Action == "skip" {
-		s.tests = slices.Delete(s.tests, i, i+1)
-		s.stray = append(s.stray, slices.DeleteFunc(slices.Clone(t.log), isLogged)...)
+		s.discard(t)
 	}
+	// A test's output can quote the results of other tests, such as those of a child process.
+	result := resultLine.FindStringSubmatch(e.Output)
+	isOwnResult := result != nil && result[1] == t.name
 	switch {
 	case e.Action == "skip":
 		_, err := fmt.Fprintf(r.skipped, "%s.%s\t%s\n", strings.TrimPrefix(e.Package, "innkeeper/"), e.Test, t.lastMessage())
 		return err
-	case resultLine.MatchString(e.Output):
+	case isOwnResult:
 		t.result = e.Output
-	case !strings.HasPrefix(e.Output, "=== "):
+	case !progressLine.MatchString(e.Output):
 		t.log = append(t.log, e.Output)
 	}
 	return nil
+}
+
+// begin adds a run of a test below its parent. The name of a subtest can itself contain slashes.
+func (s *suite) begin(name string) *test {
+	t := &test{name: name, parent: &s.root}
+	for i, c := range name {
+		if c == '/' {
+			t.parent = cmp.Or(s.latest[name[:i]], t.parent)
+		}
+	}
+	t.parent.subtests = append(t.parent.subtests, t)
+	s.latest[name] = t
+	return t
+}
+
+// discard forgets a test that has not failed, except for what it has printed and for any subtests that remain.
+func (s *suite) discard(t *test) {
+	i := slices.Index(t.parent.subtests, t)
+	t.parent.subtests = slices.Replace(t.parent.subtests, i, i+1, t.subtests...)
+	for _, subtest := range t.subtests {
+		subtest.parent = t.parent
+	}
+	delete(s.latest, t.name)
+	s.stray = append(s.stray, slices.DeleteFunc(slices.Clone(t.log), isLogged)...)
+}
+
+// print prints the result and the output of a test, followed by those of its subtests.
+func (t *test) print(out io.Writer) {
+	fmt.Fprint(out, t.result, strings.Join(t.log, ""))
+	for _, subtest := range t.subtests {
+		subtest.print(out)
+	}
 }
 
 // lastMessage returns the first line of the test's last message, which for a skipped test is the reason.
@@ -146,12 +181,12 @@ func (r *report) print(s *suite, failed bool) {
 		return
 	}
 	if !failed {
-		fmt.Fprint(r.out, strings.Join(s.log[max(len(s.log)-1, 0):], ""))
+		fmt.Fprint(r.out, strings.Join(s.root.log[max(len(s.root.log)-1, 0):], ""))
 		return
 	}
 	fmt.Fprint(r.out, strings.Join(s.stray, ""))
-	for _, t := range s.tests {
-		fmt.Fprint(r.out, t.result, strings.Join(t.log, ""))
+	for _, t := range s.root.subtests {
+		t.print(r.out)
 	}
-	fmt.Fprint(r.out, strings.Join(s.log, ""))
+	fmt.Fprint(r.out, strings.Join(s.root.log, ""))
 }
