@@ -18,6 +18,7 @@ var (
 	centrifugoBinary = flag.String("centrifugo", "", "path of the Centrifugo binary to compare with")
 	seeds            = flag.Int("seeds", 10, "number of generated sessions")
 	firstSeed        = flag.Int("first", 1, "seed of the first generated session")
+	transcript       = flag.Bool("transcript", false, "log each step with the answers of Centrifugo; use it with -v")
 )
 
 // sharedConfig is the config.json of both servers. The arguments are the two ports and the backend's two endpoints.
@@ -141,7 +142,7 @@ func compare(t *testing.T, reference, ours peer, session []step) (differences []
 		for deadline := time.Now().Add(readTimeout); s.read && s.differs == "" && got != want && time.Now().Before(deadline); <-poll.C {
 			want, got = a.run(s), b.run(s)
 		}
-		if testing.Verbose() {
+		if *transcript {
 			t.Logf("%v\n%s", s, want)
 		}
 		switch {
