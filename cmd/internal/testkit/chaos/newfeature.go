@@ -80,6 +80,11 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 	if err != nil {
 		return err
 	}
+	before, err := lead.status()
+	if err != nil {
+		return err
+	}
+	level := max(before.Level, protocol.Level1) // the first release reports no level
 	rest := slices.DeleteFunc(slices.Clone(s.ps.procs), func(p *proc) bool { return p == lead })
 	for _, p := range rest {
 		if err := u.restart(ctx, s, crowd, p); err != nil {
@@ -88,7 +93,7 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 		if err := awaitLogged(ctx, p, oldWay); err != nil {
 			return err
 		}
-		if err := awaitLevel(ctx, p, 1, lead.id); err != nil {
+		if err := awaitLevel(ctx, p, level, lead.id); err != nil {
 			return err
 		}
 	}
