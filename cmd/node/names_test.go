@@ -94,9 +94,10 @@ func TestOwnNameIsAwaited(t *testing.T) {
 					t.Errorf("GET %s: %s %s", path, res.Status, body)
 				}
 			}
-			if log := n.log.String(); !strings.Contains(log, "waiting for this node's advertised host names to resolve") || !strings.Contains(log, "since=") {
-				t.Errorf("the log does not say what it waits for:\n%s", log)
-			}
+			n.until("a log line that says what it waits for", func() bool {
+				log := n.log.String()
+				return strings.Contains(log, "waiting for this node's advertised host names to resolve") && strings.Contains(log, "since=")
+			})
 			name(t, host, "127.0.0.1")
 			n.ready().occupy("chat:a")
 		})
