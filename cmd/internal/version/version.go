@@ -5,6 +5,7 @@ import (
 	"cmp"
 	_ "embed"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -74,7 +75,7 @@ func Of(announced string, level int) string {
 }
 
 // Compare orders versions by their numbers, so that 0.10.0 follows 0.9.0. Versions with the same numbers are ordered as text, and a
-// text that is not a version comes first.
+// text that is not a version comes last.
 func Compare(a, b string) int {
 	return cmp.Or(slices.Compare(numbers(a), numbers(b)), strings.Compare(a, b))
 }
@@ -82,7 +83,7 @@ func Compare(a, b string) int {
 func numbers(version string) []int {
 	var major, minor, patch int
 	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "%d.%d.%d", &major, &minor, &patch); err != nil {
-		return nil
+		return []int{math.MaxInt}
 	}
 	return []int{major, minor, patch}
 }
