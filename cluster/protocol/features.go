@@ -105,6 +105,8 @@ var (
 	EventDepartures = Feature{"left_ms and reason in events", Level9} // an older node stops at the command, and cannot read the snapshot
 
 	OpenRequests = Feature{"records of open requests to slow targets", Level9} // an older leader does not wait for them
+
+	RevokedSecrets = Feature{"revoking a secret wherever it is defined", Level10} // an older node accepts it
 )
 
 // AppSetting is a feature that an app uses by giving a setting any value but its zero value.

@@ -38,7 +38,6 @@ var examples = map[string]string{
 	"keys get":    "innkeeper keys get shop web",
 	"keys create": `innkeeper keys create shop --id web --capability '{"chat:*":["subscribe"]}'`,
 	"keys update": "innkeeper keys update shop web --revocable",
-	"keys revoke": "innkeeper keys revoke shop web",
 	"keys delete": "innkeeper keys delete shop web",
 
 	"namespaces list":   "innkeeper namespaces list shop",

@@ -175,6 +175,7 @@ func (w worstInput) adminBodies() {
 		{"PATCH " + app, "name"},
 		{app + "/keys", "capability"},
 		{"PATCH " + app + "/keys/a", "capability"},
+		{app + "/revocations", "secret"},
 		{app + "/namespaces", "id"},
 		{"PATCH " + app + "/namespaces/a", "persist"},
 		{"PUT " + app + "/blocks/a", "duration"},

@@ -52,6 +52,10 @@ func (k *Key) refusal() *errcode.Error {
 	return nil
 }
 
+// Unmatchable takes the place of a revoked secret in a dialect's settings, where an empty one could mean that none is needed. It is random,
+// and never leaves the process.
+var Unmatchable = RandomText(32)
+
 // Name is appId.keyId.
 func (k *Key) Name() string { return k.App + "." + k.ID }
 

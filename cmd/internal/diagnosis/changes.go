@@ -15,13 +15,34 @@ type AppFacts struct {
 	// WithheldFor returns the account that the configuration names for a withheld app. It may be nil.
 	WithheldFor func(app string) string
 	Conflicts   []Conflict
+	Revoked     []RevokedSecret
 	Unclaimed   []admin.Erasure // former apps whose data is kept
 }
 
 // Conflict is a part of an app that cannot be served as it is defined.
 type Conflict struct{ App, Text string }
 
+// RevokedSecret is a key or a setting that still has a revoked secret.
+type RevokedSecret struct {
+	App, Name string
+	InFile    bool
+}
+
+func (a *assessment) revokedSecrets() {
+	for _, s := range a.Apps.Revoked {
+		where := "it was set through the control API"
+		if s.InFile {
+			where = "it is in the apps in effect, which come from a configuration file, its variables or innkeeper config apply"
+		}
+		a.add(secretRevoked, admin.Problem{
+			App: s.App, Summary: fmt.Sprintf("%s of app %s has a revoked secret, which is refused", s.Name, s.App), Detail: where,
+			Remedy: "replace or remove the secret there; to see when it was revoked, run: innkeeper keys revocations " + s.App,
+		})
+	}
+}
+
 func (a *assessment) apps() {
+	a.revokedSecrets()
 	for _, app := range a.Cluster.AppsWithheld {
 		account := "ACCOUNT"
 		if a.Apps.WithheldFor != nil {

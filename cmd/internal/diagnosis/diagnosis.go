@@ -84,6 +84,7 @@ var (
 	removalLate         = kind{"removal_late", admin.Warning, "deleted apps still have data"}
 	planMissing         = kind{"plan_missing", admin.Warning, "apps or accounts have a plan that does not exist"}
 	appConflict         = kind{"app_conflict", admin.Warning, "parts of apps are not served as defined"}
+	secretRevoked       = kind{"secret_revoked", admin.Warning, "keys or settings have revoked secrets"}
 	reloadFailed        = kind{"reload_failed", admin.Warning, "nodes could not reload their configuration"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}

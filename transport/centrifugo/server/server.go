@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/client"
 	"innkeeper/transport/centrifugo/codes"
@@ -45,6 +46,7 @@ type Definition struct {
 	ID       string
 	Section  map[string]any // the input of settings.Parse
 	Disabled bool           // the app keeps its routes and its history, but refuses all requests
+	Refused  []string       // keys of settings.Settings.Credentials whose values are revoked
 }
 
 // Server is safe for concurrent use.
@@ -117,6 +119,9 @@ func (s *Server) start(a, old *app) error {
 	var problems []settings.Problem
 	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
 		return errors.New(problems[0].String())
+	}
+	for _, path := range a.Refused {
+		*a.settings.Credentials()[path] = auth.Unmatchable
 	}
 	if a.Disabled {
 		return nil

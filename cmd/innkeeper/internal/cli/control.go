@@ -290,8 +290,11 @@ type KeysCmd struct {
 	Get    keysGetCmd    `cmd:"" help:"Show a key, with its secret if it was created at run time."`
 	Create keysCreateCmd `cmd:"" help:"Create a key and show it."`
 	Update keysUpdateCmd `cmd:"" help:"Change a key."`
-	Revoke keysRevokeCmd `cmd:"" help:"Revoke a key and close its connections."`
-	Delete keysDeleteCmd `cmd:"" help:"Revoke a key and delete it."`
+	Revoke keysRevokeCmd `cmd:"" help:"Revoke the secret of a key or a dialect, wherever it is defined."`
+	Delete keysDeleteCmd `cmd:"" help:"Delete a key and close its connections."`
+
+	Revocations keysRevocationsCmd `cmd:"" help:"List the revoked secrets of an app."`
+	Unrevoke    keysUnrevokeCmd    `cmd:"" help:"Undo the revocation of a secret."`
 }
 
 var keyColumns = []column{{"KEY", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"REVOCABLE TOKENS", "revocableTokens"}, {definedIn, "keptIn"}, {"CAPABILITY", "capability"}}
@@ -394,19 +397,6 @@ func (c keysUpdateCmd) Run(env terminal.Env) error {
 		return err
 	}
 	return c.show(env, keyColumns, "PATCH", body, c.path()...)
-}
-
-type keysRevokeCmd struct {
-	keyArgs
-	confirmFlags
-}
-
-// Run revokes a key.
-func (c keysRevokeCmd) Run(env terminal.Env) error {
-	if err := c.confirm(env, impactf("This permanently revokes key %s.%s, and closes the connections that use it or its tokens.", terminal.Printable(c.App), terminal.Printable(c.Key))); err != nil {
-		return err
-	}
-	return c.show(env, keyColumns, "POST", map[string]any{}, c.path("revoke")...)
 }
 
 type keysDeleteCmd struct {

@@ -17,15 +17,9 @@ func (f keySecretFlags) addSecret(env terminal.Env, app string, body map[string]
 	if f.SecretFile == "" {
 		return nil
 	}
-	ctx, cancel := env.UntilSignal()
-	defer cancel()
-	content, err := env.Input(ctx, f.SecretFile)
+	text, err := readSecretFile(env, f.SecretFile)
 	if err != nil {
 		return err
-	}
-	text := terminal.SecretIn(content)
-	if text == "" {
-		return terminal.UsageError(fmt.Errorf("--secret-file: %s is empty; it must contain a secret or a whole key", f.SecretFile))
 	}
 	name, secret, whole := strings.Cut(text, ":")
 	if !whole {
@@ -42,4 +36,19 @@ func (f keySecretFlags) addSecret(env terminal.Env, app string, body map[string]
 	}
 	body["id"], body["secret"] = id, secret
 	return nil
+}
+
+// readSecretFile returns the secret or the whole key in the file that --secret-file names.
+func readSecretFile(env terminal.Env, path string) (string, error) {
+	ctx, cancel := env.UntilSignal()
+	defer cancel()
+	content, err := env.Input(ctx, path)
+	if err != nil {
+		return "", err
+	}
+	text := terminal.SecretIn(content)
+	if text == "" {
+		return "", terminal.UsageError(fmt.Errorf("--secret-file: %s is empty; it must contain a secret or a whole key", path))
+	}
+	return text, nil
 }

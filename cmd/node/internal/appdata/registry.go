@@ -13,6 +13,7 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/applied"
+	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/cmd/node/internal/publicguard"
 	"innkeeper/cmd/node/internal/pusherhooks"
@@ -88,6 +89,7 @@ var Registry = []Entry{
 // PermissionTables are the tables whose changes can take a permission away from clients.
 var PermissionTables = []string{
 	tenancy.Table, applied.Table, authority.TableApps, authority.TableRevocations, authority.TableBlocks, revocation.Table, accounts.Table,
+	definition.RevokedTable,
 }
 
 const (
@@ -101,9 +103,10 @@ var Shared = map[string]string{
 	"table:attributions": billing, "table:usage-watermark": noAppData, "table:accounts": noAppData, "table:account-tokens": noAppData,
 	"table:usage-coverage": noAppData,
 
-	"table:audit":         "records what operators did, including the deletion",
-	"table:configuration": "holds the applied file, which no longer has the app",
-	"table:incarnations":  "records the removal",
+	"table:audit":           "records what operators did, including the deletion",
+	"table:configuration":   "holds the applied file, which no longer has the app",
+	"table:revoked-secrets": "a file can define the app and its leaked secrets again",
+	"table:incarnations":    "records the removal",
 
 	"table:certificates": noAppData, "table:full-disks": noAppData, "table:member-attributes": noAppData, "table:replicas": noAppData,
 	"table:message-store": noAppData, "table:sessions": noAppData, "table:versions": noAppData,
@@ -210,7 +213,7 @@ func AffectedClients(table string, changes tables.Changes) (apps []string, all b
 	}
 	for key := range changes.Keys {
 		app, ok := Owner(table, key)
-		if table == tenancy.Table {
+		if table == tenancy.Table || table == definition.RevokedTable {
 			app = key
 		} else if !ok {
 			return nil, true

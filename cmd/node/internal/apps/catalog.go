@@ -108,7 +108,12 @@ func (c *Catalog) suspended(account string) bool {
 
 // sources decodes an app's row, which is nil if there is none. After an error, the result has no row.
 func (c *Catalog) sources(f fileInEffect, id string, row []byte) (definition.Sources, error) {
-	s := definition.Sources{ID: id, File: f.apps[id], Adopts: f.adopts, Suspended: c.suspended}
+	revoked, _ := c.cfg.View.Log.Row(definition.RevokedTable, id)
+	revocations, err := definition.ReadRevocations(revoked.Value)
+	if err != nil { // any secret could be revoked, so the app is not served
+		return definition.Sources{ID: id}, fmt.Errorf("app %q: %w", id, err)
+	}
+	s := definition.Sources{ID: id, File: f.apps[id], Revocations: revocations, Adopts: f.adopts, Suspended: c.suspended}
 	if row == nil {
 		return s, nil
 	}

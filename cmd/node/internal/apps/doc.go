@@ -18,7 +18,7 @@
 //     as applied only after it has started that check. The command and the node's next lease wait for that.
 //
 // The control API, in package api, edits one app's row and calls the same Validate, and so does [Sandbox].
-// Their changes join at step 4, for that app only.
+// Their changes join at step 4, for that app only. So does a revoked secret: [definition.Resolve] refuses it, whichever file is in effect.
 // A starting node cannot review its file, because it has not read the log. It serves what Resolve returns, and [Index.Problems] reports
 // the conflicts.
 package apps

@@ -30,12 +30,13 @@ type Index struct {
 	mu       sync.Mutex
 	claims   map[string][]*definition.App    // the slices are immutable
 	problems map[string][]definition.Problem // by app ID
+	refused  map[string][]definition.Secret  // by app ID
 }
 
 func newIndex(keys *auth.Keys, incarnations *tenancy.Records, logger *slog.Logger) *Index {
 	x := &Index{
 		keys: keys, incarnations: incarnations, logger: logger, draft: newDirectory(),
-		claims: map[string][]*definition.App{}, problems: map[string][]definition.Problem{},
+		claims: map[string][]*definition.App{}, problems: map[string][]definition.Problem{}, refused: map[string][]definition.Secret{},
 	}
 	x.directory.Store(new(newDirectory()))
 	return x
@@ -109,6 +110,13 @@ func (x *Index) Problems() (list []definition.Problem) {
 	return list
 }
 
+// Refused returns, by app ID, the revoked secrets that the apps still define.
+func (x *Index) Refused() map[string][]definition.Secret {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return maps.Clone(x.refused)
+}
+
 // publish puts apps and their credentials into effect, and removes those that do not exist.
 func (x *Index) publish(list []*definition.App) (changes []definition.Change) {
 	moved, keysChanged, review := false, false, map[string]bool{}
@@ -176,6 +184,12 @@ func (x *Index) recordProblems(id string) {
 		}
 	}
 	setOrDelete(x.problems, id, problems)
+	for _, secret := range app.Refused {
+		if !slices.Contains(x.refused[id], secret) {
+			x.logger.Warn("an app defines a revoked secret, which is refused; replace it", "app", id, "name", secret.Name)
+		}
+	}
+	setOrDelete(x.refused, id, app.Refused)
 }
 
 // setOrDelete keeps empty lists out of a map.

@@ -96,6 +96,7 @@ func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 		tables.Handler{Table: tenancy.Table, Update: r.updateIncarnations},
 		tables.Handler{Table: applied.Table, Update: func(tables.Changes) { r.applyClusterApps() }},
 		tables.Handler{Table: authority.TableApps, After: []string{tenancy.Table, applied.Table}, Update: r.updateApps},
+		tables.Handler{Table: definition.RevokedTable, Update: r.updateRevokedSecrets},
 		tables.Handler{Table: authority.TableRevocations, Update: cfg.Catalog.Authority.UpdateRevocations},
 		tables.Handler{Table: authority.TableBlocks, Update: cfg.Catalog.Authority.UpdateBlocks},
 	)

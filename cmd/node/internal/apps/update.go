@@ -7,6 +7,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/compat"
+	"innkeeper/transport/auth/authority"
 )
 
 // updateApps applies changed rows. After a new configuration or a snapshot, it receives all of them.
@@ -14,6 +15,20 @@ func (r *Reconciler) updateApps(rows tables.Changes) {
 	list := r.cfg.Catalog.resolveRows(rows)
 	r.prepareStorage(list)
 	r.apply(r.cfg.Catalog.Apps.publish(list), rows.Complete)
+}
+
+// updateRevokedSecrets resolves the apps whose revocations have changed again. No row of that table is ever deleted.
+func (r *Reconciler) updateRevokedSecrets(changes tables.Changes) {
+	var apps tables.Changes
+	for id := range changes.Keys {
+		row, found := r.cfg.View.Log.Row(authority.TableApps, id)
+		if found {
+			apps.Written = append(apps.Written, row)
+		} else {
+			apps.Removed = append(apps.Removed, id)
+		}
+	}
+	r.updateApps(apps)
 }
 
 // updateAccounts disables the apps of suspended accounts, and enables those of resumed ones.

@@ -128,6 +128,7 @@ var ungated = map[string]string{
 	"table:versions":               "holds the levels; a node without a row counts as the first release",
 	"table:parked":                 "the dispatcher calls Require before it writes a row",
 	"table:blocked-users":          "the control API calls Require before it writes a row",
+	"table:revoked-secrets":        "the control API calls Require before it writes a row",
 	"table:incarnations":           "written only while all members support it, and a removal calls Require first",
 	"table:message-store":          "only makes a node open its store; an older node opens it when a namespace sets persist, as it always did",
 	"table:pusher-webhooks":        "the leader calls Require before it writes a row",

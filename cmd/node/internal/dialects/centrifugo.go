@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/rs/xid"
 
@@ -44,6 +45,11 @@ func (c *Centrifugo) update(list []definition.DialectApp) {
 	definitions := make([]server.Definition, len(list))
 	for i, app := range list {
 		definitions[i] = server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting}
+		for _, name := range app.Refused {
+			if path, ok := strings.CutPrefix(name, definition.CentrifugoPrefix); ok {
+				definitions[i].Refused = append(definitions[i].Refused, path)
+			}
+		}
 	}
 	c.server.Update(definitions)
 }

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -27,6 +28,12 @@ func (m *Monitor) appFacts() diagnosis.AppFacts {
 			continue // it is reported as a failing rule
 		}
 		facts.Conflicts = append(facts.Conflicts, diagnosis.Conflict{App: p.App, Text: p.String()})
+	}
+	refused := catalog.Apps.Refused()
+	for _, app := range slices.Sorted(maps.Keys(refused)) {
+		for _, secret := range refused[app] {
+			facts.Revoked = append(facts.Revoked, diagnosis.RevokedSecret{App: app, Name: secret.Name, InFile: secret.Origin == definition.FromFile})
+		}
 	}
 	for _, app := range catalog.Incarnations.Reserved() {
 		if r := catalog.Incarnations.Of(app); r.Reserved() && r.State != tenancy.Removing && catalog.WithheldFor(app) == "" && !catalog.Apps.HasApp(app) {

@@ -2,11 +2,13 @@ package terms
 
 import (
 	"regexp"
+	"slices"
 	"time"
 
 	"innkeeper/channel"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/pusher"
 	"innkeeper/transport/pusher/names"
@@ -25,6 +27,12 @@ func PusherApps(apps []definition.DialectApp) (list []pusher.App) {
 			PublicChannels: publicAccess(p.PublicChannels, a.PublicConflict), PublicConflict: a.PublicConflict, ClientEvents: p.ClientEvents,
 			SubscriptionCount: p.SubscriptionCount, Watchlist: p.Watchlist, AuthorizeWithin: orZero(p.AuthorizeWithin),
 			Soketi: p.Payloads == "soketi", AllowedOrigins: p.AllowedOrigins, PongOptional: p.RequirePong != nil && !*p.RequirePong,
+		}
+		if slices.Contains(a.Refused, definition.PusherSecret) {
+			app.Secret = auth.Unmatchable
+		}
+		if slices.Contains(a.Refused, definition.PusherPreviousSecret) {
+			app.PreviousSecret = ""
 		}
 		for i := range p.Webhooks {
 			app.Webhooks |= pusherEvents(p, &p.Webhooks[i])

@@ -5,7 +5,7 @@
 //   - api.go: the dependencies, and one handler type for each resource.
 //   - store.go: how an app is read, and how its row is edited, validated and swapped.
 //   - objects.go: what the objects within a row have in common.
-//   - apps.go, keys.go, namespaces.go, rules.go, limits.go: the operations of each resource.
+//   - apps.go, keys.go, revocations.go, namespaces.go, rules.go, limits.go: the operations of each resource.
 //   - lists.go: the lists of the whole cluster, with their pages and filters.
 package api
 
@@ -100,18 +100,19 @@ type Config struct {
 
 // The handlers of the resources. They are safe for concurrent use.
 type (
-	accountOps   struct{ *store }
-	tokenOps     struct{ *store }
-	appOps       struct{ *store }
-	removalOps   struct{ *store }
-	keyOps       struct{ objects[shownKey] }
-	namespaceOps struct{ objects[map[string]any] }
-	ruleOps      struct{ objects[map[string]any] }
-	dialectOps   struct{ objects[shownDialect] }
-	blockOps     struct{ *store }
-	limitOps     struct{ *store }
-	planOps      struct{ *store }
-	listOps      struct{ *store }
+	accountOps    struct{ *store }
+	tokenOps      struct{ *store }
+	appOps        struct{ *store }
+	removalOps    struct{ *store }
+	keyOps        struct{ objects[shownKey] }
+	namespaceOps  struct{ objects[map[string]any] }
+	ruleOps       struct{ objects[map[string]any] }
+	dialectOps    struct{ objects[shownDialect] }
+	blockOps      struct{ *store }
+	revocationOps struct{ *store }
+	limitOps      struct{ *store }
+	planOps       struct{ *store }
+	listOps       struct{ *store }
 	// Customer answers the requests that customers make with an account token.
 	Customer struct{ *store }
 )
@@ -127,6 +128,7 @@ func Ops(c Config) map[string]control.Op {
 	namespaces := namespaceOps{objects[map[string]any]{s, definition.KindNamespace, showNamespace}}
 	rules := ruleOps{objects[map[string]any]{s, definition.KindRule, showRule}}
 	dialects := dialectOps{objects[shownDialect]{s, definition.KindDialect, showDialect}}
+	revocations := revocationOps{s}
 	return map[string]control.Op{
 		"me":                  appOps{s}.me,
 		"listAccounts":        with(page, listOps{s}.listAccounts),
@@ -147,8 +149,11 @@ func Ops(c Config) map[string]control.Op {
 		"createKey":           converted(keyFromResponse, with(decoded, keys.createKey)),
 		"getKey":              with(s.appInPath, keys.getKey),
 		"updateKey":           converted(keyFromResponse, with(decoded, keys.updateKey)),
-		"revokeKey":           keys.revokeKey,
+		"revokeKey":           s.current(with(s.appInPath, keys.revokeKey)),
 		"deleteKey":           keys.remove,
+		"listRevocations":     with(revocations.appOrFormer, revocations.list),
+		"createRevocation":    s.current(with(revocations.appOrFormer, revocations.create)),
+		"deleteRevocation":    s.current(with(revocations.appOrFormer, revocations.remove)),
 		"listNamespaces":      with(s.appInPath, namespaces.listNamespaces),
 		"createNamespace":     converted(namespaces.fromAbly, with(body, namespaces.createNamespace)),
 		"getNamespace":        with(s.appInPath, namespaces.getNamespace),

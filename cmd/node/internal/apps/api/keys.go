@@ -31,19 +31,20 @@ type shownKey struct {
 	Source     definition.Origin   `json:"keptIn"`
 	Created    int64               `json:"created"`
 	Modified   int64               `json:"modified"`
+	Warning    string              `json:"warning,omitempty"`
 }
 
 // showKey omits the secret.
 func showKey(app *definition.App, id string) shownKey {
 	k := app.Key(id)
 	out := shownKey{ID: id, App: app.ID, Name: id, Capability: k.Capability, Revocable: k.RevocableTokens, Passive: k.Passive, Status: "enabled", Source: definition.FromFile}
+	if k.Revoked() {
+		out.Status = "revoked"
+	}
 	if k.Row == nil {
 		return out
 	}
 	out.Name, out.Source, out.Created, out.Modified = cmp.Or(k.Row.Name, id), definition.FromAPI, k.Row.CreatedMs, cmp.Or(k.Row.ModifiedMs, k.Row.CreatedMs)
-	if k.Revoked() {
-		out.Status = "revoked"
-	}
 	return out
 }
 
@@ -144,10 +145,28 @@ func (s keyOps) updateKey(r *control.Request, in keyInput) (any, error) {
 	})
 }
 
-func (s keyOps) revokeKey(r *control.Request) (any, error) {
-	return s.edit(r, func(app *definition.App) error {
-		k := app.Key(r.Path("key")).Row
+// revokeKey records the fingerprint of a key's secret, and flags a stored key. All versions obey the flag, so that works in any cluster.
+func (s keyOps) revokeKey(r *control.Request, app *definition.App) (any, error) {
+	id := r.Path("key")
+	k := app.Key(id)
+	if k == nil {
+		return nil, control.NotFound("key", redact.KeyName(id))
+	}
+	secret := definition.Secret{Name: id, Value: k.Secret()}
+	if k.Row == nil {
+		revoked, err := s.revoke(r.Context(), app, secret)
+		return showKey(revoked, id), err
+	}
+	shown, err := s.edit(r, func(app *definition.App) error {
+		k := app.Key(id).Row
 		k.Revoked, k.ModifiedMs = true, s.c.Clock.Now().UnixMilli()
 		return nil
 	})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.revoke(r.Context(), app, secret); err != nil {
+		shown.Warning = "the key is revoked, but a file or a new key could still use its secret; to prevent that, repeat this later: " + err.Error()
+	}
+	return shown, nil
 }

@@ -79,7 +79,7 @@ func keyFromResponse(r *control.Request, body map[string]any) (map[string]any, e
 	if key := r.Path("key"); key != "" && body["id"] == any(key) {
 		delete(body, "id")
 	}
-	return without(body, "appId", "key", "status", "keptIn", "created", "modified"), nil
+	return without(body, "appId", "key", "status", "keptIn", "created", "modified", "warning"), nil
 }
 
 func accountFromResponse(_ *control.Request, body map[string]any) (map[string]any, error) {

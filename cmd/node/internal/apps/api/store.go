@@ -81,6 +81,9 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 		}
 		draft.Row.ModifiedMs = s.c.Clock.Now().UnixMilli()
 		after = definition.Resolve(draft.Sources)
+		if err := checkNotRevoked(definition.Change{Before: current, After: after}); err != nil {
+			return nil, 0, err
+		}
 		var problems []control.Problem
 		for _, p := range definition.Validate(definition.Change{Before: current, After: after}, s.c.Apps.Claims, s.c.Features) {
 			problems = append(problems, control.Problem{Field: p.Field, Message: p.Text})

@@ -3,6 +3,7 @@
 //
 //   - app.go: [App], the app that is in effect.
 //   - resolve.go: [Resolve], which decides which source supplies each object.
+//   - revoked.go: the secrets that an app refuses, whichever source defines them.
 //   - rows.go: the meaning of a stored row, and the edits that depend on the file.
 //   - validate.go, features.go and gatedsettings.go: [Validate], which the control API, the sandbox API, applied files and reloads share.
 //   - diff.go: [Change], and the descriptions that operators read.
@@ -52,6 +53,8 @@ type App struct {
 	Lifecycle, MemberEvents bool
 	// Problems are those within the app. See Conflicts for those between apps.
 	Problems []Problem
+	// Refused lists the secrets that the sources still define, although they are among Sources.Revocations.
+	Refused []Secret
 
 	byNamespace map[string]*config.Namespace // "" applies to all other channels
 }
@@ -61,10 +64,21 @@ type Key struct {
 	ID string
 	config.Key
 	Row *auth.AppKey
+
+	refused bool // its secret is among the app's Revocations
 }
 
 // Revoked reports whether the key remains only so that its clients get a specific error.
-func (k Key) Revoked() bool { return k.Row != nil && k.Row.Revoked }
+func (k Key) Revoked() bool { return k.refused || k.flagged() }
+
+// flagged reports whether the key's own row says that it is revoked. Versions before 0.10 know no other revocation.
+func (k Key) flagged() bool { return k.Row != nil && k.Row.Revoked }
+
+// Secret returns the part of the key after its colon.
+func (k Key) Secret() string {
+	_, secret, _ := strings.Cut(k.Key.Key, ":")
+	return secret
+}
 
 // Namespace is a namespace. Row is nil if it comes from the file. If Err is set, it cannot be decoded and does not apply.
 type Namespace struct {
@@ -89,6 +103,8 @@ type DialectApp struct {
 	InFile, Disabled, Deleting bool
 	// PublicConflict is config.PublicChannelsConflict of the whole app.
 	PublicConflict string
+	// Refused names the settings whose secrets are revoked, and must authenticate nobody. They still sign webhooks, as revoked keys do.
+	Refused []string
 }
 
 // Exists reports whether any source defines the app.
@@ -170,8 +186,7 @@ func orZero[T any](p *T) (v T) {
 // allows nothing. The error reports such keys, and the result is complete nevertheless.
 func (a *App) Credentials() (keys []auth.Key, err error) {
 	for _, k := range a.Keys {
-		_, secret, _ := strings.Cut(k.Key.Key, ":")
-		key := auth.Key{App: a.ID, ID: k.ID, Secret: secret}
+		key := auth.Key{App: a.ID, ID: k.ID, Secret: k.Secret()}
 		switch {
 		case k.Revoked():
 			key.Shut = auth.KeyRevoked
@@ -210,7 +225,7 @@ func (a *App) Signers() config.App {
 	return out
 }
 
-// Config returns the app as a single file would define it, without revoked keys and disabled rules.
+// Config returns the app as a single file would define it, without the control API's revoked keys and disabled rules.
 func (a *App) Config() config.App {
 	out := orZero(a.File)
 	if a.File == nil && a.Account != authority.DefaultAccount {
@@ -219,7 +234,7 @@ func (a *App) Config() config.App {
 	out.ID, out.Pusher, out.Centrifugo = a.ID, a.Dialects.Pusher, a.Dialects.Centrifugo
 	out.Keys, out.Namespaces, out.Rules = nil, nil, nil
 	for _, k := range a.Keys {
-		if !k.Revoked() {
+		if !k.flagged() {
 			out.Keys = append(out.Keys, k.Key)
 		}
 	}

@@ -18,6 +18,8 @@ type Sources struct {
 	ID   string
 	File *config.App // nil if the configuration does not have the app, or withholds it
 	Row  *auth.App   // nil if the partition log has none
+	// Revocations apply to the secrets of both.
+	Revocations Revocations
 	// Adopts is set once a file applies to the whole cluster. Until then, nodes must agree with those of version 0.1: a file's app excludes
 	// one that the control API has created under its ID, and a stored key or rule takes precedence over the file's.
 	Adopts bool
@@ -47,6 +49,7 @@ func Resolve(s Sources) *App {
 	a.resolveNamespaces(&file, row)
 	a.resolveRules(&file, row)
 	a.resolveDialects(&file, row)
+	a.resolveRevocations()
 	if !s.Adopts {
 		_, duplicates := Supersede(row, s.File)
 		for _, object := range duplicates {
@@ -72,7 +75,7 @@ func (a *App) resolveKeys(file *config.App, row *auth.App) {
 		}
 	}
 	for i, k := range row.Keys {
-		key := Key{k.ID, config.Key{Key: a.ID + "." + k.ID + ":" + k.Secret, RevocableTokens: k.Revocable, Passive: k.Passive}, &row.Keys[i]}
+		key := Key{ID: k.ID, Key: config.Key{Key: a.ID + "." + k.ID + ":" + k.Secret, RevocableTokens: k.Revocable, Passive: k.Passive}, Row: &row.Keys[i]}
 		_ = json.Unmarshal([]byte(k.Capability), &key.Capability) // Credentials reports an unreadable one
 		if other := a.Key(k.ID); other == nil {
 			a.Keys = append(a.Keys, key)
