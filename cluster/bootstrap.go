@@ -124,6 +124,7 @@ func (b *bootstrapper) try(others []gossip.Node) {
 	if !b.promise.give(b.me, p, began) {
 		return
 	}
+	b.founder.Store(true)
 	err := b.gatherPromises(p)
 	if err == nil && b.cfg.Boottime()-began > proposeFor {
 		err = errors.New("cluster: the other nodes confirmed the bootstrap too late")
@@ -178,6 +179,9 @@ func (b *bootstrapper) recordLevel(p proposal) error {
 // this process has not done so, or has done so alone.
 func (c *Cluster) FoundersLevel() int { return int(c.foundersLevel.Load()) }
 
+// Founder reports whether this process has proposed a bootstrap with other nodes, or has agreed to one.
+func (c *Cluster) Founder() bool { return c.founder.Load() }
+
 // serveProposal promises this node to a proposal that it would have made itself.
 func (b *bootstrapper) serveProposal(_ context.Context, from Peer, body []byte) ([]byte, error) {
 	p, err := decodeProposal(body)
@@ -194,6 +198,7 @@ func (b *bootstrapper) serveProposal(_ context.Context, from Peer, body []byte) 
 	if !b.promise.give(from, p, b.cfg.Boottime()) {
 		return nil, errors.New("this node is already bootstrapping with other nodes")
 	}
+	b.founder.Store(true)
 	return nil, nil
 }
 

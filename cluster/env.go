@@ -27,6 +27,7 @@ type env struct {
 	tasks sync.WaitGroup  // Stop waits for them
 
 	foundersLevel atomic.Int64 // see Cluster.FoundersLevel
+	founder       atomic.Bool  // see Cluster.Founder
 }
 
 func newEnv(ctx context.Context, cfg Config) *env {

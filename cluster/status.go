@@ -31,6 +31,7 @@ type Status struct {
 	RefusedBy    string   `json:"refused_by,omitempty"`         // the nodes that reject the cluster secret of this single-node cluster
 
 	StaleFiles     []string `json:"files_stale,omitempty"`     // those in Differ whose files are ignored
+	WaitingFiles   []string `json:"files_waiting,omitempty"`   // those in StaleFiles whose files take effect when all running nodes have them
 	FilesIgnored   bool     `json:"files_ignored,omitempty"`   // no running node has the apps in effect in its file
 	ClocksDisagree bool     `json:"clocks_disagree,omitempty"` // this node has found no majority of agreeing clocks
 

@@ -95,6 +95,7 @@ var (
 	nodeStopped      = kind{"node_stopped", admin.Info, "nodes are stopping or have stopped"}
 	cpuStarved       = kind{"cpu_starved", admin.Info, "nodes were starved of CPU"}
 	dataRepaired     = kind{"data_repaired", admin.Info, "nodes found damaged data"}
+	configWaiting    = kind{"config_waiting", admin.Info, "changed configuration files wait for other nodes"}
 	configStale      = kind{"config_stale", admin.Info, "configuration files are stale"}
 	restartPending   = kind{"restart_pending", admin.Info, "nodes need a restart"}
 	erasurePending   = kind{"erasure_pending", admin.Info, "erasures are pending"}
@@ -298,6 +299,13 @@ func (a *assessment) configuration() {
 	for _, id := range a.Cluster.Differ {
 		if len(a.Cluster.StaleFiles) == 0 {
 			a.add(configDiffers, admin.Problem{Node: id, Summary: "other apps are in effect on " + a.node(id), Remedy: "run: innkeeper config apply FILE"})
+		} else if slices.Contains(a.Cluster.WaitingFiles, id) {
+			a.add(configWaiting, admin.Problem{
+				Node: id, Summary: "the changed configuration file of " + a.node(id) + " is not in effect, and waits until all running core nodes have it",
+				Detail: "it may undo a newer change, so keys that it removes still work",
+				Remedy: "deploy the file to the remaining core nodes and restart or reload them, or run: innkeeper config apply FILE; " +
+					"if the file is outdated, update it and run innkeeper reload on that node",
+			})
 		} else {
 			a.add(configStale, admin.Problem{
 				Node: id, Summary: "the configuration file of " + a.node(id) + " differs from the applied apps",

@@ -382,7 +382,13 @@ func (s *schemaTour) remove() {
 		POST /apps/{app}/purge`)
 	s.values["{app}"] = "shop"
 	s.calls(`
-		POST /apps/{app}/keys/{key}/revoke
+		POST /apps/{app}/keys/{key}/revoke`)
+	var revocation struct{ ID string }
+	s.decode(s.call("POST /apps/{app}/revocations", `{"secret":"a-former-secret"}`), &revocation)
+	s.values["{revocation}"] = revocation.ID
+	s.calls(`
+		GET /apps/{app}/revocations
+		DELETE /apps/{app}/revocations/{revocation}
 		DELETE /apps/{app}/rules/{rule}
 		DELETE /apps/{app}/namespaces/{namespace}
 		DELETE /apps/{app}/dialects/{dialect}

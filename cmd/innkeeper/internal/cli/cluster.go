@@ -151,7 +151,9 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		if clocks := describeClocks(s.Status); clocks != "" {
 			fmt.Fprintf(out, "clocks\t%s\n", clocks)
 		}
-		if len(s.StaleFiles) > 0 {
+		if len(s.WaitingFiles) > 0 && len(s.WaitingFiles) == len(s.StaleFiles) {
+			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and WAIT until all running core nodes have them. Finish the rollout, or run: innkeeper config apply FILE\n", nodeLabels(s.Status, s.WaitingFiles))
+		} else if len(s.StaleFiles) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; these files are STALE and ignored. Update them and reload their nodes, or apply one with: innkeeper config apply FILE\n", nodeLabels(s.Status, s.StaleFiles))
 		} else if len(s.Differ) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; apply one file to all nodes with: innkeeper config apply FILE\n", nodeLabels(s.Status, s.Differ))

@@ -40,6 +40,7 @@ type appliedApps struct {
 	Changes    []config.AppChange
 	Warnings   []string
 	NotApplied []config.UnappliedSetting
+	Notes      []string
 }
 
 // Run applies the apps of the file.
@@ -125,6 +126,9 @@ func (c configApplyCmd) send(env terminal.Env, apply map[string]any) error {
 		fmt.Fprintln(env.Stdout, "\nNothing was changed (--dry-run).")
 	default:
 		fmt.Fprintln(env.Stdout, "\nApplied on all nodes.")
+	}
+	for _, note := range got.Notes {
+		fmt.Fprintf(env.Stderr, "note: %s\n", terminal.Printable(note))
 	}
 	for _, s := range got.NotApplied {
 		if s.Overridden {

@@ -71,6 +71,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Features: view.Log,
 		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) }, Supersede: c.supersede, Reread: c.rereadFile,
+		Disk: diskOf(env), Founder: view.Cluster.Founder,
 	})
 	return c, nil
 }
@@ -278,6 +279,24 @@ func (c *Catalog) StaleFiles() []string {
 func (c *Catalog) FilesIgnored() bool {
 	s, _ := c.Applied.State() // an unreadable state has no files
 	return s.Ignored(c.cfg.View.LiveCoreNodes())
+}
+
+// WaitingFiles returns the nodes among StaleFiles whose files take effect when the other running nodes have them too.
+func (c *Catalog) WaitingFiles() []string {
+	s, _ := c.Applied.State() // an unreadable state has no files
+	return s.Waiting(c.cfg.View.LiveCoreNodes())
+}
+
+// WouldIgnoreFiles predicts FilesIgnored for the time after apps with a digest are applied. Of the files that were edited but not
+// reloaded, it knows only this node's.
+func (c *Catalog) WouldIgnoreFiles(digest string) bool {
+	s, _ := c.Applied.State() // an unreadable state has no files
+	s.Apps = &applied.Apps{Digest: digest}
+	if !s.Ignored(c.cfg.View.LiveCoreNodes()) {
+		return false
+	}
+	onDisk, _ := c.rereadFile()
+	return onDisk == "" || onDisk != digest
 }
 
 // FileStale reports whether this node is among StaleFiles.

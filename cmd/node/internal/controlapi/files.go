@@ -91,7 +91,8 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		Changes    []config.AppChange        `json:"changes"`
 		Warnings   []string                  `json:"warnings"`
 		NotApplied []config.UnappliedSetting `json:"notApplied,omitempty"`
-	}{[]config.AppChange{}, []string{}, skipped}
+		Notes      []string                  `json:"notes,omitempty"`
+	}{[]config.AppChange{}, []string{}, skipped, a.degradations(digest, changes)}
 	for _, node := range others {
 		text := "the apps in the file of node " + node + " are replaced"
 		if !apply { // only that node knows its apps
@@ -129,6 +130,20 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		err = control.Invalid(control.Problem{Field: "apps", Message: "are too large for the partition log, even compressed; create some of the apps with innkeeper apps create instead"})
 	}
 	return out, err
+}
+
+// degradations says why the status will have a warning after the apps with a digest are applied.
+func (a *API) degradations(digest string, changes []definition.Change) (notes []string) {
+	for _, c := range changes {
+		for _, secret := range c.After.Refused {
+			notes = append(notes, fmt.Sprintf("%s of app %s has a revoked secret, which stays refused; the status reports secret_revoked until you replace it", secret.Name, c.After.ID))
+		}
+	}
+	if a.cfg.Catalog.WouldIgnoreFiles(digest) {
+		notes = append(notes, "no running node has loaded a file with these apps; the status is degraded, with config_ignored, until a node's file has them. "+
+			"Put them in the nodes' files and reload the nodes, or remove apps from those files")
+	}
+	return notes
 }
 
 // review checks the apps of a file against everything that was committed before the request. skipped are the file's other settings.

@@ -96,6 +96,7 @@ func (m *Monitor) Status() cluster.Status {
 	s := m.cfg.View.Cluster.Status()
 	m.addClocks(&s)
 	s.StaleFiles, s.FilesIgnored = m.cfg.Catalog.StaleFiles(), m.cfg.Catalog.FilesIgnored()
+	s.WaitingFiles = m.cfg.Catalog.WaitingFiles()
 	s.AppsWithheld, s.RemovalsLate = m.cfg.Catalog.Problems()
 	if missing := m.cfg.Accounting.Limits.MissingPlans(); len(missing) > 0 && m.cfg.View.Lease.CaughtUp() {
 		s.PlansMissing = map[string]string{}

@@ -40,7 +40,7 @@ func TestFileIsJudgedAfterTheLogIsReplayed(t *testing.T) {
 		Members: func() []string { return []string{"a"} }, Features: new(protocoltest.Gate),
 		Spread: func(context.Context, string, uint64) error { return nil },
 	})
-	if err := k.takeUp(t.Context(), file, false, false); err != nil {
+	if err := k.takeUp(t.Context(), file, false); err != nil {
 		t.Fatal(err)
 	}
 	if _, applied := log.Row(Table, KeyApps); !applied {

@@ -1,6 +1,7 @@
 package applied
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,10 +14,10 @@ import (
 // is not outvoted.
 const settleTime = 5 * time.Second
 
-// receipt records when a node got a file that was not applied.
+// receipt records when a node got its file.
 type receipt struct {
-	digest  string
-	version uint64 // of the apps that were in effect
+	digest  string // restored if the file returned together with an old data directory
+	version uint64 // of the apps that were in effect; 0 if the node did not bring the file, but joined with one that the cluster already had
 }
 
 func (r receipt) String() string { return fmt.Sprint(r.digest, " ", r.version) }
@@ -31,88 +32,107 @@ func parseReceipt(text string) receipt {
 	return receipt{text[:space], version}
 }
 
-// deployed is the rule for files: the file that all running nodes have takes effect, unless one of them has had it since before a
-// change that still stands. What the file contains does not matter. Nodes whose files have no apps abstain while they are a minority.
-func (s State) deployed(digest string, running []string) bool {
-	if !s.candidate(digest) {
+// deployed reports whether a file takes effect because all running nodes have it. They must all have received it since the last change,
+// or that change must be withdrawn. Nodes whose files have no apps abstain while they are a minority.
+func (s State) deployed(file File, at situation) bool {
+	voters := slices.DeleteFunc(slices.Clone(at.running), func(node string) bool { return s.Files[node] == noApps })
+	dissents := func(node string) bool { return s.Files[node] != file.Digest }
+	unanimous := len(voters) > len(at.running)/2 && !slices.ContainsFunc(voters, dissents)
+	if !s.ignores(file.Digest) || !unanimous {
 		return false
 	}
-	dissents := func(node string) bool { return s.Files[node] != digest && s.Files[node] != noApps }
-	received := s.receivedAt(digest, running)
-	if slices.ContainsFunc(running, dissents) || len(received) <= len(running)/2 {
+	received := s.countReceived(file.Digest, voters)
+	leftAlone := len(voters) == 1 && !at.alone // otherwise, stopping the other nodes would bring back a file that was rightly ignored
+	if leftAlone && s.bringsBack(file) {
 		return false
 	}
-	earliest := slices.Min(received)
-	for _, r := range slices.Backward(s.history) {
-		precedesFile := r.Version != 0 && r.Version <= earliest
-		if precedesFile || r.Digest == digest {
-			return true
+	return received == len(voters) || received > 0 && s.withdrawn(file.Digest)
+}
+
+// countReceived counts the nodes that got a file after the last change.
+func (s State) countReceived(digest string, nodes []string) (count int) {
+	for _, node := range nodes {
+		if s.Files[node] == digest && s.receipts[node] == (receipt{digest, s.version}) {
+			count++
 		}
-		if s.stands(r) || s.movedOn(r, digest) {
+	}
+	return count
+}
+
+// hadBefore reports whether one of the nodes has had a file since before the last change.
+func (s State) hadBefore(digest string, nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(node string) bool {
+		return s.Files[node] == digest && s.receipts[node] != receipt{digest, s.version}
+	})
+}
+
+// withdrawn reports whether only single nodes' files have replaced a file, and every node that changed its file since has gone back.
+// Nodes that are down or removed count, because their failure must not bring back a key. A node that merely joined with one of the later
+// files does not, because a rollback removes the nodes that its release added.
+func (s State) withdrawn(digest string) bool {
+	changes := s.history.after(digest)
+	final := func(r revision) bool { return !r.FromFile }
+	if !s.history.has(digest) || slices.ContainsFunc(changes, final) {
+		return false
+	}
+	for node, file := range s.Files {
+		r := s.receipts[node]
+		keepsChange := changes.has(file) && r.digest != file // founders have no receipts, and neither do files that version 0.9 has accepted
+		movedOn := r.version >= changes[0].Version && r.digest != digest && r.digest != noApps
+		if keepsChange || movedOn {
 			return false
 		}
 	}
-	return false // the file is older than the history
+	return true
 }
 
-// stands reports whether a change must outlast the files that predate it. One that came from a file is withdrawn when no node has
-// that file any more. Nodes that are down or removed count, because their failure must not bring back a key.
-func (s State) stands(r revision) bool {
-	return !r.FromFile || slices.Contains(slices.Collect(maps.Values(s.Files)), r.Digest)
-}
-
-// movedOn reports whether a node has changed to a third file since a change. Such a node has not gone back to the file with the digest,
-// so it has not withdrawn the change, even if its new file was refused.
-func (s State) movedOn(change revision, digest string) bool {
-	for node, r := range s.receipts {
-		hasThirdFile := r.digest == s.Files[node] && r.digest != digest
-		if hasThirdFile && r.version >= change.Version {
-			return true
-		}
+// receiptOf returns the receipt that this node records for its file, or the zero receipt if it needs none.
+func (s State) receiptOf(file File, at situation) receipt {
+	digest := cmp.Or(file.Digest, noApps)
+	switch {
+	case s.Apps == nil:
+		return receipt{}
+	case s.oldDisk(file, at):
+		return receipt{restored, s.version}
+	case !s.newNode && s.Files[at.node] == digest:
+		return s.receipts[at.node]
+	case s.newNode && (!s.ignores(digest) || s.hadBefore(digest, without(at.running, at.node))):
+		return receipt{digest, 0} // otherwise, replacing the nodes one by one would turn an unchanged file into a deployment
+	case s.ignores(digest) && s.recognized == recognition{at.node, digest}:
+		return receipt{digest, 0}
 	}
-	return false
+	return receipt{digest, s.version}
 }
 
-// receivedAt returns, for each of the nodes that has a file, the version of the apps that were in effect when it got the file. That is
-// 0 for a node without a receipt, which has had the file since the file was last in effect, or longer.
-func (s State) receivedAt(digest string, nodes []string) (versions []uint64) {
-	for _, node := range nodes {
-		if s.Files[node] != digest {
-			continue
-		}
-		r := s.receipts[node]
-		if r.digest != digest {
-			r = receipt{}
-		}
-		versions = append(versions, r.version)
-	}
-	return versions
+func without(nodes []string, node string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(other string) bool { return other == node })
 }
 
-// receiving returns the state after a node has recorded its change to a file.
-func (s State) receiving(node, digest string) State {
+// receiving returns the state after some nodes have recorded a change to a file.
+func (s State) receiving(digest string, nodes ...string) State {
 	s.Files, s.receipts = maps.Clone(s.Files), maps.Clone(s.receipts)
-	s.Files[node], s.receipts[node] = digest, receipt{digest, s.version}
+	for _, node := range nodes {
+		s.Files[node], s.receipts[node] = digest, receipt{digest, s.version}
+	}
 	return s
-}
-
-// firstReceipt dates the file of a new node. If running nodes have the same file, it is as old as theirs. Otherwise, replacing the
-// nodes one by one would turn an unchanged file into a new deployment, and undo "config apply".
-func (s State) firstReceipt(node, digest string, running []string) receipt {
-	others := slices.DeleteFunc(slices.Clone(running), func(n string) bool { return n == node })
-	return receipt{digest, slices.Min(append(s.receivedAt(digest, others), s.version))}
-}
-
-// candidate reports whether a file is not in effect, and could be deployed once the nodes with other files stop. That needs some node
-// to have changed its file since the apps were applied, so that the expiry of a dead node's row alone withdraws nothing.
-func (s State) candidate(digest string) bool {
-	current := func(r receipt) bool { return r.version == s.version }
-	return s.ignores(digest) && slices.ContainsFunc(slices.Collect(maps.Values(s.receipts)), current)
 }
 
 // ignores reports whether a file has apps, but other apps were applied.
 func (s State) ignores(digest string) bool {
-	return s.Apps != nil && digest != "" && digest != s.Apps.Digest
+	return s.Apps != nil && digest != "" && digest != noApps && digest != s.Apps.Digest
+}
+
+// Waiting lists the running nodes whose files were refused for now, but take effect when the other running nodes get them too.
+func (s State) Waiting(running []string) (nodes []string) {
+	for _, node := range s.Differ(running) {
+		digest := s.Files[node]
+		lacking := slices.DeleteFunc(slices.Clone(running), func(other string) bool { return s.Files[other] == digest || !s.HadApps(other) })
+		begun := s.countReceived(digest, running) > 0
+		if begun && s.receiving(digest, lacking...).deployed(File{Digest: digest}, situation{running: running, alone: true}) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // Ignored reports whether the members have apps in their files, but none has those in effect.

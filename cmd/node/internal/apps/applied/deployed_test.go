@@ -2,6 +2,7 @@ package applied
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 	"time"
 
@@ -36,6 +37,13 @@ func (f *fleet) wantIgnored(want bool) {
 	f.t.Helper()
 	if got := f.state().Ignored(f.running()); got != want {
 		f.t.Fatalf("the files are reported as ignored: %v, want %v", got, want)
+	}
+}
+
+func (f *fleet) wantWaiting(ids ...string) {
+	f.t.Helper()
+	if got := f.state().Waiting(f.running()); !slices.Equal(got, ids) {
+		f.t.Fatalf("the files of %q are reported as waiting, want %q", got, ids)
 	}
 }
 
@@ -163,6 +171,83 @@ func TestDeployedFiles(t *testing.T) {
 			f.deploy("", "a", "b", "c")
 			f.wantIgnored(false)
 			f.start("d", "other")
+			f.want("new")
+		},
+		"a stale node is left alone": func(f *fleet) {
+			f.deploy("new", "a", "b", "c")
+			f.start("c", "old")
+			f.stop("a")
+			f.stop("b")
+			f.want("new")
+			f.start("c", "old")
+			f.want("new")
+			f.wantIgnored(true)
+		},
+		"the last node after a scale-down is rolled back": func(f *fleet) {
+			f.deploy("new", "a", "b", "c")
+			f.stop("c")
+			f.stop("b")
+			f.start("a", "old")
+			f.wait()
+			f.want("old")
+		},
+		"an old host returns after all were replaced": func(f *fleet) {
+			f.deploy("new", "d", "e", "f")
+			for _, id := range []string{"a", "b", "c"} {
+				f.stop(id)
+			}
+			f.wait()
+			f.start("a", "old")
+			f.want("new")
+		},
+		"a new node does not bring its own apps": func(f *fleet) {
+			f.start("d", "other")
+			f.want("old")
+			f.wantWaiting("d")
+		},
+		"a rollback first removes a new node": func(f *fleet) {
+			f.deploy("typo", "d", "c")
+			f.stop("d")
+			f.start("c", "old")
+			f.wait()
+			f.want("old")
+		},
+		"a rollback removes a new node last": func(f *fleet) {
+			f.deploy("typo", "c", "d")
+			f.start("c", "old")
+			f.stop("d")
+			f.wait()
+			f.want("old")
+		},
+		"the only node with the new file is restored with its disk": func(f *fleet) {
+			f.start("c", "new")
+			f.restore("c", "old")
+			f.want("new")
+			f.start("c", "old")
+			f.want("new")
+			f.wantIgnored(true)
+		},
+		"a file waits for the last node": func(f *fleet) {
+			f.deploy("old temporary", "a", "b", "c")
+			f.deploy("old", "a", "b")
+			f.want("old temporary")
+			f.wantWaiting("a", "b")
+			f.start("c", "old")
+			f.want("old")
+			f.wantWaiting()
+		},
+		"files that have missed a change do not wait": func(f *fleet) {
+			f.reload("a", "new")
+			f.wantWaiting()
+		},
+		"a stopped node of 0.9 has the change but no receipt": func(f *fleet) {
+			f.reload("a", "new")
+			f.reload("b", "new")
+			f.stop("a")
+			if _, err := f.log.Delete(f.t.Context(), Table, keyReceipt+"a"); err != nil {
+				f.t.Fatal(err)
+			}
+			f.start("b", "old")
 			f.want("new")
 		},
 		"0.8 has ignored the rollback of one node": func(f *fleet) {

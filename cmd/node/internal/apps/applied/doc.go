@@ -7,14 +7,14 @@
 // of a file, [State.Differ] whose files differ. keeper.go has the [Keeper], which takes up the file of one node and writes rows.
 // deployed.go has the rule by which the file of all running nodes takes effect. Until the files agree, stale.go keeps a single node from
 // undoing a newer change. Both use history.go, which records the revisions.
-// recognize.go notices that the file on disk already has the applied apps.
+// recognize.go notices that the file on disk already has the applied apps. model_test.go judges the rule on every short history.
 //
 // # Rows
 //
 // The table [Table] has a row with the apps that were applied last, and one for each node with a digest of the apps in its file, by which a
-// changed file is told from one that is only different. Until something is applied each node goes by its own file, as all nodes of the
-// first release do; they keep the table and do not read it. One more row holds the history, and a node whose file was not applied
-// records in a row of its own when it got the file.
+// changed file is told from one that is only different. Until a file changes or a node joins with other apps, each node goes by its own file, as all nodes of the
+// first release do; they keep the table and do not read it. One more row holds the history, and each node records in a row of its
+// own when it got its file. A record in the data directory (ondisk.go) tells an old disk from a rollback.
 //
 // # Goroutines, failure
 //

@@ -68,8 +68,8 @@ type revision struct {
 	Unknown bool    `json:"unknown,omitempty"` // the changes were not recorded, so anything may have changed
 
 	// Versions before 0.9 ignore and drop these fields. A revision without them counts as a recent "config apply", which no older file undoes.
-	Version  uint64 `json:"version,omitempty"` // of the row of the apps
-	FromFile bool   `json:"from_file,omitempty"`
+	Version  uint64 `json:"version,omitempty"`   // of the row of the apps
+	FromFile bool   `json:"from_file,omitempty"` // of a single node
 
 	unrecorded bool // missing from the stored history: an older version applied it without checking for staleness
 }
@@ -96,7 +96,7 @@ func decodeHistory(value []byte, apps *Apps, version uint64) (h history) {
 		h = append(h, revision{Digest: apps.Digest, Unknown: true, unrecorded: true})
 	}
 	last := &h[len(h)-1]
-	last.Version, last.FromFile = version, apps.FromFile()
+	last.Version, last.FromFile = version, apps.FromFile() && !apps.fromAllNodes()
 	return h
 }
 
@@ -111,9 +111,25 @@ func (h history) with(r revision) history {
 	return h[first:]
 }
 
-// index returns the position at which a configuration was first in effect, or -1.
-func (h history) index(digest string) int {
-	return slices.IndexFunc(h, func(r revision) bool { return r.Digest == digest })
+// has reports whether a configuration was in effect.
+func (h history) has(digest string) bool {
+	return slices.ContainsFunc(h, func(r revision) bool { return r.Digest == digest })
+}
+
+// completedHistory returns the history with the changes of its latest revision, or nil unless those were unknown and a file supplies them.
+func (s State) completedHistory(file File) history {
+	last := len(s.history) - 1
+	if last < 1 || s.history[last-1].Digest != file.Digest {
+		return nil
+	}
+	if latest := s.history[last]; !latest.Unknown || latest.unrecorded {
+		return nil
+	}
+	completed := newRevision(s.Apps.Digest, file.entries(), entriesOf(s.Apps.Apps))
+	if completed.Unknown {
+		return nil
+	}
+	return s.history[:last].with(completed)
 }
 
 // after returns the revisions that followed the last one with a digest, or all of them if there is none.

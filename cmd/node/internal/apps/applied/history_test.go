@@ -29,7 +29,7 @@ func TestLateWriteDoesNotShortenTheHistory(t *testing.T) {
 	apply("second")
 	err := late()
 	state, _ := k.State()
-	if last := state.history[len(state.history)-1]; err != nil || last.Digest != "second" || last.unrecorded || state.history.index("first") < 0 {
+	if last := state.history[len(state.history)-1]; err != nil || last.Digest != "second" || last.unrecorded || !state.history.has("first") {
 		t.Errorf("the history is %+v, %v", state.history, err)
 	}
 }

@@ -47,12 +47,15 @@ type Config struct {
 	File func() File
 	// LastFile returns the latest file of this process that had apps. The default is File.
 	LastFile func() File
+	Disk     Disk // may be nil
 	// Reread reads the file from disk without any effect, and returns the digest of its apps, or "". adopt calls first and then makes File
 	// return those apps. It does neither if the node has been reloaded in between. Reread may be nil.
 	Reread  func() (digest string, adopt func(first func()))
 	Members func() []string // node ids of all members that are not dead
 	// AllNodes lists the ids of all members, including dead ones. The default is Members.
 	AllNodes func() []string
+	// Founder reports whether this process has founded the cluster together with other nodes. It may be nil.
+	Founder  func() bool
 	Features protocol.Gate
 	Spread   func(ctx context.Context, table string, version uint64) error
 	Logger   *slog.Logger
@@ -65,15 +68,18 @@ type Config struct {
 // Keeper takes up the file of this node. It is safe for concurrent use.
 type Keeper struct {
 	Config
-	look  wakeup.Signal
-	first string // digest of the file at the start, which it is compared with until the log has one
-	last  atomic.Pointer[State]
+	look   wakeup.Signal
+	first  string     // digest of the file at the start, which it is compared with until the log has one
+	onDisk diskRecord // at the start
+	last   atomic.Pointer[State]
 
 	reloads  atomic.Uint64
 	handled  atomic.Pointer[progress]
 	previous atomic.Pointer[entries] // of the file that this process took up last
 
 	recognizer recognizer
+	alone      atomic.Bool // see situation
+	askedAt    time.Time   // when awaitCommonFile first asked; used only by Run
 }
 
 // progress is how many reloads Run has handled. outdated is closed when there is a newer value.
@@ -87,7 +93,10 @@ func New(c Config) *Keeper {
 	if c.LastFile == nil {
 		c.LastFile = c.File
 	}
-	k := &Keeper{Config: c, look: wakeup.New(), first: cmp.Or(c.File().Digest, noApps)}
+	if c.Founder == nil {
+		c.Founder = func() bool { return false }
+	}
+	k := &Keeper{Config: c, look: wakeup.New(), first: cmp.Or(c.File().Digest, noApps), onDisk: loadDisk(c.Disk)}
 	k.handled.Store(&progress{outdated: make(chan struct{})})
 	return k
 }
@@ -122,7 +131,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer renew.Stop()
 	retry := time.NewTimer(0)
 	defer retry.Stop()
-	written, differ := "", []string(nil)
+	written, tooLarge, differ := "", "", []string(nil)
 	var agreed agreement
 	for {
 		select {
@@ -139,15 +148,15 @@ func (k *Keeper) Run(ctx context.Context) {
 		note := cmp.Or(file.Digest, noApps)
 		local, _ := k.State() // warn logs the error
 		reloaded := reloads != handled.reloads
-		settled := k.settled(local, file, &agreed)
-		if local.candidate(file.Digest) {
+		settled := file.Digest != tooLarge && k.settled(local, file, &agreed)
+		if local.ignores(file.Digest) {
 			retry.Reset(again) // Look is not called when a member stops
 		}
 		if note != written || reloaded || settled || k.rescues(local) {
-			err := k.takeUp(ctx, file, reloaded, settled)
+			err := k.takeUp(ctx, file, settled)
 			if errors.Is(err, tables.ErrInvalid) {
 				k.Logger.Error("the apps in this node's file are too large for the partition log; only this node has them", "err", err)
-				err = nil
+				tooLarge = file.Digest
 			} else if err != nil {
 				k.Logger.Debug("the configuration file has not been applied yet", "err", err)
 				retry.Reset(again)
@@ -169,31 +178,35 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // Rejects reports whether this node's file has changed but must not be applied, because that would undo a newer change.
 func (k *Keeper) Rejects(s State, file File) bool {
-	if s.Apps == nil || !s.Own(k.Node, file.Digest) {
-		return false
+	return s.Apps != nil && s.Own(k.Node, file.Digest) && s.judge(file, k.situation(file)) == rejected
+}
+
+func (k *Keeper) situation(file File) situation {
+	members := k.allNodes()
+	return situation{
+		node: k.Node, running: k.Members(), members: members, supported: k.supported(), founder: k.Founder(),
+		atStartup: file.Digest == k.first && k.reloads.Load() == 0, onDisk: k.onDisk.Digest, alone: k.alone.Load() || len(members) == 1,
 	}
-	atStartup := file.Digest == k.first && k.reloads.Load() == 0
-	if !s.outdated(k.Node, file.Digest, file.entries(), atStartup) {
-		return false
-	}
-	return !s.receiving(k.Node, file.Digest).deployed(file.Digest, k.allNodes()) // the last member to get a file does not wait
 }
 
 // settled reports whether this node's file is deployed, and has been for settleTime if a member is down.
 func (k *Keeper) settled(s State, file File, agreed *agreement) bool {
-	running := k.Members()
-	if !s.deployed(file.Digest, running) {
+	if len(k.Members()) > 1 {
+		k.alone.Store(false)
+	}
+	at := k.situation(file)
+	if !s.deployed(file, at) {
 		*agreed = agreement{}
 		return false
 	}
 	lasted := agreed.observe(receipt{file.Digest, s.version})
-	return lasted >= settleTime || len(running) == len(k.allNodes())
+	return lasted >= settleTime || len(at.running) == len(at.members)
 }
 
 // supported reports whether all nodes read Table.
 func (k *Keeper) supported() bool { return k.Features.Check(protocol.AppliedApps).Usable() }
 
-// rescues reports whether another node's file, or this one's, has lost the apps that this node serves.
+// rescues reports whether the apps that this node serves must be applied, because some node's file has lost them or a new node has others.
 func (k *Keeper) rescues(s State) bool {
 	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members()) && k.supported()
 }
@@ -206,35 +219,35 @@ func (k *Keeper) allNodes() []string {
 }
 
 // takeUp applies the apps of the file if they are newer than those in force, and records which file it was.
-func (k *Keeper) takeUp(ctx context.Context, file File, reloaded, settled bool) error {
+func (k *Keeper) takeUp(ctx context.Context, file File, settled bool) error {
 	for range tries {
 		s, err := k.state(ctx)
 		if err != nil {
 			return err
 		}
-		switch {
-		case k.Rejects(s, file):
+		at := k.situation(file)
+		switch verdict := s.judge(file, at); {
+		case verdict == rejected:
 			k.Logger.Warn("this node's changed configuration file is stale and was not applied, because it would undo newer changes; "+
 				"update the file, deploy it to all running nodes, or override with: innkeeper config apply FILE", "in_force", s.Apps.By)
-			err = k.note(ctx, keyReceipt, receipt{file.Digest, s.version}.String())
-		case s.decide(k.Node, file.Digest, k.Members(), k.supported()):
+		case verdict == accepted:
 			err = k.applyFile(ctx, s, file, k.Name)
-		case s.newNode && s.ignores(file.Digest):
-			err = k.note(ctx, keyReceipt, s.firstReceipt(k.Node, file.Digest, k.Members()).String())
-		case settled && s.deployed(file.Digest, k.Members()):
-			k.Logger.Info("applying this node's configuration file, because all running nodes have it", "replaces", s.Apps.By)
+		case verdict == reinstating:
+			k.Logger.Warn("applying this node's configuration file again, because an older file had replaced it", "replaced_by", s.Apps.By)
+			err = k.applyFile(ctx, s, file, k.Name)
+		case verdict == completes, settled && s.deployed(file, at):
+			k.Logger.Info("applying this node's configuration file, because all running nodes have it")
 			err = k.applyFile(ctx, s, file, k.Name+byAllNodes)
+		case s.challenged(file.Digest, at) != "":
+			err = k.awaitCommonFile(ctx, s, s.challenged(file.Digest, at))
 		case s.loses(k.Node, file.Digest) && !slices.Contains(s.lost, s.Files[k.Node]):
 			if err = k.note(ctx, keyLost, s.Files[k.Node]); err == nil {
 				continue
 			}
 		case k.rescues(s):
-			k.Logger.Warn("a node's configuration file has lost its apps, so they are applied to the whole cluster; " +
-				"to remove them, run: innkeeper config apply --remove-all FILE")
+			k.Logger.Warn("a node's configuration file has lost its apps, or a new node has other apps, so the current ones are applied to the " +
+				"whole cluster; to replace them, run: innkeeper config apply FILE, with --remove-all if the file has none")
 			err = k.applyFile(ctx, s, k.LastFile(), k.Name)
-		case reloaded && s.repairs(file.Digest, file.entries()):
-			k.Logger.Warn("applying this node's configuration file again, because an older file had replaced it", "replaced_by", s.Apps.By)
-			err = k.applyFile(ctx, s, file, k.Name)
 		}
 		if errors.Is(err, tables.ErrExists) {
 			continue
@@ -242,9 +255,56 @@ func (k *Keeper) takeUp(ctx context.Context, file File, reloaded, settled bool) 
 		if err != nil {
 			return err
 		}
-		return k.note(ctx, keyFile, cmp.Or(file.Digest, noApps))
+		return k.noteFile(ctx, file)
 	}
 	return errors.New("too many concurrent changes to the apps")
+}
+
+var errAwaitsCommonFile = errors.New("the other nodes have not applied their common file yet")
+
+// awaitCommonFile asks the nodes that have a file to apply it, and fails so that this node's own file is taken up after that. It gives up
+// after settleTime, because their apps may be too large for the log.
+func (k *Keeper) awaitCommonFile(ctx context.Context, s State, digest string) error {
+	if !slices.Contains(s.lost, digest) {
+		if err := k.note(ctx, keyLost, digest); err != nil {
+			return err
+		}
+	}
+	if k.askedAt.IsZero() {
+		k.askedAt = time.Now()
+	}
+	if time.Since(k.askedAt) < settleTime {
+		return errAwaitsCommonFile
+	}
+	return nil
+}
+
+// noteFile records which file this node has, and since when.
+func (k *Keeper) noteFile(ctx context.Context, file File) error {
+	s, err := k.State()
+	if err != nil {
+		return err
+	}
+	digest, at := cmp.Or(file.Digest, noApps), k.situation(file)
+	if s.Files[k.Node] != digest {
+		k.alone.Store(len(at.running) == 1)
+	}
+	rows := [][2]string{{keyFile, digest}}
+	if r := s.receiptOf(file, at); r != (receipt{}) {
+		rows = append(rows, [2]string{keyReceipt, r.String()})
+	}
+	// A refused file must not be recorded without its receipt. Version 0.9 would take the receipt of an accepted one, without the file,
+	// for a withdrawal of the change.
+	if s.ignores(digest) {
+		slices.Reverse(rows)
+	}
+	for _, row := range rows {
+		if err := k.note(ctx, row[0], row[1]); err != nil {
+			return err
+		}
+	}
+	k.storeDisk(s, file)
+	return nil
 }
 
 // note writes one of this node's own rows.
@@ -333,10 +393,7 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 	if s.Apps != nil {
 		before = entriesOf(s.Apps.Apps)
 	} else {
-		s.history = history{{Digest: s.Files[k.Node]}}
-		if previous := k.previous.Load(); previous != nil {
-			before = *previous
-		}
+		s.history, before = history{{Digest: s.Files[k.Node]}}, k.previousEntries(s)
 	}
 	added := newRevision(apps.Digest, before, entriesOf(apps.Apps))
 	for {
@@ -357,20 +414,13 @@ func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte)
 }
 
 // completeHistory records what the latest revision changed, if that is unknown and this node has the file before it. A node that makes
-// a cluster's first change by restarting no longer has that file, so the history would lack the keys that it removed.
+// a cluster's first change by restarting without a diskRecord no longer knows that file, so the history would lack the keys that it removed.
 func (k *Keeper) completeHistory(ctx context.Context, s State, file File) error {
-	last := len(s.history) - 1
-	if last < 1 || s.history[last-1].Digest != file.Digest {
+	completed := s.completedHistory(file)
+	if completed == nil {
 		return nil
 	}
-	if latest := s.history[last]; !latest.Unknown || latest.unrecorded {
-		return nil
-	}
-	completed := newRevision(s.Apps.Digest, file.entries(), entriesOf(s.Apps.Apps))
-	if completed.Unknown {
-		return nil
-	}
-	value, _ := json.Marshal(s.history[:last].with(completed)) // plain data
+	value, _ := json.Marshal(completed) // plain data
 	_, err := k.Log.Swap(ctx, tables.Put{Table: Table, Key: keyHistory, Value: value}, s.historyVersion, false)
 	return err
 }

@@ -1,6 +1,7 @@
 package applied
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,8 +22,9 @@ import (
 
 // fleet runs the keepers of several nodes on one log. A file is written as the names of its keys, such as "old extra".
 type fleet struct {
-	t   *testing.T
-	log *tablestest.Log
+	t     *testing.T
+	log   *tablestest.Log
+	disks map[string]*memoryDisk
 
 	mu    sync.Mutex            // only the test's goroutine writes these fields
 	ids   []string              // all members
@@ -31,6 +33,10 @@ type fleet struct {
 
 // withFleet starts the nodes a, b and c with the file "old", in simulated time.
 func withFleet(t *testing.T, test func(*fleet)) {
+	withFounders(t, "old", []string{"a", "b", "c"}, test)
+}
+
+func withFounders(t *testing.T, keys string, founders []string, test func(*fleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{t: t, log: tablestest.New(), nodes: map[string]*fleetNode{}}
 		defer func() {
@@ -38,7 +44,7 @@ func withFleet(t *testing.T, test func(*fleet)) {
 				f.stop(id)
 			}
 		}()
-		f.deploy("old", "a", "b", "c")
+		f.deploy(keys, founders...)
 		test(f)
 	})
 }
@@ -68,12 +74,30 @@ func fileWith(keys string) File {
 	}}
 }
 
+// memoryDisk implements Disk.
+type memoryDisk struct{ record []byte }
+
+func (d *memoryDisk) Load() []byte        { return d.record }
+func (d *memoryDisk) Store(record []byte) { d.record = record }
+
+// restore starts a node with a file and the data directory that it had with that file.
+func (f *fleet) restore(id, keys string) {
+	f.stop(id)
+	record, _ := json.Marshal(diskRecord{Digest: keys})
+	f.disks[id] = &memoryDisk{record}
+	f.start(id, keys)
+}
+
 func (f *fleet) start(id, keys string) {
+	if f.disks == nil {
+		f.disks = map[string]*memoryDisk{}
+	}
+	f.disks[id] = cmp.Or(f.disks[id], &memoryDisk{})
 	f.stop(id)
 	n := &fleetNode{}
 	n.file.Store(keys)
 	n.Keeper = New(Config{
-		Log: f.log, Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: new(protocoltest.Gate),
+		Log: f.log, Disk: f.disks[id], Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: new(protocoltest.Gate),
 		Spread: func(context.Context, string, uint64) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		File: func() File { return fileWith(n.file.Load().(string)) },
 		Reread: func() (string, func(func())) {
@@ -208,6 +232,12 @@ func TestOutdatedFiles(t *testing.T) {
 			f.start("c", "old extra")
 			f.want("new")
 		},
+		"the key was replaced by a restart that also upgraded the node": func(f *fleet) {
+			delete(f.disks, "a")
+			f.deploy("new", "a", "b", "c")
+			f.start("c", "old extra")
+			f.want("new")
+		},
 		"the key was replaced by config apply": func(f *fleet) {
 			f.apply("new")
 			f.reload("c", "old extra")
@@ -275,18 +305,12 @@ func TestOutdatedFiles(t *testing.T) {
 			}
 			f.want("old")
 		},
-		"a reload repairs a rollback, and the older file does not undo that": func(f *fleet) {
-			f.reload("a", "new")
-			f.reload("c", "new")
+		"a reload with an unchanged file does not undo a rollback": func(f *fleet) {
+			f.reload("a", "old temporary")
+			f.reload("c", "old temporary")
 			f.reload("c", "old")
+			f.reload("a", "old temporary")
 			f.want("old")
-			f.start("a", "new")
-			f.want("old")
-			f.reload("a", "new")
-			f.want("new")
-			f.reload("b", "old")
-			f.reload("c", "old")
-			f.want("new")
 		},
 		"a reload repairs what an older version overrode": func(f *fleet) {
 			f.reload("a", "new")

@@ -20,7 +20,7 @@ const (
 	keyFile    = "file/" // and the node id
 	keyHistory = "history"
 	keyReceipt = "rejected/" // and the node id: see receipt
-	keyLost    = "lost/"     // and the node id: the digest that its file had before it lost its apps
+	keyLost    = "lost/"     // and the node id: the digest of the apps that its file lacks, and that the nodes which have them must apply
 )
 
 // noApps is the digest that is written for a file without apps: it says nothing about them.
@@ -227,7 +227,27 @@ func (s State) loses(node, digest string) bool {
 	return s.Apps == nil && digest == "" && !slices.Contains([]string{"", noApps, restored}, s.Files[node])
 }
 
-// rescues reports whether the apps with a digest must be applied, so that a node whose file has lost them keeps serving them.
+// challenged returns the common file of the other running nodes, if a new node brings other apps while each node uses its own file.
+// That file must be applied first. The new file then waits like any other, and no replaced host can return with its own apps.
+// Founders have no order, so each of them keeps its own file.
+func (s State) challenged(digest string, at situation) (common string) {
+	joins := s.newNode && !at.founder
+	if s.Apps != nil || !joins || digest == "" || !at.supported {
+		return ""
+	}
+	for _, node := range without(at.running, at.node) {
+		if !s.HadApps(node) {
+			continue
+		}
+		if s.Files[node] == digest || common != "" && s.Files[node] != common {
+			return ""
+		}
+		common = s.Files[node]
+	}
+	return common
+}
+
+// rescues reports whether the apps with a digest must be applied, so that a node whose file lacks them serves them.
 func (s State) rescues(digest string, members []string) bool {
 	same := []string{"", noApps, digest}
 	return s.Apps == nil && slices.Contains(s.lost, digest) && !slices.ContainsFunc(members, func(m string) bool { return !slices.Contains(same, s.Files[m]) })

@@ -1,0 +1,56 @@
+package applied
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+)
+
+// Disk keeps one small record in the node's data directory. Losing it is harmless: an old disk then looks like an old file.
+type Disk interface {
+	Load() []byte
+	Store([]byte)
+}
+
+// diskRecord describes the file with which a data directory was last used. If both go back in time together, the node has an old disk,
+// and nobody has rolled its file back.
+type diskRecord struct {
+	Digest string `json:"digest"`
+	// Entries are kept until apps are applied. A node that makes the first change by restarting has no other way to know what it removes.
+	Entries []entry `json:"entries,omitempty"`
+}
+
+// loadDisk returns the zero record if there is none.
+func loadDisk(disk Disk) (r diskRecord) {
+	if disk == nil || json.Unmarshal(disk.Load(), &r) != nil {
+		return diskRecord{}
+	}
+	return r
+}
+
+func (k *Keeper) storeDisk(s State, file File) {
+	if k.Disk == nil {
+		return
+	}
+	r := diskRecord{Digest: file.Digest}
+	if s.Apps == nil {
+		r.Entries = slices.Sorted(maps.Keys(file.entries()))
+	}
+	text, _ := json.Marshal(r) // plain data
+	k.Disk.Store(text)
+}
+
+// previousEntries returns the entries of the file that this node has last recorded in the log, or nil if they are unknown.
+func (k *Keeper) previousEntries(s State) entries {
+	if previous := k.previous.Load(); previous != nil {
+		return *previous
+	}
+	if k.onDisk.Digest != s.Files[k.Node] || k.onDisk.Entries == nil {
+		return nil
+	}
+	set := entries{}
+	for _, e := range k.onDisk.Entries {
+		set[e] = true
+	}
+	return set
+}
