@@ -164,10 +164,10 @@ func TestAppliedKeyThatCannotBeRead(t *testing.T) {
 func TestApplyingTellsOfOtherFiles(t *testing.T) { simulate(t, testApplyingTellsOfOtherFiles) }
 
 func testApplyingTellsOfOtherFiles(t *testing.T) {
-	first := run(t, settings(t.TempDir())).ready()
-	cfg := joining(t.TempDir(), first)
-	cfg.Apps = append(cfg.Apps, config.App{ID: "shop", Keys: []config.Key{{Key: "shop.web:secret", Capability: map[string][]string{"*": {"*"}}}}})
-	second := run(t, cfg).ready()
+	cfgs := founders(t, 2) // only founders keep different files
+	cfgs[1].Apps = append(cfgs[1].Apps, config.App{ID: "shop", Keys: []config.Key{{Key: "shop.web:secret", Capability: map[string][]string{"*": {"*"}}}}})
+	nodes := start(t, cfgs...)
+	first, second := nodes[0], nodes[1]
 	body := string(jsonOf(t, map[string]any{"apps": config.AppRecords(first.cfg.Apps)}))
 	var got struct{ Changes []config.AppChange }
 	first.until("word of the other file", func() bool {

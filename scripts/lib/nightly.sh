@@ -31,6 +31,7 @@ step_limits() {
 	gotest $kit/sim -run 'LimitOnThreeNodes' -first "$seed" -limit-seeds 300
 	gotest -count=1 ./transport/limits ./transport/billing/quota -rapid.checks 3000
 }
+step_which_file() { gotest ./cmd/node/internal/apps/applied -run 'TestAllHistories|TestModelMatchesKeepers' -steps 6 -seeds 3000; }
 step_dns() { gotest ./cmd/node/wholenode -run Outgoing/dns -all-dns-faults; }
 step_departures() {
 	require_root
@@ -176,7 +177,7 @@ nightly_plan() {
 	case $1 in
 	nightly-seeds) echo new-seeds new-seeds-{transfers,grace} ;;
 	nightly-faults) echo new-seeds-{faults,regions,stalls} returns-seeds ;;
-	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends ;;
+	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends which-file ;;
 	hosts) echo systemd podman ;;
 	packaging) echo helm packages installations ;;
 	nightly-backends) echo real-receivers runtimes broker-alarm doctor libraries centrifugo vulnerabilities-latest ;;

@@ -18,7 +18,7 @@ type Pusher struct {
 	AppID             string          `koanf:"app_id" help:"Pusher app ID, which backends put into the paths of the HTTP API." example:"\"4711\"" reload:"yes"`
 	Key               string          `koanf:"key" help:"Pusher key. It is public, identifies the app to clients, and must be unique in the cluster." example:"oldkey" reload:"yes"`
 	Secret            string          `koanf:"secret" help:"Pusher secret, which signs subscriptions, API requests and webhooks." example:"${PUSHER_SECRET}" reload:"yes"`
-	PreviousSecret    string          `koanf:"previous_secret" help:"A second secret that is accepted for subscriptions and API requests during a rotation. Removing it revokes it." example:"${PUSHER_OLD_SECRET}" reload:"yes"`
+	PreviousSecret    string          `koanf:"previous_secret" help:"A second secret that is accepted for subscriptions and API requests during a rotation." example:"${PUSHER_OLD_SECRET}" reload:"yes"`
 	PublicChannels    *bool           `koanf:"public_channels" help:"Allow anyone who knows the key to subscribe to public channels, which are the namespace public. Default: true, unless the app used that namespace before Pusher was enabled." example:"false" reload:"yes"`
 	ClientEvents      bool            `koanf:"client_events" help:"Allow clients to send events on private and presence channels." reload:"yes"`
 	SubscriptionCount bool            `koanf:"subscription_count" help:"Send the number of subscribers to clients and webhooks, except on presence channels." reload:"yes"`

@@ -3,6 +3,7 @@ package wholenode
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -104,14 +105,14 @@ func TestRevokedSecretsOfDialects(t *testing.T) {
 		a, holder := tenant{c.Demo()}, c.Demo().On(1)
 		holder.Secret = leaked
 		a.wantSecret(leaked, true)
-		subscriber := holder.MustOpen("pusher/websocket", nodetest.Ann, "private:a")
+		subscriber, client := holder.MustOpen("pusher/websocket", nodetest.Ann, "private:a"), holder.MustOpen("centrifugo/websocket", nodetest.Ann, "private:a")
 
 		a.revoke("name", "pusher.secret")
 		a.wantSecret(leaked, false)
 		a.wantSecret("", false)
 		a.wantSecret(older, true)
-		if subscriber.Usable() == nil {
-			a.Fatalf("a subscription outlives the secret that signed it")
+		if subscriber.Usable() == nil || client.Usable() == nil {
+			a.Fatalf("a connection outlives the secret that has authorized it")
 		}
 		a.revoke("name", "centrifugo.grpc_api.previous_key")
 		a.wantSecret(older, false)
@@ -164,7 +165,13 @@ func TestNodeThatMissedARevocationAcceptsNothing(t *testing.T) {
 }
 
 func TestRevocationOutlivesItsAppAndARestore(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Configure: withApps(t, fileWithKey(leakedKey))}, func(c *nodetest.Cluster) {
+	restored := false
+	tune := func(_ int, o *node.Options) {
+		if restored {
+			o.Disk, o.MessageFS = nil, nil // a restore writes a directory
+		}
+	}
+	nodetest.Run(t, nodetest.Options{Tune: tune, Configure: withApps(t, fileWithKey(leakedKey))}, func(c *nodetest.Cluster) {
 		a, n := tenant{c.Demo()}, c.Nodes[0]
 		a.must(a.Admin("PUT", "/v1/configuration", `{"apps":[],"removeAll":true}`))
 		a.Eventually("the purge", func() error {
@@ -178,8 +185,7 @@ func TestRevocationOutlivesItsAppAndARestore(t *testing.T) {
 
 		backup := backupSource(a.App)
 		a.Must(n.Stop())
-		n.ReplaceDisks()
-		n.Disk = nil
+		restored, n.Config.Node.DataDir = true, filepath.Join(t.TempDir(), "data")
 		_, _, err := node.RestoreBackup(a.Context, backup, node.RestoreOptions{DataDir: n.Config.Node.DataDir})
 		a.Must(err)
 		c.Start()

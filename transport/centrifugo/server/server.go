@@ -120,9 +120,7 @@ func (s *Server) start(a, old *app) error {
 	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
 		return errors.New(problems[0].String())
 	}
-	for _, path := range a.Refused {
-		*a.settings.Credentials()[path] = auth.Unmatchable
-	}
+	revokesTokens := a.refuseSecrets(old)
 	if a.Disabled {
 		return nil
 	}
@@ -134,7 +132,7 @@ func (s *Server) start(a, old *app) error {
 		return err
 	}
 	var clients *client.App
-	if old != nil && old.clients != nil {
+	if old != nil && old.clients != nil && !revokesTokens {
 		clients, err = old.clients, old.clients.Update(a.settings, proxies)
 	} else {
 		id := a.ID
@@ -165,6 +163,19 @@ func (s *Server) start(a, old *app) error {
 		},
 	}
 	return nil
+}
+
+// refuseSecrets makes the revoked secrets unusable. It reports whether old, which may be nil, has accepted tokens with one of them. All
+// clients must then reconnect, because connections do not record which secret has signed their tokens.
+func (a *app) refuseSecrets(old *app) (revokesTokens bool) {
+	for _, path := range a.Refused {
+		secret := a.settings.Credentials()[path]
+		if old != nil && old.settings.VerifiesTokensWith(*secret) {
+			revokesTokens = true
+		}
+		*secret = auth.Unmatchable
+	}
+	return revokesTokens
 }
 
 // release frees what successor, which may be nil, has not taken over.

@@ -1,5 +1,7 @@
 package settings
 
+import "strings"
+
 // KeepsAPIKeys reports whether the server API still accepts every key that it accepted under earlier settings.
 func (s *Settings) KeepsAPIKeys(earlier *Settings) bool {
 	keeps := func(key, previous, earlierKey, earlierPrevious string) bool {
@@ -23,4 +25,14 @@ func (s *Settings) Credentials() map[string]*string {
 		"grpc_api.key":          &s.GRPCAPI.Key,
 		"grpc_api.previous_key": &s.GRPCAPI.PreviousKey,
 	}
+}
+
+// VerifiesTokensWith reports whether a secret is among those for connection or subscription tokens.
+func (s *Settings) VerifiesTokensWith(secret string) bool {
+	for path, value := range s.Credentials() {
+		if strings.HasPrefix(path, "client.") && *value == secret {
+			return true
+		}
+	}
+	return false
 }
