@@ -50,6 +50,9 @@ func TestAssess(t *testing.T) {
 		{"only stale files", func(f *Facts) {
 			f.Cluster.Differ, f.Cluster.StaleFiles, f.Cluster.FilesIgnored = []string{"b"}, []string{"b"}, true
 		}, "degraded config_ignored", "files are ignored"},
+		{"a waiting file", func(f *Facts) {
+			f.Cluster.Differ, f.Cluster.StaleFiles, f.Cluster.WaitingFiles = []string{"b"}, []string{"b"}, []string{"b"}
+		}, "healthy config_waiting", "node fra-b"},
 		{"a failed reload", func(f *Facts) { f.Summary.Members[1].Figures.ReloadFailed = true }, "degraded reload_failed", "node fra-b"},
 		{"an erasure on two nodes", func(f *Facts) {
 			for i := range 2 {

@@ -54,7 +54,7 @@ type Config struct {
 	Members func() []string // node ids of all members that are not dead
 	// AllNodes lists the ids of all members, including dead ones. The default is Members.
 	AllNodes func() []string
-	// Founder reports whether this process has founded the cluster together with other nodes. It may be nil.
+	// Founder reports whether this process has bootstrapped the cluster together with other nodes. It may be nil.
 	Founder  func() bool
 	Features protocol.Gate
 	Spread   func(ctx context.Context, table string, version uint64) error

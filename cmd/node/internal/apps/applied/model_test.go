@@ -223,15 +223,13 @@ type explorer struct {
 	index map[position]int
 }
 
-func explore(r rule, revokes bool) (res result) {
-	for _, c := range families {
-		sim, o := newSimulator(r, c), &oracle{contents: c, number: map[string]int32{}, cache: map[question]answer{}}
-		for founders := 1; founders <= 3; founders++ {
-			x := explorer{result: &res, sim: sim, oracle: o, revokes: revokes, name: fmt.Sprintf("%d founders, keys %v", founders, c)}
-			x.run(founded(founders))
-		}
+// explore adds the histories of clusters with one to three founders to the result.
+func (res *result) explore(r rule, c contents, revokes bool) {
+	sim, o := newSimulator(r, c), &oracle{contents: c, number: map[string]int32{}, cache: map[question]answer{}}
+	for founders := 1; founders <= 3; founders++ {
+		x := explorer{result: res, sim: sim, oracle: o, revokes: revokes, name: fmt.Sprintf("%d founders, keys %v", founders, c)}
+		x.run(founded(founders))
 	}
-	return res
 }
 
 func (x *explorer) run(start world) {
@@ -332,7 +330,13 @@ func TestAllHistories(t *testing.T) {
 	if process.Raced {
 		t.Skip("the model has no goroutines")
 	}
-	now, before := explore(currentRule, true), explore(releasedRule, false)
+	var now, before result
+	for i, c := range families {
+		t.Run(fmt.Sprint("family", i), func(*testing.T) {
+			now.explore(currentRule, c, true)
+			before.explore(releasedRule, c, false)
+		})
+	}
 	t.Logf("the current rule: %v\nthe rule of 0.9: %v", now, before)
 	// Longer histories have a few such returns: two nodes receive a file, the operator changes course on the third, and that one stops.
 	allowed := before.counts[keyReturns] / 100

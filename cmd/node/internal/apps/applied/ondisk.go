@@ -13,7 +13,7 @@ type Disk interface {
 }
 
 // diskRecord describes the file with which a data directory was last used. If both go back in time together, the node has an old disk,
-// and nobody has rolled its file back.
+// and its file was not rolled back.
 type diskRecord struct {
 	Digest string `json:"digest"`
 	// Entries are kept until apps are applied. A node that makes the first change by restarting has no other way to know what it removes.

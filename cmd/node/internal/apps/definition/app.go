@@ -103,7 +103,7 @@ type DialectApp struct {
 	InFile, Disabled, Deleting bool
 	// PublicConflict is config.PublicChannelsConflict of the whole app.
 	PublicConflict string
-	// Refused names the settings whose secrets are revoked, and must authenticate nobody. They still sign webhooks, as revoked keys do.
+	// Refused names the settings whose secrets are revoked, and must authenticate no one. They still sign webhooks, as revoked keys do.
 	Refused []string
 }
 

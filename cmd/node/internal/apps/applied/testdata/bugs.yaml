@@ -10,27 +10,27 @@
   file: deployed.go
   old: 'return !r.FromFile }'
   new: 'return true }'
-  run: TestAllHistories
+  run: TestAllHistories/family0
   in: ./cmd/node/internal/apps/applied
   says: is not in effect in
 - name: an old file brings back a key while the node that removed it is down
   file: deployed.go
   old: 'if keepsChange || movedOn {'
   new: 'if false && (keepsChange || movedOn) {'
-  run: TestAllHistories
+  run: TestAllHistories/family0
   in: ./cmd/node/internal/apps/applied
   says: a removed key returns in
 - name: a node that starts with an old file brings back a key
   file: stale.go
   old: 'return at.atStartup &&'
   new: 'return false && at.atStartup &&'
-  run: TestAllHistories
+  run: TestAllHistories/family0
   in: ./cmd/node/internal/apps/applied
   says: a removed key returns in
 - name: a revoked secret of a file is accepted
   file: ../definition/revoked.go
   old: 'key.refused = true'
   new: 'key.refused = key.Row != nil'
-  run: TestAllHistories
+  run: TestAllHistories/family0
   in: ./cmd/node/internal/apps/applied
   says: a revoked secret is accepted
