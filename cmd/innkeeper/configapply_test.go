@@ -36,19 +36,21 @@ func TestConfigApply(t *testing.T) {
   keys: [{key: "demo.root:${APP_SECRET}", capability: {"[*]*": ["*"]}}, {key: "demo.web:${APP_SECRET}", capability: {"chat:*": [subscribe]}}]
 `)
 	const changes = "app demo\n  ~ key demo.root:***  [*]*: *  (another secret)\n  + key demo.web:***  chat:*: subscribe\n\n"
-	if said := apply(terminal.ExitOK, "--dry-run"); said != changes+"Nothing was changed (--dry-run).\n" {
+	const note = "note: no running node has loaded a file with these apps; the status is degraded, with config_ignored, until a node's file has them. " +
+		"Put them in the nodes' files and reload the nodes, or remove apps from those files\n"
+	if said := apply(terminal.ExitOK, "--dry-run"); said != changes+"Nothing was changed (--dry-run).\n"+note {
 		t.Errorf("--dry-run says %q", said)
 	}
 	if got := s.answers(t, "demo.root:geheim"); got != http.StatusOK {
 		t.Errorf("after --dry-run the key gets %d", got)
 	}
-	if said := apply(terminal.ExitOK); said != changes+"Applied on all nodes.\n" {
+	if said := apply(terminal.ExitOK); said != changes+"Applied on all nodes.\n"+note {
 		t.Errorf("says %q", said)
 	}
 	if old, now := s.answers(t, "demo.root:geheim"), s.answers(t, "demo.root:geheim2"); old != http.StatusUnauthorized || now != http.StatusOK {
 		t.Errorf("the old key gets %d, the new one %d", old, now)
 	}
-	if said := apply(terminal.ExitOK); said != "No change: the file matches the applied apps.\n" {
+	if said := apply(terminal.ExitOK); said != "No change: the file matches the applied apps.\n"+note {
 		t.Errorf("again it says %q", said)
 	}
 	if _, said := asOperator("", "cluster", "status", "--admin", s.admin); !strings.Contains(said, "DIFFERENT APPS in the files of") {

@@ -212,7 +212,11 @@ func TestRevokedKeySurvivesARollback(t *testing.T) {
 	d.await(other, newKey)
 	d.await(other, oldKey)
 	d.awaitStatus("degraded", "web of app demo has a revoked secret")
-	d.expect(d.run("config", "apply", d.hosts[0].file), "note: web of app demo has a revoked secret")
+	applied := d.run("config", "apply", d.hosts[0].file)
+	d.expect(applied, "note: web of app demo has a revoked secret")
+	if strings.Contains(applied, "config_ignored") {
+		t.Errorf("the nodes have the applied file, but the command says: %s", applied)
+	}
 
 	separate := file(t, fmt.Sprintf("apps: [{id: demo, keys: [{key: %q}]}]", newKey))
 	d.expect(d.run("config", "apply", "--dry-run", separate), "the status is degraded, with config_ignored")
