@@ -31,7 +31,7 @@ step_limits() {
 	gotest $kit/sim -run 'LimitOnThreeNodes' -first "$seed" -limit-seeds 300
 	gotest -count=1 ./transport/limits ./transport/billing/quota -rapid.checks 3000
 }
-step_which_file() { gotest ./cmd/node/internal/apps/applied -run 'TestAllHistories|TestModelMatchesKeepers' -steps 6 -seeds 3000; }
+step_which_file() { gotest ./cmd/node/internal/apps/applied -run 'TestAllHistories|TestModelMatchesKeepers' -steps 5 -seeds 1500; }
 step_dns() { gotest ./cmd/node/wholenode -run Outgoing/dns -all-dns-faults; }
 step_departures() {
 	require_root

@@ -338,17 +338,21 @@ func TestAllHistories(t *testing.T) {
 		})
 	}
 	t.Logf("the current rule: %v\nthe rule of 0.9: %v", now, before)
-	// Longer histories have a few such returns: two nodes receive a file, the operator changes course on the third, and that one stops.
+	// No rule is known to be free of such returns in longer histories.
 	allowed := before.counts[keyReturns] / 100
-	if *depth <= 4 {
+	if *depth <= 5 {
 		allowed = 0
 	}
 	if n := now.counts[keyReturns]; n > allowed {
 		t.Errorf("a removed key returns in %d histories in which that is avoidable; want at most %d", n, allowed)
 	}
+	if now.counts[twinKeyReturns] > before.counts[twinKeyReturns] {
+		t.Errorf("a removed key returns in %d ambiguous histories; 0.9 has %d", now.counts[twinKeyReturns], before.counts[twinKeyReturns])
+	}
 	if now.counts[quiet] > before.counts[quiet] {
 		t.Errorf("the intended file is not in effect, without a warning, in %d histories; 0.9 has %d", now.counts[quiet], before.counts[quiet])
 	}
+	// The rule prefers to wait when in doubt, so it may do that somewhat more often than 0.9, as long as the status reports it.
 	if limit := before.counts[notInEffect] * 5 / 4; now.counts[notInEffect] > limit {
 		t.Errorf("the intended file is not in effect in %d histories in which that is avoidable; want at most %d", now.counts[notInEffect], limit)
 	}

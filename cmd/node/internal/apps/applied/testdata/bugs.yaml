@@ -19,7 +19,7 @@
   new: 'if false && (keepsChange || movedOn) {'
   run: TestAllHistories/family0
   in: ./cmd/node/internal/apps/applied
-  says: a removed key returns in
+  says: ambiguous histories
 - name: a node that starts with an old file brings back a key
   file: stale.go
   old: 'return at.atStartup &&'
