@@ -165,9 +165,11 @@ func (v *visit) controlAPI() {
 		control GET /apps/{app}/keys
 		control GET /apps/{app}/keys/{key}
 		control PATCH /apps/{app}/keys/{key} {"capability":{"news":["subscribe"]}}
-		control POST /apps/{app}/keys/{key}/revoke
-		control POST /apps/{app}/revocations {"secret":"a-former-secret"}
+		control POST /apps/{app}/keys/{key}/revoke`)
+	v.capture("{revocation}", "id", v.request("control POST /apps/{app}/revocations", `{"secret":"a-former-secret"}`))
+	v.requests(`
 		control GET /apps/{app}/revocations
+		control DELETE /apps/{app}/revocations/{revocation}
 		control DELETE /apps/{app}/keys/{key}
 		control POST /apps/{app}/namespaces {"id":"more","persist":"1h"}
 		control GET /apps/{app}/namespaces
