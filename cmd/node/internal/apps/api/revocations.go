@@ -17,6 +17,9 @@ import (
 // revocationsMax keeps the revocations of an app within one row of the partition log.
 const revocationsMax = 1000
 
+// unusedSecretMax bounds a secret that the app does not have. A longer text is probably the wrong file.
+const unusedSecretMax = 4096
+
 type shownRevocation struct {
 	ID      string `json:"id"`
 	App     string `json:"appId"`
@@ -85,6 +88,9 @@ func (in revocationInput) find(app *definition.App) (definition.Secret, error) {
 	}
 	if in.Name != "" {
 		return definition.Secret{}, invalidField("name", "is not a secret of app %s, which has: %s", app.ID, strings.Join(names, ", "))
+	}
+	if len(in.Secret) > unusedSecretMax {
+		return definition.Secret{}, invalidField("secret", "has %d bytes, and the maximum is %d; give only one secret or key", len(in.Secret), unusedSecretMax)
 	}
 	owner, _, secret, notAKey := auth.ParseKey(in.Secret)
 	switch {
