@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/transport/auth"
 	"innkeeper/transport/centrifugo/api"
 	"innkeeper/transport/centrifugo/client"
 	"innkeeper/transport/centrifugo/codes"
@@ -45,6 +46,7 @@ type Definition struct {
 	ID       string
 	Section  map[string]any // the input of settings.Parse
 	Disabled bool           // the app keeps its routes and its history, but refuses all requests
+	Refused  []string       // keys of settings.Settings.Credentials whose values are revoked
 }
 
 // Server is safe for concurrent use.
@@ -118,6 +120,7 @@ func (s *Server) start(a, old *app) error {
 	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
 		return errors.New(problems[0].String())
 	}
+	revokesTokens := a.refuseSecrets(old)
 	if a.Disabled {
 		return nil
 	}
@@ -129,7 +132,7 @@ func (s *Server) start(a, old *app) error {
 		return err
 	}
 	var clients *client.App
-	if old != nil && old.clients != nil {
+	if old != nil && old.clients != nil && !revokesTokens {
 		clients, err = old.clients, old.clients.Update(a.settings, proxies)
 	} else {
 		id := a.ID
@@ -160,6 +163,19 @@ func (s *Server) start(a, old *app) error {
 		},
 	}
 	return nil
+}
+
+// refuseSecrets makes the revoked secrets unusable. It reports whether old, which may be nil, has accepted tokens with one of them. All
+// clients must then reconnect, because connections do not record which secret has signed their tokens.
+func (a *app) refuseSecrets(old *app) (revokesTokens bool) {
+	for _, path := range a.Refused {
+		secret := a.settings.Credentials()[path]
+		if old != nil && old.settings.VerifiesTokensWith(*secret) {
+			revokesTokens = true
+		}
+		*secret = auth.Unmatchable
+	}
+	return revokesTokens
 }
 
 // release frees what successor, which may be nil, has not taken over.
