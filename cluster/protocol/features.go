@@ -107,6 +107,8 @@ var (
 	OpenRequests = Feature{"records of open requests to slow targets", Level9} // an older leader does not wait for them
 
 	RevokedSecrets = Feature{"revoking a secret wherever it is defined", Level10} // an older node accepts it
+
+	OldDisks = Feature{"recognizing a file that returns with an old data directory", Level10} // an older node changes its file without recording that there
 )
 
 // AppSetting is a feature that an app uses by giving a setting any value but its zero value.

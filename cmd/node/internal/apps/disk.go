@@ -2,12 +2,14 @@ package apps
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/component"
 )
@@ -25,6 +27,13 @@ func diskOf(env *component.Env) applied.Disk {
 		return nil
 	}
 	return diskFile{filepath.Join(node.DataDir, "apps-digest"), env.Logger}
+}
+
+// AwaitOldDisks wakes Applied when the feature level makes the record reliable. A new cluster sets its level only after its nodes have started.
+func (c *Catalog) AwaitOldDisks(ctx context.Context) {
+	if c.cfg.View.Log.Levels().Wait(ctx, protocol.OldDisks) == nil {
+		c.Applied.Look()
+	}
 }
 
 func (d diskFile) Load() []byte {

@@ -133,6 +133,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer retry.Stop()
 	written, tooLarge, differ := "", "", []string(nil)
 	var agreed agreement
+	reliable := false // see diskRecord
 	for {
 		select {
 		case <-ctx.Done():
@@ -141,6 +142,9 @@ func (k *Keeper) Run(ctx context.Context) {
 			written = ""
 		case <-k.look:
 		case <-retry.C:
+		}
+		if !reliable && k.Features.Active(protocol.OldDisks) {
+			reliable, written = true, "" // record the file again
 		}
 		reloads, handled := k.reloads.Load(), k.handled.Load()
 		recognized := k.recognizeFile()
@@ -185,7 +189,7 @@ func (k *Keeper) situation(file File) situation {
 	members := k.allNodes()
 	return situation{
 		node: k.Node, running: k.Members(), members: members, supported: k.supported(), founder: k.Founder(),
-		atStartup: file.Digest == k.first && k.reloads.Load() == 0, onDisk: k.onDisk.Digest, alone: k.alone.Load() || len(members) == 1,
+		atStartup: file.Digest == k.first && k.reloads.Load() == 0, onDisk: k.onDisk.lastUsed(), alone: k.alone.Load() || len(members) == 1,
 	}
 }
 

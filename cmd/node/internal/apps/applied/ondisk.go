@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+
+	"innkeeper/cluster/protocol"
 )
 
 // Disk keeps one small record in the node's data directory. Losing it is harmless: an old disk then looks like an old file.
@@ -16,6 +18,8 @@ type Disk interface {
 // and its file was not rolled back.
 type diskRecord struct {
 	Digest string `json:"digest"`
+	// Reliable is set once the feature level excludes older versions. They use the directory with other files, and do not update the record.
+	Reliable bool `json:"reliable,omitempty"`
 	// Entries are kept until apps are applied. A node that makes the first change by restarting has no other way to know what it removes.
 	Entries []entry `json:"entries,omitempty"`
 }
@@ -28,11 +32,19 @@ func loadDisk(disk Disk) (r diskRecord) {
 	return r
 }
 
+// lastUsed returns the digest of the file that the data directory was last used with, or "" if that is unknown.
+func (r diskRecord) lastUsed() string {
+	if !r.Reliable {
+		return ""
+	}
+	return r.Digest
+}
+
 func (k *Keeper) storeDisk(s State, file File) {
 	if k.Disk == nil {
 		return
 	}
-	r := diskRecord{Digest: file.Digest}
+	r := diskRecord{Digest: file.Digest, Reliable: k.Features.Active(protocol.OldDisks)}
 	if s.Apps == nil {
 		r.Entries = slices.Sorted(maps.Keys(file.entries()))
 	}

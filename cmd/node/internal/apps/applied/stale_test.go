@@ -25,6 +25,7 @@ type fleet struct {
 	t     *testing.T
 	log   *tablestest.Log
 	disks map[string]*memoryDisk
+	gate  protocoltest.Gate
 
 	mu    sync.Mutex            // only the test's goroutine writes these fields
 	ids   []string              // all members
@@ -83,7 +84,7 @@ func (d *memoryDisk) Store(record []byte) { d.record = record }
 // restore starts a node with a file and the data directory that it had with that file.
 func (f *fleet) restore(id, keys string) {
 	f.stop(id)
-	record, _ := json.Marshal(diskRecord{Digest: keys})
+	record, _ := json.Marshal(diskRecord{Digest: keys, Reliable: true})
 	f.disks[id] = &memoryDisk{record}
 	f.start(id, keys)
 }
@@ -97,7 +98,7 @@ func (f *fleet) start(id, keys string) {
 	n := &fleetNode{}
 	n.file.Store(keys)
 	n.Keeper = New(Config{
-		Log: f.log, Disk: f.disks[id], Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: new(protocoltest.Gate),
+		Log: f.log, Disk: f.disks[id], Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: &f.gate,
 		Spread: func(context.Context, string, uint64) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		File: func() File { return fileWith(n.file.Load().(string)) },
 		Reread: func() (string, func(func())) {
