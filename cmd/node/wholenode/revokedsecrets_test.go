@@ -230,3 +230,28 @@ func TestRevocationNeedsLevel10(t *testing.T) {
 		})
 	}
 }
+
+// Earlier versions revoke such keys too, so doing that after an upgrade must not rule out a rollback.
+func TestRevokingAStoredKeyKeepsTheFeatureLevel(t *testing.T) {
+	configure := func(cfg *config.Config) {
+		withApps(t, fileWithKey(leakedKey))(cfg)
+		cfg.Cluster.FeatureLevel = int(raftstore.Level9)
+	}
+	nodetest.Run(t, nodetest.Options{Configure: configure}, func(c *nodetest.Cluster) {
+		a, created := tenant{c.Demo()}, c.Demo()
+		created.Key = a.CreateKey(`{"*":["*"]}`)
+		a.Expect(a.Change("POST", keyPath(created)+"/revoke", ""), `"revoked"`, "set cluster.feature_level to 10")
+		a.wantRefused(created.Key)
+		var status struct{ Level int }
+		a.Must(json.Unmarshal([]byte(a.must(a.Admin("GET", "/cluster", ""))), &status))
+		if status.Level != int(raftstore.Level9) {
+			a.Fatalf("the feature level is %d; want 9", status.Level)
+		}
+
+		a.Change("POST", "/keys/web/revoke", "") // a key from the file does raise the level
+		a.Change("POST", keyPath(created)+"/revoke", "")
+		_, secret, _ := strings.Cut(created.Key, ":")
+		_, err := a.Admin("POST", "/v1/apps/demo/keys", fmt.Sprintf(`{"secret":%q}`, secret))
+		a.Refused(err, "status 409", "innkeeper keys unrevoke demo")
+	})
+}
