@@ -39,6 +39,7 @@ step_departures() {
 	scripts/departures
 }
 step_receivers() { gotest ./transport/dispatch/{events,messages} -run TestReceivers -receivers.all; }
+step_population() { gotest ./transport/dispatch/{events,messages} -run TestPopulation -population.first "$seed" -population.count 2000; }
 step_real_receivers() {
 	[ -n "${INNKEEPER:-}" ] || go build -o bin/ ./cmd/innkeeper
 	application_servers
@@ -174,7 +175,7 @@ real_parts=(upgrades deployment hosts kubernetes packaging nightly-backends)
 # nightly_plan prints the steps of a part that has several.
 nightly_plan() {
 	case $1 in
-	nightly-seeds) echo new-seeds new-seeds-{transfers,grace} ;;
+	nightly-seeds) echo new-seeds new-seeds-{transfers,grace} population ;;
 	nightly-faults) echo new-seeds-{faults,regions,stalls} returns-seeds ;;
 	nightly-tenants) echo tenants custody billing occupancy-rules limits jobs appends ;;
 	hosts) echo systemd podman ;;

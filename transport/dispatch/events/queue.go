@@ -100,7 +100,7 @@ type queue struct {
 func newQueue(l limits, cursor uint64, lookup func(seqs []uint64) ([]dispatch.Event, bool)) *queue {
 	return &queue{
 		limits: l, lookup: lookup, prefix: prefix{read: cursor}, channels: map[string]*channel{}, committed: cursor,
-		scheduler: schedule.New(health.Limits{Lanes: l.lanes, Batch: l.batch, Timeout: l.timeout, Deadline: l.deadline, Linger: l.linger, MaxPause: health.MaxEventPause}),
+		scheduler: schedule.New(health.Limits{Lanes: l.lanes, Batch: l.batch, Timeout: l.timeout, Deadline: l.deadline, MaxPause: health.MaxEventPause}),
 	}
 }
 
@@ -181,8 +181,8 @@ func (q *queue) mustWait(now time.Time, c *channel) bool {
 	return mayBeOpen || c.Name == totalOrder && q.parking.events > 0
 }
 
-// openChannels returns the channels for which the target may be working on a request, and the time until the last deadline. Those include
-// the requests of a predecessor.
+// openChannels returns the channels for which the target may be working on a request, and the time until the last one has ended. Those
+// include the requests of a predecessor, and those that a gateway has given up.
 func (q *queue) openChannels(now time.Time) (names []string, wait time.Duration) {
 	if now.Before(q.takeover.until) {
 		wait = q.takeover.until.Sub(now)
@@ -194,6 +194,11 @@ func (q *queue) openChannels(now time.Time) (names []string, wait time.Duration)
 		wait = max(wait, q.limits.deadline-now.Sub(r.SentAt()))
 		for _, p := range r.Parts {
 			names = append(names, p.Channel.Name)
+		}
+	}
+	for _, c := range q.channels {
+		if held := c.HeldUntil().Sub(now); held > 0 {
+			names, wait = append(names, c.Name), max(wait, held)
 		}
 	}
 	return names, wait

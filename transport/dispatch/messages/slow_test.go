@@ -2,7 +2,6 @@ package messages
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	"innkeeper/channel"
-	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables/tablestest"
@@ -23,23 +21,6 @@ import (
 )
 
 const retention = 2 * time.Minute
-
-// expiringHistory loses its messages after the retention.
-type expiringHistory struct{ *endlessHistory }
-
-func (h expiringHistory) History(ctx context.Context, app, name string, q frame.History) (frame.HistoryResult, error) {
-	complete := true
-	h.mu.Lock()
-	for _, d := range h.publishes[name] {
-		if position := frame.SerialPosition(d.Serial); position > q.After && time.Since(time.UnixMilli(d.TimeMs)) > retention {
-			q.After, complete = position, false
-		}
-	}
-	h.mu.Unlock()
-	r, err := h.endlessHistory.History(ctx, app, name, q)
-	r.Complete = complete
-	return r, err
-}
 
 // firewall is a target that records the messages and gaps of the requests that it accepts.
 type firewall struct {
@@ -72,15 +53,10 @@ func publishThrough(t *testing.T, f *firewall) (accepted, published []string) {
 }
 
 func publishWithTimeout(t *testing.T, timeout time.Duration, f *firewall) (accepted, published []string) {
-	source := expiringHistory{&endlessHistory{publishes: map[string][]*frame.Delivery{}, delivered: map[string]string{}}}
-	source.engine = New(Config{Source: source, Client: &http.Client{Transport: f}, Keeps: func(string, string) time.Duration { return retention }})
-	defer source.engine.Close()
 	rule := dispatch.Rule{ID: "r", App: "demo", Source: dispatch.SourceChannelMessage, URL: "http://backend.test/", Timeout: timeout}
-	if err := source.engine.Replace("demo", []dispatch.Rule{rule}); err != nil {
-		t.Fatal(err)
-	}
+	owner := startOwner(t, rule, Config{Client: &http.Client{Transport: f}}, retention)
 	for i := range 400 {
-		source.publish("room")
+		owner.Emit("room", 0)
 		published = append(published, fmt.Sprint("id", i+1))
 		time.Sleep(500 * time.Millisecond)
 	}

@@ -33,9 +33,6 @@ const (
 	storableEvents = 9000
 )
 
-// StartEngine serves a rule until the test ends, with jitter from random. The result causes one event, and returns the ID of its record.
-type StartEngine func(t *testing.T, rule dispatch.Rule, random func() float64) (emit func(channel string) (id string))
-
 // app is the steady traffic of working channels.
 type app struct {
 	name     string
@@ -47,7 +44,7 @@ var apps = []app{{name: "quiet", quiet: true}, {name: "10 channels", channels: 1
 
 // RunReceivers delivers the events of each app to each receiver of the table in fake time, and checks the row's targets. Every event of a
 // working channel must be accepted once, and the backend must apply it in order. With -v, it prints the measurements.
-func RunReceivers(t *testing.T, source string, start StartEngine) {
+func RunReceivers(t *testing.T, source string, start StartSender) {
 	defer debug.SetGCPercent(debug.SetGCPercent(1000)) // the heap is small, so collections would take half of the time
 	for _, row := range receivers() {
 		for _, a := range row.apps(source) {
@@ -56,7 +53,7 @@ func RunReceivers(t *testing.T, source string, start StartEngine) {
 					s := newSimulation(t, row, a, source)
 					kind := &target.Kind{Open: s.open, RunsCode: true}
 					jitter := rand.New(rand.NewPCG(*receiverSeed, 3))
-					rule := dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind, Lanes: row.lanes, Batch: row.batch}
+					rule := dispatch.Rule{ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: kind}
 					s.run(start(t, rule, jitter.Float64))
 					s.check()
 				})
@@ -72,17 +69,13 @@ func (r *receiver) apps(source string) []app {
 	switch {
 	case r.app != nil:
 		return []app{*r.app}
-	case *allReceivers && r.starvesSmallApps && source == dispatch.SourceChannelState:
-		return apps[2:]
 	case *allReceivers && r.outage >= time.Hour && source != dispatch.SourceChannelState:
 		return apps[:3] // a known limit: a message rule drops channels when over 200,000 wait
 	case *allReceivers:
 		return apps
-	case r.hot >= 900:
-		return nil
-	case r.outage >= time.Hour, r.rate >= 1000:
+	case r.outage >= time.Hour:
 		return []app{quiet}
-	case r.hot > 0, r.trickle >= 10: // the quiet app runs ten times as long
+	case r.hot > 0: // the quiet app runs ten times as long
 		return []app{busy}
 	}
 	return []app{quiet, busy}
@@ -114,8 +107,7 @@ type simulation struct {
 	arrivals []arrival     // by time
 
 	mu       sync.Mutex
-	timeout  time.Duration   // after which the rule abandons a request
-	freeAt   []time.Duration // when each worker has finished its queue
+	timeout  time.Duration // after which the rule abandons a request
 	received int
 	byID     map[string]*arrival
 	applied  []application // including those that are still to come
@@ -134,7 +126,7 @@ func newSimulation(t *testing.T, row receiver, a app, source string) *simulation
 	s := &simulation{
 		t: t, row: row, began: time.Now(), end: row.outage + time.Minute, respond: row.backend(),
 		random: rand.New(rand.NewPCG(*receiverSeed, 2)), errors: map[response]error{}, waiting: map[string][]*arrival{},
-		badSince: map[string]time.Duration{}, freeAt: make([]time.Duration, row.workers), byID: map[string]*arrival{},
+		badSince: map[string]time.Duration{}, byID: map[string]*arrival{},
 	}
 	rate := cmp.Or(row.rate, 100)
 	if a.quiet {
@@ -168,11 +160,6 @@ func (s *simulation) generate(rate float64, channels int, activeUntil time.Durat
 		}
 	}
 	poisson(rate, "room", channels, s.end)
-	for _, first := range s.arrivals {
-		for i := 1; i < s.row.group; i++ {
-			s.arrivals = append(s.arrivals, arrival{at: first.at + time.Duration(i), channel: first.channel})
-		}
-	}
 	poisson(s.row.trickle, "bad", 0, s.end)
 	poisson(float64(s.row.hot), "bad-active", s.row.hot, activeUntil)
 	for i := range s.row.surge {
@@ -193,12 +180,12 @@ func (s *simulation) generate(rate float64, channels int, activeUntil time.Durat
 }
 
 // run emits the events, and waits until those of working channels have arrived or have clearly missed the target.
-func (s *simulation) run(emit func(channel string) string) {
+func (s *simulation) run(sender Sender) {
 	for i := range s.arrivals {
 		e := &s.arrivals[i]
 		time.Sleep(e.at - time.Since(s.began))
 		s.mu.Lock()
-		e.id = emit(e.channel)
+		e.id = sender.Emit(e.channel, 0)
 		if isBad(e.channel) {
 			s.badSince[e.channel] = cmp.Or(s.badSince[e.channel], e.at)
 		} else {
@@ -293,10 +280,7 @@ func (s *simulation) receive(batch []target.Record) response {
 	if measured {
 		s.requests++
 	}
-	firstBad := slices.IndexFunc(batch, func(r target.Record) bool {
-		healed := s.row.heals > 0 && at >= s.badSince[r.Channel]+s.row.heals
-		return isBad(r.Channel) && !healed
-	})
+	firstBad := slices.IndexFunc(batch, func(r target.Record) bool { return isBad(r.Channel) })
 	r := s.respond(call{at: at, events: len(batch), firstBad: firstBad, random: s.random})
 	if r.status == hangs {
 		return response{status: hangs, takes: s.timeout, processed: r.processed}
@@ -304,7 +288,7 @@ func (s *simulation) receive(batch []target.Record) response {
 	if r.status == 0 {
 		r.processed = len(batch)
 	}
-	r.takes = s.handle(at, batch[:max(r.accepted, r.processed)], r) - at
+	r.takes = s.handle(at, batch[:r.processed], r) - at
 	switch {
 	case s.row.gateway > 0 && r.takes > s.row.gateway && s.row.gateway < s.timeout:
 		r.status, r.takes = http.StatusGatewayTimeout, s.row.gateway
@@ -314,22 +298,16 @@ func (s *simulation) receive(batch []target.Record) response {
 	return r
 }
 
-// handle queues a request for the first free worker, and returns when that has finished it. Like a real server, the worker does so
-// even if the rule has abandoned the request.
+// handle returns when the backend finishes a request. Like a real server, it does so even if the rule has abandoned the request.
 func (s *simulation) handle(at time.Duration, events []target.Record, r response) (done time.Duration) {
-	worker := new(time.Duration)
-	if len(s.freeAt) > 0 {
-		worker = &s.freeAt[slices.Index(s.freeAt, slices.Min(s.freeAt))]
-	}
 	s.received++
-	done = max(at, *worker) + cmp.Or(r.takes, 5*time.Millisecond)
+	done = at + cmp.Or(r.takes, 5*time.Millisecond)
 	for _, record := range events {
 		done += r.perEvent
 		if e := s.byID[record.ID]; e != nil {
 			s.applied = append(s.applied, application{at: done, request: s.received, event: e})
 		}
 	}
-	*worker = done
 	return done
 }
 
@@ -338,20 +316,16 @@ func (s *simulation) settle(batch []target.Record, r response) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.status == 0 {
-		r.accepted, r.processed = len(batch), 0
-	}
-	for i := range batch[:r.accepted] {
-		batch[i].Accepted = true
-		s.deliver(&batch[i])
+		for i := range batch {
+			s.deliver(&batch[i])
+		}
+		return nil
 	}
 	for _, record := range batch[:r.processed] {
 		if first := s.waiting[record.Channel]; len(first) > 0 && first[0].id == record.ID {
 			first[0].repeats++
 			s.repeats = max(s.repeats, first[0].repeats)
 		}
-	}
-	if r.status == 0 {
-		return nil
 	}
 	key := response{status: r.status, retryAfter: r.retryAfter}
 	if s.errors[key] == nil {
@@ -372,9 +346,6 @@ func (s *simulation) deliver(record *target.Record) {
 	now, since := time.Since(s.began), waiting[0].at
 	if recovery := troubleAt + s.row.outage; s.row.outage > 0 && now >= recovery {
 		since = max(since, recovery)
-	}
-	if since < s.row.warmUp {
-		since = now
 	}
 	s.waiting[record.Channel], s.missing, s.delay = waiting[1:], s.missing-1, max(s.delay, now-since)
 }

@@ -31,11 +31,3 @@
   new: 'if local.repeatedMs < 0 {'
   run: TestOccupancyRules/disabled
   want: G16
-- name: a batch limit grows only if channels fill it exactly
-  file: job.go
-  old: 'full || j.batch.request.Full)'
-  new: 'full)'
-  run: TestReceivers/limit_2_Retry-After
-  in: ./transport/dispatch/messages
-  want: 'simulation\.go:\d+'
-  says: was late by

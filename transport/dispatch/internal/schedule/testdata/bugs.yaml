@@ -3,7 +3,7 @@
   file: tolerance.go
   old: 'if f.open == 0 {'
   new: 'if f.open < 0 {'
-  run: TestReceivers/limit_2_429
+  run: TestReceivers/limit_10_429
   in: ./transport/dispatch/events
   want: 'simulation\.go:\d+'
   says: was late by
@@ -11,10 +11,10 @@
   file: result.go
   old: 'h.strikes += weight * share'
   new: '_ = share'
-  run: TestReceivers/30_bad_503_and_random_502/quiet
+  run: TestReceivers/30_bad_503/quiet
   in: ./transport/dispatch/events
   want: 'simulation\.go:\d+'
-  says: did not arrive
+  says: was late by
 - name: failed requests are not paced
   file: result.go
   old: 's.pacer.failed(now, r.sentAt, err, jitter)'
@@ -23,14 +23,6 @@
   in: ./transport/dispatch/events
   want: 'simulation\.go:\d+'
   says: too many requests
-- name: isolated channels are sent one at a time after an outage
-  file: result.go
-  old: 's.acceptedRetries++'
-  new: ''
-  run: TestReceivers/single_events_after_500
-  in: ./transport/dispatch/events
-  want: 'simulation\.go:\d+'
-  says: was late by
 - name: a slow request is abandoned at the timeout
   file: ../../rule.go
   old: 'return EventDeadline'
@@ -39,11 +31,19 @@
   in: ./transport/dispatch/events
   want: 'simulation\.go:\d+'
   says: out of order
-- name: late responses do not lower the concurrency
+- name: the budget ignores a slow baseline
   file: capacity.go
-  old: 'c.congested = true'
-  new: 'if c.events > 0 { return }'
-  run: TestReceivers/slow_worker_suddenly
+  old: 'c.baseline = took'
+  new: ''
+  run: TestPopulation
+  in: ./transport/dispatch/messages
+  want: 'population\.go:\d+'
+  says: which the reference delivers
+- name: channels do not wait for a backend whose gateway has given up
+  file: result.go
+  old: 'h.retryAt = health.Later(h.retryAt, h.heldUntil)'
+  new: ''
+  run: TestCases
   in: ./transport/dispatch/events
-  want: 'simulation\.go:\d+'
-  says: too many repeats
+  want: 'cases\.go:\d+'
+  says: 1 channels have a wrong final state

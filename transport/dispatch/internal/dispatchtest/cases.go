@@ -1,0 +1,87 @@
+package dispatchtest
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"innkeeper/transport/dispatch/internal/failuretest"
+)
+
+// emit adds events at equal intervals. They take turns in a number of channels.
+func (d *draw) emit(from, interval float64, events, channels int) {
+	for i := range events {
+		d.events = append(d.events, drawnEvent{at: from + interval*float64(i), channel: fmt.Sprint("room", i%channels)})
+	}
+}
+
+// RunCases runs receivers of the population's model that are too specific to be drawn often, with the default settings.
+func RunCases(t *testing.T, source string, start StartSender) {
+	expect := func(t *testing.T, d *draw, failure error, delay float64) {
+		t.Helper()
+		s := simulate(t, d, source, start, failure)
+		t.Logf("%+v", s)
+		if s.lost > 0 || s.wrong > 0 || s.worst > delay {
+			t.Errorf("%d of %d events are lost, %d channels have a wrong final state, and the longest delay is %.1f s; want at most %v s",
+				s.lost, s.events, s.wrong, s.worst, delay)
+		}
+	}
+
+	// The backend was quick, needs 1.7 s per request from second 5, and takes 3.5 s once.
+	slowedDown := func() *draw {
+		d := &draw{fixed: 1.7, changeAt: 5, quicker: 300, stallFrom: 10, stallTo: 11, stallFor: 3.5}
+		d.emit(0, 10, 2, 1)
+		return d
+	}
+	t.Run("a burst after one late response", func(t *testing.T) {
+		d := slowedDown()
+		d.emit(20, 1e-4, 300, 300)
+		expect(t, d, nil, 7)
+	})
+	t.Run("steady traffic after one late response", func(t *testing.T) {
+		d := slowedDown()
+		d.emit(20, 0.05, 1800, 10)
+		expect(t, d, nil, 7)
+	})
+
+	for _, takes := range []float64{2.3, 2.9, 3.3} {
+		t.Run(fmt.Sprintf("a quick backend slows down to %v s", takes), func(t *testing.T) {
+			d := &draw{fixed: takes, changeAt: 5, quicker: 300}
+			d.emit(0, 0.01, 4000, 1000)
+			expect(t, d, nil, 15)
+		})
+	}
+
+	t.Run("hanging channels take all slots of a slow backend", func(t *testing.T) {
+		d := &draw{fixed: 2, bad: 8, badStatus: hangs}
+		d.emit(0, 1, 1, 1)
+		for i := range d.bad {
+			d.events = append(d.events, drawnEvent{at: 10 + 0.01*float64(i), channel: fmt.Sprint("bad", i), bad: true})
+		}
+		d.emit(11, 1, 1, 1)
+		expect(t, d, nil, 10)
+	})
+
+	t.Run("a gateway cannot connect", func(t *testing.T) {
+		d := &draw{fixed: 0.005, gateway: 5, gatewayStatus: http.StatusGatewayTimeout, outageFrom: 10, outageTo: 18, outageStatus: hangs}
+		d.emit(0, 0.1, 400, 100)
+		expect(t, d, nil, 35)
+	})
+
+	for _, f := range failuretest.Throwing {
+		t.Run("a handler throws for 94 s/"+f.Name, func(t *testing.T) {
+			d := &draw{fixed: 0.005, outageTo: 94, outageStatus: http.StatusInternalServerError}
+			d.emit(0, 0.1, 3, 1)
+			expect(t, d, f.Send(t), 35)
+		})
+	}
+
+	// The first event takes 10 s, and the room is vacated meanwhile.
+	for _, f := range failuretest.GivingUp {
+		t.Run("a gateway gives up after 4 s/"+f.Name, func(t *testing.T) {
+			d := &draw{fixed: 0.005, gateway: 4, gatewayStatus: http.StatusGatewayTimeout, stallTo: 1, stallFor: 10}
+			d.emit(0, 2, 2, 1)
+			expect(t, d, f.Send(t), 16)
+		})
+	}
+}
