@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"fmt"
+	"iter"
 	"net/http"
 	"strconv"
 	"strings"
@@ -85,36 +86,80 @@ func nameOf(cookie string) string {
 // Together with its proof, it has the role of the token.
 func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 	for _, cookie := range r.CookiesNamed(sessionCookie) {
-		text, rest, _ := strings.Cut(cookie.Value, ".")
-		encoded, _, _ := strings.Cut(rest, ".")
-		person, _ := base64.RawURLEncoding.DecodeString(encoded)
-		unix, err := strconv.ParseInt(text, 10, 64)
-		end := time.Unix(unix, 0)
-		if err != nil || !now.Before(end) || end.After(now.Add(sessionLength+time.Minute)) {
+		person, end, current := a.parseSession(cookie.Value, now)
+		if !current {
 			continue
 		}
-		name := nameOf(cookie.Value)
-		if a.SignedOut != nil && a.SignedOut.Has(name) {
+		signer, valid := a.signerOf(cookie.Value, person, end)
+		if !valid {
 			continue
 		}
-		if len(person) > 0 {
-			if a.People != "" && hmac.Equal([]byte(newSession(a.People, string(person), end)), []byte(cookie.Value)) {
-				return Identity{Name: string(person), Role: Viewer, Until: end, session: name}, true
+		who := Identity{Name: signer.Name, Role: Viewer, Until: end, session: nameOf(cookie.Value)}
+		who.proven = person == "" && hmac.Equal([]byte(proofOf(signer.Token, cookie.Value)), []byte(r.Header.Get(proofHeader)))
+		if who.proven {
+			who.Role = signer.Role
+		}
+		return who, true
+	}
+	return Identity{}, false
+}
+
+// parseSession reads a cookie without verifying it. current is false if it is malformed, has expired or was signed out.
+func (a *Access) parseSession(cookie string, now time.Time) (person string, end time.Time, current bool) {
+	text, rest, _ := strings.Cut(cookie, ".")
+	encoded, _, _ := strings.Cut(rest, ".")
+	decoded, _ := base64.RawURLEncoding.DecodeString(encoded)
+	unix, err := strconv.ParseInt(text, 10, 64)
+	end = time.Unix(unix, 0)
+	inTime := now.Before(end) && !end.After(now.Add(sessionLength+time.Minute))
+	return string(decoded), end, err == nil && inTime && !a.signedOut(cookie)
+}
+
+func (a *Access) signedOut(cookie string) bool {
+	return a.SignedOut != nil && a.SignedOut.Has(nameOf(cookie))
+}
+
+// signerOf returns the credential that has signed a cookie. For a person, its token is Access.People.
+func (a *Access) signerOf(cookie, person string, end time.Time) (Credential, bool) {
+	candidates := a.credentials()
+	if person != "" {
+		candidates = []Credential{{Name: person, Role: Viewer, Token: a.People}}
+	}
+	for _, known := range candidates {
+		if known.Token != "" && hmac.Equal([]byte(newSession(known.Token, person, end)), []byte(cookie)) {
+			return known, true
+		}
+	}
+	return Credential{}, false
+}
+
+// SessionAttempts yields each session cookie of a request that has not expired, and the secret that has signed it, or "" if none has.
+// Anyone can sign a cookie with a guessed token, so the limit on guesses must count them.
+func (a *Access) SessionAttempts(r *http.Request) iter.Seq2[string, string] {
+	return func(yield func(cookie, secret string) bool) {
+		for _, cookie := range r.CookiesNamed(sessionCookie) {
+			// A cookie that ends too late is counted as well, because it can become current before the handler verifies it.
+			now := a.Clock.Now()
+			person, end, _ := a.parseSession(cookie.Value, now)
+			if !now.Before(end) {
+				continue
 			}
-			continue
-		}
-		for _, known := range a.credentials() {
-			if hmac.Equal([]byte(newSession(known.Token, "", end)), []byte(cookie.Value)) {
-				who := Identity{Name: known.Name, Role: Viewer, Until: end, session: name}
-				who.proven = hmac.Equal([]byte(proofOf(known.Token, cookie.Value)), []byte(r.Header.Get(proofHeader)))
-				if who.proven {
-					who.Role = known.Role
-				}
-				return who, true
+			signer, _ := a.signerOf(cookie.Value, person, end)
+			if !yield(cookie.Value, signer.Token) {
+				return
 			}
 		}
 	}
-	return Identity{}, false
+}
+
+// startSession returns the cookie of a new session. Cookies differ only in their second of expiry, so it ends earlier if the same cookie
+// was just signed out. Nodes of earlier versions would reject a cookie with a nonce.
+func (a *Access) startSession(key, person string) string {
+	end := a.Clock.Now().Add(sessionLength)
+	for a.signedOut(newSession(key, person, end)) {
+		end = end.Add(-time.Second)
+	}
+	return newSession(key, person, end)
 }
 
 // Session is the handler of SessionPath. POST with a token, in a form or as a Bearer token, signs in, DELETE signs out, and GET says
@@ -175,7 +220,7 @@ func (a *Access) sessionFor(r *http.Request, token string) (cookie string, age t
 	if sameToken && age >= sessionReuse {
 		return cookie, age
 	}
-	return newSession(token, "", now.Add(sessionLength)), sessionLength
+	return a.startSession(token, ""), sessionLength
 }
 
 // roleOf returns the role of a request, which is zero without valid credentials.
@@ -194,7 +239,7 @@ func setSession(w http.ResponseWriter, value string, age time.Duration, secure b
 
 // SignInPerson signs in a person whom an identity provider has named. The request must be next to SessionPath.
 func (a *Access) SignInPerson(w http.ResponseWriter, name string, secure bool) {
-	setSession(w, newSession(a.People, name, a.Clock.Now().Add(sessionLength)), sessionLength, secure)
+	setSession(w, a.startSession(a.People, name), sessionLength, secure)
 }
 
 // Limit bounds what is read of requests to sign in. It belongs before whatever asks for their token.

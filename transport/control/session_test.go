@@ -2,7 +2,9 @@ package control
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -79,4 +81,31 @@ func TestSigningInAgainKeepsOnlyALastingSessionOfTheSameToken(t *testing.T) {
 			t.Errorf("%s: the proof does not belong to the cookie", name)
 		}
 	}
+}
+
+func TestSigningInRightAfterSigningOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // time stands still
+		a := withRoles(AnonymousNone)
+		a.SignedOut, a.People = &endedSessions{}, "the-secret-of-the-client"
+		for name, start := range map[string]func() *httptest.ResponseRecorder{
+			"a token": func() *httptest.ResponseRecorder { return signIn(t, a, adminToken, "") },
+			"single sign-on": func() *httptest.ResponseRecorder {
+				w := httptest.NewRecorder()
+				a.SignInPerson(w, "ann", false)
+				return w
+			},
+		} {
+			for i := range 3 {
+				r := local("DELETE", SessionPath, "")
+				r.AddCookie(start().Result().Cookies()[0])
+				if _, err := a.Check(r); err != nil {
+					t.Errorf("%s: session %d is refused: %v", name, i, err)
+				}
+				request(t, a, r)
+				if _, err := a.Check(r); err == nil {
+					t.Errorf("%s: session %d is valid after signing out", name, i)
+				}
+			}
+		}
+	})
 }

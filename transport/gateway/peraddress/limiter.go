@@ -1,6 +1,7 @@
 package peraddress
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -153,26 +154,51 @@ func (l *Limiter) Wait(a auth.Attempt) time.Duration {
 	return wait
 }
 
-// Operators limits how many different tokens an address may try on the admin listener. A trusted proxy that does not name its
-// client is exempt, as on the client listener: one guesser would lock out everybody behind it.
+// Operators limits how many different tokens an address may try on the admin listener, directly or in session cookies. A trusted proxy
+// that does not name its client is exempt, as on the client listener: one guesser would lock out everybody behind it.
 func (l *Limiter) Operators(access *control.Access, next http.Handler) http.Handler {
 	if !access.HasTokens() {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if l.Trusted(r.RemoteAddr) {
+			next.ServeHTTP(w, r)
+			return
+		}
 		client, token := ClientOf(r.RemoteAddr), control.TokenOf(r)
-		if token != "" && !l.Trusted(r.RemoteAddr) {
-			wait := l.signInWait(client, "admin.tokens", token, token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
-			if wait > 0 {
-				l.refuse(ofSignIns, client)
-				w.Header().Set("Retry-After", seconds(wait))
-				control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: errcode.RateSystem,
-					Message: fmt.Sprintf("the address %v has tried too many wrong tokens; try again later", client)})
-				return
+		wait := l.sessionWait(client, access, r)
+		if token != "" {
+			if wait > 0 { // an outdated cookie must not keep its browser from signing in
+				r = r.Clone(r.Context())
+				r.Header.Del("Cookie")
 			}
+			wait = l.signInWait(client, adminTokens, token, token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
+		}
+		if wait > 0 {
+			l.refuse(ofSignIns, client)
+			w.Header().Set("Retry-After", seconds(wait))
+			control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: errcode.RateSystem,
+				Message: fmt.Sprintf("the address %v has tried too many wrong tokens; try again later", client)})
+			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// adminTokens is the name under which the guesses of all admin tokens are counted.
+const adminTokens = "admin.tokens"
+
+// sessionWait counts each session cookie of a request as an attempt at a token.
+func (l *Limiter) sessionWait(client Client, access *control.Access, r *http.Request) time.Duration {
+	for cookie, secret := range access.SessionAttempts(r) {
+		// A valid cookie stands for its token, which stays accepted while others at the address are throttled. The prefix keeps a
+		// wrong cookie from being remembered as a wrong token.
+		given := cmp.Or(secret, "\x00cookie "+cookie)
+		if wait := l.signInWait(client, adminTokens, given, secret, time.Now(), func() bool { return secret != "" }); wait > 0 {
+			return wait
+		}
+	}
+	return 0
 }
 
 // refuse counts a refusal, and warns now and then: those who share an address may need a higher limit, or the proxy in front
