@@ -35,7 +35,7 @@ func (x *stepper) changePresence(in *Input) {
 	x.noteRequestedLeaves(events)
 	s.extras.members().ExpectAck(in.From, c.Req)
 	s.extras.members().Claim(c.ConnID)
-	x.noteConnection(known, c.ConnID)
+	x.noteConnection(known, in.From, c.ConnID)
 	if len(events) == 0 {
 		x.send(in.From, &frame.Published{Req: c.Req, Refusal: refusal})
 	} else {
@@ -81,11 +81,14 @@ func (x *stepper) registerPresence(in *Input) {
 	for i := range holds {
 		known = x.addLiveMembers(known, holds[i].ConnID)
 	}
+	moving := x.openElsewhere(in)
 	s.presence.Register(x.now.time(), in.From, holds)
+	x.noteMoves(moving, in.From)
 	for i := range holds {
 		s.extras.members().Claim(holds[i].ConnID)
-		x.noteConnection(known, holds[i].ConnID)
+		x.noteConnection(known, in.From, holds[i].ConnID)
 	}
+	x.removeReplaced()
 }
 
 // dropPresence ends the connections of a gateway. Those of a dead one have a grace period.

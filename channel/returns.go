@@ -47,8 +47,8 @@ func (x *stepper) expectClientsOf(dead Gateway) {
 			d.Members = append(d.Members, frame.DepartedMember{ClientID: m.ClientID})
 		}
 	}
-	s.expect(env, &d, nodeFailed)
-	env.Returns.Resolve(env, dead)
+	clients := s.expect(env, &d, nodeFailed)
+	env.Returns.MatchCrash(env, dead, x.now.Suspect, clients, d.Members)
 }
 
 // expectAfterFailover waits for the clients that a failed node may have had. Their number is unknown. The users are known from the log,
@@ -96,24 +96,64 @@ func (x *stepper) finishTakeover(in *Input) {
 	if in.Failover {
 		x.expectAfterFailover(inherited)
 	}
-	x.noteArrivals(inherited, s.presence.All())
+	x.noteArrivals(inherited, 0, s.presence.All())
 }
 
 // countReturns follows a registration. before has the channel's counts without it. If a full sync repeats departures, the counts do not
 // fall again, so they cancel out as arrivals.
 func (x *stepper) countReturns(in *Input, before frame.Counts) {
 	s, env := x.s, &x.occupancy
-	gained := env.Occupants(s.Counts()) - env.Occupants(before) + s.expect(env, in.Register.Departures, occupancy.CauseOf(in.Register.Endings))
+	departed := s.expect(env, in.Register.Departures, occupancy.CauseOf(in.Register.Endings))
+	gained := env.Occupants(s.Counts()) - env.Occupants(before) + departed
 	if in.FullSync && s.Restoring() {
-		env.Returns.Synced(gained)
+		env.Returns.Synced(env, in.From, gained)
 		return
 	}
-	suspect := x.now.Suspect
-	if suspect.Until > env.Since && s.waitsAfterFailures() && s.occupancy.CountsOf(suspect.Gateway) != (frame.Counts{}) {
-		s.needReturns(env).Suspect(suspect)
+	attached := s.Counts()[frame.Connections]
+	arrived := gained > 0 || attached > before[frame.Connections]
+	// Only a client that still counts on another gateway can return early, so a single node records nothing.
+	attachedElsewhere := attached > in.Register.Counts[frame.Connections]
+	if arrived && attachedElsewhere && s.waitsAfterFailures() {
+		s.needReturns(env).RecordArrivals(env, x.now.Suspect)
 	}
-	env.Returns.Resolve(env, in.From)
-	env.Returns.Arrived(gained)
+	env.Returns.HeardFrom(in.From)
+	env.Returns.Arrived(env, in.From, gained)
+	if in.Register.Departures != nil {
+		x.replaced = env.Returns.MatchReport(env, in.From, in.Register.Endings, departed-max(gained, 0))
+	}
+}
+
+// removeReplaced removes the placeholders of the users that had returned before a registration reported their departure.
+func (x *stepper) removeReplaced() {
+	for _, placeholder := range x.replaced {
+		x.s.presence.RemoveLost(x.now.time(), placeholder)
+	}
+	x.replaced = nil
+}
+
+// openElsewhere returns the connections in a registration that are open on another gateway, if arrivals of users are noted.
+func (x *stepper) openElsewhere(in *Input) (conns []string) {
+	if !x.occupancy.Returns.ExpectsUsers() {
+		return nil
+	}
+	for i := range in.Register.Holds {
+		if conn := in.Register.Holds[i].ConnID; x.s.presence.IsLive(conn) && !x.s.presence.IsLiveOn(conn, in.From) {
+			conns = append(conns, conn)
+		}
+	}
+	return conns
+}
+
+// noteMoves follows a registration. conns is the earlier result of openElsewhere.
+func (x *stepper) noteMoves(conns []string, to Gateway) {
+	for _, conn := range conns {
+		if !x.s.presence.IsLiveOn(conn, to) {
+			continue
+		}
+		for _, m := range x.s.presence.MembersOf(conn) {
+			x.occupancy.Returns.UserMoved(&x.occupancy, to, m.ClientID)
+		}
+	}
 }
 
 // memberSet has the presence members from before a change. They are no arrivals, whatever they do: an expected user may have another
@@ -143,15 +183,16 @@ func (x *stepper) addLiveMembers(known memberSet, conn string) memberSet {
 }
 
 // noteConnection follows a change or a report of a connection's members.
-func (x *stepper) noteConnection(known memberSet, conn string) {
+func (x *stepper) noteConnection(known memberSet, from Gateway, conn string) {
 	if known != nil {
-		x.noteArrivals(known, x.s.presence.MembersOf(conn))
+		x.noteArrivals(known, from, x.s.presence.MembersOf(conn))
 	}
 }
 
 // noteArrivals finds the members that are new or have resumed. An expected user is back, so its placeholder leaves. That comes after the
-// new member's enter, so clients that fold presence by user see no change.
-func (x *stepper) noteArrivals(known memberSet, members []*frame.Member) {
+// new member's enter, so clients that fold presence by user see no change. from is 0 after a takeover, when the members can be on any
+// gateway.
+func (x *stepper) noteArrivals(known memberSet, from Gateway, members []*frame.Member) {
 	returns, set := x.occupancy.Returns, x.s.presence
 	if known == nil || !returns.ExpectsUsers() {
 		return
@@ -160,7 +201,7 @@ func (x *stepper) noteArrivals(known memberSet, members []*frame.Member) {
 	for _, m := range members {
 		if key := (memberKey{m.ConnID, m.ClientID}); !known[key] && set.IsLive(m.ConnID) {
 			known[key] = true
-			replaced = append(replaced, returns.UserArrived(m.ClientID))
+			replaced = append(replaced, returns.UserArrived(&x.occupancy, from, m.ClientID))
 		}
 	}
 	for _, placeholder := range replaced {

@@ -1,6 +1,7 @@
 package channel
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -62,6 +63,48 @@ func TestChannelWaitsForDisconnectedClients(t *testing.T) {
 		}
 		if got := now.Since - start; got != c.want {
 			t.Errorf("%s: vacated after %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// gwB reports a new subscriber, and then gwA reports that it has disconnected its own. The new one leaves a second later.
+func TestArrivalBeforeTheReportOfADeparture(t *testing.T) {
+	const delay, grace = 5 * time.Second, 30 * time.Second
+	for name, c := range map[string]struct {
+		arrivedAgo, leftAgo time.Duration // at the time of the report
+		reporter            Gateway
+		returned            bool
+	}{
+		"a return":                          {40 * time.Millisecond, 50 * time.Millisecond, gwA, true},
+		"the gateway's clock is ahead":      {50 * time.Millisecond, 0, gwA, true},
+		"a slow report":                     {9 * time.Second, 10 * time.Second, gwA, true},
+		"a visitor who came first":          {time.Second, 50 * time.Millisecond, gwA, false},
+		"a visitor during a long silence":   {time.Second, 28 * time.Second, gwA, false},
+		"the departed client's own arrival": {10 * time.Millisecond, 5 * time.Millisecond, gwB, false},
+	} {
+		profile := &Profile{Settings: Settings{VacateDelay: delay, ReconnectGrace: grace, IdleClose: time.Hour}}
+		s, version := NewState("app", "chat", profile, Stamp{}), uint64(0)
+		at := func(since time.Duration) Moment {
+			return Moment{Since: time.Hour + since, UnixMs: (time.Hour + since).Milliseconds(), Leased: true}
+		}
+		register := func(since time.Duration, from Gateway, n int32, m frame.Register) {
+			version++
+			m.Version, m.Counts = version, frame.Counts{frame.Connections: n, frame.Subscribers: n}
+			s.EndBatch(s.Step(at(since), Input{Kind: InRegister, From: from, Register: &m}, nil))
+		}
+		register(-time.Minute, gwA, 1, frame.Register{})
+		s.Step(at(-time.Minute), Input{Kind: InCommitted, Done: event.Occupied}, nil)
+		register(-c.arrivedAgo, gwB, 1, frame.Register{})
+		left := event.Departure{TimeMs: at(-c.leftAgo).UnixMs, Reason: event.ReasonNodeShutdown}
+		register(0, c.reporter, 0, frame.Register{
+			Departures: &frame.Departures{RemainMs: grace.Milliseconds(), Attachments: 1, Subscribers: 1},
+			Endings:    []frame.Ending{{Left: left, Grace: frame.ReconnectGrace, Attached: true, Subscriber: true}},
+		})
+		register(time.Second, gwA, 0, frame.Register{})
+		register(time.Second, gwB, 0, frame.Register{})
+		vacated := slices.ContainsFunc(s.Step(at(2*delay), Input{Kind: InTick}, nil), func(e Effect) bool { return e.Event == event.Vacated })
+		if vacated != c.returned {
+			t.Errorf("%s: vacated after the delay is %v, want %v", name, vacated, c.returned)
 		}
 	}
 }

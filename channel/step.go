@@ -30,6 +30,7 @@ type stepper struct {
 	occupancy occupancy.Env
 	history   history.Env
 	effects   []Effect
+	replaced  []string // see removeReplaced
 }
 
 // configure derives the parts' environments from the moment and the settings.

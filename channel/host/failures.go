@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// suspectFor is how long after a link breaks the gateway's death may be committed, which can take an election and a lease period.
-	suspectFor = 15 * time.Second
 	// crashOverlap is how long before a takeover a crash may have happened without the previous owner's channels having processed it.
 	crashOverlap = 2 * time.Second
 )
@@ -26,7 +24,7 @@ type failures struct {
 func (h *Host) NoteCrash() { h.failures.crashedAt.Store(new(time.Now())) }
 
 func (f *failures) linkBroke(g channel.Gateway, now time.Duration) {
-	f.suspect.Store(&occupancy.Suspect{Gateway: g, Until: now + suspectFor})
+	f.suspect.Store(&occupancy.Suspect{Gateway: g, Until: now + occupancy.EarlyWindow})
 }
 
 func (f *failures) linkRestored(g channel.Gateway) {

@@ -81,38 +81,46 @@ func (r *Returns) ExpectUncounted(env *Env, within time.Duration) {
 	r.last = max(r.last, r.uncounted)
 }
 
-// Arrived notes that the channel has gained n attachments that occupy it. It ignores a negative n.
-func (r *Returns) Arrived(n int32) {
+// Arrived notes that the channel has gained n attachments that occupy it, on a gateway. It ignores a negative n.
+func (r *Returns) Arrived(env *Env, to input.Gateway, n int32) {
 	if r == nil || n <= 0 {
 		return
 	}
+	if r.deadline <= env.Since {
+		r.clients = 0
+	}
 	expected := min(n, r.clients)
 	r.clients -= expected
-	if r.early != nil {
-		r.early.clients += n - expected
+	if n > expected && r.recording(env) {
+		r.early.clients.add(arrival{at: env.Since, gateway: to, n: n - expected})
 	}
 }
 
 // Synced is Arrived for a full sync during a takeover, which also repeats the attachments that the previous owner had.
-func (r *Returns) Synced(n int32) {
+func (r *Returns) Synced(env *Env, to input.Gateway, n int32) {
 	if r == nil || !r.inherited || n <= 0 {
 		return
 	}
 	repeated := min(n, r.stayed)
 	r.stayed -= repeated
-	r.Arrived(n - repeated)
+	r.Arrived(env, to, n-repeated)
 }
 
 // ExpectsUsers reports whether UserArrived could have an effect.
 func (r *Returns) ExpectsUsers() bool { return r != nil && (len(r.users) > 0 || r.early != nil) }
 
 // UserArrived notes that a user has a new or a resumed connection. It returns the placeholder that this connection replaces, if any.
-func (r *Returns) UserArrived(clientID string) (placeholder string) {
-	u := r.users[clientID]
-	if u == nil {
-		r.early.addUser(clientID)
+func (r *Returns) UserArrived(env *Env, to input.Gateway, clientID string) (placeholder string) {
+	if r.userDeadline(clientID) <= env.Since {
+		r.recordUser(env, to, clientID, false)
 		return ""
 	}
+	return r.userReturned(clientID)
+}
+
+// userReturned ends the wait for one connection of an expected user, and returns its placeholder.
+func (r *Returns) userReturned(clientID string) (placeholder string) {
+	u := r.users[clientID]
 	if placeholder, u.placeholders = u.placeholders[0], u.placeholders[1:]; len(u.placeholders) == 0 {
 		delete(r.users, clientID)
 	}
@@ -121,7 +129,11 @@ func (r *Returns) UserArrived(clientID string) (placeholder string) {
 
 // Over reports whether no client is expected any more.
 func (r *Returns) Over(now time.Duration) bool {
-	return r == nil || r.last <= now || r.clients == 0 && len(r.users) == 0 && r.uncounted <= now && r.early == nil
+	if r == nil || r.last <= now {
+		return true
+	}
+	recording := r.early != nil && now < r.early.until
+	return r.clients == 0 && len(r.users) == 0 && r.uncounted <= now && !recording
 }
 
 // Deadline returns when Over will be true at the latest, or 0 for a nil Returns.

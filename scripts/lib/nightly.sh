@@ -77,7 +77,7 @@ step_doctor() {
 	fi
 	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long RELEASE_0_8=$old node --test --test-concurrency=1 --test-reporter=spec doctor.test.mjs tokens.test.mjs)
 }
-step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed" -return-seeds 300; }
+step_returns_seeds() { gotest $kit/sim -run 'TestReturnsUnderFaults|TestReturnedClientsAreNotAwaited' -first "$seed" -return-seeds 300; }
 step_rolling() { scripts/chaos rolling -sdks; }
 step_libraries() {
 	build

@@ -78,6 +78,18 @@
   new: 'frame.Ending{Left: departureNow(env, event.ReasonGoodbye), Attached: true, Subscriber: true}'
   run: TestReturnsUnderFaults/drain.*
   says: wrong left_ms or reason
+- name: a return that overtakes the report of its departure is forgotten
+  file: earlyreturns.go
+  old: 'missing -= r.matchClients(env, d, 1)'
+  new: ''
+  run: TestReturnedClientsAreNotAwaited/.*drain.*
+  says: a returned client is awaited
+- name: a visitor from before a departure counts as its return
+  file: earlyreturns.go
+  old: 'if a.at >= d.at && elsewhere'
+  new: 'if elsewhere'
+  run: TestReturnedClientsAreNotAwaited/loss.*
+  says: violation of G3
 - name: restored channels are metered
   file: tracker.go
   old: 'return t.isOpen && !t.dormant'
