@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import Ably from 'ably';
 import { localChecks } from './ably-address.mjs';
 import { connected, name, realtime, serve } from './faults.mjs';
-import { kinds, prepareProxy, writeCertificate } from './recipes.mjs';
+import { adminLocation, kinds, prepareProxy, writeCertificate } from './recipes.mjs';
 import { freeBase, key, queue, within } from './server.mjs';
 
 process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // ably-js takes no certificate authority, and the certificate is our own
@@ -221,6 +221,19 @@ test('a node that stops leaves the rotation, and its clients connect to the othe
   } finally {
     await Promise.all(proxies.map((p) => p.stop()));
   }
+});
+
+test('signing in to the dashboard works behind nginx over plain HTTP', async (t) => {
+  const token = 'a-token-that-is-long-enough', node = await serve(1, ['--admin.tokens', token]);
+  t.after(() => node.stop());
+  const port = await freeBase([0]), origin = `http://127.0.0.1:${port}`;
+  const site = `server { listen 127.0.0.1:${port}; ${adminLocation(node.port(0) + 1)} }`;
+  const proxy = await launch('nginx', 'admin', [['map $http_upgrade', `${site}\nmap $http_upgrade`]]);
+  t.after(() => proxy.stop());
+  // Without HTTPS, a browser sends Origin but no Sec-Fetch-Site.
+  const signIn = (from) => fetch(`${origin}/ops/innkeeper/session`, { method: 'POST', headers: { origin: from }, body: new URLSearchParams({ token }) });
+  assert.equal((await signIn(origin)).status, 204);
+  assert.equal((await signIn('http://other.example')).status, 403);
 });
 
 // streamOf opens an event stream of a node, which the node ends.

@@ -24,6 +24,9 @@ export function forWorkers(kind, leaseMs) {
   return [['location / {', `${locations}location / {`], ...(leaseMs ? [['1500ms', `${leaseMs / 8 + 500}ms`]] : [])];
 }
 
+/** Returns the page's nginx location for the admin listener. @param {number} port */
+export const adminLocation = (port) => page.match(/^location \/ops\/innkeeper\/.*?(?=^```)/ms)[0].replace('8180', String(port));
+
 // adapt replaces texts that have to be there.
 function adapt(config, replacements) {
   for (const [from, to] of replacements) {
