@@ -37,6 +37,7 @@ type Attempt struct {
 	Request   string    `json:"request,omitempty"`  // the beginning of the request body, or of the first record
 	Response  string    `json:"response,omitempty"` // the beginning of the response body
 	Error     string    `json:"error,omitempty"`
+	Warning   string    `json:"warning,omitempty"` // why an accepted request may not have reached a handler
 }
 
 // NewAttempt describes a finished request. The response must already be redacted.
@@ -45,6 +46,8 @@ func NewAttempt(start time.Time, took time.Duration, response Response, err erro
 	a.Response = strings.ToValidUTF8(string(response.Body[:min(len(response.Body), responseShown)]), "\uFFFD")
 	if err != nil {
 		a.Error = err.Error()
+	} else if isWebPage(response.Body) {
+		a.Warning = webPageWarning
 	}
 	if e, ok := errors.AsType[*target.Error](err); ok && a.Status == "" {
 		a.Status = e.Code
@@ -90,6 +93,7 @@ type AttemptLog struct {
 	mu               sync.Mutex
 	accepted, failed []Attempt
 	erasedUntil      time.Time
+	webPageAt        time.Time // see WebPage
 }
 
 // Add records an attempt.
@@ -103,6 +107,7 @@ func (l *AttemptLog) Add(a Attempt) {
 	list := &l.failed
 	if a.Accepted {
 		list = &l.accepted
+		l.noteWebPage(&a)
 	}
 	*list = append((*list)[max(len(*list)+1-AttemptsKept, 0):], a)
 }

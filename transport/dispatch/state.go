@@ -13,7 +13,7 @@ const (
 	StateDisabled State = "disabled"
 	StateUnknown  State = "unknown" // no node that delivers the rule responded
 	StateHealthy  State = "healthy"
-	StateDegraded State = "degraded" // the target accepts events, but some are parked or late
+	StateDegraded State = "degraded" // the target accepts events, but some are parked, late or possibly discarded
 	StateFailing  State = "failing"
 	StatePaused   State = "paused"
 )
@@ -36,6 +36,8 @@ func (s *RuleStatus) State() (state State, detail string) {
 		return StateDegraded, "1 channel parked"
 	case s.ParkedChannels > 1:
 		return StateDegraded, fmt.Sprintf("%d channels parked", s.ParkedChannels)
+	case s.WebPage:
+		return StateDegraded, webPageWarning
 	case s.Bottleneck && s.LagSeconds > lateAfter.Seconds():
 		return StateDegraded, s.describeBottleneck()
 	case s.Bottleneck:
@@ -74,6 +76,7 @@ func (s *RuleStatus) Merge(other *RuleStatus) {
 	s.LagSeconds = max(s.LagSeconds, other.LagSeconds)
 	s.ResponseSeconds = max(s.ResponseSeconds, other.ResponseSeconds)
 	s.Bottleneck = s.Bottleneck || other.Bottleneck
+	s.WebPage = s.WebPage || other.WebPage
 	s.InBackoff = s.InBackoff || other.InBackoff
 	s.Failing = s.Failing || other.Failing
 	s.Paused = s.Paused || other.Paused

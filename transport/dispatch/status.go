@@ -32,6 +32,8 @@ type RuleStatus struct {
 	ResponseSeconds float64 `json:"response_seconds,omitempty"`
 	// Bottleneck is set while the target has been busy without a break, and an event has waited, for longer than the rule's timeout.
 	Bottleneck bool `json:"bottleneck,omitempty"`
+	// WebPage is set while the target answers with a whole HTML page; see AttemptLog.WebPage.
+	WebPage bool `json:"web_page,omitempty"`
 
 	LastSent  uint64                 `json:"last_sent_seq"` // highest seq the sink accepted
 	Sent      uint64                 `json:"sent"`          // events accepted

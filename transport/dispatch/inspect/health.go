@@ -12,6 +12,7 @@ type health struct {
 	State           dispatch.State `json:"state"`
 	LagSeconds      float64        `json:"lag_seconds"`
 	Bottleneck      bool           `json:"bottleneck,omitempty"`
+	WebPage         bool           `json:"web_page,omitempty"`
 	ResponseSeconds float64        `json:"response_seconds,omitempty"`
 	ParkedChannels  int            `json:"parked_channels"`
 	ParkedEvents    int            `json:"parked_events"`
@@ -45,7 +46,7 @@ func (s *Service) addHealth(ctx context.Context, app string, rules ...map[string
 		}
 		rule["health"] = health{
 			State: state, LagSeconds: sum.LagSeconds, ParkedChannels: sum.ParkedChannels, ParkedEvents: sum.ParkedEvents,
-			Bottleneck: sum.Bottleneck, ResponseSeconds: sum.ResponseSeconds,
+			Bottleneck: sum.Bottleneck, ResponseSeconds: sum.ResponseSeconds, WebPage: sum.WebPage,
 			Requests: sum.Attempts, Failures: sum.Failures, LastError: sum.LastError, LastErrorTime: sum.ErrorTime, Unsigned: s.unsigned(app, id),
 		}
 	}

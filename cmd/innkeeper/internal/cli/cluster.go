@@ -413,7 +413,7 @@ func (c clusterRulesCmd) Run(env terminal.Env) error {
 				r.Cursor, r.Last, r.Lag, seconds(r.LagSeconds), r.Sent, r.Attempts, r.Failures, lastError(r))
 		}
 		for _, r := range s.Rules {
-			if _, detail := r.State(); r.Bottleneck {
+			if _, detail := r.State(); r.Bottleneck || r.WebPage {
 				fmt.Fprintf(out, "%s/%s: %s\n", r.App, r.Rule, detail)
 			}
 		}

@@ -66,7 +66,7 @@ func (c rulesAttemptsCmd) Run(env terminal.Env) error {
 	for _, a := range answer.Attempts {
 		if !c.Failed || !a.Accepted {
 			fmt.Fprintf(out, "%s\t%s\t%s\t%.1fms\t%d\t%s\t%s\n", a.Time.UTC().Format(time.RFC3339), attemptResult(a), oneLine(a.Status),
-				a.LatencyMs, a.Events, oneLine(a.Channel), oneLine(cmp.Or(a.Error, a.Response)))
+				a.LatencyMs, a.Events, oneLine(a.Channel), oneLine(cmp.Or(a.Error, a.Warning, a.Response)))
 		}
 	}
 	return out.Flush()
@@ -104,6 +104,9 @@ func (c rulesTestCmd) Run(env terminal.Env) error {
 	}
 	if !c.JSON {
 		fmt.Fprintln(env.Stdout, "The target accepted the sample event.")
+	}
+	if a.Warning != "" {
+		fmt.Fprintf(env.Stderr, "warning: %s; %s\n", terminal.Printable(a.Warning), dispatch.WebPageRemedy)
 	}
 	return nil
 }

@@ -139,5 +139,8 @@ func (o *operator) testRule(ctx context.Context, app, id string) result {
 	if err != nil {
 		return report(failed, "%v", err).remedy("for details, run: innkeeper rules test " + app + " " + id + " --admin " + o.api.Redacted())
 	}
+	if attempt.Warning != "" {
+		return report(warning, "%s", attempt.Warning).remedy(dispatch.WebPageRemedy)
+	}
 	return report(passed, "the target accepted the test event in %.0f ms", attempt.LatencyMs)
 }

@@ -54,6 +54,7 @@ func (w *Worker) Status(p Progress) dispatch.RuleStatus {
 	if p.OldestMs != 0 { // the clock that dated the event may be ahead of ours
 		s.LagSeconds = max(w.runtime.config.Sink.Clock.Now().Sub(time.UnixMilli(p.OldestMs)), 0).Seconds()
 	}
+	s.WebPage = w.attempts.WebPage(w.runtime.config.Sink.Clock.Now())
 	now := time.Now()
 	busy := !p.Timing.BusySince.IsZero() && now.Sub(p.Timing.BusySince) > w.Rule.Timeout
 	otherCause := s.Failing || s.ParkedChannels > 0
