@@ -2,6 +2,7 @@ package channel
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -106,6 +107,28 @@ func TestArrivalBeforeTheReportOfADeparture(t *testing.T) {
 		if vacated != c.returned {
 			t.Errorf("%s: vacated after the delay is %v, want %v", name, vacated, c.returned)
 		}
+	}
+}
+
+func TestConnectionThatResumesBeforeTheReportOfItsDeparture(t *testing.T) {
+	in := newInterpreter(false)
+	run := func(lines ...string) {
+		for _, line := range lines {
+			in.run(line)
+		}
+	}
+	run("settings members grace=75s delay=5s", "register gateway=1 subscribers=1 conn=c1 user=ada", "commit all", "wait for=20s",
+		"register gateway=2 subscribers=1 conn=c1 era=1 user=ada")
+	left := event.Departure{TimeMs: in.now.UnixMs, Reason: event.ReasonNodeShutdown}
+	in.step(Input{Kind: InRegister, From: 1, Register: &frame.Register{
+		Version:    2,
+		Holds:      []frame.Hold{{ConnID: "c1", State: frame.HoldLost}},
+		Departures: &frame.Departures{RemainMs: 75_000, Attachments: 1, Subscribers: 1, Members: []frame.DepartedMember{{ClientID: "ada"}}},
+		Endings:    []frame.Ending{{Left: left, Grace: frame.ReconnectGrace, Attached: true, Subscriber: true, Users: []string{"ada"}}},
+	}})
+	run("register gateway=2 conn=c1 era=1 state=over", "wait for=7s")
+	if out := in.out.String(); !strings.Contains(out, "propose member_removed ada") {
+		t.Errorf("the user is still awaited after a goodbye:\n%s", out)
 	}
 }
 
