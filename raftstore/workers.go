@@ -36,6 +36,7 @@ func (l *WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 	level5, err := l.usesLevel5(&c)
 	if err == nil {
 		c.Level5, c.Level7 = level5, c.Receipts || c.Op == workers.OpErase || l.store.levels.Active(protocol.JobReceipts)
+		c.Level10 = l.store.levels.Active(protocol.FairAssignment) // raising the level for it would rule out a rollback
 		_, err = l.store.apply(ctx, fsm.EncodeWorkers(c))
 	}
 	return err

@@ -57,7 +57,7 @@ func (r *Receipt) Standalone(m *Message) bool {
 // Offers reports whether the jobs of a group can receive a message that has this receipt. r may be nil.
 func (r *Receipt) Offers(group string, m *Message) bool {
 	if r == nil {
-		return m.Edit == nil || m.Edit.Action == MessageCreate
+		return (m.Edit == nil || m.Edit.Action == MessageCreate) && !m.IsImported()
 	}
 	return r.Group != group && r.Standalone(m)
 }

@@ -40,3 +40,6 @@ type StreamConfig struct {
 	TTL     time.Duration // they are removed together when nothing has been published for this long
 	MetaTTL time.Duration // how long an unused stream keeps its epoch and top offset; at least TTL and five minutes
 }
+
+// KeepsSeveral reports whether more than a channel's latest message is stored.
+func (p Persist) KeepsSeveral() bool { return p != Persist{} && p.Count != 1 }

@@ -98,6 +98,8 @@ var (
 
 	JobWakes = Feature{"messages that wake jobs", Level9} // an older owner accepts a question without a job
 
+	FairAssignment = Feature{"assignments that avoid failing channels and idle conversations", Level10} // an older node stops at the command
+
 	PlanPeriods    = Feature{"statements with the usage of each plan", Level9}        // an older node serves them without their periods
 	DeletionCounts = Feature{"counting the messages that a deletion selects", Level9} // an older node refuses the request
 	AppendOverhead = Feature{"stored sizes without the overhead of appends", Level9}  // an older node cannot read the channel's row

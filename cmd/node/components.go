@@ -248,6 +248,7 @@ func (b *boot) addWorkerGroups() error {
 		View: b.view, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, REST: b.dialects.Ably.REST, Server: b.server, Stale: b.health.Stale,
 		Reserved:     func(app string) bool { return b.catalog.Incarnations.Of(app).State != tenancy.Idle },
 		ServesPusher: b.dialects.Pusher.Serves, Apps: b.catalog.AppsAfter,
+		Stores: func(app, name string) bool { return b.settings.Of(app, name).Persist.KeepsSeveral() },
 	})
 	b.group.Go(b.workers.Run)
 	return nil

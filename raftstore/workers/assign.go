@@ -28,9 +28,13 @@ func (s *State) assignNext(g *group, nowMs int64) bool {
 }
 
 // precedes orders waiting channels. Those with a question go first, because each of the others can hold a job for its whole idle time.
+// Channels whose jobs keep failing go last, because they would otherwise take every place that becomes free.
 func (t *task) precedes(other *task) bool {
 	if t.Asked != other.Asked {
 		return t.Asked
+	}
+	if t.Demotions != other.Demotions {
+		return t.Demotions < other.Demotions
 	}
 	return t.OccupiedMs < other.OccupiedMs
 }
@@ -48,16 +52,16 @@ func (g *group) next(nowMs int64) (t *task, w *worker) {
 	return t, w
 }
 
-// choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials, unless all workers are
-// failing. In that case, the channels are as likely to be the cause, and a few bad ones must not stop the others.
+// choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials while the channel has a
+// healthy alternative. Otherwise, other channels are as likely to be the cause, and a few bad ones must not stop this one.
 func (g *group) choose(t *task, nowMs int64) (best *worker) {
 	kind := t.kind()
-	trialsOnly := g.hasHealthyWorker(kind)
+	trialsOnly := g.hasHealthyWorker(t)
 	for _, w := range g.workers {
 		switch {
 		case !w.accepts(kind) || w.tasks.Len() >= w.Capacity:
 		case trialsOnly && w.failing() && !w.awaitsTrial():
-		case best == nil || t.compareWorkers(w, best, nowMs) < 0:
+		case best == nil || g.compareWorkers(t, w, best, nowMs) < 0:
 			best = w
 		}
 	}
@@ -71,14 +75,18 @@ func (w *worker) accepts(kind runKind) bool {
 
 // compareWorkers is negative if a suits the channel better than b. Ordinarily, that is the one that uses the smaller share of its
 // capacity, and the channel's previous worker is the last resort. After a failure, evidence that a worker works counts more than load.
-func (t *task) compareWorkers(a, b *worker, nowMs int64) int {
+func (g *group) compareWorkers(t *task, a, b *worker, nowMs int64) int {
 	load := cmp.Compare(int64(a.tasks.Len())*int64(b.Capacity), int64(b.tasks.Len())*int64(a.Capacity))
 	if len(t.Tried) == 0 {
 		return cmp.Or(falseFirst(a.Session == t.Session, b.Session == t.Session), load)
 	}
+	tried := cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session))
+	if g.Level10 && tried != 0 { // a worker that counts as failing because of other channels may be the only one that works
+		return tried
+	}
 	return cmp.Or(
 		falseFirst(a.failing(), b.failing()),
-		cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session)),
+		tried,
 		cmp.Compare(len(a.Strikes), len(b.Strikes)),
 		falseFirst(!a.established(nowMs), !b.established(nowMs)),
 		load,

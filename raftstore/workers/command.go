@@ -93,10 +93,15 @@ type Command struct {
 	Channels [][]byte      `json:"channels,omitempty"`
 	Results  []CheckResult `json:"results,omitempty"`
 
+	// WakeOnly says that the worker needs no job for a channel without a question. It needs Level10.
+	WakeOnly bool `json:"wake_only,omitempty"`
+
 	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
 	Level5 bool `json:"-"`
 	// Level7 is stored likewise, and gives the group floors.
 	Level7 bool `json:"-"`
+	// Level10 is stored likewise, and switches the group to the assignment rules of feature level 10 permanently.
+	Level10 bool `json:"-"`
 }
 
 // WantsLevel5 reports whether the rules of feature level 5 would treat the command differently.
@@ -162,7 +167,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 	case g == nil:
 		return NoGroup(c.Group)
 	}
-	g.Level5 = g.Level5 || c.Level5
+	g.Level5, g.Level10 = g.Level5 || c.Level5, g.Level10 || c.Level10
 	if c.Level7 && !g.hasFloors() {
 		g.resetFloors(c.TimeMs)
 	}
@@ -306,7 +311,7 @@ func (s *State) join(g *group, c *Command) error {
 	s.advance(c.TimeMs)
 	record := workerRecord{
 		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
-		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs, Wake: c.Wake,
+		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs, Wake: c.Wake, WakeOnly: c.WakeOnly && c.Level10 && len(c.Wake) > 0,
 	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
 	s.followWakeNames(g, c.TimeMs)
@@ -325,6 +330,10 @@ func (s *State) update(g *group, c *Command) error {
 	}
 	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
 	w.Receipts, w.FinishMs = c.Receipts && c.Level7, c.FinishMs
+	if c.Level10 { // the worker may have joined at a lower level
+		w.WakeOnly = c.WakeOnly && len(w.Wake) > 0
+		g.followWorkers()
+	}
 	g.requireFinishingWorker()
 	g.noteReads(c)
 	for _, r := range c.Releases {

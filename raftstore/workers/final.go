@@ -20,6 +20,7 @@ type obligation struct {
 func (g *group) followWorkers() {
 	if len(g.workers) > 0 {
 		g.FinalRuns = slices.ContainsFunc(g.workers, func(w *worker) bool { return w.FinalRun })
+		g.WakeOnly = !slices.ContainsFunc(g.workers, func(w *worker) bool { return !w.WakeOnly })
 	}
 	g.requireFinishingWorker()
 }
@@ -27,7 +28,7 @@ func (g *group) followWorkers() {
 // owe applies a vacated event to the obligation of a channel that is between two phases.
 func (g *group) owe(t *task) {
 	if g.FinalRuns && !t.Phase.asleep() && !t.Unsaved {
-		t.Unsaved, t.UnsavedMs = true, t.OccupiedMs
+		t.Unsaved, t.UnsavedMs, t.unsavedVacatedMs = true, t.OccupiedMs, t.vacatedMs
 	}
 	if g.Reads && !t.Phase.asleep() {
 		t.Unanswered = true
@@ -57,7 +58,7 @@ func (g *group) queueFinalRun(t *task, nowMs int64) {
 		g.dropFinalRun(t, fmt.Sprintf("the final run was dropped, because %d others are waiting", MaxFinalRuns), nowMs)
 		return
 	}
-	t.Failures = 0
+	t.Failures, t.Demotions = 0, 0
 	g.enterPhase(t, FinalWaiting)
 }
 

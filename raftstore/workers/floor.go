@@ -43,3 +43,29 @@ func (g *group) leaveUnserved(t *task, nowMs int64) {
 		g.FloorMs, t.FloorMs = max(g.FloorMs, nowMs), max(t.FloorMs, nowMs)
 	}
 }
+
+// A job that reads with an SDK has no receipt. It looks back as far as other jobs, but not into the channel's previous occupancy, whose
+// messages an earlier job has received.
+func catchUpMs(occupiedMs, vacatedMs int64) int64 {
+	return min(occupiedMs, max(occupiedMs-lookBack.Milliseconds(), vacatedMs))
+}
+
+// maxVacatedTimes bounds each generation of a vacatedTimes.
+const maxVacatedTimes = 100_000
+
+// vacatedTimes remembers for at least lookBack when channels were vacated. No assignment depends on it, so it is not stored in snapshots.
+// A job whose channel it has forgotten receives more messages, never fewer.
+type vacatedTimes struct {
+	current, previous map[string]int64
+	rotatedMs         int64
+}
+
+func (v *vacatedTimes) add(channel string, nowMs int64) {
+	due := nowMs-v.rotatedMs > lookBack.Milliseconds() || len(v.current) == maxVacatedTimes
+	if due || v.current == nil {
+		v.current, v.previous, v.rotatedMs = map[string]int64{}, v.current, nowMs
+	}
+	v.current[channel] = nowMs
+}
+
+func (v *vacatedTimes) of(channel string) int64 { return max(v.current[channel], v.previous[channel]) }

@@ -111,9 +111,13 @@ func (w *worker) established(nowMs int64) bool {
 	return oldest != nil && nowMs-oldest.Value.(*task).AssignedMs >= provenAfter.Milliseconds()
 }
 
-// hasHealthyWorker reports whether a worker that is not failing accepts such a run, regardless of its load.
-func (g *group) hasHealthyWorker(kind runKind) bool {
-	return slices.ContainsFunc(g.workers, func(w *worker) bool { return w.accepts(kind) && !w.failing() })
+// hasHealthyWorker reports whether a worker that is not failing accepts the channel's run. From level 10, it counts only if it has
+// room and the channel has not failed on it.
+func (g *group) hasHealthyWorker(t *task) bool {
+	return slices.ContainsFunc(g.workers, func(w *worker) bool {
+		promising := w.tasks.Len() < w.Capacity && !slices.Contains(t.Tried, w.Session)
+		return w.accepts(t.kind()) && !w.failing() && (promising || !g.Level10)
+	})
 }
 
 // crashes reports whether a channel's jobs keep failing. A channel may lose freeLosses workers through no fault of its own.

@@ -59,7 +59,7 @@ func (s *State) prepareUpdate(g *group, w *worker, c *Command) (p Preview) {
 		seen[r.Token], kept = true, append(kept, r)
 	}
 	c.Releases = kept
-	redeclares := c.Receipts != w.Receipts || c.FinishMs != w.FinishMs || c.Reads && !g.Reads
+	redeclares := c.Receipts != w.Receipts || c.FinishMs != w.FinishMs || c.Reads && !g.Reads || c.WakeOnly && !w.WakeOnly
 	p.Changes = len(kept) > 0 || c.Capacity != w.Capacity || c.Draining && !w.Draining || redeclares
 	return p
 }

@@ -165,13 +165,15 @@ type Worker struct {
 	FinishMs   int64  `json:"-"`
 	GroupReads bool   `json:"-"` // the handler of its group reads messages
 
-	Wake []string `json:"-"`
+	Wake     []string `json:"-"`
+	WakeOnly bool     `json:"-"`
 }
 
 func (w *worker) describe(g *group) Worker {
 	return Worker{
 		ID: w.ID, Capacity: w.Capacity, Assigned: w.tasks.Len(), Draining: w.Draining, LeaseMs: w.LeaseMs, JoinedMs: w.JoinedMs, Session: w.Session,
 		FinalRun: w.FinalRun, Failing: w.failing(), Receipts: w.Receipts, FinishMs: w.FinishMs, GroupReads: g.Reads, Wake: w.Wake,
+		WakeOnly: w.WakeOnly,
 	}
 }
 
@@ -213,6 +215,7 @@ type Channel struct {
 	FollowUp   bool  `json:"-"`
 	Reoccupied bool  `json:"-"`
 	Start      Start `json:"-"`
+	AfterMs    int64 `json:"-"` // where a job without receipts begins to read; only in Changes
 }
 
 func (t *task) describe() Channel {
@@ -269,6 +272,7 @@ func (s *State) Details(app, id, channel string, limit int) (Details, error) {
 type Job struct {
 	Group string `json:"group"`
 	Channel
+	Reason string `json:"reason,omitempty"` // why no worker runs it
 }
 
 // Jobs describes a channel in each group that has it. The last error is also shown after the group has forgotten the channel, as long
@@ -278,7 +282,7 @@ func (s *State) Jobs(app, channel string) (jobs []Job) {
 		if !strings.HasPrefix(channel, g.Prefix) {
 			continue
 		}
-		job := Job{g.ID, Channel{Name: channel, State: "none"}}
+		job := Job{Group: g.ID, Channel: Channel{Name: channel, State: "none"}, Reason: g.whyNoJob(g.tasks[channel])}
 		if t := g.tasks[channel]; t != nil {
 			job.Channel = t.describe()
 		}
@@ -290,10 +294,32 @@ func (s *State) Jobs(app, channel string) (jobs []Job) {
 	return jobs
 }
 
+// whyNoJob returns "" for a channel that a worker holds. t is nil for one that the group does not have.
+func (g *group) whyNoJob(t *task) string {
+	switch {
+	case t != nil && t.Phase.held():
+		return ""
+	case g.wakes() && (t == nil || t.Phase.asleep()):
+		return "no question is waiting"
+	case t == nil:
+		return "the channel is vacant"
+	case t.Phase.asleep():
+		return "its job has finished, and does not run again until the channel is next occupied"
+	case t.RetryMs != 0:
+		return "its job has failed, and runs again after a backoff"
+	case len(g.workers) == 0:
+		return "the group has no workers"
+	case g.exhausted() != "":
+		return "the limit assignments of " + g.exhausted() + " is reached"
+	}
+	return "all workers are full, draining or failing, or do not accept this kind of run"
+}
+
 // Changes is what has happened to a worker's assignments after a cursor.
 type Changes struct {
 	Cursor      uint64
 	Start, Stop []Channel
+	Crowded     bool // a question of the group waits for a place
 }
 
 // Changes returns up to limit changes after a cursor, oldest first. Cursor 0 yields all assignments that the worker has not released.
@@ -307,7 +333,7 @@ func (s *State) Changes(app, group, id string, cursor uint64, limit int) (Change
 	if w == nil || cursor != 0 && cursor < w.Session || cursor > s.last {
 		return Changes{}, ErrNoSession
 	}
-	c := Changes{Cursor: max(cursor, w.Session)}
+	c := Changes{Cursor: max(cursor, w.Session), Crowded: g.isCrowded()}
 	e := w.tasks.Back()
 	if e == nil || e.Value.(*task).Changed <= cursor {
 		return c, nil
@@ -318,8 +344,10 @@ func (s *State) Changes(app, group, id string, cursor uint64, limit int) (Change
 	for ; e != nil && limit > 0; e, limit = e.Next(), limit-1 {
 		t := e.Value.(*task)
 		one := t.describe()
+		one.AfterMs = catchUpMs(t.OccupiedMs, t.vacatedMs)
 		if t.Unsaved && w.FinalRun {
 			one.SinceMs = t.UnsavedMs
+			one.AfterMs = catchUpMs(t.UnsavedMs, t.unsavedVacatedMs)
 		}
 		if c.Cursor = t.Changed; t.Phase.stopping() {
 			c.Stop = append(c.Stop, one)

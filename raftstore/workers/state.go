@@ -10,6 +10,7 @@
 // A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
 // final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
 // floors (floor.go) and erasure (erase.go), and level 8 adds follow-up jobs (followup.go). Level 9 lets messages start jobs (wake.go).
+// Level 10 keeps failing channels from blocking the others (assign.go), and adds groups in which only messages start jobs.
 package workers
 
 import (
@@ -56,6 +57,7 @@ type group struct {
 	checking         map[*task]struct{} // in Checking or FinalChecking
 	counts           [phases]int
 	pools            []*pool // one for each of its Quotas
+	vacated          vacatedTimes
 }
 
 // groupRecord, workerRecord and taskRecord are stored in snapshots. Never rename their JSON fields.
@@ -76,6 +78,9 @@ type groupRecord struct {
 	Reads bool `json:"reads,omitempty"` // its handler reads messages, so vacated channels owe a follow-up job
 
 	Wake []string `json:"wake,omitempty"` // the names of the messages that start a job; replaced, never modified
+
+	Level10  bool `json:"level10,omitempty"`
+	WakeOnly bool `json:"wake_only,omitempty"` // a newly occupied channel sleeps until its first question
 
 	ErasedVersion uint64 `json:"erased_version,omitempty"` // the latest Erasure.Version
 	ErasedMs      int64  `json:"erased_ms,omitempty"`      // the latest Erasure.UntilMs for all channels
@@ -98,7 +103,8 @@ type workerRecord struct {
 	Receipts bool   `json:"receipts,omitempty"`
 	FinishMs int64  `json:"finish_ms,omitempty"`
 
-	Wake []string `json:"wake,omitempty"`
+	Wake     []string `json:"wake,omitempty"`
+	WakeOnly bool     `json:"wake_only,omitempty"`
 	breaker
 }
 
@@ -112,6 +118,9 @@ type task struct {
 	stopMs  int64         // when its job was asked to stop; only for Health, and not stored in snapshots
 
 	vacantWriteMs int64 // when this node first saw a job write since the channel was vacated; only for WritesAsClient, and not stored either
+
+	// When the channel was last vacated before OccupiedMs and before UnsavedMs, or 0. They are not stored; see vacatedTimes.
+	vacatedMs, unsavedVacatedMs int64
 }
 
 type taskRecord struct {
@@ -131,6 +140,7 @@ type taskRecord struct {
 	CheckToken uint64 `json:"k,omitempty"`     // of its latest check
 	Unread     string `json:"x,omitempty"`     // see CheckResult
 	Asked      bool   `json:"asked,omitempty"` // a question has woken it; changes only between two phases, because it orders the queues
+	Demotions  int    `json:"d,omitempty"`     // its failed jobs in a row, from level 10; orders the queues like Asked
 	obligation
 	Start
 }
@@ -187,9 +197,9 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 			continue
 		}
 		g.leavePhase(t)
-		t.OccupiedMs, t.vacantWriteMs = timeMs, 0
+		t.OccupiedMs, t.vacantWriteMs, t.vacatedMs = timeMs, 0, g.vacated.of(t.channel)
 		if t.worker == nil { // an ordinary job takes over the obligation of the final run
-			t.Failures = 0
+			t.Failures, t.Demotions = 0, 0
 			g.enterPhase(t, Waiting)
 			s.assign(g, timeMs)
 			continue
@@ -212,6 +222,7 @@ func (s *State) Vacate(app, name []byte, timeMs int64) {
 			continue
 		}
 		g.leavePhase(t)
+		g.vacated.add(t.channel, timeMs)
 		switch g.owe(t); {
 		case t.worker != nil:
 			if t.Phase == Running || t.worker.finishes() {
@@ -238,7 +249,12 @@ func (s *State) requestStop(t *task, nowMs int64) {
 
 func (g *group) add(channel string, occupiedMs int64) {
 	t := &task{channel: channel, taskRecord: taskRecord{OccupiedMs: occupiedMs, Start: g.startOf(occupiedMs)}}
+	t.vacatedMs = g.vacated.of(channel)
 	g.tasks[channel] = t
+	if g.WakeOnly { // a channel without a task has no unread question
+		g.enterPhase(t, Finished)
+		return
+	}
 	g.enterPhase(t, Waiting)
 }
 
@@ -335,7 +351,7 @@ func (q taskQueue) Less(i, j int) bool {
 	switch a, b := q[i], q[j]; {
 	case a.RetryMs != b.RetryMs:
 		return a.RetryMs < b.RetryMs
-	case a.Asked != b.Asked, a.OccupiedMs != b.OccupiedMs:
+	case a.Asked != b.Asked, a.Demotions != b.Demotions, a.OccupiedMs != b.OccupiedMs:
 		return a.precedes(b)
 	default:
 		return a.channel < b.channel

@@ -19,6 +19,7 @@ type world struct {
 	occupied map[string]int64
 	level5   bool
 	level7   bool
+	level10  bool
 }
 
 func newWorld(t testing.TB) *world {
@@ -35,7 +36,7 @@ func (w *world) try(c Command) error {
 	if err != nil {
 		w.Fatal(err)
 	}
-	decoded.Level5, decoded.Level7 = w.level5, w.level7
+	decoded.Level5, decoded.Level7, decoded.Level10 = w.level5, w.level7, w.level10
 	return w.Apply(decoded, func(string) iter.Seq2[[]byte, int64] {
 		return func(yield func([]byte, int64) bool) {
 			for name, ms := range w.occupied {

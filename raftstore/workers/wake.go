@@ -64,6 +64,7 @@ func (s *State) setWakeNames(g *group, names []string, nowMs int64) {
 		g.Reads = true
 		return
 	}
+	g.WakeOnly = false
 	for _, t := range g.tasks { // no question would start their jobs any more
 		if t.Phase.asleep() {
 			g.wakeTask(t, nowMs)
@@ -137,4 +138,9 @@ func (g *group) wakeTask(t *task, nowMs int64) {
 	g.leavePhase(t)
 	t.Unanswered, t.Asked = t.Phase.final(), g.wakes()
 	g.enterPhase(t, waitingPhase(t.Phase.final()))
+}
+
+// isCrowded reports whether a question waits for a place. Questions are first in their queues.
+func (g *group) isCrowded() bool {
+	return slices.ContainsFunc([]taskQueue{g.finals, g.followUps, g.waiting}, func(q taskQueue) bool { return len(q) > 0 && q[0].Asked })
 }

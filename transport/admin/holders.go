@@ -3,6 +3,7 @@ package admin
 import (
 	"encoding/json"
 
+	"innkeeper/raftstore/workers"
 	"innkeeper/transport/internal/opaque"
 )
 
@@ -62,7 +63,12 @@ type Explanation struct {
 	Vacated     *DueVacated `json:"vacated,omitempty"`
 
 	Events []ChannelEvent `json:"events,omitempty"` // of a vacant channel: the latest ones, oldest first
+
+	Jobs []Job `json:"jobs,omitzero"` // one for each worker group of the channel; nil if they are unknown
 }
+
+// Job is the state of a channel in a worker group.
+type Job = workers.Job
 
 // Holder is an attachment or a member of the presence set.
 type Holder struct {

@@ -18,6 +18,8 @@ const (
 	claimFloor    = "x-innkeeper-floor"
 	claimUnserved = "x-innkeeper-unserved"
 	claimBlocked  = "x-innkeeper-blocked"
+	claimAfter    = "x-innkeeper-after"
+	claimSince    = "x-innkeeper-since"
 )
 
 // assignmentLifetime is only formal: the token ends with its assignment.
@@ -32,6 +34,9 @@ type Assignment struct {
 	Group               string
 	FloorMs, UnservedMs int64
 	Blocked             uint64
+
+	// These are set if the job catches up from AfterMs, which precedes the time SinceMs at which its channel became occupied.
+	AfterMs, SinceMs int64
 }
 
 // maxGroupBytes is the longest ID of a worker group.
@@ -48,6 +53,9 @@ func AssignmentToken(key *Key, a Assignment, now time.Time) string {
 	if a.Blocked != 0 {
 		claims[claimBlocked] = a.Blocked
 	}
+	if a.AfterMs != 0 {
+		claims[claimAfter], claims[claimSince] = a.AfterMs, a.SinceMs
+	}
 	return signJWT(key, claims)
 }
 
@@ -62,6 +70,7 @@ func (t *Token) readAssignment(claims jwt.MapClaims) (why string) {
 		return n
 	}
 	a := &Assignment{Fence: number(claimFence), FloorMs: int64(number(claimFloor)), UnservedMs: int64(number(claimUnserved)), Blocked: number(claimBlocked)}
+	a.AfterMs, a.SinceMs = int64(number(claimAfter)), int64(number(claimSince))
 	a.Channel, _ = claims[claimChannel].(string)
 	a.Group, _ = claims[claimGroup].(string)
 	if a.Fence == 0 || a.Channel == "" {

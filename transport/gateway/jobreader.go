@@ -20,7 +20,7 @@ type JobReader struct {
 // Selects implements Selector.
 func (j *JobReader) Selects(m *frame.Message) bool {
 	created := m.Edit == nil || m.Edit.Action == frame.MessageCreate
-	return created && j.selectsName(m.Name) || isDeletion(m)
+	return created && j.selectsName(m.Name) && !m.IsImported() || isDeletion(m)
 }
 
 func isDeletion(m *frame.Message) bool { return m.Edit != nil && m.Edit.Action == frame.MessageDelete }

@@ -6,6 +6,7 @@ import (
 
 	"innkeeper/actor/std/plural"
 	"innkeeper/channel/frame"
+	"innkeeper/channel/serial"
 	"innkeeper/transport/errcode"
 )
 
@@ -41,6 +42,14 @@ func (r *replay) expired() *errcode.Error {
 		return errcode.Errorf(errcode.PositionExpired, "the channel's history does not reach back to the parameter after, so messages may have been missed")
 	}
 	return errcode.Errorf(errcode.PositionExpired, "channelSerial %.60q has expired: messages published since then may have been missed", r.serial)
+}
+
+// lacksOnlyLookBack reports whether a job catches up from its assignment's start, and the history covers the whole occupancy. The history of
+// a channel that has just been opened never reaches back further, so that is no gap.
+func (r *replay) lacksOnlyLookBack(historyStart string) bool {
+	job := r.attachment.conn.Identity().Assignment()
+	looksBack := job.AfterMs != 0 && r.serial == serial.Point(job.AfterMs-1).Position()
+	return looksBack && serial.Parse(historyStart).UnixMs() <= job.SinceMs
 }
 
 // start begins the replay for an attachment that the owner has confirmed.
@@ -120,7 +129,11 @@ func (p *replayer) resume(r *replay, page *frame.HistoryResult) {
 		if len(page.Deliveries) > 0 {
 			start = page.Deliveries[0].Prev
 		}
-		p.answer(r, Attached{Serial: start, HasBacklog: backlog, Err: r.expired()})
+		answer := Attached{Serial: start, HasBacklog: backlog, Resumed: r.lacksOnlyLookBack(start)}
+		if !answer.Resumed {
+			answer.Err = r.expired()
+		}
+		p.answer(r, answer)
 		r.serial, a.resumeFrom = start, start
 		a.startAt(start)
 	} else if !r.answered {

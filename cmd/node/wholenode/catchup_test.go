@@ -95,7 +95,22 @@ func TestCatchUp(t *testing.T) {
 			for range 20 {
 				n.publish(2)
 			}
-			a.Expect(n.expectComplete("the job", s, 3), `"after":"`+job.After+`"`)
+			a.Expect(n.expectComplete("the job", s, 0), `"after":"`+job.After+`"`)
+		})
+
+		c.Go("a job learns of a gap only if messages of the occupancy have expired", func(a *nodetest.App) {
+			n, _ := start(a)
+			time.Sleep(5 * time.Minute)
+			user := n.MustOpen("ably/websocket", nodetest.Ann, n.channel)
+			go func() {
+				for range user.Messages {
+				}
+			}()
+			job := (&apiWorker{App: n.App, id: "one", settings: `,"lease_ms":240000`}).next().Start[0]
+			n.expectComplete("a new channel", n.attach("accessToken="+job.Token, job.After, ""), 0)
+			n.publish(1)
+			time.Sleep(3 * time.Minute)
+			a.Expect(n.expect("an expired message", n.attach("accessToken="+job.Token, job.After, ""), 1), "90003")
 		})
 
 		c.Go("after each message", func(a *nodetest.App) {
@@ -176,7 +191,7 @@ func TestCatchUpIsOfferedOnlyIfAllNodesSupportIt(t *testing.T) {
 		c.Start()
 		time.Sleep(nodetest.Spread)
 		a.MustOpen("ably/websocket", nodetest.Ann, "private:other")
-		if after := w.next().Start[0]; before.After != "" || after.After != fmt.Sprint(after.SinceMs) {
+		if after := w.next().Start[0]; before.After != "" || after.After != fmt.Sprint(after.SinceMs-60_000) {
 			t.Errorf("before the upgrade, the assignment is %+v, and afterwards %+v", before, after)
 		}
 	})

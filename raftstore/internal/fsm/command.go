@@ -49,6 +49,8 @@ const (
 	cmdDepartureRecords command = 40
 	// cmdWorkers9 is cmdWorkers8 with the operations and fields of feature level 9.
 	cmdWorkers9 command = 41
+	// cmdWorkers10 is cmdWorkers9 with the rules and fields of feature level 10.
+	cmdWorkers10 command = 42
 
 	// cmdPlanted writes a row as cmdTablePut does. It is for tests of upgrades, which plant it in sinceLevel; no release knows it.
 	cmdPlanted command = 255
@@ -108,6 +110,8 @@ func (c command) String() string {
 		return "workers-8"
 	case cmdWorkers9:
 		return "workers-9"
+	case cmdWorkers10:
+		return "workers-10"
 	case cmdTimeline:
 		return "timeline"
 	case cmdPlanted:
@@ -305,7 +309,7 @@ func CheckCommand(b []byte) error {
 		_, err = decodeNotice(body)
 	case cmdRepartition:
 		_, err = decodeRepartition(body)
-	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9, cmdWorkers10:
 		_, err = workers.DecodeCommand(body)
 	}
 	return err

@@ -57,9 +57,11 @@ func EncodeNotice(n Notice) []byte { return n.append(nil) }
 // EncodeTableChange returns the command that writes or removes a row. Its result is a TableResult.
 func EncodeTableChange(c TableChange) []byte { return c.append(nil) }
 
-// EncodeWorkers returns a command for a worker group. Its number stores c.Level5 and c.Level7.
+// EncodeWorkers returns a command for a worker group. Its number stores c.Level5, c.Level7 and c.Level10.
 func EncodeWorkers(c workers.Command) []byte {
 	switch {
+	case c.Level10:
+		return c.Append(cmdWorkers10.head(nil))
 	case c.ConcernsWakes():
 		return c.Append(cmdWorkers9.head(nil))
 	case c.FinishMs > 0:

@@ -38,6 +38,8 @@ var sinceLevel = [256]int{
 
 	cmdDepartureRecords: protocol.Level9,
 	cmdWorkers9:         protocol.Level9,
+
+	cmdWorkers10: protocol.Level10,
 }
 
 // The table of versions has a row for each node, and one for the feature level in effect. Nodes of level 1 treat it like any other table.

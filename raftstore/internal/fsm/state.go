@@ -112,12 +112,12 @@ func (s *State) Apply(b []byte) (result any, placed bool, err error) {
 		}
 		refused := s.repartition(c)
 		return refused, refused == nil, nil
-	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9:
+	case cmdWorkers, cmdWorkers5, cmdWorkers7, cmdWorkers8, cmdWorkers9, cmdWorkers10:
 		c, err := workers.DecodeCommand(body)
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
-		c.Level5, c.Level7 = cmd != cmdWorkers, cmd >= cmdWorkers7
+		c.Level5, c.Level7, c.Level10 = cmd != cmdWorkers, cmd >= cmdWorkers7, cmd >= cmdWorkers10
 		return s.workers.Apply(c, s.sets.occupiedOf), false, nil
 	}
 	return nil, false, fmt.Errorf("%v is not handled", cmd)

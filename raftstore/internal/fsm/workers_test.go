@@ -147,3 +147,19 @@ func TestGoldenWakes(t *testing.T) {
 		t.Errorf("the job is %+v, and the rules are %v", job(), rules)
 	}
 }
+
+func TestGoldenWakeOnly(t *testing.T) {
+	s := New()
+	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
+	join := workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000, Wake: []string{"question"}, WakeOnly: true}
+	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "chat:"}, join} {
+		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs, c.Level10 = "app", "g", 1_700_000_000_000, true, 300_000, true
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers10-"+string(c.Op)), EncodeWorkers(c)))
+	}
+	golden(t, "snapshot-workers10", snapshotBytes(t, s))
+	s = reloaded(t, s)
+	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Occupied, App: "app", Name: "chat:a", TimeMs: 1_700_000_090_000}))
+	if job := s.workers.Jobs("app", "chat:a")[0]; job.State != "finished" {
+		t.Errorf("the job is %+v", job)
+	}
+}

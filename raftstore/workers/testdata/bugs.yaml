@@ -101,3 +101,17 @@
   run: TestQuestionOutlastsAFailingHandler
   in: ./raftstore/workers
   says: 'G15: '
+- name: a full worker keeps channels from a failing one that has room
+  file: health.go
+  old: 'w.tasks.Len() < w.Capacity && '
+  new: ''
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is
+- name: failing channels stay ahead of a working one
+  file: release.go
+  old: 't.Demotions++'
+  new: ''
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is

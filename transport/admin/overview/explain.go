@@ -31,27 +31,31 @@ func (s *Service) Explain(ctx context.Context, app, name string, withClients boo
 			e.Attachments = append(e.Attachments, a)
 		}
 	}
-	if !e.Occupied {
-		e.Events = s.latestEvents(ctx, app, name, withClients, h.Silent)
+	told := s.askCoreNode(ctx, attachmentsAsked{App: app, Channel: name, Events: !e.Occupied, MemberEvents: withClients, Jobs: true}, h.Silent)
+	e.Events, e.Jobs = told.Events, told.Jobs
+	if !withClients {
+		for i := range e.Jobs {
+			e.Jobs[i].Error = "" // it can quote a message
+		}
 	}
 	text, _ := json.Marshal(e) // plain data
 	return text
 }
 
-// latestEvents returns a channel's latest events from this node or, on a gateway node, from a core node that is not among silent.
-func (s *Service) latestEvents(ctx context.Context, app, name string, withMembers bool, silent []string) []admin.ChannelEvent {
+// askCoreNode asks this node or, on a gateway node, a core node that is not among silent. The result is empty if none responds.
+func (s *Service) askCoreNode(ctx context.Context, q attachmentsAsked, silent []string) attachmentsTold {
 	candidates := slices.Concat([]tables.Member{s.c.Cluster.Self()}, s.c.Cluster.Members())
 	i := slices.IndexFunc(candidates, func(m tables.Member) bool { return s.c.HasEvents(m.Node) && !slices.Contains(silent, m.Node) })
 	if i < 0 {
-		return nil
+		return attachmentsTold{}
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	answer := s.askAttachments(ctx, candidates[i], attachmentsAsked{App: app, Channel: name, Events: true, MemberEvents: withMembers})
+	answer := s.askAttachments(ctx, candidates[i], q)
 	if answer == nil {
-		return nil
+		return attachmentsTold{}
 	}
-	return answer.Events
+	return *answer
 }
 
 // retainedEvents returns a channel's latest events in this node's replica.

@@ -27,6 +27,7 @@ type attachmentsAsked struct {
 	Events       bool `json:",omitempty"` // also the channel's latest events; older nodes disregard it
 	MemberEvents bool `json:",omitempty"` // including those that name users
 	Deliveries   bool `json:",omitempty"` // also what the rules have done with them; older nodes disregard it
+	Jobs         bool `json:",omitempty"` // also the channel's jobs; older nodes disregard it
 }
 
 type attachmentsTold struct {
@@ -39,6 +40,7 @@ type attachmentsTold struct {
 
 	Events     []admin.ChannelEvent `json:",omitempty"`
 	Deliveries []dispatch.Delivery  `json:",omitzero"`
+	Jobs       []admin.Job          `json:",omitzero"`
 }
 
 // attachmentsMax bounds what one node tells of its attachments.
@@ -62,6 +64,9 @@ func (s *Service) attachments(q attachmentsAsked) (list attachmentsTold) {
 	list.OccupiedMs, _ = s.c.Log.OccupiedSince(q.App, q.Channel)
 	if q.Deliveries {
 		list.Deliveries = s.deliveries(q.App, q.Channel)
+	}
+	if q.Jobs && s.c.Jobs != nil {
+		list.Jobs = append([]admin.Job{}, s.c.Jobs(q.App, q.Channel)...)
 	}
 	if q.Events {
 		list.Events = s.retainedEvents(q.App, q.Channel, q.MemberEvents)

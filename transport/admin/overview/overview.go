@@ -129,6 +129,8 @@ type Config struct {
 		Newest(app string, limit int) []dispatch.Event
 		Latest(app, channel string, limit int, wanted func(dispatch.Kind) bool) []dispatch.Event
 	}
+	// Jobs describes a channel in each of its worker groups. It may be nil.
+	Jobs func(app, channel string) []admin.Job
 	// HasEvents reports whether a node has a replica of the events, which gateway nodes do not.
 	HasEvents func(node string) bool
 	Name      string // of this node, for people

@@ -22,6 +22,8 @@ type declaration struct {
 	receipts bool  // they record their positions
 	finishMs int64 // for how long they finish their messages after a channel is vacated
 	reads    bool  // its handler has begun to read messages
+	answers  bool  // it only answers questions
+	wakeOnly bool  // it does, and the cluster can leave other channels without a job
 }
 
 // readDeclaration waits for nodes that are starting only if the worker joins, because a renewal must not be delayed.
@@ -44,6 +46,8 @@ func readDeclaration(ctx context.Context, query url.Values, features protocol.Ga
 	if d.receipts && finishMs > 0 && usable(protocol.JobFollowUps) {
 		d.finishMs, d.reads = min(finishMs, maxFinish.Milliseconds()), query.Get("reads") == "true"
 	}
+	d.answers = query.Get("answers") == "true"
+	d.wakeOnly = d.answers && features.Active(protocol.FairAssignment)
 	return d, nil
 }
 
@@ -66,12 +70,16 @@ func (c *call) checkWake(names []string) error {
 
 // isRecorded reports whether the log already has the declaration.
 func (d declaration) isRecorded(w workers.Worker) bool {
-	return d.receipts == w.Receipts && d.finishMs == w.FinishMs && (w.GroupReads || !d.reads)
+	lacksWakeOnly := d.wakeOnly && len(w.Wake) > 0 && !w.WakeOnly
+	return !lacksWakeOnly && d.receipts == w.Receipts && d.finishMs == w.FinishMs && (w.GroupReads || !d.reads)
 }
 
 // claims returns what the token of an assignment states.
 func (c *call) claims(ch workers.Channel) auth.Assignment {
 	a := auth.Assignment{Channel: ch.Name, Fence: ch.Token}
+	if ch.AfterMs < ch.SinceMs {
+		a.AfterMs, a.SinceMs = ch.AfterMs, ch.SinceMs
+	}
 	if ch.Start.FloorMs != 0 {
 		a.Group, a.FloorMs, a.UnservedMs, a.Blocked = c.group, ch.Start.FloorMs, ch.Start.UnservedMs, ch.Start.Blocked
 	}

@@ -13,6 +13,9 @@ func (c *call) notice(p *Poll, w workers.Worker, demoted int) string {
 	if spelling := c.spellingNotice(); spelling != "" {
 		warnings = append(warnings, spelling)
 	}
+	if storage := c.storageNotice(); storage != "" {
+		warnings = append(warnings, storage)
+	}
 	if demoted > 0 {
 		warnings = append(warnings, fmt.Sprintf(
 			`the outcome "finished" was treated as "released" for %d of the jobs, because the cursor is 0; report "released" after a lost lease or a shutdown`, demoted))
@@ -31,4 +34,13 @@ func (c *call) spellingNotice() string {
 		return ""
 	}
 	return fmt.Sprintf("the prefix %.100q matches no Pusher channel; to serve the Pusher channels that start with it, use a group with the prefix %.120q", g.Prefix, spelling)
+}
+
+// storageNotice warns a worker that only answers questions if its channels are not stored.
+func (c *call) storageNotice() string {
+	g, err := c.find()
+	if err != nil || !c.declared.answers || c.cfg.Stores == nil || c.cfg.Stores(c.id.App, g.Prefix+"x") {
+		return ""
+	}
+	return fmt.Sprintf("the channels that start with %.100q are not stored, so earlier turns and waiting questions expire after channels.retention; set persist on their namespace", g.Prefix)
 }

@@ -2,6 +2,8 @@ package workers
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"strconv"
@@ -57,6 +59,7 @@ type Update struct {
 	Notice  string       `json:"notice,omitempty"` // a warning to show to the operator; only in answers to cursor 0
 
 	Finishing bool `json:"finishing,omitempty"` // the cluster has accepted the parameter finish_ms
+	Crowded   bool `json:"crowded,omitempty"`   // a question waits for a place, so idle jobs should end
 }
 
 // Assignment is a channel that a worker has to start or stop working on.
@@ -64,13 +67,14 @@ type Assignment struct {
 	Channel      string `json:"channel"`
 	FencingToken uint64 `json:"fencing_token"`
 	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied, or the oldest occupancy that was not saved began
-	After        string `json:"after,omitempty"`    // the channel parameter that starts at SinceMs; empty unless all nodes support it
+	After        string `json:"after,omitempty"`    // the channel parameter that starts shortly before SinceMs; empty unless all nodes support it
 	Token        string `json:"token,omitempty"`
 	FinalRun     bool   `json:"final_run,omitempty"`  // the channel is vacant, so the job must save its work and end
 	Receipts     bool   `json:"receipts,omitempty"`   // the token is valid for the API of package jobs
 	Failures     int    `json:"failures,omitempty"`   // of the channel's previous jobs, in a row
 	Vacated      bool   `json:"vacated,omitempty"`    // a follow-up job, which answers the remaining messages and ends
 	Reoccupied   bool   `json:"reoccupied,omitempty"` // in a stop: another job follows the release
+	KeySeed      string `json:"key_seed,omitempty"`   // with the serial of a message, it determines that message's idempotency key
 }
 
 func (p *Poll) validate() error {
@@ -248,17 +252,18 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 		return nil, errcode.New(errcode.KeyRevoked)
 	}
 	u := &Update{Cursor: changes.Cursor, LeaseMs: w.LeaseMs, Start: []Assignment{}, Stop: []Assignment{}, Finishing: c.declared.finishMs > 0}
+	u.Crowded = changes.Crowded
 	now := c.cfg.Keys.Clock.Now()
 	for _, ch := range changes.Start {
 		claims := c.claims(ch)
 		u.Start = append(u.Start, Assignment{
 			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, claims, now), FinalRun: ch.FinalRun,
-			Receipts: claims.Group != "", Failures: ch.Failures, Vacated: ch.FollowUp,
+			Receipts: claims.Group != "", Failures: ch.Failures, Vacated: ch.FollowUp, KeySeed: c.keySeed(ch.Name),
 		})
 	}
 	if len(u.Start) > 0 && c.cfg.Features.Check(protocol.CatchUp).Usable() {
 		for i := range u.Start {
-			u.Start[i].After = strconv.FormatInt(u.Start[i].SinceMs, 10)
+			u.Start[i].After = strconv.FormatInt(changes.Start[i].AfterMs, 10)
 		}
 	}
 	for _, ch := range changes.Stop {
@@ -269,4 +274,13 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 		u.Nodes = nodes
 	}
 	return u, nil
+}
+
+// keySeed identifies a channel of this group among all apps and clusters. Changing it would give a repeated question another key.
+func (c *call) keySeed(channel string) string {
+	if c.cfg.ClusterID == nil {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(strings.Join([]string{c.cfg.ClusterID(), c.id.App, c.group, channel}, "\n")))
+	return hex.EncodeToString(sum[:16])
 }

@@ -74,6 +74,9 @@ type Config struct {
 	// PusherSpelling returns the prefix of the channels whose Pusher names start with prefix, or "" if the app does not serve Pusher or
 	// prefix needs no translation. evident is false if prefix is also a plausible start of the names of other protocols.
 	PusherSpelling func(app, prefix string) (spelling string, evident bool)
+	// ClusterID returns the cluster's ID, and Stores reports whether a channel's conversation is stored. Both may be nil.
+	ClusterID func() string
+	Stores    func(app, channel string) bool
 	// CloseEnded is gateway.Gateway.CloseEndedAssignments.
 	CloseEnded func(ended func(tokens []uint64) []uint64)
 	Logger     *slog.Logger

@@ -70,6 +70,7 @@ func New(env *component.Env, cfg Config) *Monitor {
 		AppsOutOfMemory: cfg.Accounting.Budget.AppsAtShare,
 		HasEvents:       func(node string) bool { return !cluster.IsGateway(node) },
 		Deliveries:      cfg.Delivery.Dispatcher.Deliveries,
+		Jobs:            cfg.View.Store.Workers().Jobs,
 		OtherRules:      cfg.Delivery.OtherRules,
 		Short:           m.shortages,
 		Findings:        env.Findings.List,

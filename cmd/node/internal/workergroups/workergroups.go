@@ -36,6 +36,8 @@ type Config struct {
 	Reserved func(app string) bool
 	// ServesPusher reports whether an app has Pusher settings.
 	ServesPusher func(app string) bool
+	// Stores is workerapi.Config.Stores.
+	Stores func(app, channel string) bool
 }
 
 // New builds the service, and adds its routes and metrics to the server.
@@ -50,6 +52,7 @@ func New(env *component.Env, cfg Config) *workerapi.Service {
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 		Exchange:  cfg.Server.Exchange,
+		ClusterID: func() string { return view.Store.View().ClusterID }, Stores: cfg.Stores,
 		Deletions: func(version uint64) tables.Changes { return deletionsAfter(view.Log, version) },
 		PusherSpelling: func(app, prefix string) (string, bool) {
 			if !cfg.ServesPusher(app) {

@@ -76,6 +76,9 @@ func (t *transcript) addReply(d *frame.Delivery, i int) {
 		return
 	}
 	e := ending{status: h.Status}
+	if h.Status == statusComplete && isRemoved(m) { // handlers rely on a complete turn having its reply
+		e.status = statusUnanswered
+	}
 	lostText := h.Status == statusCancelled && m.Kind == frame.NoData
 	if h.Status != statusFailed && !lostText && !isRemoved(m) {
 		e.reply, e.bytes = eventOf(d, i, currentSerial(d, i)), frame.Size(d.Messages[i:i+1])

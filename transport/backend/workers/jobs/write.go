@@ -20,7 +20,7 @@ const (
 	opBegin     op = "begin"     // creates the draft of a reply, or replaces the text of the existing one
 	opAppend    op = "append"    // extends the draft
 	opReply     op = "reply"     // acknowledges the question with a message, which closes the draft if there is one
-	opCancel    op = "cancel"    // acknowledges the question, and closes the draft with the text that it has
+	opCancel    op = "cancel"    // acknowledges the question, and closes the draft with the text that it has; without one, a name creates a notice
 	opInterrupt op = "interrupt" // closes the draft, and leaves the question open
 	opFail      op = "fail"      // acknowledges the question with a message that reports its failure
 )
@@ -140,7 +140,8 @@ func (w *write) publish(group string) (frame.Publish, *errcode.Error) {
 		r.After, r.Question, r.Attempts, r.Draft = at.After, at.Question, at.Attempts, at.Draft
 	}
 	p := frame.Publish{ID: w.ID, MsgSerial: frame.NoSerial, Receipt: r}
-	if !edits && !e.creates && !closesLost {
+	announcesCancel := w.Op == opCancel && w.Name != "" && at.Origin != ""
+	if !edits && !e.creates && !closesLost && !announcesCancel {
 		return p, nil
 	}
 	m, err := w.message(e.status)
