@@ -83,7 +83,7 @@ func TestImportedLines(t *testing.T) {
 {"id":"c:0","data":"secret","action":2,"serial":"s3","version":{"serial":"s5"}}
 `), "messages", "import", "chat:a", "--url", server.URL, "--key", "demo.root:geheim")
 	b.done()
-	want := `{"clientId":"ada","data":"{}","encoding":"json","id":"a:0","name":"n"} {"data":"new","id":"b:0"}`
+	want := `{"clientId":"ada","data":"{}","encoding":"json","extras":{"imported":true},"id":"a:0","name":"n"} {"data":"new","extras":{"imported":true},"id":"b:0"}`
 	if strings.Join(got, " ") != want || b.err.String() != "innkeeper: 2 messages stored, 1 skipped (1 deleted, 0 already published), 0 rejected\n" {
 		t.Errorf("published %s\nwant      %s\n%s", got, want, b.err.String())
 	}

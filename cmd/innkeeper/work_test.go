@@ -76,6 +76,43 @@ func TestWork(t *testing.T) {
 		s.runClient(t, "workers", "retry").refused(terminal.ExitOK, "exit status 7")
 	})
 
+	t.Run("with --restart, a process that exits with status 0 starts again", func(t *testing.T) {
+		w := work(t, "restart", `echo run`, "--restart")
+		user := s.runClient(t, "subscribe", "restart:a")
+		w.awaitOutput(`\] run\n(?s:.*)restarted in 1s(?s:.*)\] run\n(?s:.*)restarted in 2s`)
+		s.runClient(t, "channels", "get", "restart:a").refused(terminal.ExitOK, "restart: running on ")
+		user.kill()
+		w.awaitOutput(`stopped, because the channel was vacated\n`)
+	})
+
+	t.Run("--stop-status excuses only that status, and only after a stop", func(t *testing.T) {
+		const script = `case $INNKEEPER_CHANNEL in *early) exit 255;; *fails) trap 'exit 3' TERM;; *) trap 'exit 255' TERM;; esac; echo ready; sleep 1000 & wait`
+		w := work(t, "status", script, "--stop-status", "255")
+		user := s.runClient(t, "subscribe", "status:early", "status:fails", "status:stops")
+		w.awaitOutput(`status:early: failed with exit status 255`)
+		w.awaitOutput(`\] ready\n(?s:.*)\] ready\n`)
+		user.kill()
+		w.awaitOutput(`status:stops: stopped, because the channel was vacated\n`)
+		w.awaitOutput(`status:fails: .*failed while stopping: exit status 3\n`)
+	})
+
+	t.Run("--answer answers new questions, and not imported ones", func(t *testing.T) {
+		w := work(t, "asked", `q=$(cat); echo "got $q $INNKEEPER_MESSAGE_IDEMPOTENCY_KEY" >&2; test "$q" != slow || sleep 1000; echo "re $q"`, "--answer", "--timeout", "3s")
+		w.awaitOutput(`set persist`)
+		importer := itself(t, "", "messages", "import", "asked:a")
+		importer.Env = append(importer.Env, "INNKEEPER_URL="+s.client, "INNKEEPER_KEY=demo.root:geheim")
+		importer.Stdin = strings.NewReader(`{"name":"question","data":"old","extras":{"headers":{"a":"b"}}}`)
+		launch(t, importer).refused(terminal.ExitOK, "1 message stored")
+		for _, question := range []string{"slow", "new"} {
+			s.runClient(t, "publish", "asked:a", question, "--name", "question").refused(terminal.ExitOK)
+		}
+		w.awaitOutput(`got slow [0-9a-f]{32}\n(?s:.*)got new [0-9a-f]{32}\n`)
+		s.runClient(t, "subscribe", "--rewind", "10", "asked:a").awaitOutput(`timeout(?s:.*)re new`)
+		if strings.Contains(w.err.String(), "got old") {
+			t.Errorf("an imported question was asked again:\n%s", w.err.String())
+		}
+	})
+
 	t.Run("a drain hands the channel over, and a killed worker leaves no orphans", func(t *testing.T) {
 		const script = `trap '' TERM; sleep 1000 & echo "child $!"; wait`
 		first := work(t, "drain", script, "--drain-timeout", "200ms", "--stop-timeout", "200ms")

@@ -25,6 +25,7 @@ var disturbedQuestion = strings.Repeat(strings.Repeat("x", 80)+" ", 19) + "else"
 type disturbedChat struct {
 	*chatApp
 	wake      []string
+	answers   bool
 	running   context.Context
 	workers   sync.WaitGroup
 	user      *nodetest.Session
@@ -35,10 +36,11 @@ type disturbedChat struct {
 
 // disturbance is a row of the table. want has the model calls and the endings of both questions.
 type disturbance struct {
-	do     func(*disturbedChat)
-	want   string
-	aborts bool
-	wakes  bool // the questions start a job on a vacant channel
+	do      func(*disturbedChat)
+	want    string
+	aborts  bool
+	wakes   bool // the questions start a job on a vacant channel
+	answers bool // the worker uses backend.Answer
 }
 
 const (
@@ -69,18 +71,27 @@ func (c *disturbedChat) suspend(path, off, on string) {
 
 // startWorker ignores how the worker ends, because its key may be revoked. If it ends for another reason, answers are missing.
 func (c *disturbedChat) startWorker() {
-	handler := answerObserved(0, func(m *backend.Message) {
+	observe := func(m *backend.Message) {
 		i := slices.Index([]string{"ann", "bob"}, m.ClientID)
 		if call := c.calls[i].Add(1); m.Repeat != (call > 1) {
 			c.T.Errorf("%s: Repeat is %v in call %d", c.ID, m.Repeat, call)
 		}
 		context.AfterFunc(m.Context(), func() { c.aborted.CompareAndSwap(false, context.Cause(m.Context()) == backend.ErrCancelled) })
-	})
+	}
 	cfg := backend.WorkConfig{
 		Group: "agents", Prefix: "private:", Key: c.workerKey, URLs: []string{c.On(len(c.Nodes) - 1).URL("")}, HTTPClient: &http.Client{Transport: c.HTTP.Transport},
 		OnError: func(err error) { c.reports.Store(err.Error(), nil) }, OnNotice: func(string) {}, Wake: c.wake,
 	}
-	c.workers.Go(func() { _ = backend.Work(c.running, cfg, handler) })
+	c.workers.Go(func() {
+		if !c.answers {
+			_ = backend.Work(c.running, cfg, answerObserved(0, observe))
+			return
+		}
+		_ = backend.Answer(c.running, backend.AnswerConfig{Group: cfg.Group, Prefix: cfg.Prefix, Worker: cfg}, func(m *backend.Message) (any, error) {
+			observe(m)
+			return echo(m)
+		})
+	})
 	time.Sleep(time.Second)
 }
 
@@ -167,7 +178,7 @@ func (c *chatApp) endingsOf(question string) (endings []string) {
 
 func (d disturbance) run(a *nodetest.App) {
 	running, stop := context.WithCancel(context.Background())
-	c := &disturbedChat{chatApp: &chatApp{App: a}, running: running}
+	c := &disturbedChat{chatApp: &chatApp{App: a}, running: running, answers: d.answers}
 	defer c.workers.Wait()
 	defer stop()
 	c.admin("POST", "/v1/accounts", `{"id":"`+a.ID+`"}`)
@@ -203,6 +214,8 @@ func TestDisturbedAnswersEndOnce(t *testing.T) {
 			cluster.Go(name, row.run)
 			row.wakes = true
 			cluster.Go(name+", with wake", row.run)
+			row.answers = true
+			cluster.Go(name+", with answer", row.run)
 		}
 	})
 }

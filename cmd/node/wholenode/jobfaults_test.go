@@ -20,6 +20,7 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
+	"innkeeper/raftstore/workers"
 )
 
 var (
@@ -33,6 +34,7 @@ type jobSimulation struct {
 	persisted bool
 	leaving   bool // the users leave and return, and the vacate delay is the default
 	waking    bool // jobs end when they are idle, and half of the channels are vacant
+	answering bool // the waking workers use backend.Answer
 	chats     []string
 	calm      atomic.Bool
 	tasks     sync.WaitGroup
@@ -40,6 +42,8 @@ type jobSimulation struct {
 	victims map[string]chan jobWrite
 	// channels maps the tokens of jobs to their channels.
 	channels sync.Map
+	// fences does the same for their fencing tokens.
+	fences sync.Map
 	// started is the set of the questions that a handler has received, each as a channel with a serial.
 	started sync.Map
 	// texts is the same set, with the text in place of the serial.
@@ -85,6 +89,9 @@ var errInjected = errors.New("injected fault")
 func (w *faultyWorker) RoundTrip(r *http.Request) (*http.Response, error) {
 	if w.alive.Err() != nil {
 		return nil, errInjected
+	}
+	if w.answering && r.GetBody != nil {
+		w.notifyOfReleases(r)
 	}
 	if r.URL.Path != "/jobs/write" || w.calm.Load() {
 		return w.HTTP.Transport.RoundTrip(r)
@@ -145,17 +152,7 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 			cfg = waking(300 * time.Millisecond)
 		}
 		cfg.HTTPClient, cfg.FinishTimeout = &http.Client{Transport: w}, time.Second
-		stop := s.work(cfg, func(ctx context.Context, job *backend.Job) error {
-			defer notify(s.ended[job.Channel])
-			s.channels.Store(job.Token, job.Channel)
-			if job.Channel == poisonedChannel {
-				return answerQuestions(2)(ctx, job)
-			}
-			return answerObserved(1000, func(m *backend.Message) {
-				s.started.Store(job.Channel+" "+m.Serial, nil)
-				s.texts.Store(job.Channel+" "+m.Text(), nil)
-			})(ctx, job)
-		})
+		stop := s.startWorker(cfg)
 		select {
 		case <-w.alive.Done():
 		case <-time.After(time.Duration(10+s.roll(40)) * time.Second):
@@ -165,16 +162,51 @@ func (s *jobSimulation) keepWorking(ctx context.Context) {
 	}
 }
 
+func (s *jobSimulation) startWorker(cfg backend.WorkConfig) (stop func()) {
+	observe := func(m *backend.Message) {
+		s.started.Store(m.Job.Channel+" "+m.Serial, nil)
+		s.texts.Store(m.Job.Channel+" "+m.Text(), nil)
+	}
+	if s.answering {
+		return s.answer(backend.AnswerConfig{Worker: cfg, MaxAttempts: 1000}, func(m *backend.Message) (any, error) {
+			s.channels.Store(m.Job.Token, m.Job.Channel)
+			s.fences.Store(m.Job.FencingToken, m.Job.Channel)
+			observe(m)
+			return echo(m)
+		})
+	}
+	return s.work(cfg, func(ctx context.Context, job *backend.Job) error {
+		defer notify(s.ended[job.Channel])
+		s.channels.Store(job.Token, job.Channel)
+		if job.Channel == poisonedChannel {
+			return answerQuestions(2)(ctx, job)
+		}
+		return answerObserved(1000, observe)(ctx, job)
+	})
+}
+
+// notifyOfReleases reports the end of jobs whose loop the test cannot see.
+func (s *jobSimulation) notifyOfReleases(r *http.Request) {
+	body, _ := r.GetBody()
+	var poll struct{ Release []workers.Release }
+	_ = json.NewDecoder(body).Decode(&poll) // other requests release nothing
+	for _, release := range poll.Release {
+		if channel, known := s.fences.Load(release.Token); known {
+			notify(s.ended[channel.(string)])
+		}
+	}
+}
+
 // chooseVictim returns the gateway of a write, the owner of its channel, or any core node, which can be a replica or the leader.
 func (s *jobSimulation) chooseVictim(write jobWrite) (role string, _ *nodetest.Node) {
-	channel, _ := s.channels.Load(write.Token)
+	channel, known := s.channels.Load(write.Token) // backend.Answer opens a job before its handler runs
 	table := s.Nodes[0].Status().Table
 	dice := s.roll(5)
 	for _, n := range s.Nodes {
 		switch {
 		case dice < 2 && nodetest.NodeIP(n.Index) == write.gateway:
 			return "gateway", n
-		case dice > 2 && len(table) > 0 && n.Status().Node == table[ring.Partition(ring.Hash(s.ID, channel.(string)), len(table))].Owner:
+		case dice > 2 && known && len(table) > 0 && n.Status().Node == table[ring.Partition(ring.Hash(s.ID, channel.(string)), len(table))].Owner:
 			return "owner", n
 		}
 	}
@@ -349,6 +381,7 @@ const (
 	usersStay jobScenario = iota
 	usersLeave
 	jobsSleep
+	workersAnswer
 )
 
 func simulateJobs(t *testing.T, seeds int, chats []string, scenario jobScenario) {
@@ -356,7 +389,7 @@ func simulateJobs(t *testing.T, seeds int, chats []string, scenario jobScenario)
 	for seed := *firstJobSeed; seed < *firstJobSeed+seeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &jobSimulation{persisted: seed%2 == 0, leaving: leaving, chats: chats, random: rand.New(rand.NewPCG(uint64(seed), 0)), faults: map[string]int{}}
-			s.waking = scenario == jobsSleep
+			s.waking, s.answering = scenario >= jobsSleep, scenario == workersAnswer
 			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: seed / 2 % 2, Configure: func(cfg *config.Config) {
 				if !leaving {
 					cfg.StateEvents.VacatedDelay = 10 * time.Minute

@@ -46,9 +46,24 @@ func newChatApp(a *nodetest.App, namespace string) *chatApp {
 
 // work starts a worker, and returns a function that shuts it down.
 func (c *chatApp) work(cfg backend.WorkConfig, handler backend.Handler) (stop func()) {
+	return c.runWorker(cfg, func(ctx context.Context, cfg backend.WorkConfig) error { return backend.Work(ctx, cfg, handler) })
+}
+
+// answer is work for backend.Answer.
+func (c *chatApp) answer(cfg backend.AnswerConfig, handler backend.AnswerHandler) (stop func()) {
+	return c.runWorker(cfg.Worker, func(ctx context.Context, worker backend.WorkConfig) error {
+		cfg.Group, cfg.Prefix, cfg.Worker = worker.Group, worker.Prefix, worker
+		return backend.Answer(ctx, cfg, handler)
+	})
+}
+
+func (c *chatApp) runWorker(cfg backend.WorkConfig, run func(context.Context, backend.WorkConfig) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cfg.Group, cfg.Prefix, cfg.Key = cmp.Or(cfg.Group, "agents"), "private:", c.workerKey
-	cfg.OnError, cfg.OnNotice = func(err error) { c.reports.Store(err.Error(), nil) }, func(string) {}
+	cfg.OnError = func(err error) { c.reports.Store(err.Error(), nil) }
+	if cfg.OnNotice == nil {
+		cfg.OnNotice = func(string) {}
+	}
 	if cfg.HTTPClient == nil {
 		cfg.HTTPClient = &http.Client{Transport: c.HTTP.Transport}
 	}
@@ -57,7 +72,7 @@ func (c *chatApp) work(cfg backend.WorkConfig, handler backend.Handler) (stop fu
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		if err := backend.Work(ctx, cfg, handler); err != nil {
+		if err := run(ctx, cfg); err != nil {
 			c.T.Error(err)
 		}
 	})

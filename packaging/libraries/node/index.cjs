@@ -35,6 +35,7 @@ __export(index_exports, {
   InnkeeperError: () => InnkeeperError,
   MemoryPositions: () => MemoryPositions,
   SignatureError: () => SignatureError,
+  answer: () => answer,
   fakeDelivery: () => fakeDelivery,
   fakeJob: () => fakeJob,
   receive: () => receive,
@@ -42,6 +43,12 @@ __export(index_exports, {
   work: () => work
 });
 module.exports = __toCommonJS(index_exports);
+
+// src/answer.js
+var import_promises6 = require("node:timers/promises");
+
+// src/conversation.js
+var import_node_crypto2 = require("node:crypto");
 
 // src/client.js
 var import_node_http = __toESM(require("node:http"), 1);
@@ -189,9 +196,9 @@ var Client = class {
   async request(method, base, path, { body, timeout, signal }) {
     let text = "";
     await this.#exchange(method, base, path, { body: JSON.stringify(body), timeout, signal }, (chunk) => text += chunk);
-    const answer = parseObject(text);
-    if (!answer) throw refusal(base, 200, text);
-    return answer;
+    const answer2 = parseObject(text);
+    if (!answer2) throw refusal(base, 200, text);
+    return answer2;
   }
   /**
    * Makes a request whose response is JSON lines, and passes on each line.
@@ -275,398 +282,6 @@ function parseObject(text) {
   } catch {
     return void 0;
   }
-}
-
-// src/delivery.js
-var import_node_crypto3 = require("node:crypto");
-
-// src/receive.js
-var import_node_crypto2 = require("node:crypto");
-
-// src/positions.js
-var import_node_crypto = require("node:crypto");
-var MAX_ORIGINS = 8;
-var MemoryPositions = class {
-  /** @type {Map<string, string>} */
-  #occupied = /* @__PURE__ */ new Map();
-  /** @type {Map<string, string>} */
-  #others = /* @__PURE__ */ new Map();
-  #limit;
-  constructor(limit = 1e5) {
-    this.#limit = limit;
-  }
-  /**
-   * @param {string} key
-   * @param {(position: string | undefined) => Promise<string>} handle
-   */
-  async update(key, handle) {
-    const position = await handle(this.#occupied.get(key) ?? this.#others.get(key));
-    this.#occupied.delete(key);
-    this.#others.delete(key);
-    (parse(position).occupancy ? this.#occupied : this.#others).set(key, position);
-    const size = () => this.#occupied.size + this.#others.size;
-    if (size() <= this.#limit) return;
-    for (const map of [this.#others, this.#occupied]) {
-      for (const oldest of map.keys()) {
-        if (size() <= Math.ceil(0.9 * this.#limit)) return;
-        if (oldest !== key) map.delete(oldest);
-      }
-    }
-  }
-  /** @param {string} prefix */
-  scan(prefix) {
-    return [...this.#occupied, ...this.#others].filter(([key]) => key.startsWith(prefix));
-  }
-};
-var digest = (channel) => (0, import_node_crypto.createHash)("sha256").update(channel).digest("hex");
-var isState = ({ type }) => type === "occupied" || type === "vacated";
-function placeOf(id) {
-  const state = /^([0-9A-Za-z]{1,8})-(\d+)$/.exec(id);
-  if (state) return { origin: state[1], rank: state[2].padStart(20, "0") };
-  const message = /^(\d{14}-\d{3})@\S*:(\d+)$/.exec(id);
-  return message ? { origin: "@", rank: message[1] + message[2].padStart(20, "0") } : void 0;
-}
-function parse(text) {
-  const ids = (text ?? "").split(" ").filter(placeOf);
-  const state = /^=(\d+)(?:,(\d+),(\d+),(\S+))? /.exec(text ?? "");
-  if (!state) return { ids };
-  const [, floor, seq, since, name] = state;
-  return { ids, floor: Number(floor), occupancy: name ? { channel: Buffer.from(name, "base64").toString(), seq: Number(seq), since_ms: Number(since) } : void 0 };
-}
-function format({ ids, floor, occupancy }) {
-  if (floor === void 0) return ids.join(" ");
-  const details = occupancy ? [occupancy.seq, occupancy.since_ms, Buffer.from(occupancy.channel).toString("base64")] : [];
-  return `=${[floor, ...details].join(",")} ${ids.join(" ")}`;
-}
-var withLatest = (ids, id) => [id, ...ids.filter((other) => placeOf(other)?.origin !== placeOf(id)?.origin)].slice(0, MAX_ORIGINS);
-function advance({ ids, floor = 0 }, event, reconciles) {
-  const place = placeOf(event.id), { channel = "", seq = 0, time_ms = 0 } = event;
-  if (ids.map(placeOf).some((last) => last && last.origin === place?.origin && last.rank >= place.rank)) return void 0;
-  if (!reconciles || !isState(event)) return { ids: withLatest(ids, event.id) };
-  if (seq <= floor) return void 0;
-  return { ids: withLatest(ids, event.id), floor, occupancy: event.type === "occupied" ? { channel, seq, since_ms: time_ms } : void 0 };
-}
-var queues = /* @__PURE__ */ new Map();
-async function enqueue(key, task) {
-  const turn = (queues.get(key) ?? Promise.resolve()).then(task, task);
-  queues.set(key, turn);
-  try {
-    await turn;
-  } finally {
-    if (queues.get(key) === turn) queues.delete(key);
-  }
-}
-
-// src/reconcile.js
-var PAGE_SIZE = "5000";
-var REQUEST_TIMEOUT = 1e4;
-var CONCURRENCY = 16;
-var MAX_CAUSES = 4;
-var MAX_RUNS = 1e4;
-var POSTPONEMENT = 1e4;
-var OWED = "owed";
-var RefusedKeyError = class extends Error {
-};
-var OlderNodeError = class extends Error {
-  /**
-   * @param {string} url
-   * @param {string} cluster
-   */
-  constructor(url, cluster = "") {
-    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option reconcileKey`);
-    this.cluster = cluster;
-  }
-};
-var runs = /* @__PURE__ */ new WeakMap();
-async function reconcile(receiver, event) {
-  const timeline2 = isState(event) ? placeOf(event.id)?.origin : /^([0-9A-Za-z]{1,8})-gap-\d+-\d+$/.exec(event.id)?.[1];
-  if (!timeline2) return false;
-  const cause = isState(event) ? timeline2 : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
-  const known = runs.get(receiver.positions) ?? /* @__PURE__ */ new Map();
-  runs.set(receiver.positions, known);
-  let run = known.get(name);
-  if (!run || performance.now() >= run.repeatAt) {
-    if (known.size >= MAX_RUNS) known.clear();
-    const result = new Run(receiver, timeline2, !isState(event)).once(cause).then(() => false, (error) => {
-      const refused = error instanceof RefusedKeyError;
-      if (refused && !isState(event)) {
-        for (const other of known.keys()) {
-          if (other.startsWith(`${receiver.app}/${receiver.rule}/`)) known.delete(other);
-        }
-        return false;
-      }
-      if (refused || error instanceof OlderNodeError && isState(event)) {
-        run.repeatAt = performance.now() + POSTPONEMENT;
-        return error instanceof OlderNodeError ? error.cluster.startsWith(timeline2) : true;
-      }
-      throw error;
-    });
-    run = { result, repeatAt: Infinity };
-    known.set(name, run);
-  }
-  try {
-    return await run.result;
-  } catch (error) {
-    if (known.get(name) === run) known.delete(name);
-    throw error;
-  }
-}
-var History = class {
-  /** @param {Page} page */
-  constructor({ as_of, timeline: timeline2, ended_timelines = [] }) {
-    this.seq = as_of;
-    this.id = `${timeline2}-${as_of}`;
-    this.ends = new Map(ended_timelines.map(({ id, last }) => [id, last])).set(timeline2, Infinity);
-  }
-  /** @param {Position} position */
-  lacks({ ids: [latest = ""] }) {
-    const place = placeOf(latest);
-    return place !== void 0 && Number(place.rank) > (this.ends.get(place.origin) ?? -1);
-  }
-};
-var same = (a, b) => a?.seq === b?.seq && a?.since_ms === b?.since_ms;
-function correction(position, scanned, listed, history) {
-  const { ids, floor, occupancy } = position, latest = Number(placeOf(ids[0] ?? "")?.rank ?? 0), lost = history.lacks(position);
-  const newer = lost ? ids[0] !== scanned?.ids[0] : latest >= history.seq;
-  if (newer || floor === void 0 && !listed || !lost && same(occupancy, listed)) return void 0;
-  const next = { ids: withLatest(ids, history.id), floor: history.seq, occupancy: listed };
-  if (occupancy && !same(occupancy, listed)) {
-    return { next: listed ? { ids, floor } : next, change: { type: "vacated", channel: occupancy.channel, seq: history.seq, time_ms: Date.now(), ends: occupancy.seq } };
-  }
-  if (!listed || occupancy || !lost && latest === listed.seq) return { next };
-  return { next, change: { type: "occupied", channel: listed.channel, seq: listed.seq, time_ms: listed.since_ms } };
-}
-var Run = class {
-  #receiver;
-  #timeline;
-  #isGap;
-  #everything;
-  #prefix;
-  #client;
-  /**
-   * @param {Receiver} receiver
-   * @param {string} timeline of the event that causes the run
-   * @param {boolean} isGap
-   */
-  constructor(receiver, timeline2, isGap) {
-    const { app, rule, connection } = receiver;
-    this.#client = new Client(connection);
-    if (!connection.key?.trim().startsWith(`${app}.`)) throw new TypeError(`the option reconcileKey does not belong to the app ${app}, which has sent the request; pass a key of that app`);
-    this.#receiver = receiver;
-    this.#timeline = timeline2;
-    this.#isGap = isGap;
-    this.#everything = isGap;
-    this.#prefix = `${app}/${rule}/`;
-  }
-  /**
-   * Does nothing if the store says that any process has finished a run with this cause.
-   * @param {string} cause
-   */
-  async once(cause) {
-    const finished = await this.#record([]), isOwed = finished.includes(OWED);
-    if (finished.includes(cause) && !isOwed) return;
-    this.#everything ||= isOwed;
-    try {
-      await this.#compare();
-    } catch (error) {
-      if (error instanceof RefusedKeyError) this.#client.report(error);
-      if (error instanceof RefusedKeyError && this.#isGap) await this.#record([OWED]);
-      throw error;
-    } finally {
-      this.#client.close();
-    }
-    await this.#record([cause]);
-  }
-  /**
-   * Adds to the rule's finished causes, and returns them.
-   * @param {string[]} added
-   */
-  async #record(added) {
-    const key = `${this.#prefix}reconciled`;
-    const replaced = added.length > 0 && this.#everything ? [...added, OWED] : added;
-    let causes = added;
-    await enqueue(key, () => this.#receiver.positions.update(key, async (text) => {
-      const kept = (text ? text.split(" ") : []).filter((cause) => !replaced.includes(cause));
-      causes = [...added, ...kept].slice(0, MAX_CAUSES);
-      return causes.join(" ");
-    }));
-    return causes;
-  }
-  /** The scan precedes the listing, so the listing knows the timeline of every scanned event that has survived. */
-  async #compare() {
-    const scanned = await this.#scan();
-    if (scanned.size === 0 && !this.#everything) return;
-    let page = await this.#page({ limit: PAGE_SIZE });
-    const history = new History(page), { timeline: timeline2 } = page;
-    const listed = /* @__PURE__ */ new Map();
-    for (; ; ) {
-      for (const occupancy of page.channels) listed.set(this.#prefix + digest(occupancy.channel), occupancy);
-      if (!page.next) break;
-      page = await this.#page({ limit: PAGE_SIZE, cursor: page.next, timeline: timeline2 });
-    }
-    const keys = (/* @__PURE__ */ new Set([...scanned.keys(), ...this.#everything ? listed.keys() : []])).values();
-    const errors = [];
-    await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
-      for (const key of keys) await enqueue(key, () => this.#correct(key, scanned.get(key), listed.get(key), history)).catch((error) => errors[0] ??= error);
-    }));
-    if (errors.length > 0) throw errors[0];
-  }
-  /** Returns the stored positions that may be wrong. */
-  async #scan() {
-    const history = new History(await this.#page({ limit: "1" }));
-    if (!history.ends.has(this.#timeline)) {
-      throw new Error(`the cluster at ${this.#client.url} does not know the timeline ${this.#timeline} of the request; set the option urls to the cluster that sends the webhooks`);
-    }
-    const scanned = /* @__PURE__ */ new Map();
-    for await (const [key, text] of await this.#receiver.positions.scan?.(this.#prefix) ?? []) {
-      const position = parse(text);
-      if (key.startsWith(this.#prefix) && (history.lacks(position) || this.#everything && position.occupancy)) scanned.set(key, position);
-    }
-    return scanned;
-  }
-  /**
-   * Each step is one update of the store, so a failure repeats no earlier call of the handler.
-   * @param {string} key
-   * @param {Position | undefined} scanned
-   * @param {Occupancy | undefined} listed
-   * @param {History} history
-   */
-  async #correct(key, scanned, listed, history) {
-    const { app, positions, handler } = this.#receiver;
-    const stepFrom = (position) => this.#everything || history.lacks(position) ? correction(position, scanned, listed, history) : void 0;
-    for (let position = scanned ?? parse(""); stepFrom(position); ) {
-      await positions.update(key, async (text, transaction) => {
-        const step = stepFrom(parse(text));
-        if (step?.change) await handler({ id: `${history.id}-${step.change.type}-${key.slice(-16)}`, app, ...step.change, reconciled: true }, transaction);
-        position = step?.next ?? parse(text);
-        return format(position);
-      });
-    }
-  }
-  /**
-   * Tries each node once. The webhook's retry is the next attempt.
-   * @param {Record<string, string>} parameters
-   */
-  async #page(parameters) {
-    const client = this.#client, path = `/occupied?${new URLSearchParams({ ...parameters, rule: this.#receiver.rule })}`;
-    for (let left = client.urls.length; ; left--) {
-      try {
-        const page = (
-          /** @type {Page} */
-          await client.request("GET", client.url, path, { timeout: REQUEST_TIMEOUT })
-        );
-        if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
-        return page;
-      } catch (error) {
-        if (error instanceof InnkeeperError && [401, 403].includes(error.status)) {
-          throw new RefusedKeyError(`the events of ${this.#prefix.slice(0, -1)} are handled without corrections, because the cluster refuses the key: ${error.message}`);
-        }
-        if (left === 1 || isPermanent(error) || error instanceof OlderNodeError && !this.#isGap) throw error;
-        client.avoid(client.url);
-      }
-    }
-  }
-};
-
-// src/receive.js
-var TOLERANCE_SECONDS = 300;
-var SECRET_PREFIX = "whsec_";
-var SignatureError = class extends Error {
-  name = "SignatureError";
-};
-var defaultPositions = new MemoryPositions();
-async function receive(body, headers, { secrets, positions, urls, reconcileKey }, handler) {
-  if (typeof body !== "string" && !(body instanceof Uint8Array) && !(body instanceof ArrayBuffer)) {
-    throw new TypeError("the signature covers the raw body, so pass a string or bytes instead of parsed JSON; in Express, put express.raw() before express.json()");
-  }
-  const bytes = typeof body === "string" ? Buffer.from(body) : Buffer.from(new Uint8Array(body));
-  verify(bytes, headers, [secrets].flat());
-  const { app = "", rule, events } = JSON.parse(bytes.toString());
-  if (!rule || !Array.isArray(events)) throw new TypeError("the request is not in the innkeeper format; remove target.format from the rule");
-  const receiver = { app, rule, handler, connection: { urls, key: reconcileKey }, positions: (
-    /** @type {Positions<any>} */
-    positions ?? defaultPositions
-  ) };
-  const withoutFloor = /* @__PURE__ */ new Set();
-  if (reconcileKey) {
-    if (!receiver.positions.scan) throw new TypeError("the option reconcileKey needs positions with the method scan; implement it, or remove the key");
-    for (const event of events) {
-      if (await reconcile(receiver, event)) withoutFloor.add(event.id);
-    }
-  }
-  const channels = /* @__PURE__ */ new Map();
-  const flush = async () => {
-    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, receiver, withoutFloor))));
-    channels.clear();
-    for (const result of results) {
-      if (result.status === "rejected") throw result.reason;
-    }
-  };
-  for (const event of events) {
-    if (!event.channel) await flush();
-    const key = `${app}/${rule}/${digest(event.channel ?? "")}`;
-    const own = channels.get(key) ?? [];
-    own.push(event);
-    channels.set(key, own);
-    if (!event.channel) await flush();
-  }
-  await flush();
-}
-function verify(body, headers, secrets) {
-  if (secrets.length === 0 || !secrets.every((secret) => secret?.trim() && secret.trim() !== SECRET_PREFIX)) {
-    throw new TypeError("the option secrets is missing or has an empty secret; pass the rule's target.secrets");
-  }
-  const [id, timestamp, signatures] = ["webhook-id", "webhook-timestamp", "webhook-signature"].map((name) => header(headers, name));
-  if (!id || !timestamp || !signatures) throw new SignatureError("the request is not signed; set target.secrets in the rule");
-  if (!(Math.abs(Date.now() / 1e3 - Number(timestamp)) <= TOLERANCE_SECONDS)) {
-    throw new SignatureError(`the request's timestamp is more than ${TOLERANCE_SECONDS} seconds from this machine's clock`);
-  }
-  const given = signatures.split(" ").map((signature) => Buffer.from(signature));
-  for (const secret of secrets) {
-    const expected = Buffer.from(sign(secret, id, timestamp, body));
-    if (given.some((signature) => signature.length === expected.length && (0, import_node_crypto2.timingSafeEqual)(signature, expected))) return;
-  }
-  throw new SignatureError("the signature matches none of the secrets; check them, and pass the body exactly as it was received");
-}
-function sign(secret, id, timestamp, body) {
-  const key = secret.startsWith(SECRET_PREFIX) ? Buffer.from(secret.slice(SECRET_PREFIX.length), "base64") : secret;
-  return `v1,${(0, import_node_crypto2.createHmac)("sha256", key).update(`${id}.${timestamp}.`).update(body).digest("base64")}`;
-}
-function header(headers, name) {
-  const value = typeof headers.get === "function" ? headers.get(name) : Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
-  return [value ?? []].flat().join(" ");
-}
-async function deliver(key, events, { positions, handler, connection }, withoutFloor) {
-  for (const event of events) {
-    const ordered = event.channel && placeOf(event.id);
-    await positions.update(key, async (position, transaction) => {
-      const stored = parse(position);
-      if (withoutFloor.has(event.id)) stored.floor = 0;
-      const next = ordered && advance(stored, event, Boolean(connection.key));
-      if (!ordered || next) await handler(event, transaction);
-      return next ? format(next) : position ?? "";
-    });
-  }
-}
-
-// src/delivery.js
-var lastSeq = 0;
-var timeline;
-function fakeDelivery(events, { secret, app = "test", rule = `test-${(0, import_node_crypto3.randomUUID)()}` }) {
-  if (!secret) throw new TypeError("the option secret is missing; pass one of the secrets of your receiver");
-  timeline ??= (0, import_node_crypto3.randomUUID)().slice(0, 8);
-  const complete = [];
-  for (const event of events) {
-    lastSeq++;
-    const seq = event.seq ?? lastSeq;
-    complete.push({ id: `${timeline}-${seq}`, seq, app, time_ms: Date.now(), ...event });
-  }
-  const body = JSON.stringify({ app, rule, events: complete });
-  const id = (0, import_node_crypto3.randomUUID)(), timestamp = String(Math.floor(Date.now() / 1e3));
-  return {
-    body,
-    headers: { "content-type": "application/json", "webhook-id": id, "webhook-timestamp": timestamp, "webhook-signature": sign(secret, id, timestamp, body) }
-  };
 }
 
 // src/bell.js
@@ -793,17 +408,17 @@ var Draft = class {
 // src/failure.js
 var TOO_LARGE = 40009;
 var QUOTA_CODES = [40112, 50004];
-var MAX_CAUSES2 = 8;
+var MAX_CAUSES = 8;
 var explain = (reason, attempts) => ({
   error: `after attempt ${attempts}`,
   too_large: "because its reply exceeds the limit messageSize; shorten it, or raise the limit",
-  timeout: "because its channel was vacant for too long; raise vacatedTimeout",
+  timeout: "because it has exceeded its time limit; raise timeout, or vacatedTimeout if its channel was vacant",
   expired: "because it has expired; to keep messages longer, set persist on the namespace",
   quota: "because the app has used up a monthly quota or persist_app_bytes; raise that limit"
 })[reason];
 var isOverQuota = (error) => error instanceof InnkeeperError && QUOTA_CODES.includes(error.code);
 function isTooLarge(error) {
-  for (let depth = 0; depth < MAX_CAUSES2 && error instanceof Error; depth++) {
+  for (let depth = 0; depth < MAX_CAUSES && error instanceof Error; depth++) {
     if (error instanceof InnkeeperError && error.code === TOO_LARGE) return true;
     error = error.cause;
   }
@@ -836,7 +451,7 @@ function decode({ data, encoding = "" }) {
 }
 
 // src/writer.js
-var import_node_crypto4 = require("node:crypto");
+var import_node_crypto = require("node:crypto");
 var import_promises = require("node:timers/promises");
 var MAX_REQUESTS = 6;
 var MAX_WRITES = 200;
@@ -865,7 +480,7 @@ var Writer = class {
    * @returns {Promise<Written>}
    */
   async write(write, job) {
-    const id = (0, import_node_crypto4.randomUUID)(), began = performance.now();
+    const id = (0, import_node_crypto.randomUUID)(), began = performance.now();
     let uncertain = false;
     for (let first = true; !job.revoked; first = false) {
       const json = JSON.stringify({ ...write, id, overdue: performance.now() - began > OVERDUE_AFTER });
@@ -1072,7 +687,25 @@ var Inbox = class {
 // src/conversation.js
 var SAVE_INTERVAL = 1e3;
 var MAX_TURNS = 1e3;
+var MAX_TIMEOUT = 2 ** 31 - 1;
 var failsAtQuota = (turn) => turn.overQuota && !turn.acknowledged && !turn.item.cancelled;
+function checkMessageOptions(names, { cancel, maxAttempts = 1, timeout = 0 }) {
+  if (names.length > 30 || ![...names, cancel ?? ""].every((name) => typeof name === "string")) {
+    throw new TypeError("job.messages() takes a name or a list of up to 30, as in job.messages('question', { cancel: 'cancel' })");
+  }
+  if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
+  if (!(timeout >= 0 && timeout <= MAX_TIMEOUT)) throw new RangeError(`the option timeout is ${timeout}; it must be from 0 to ${MAX_TIMEOUT} ms`);
+}
+var withKey = (message, seed) => (
+  /** @type {Message} */
+  Object.defineProperty(message, "idempotencyKey", {
+    enumerable: Boolean(seed),
+    get() {
+      if (!seed) throw new Error("m.idempotencyKey needs Innkeeper 0.10 or later; upgrade the nodes");
+      return (0, import_node_crypto2.createHash)("sha256").update(seed + message.serial).digest("hex").slice(0, 32);
+    }
+  })
+);
 var Conversation = class {
   /** The handler is working on a message. */
   busy = false;
@@ -1102,6 +735,7 @@ var Conversation = class {
   #unsaved = false;
   #saveAt = 0;
   #maxAttempts = 0;
+  #timeout = 0;
   /** @type {readonly string[]} */
   #names = [];
   /** @type {string | undefined} */
@@ -1120,6 +754,9 @@ var Conversation = class {
     this.#suspect = Boolean(run.assignment.failures);
     this.#stopped = Boolean(run.reason);
   }
+  get hasLoop() {
+    return Boolean(this.#inbox);
+  }
   /**
    * @param {readonly string[]} names
    * @param {MessageOptions} options
@@ -1127,10 +764,8 @@ var Conversation = class {
   messages(names, options) {
     const { cancel, maxAttempts = 3 } = options;
     if (this.#inbox) throw new Error("job.messages() was called twice; use one loop, and pass it a list of names");
-    if (names.length > 30 || ![...names, cancel ?? ""].every((name) => typeof name === "string")) {
-      throw new TypeError("job.messages() takes a name or a list of up to 30, as in job.messages('question', { cancel: 'cancel' })");
-    }
-    if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
+    checkMessageOptions(names, options);
+    this.#timeout = options.timeout ?? 0;
     this.#maxAttempts = maxAttempts;
     this.#inbox = new Inbox(this.#run.environment.stream, this.#run.assignment.channel, names, options, this);
     this.#names = names;
@@ -1176,9 +811,9 @@ var Conversation = class {
         this.#unsaved = true;
       } else if (inbox.live && this.#position.question) {
         await this.#dropQuestion("expired");
-      } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state !== "occupied")) {
+      } else if (inbox.live && (this.#run.assignment.final_run || this.#run.failing || vacancy.state !== "occupied")) {
         break;
-      } else if (inbox.live && performance.now() >= idleAt) {
+      } else if (inbox.live && idleTimeout && (performance.now() >= idleAt || this.#run.environment.crowded)) {
         this.#run.stop("idle");
       } else {
         this.#suspect &&= !inbox.live;
@@ -1214,24 +849,38 @@ var Conversation = class {
     if (this.#suspect) await this.#write({ op: "save" });
     if (item.cancelled) return this.#acknowledge(turn);
     if (this.#stopped) return;
-    this.busy = true;
+    this.busy = turn.begun = true;
+    const timer = this.#timeout > 0 ? setTimeout(() => this.#timeOut(turn), this.#timeout).unref() : void 0;
+    const { channel, key_seed: seed } = this.#run.assignment;
     try {
-      yield {
+      yield withKey({
         ...messageOf(item),
+        channel,
         attempt,
         repeat: turn.repeat,
         signal: turn.controller.signal,
+        publish: (name, data) => this.publish(name, data),
         reply: (name, data) => this.#reply(turn, name, data),
         history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
         published: async () => (await this.#history(turn, 1, true)).published
-      };
+      }, seed);
       await turn.replying;
       this.aborted = false;
       if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, "quota") : this.#acknowledge(turn));
     } finally {
+      clearTimeout(timer);
       this.busy = false;
     }
     if (this.#run.finishing) this.#run.stop("shutdown");
+  }
+  /**
+   * Ends a message like a cancel, but with a failure.
+   * @param {Turn} turn
+   */
+  #timeOut(turn) {
+    if (turn.acknowledged || turn.controller.signal.aborted) return;
+    turn.timedOut = turn.item.cancelled = true;
+    turn.controller.abort(new DOMException("the message has exceeded its time limit", "TimeoutError"));
   }
   /**
    * @param {Turn} turn
@@ -1302,7 +951,15 @@ var Conversation = class {
   async #acknowledge(turn) {
     if (turn.acknowledged) return;
     turn.acknowledged = this.progress = true;
-    await this.#closeDraft(turn.item.cancelled ? "cancel" : "interrupt");
+    const { name, cancelled } = turn.item;
+    const isOpen = this.#position.question === turn.item.serial;
+    if (isOpen && turn.timedOut) {
+      await this.#notifyOfFailure(name, "timeout");
+    } else if (isOpen && cancelled && !this.#position.draft && (turn.begun || turn.repeat)) {
+      await this.#write({ op: "cancel", name: `${name ?? "message"}.cancelled` }).catch((error) => this.#tolerate(error));
+    } else {
+      await this.#closeDraft(cancelled ? "cancel" : "interrupt");
+    }
     this.#unsaved = this.#position.after !== turn.item.serial;
     this.#position = { after: turn.item.serial };
   }
@@ -1488,6 +1145,11 @@ var Conversation = class {
   }
 };
 
+// src/worker.js
+var import_node_crypto3 = require("node:crypto");
+var import_node_os = require("node:os");
+var import_promises5 = require("node:timers/promises");
+
 // src/pace.js
 var import_promises3 = require("node:timers/promises");
 var MAX_DELAY = 2 ** 31 - 1;
@@ -1569,7 +1231,7 @@ var Vacancy = class {
 };
 
 // src/job.js
-var Run2 = class {
+var Run = class {
   /** @type {StopReason | undefined} */
   reason;
   /**
@@ -1578,6 +1240,8 @@ var Run2 = class {
    */
   pinnedTo;
   finished = false;
+  /** The handler has thrown before its loop. */
+  failing = false;
   /** The worker shuts down, and waits for the current message. */
   finishing = false;
   /** The job can no longer write. */
@@ -1611,7 +1275,25 @@ var Run2 = class {
     if (this.reason) return;
     this.#started = true;
     if (this.assignment.final_run) this.#deadline = setTimeout(() => this.stop("timeout"), this.environment.finalRunTimeout);
-    Promise.resolve(new JobView(this)).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#settle(this.#threw(error)));
+    const job = new JobView(this);
+    Promise.resolve(job).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#fail(job, error));
+  }
+  /**
+   * Ends a job whose handler has thrown. If that was before its loop, the first waiting question is taken, so that it uses an attempt.
+   * Otherwise, it would wake failing jobs without ever ending.
+   * @param {Job} job
+   * @param {unknown} error
+   */
+  async #fail(job, error) {
+    const result = this.#threw(error);
+    this.failing = Boolean(this.environment.wakes) && !this.reason && !this.conversation?.hasLoop;
+    try {
+      const [names, options] = this.environment.latestLoop ?? [];
+      const loop = this.failing ? job.messages(names, options) : void 0;
+      if (loop) await loop.next().then(() => loop.return?.());
+    } catch {
+    }
+    await this.#settle(result);
   }
   converse() {
     if (!this.assignment.receipts) {
@@ -1763,7 +1445,9 @@ var JobView = class {
   messages(names = [], options = {}) {
     this.#run.environment.reads = "messages";
     this.#run.environment.onLoop?.();
-    return this.#run.converse().messages([names].flat(), options);
+    const loop = this.#run.converse().messages([names].flat(), options);
+    this.#run.environment.latestLoop = [[names].flat(), options];
+    return loop;
   }
   /**
    * @param {string} name
@@ -1791,258 +1475,6 @@ var JobView = class {
   }
 };
 var ownSignal = { ...Object.getOwnPropertyDescriptor(JobView.prototype, "signal"), enumerable: true };
-
-// src/fake.js
-var STOP_TIMEOUT = 5e3;
-var EXTRAS_BYTES = 80;
-function sizeCheck(limit) {
-  let drafted = 0;
-  return ({ op, name = "", data = "", encoding, position }) => {
-    const bytes = Buffer.byteLength(data, encoding === "base64" ? "base64" : "utf8") + (op === "append" ? drafted : 0);
-    if (bytes + Buffer.byteLength(name) + (position?.question ? EXTRAS_BYTES : 0) > limit) {
-      throw new InnkeeperError(`the message exceeds the limit messageSize (${limit} bytes); shorten it, or raise that limit`, 40009, 400);
-    }
-    if (op === "begin" || op === "append") drafted = bytes;
-  };
-}
-var FakeView = class extends JobView {
-  #run;
-  #rounds;
-  #started = false;
-  /**
-   * @param {Run} run
-   * @param {SentMessage[]} sent
-   * @param {number} rounds
-   */
-  constructor(run, sent, rounds) {
-    super(run);
-    this.#run = run;
-    this.#rounds = rounds;
-    this.sent = sent;
-  }
-  get finished() {
-    return this.#run.finished;
-  }
-  stop = () => this.#started ? this.#run.stop("vacated") : this.#run.signalStop("vacated");
-  /** @param {number} ms */
-  every(ms) {
-    let left = this.#rounds;
-    return every(this, ms, () => {
-      left--;
-      if (left <= 0) this.stop();
-    });
-  }
-  /** @param {(job: Job) => unknown} handler */
-  async run(handler) {
-    if (this.#started || this.reason) throw new Error("the job has already run or stopped; create another fake job");
-    this.#started = true;
-    const result = await new Promise((resolve) => {
-      this.#run.environment.onEnd = (_, ended) => resolve(ended);
-      this.#run.start(() => handler(this));
-    });
-    if (result.outcome === "failed") throw typeof result.error === "string" ? new Error(result.error) : result.error;
-  }
-};
-var selects = (names, { name = "" }) => names.length === 0 || names.includes(name);
-function fakeJob({ channel = "test", messages = [], alreadyPublished, rounds = 1, messageSize = 65536 } = {}) {
-  const sent = [];
-  const lines = messages.map(({ name, data, clientId }, i) => ({ type: "message", serial: String(i + 1), name, time_ms: Date.now(), ...encode(data), ...clientId ? { client_id: clientId } : {} }));
-  const replies = /* @__PURE__ */ new Map();
-  const publishes = (alreadyPublished ?? []).map(({ name, data }) => ({ question: "1", serial: "", name, ...encode(data) }));
-  let attached = false;
-  const checkSize = sizeCheck(messageSize);
-  const run = new Run2({ channel, fencing_token: 1, receipts: true }, {
-    client: new Client({ urls: "http://fake.invalid", key: "fake.key:secret", onError() {
-    } }),
-    stopTimeout: STOP_TIMEOUT,
-    finishTimeout: 0,
-    finalRunTimeout: 0,
-    vacatedTimeout: 0,
-    onEnd() {
-    },
-    onIdle: () => run.signalStop("vacated"),
-    async turns({ before, names, cancel, limit, published }) {
-      const publishedFor = (serial) => published ? publishes.filter(({ question }) => question === serial) : [];
-      const earlier = lines.slice(0, Number(before) - 1).filter((line) => selects(names, line) && line.name !== cancel);
-      return {
-        turns: earlier.slice(-limit).map((question) => ({
-          question,
-          status: replies.has(question.serial) ? "complete" : "unanswered",
-          reply: replies.get(question.serial),
-          published: publishedFor(question.serial)
-        })),
-        published: publishedFor(before),
-        more: earlier.length > limit
-      };
-    },
-    stream: {
-      attach(reader) {
-        attached = true;
-        for (let i = Number(reader.after); attached && i < lines.length; i++) {
-          if (selects(reader.names, lines[i])) reader.receive(lines[i]);
-        }
-        if (attached) reader.receive({ type: "live", serial: "" });
-      },
-      detach: () => attached = false
-    },
-    writer: {
-      async write(write, { revoked }) {
-        if (revoked) throw new DOMException("the job has ended or has lost its lease", "AbortError");
-        checkSize(write);
-        const { op, name = "", position = {}, ...payload } = write;
-        if (["reply", "publish", "fail"].includes(op)) sent.push({ name, data: decode(payload) });
-        if (op === "publish") publishes.push({ question: position.question, serial: "", name, ...payload });
-        if (op === "open" && alreadyPublished) return { position: { question: "1" } };
-        if (op !== "reply") return { position: op === "begin" ? { ...position, draft: "draft" } : position };
-        replies.set(position.question, { serial: "", name, ...payload });
-        return { position: { after: position.question } };
-      }
-    }
-  });
-  return new FakeView(run, sent, rounds);
-}
-
-// src/watch.js
-var import_promises4 = require("node:timers/promises");
-var POSITION_EXPIRED = 40011;
-var PAGE_SIZE2 = 1e3;
-var WAIT = "4s";
-var REQUEST_TIMEOUT2 = 1e4;
-var MIN_BACKOFF = 100;
-var MAX_BACKOFF = 2e3;
-var OutOfSync = class extends Error {
-};
-async function watch(options, onChange) {
-  try {
-    await new Watcher(options, onChange).run();
-  } catch (error) {
-    if (!options.signal?.aborted || error !== options.signal.reason) throw error;
-  }
-}
-var Watcher = class {
-  #options;
-  #onChange;
-  #client;
-  /** @type {Map<string, number>} */
-  #occupied = /* @__PURE__ */ new Map();
-  #position = 0;
-  /**
-   * Identifies the cluster that the position belongs to. Nodes before 0.6 do not report it.
-   * @type {string | undefined}
-   */
-  #cluster;
-  /**
-   * Lets a node detect that its log has lost the position. Nodes before 0.7 do not report it.
-   * @type {string | undefined}
-   */
-  #timeline;
-  /**
-   * @param {WatchOptions} options
-   * @param {(change: Change, occupied: Occupied) => unknown} onChange
-   */
-  constructor(options, onChange) {
-    this.#options = options;
-    this.#onChange = onChange;
-    this.#client = new Client(options);
-  }
-  async run() {
-    for (; ; ) {
-      try {
-        await this.#list();
-        for (; ; ) await this.#follow();
-      } catch (error) {
-        if (!(error instanceof OutOfSync)) throw error;
-        this.#client.reportRetry(new Error(`listing the occupied channels again, because ${error.message}`));
-        await (0, import_promises4.setTimeout)(MIN_BACKOFF);
-      }
-    }
-  }
-  /** Reads all pages of a listing, and reports how it differs from the known channels. */
-  async #list() {
-    const listed = /* @__PURE__ */ new Map();
-    let cursor;
-    this.#cluster = void 0;
-    this.#timeline = void 0;
-    do {
-      const page = (
-        /** @type {Page} */
-        await this.#get("/occupied", { prefix: this.#options.prefix, cursor })
-      );
-      for (const { channel, seq } of page.channels) listed.set(channel, seq);
-      this.#position = page.as_of;
-      this.#cluster ??= page.cluster;
-      this.#timeline ??= page.timeline;
-      cursor = page.next;
-    } while (cursor);
-    for (const [channel, seq] of this.#occupied) {
-      if (listed.get(channel) !== seq) await this.#change("vacated", channel, seq);
-    }
-    for (const [channel, seq] of listed) {
-      if (!this.#occupied.has(channel)) await this.#change("occupied", channel, seq);
-    }
-    await this.#options.onSync?.(this.#occupied);
-  }
-  /** Waits for the next events, and applies them. */
-  async #follow() {
-    const { first, last, timeline: timeline2, events } = (
-      /** @type {Events} */
-      await this.#get("/events", { after: String(this.#position), wait: WAIT })
-    );
-    this.#timeline = timeline2;
-    if (this.#position === 0 && first > 1) throw new OutOfSync("the first events are no longer retained");
-    for (const { seq, type, channel, ends } of events) {
-      this.#position = seq;
-      if (type !== "occupied" && type !== "vacated" || !channel.startsWith(this.#options.prefix ?? "")) continue;
-      const since = this.#occupied.get(channel);
-      if (since !== (type === "vacated" ? ends : void 0)) throw new OutOfSync(`event ${seq} contradicts the state of ${JSON.stringify(channel)}`);
-      await this.#change(type, channel, since ?? seq);
-    }
-    if (events.length < PAGE_SIZE2) this.#position = Math.max(this.#position, last);
-  }
-  /**
-   * @param {Change['type']} type
-   * @param {string} channel
-   * @param {number} seq
-   */
-  async #change(type, channel, seq) {
-    this.#options.signal?.throwIfAborted();
-    if (type === "occupied") this.#occupied.set(channel, seq);
-    else this.#occupied.delete(channel);
-    await this.#onChange({ type, channel, seq }, this.#occupied);
-  }
-  /**
-   * Tries one node after the other until a request succeeds or is refused.
-   * @param {string} path
-   * @param {{ prefix?: string | undefined, cursor?: string | undefined, after?: string, wait?: string }} parameters
-   */
-  async #get(path, parameters) {
-    const { signal } = this.#options;
-    const query = new URLSearchParams({ limit: String(PAGE_SIZE2) });
-    for (const [name, value] of Object.entries({ ...parameters, cluster: this.#cluster, timeline: this.#timeline })) {
-      if (value) query.set(name, value);
-    }
-    for (let backoff = MIN_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
-      const { url } = this.#client;
-      try {
-        return await this.#client.request("GET", url, `${path}?${query}`, { timeout: REQUEST_TIMEOUT2, signal });
-      } catch (error) {
-        signal?.throwIfAborted();
-        if (error instanceof InnkeeperError && error.code === POSITION_EXPIRED) throw new OutOfSync(error.message);
-        if (isPermanent(error)) throw error;
-        this.#client.reportRetry(error);
-        this.#client.avoid(url);
-        const throttled = error instanceof InnkeeperError && error.status === 429;
-        if (!this.#cluster && !throttled && (parameters.after || parameters.cursor)) throw new OutOfSync("the cluster may have been restored during the outage");
-      }
-      await (0, import_promises4.setTimeout)(backoff, void 0, { signal }).catch(() => signal?.throwIfAborted());
-    }
-  }
-};
-
-// src/worker.js
-var import_node_crypto5 = require("node:crypto");
-var import_node_os = require("node:os");
-var import_promises6 = require("node:timers/promises");
 
 // src/signals.js
 var SIGNALS = (
@@ -2076,7 +1508,7 @@ function onTermination(shutDown) {
 }
 
 // src/stream.js
-var import_promises5 = require("node:timers/promises");
+var import_promises4 = require("node:timers/promises");
 var MAX_CHANGES = 64;
 var LONG_ABSENCE = 6e4;
 var MAX_OUTAGE = 15e3;
@@ -2147,7 +1579,7 @@ var Stream = class {
       await updating;
       if (updating) for (const reader of this.#readers.values()) reader.since = performance.now();
       this.#changed = new Set(this.#readers.keys());
-      if (!this.#closed) await (0, import_promises5.setTimeout)(RETRY_PAUSE);
+      if (!this.#closed) await (0, import_promises4.setTimeout)(RETRY_PAUSE);
     }
   }
   /** @param {unknown} cause */
@@ -2192,7 +1624,7 @@ var Stream = class {
         await this.#bell.wait();
         continue;
       }
-      if (this.#troubled) await (0, import_promises5.setTimeout)(RETRY_PAUSE);
+      if (this.#troubled) await (0, import_promises4.setTimeout)(RETRY_PAUSE);
       this.#troubled = false;
       const ids = [], attach = [], detach = [];
       for (const id of this.#changed) {
@@ -2229,8 +1661,11 @@ var MAX_START_PAUSE = 100;
 var MAX_ERROR_LENGTH = 256;
 var MAX_VACATED_TIMEOUT = 24 * 36e5;
 var MAX_TIMER = 2 ** 31 - 1;
-async function work(options, handler) {
-  const worker = new Worker(options, handler);
+function work(options, handler) {
+  return runWorker(options, false, handler);
+}
+async function runWorker(options, answers, handler) {
+  const worker = new Worker(options, answers, handler);
   const { signal, handleSignals = true } = options;
   if (signal?.aborted) return;
   const shutDown = () => worker.shutDown();
@@ -2252,6 +1687,7 @@ function inRange(name, value, min, max) {
 var endsWorker = (error) => error instanceof InnkeeperError && isPermanent(error) && error.code !== APP_DISABLED;
 var Worker = class {
   #options;
+  #answers;
   #handler;
   #client;
   #stream;
@@ -2282,6 +1718,7 @@ var Worker = class {
   #startAt = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #startTimer;
+  #notice = "";
   #draining = false;
   #drainAnnounced = false;
   #readsAnnounced = false;
@@ -2311,17 +1748,19 @@ var Worker = class {
   };
   /**
    * @param {WorkOptions} options
+   * @param {boolean} answers
    * @param {(job: Job) => unknown} handler
    */
-  constructor(options, handler) {
+  constructor(options, answers, handler) {
     if (!options?.group || typeof handler !== "function") throw new TypeError("work needs a group and a handler: work({ group, prefix }, handler)");
     this.#options = options;
     this.#wakeNames = [options.wake ?? []].flat();
     if (!this.#wakeNames.every((name) => typeof name === "string")) throw new TypeError("the option wake takes a name or a list, as in wake: 'question'");
     if (options.idleTimeout && this.#wakeNames.length === 0) throw new TypeError("the option idleTimeout needs wake, as in wake: 'question'");
+    this.#answers = answers;
     this.#handler = handler;
     this.#client = new Client(options);
-    const id = `${(0, import_node_os.hostname)().replace(/[^A-Za-z0-9]+/g, "-").replace(/^-/, "").slice(0, 64) || "node"}-${(0, import_node_crypto5.randomUUID)().slice(-12)}`;
+    const id = `${(0, import_node_os.hostname)().replace(/[^A-Za-z0-9]+/g, "-").replace(/^-/, "").slice(0, 64) || "node"}-${(0, import_node_crypto3.randomUUID)().slice(-12)}`;
     this.#path = `/worker-groups/${encodeURIComponent(options.group)}/workers/${id}`;
     this.#capacity = inRange("capacity", options.capacity ?? 1e3, 1, 1e5);
     this.#lease = inRange("lease", options.lease ?? 8e3, 2e3, 24e4);
@@ -2339,6 +1778,7 @@ var Worker = class {
       vacatedTimeout: inRange("vacatedTimeout", options.vacatedTimeout ?? 3e5, 0, MAX_VACATED_TIMEOUT),
       idleTimeout: inRange("idleTimeout", options.idleTimeout ?? 0, 0, MAX_TIMER),
       wakes: this.#wakeNames.length > 0,
+      latestLoop: [this.#wakeNames, {}],
       finalRuns: Boolean(options.finalRuns),
       onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result)
@@ -2348,7 +1788,8 @@ var Worker = class {
   get #target() {
     const { reads, vacatedTimeout } = this.#environment;
     if (reads === "sdk") return this.#path;
-    return `${this.#path}?receipts=true${vacatedTimeout > 0 ? `&finish_ms=${vacatedTimeout}` : ""}${this.#reads ? "&reads=true" : ""}`;
+    const finish = vacatedTimeout > 0 ? `&finish_ms=${vacatedTimeout}` : "";
+    return `${this.#path}?receipts=true${finish}${this.#reads ? "&reads=true" : ""}${this.#answers ? "&answers=true" : ""}`;
   }
   /** The worker asks for follow-up jobs. */
   get #reads() {
@@ -2433,7 +1874,7 @@ var Worker = class {
     };
     const { signal } = poll.controller;
     this.#client.request("POST", poll.url, this.#target, { body, timeout: due + MAX_OPEN_TIME, signal }).then((update) => this.#receive(poll, asUpdate(update, poll.url), void 0)).catch(async (error) => {
-      await (0, import_promises6.setTimeout)(RETRY_PAUSE, void 0, { signal }).catch(() => {
+      await (0, import_promises5.setTimeout)(RETRY_PAUSE, void 0, { signal }).catch(() => {
       });
       this.#receive(poll, void 0, error);
     });
@@ -2528,7 +1969,13 @@ var Worker = class {
       this.#watchLease();
     }
     this.#client.learn(poll.url, update.nodes ?? []);
-    if (update.notice) this.#client.report(new Error(update.notice));
+    if (update.notice && update.notice !== this.#notice) {
+      this.#notice = update.notice;
+      this.#client.report(new Error(update.notice));
+    }
+    const becomesCrowded = update.crowded && !this.#environment.crowded;
+    this.#environment.crowded = Boolean(update.crowded);
+    if (becomesCrowded) this.#jobs.forEach((run) => run.conversation?.wake());
     this.#environment.followUps = Boolean(update.finishing);
     for (const assignment of update.start) {
       const token = assignment.fencing_token;
@@ -2536,7 +1983,7 @@ var Worker = class {
       if (this.#draining) {
         this.#releases.set(token, { fencing_token: token, outcome: "released" });
       } else {
-        const run = new Run2(assignment, this.#environment);
+        const run = new Run(assignment, this.#environment);
         this.#jobs.set(token, run);
         this.#starting.push(run);
       }
@@ -2606,7 +2053,7 @@ var Worker = class {
    */
   async #probePinnedNodes(signal) {
     let suspects = /* @__PURE__ */ new Set();
-    while (await (0, import_promises6.setTimeout)(this.#lease * RENEWAL, true, { signal }).catch(() => false)) {
+    while (await (0, import_promises5.setTimeout)(this.#lease * RENEWAL, true, { signal }).catch(() => false)) {
       const failed = /* @__PURE__ */ new Set();
       for (const url of new Set([...this.#jobs.values()].map((run) => run.pinnedTo))) {
         if (!url || url === this.#client.url) continue;
@@ -2644,7 +2091,7 @@ var Worker = class {
         succeeded = true;
         settled.abort();
       }, (error) => isPermanent(error) && settled.abort());
-      await (0, import_promises6.setTimeout)(this.#lease * HEDGE, void 0, { signal }).then(() => this.#client.avoid(url), () => {
+      await (0, import_promises5.setTimeout)(this.#lease * HEDGE, void 0, { signal }).then(() => this.#client.avoid(url), () => {
       });
     }
     settled.abort();
@@ -2659,11 +2106,676 @@ function asUpdate(response, url) {
   if (update.lease_ms > 0 && Array.isArray(update.start) && Array.isArray(update.stop)) return update;
   throw new Error(`unexpected response from ${url}; is it the client address of a node?`);
 }
+
+// src/answer.js
+var ATTEMPTS = 6;
+var OUTLASTED_OUTAGE = 32e3;
+var TIMEOUT = 3e5;
+var IDLE_TIMEOUT = 1e3;
+async function answer(options, handler) {
+  if (!options?.group || typeof handler !== "function") throw new TypeError("answer needs a group and a handler: answer({ group, prefix }, handler)");
+  const { question = "question", reply = "answer", cancel = "cancel", cancelOwn, maxAttempts = ATTEMPTS, timeout = TIMEOUT } = options;
+  const names = [question].flat(), loop = { cancel, cancelOwn, maxAttempts, timeout };
+  if (names.length === 0) throw new TypeError("the option question is empty; give a name or a list, as in question: 'question'");
+  checkMessageOptions(names, loop);
+  await runWorker({ ...options, wake: names, idleTimeout: IDLE_TIMEOUT, vacatedTimeout: MAX_VACATED_TIMEOUT }, true, async (job) => {
+    for await (const m of job.messages(names, loop)) await m.reply(reply, untilAborted(m.signal, call(handler, m)));
+  });
+}
+async function call(handler, m) {
+  const wait = m.attempt === ATTEMPTS ? Math.min(OUTLASTED_OUTAGE, m.timestamp + OUTLASTED_OUTAGE - Date.now()) : 0;
+  await (wait > 0 && (0, import_promises6.setTimeout)(wait, void 0, { signal: m.signal }));
+  return handler(m);
+}
+var untilAborted = (signal, result) => new Promise((resolve, reject) => {
+  signal.addEventListener("abort", () => reject(signal.reason));
+  result.then(resolve, reject);
+});
+
+// src/delivery.js
+var import_node_crypto6 = require("node:crypto");
+
+// src/receive.js
+var import_node_crypto5 = require("node:crypto");
+
+// src/positions.js
+var import_node_crypto4 = require("node:crypto");
+var MAX_ORIGINS = 8;
+var MemoryPositions = class {
+  /** @type {Map<string, string>} */
+  #occupied = /* @__PURE__ */ new Map();
+  /** @type {Map<string, string>} */
+  #others = /* @__PURE__ */ new Map();
+  #limit;
+  constructor(limit = 1e5) {
+    this.#limit = limit;
+  }
+  /**
+   * @param {string} key
+   * @param {(position: string | undefined) => Promise<string>} handle
+   */
+  async update(key, handle) {
+    const position = await handle(this.#occupied.get(key) ?? this.#others.get(key));
+    this.#occupied.delete(key);
+    this.#others.delete(key);
+    (parse(position).occupancy ? this.#occupied : this.#others).set(key, position);
+    const size = () => this.#occupied.size + this.#others.size;
+    if (size() <= this.#limit) return;
+    for (const map of [this.#others, this.#occupied]) {
+      for (const oldest of map.keys()) {
+        if (size() <= Math.ceil(0.9 * this.#limit)) return;
+        if (oldest !== key) map.delete(oldest);
+      }
+    }
+  }
+  /** @param {string} prefix */
+  scan(prefix) {
+    return [...this.#occupied, ...this.#others].filter(([key]) => key.startsWith(prefix));
+  }
+};
+var digest = (channel) => (0, import_node_crypto4.createHash)("sha256").update(channel).digest("hex");
+var isState = ({ type }) => type === "occupied" || type === "vacated";
+function placeOf(id) {
+  const state = /^([0-9A-Za-z]{1,8})-(\d+)$/.exec(id);
+  if (state) return { origin: state[1], rank: state[2].padStart(20, "0") };
+  const message = /^(\d{14}-\d{3})@\S*:(\d+)$/.exec(id);
+  return message ? { origin: "@", rank: message[1] + message[2].padStart(20, "0") } : void 0;
+}
+function parse(text) {
+  const ids = (text ?? "").split(" ").filter(placeOf);
+  const state = /^=(\d+)(?:,(\d+),(\d+),(\S+))? /.exec(text ?? "");
+  if (!state) return { ids };
+  const [, floor, seq, since, name] = state;
+  return { ids, floor: Number(floor), occupancy: name ? { channel: Buffer.from(name, "base64").toString(), seq: Number(seq), since_ms: Number(since) } : void 0 };
+}
+function format({ ids, floor, occupancy }) {
+  if (floor === void 0) return ids.join(" ");
+  const details = occupancy ? [occupancy.seq, occupancy.since_ms, Buffer.from(occupancy.channel).toString("base64")] : [];
+  return `=${[floor, ...details].join(",")} ${ids.join(" ")}`;
+}
+var withLatest = (ids, id) => [id, ...ids.filter((other) => placeOf(other)?.origin !== placeOf(id)?.origin)].slice(0, MAX_ORIGINS);
+function advance({ ids, floor = 0 }, event, reconciles) {
+  const place = placeOf(event.id), { channel = "", seq = 0, time_ms = 0 } = event;
+  if (ids.map(placeOf).some((last) => last && last.origin === place?.origin && last.rank >= place.rank)) return void 0;
+  if (!reconciles || !isState(event)) return { ids: withLatest(ids, event.id) };
+  if (seq <= floor) return void 0;
+  return { ids: withLatest(ids, event.id), floor, occupancy: event.type === "occupied" ? { channel, seq, since_ms: time_ms } : void 0 };
+}
+var queues = /* @__PURE__ */ new Map();
+async function enqueue(key, task) {
+  const turn = (queues.get(key) ?? Promise.resolve()).then(task, task);
+  queues.set(key, turn);
+  try {
+    await turn;
+  } finally {
+    if (queues.get(key) === turn) queues.delete(key);
+  }
+}
+
+// src/reconcile.js
+var PAGE_SIZE = "5000";
+var REQUEST_TIMEOUT = 1e4;
+var CONCURRENCY = 16;
+var MAX_CAUSES2 = 4;
+var MAX_RUNS = 1e4;
+var POSTPONEMENT = 1e4;
+var OWED = "owed";
+var RefusedKeyError = class extends Error {
+};
+var OlderNodeError = class extends Error {
+  /**
+   * @param {string} url
+   * @param {string} cluster
+   */
+  constructor(url, cluster = "") {
+    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option reconcileKey`);
+    this.cluster = cluster;
+  }
+};
+var runs = /* @__PURE__ */ new WeakMap();
+async function reconcile(receiver, event) {
+  const timeline2 = isState(event) ? placeOf(event.id)?.origin : /^([0-9A-Za-z]{1,8})-gap-\d+-\d+$/.exec(event.id)?.[1];
+  if (!timeline2) return false;
+  const cause = isState(event) ? timeline2 : event.id, name = `${receiver.app}/${receiver.rule}/${cause}`;
+  const known = runs.get(receiver.positions) ?? /* @__PURE__ */ new Map();
+  runs.set(receiver.positions, known);
+  let run = known.get(name);
+  if (!run || performance.now() >= run.repeatAt) {
+    if (known.size >= MAX_RUNS) known.clear();
+    const result = new Run2(receiver, timeline2, !isState(event)).once(cause).then(() => false, (error) => {
+      const refused = error instanceof RefusedKeyError;
+      if (refused && !isState(event)) {
+        for (const other of known.keys()) {
+          if (other.startsWith(`${receiver.app}/${receiver.rule}/`)) known.delete(other);
+        }
+        return false;
+      }
+      if (refused || error instanceof OlderNodeError && isState(event)) {
+        run.repeatAt = performance.now() + POSTPONEMENT;
+        return error instanceof OlderNodeError ? error.cluster.startsWith(timeline2) : true;
+      }
+      throw error;
+    });
+    run = { result, repeatAt: Infinity };
+    known.set(name, run);
+  }
+  try {
+    return await run.result;
+  } catch (error) {
+    if (known.get(name) === run) known.delete(name);
+    throw error;
+  }
+}
+var History = class {
+  /** @param {Page} page */
+  constructor({ as_of, timeline: timeline2, ended_timelines = [] }) {
+    this.seq = as_of;
+    this.id = `${timeline2}-${as_of}`;
+    this.ends = new Map(ended_timelines.map(({ id, last }) => [id, last])).set(timeline2, Infinity);
+  }
+  /** @param {Position} position */
+  lacks({ ids: [latest = ""] }) {
+    const place = placeOf(latest);
+    return place !== void 0 && Number(place.rank) > (this.ends.get(place.origin) ?? -1);
+  }
+};
+var same = (a, b) => a?.seq === b?.seq && a?.since_ms === b?.since_ms;
+function correction(position, scanned, listed, history) {
+  const { ids, floor, occupancy } = position, latest = Number(placeOf(ids[0] ?? "")?.rank ?? 0), lost = history.lacks(position);
+  const newer = lost ? ids[0] !== scanned?.ids[0] : latest >= history.seq;
+  if (newer || floor === void 0 && !listed || !lost && same(occupancy, listed)) return void 0;
+  const next = { ids: withLatest(ids, history.id), floor: history.seq, occupancy: listed };
+  if (occupancy && !same(occupancy, listed)) {
+    return { next: listed ? { ids, floor } : next, change: { type: "vacated", channel: occupancy.channel, seq: history.seq, time_ms: Date.now(), ends: occupancy.seq } };
+  }
+  if (!listed || occupancy || !lost && latest === listed.seq) return { next };
+  return { next, change: { type: "occupied", channel: listed.channel, seq: listed.seq, time_ms: listed.since_ms } };
+}
+var Run2 = class {
+  #receiver;
+  #timeline;
+  #isGap;
+  #everything;
+  #prefix;
+  #client;
+  /**
+   * @param {Receiver} receiver
+   * @param {string} timeline of the event that causes the run
+   * @param {boolean} isGap
+   */
+  constructor(receiver, timeline2, isGap) {
+    const { app, rule, connection } = receiver;
+    this.#client = new Client(connection);
+    if (!connection.key?.trim().startsWith(`${app}.`)) throw new TypeError(`the option reconcileKey does not belong to the app ${app}, which has sent the request; pass a key of that app`);
+    this.#receiver = receiver;
+    this.#timeline = timeline2;
+    this.#isGap = isGap;
+    this.#everything = isGap;
+    this.#prefix = `${app}/${rule}/`;
+  }
+  /**
+   * Does nothing if the store says that any process has finished a run with this cause.
+   * @param {string} cause
+   */
+  async once(cause) {
+    const finished = await this.#record([]), isOwed = finished.includes(OWED);
+    if (finished.includes(cause) && !isOwed) return;
+    this.#everything ||= isOwed;
+    try {
+      await this.#compare();
+    } catch (error) {
+      if (error instanceof RefusedKeyError) this.#client.report(error);
+      if (error instanceof RefusedKeyError && this.#isGap) await this.#record([OWED]);
+      throw error;
+    } finally {
+      this.#client.close();
+    }
+    await this.#record([cause]);
+  }
+  /**
+   * Adds to the rule's finished causes, and returns them.
+   * @param {string[]} added
+   */
+  async #record(added) {
+    const key = `${this.#prefix}reconciled`;
+    const replaced = added.length > 0 && this.#everything ? [...added, OWED] : added;
+    let causes = added;
+    await enqueue(key, () => this.#receiver.positions.update(key, async (text) => {
+      const kept = (text ? text.split(" ") : []).filter((cause) => !replaced.includes(cause));
+      causes = [...added, ...kept].slice(0, MAX_CAUSES2);
+      return causes.join(" ");
+    }));
+    return causes;
+  }
+  /** The scan precedes the listing, so the listing knows the timeline of every scanned event that has survived. */
+  async #compare() {
+    const scanned = await this.#scan();
+    if (scanned.size === 0 && !this.#everything) return;
+    let page = await this.#page({ limit: PAGE_SIZE });
+    const history = new History(page), { timeline: timeline2 } = page;
+    const listed = /* @__PURE__ */ new Map();
+    for (; ; ) {
+      for (const occupancy of page.channels) listed.set(this.#prefix + digest(occupancy.channel), occupancy);
+      if (!page.next) break;
+      page = await this.#page({ limit: PAGE_SIZE, cursor: page.next, timeline: timeline2 });
+    }
+    const keys = (/* @__PURE__ */ new Set([...scanned.keys(), ...this.#everything ? listed.keys() : []])).values();
+    const errors = [];
+    await Promise.all(Array.from({ length: CONCURRENCY }, async () => {
+      for (const key of keys) await enqueue(key, () => this.#correct(key, scanned.get(key), listed.get(key), history)).catch((error) => errors[0] ??= error);
+    }));
+    if (errors.length > 0) throw errors[0];
+  }
+  /** Returns the stored positions that may be wrong. */
+  async #scan() {
+    const history = new History(await this.#page({ limit: "1" }));
+    if (!history.ends.has(this.#timeline)) {
+      throw new Error(`the cluster at ${this.#client.url} does not know the timeline ${this.#timeline} of the request; set the option urls to the cluster that sends the webhooks`);
+    }
+    const scanned = /* @__PURE__ */ new Map();
+    for await (const [key, text] of await this.#receiver.positions.scan?.(this.#prefix) ?? []) {
+      const position = parse(text);
+      if (key.startsWith(this.#prefix) && (history.lacks(position) || this.#everything && position.occupancy)) scanned.set(key, position);
+    }
+    return scanned;
+  }
+  /**
+   * Each step is one update of the store, so a failure repeats no earlier call of the handler.
+   * @param {string} key
+   * @param {Position | undefined} scanned
+   * @param {Occupancy | undefined} listed
+   * @param {History} history
+   */
+  async #correct(key, scanned, listed, history) {
+    const { app, positions, handler } = this.#receiver;
+    const stepFrom = (position) => this.#everything || history.lacks(position) ? correction(position, scanned, listed, history) : void 0;
+    for (let position = scanned ?? parse(""); stepFrom(position); ) {
+      await positions.update(key, async (text, transaction) => {
+        const step = stepFrom(parse(text));
+        if (step?.change) await handler({ id: `${history.id}-${step.change.type}-${key.slice(-16)}`, app, ...step.change, reconciled: true }, transaction);
+        position = step?.next ?? parse(text);
+        return format(position);
+      });
+    }
+  }
+  /**
+   * Tries each node once. The webhook's retry is the next attempt.
+   * @param {Record<string, string>} parameters
+   */
+  async #page(parameters) {
+    const client = this.#client, path = `/occupied?${new URLSearchParams({ ...parameters, rule: this.#receiver.rule })}`;
+    for (let left = client.urls.length; ; left--) {
+      try {
+        const page = (
+          /** @type {Page} */
+          await client.request("GET", client.url, path, { timeout: REQUEST_TIMEOUT })
+        );
+        if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
+        return page;
+      } catch (error) {
+        if (error instanceof InnkeeperError && [401, 403].includes(error.status)) {
+          throw new RefusedKeyError(`the events of ${this.#prefix.slice(0, -1)} are handled without corrections, because the cluster refuses the key: ${error.message}`);
+        }
+        if (left === 1 || isPermanent(error) || error instanceof OlderNodeError && !this.#isGap) throw error;
+        client.avoid(client.url);
+      }
+    }
+  }
+};
+
+// src/receive.js
+var TOLERANCE_SECONDS = 300;
+var SECRET_PREFIX = "whsec_";
+var SignatureError = class extends Error {
+  name = "SignatureError";
+};
+var defaultPositions = new MemoryPositions();
+async function receive(body, headers, { secrets, positions, urls, reconcileKey }, handler) {
+  if (typeof body !== "string" && !(body instanceof Uint8Array) && !(body instanceof ArrayBuffer)) {
+    throw new TypeError("the signature covers the raw body, so pass a string or bytes instead of parsed JSON; in Express, put express.raw() before express.json()");
+  }
+  const bytes = typeof body === "string" ? Buffer.from(body) : Buffer.from(new Uint8Array(body));
+  verify(bytes, headers, [secrets].flat());
+  const { app = "", rule, events } = JSON.parse(bytes.toString());
+  if (!rule || !Array.isArray(events)) throw new TypeError("the request is not in the innkeeper format; remove target.format from the rule");
+  const receiver = { app, rule, handler, connection: { urls, key: reconcileKey }, positions: (
+    /** @type {Positions<any>} */
+    positions ?? defaultPositions
+  ) };
+  const withoutFloor = /* @__PURE__ */ new Set();
+  if (reconcileKey) {
+    if (!receiver.positions.scan) throw new TypeError("the option reconcileKey needs positions with the method scan; implement it, or remove the key");
+    for (const event of events) {
+      if (await reconcile(receiver, event)) withoutFloor.add(event.id);
+    }
+  }
+  const channels = /* @__PURE__ */ new Map();
+  const flush = async () => {
+    const results = await Promise.allSettled([...channels].map(([key, own]) => enqueue(key, () => deliver(key, own, receiver, withoutFloor))));
+    channels.clear();
+    for (const result of results) {
+      if (result.status === "rejected") throw result.reason;
+    }
+  };
+  for (const event of events) {
+    if (!event.channel) await flush();
+    const key = `${app}/${rule}/${digest(event.channel ?? "")}`;
+    const own = channels.get(key) ?? [];
+    own.push(event);
+    channels.set(key, own);
+    if (!event.channel) await flush();
+  }
+  await flush();
+}
+function verify(body, headers, secrets) {
+  if (secrets.length === 0 || !secrets.every((secret) => secret?.trim() && secret.trim() !== SECRET_PREFIX)) {
+    throw new TypeError("the option secrets is missing or has an empty secret; pass the rule's target.secrets");
+  }
+  const [id, timestamp, signatures] = ["webhook-id", "webhook-timestamp", "webhook-signature"].map((name) => header(headers, name));
+  if (!id || !timestamp || !signatures) throw new SignatureError("the request is not signed; set target.secrets in the rule");
+  if (!(Math.abs(Date.now() / 1e3 - Number(timestamp)) <= TOLERANCE_SECONDS)) {
+    throw new SignatureError(`the request's timestamp is more than ${TOLERANCE_SECONDS} seconds from this machine's clock`);
+  }
+  const given = signatures.split(" ").map((signature) => Buffer.from(signature));
+  for (const secret of secrets) {
+    const expected = Buffer.from(sign(secret, id, timestamp, body));
+    if (given.some((signature) => signature.length === expected.length && (0, import_node_crypto5.timingSafeEqual)(signature, expected))) return;
+  }
+  throw new SignatureError("the signature matches none of the secrets; check them, and pass the body exactly as it was received");
+}
+function sign(secret, id, timestamp, body) {
+  const key = secret.startsWith(SECRET_PREFIX) ? Buffer.from(secret.slice(SECRET_PREFIX.length), "base64") : secret;
+  return `v1,${(0, import_node_crypto5.createHmac)("sha256", key).update(`${id}.${timestamp}.`).update(body).digest("base64")}`;
+}
+function header(headers, name) {
+  const value = typeof headers.get === "function" ? headers.get(name) : Object.entries(headers).find(([key]) => key.toLowerCase() === name)?.[1];
+  return [value ?? []].flat().join(" ");
+}
+async function deliver(key, events, { positions, handler, connection }, withoutFloor) {
+  for (const event of events) {
+    const ordered = event.channel && placeOf(event.id);
+    await positions.update(key, async (position, transaction) => {
+      const stored = parse(position);
+      if (withoutFloor.has(event.id)) stored.floor = 0;
+      const next = ordered && advance(stored, event, Boolean(connection.key));
+      if (!ordered || next) await handler(event, transaction);
+      return next ? format(next) : position ?? "";
+    });
+  }
+}
+
+// src/delivery.js
+var lastSeq = 0;
+var timeline;
+function fakeDelivery(events, { secret, app = "test", rule = `test-${(0, import_node_crypto6.randomUUID)()}` }) {
+  if (!secret) throw new TypeError("the option secret is missing; pass one of the secrets of your receiver");
+  timeline ??= (0, import_node_crypto6.randomUUID)().slice(0, 8);
+  const complete = [];
+  for (const event of events) {
+    lastSeq++;
+    const seq = event.seq ?? lastSeq;
+    complete.push({ id: `${timeline}-${seq}`, seq, app, time_ms: Date.now(), ...event });
+  }
+  const body = JSON.stringify({ app, rule, events: complete });
+  const id = (0, import_node_crypto6.randomUUID)(), timestamp = String(Math.floor(Date.now() / 1e3));
+  return {
+    body,
+    headers: { "content-type": "application/json", "webhook-id": id, "webhook-timestamp": timestamp, "webhook-signature": sign(secret, id, timestamp, body) }
+  };
+}
+
+// src/fake.js
+var STOP_TIMEOUT = 5e3;
+var EXTRAS_BYTES = 80;
+function sizeCheck(limit) {
+  let drafted = 0;
+  return ({ op, name = "", data = "", encoding, position }) => {
+    const bytes = Buffer.byteLength(data, encoding === "base64" ? "base64" : "utf8") + (op === "append" ? drafted : 0);
+    if (bytes + Buffer.byteLength(name) + (position?.question ? EXTRAS_BYTES : 0) > limit) {
+      throw new InnkeeperError(`the message exceeds the limit messageSize (${limit} bytes); shorten it, or raise that limit`, 40009, 400);
+    }
+    if (op === "begin" || op === "append") drafted = bytes;
+  };
+}
+var FakeView = class extends JobView {
+  #run;
+  #rounds;
+  #started = false;
+  /**
+   * @param {Run} run
+   * @param {SentMessage[]} sent
+   * @param {number} rounds
+   */
+  constructor(run, sent, rounds) {
+    super(run);
+    this.#run = run;
+    this.#rounds = rounds;
+    this.sent = sent;
+  }
+  get finished() {
+    return this.#run.finished;
+  }
+  stop = () => this.#started ? this.#run.stop("vacated") : this.#run.signalStop("vacated");
+  /** @param {number} ms */
+  every(ms) {
+    let left = this.#rounds;
+    return every(this, ms, () => {
+      left--;
+      if (left <= 0) this.stop();
+    });
+  }
+  /** @param {(job: Job) => unknown} handler */
+  async run(handler) {
+    if (this.#started || this.reason) throw new Error("the job has already run or stopped; create another fake job");
+    this.#started = true;
+    const result = await new Promise((resolve) => {
+      this.#run.environment.onEnd = (_, ended) => resolve(ended);
+      this.#run.start(() => handler(this));
+    });
+    if (result.outcome === "failed") throw typeof result.error === "string" ? new Error(result.error) : result.error;
+  }
+};
+var selects = (names, { name = "" }) => names.length === 0 || names.includes(name);
+function fakeJob({ channel = "test", messages = [], alreadyPublished, rounds = 1, messageSize = 65536 } = {}) {
+  const sent = [];
+  const lines = messages.map(({ name, data, clientId }, i) => ({ type: "message", serial: String(i + 1), name, time_ms: Date.now(), ...encode(data), ...clientId ? { client_id: clientId } : {} }));
+  const replies = /* @__PURE__ */ new Map();
+  const publishes = (alreadyPublished ?? []).map(({ name, data }) => ({ question: "1", serial: "", name, ...encode(data) }));
+  let attached = false;
+  const checkSize = sizeCheck(messageSize);
+  const run = new Run({ channel, fencing_token: 1, receipts: true, key_seed: channel }, {
+    client: new Client({ urls: "http://fake.invalid", key: "fake.key:secret", onError() {
+    } }),
+    stopTimeout: STOP_TIMEOUT,
+    finishTimeout: 0,
+    finalRunTimeout: 0,
+    vacatedTimeout: 0,
+    onEnd() {
+    },
+    onIdle: () => run.signalStop("vacated"),
+    async turns({ before, names, cancel, limit, published }) {
+      const publishedFor = (serial) => published ? publishes.filter(({ question }) => question === serial) : [];
+      const earlier = lines.slice(0, Number(before) - 1).filter((line) => selects(names, line) && line.name !== cancel);
+      return {
+        turns: earlier.slice(-limit).map((question) => ({
+          question,
+          status: replies.has(question.serial) ? "complete" : "unanswered",
+          reply: replies.get(question.serial),
+          published: publishedFor(question.serial)
+        })),
+        published: publishedFor(before),
+        more: earlier.length > limit
+      };
+    },
+    stream: {
+      attach(reader) {
+        attached = true;
+        for (let i = Number(reader.after); attached && i < lines.length; i++) {
+          if (selects(reader.names, lines[i])) reader.receive(lines[i]);
+        }
+        if (attached) reader.receive({ type: "live", serial: "" });
+      },
+      detach: () => attached = false
+    },
+    writer: {
+      async write(write, { revoked }) {
+        if (revoked) throw new DOMException("the job has ended or has lost its lease", "AbortError");
+        checkSize(write);
+        const { op, name = "", position = {}, ...payload } = write;
+        if (["reply", "publish", "fail"].includes(op)) sent.push({ name, data: decode(payload) });
+        if (op === "publish") publishes.push({ question: position.question, serial: "", name, ...payload });
+        if (op === "open" && alreadyPublished) return { position: { question: "1" } };
+        if (op !== "reply") return { position: op === "begin" ? { ...position, draft: "draft" } : position };
+        replies.set(position.question, { serial: "", name, ...payload });
+        return { position: { after: position.question } };
+      }
+    }
+  });
+  return new FakeView(run, sent, rounds);
+}
+
+// src/watch.js
+var import_promises7 = require("node:timers/promises");
+var POSITION_EXPIRED = 40011;
+var PAGE_SIZE2 = 1e3;
+var WAIT = "4s";
+var REQUEST_TIMEOUT2 = 1e4;
+var MIN_BACKOFF = 100;
+var MAX_BACKOFF = 2e3;
+var OutOfSync = class extends Error {
+};
+async function watch(options, onChange) {
+  try {
+    await new Watcher(options, onChange).run();
+  } catch (error) {
+    if (!options.signal?.aborted || error !== options.signal.reason) throw error;
+  }
+}
+var Watcher = class {
+  #options;
+  #onChange;
+  #client;
+  /** @type {Map<string, number>} */
+  #occupied = /* @__PURE__ */ new Map();
+  #position = 0;
+  /**
+   * Identifies the cluster that the position belongs to. Nodes before 0.6 do not report it.
+   * @type {string | undefined}
+   */
+  #cluster;
+  /**
+   * Lets a node detect that its log has lost the position. Nodes before 0.7 do not report it.
+   * @type {string | undefined}
+   */
+  #timeline;
+  /**
+   * @param {WatchOptions} options
+   * @param {(change: Change, occupied: Occupied) => unknown} onChange
+   */
+  constructor(options, onChange) {
+    this.#options = options;
+    this.#onChange = onChange;
+    this.#client = new Client(options);
+  }
+  async run() {
+    for (; ; ) {
+      try {
+        await this.#list();
+        for (; ; ) await this.#follow();
+      } catch (error) {
+        if (!(error instanceof OutOfSync)) throw error;
+        this.#client.reportRetry(new Error(`listing the occupied channels again, because ${error.message}`));
+        await (0, import_promises7.setTimeout)(MIN_BACKOFF);
+      }
+    }
+  }
+  /** Reads all pages of a listing, and reports how it differs from the known channels. */
+  async #list() {
+    const listed = /* @__PURE__ */ new Map();
+    let cursor;
+    this.#cluster = void 0;
+    this.#timeline = void 0;
+    do {
+      const page = (
+        /** @type {Page} */
+        await this.#get("/occupied", { prefix: this.#options.prefix, cursor })
+      );
+      for (const { channel, seq } of page.channels) listed.set(channel, seq);
+      this.#position = page.as_of;
+      this.#cluster ??= page.cluster;
+      this.#timeline ??= page.timeline;
+      cursor = page.next;
+    } while (cursor);
+    for (const [channel, seq] of this.#occupied) {
+      if (listed.get(channel) !== seq) await this.#change("vacated", channel, seq);
+    }
+    for (const [channel, seq] of listed) {
+      if (!this.#occupied.has(channel)) await this.#change("occupied", channel, seq);
+    }
+    await this.#options.onSync?.(this.#occupied);
+  }
+  /** Waits for the next events, and applies them. */
+  async #follow() {
+    const { first, last, timeline: timeline2, events } = (
+      /** @type {Events} */
+      await this.#get("/events", { after: String(this.#position), wait: WAIT })
+    );
+    this.#timeline = timeline2;
+    if (this.#position === 0 && first > 1) throw new OutOfSync("the first events are no longer retained");
+    for (const { seq, type, channel, ends } of events) {
+      this.#position = seq;
+      if (type !== "occupied" && type !== "vacated" || !channel.startsWith(this.#options.prefix ?? "")) continue;
+      const since = this.#occupied.get(channel);
+      if (since !== (type === "vacated" ? ends : void 0)) throw new OutOfSync(`event ${seq} contradicts the state of ${JSON.stringify(channel)}`);
+      await this.#change(type, channel, since ?? seq);
+    }
+    if (events.length < PAGE_SIZE2) this.#position = Math.max(this.#position, last);
+  }
+  /**
+   * @param {Change['type']} type
+   * @param {string} channel
+   * @param {number} seq
+   */
+  async #change(type, channel, seq) {
+    this.#options.signal?.throwIfAborted();
+    if (type === "occupied") this.#occupied.set(channel, seq);
+    else this.#occupied.delete(channel);
+    await this.#onChange({ type, channel, seq }, this.#occupied);
+  }
+  /**
+   * Tries one node after the other until a request succeeds or is refused.
+   * @param {string} path
+   * @param {{ prefix?: string | undefined, cursor?: string | undefined, after?: string, wait?: string }} parameters
+   */
+  async #get(path, parameters) {
+    const { signal } = this.#options;
+    const query = new URLSearchParams({ limit: String(PAGE_SIZE2) });
+    for (const [name, value] of Object.entries({ ...parameters, cluster: this.#cluster, timeline: this.#timeline })) {
+      if (value) query.set(name, value);
+    }
+    for (let backoff = MIN_BACKOFF; ; backoff = Math.min(2 * backoff, MAX_BACKOFF)) {
+      const { url } = this.#client;
+      try {
+        return await this.#client.request("GET", url, `${path}?${query}`, { timeout: REQUEST_TIMEOUT2, signal });
+      } catch (error) {
+        signal?.throwIfAborted();
+        if (error instanceof InnkeeperError && error.code === POSITION_EXPIRED) throw new OutOfSync(error.message);
+        if (isPermanent(error)) throw error;
+        this.#client.reportRetry(error);
+        this.#client.avoid(url);
+        const throttled = error instanceof InnkeeperError && error.status === 429;
+        if (!this.#cluster && !throttled && (parameters.after || parameters.cursor)) throw new OutOfSync("the cluster may have been restored during the outage");
+      }
+      await (0, import_promises7.setTimeout)(backoff, void 0, { signal }).catch(() => signal?.throwIfAborted());
+    }
+  }
+};
 // Annotate the CommonJS export names for ESM import in node:
 0 && (module.exports = {
   InnkeeperError,
   MemoryPositions,
   SignatureError,
+  answer,
   fakeDelivery,
   fakeJob,
   receive,

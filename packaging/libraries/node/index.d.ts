@@ -47,7 +47,7 @@ export interface WorkOptions extends ConnectionOptions {
    * It needs Innkeeper 0.9 or later on every node.
    */
   wake?: string | readonly string[] | undefined;
-  /** Stops a job when its loop has waited this long for a message. It needs wake. By default, jobs keep waiting. */
+  /** Stops a job when its loop has waited this long for a message, or sooner if a question needs its place. It needs wake. By default, jobs keep waiting. */
   idleTimeout?: number | undefined;
   /** How long a handler may take to return after its job was stopped. Default: 5,000. */
   stopTimeout?: number | undefined;
@@ -82,15 +82,43 @@ export interface MessageOptions {
   cancelOwn?: boolean | undefined;
   /** How often a message may fail the job. It is then skipped, and NAME.failed is published. Default: 3. */
   maxAttempts?: number | undefined;
+  /** Limits each attempt. The message's signal is then aborted, and it fails without another attempt. By default, there is no limit. */
+  timeout?: number | undefined;
 }
+
+export interface AnswerOptions
+  extends ConnectionOptions, Pick<WorkOptions, 'group' | 'prefix' | 'capacity' | 'lease' | 'finishTimeout' | 'handleSignals'>, Pick<MessageOptions, 'cancelOwn'> {
+  /** The names of the messages to answer. Default: 'question'. */
+  question?: string | readonly string[] | undefined;
+  /** The name of the replies. Default: 'answer'. */
+  reply?: string | undefined;
+  /** The name of the message with which a user cancels questions. Default: 'cancel'. */
+  cancel?: string | undefined;
+  /** Limits each attempt. The question then fails. Default: 300,000. */
+  timeout?: number | undefined;
+  /** How often the handler may throw for one question. Default: 6, which outlasts an outage of half a minute. */
+  maxAttempts?: number | undefined;
+}
+
+/**
+ * Calls the handler for each question on the group's channels, one at a time in each channel. Its result is the reply: text, bytes, a value
+ * for JSON, or an async iterable of text to stream. It ends like `work`, and needs Innkeeper 0.9 or later on every node.
+ */
+export function answer<Data = any>(options: AnswerOptions, handler: (m: Message<Data>) => unknown): Promise<void>;
 
 export interface Message<Data = any> {
   readonly name: string;
   /** Text, a Buffer, or decoded JSON. It is untrusted input. */
   readonly data: Data;
   readonly extras: Record<string, unknown>;
-  /** Identifies the message in its channel. Use it as the idempotency key of your own side effects. */
+  readonly channel: string;
+  /** Identifies the message only within its channel. */
   readonly serial: string;
+  /**
+   * 32 hexadecimal digits for your own side effects. They are the same in every repeat, and differ between messages, channels, groups, apps
+   * and clusters. Throws if the cluster is older than 0.10.
+   */
+  readonly idempotencyKey: string;
   readonly clientId: string | undefined;
   /** In Unix milliseconds. */
   readonly timestamp: number;
@@ -105,6 +133,8 @@ export interface Message<Data = any> {
    * text to stream, or a promise of one of those. Code that follows may never run. It rejects once the job has been stopped.
    */
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
+  /** The same as `job.publish`. */
+  publish(name: string, data?: unknown): Promise<void>;
   /** Returns the latest turns before this message: 20 by default, and at most 1,000. Rejects if all nodes are older than 0.8. */
   history(options?: { limit?: number | undefined; published?: boolean | undefined }): Promise<History<Data>>;
   /** Returns what `job.publish` has published for this message, also in earlier jobs, oldest first. Rejects if all nodes are older than 0.9. */
@@ -171,7 +201,7 @@ export interface Job {
   /** Undefined until the job must stop. */
   readonly reason: StopReason | undefined;
   /**
-   * Returns channel parameters with which a subscriber receives the messages since `sinceMs`, or after a message's serial, and then the live ones.
+   * Returns channel parameters with which a subscriber receives the messages from shortly before `sinceMs`, or after a message's serial, and then the live ones.
    * Throws if the cluster has a node older than 0.6.
    */
   params(serial?: string): { after: string };

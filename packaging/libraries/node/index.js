@@ -1,3 +1,4 @@
+export { answer } from './src/answer.js';
 export { InnkeeperError } from './src/client.js';
 export { fakeDelivery } from './src/delivery.js';
 export { fakeJob } from './src/fake.js';

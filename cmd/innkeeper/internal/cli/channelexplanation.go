@@ -23,6 +23,16 @@ func writeExplanation(table io.Writer, e *admin.Explanation) {
 	if v := e.Vacated; v != nil {
 		fmt.Fprintf(table, "vacated\tin %v: %s\n", (time.Duration(v.InMs) * time.Millisecond).Round(time.Second), terminal.Printable(v.Text))
 	}
+	for _, job := range e.Jobs {
+		line := job.Group + ": " + job.State + " on " + job.Worker
+		if job.Reason != "" {
+			line = job.Group + ": none, because " + job.Reason
+		}
+		if job.Error != "" {
+			line += "; last error: " + job.Error
+		}
+		fmt.Fprintf(table, "job\t%s\n", terminal.Printable(line))
+	}
 	for _, event := range e.Events {
 		line := time.UnixMilli(event.TimeMs).UTC().Format(time.RFC3339) + " " + event.Type
 		if event.User != "" {

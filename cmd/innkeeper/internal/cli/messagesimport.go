@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"innkeeper/channel/frame"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/transport/ably/wire"
@@ -24,7 +25,7 @@ type messagesImportCmd struct {
 }
 
 func (messagesImportCmd) Help() string {
-	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention and are still in the history. The import stops at the first line that is rejected.
+	return `Reads one JSON object per line from standard input, with the fields id, name, data, encoding, clientId and extras, and publishes the messages in order. They get new serials and timestamps, and subscribers receive them. With an API key, they also get extras.imported, so that no job answers them. Edited messages are published in their latest version. Deleted messages are skipped, and so are IDs that were published within channels.retention and are still in the history. The import stops at the first line that is rejected.
 
 Example:
   innkeeper messages import chat:hello < hello.jsonl`
@@ -79,7 +80,7 @@ type importer struct {
 
 func (im *importer) add(ctx context.Context, text []byte) error {
 	if len(bytes.TrimSpace(text)) > 0 {
-		message, err := importable(text)
+		message, err := importable(text, apiclient.IsKey(im.base.Key))
 		switch {
 		case err != nil:
 			im.rejected++
@@ -211,7 +212,7 @@ var (
 )
 
 // importable returns the message to publish for a line, or nil if it was deleted. Field names are not case-sensitive.
-func importable(line []byte) ([]byte, error) {
+func importable(line []byte, mark bool) ([]byte, error) {
 	var given map[string]json.RawMessage
 	if err := json.Unmarshal(line, &given); err != nil || given == nil {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
@@ -247,5 +248,21 @@ func importable(line []byte) ([]byte, error) {
 	if len(fields) == 0 {
 		return nil, fmt.Errorf("the message is empty; give at least one of the fields %s", strings.Join(importedFields, ", "))
 	}
+	if mark {
+		fields["extras"] = markImported(fields["extras"])
+	}
 	return json.Marshal(fields)
+}
+
+// markImported leaves extras that are not an object as they are, so that the node reports them.
+func markImported(extras json.RawMessage) json.RawMessage {
+	var fields map[string]json.RawMessage
+	if extras != nil && json.Unmarshal(extras, &fields) != nil {
+		return extras
+	}
+	marked := map[string]json.RawMessage{}
+	maps.Copy(marked, fields)
+	marked[frame.ImportedExtra] = json.RawMessage("true")
+	text, _ := json.Marshal(marked) // it was decoded from JSON
+	return text
 }

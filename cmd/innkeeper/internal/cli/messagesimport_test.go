@@ -18,7 +18,7 @@ func TestImportable(t *testing.T) {
 		`null`:                                             "expected one JSON object",
 		`{"data":`:                                         "invalid JSON",
 	} {
-		message, err := importable([]byte(line))
+		message, err := importable([]byte(line), false)
 		if got := fmt.Sprint(string(message), err); !strings.Contains(got, want) {
 			t.Errorf("%s: %q is missing in %s", line, want, got)
 		}

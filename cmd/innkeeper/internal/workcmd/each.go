@@ -22,8 +22,11 @@ import (
 // maxReplyBytes bounds the output that is kept of one process. The app's limit on messages is usually much lower.
 const maxReplyBytes = 16 << 20
 
-// maxVacatedTimeout is the longest that the library accepts.
-const maxVacatedTimeout = 24 * time.Hour
+const (
+	defaultVacatedTimeout = 5 * time.Minute
+	// maxVacatedTimeout is the longest that the library accepts.
+	maxVacatedTimeout = 24 * time.Hour
+)
 
 // workOnMessages is backend.Work for --each. Jobs keep no state between messages, so a drain waits only for the running processes. Those
 // are stopped when abort ends.
@@ -37,7 +40,10 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 	if r.cmd.Wake {
 		cfg.Wake, cfg.IdleTimeout = r.cmd.Each, r.cmd.IdleTimeout
 	}
-	options := backend.MessageOptions{Names: r.cmd.Each, Cancel: r.cmd.Cancel, CancelOwn: r.cmd.CancelOwn, MaxAttempts: r.cmd.MaxAttempts}
+	options := backend.MessageOptions{Names: r.cmd.Each, Cancel: r.cmd.Cancel, CancelOwn: r.cmd.CancelOwn, Timeout: r.cmd.Timeout}
+	if r.cmd.MaxAttempts != nil {
+		options.MaxAttempts = *r.cmd.MaxAttempts
+	}
 	wg.Go(func() {
 		select {
 		case <-cfg.Drain:
@@ -45,15 +51,28 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 		case <-ctx.Done():
 		}
 	})
+	if r.cmd.Answer {
+		return backend.Answer(ctx, backend.AnswerConfig{
+			Group: cfg.Group, Prefix: cfg.Prefix, Worker: cfg, Questions: options.Names, Reply: r.cmd.Reply, Cancel: options.Cancel, CancelOwn: options.CancelOwn,
+			Timeout: options.Timeout, MaxAttempts: options.MaxAttempts,
+		}, func(m *backend.Message) (any, error) {
+			if r.skips(m.Job) {
+				return nil, nil
+			}
+			return r.answer(abort, m)
+		})
+	}
 	return backend.Work(ctx, cfg, func(ctx context.Context, job *backend.Job) error {
 		if r.skips(job) {
 			return nil
 		}
-		r.tokens.Store(job.Token, nil)
-		defer r.tokens.Delete(job.Token)
 		for m, err := range job.Messages(ctx, options) {
+			var reply any
 			if err == nil {
-				err = r.answer(abort, job, m)
+				reply, err = r.answer(abort, m)
+			}
+			if reply != nil {
+				err = m.Reply(r.cmd.Reply, reply)
 			}
 			if err != nil {
 				return err
@@ -63,8 +82,11 @@ func (r *workRun) workOnMessages(abort context.Context, cfg backend.WorkConfig) 
 	})
 }
 
-// answer runs the command for one message.
-func (r *workRun) answer(abort context.Context, job *backend.Job, m *backend.Message) error {
+// answer runs the command for one message. The reply is nil if there is no output.
+func (r *workRun) answer(abort context.Context, m *backend.Message) (reply any, _ error) {
+	job := m.Job
+	r.tokens.Store(job.Token, nil)
+	defer r.tokens.Delete(job.Token)
 	ctx, cancel := context.WithCancel(m.Context())
 	defer cancel()
 	defer context.AfterFunc(abort, cancel)()
@@ -72,6 +94,9 @@ func (r *workRun) answer(abort context.Context, job *backend.Job, m *backend.Mes
 	cmd.Env = append(r.environment(job), config.EnvPrefix+"MESSAGE_NAME="+m.Name, config.EnvPrefix+"MESSAGE_SERIAL="+m.Serial)
 	if !strings.ContainsRune(m.ClientID, 0) {
 		cmd.Env = append(cmd.Env, config.EnvPrefix+"MESSAGE_CLIENT_ID="+m.ClientID)
+	}
+	if key, err := m.IdempotencyKey(); err == nil {
+		cmd.Env = append(cmd.Env, config.EnvPrefix+"MESSAGE_IDEMPOTENCY_KEY="+key)
 	}
 	if m.Repeat {
 		cmd.Env = append(cmd.Env, config.EnvPrefix+"MESSAGE_REPEAT=1")
@@ -86,20 +111,20 @@ func (r *workRun) answer(abort context.Context, job *backend.Job, m *backend.Mes
 		})
 	})
 	switch {
-	case context.Cause(ctx) == backend.ErrCancelled:
-		return nil
+	case context.Cause(ctx) == backend.ErrCancelled, context.Cause(ctx) == backend.ErrTimeout:
+		return nil, nil
 	case ctx.Err() != nil || r.supervisor.Broadcasts() != broadcasts: // the output may be incomplete, even with status 0
-		return backend.ErrInterrupted
+		return nil, backend.ErrInterrupted
 	case err != nil:
-		return err
+		return nil, err
 	case !result.Success():
-		return errors.New(result.String())
+		return nil, errors.New(result.String())
 	case len(output) == 0:
-		return nil
+		return nil, nil
 	case !utf8.Valid(output):
-		return m.Reply(r.cmd.Reply, output)
+		return output, nil
 	}
-	return m.Reply(r.cmd.Reply, string(bytes.TrimRight(output, "\r\n")))
+	return string(bytes.TrimRight(output, "\r\n")), nil
 }
 
 // throughPipes gives run a file from which it can read the input, and returns what it writes to another.

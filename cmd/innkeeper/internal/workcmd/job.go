@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"innkeeper/actor/std/backoff"
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -31,6 +32,11 @@ const (
 	signalDelay = 250 * time.Millisecond
 	// signalWindow is the time after the worker's SIGTERM in which a process that exits is assumed to have received one too.
 	signalWindow = time.Second
+
+	// The delay of --restart doubles from firstRestartDelay to maxRestartDelay, and starts again after a process has run for steadyAfter.
+	firstRestartDelay = time.Second
+	maxRestartDelay   = time.Minute
+	steadyAfter       = 10 * time.Second
 )
 
 // Further reasons for which a process stops.
@@ -75,7 +81,7 @@ func (r *workRun) skips(job *backend.Job) bool {
 
 // runJob runs the command for one assignment, and logs how it ended.
 func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
-	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun}
+	name := terminal.Printable(job.Channel)
 	if r.skips(job) {
 		return nil
 	}
@@ -89,6 +95,33 @@ func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 	} else {
 		r.output.log(name, "starting with fencing token %d", job.FencingToken)
 	}
+	began := time.Now()
+	e := r.runProcess(ctx, job)
+	for restarts := 1; r.cmd.Restart && e.finishedEarly(); restarts++ {
+		if time.Since(began) >= steadyAfter {
+			restarts = 1
+		}
+		delay := backoff.After(restarts, firstRestartDelay, maxRestartDelay)
+		r.output.log(name, "exited with status 0; it is restarted in %v", delay)
+		sleep.For(ctx, delay)
+		if ctx.Err() != nil { // no process has seen the messages since the exit, so this is not a save
+			r.output.log(name, "stopped, because %v", context.Cause(ctx))
+			return backend.ErrInterrupted
+		}
+		began = time.Now()
+		e = r.runProcess(ctx, job)
+	}
+	message, err := e.outcome()
+	r.output.log(name, "%s", message)
+	if err == nil {
+		job.Finish()
+	}
+	return err
+}
+
+// runProcess runs the command once.
+func (r *workRun) runProcess(ctx context.Context, job *backend.Job) jobEnd {
+	name, e := terminal.Printable(job.Channel), jobEnd{finalRun: job.FinalRun, stopStatuses: r.cmd.StopStatus}
 	cmd := exec.Command(r.cmd.Command[0], r.cmd.Command[1:]...)
 	cmd.Env = r.environment(job)
 	broadcasts := r.supervisor.Broadcasts()
@@ -111,12 +144,7 @@ func (r *workRun) runJob(ctx context.Context, job *backend.Job) error {
 			e.cause = cause // the watchdog has stopped the process while the worker was suspended
 		}
 	}
-	message, err := e.outcome()
-	r.output.log(name, "%s", message)
-	if err == nil {
-		job.Finish()
-	}
-	return err
+	return e
 }
 
 // stopTime is the time between SIGTERM and SIGKILL. The watchdog also kills all processes when --lease-grace has passed after the lease.
@@ -134,6 +162,13 @@ type jobEnd struct {
 	result   subprocess.Result
 	cause    error // why it was stopped; nil if the worker did not stop it
 	grace    time.Duration
+
+	stopStatuses []int
+}
+
+// finishedEarly reports whether the process has exited with status 0 on an occupied channel, without being stopped.
+func (e jobEnd) finishedEarly() bool {
+	return e.cause == nil && e.startErr == nil && e.result.Success() && !e.finalRun
 }
 
 // outcome returns the log message, and the result for backend.Handler.
@@ -163,7 +198,7 @@ func (e jobEnd) outcome() (message string, err error) {
 	case e.cause == errFinalRunTimeout:
 		err = fmt.Errorf("the final run timed out (%v)", e.result)
 		remedy = "; it must save and exit when " + finalRunEnv + " is set"
-	case e.result.Success() || e.result.Terminated():
+	case e.result.Success(), e.result.Terminated(), e.result.Signal == 0 && slices.Contains(e.stopStatuses, e.result.Code):
 		return message, backend.ErrInterrupted
 	default:
 		err = errors.New(e.result.String())

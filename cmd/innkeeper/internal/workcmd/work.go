@@ -1,6 +1,7 @@
 package workcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,6 +50,10 @@ type Cmd struct {
 	DrainTimeout    time.Duration `default:"20s" placeholder:"DURATION" help:"How long running processes may continue after this command receives SIGTERM. Default: ${default}."`
 	FinalRun        bool          `help:"Run the command once more, with INNKEEPER_FINAL_RUN=1, for a vacated channel whose last process did not exit with status 0."`
 	FinalRunTimeout time.Duration `default:"1m" placeholder:"DURATION" help:"How long a final run may take before it receives SIGTERM. Default: ${default}."`
+	Restart         bool          `help:"Start a process again if it exits with status 0 while its channel is occupied. The delay doubles from 1 s to 1 minute."`
+	StopStatus      []int         `placeholder:"N" help:"An exit status that counts as dying of SIGTERM when a process was stopped, such as 255 for ffmpeg."`
+	Answer          bool          `help:"Run the command for each question, on any channel with the prefix. Its output is the reply. This implies --each question --cancel cancel --wake --max-attempts 6 --timeout 5m, and a channel without a question has no job."`
+	Timeout         time.Duration `placeholder:"DURATION" help:"With --answer or --each, how long the command may run for one message, which then fails."`
 	Each            []string      `placeholder:"NAME" help:"Run the command once for each message with this name, instead of once for each channel. It reads the data from standard input, and its output is the reply."`
 	Reply           string        `default:"answer" placeholder:"NAME" help:"With --each, the name of the replies. Default: ${default}."`
 	Cancel          string        `placeholder:"NAME" help:"With --each, the name of the message with which a user cancels the question that it names, or else all earlier ones."`
@@ -56,21 +61,21 @@ type Cmd struct {
 	VacatedTimeout  time.Duration `default:"5m" placeholder:"DURATION" help:"With --each, how long messages are still handled after their channel was vacated. The remaining ones then fail. With 0s, the process is stopped immediately, and they stay unanswered. Default: ${default}."`
 	Wake            bool          `help:"With --each, a message with one of those names starts a job on any channel that has none, even a vacant one."`
 	IdleTimeout     time.Duration `placeholder:"DURATION" help:"With --wake, a channel frees its share of --capacity when no message has arrived for this long."`
-	MaxAttempts     int           `default:"3" placeholder:"N" help:"With --each, how often the command may fail for one message before that is skipped. Default: ${default}."`
+	MaxAttempts     *int          `placeholder:"N" help:"With --each, how often the command may fail for one message before that is skipped. Default: 3."`
 	Command         []string      `arg:"" passthrough:"partial" help:"The command and its arguments, after --. It runs without a shell."`
 }
 
 func (Cmd) Help() string {
 	return `Start several copies for failover and more capacity. Each occupied channel is assigned to one of them. The key needs the operation "work" on the prefix. --url accepts several addresses, separated by commas.
 
-Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_AFTER, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied.
+Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_AFTER, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied, unless you pass --restart.
 
-With --each, the messages of a channel are handled one at a time. A process also receives INNKEEPER_MESSAGE_NAME, INNKEEPER_MESSAGE_SERIAL and INNKEEPER_MESSAGE_CLIENT_ID. INNKEEPER_MESSAGE_REPEAT is 1 if an earlier job has begun the message. Status 0 acknowledges the message, and publishes the output, if any, without its final line breaks.
+With --answer or --each, the messages of a channel are handled one at a time. A process also receives INNKEEPER_MESSAGE_NAME, INNKEEPER_MESSAGE_SERIAL, INNKEEPER_MESSAGE_CLIENT_ID and, from a cluster of version 0.10, INNKEEPER_MESSAGE_IDEMPOTENCY_KEY. INNKEEPER_MESSAGE_REPEAT is 1 if an earlier job has begun the message. Status 0 acknowledges the message, and publishes the output, if any, without its final line breaks.
 
 On SIGTERM, the worker takes no new channels and waits for --drain-timeout. On SIGINT or a second signal, it stops its processes immediately.
 
 Examples:
-  innkeeper work --group agents --prefix chat: --each question -- tr a-z A-Z
+  innkeeper work --group agents --prefix chat: --answer -- tr a-z A-Z
   innkeeper work --group feeds --prefix feed: --capacity 50 -- ./feed.sh
   innkeeper work --group clock --prefix clock: -- sh -c 'while sleep 1; do innkeeper publish "$INNKEEPER_CHANNEL" tick; done'
   innkeeper work --group documents --prefix doc: --final-run --lease-grace 5s -- node document.mjs`
@@ -79,6 +84,12 @@ Examples:
 func (c *Cmd) check() error {
 	if c.Command[0] == "--" {
 		c.Command = c.Command[1:]
+	}
+	if c.Answer && len(c.Each) == 0 {
+		c.Each = []string{"question"}
+	}
+	if c.Answer {
+		c.Cancel = cmp.Or(c.Cancel, "cancel")
 	}
 	switch {
 	case len(c.Command) == 0:
@@ -91,8 +102,18 @@ func (c *Cmd) check() error {
 		return errors.New("--stop-timeout and --drain-timeout must not be negative")
 	case c.LeaseGrace < 0 || c.LeaseGrace > maxLeaseGrace:
 		return fmt.Errorf("--lease-grace is %v; it must be from 0s to %v", c.LeaseGrace, maxLeaseGrace)
-	case c.MaxAttempts < 1:
-		return fmt.Errorf("--max-attempts is %d; it must be at least 1", c.MaxAttempts)
+	case c.MaxAttempts != nil && *c.MaxAttempts < 1:
+		return fmt.Errorf("--max-attempts is %d; it must be at least 1", *c.MaxAttempts)
+	case c.Timeout < 0:
+		return fmt.Errorf("--timeout is %v; it must not be negative", c.Timeout)
+	case c.Timeout > 0 && len(c.Each) == 0:
+		return errors.New("--timeout needs --answer or --each, as in: --answer --timeout 1m")
+	case c.Answer && (c.IdleTimeout != 0 || c.VacatedTimeout != defaultVacatedTimeout):
+		return errors.New("--idle-timeout and --vacated-timeout do not apply to --answer; use --timeout to limit a question")
+	case (c.Restart || len(c.StopStatus) > 0) && len(c.Each) > 0:
+		return errors.New("--restart and --stop-status apply to one process for each channel; omit them with --answer and --each")
+	case slices.ContainsFunc(c.StopStatus, func(status int) bool { return status < 1 || status > 255 }):
+		return fmt.Errorf("--stop-status is %v; each status must be from 1 to 255", c.StopStatus)
 	case c.Cancel != "" && len(c.Each) == 0:
 		return errors.New("--cancel needs --each, as in: --each question --cancel cancel")
 	case c.CancelOwn && c.Cancel == "":

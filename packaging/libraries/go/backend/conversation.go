@@ -39,12 +39,14 @@ type messaging struct {
 	turns          func(context.Context, turnsRequest) (turnsResponse, error)
 	report         func(error)
 	finalRuns      bool
-	wakes          bool
+	wake           []string
 	idleTimeout    time.Duration
 
-	usesLoop, usesSDK atomic.Bool // how the handler reads
-	firstLoop         bell        // rings when usesLoop is set
-	followUps         atomic.Bool // see update.Finishing
+	usesLoop, usesSDK atomic.Bool                    // how the handler reads
+	firstLoop         bell                           // rings when usesLoop is set
+	followUps         atomic.Bool                    // see update.Finishing
+	crowded           atomic.Bool                    // see update.Crowded
+	latestLoop        atomic.Pointer[MessageOptions] // of any job
 }
 
 // recordsPositions is false for a handler that reads with an SDK. The cluster must not offer its messages again.
@@ -59,6 +61,7 @@ type conversation struct {
 	writable   context.Context // ends with the job or the lease
 	revoke     context.CancelFunc
 	vacancy    vacancy
+	view       *Job
 
 	used, progress  atomic.Bool // it has written, and has acknowledged a message
 	busy, finishing atomic.Bool // the handler has a message, and the worker shuts down
@@ -85,6 +88,7 @@ type conversation struct {
 	idleAt    time.Time // zero unless the loop waits for a message with an idle timeout
 	options   MessageOptions
 	draftName string
+	failing   bool // the handler has failed before its loop; see useAttempt
 	aborted   bool // the handler has left the loop after the job was stopped
 	suspect   bool // the backlog may have crashed the previous job, so each attempt is recorded before it begins
 }
@@ -160,7 +164,7 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 			err = c.forgetQuestion()
 		case status.live && occupancy != occupied:
 			c.stop(ErrVacated)
-		case status.live && c.assignment.FinalRun:
+		case status.live && (c.assignment.FinalRun || c.failing):
 			return nil
 		case status.live && c.isIdle():
 			c.stop(ErrIdle)
@@ -172,14 +176,36 @@ func (c *conversation) loop(ctx context.Context, options MessageOptions, yield f
 	return err
 }
 
+// useAttempt follows a handler that has failed before its loop. It takes the first waiting question, so that close counts an attempt.
+// Otherwise, that question would wake failing jobs without ever ending.
+func (c *conversation) useAttempt() {
+	if len(c.cluster.wake) == 0 || c.job.Err() != nil || !c.mu.TryLock() {
+		return
+	}
+	c.failing = c.inbox == nil
+	failing := c.failing
+	c.mu.Unlock()
+	if failing {
+		options := cmp.Or(c.cluster.latestLoop.Load(), &MessageOptions{Names: c.cluster.wake})
+		_ = c.loop(c.job, *options, func(*Message) bool { return false }) // the handler's error is reported instead
+	}
+}
+
 func (c *conversation) stopped() bool { return c.job.Err() != nil || c.inbox.ctx.Err() != nil }
 
 func (c *conversation) check(options MessageOptions) error {
-	switch {
-	case c.inbox != nil:
+	if c.inbox != nil {
 		return errors.New("the job already has a loop over its messages; use one loop with several names")
+	}
+	return options.check()
+}
+
+func (options MessageOptions) check() error {
+	switch {
 	case options.MaxAttempts < 0 || len(options.Names) > maxNames:
 		return fmt.Errorf("the options have %d attempts and %d names; use at least 1 attempt and at most %d names", options.MaxAttempts, len(options.Names), maxNames)
+	case options.Timeout < 0:
+		return fmt.Errorf("the timeout is %v; it must not be negative", options.Timeout)
 	}
 	return nil
 }
@@ -191,6 +217,7 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 	}
 	options.Names, options.MaxAttempts = slices.Clone(options.Names), cmp.Or(options.MaxAttempts, defaultMaxAttempts)
 	c.options = options
+	c.cluster.latestLoop.Store(&options)
 	c.inbox = &inbox{ctx: ctx, cancelName: options.Cancel, cancelOwn: options.CancelOwn, wake: c.vacancy.wake, onMessage: c.onMessage}
 	names := slices.Clone(options.Names)
 	if len(names) > 0 && options.Cancel != "" {
@@ -206,12 +233,15 @@ func (c *conversation) begin(ctx context.Context, options MessageOptions) (*read
 }
 
 func (c *conversation) onMessage() {
-	if c.cluster.wakes {
+	if len(c.cluster.wake) > 0 {
 		c.vacancy.extend()
 	}
 }
 
-func (c *conversation) isIdle() bool { return !c.idleAt.IsZero() && !time.Now().Before(c.idleAt) }
+func (c *conversation) isIdle() bool {
+	yields := c.cluster.idleTimeout > 0 && c.cluster.crowded.Load()
+	return yields || !c.idleAt.IsZero() && !time.Now().Before(c.idleAt)
+}
 
 func (c *conversation) wait(live bool) {
 	var save, idle <-chan time.Time
@@ -288,7 +318,12 @@ func (c *conversation) handle(item *inboxItem, yield func(*Message) bool) bool {
 	p := item.message()
 	m := &Message{
 		Name: p.Name, Data: p.Data, Encoding: p.Encoding, Extras: p.Extras, Serial: p.Serial, ClientID: p.ClientID, Time: p.Time,
-		Attempt: c.position.Attempts, Repeat: item.repeat, conversation: c, item: item,
+		Attempt: c.position.Attempts, Repeat: item.repeat, Job: c.view, conversation: c, item: item,
+	}
+	item.begun = true
+	if c.options.Timeout > 0 {
+		timer := time.AfterFunc(c.options.Timeout, func() { item.cancel(ErrTimeout) })
+		defer timer.Stop()
 	}
 	c.current.Store(item)
 	defer c.current.Store(nil)
@@ -347,14 +382,21 @@ func (c *conversation) conclude(op string, p payload) error {
 
 // acknowledge acknowledges the open message, if there is one, without a reply.
 func (c *conversation) acknowledge() error {
-	item, op := c.open, "interrupt"
+	item := c.open
 	if item == nil {
 		return nil
 	}
-	if item.cancelled() {
-		op = "cancel"
+	var err error
+	switch {
+	case !item.cancelled():
+		err = c.closeDraft("interrupt")
+	case context.Cause(item.ctx) == ErrTimeout:
+		err = c.notifyOfFailure(item.Name, failureTimeout)
+	case c.position.Draft == "" && (item.begun || item.repeat):
+		err = c.tolerate(c.write("cancel", payload{Name: cmp.Or(item.Name, "message") + ".cancelled"}))
+	default:
+		err = c.closeDraft("cancel")
 	}
-	err := c.closeDraft(op)
 	c.open, c.unsaved = nil, c.position.After != item.Serial
 	c.position = jobPosition{After: item.Serial}
 	c.progress.Store(true)
@@ -389,7 +431,7 @@ func (f failure) explain(attempts int) string {
 	case failureTooLarge:
 		return "because its reply exceeds the limit messageSize; shorten it, or raise the limit"
 	case failureTimeout:
-		return "because its channel was vacant for too long; raise VacatedTimeout"
+		return "because it has exceeded its time limit; raise Timeout, or VacatedTimeout if its channel was vacant"
 	case failureQuota:
 		return "because the app has used up a monthly quota or persist_app_bytes; raise that limit"
 	case failureExpired:

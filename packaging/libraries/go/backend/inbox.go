@@ -17,12 +17,18 @@ type inboxItem struct {
 	cancel context.CancelCauseFunc
 
 	repeat    bool        // an earlier job has begun it
+	begun     bool        // this job's handler has received it
 	overQuota atomic.Bool // a quota has refused a write for it
 }
 
 func (i *inboxItem) size() int       { return 512 + len(i.Name) + len(i.text()) + len(i.Extras) }
 func (i *inboxItem) isMessage() bool { return i.Type == "message" }
-func (i *inboxItem) cancelled() bool { return context.Cause(i.ctx) == ErrCancelled }
+
+// cancelled includes a message that has exceeded its time limit.
+func (i *inboxItem) cancelled() bool {
+	cause := context.Cause(i.ctx)
+	return cause == ErrCancelled || cause == ErrTimeout
+}
 
 // inbox holds the messages that a job has received and not yet handled.
 type inbox struct {

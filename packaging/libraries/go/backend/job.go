@@ -93,7 +93,8 @@ func splitURL(base string) (host string, port int, tls bool) {
 func (j *Job) Finish() { j.finished.Store(true) }
 
 // After returns the value of the channel parameter "after". With it, a subscription receives the messages that follow the one with the
-// given serial, and then the live ones, with no gap or repeat. If serial is empty, it starts at Since.
+// given serial, and then the live ones, with no gap or repeat. If serial is empty, it starts up to a minute before Since, because
+// users publish before their subscription is confirmed.
 //
 // The error wraps [errors.ErrUnsupported] if a node of the cluster is too old for that parameter.
 func (j *Job) After(serial string) (string, error) {
@@ -153,6 +154,9 @@ func runHandler(ctx context.Context, handler Handler, job *Job, stopTimeout time
 	defer func() {
 		if value := recover(); value != nil {
 			result = fmt.Errorf("panic: %v\n%s", value, debug.Stack())
+		}
+		if result != nil && !errors.Is(result, ErrInterrupted) {
+			conversation.useAttempt()
 		}
 		result = conversation.close(job, result)
 		stopWatching()

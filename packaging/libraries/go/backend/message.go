@@ -2,7 +2,9 @@ package backend
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +15,9 @@ import (
 
 // ErrCancelled is the cause of a message's context if it was cancelled, deleted or erased.
 var ErrCancelled = errors.New("the message was cancelled")
+
+// ErrTimeout is the cause of a message's context if it has exceeded MessageOptions.Timeout.
+var ErrTimeout = errors.New("the message has exceeded its time limit")
 
 // MessageOptions configures [Job.Messages].
 type MessageOptions struct {
@@ -25,6 +30,8 @@ type MessageOptions struct {
 	CancelOwn bool
 	// MaxAttempts is how often a message may fail the job. It is then skipped, and NAME.failed is published. The default is 3.
 	MaxAttempts int
+	// Timeout limits each attempt. The message's context then ends, and the message fails without another attempt. The default is no limit.
+	Timeout time.Duration
 }
 
 // Message is a message that a job has to handle. Its contents are untrusted input.
@@ -34,7 +41,7 @@ type Message struct {
 	Data     []byte
 	Encoding string
 	Extras   json.RawMessage
-	// Serial identifies the message in its channel. Use it as the idempotency key of your own side effects.
+	// Serial identifies the message only within its channel; see [Message.IdempotencyKey].
 	Serial   string
 	ClientID string
 	Time     time.Time
@@ -42,6 +49,8 @@ type Message struct {
 	Attempt int
 	// Repeat is set if an earlier job has begun this message, so its side effects may have happened. Unlike Attempt, it includes deployments.
 	Repeat bool
+	// Job has the message's channel, and can publish on it.
+	Job *Job
 
 	conversation *conversation
 	item         *inboxItem
@@ -99,6 +108,17 @@ func (j *Job) Publish(name string, data any) error {
 
 // Context ends when the user cancels the message, when the job must stop, and when the loop continues.
 func (m *Message) Context() context.Context { return m.item.ctx }
+
+// IdempotencyKey returns 32 hexadecimal digits for your own side effects. They are the same in every repeat of the message, and differ between
+// messages, channels, groups, apps and clusters. The error wraps [errors.ErrUnsupported] if the cluster is older than 0.10.
+func (m *Message) IdempotencyKey() (string, error) {
+	seed := m.conversation.assignment.KeySeed
+	if seed == "" {
+		return "", fmt.Errorf("%w: idempotency keys need Innkeeper 0.10 or later; upgrade the nodes", errors.ErrUnsupported)
+	}
+	sum := sha256.Sum256([]byte(seed + m.item.Serial))
+	return hex.EncodeToString(sum[:16]), nil
+}
 
 // Text returns Data as a string. It decodes a JSON string, which is how Centrifugo clients send text.
 func (m *Message) Text() string { return textOf(m.Data, m.Encoding) }

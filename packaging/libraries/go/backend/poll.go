@@ -32,6 +32,8 @@ type update struct {
 	Notice  string       `json:"notice"`
 	// Finishing means that the cluster accepts release.Settled, and starts a follow-up job for a vacant channel with unanswered messages.
 	Finishing bool `json:"finishing"`
+	// Crowded means that a question waits for a place.
+	Crowded bool `json:"crowded"`
 }
 
 type assignment struct {
@@ -45,6 +47,7 @@ type assignment struct {
 	Failures     int    `json:"failures"`
 	Vacated      bool   `json:"vacated"`    // it is a follow-up job
 	Reoccupied   bool   `json:"reoccupied"` // in a stop
+	KeySeed      string `json:"key_seed"`
 }
 
 type release struct {

@@ -78,7 +78,8 @@ type WorkConfig struct {
 	// Wake has the names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with
 	// Job.Messages. It needs Innkeeper 0.9 or later on every node.
 	Wake []string
-	// IdleTimeout stops a job with ErrIdle when its loop has waited this long for a message. It needs Wake. By default, jobs keep waiting.
+	// IdleTimeout stops a job with ErrIdle when its loop has waited this long for a message, or sooner if a question needs its place. It
+	// needs Wake. By default, jobs keep waiting.
 	IdleTimeout time.Duration
 	// NoReceipts declares that the handler does not use Job.Messages. A later worker that does will then not receive the messages from this
 	// worker's time. Calling Job.After has the same effect.
@@ -105,6 +106,8 @@ type WorkConfig struct {
 	OnLease func(Lease)
 	// OnNodes receives all known base URLs after the worker has learned a new one.
 	OnNodes func(urls []string)
+
+	onlyAnswers bool // the caller is Answer
 }
 
 // Lease is a worker's right to run its jobs.

@@ -46,6 +46,7 @@ type worker struct {
 	stopTimer *time.Timer // fires shortly before the lease ends
 	stopAt    time.Time   // zero without a lease
 	healthy   bool        // the last request succeeded in time
+	notice    string      // the latest one
 	answered  time.Time   // when a request last succeeded or failed
 
 	// One request waits for changes, and another carries releases meanwhile.
@@ -156,7 +157,7 @@ func (w *worker) startMessaging(ctx context.Context) {
 	in, out := newJobStream(w.link), &writer{link: w.link, queue: make(chan *queuedWrite)}
 	w.messaging = &messaging{
 		group: w.Group, attach: in.attach, detach: in.detach, write: out.write, turns: w.link.turns, report: w.link.report,
-		firstLoop: make(bell, 1), finalRuns: w.FinalRuns, wakes: len(w.Wake) > 0, idleTimeout: w.IdleTimeout,
+		firstLoop: make(bell, 1), finalRuns: w.FinalRuns, wake: w.Wake, idleTimeout: w.IdleTimeout,
 	}
 	w.messaging.usesSDK.Store(w.NoReceipts)
 	w.requests.Go(func() { in.run(ctx) })
@@ -243,6 +244,9 @@ func (w *worker) address(node int) string {
 	if w.reads() {
 		address += "&reads=true"
 	}
+	if w.onlyAnswers {
+		address += "&answers=true"
+	}
 	return address
 }
 
@@ -326,10 +330,17 @@ func (w *worker) apply(ctx context.Context, r *request) {
 		}
 	}
 	w.learn(w.URLs[r.node], r.update.Nodes)
-	if r.update.Notice != "" {
+	if r.update.Notice != "" && r.update.Notice != w.notice {
+		w.notice = r.update.Notice
 		w.OnNotice(r.update.Notice)
 	}
 	w.messaging.followUps.Store(r.update.Finishing)
+	wasCrowded := w.messaging.crowded.Swap(r.update.Crowded)
+	if r.update.Crowded && !wasCrowded {
+		for _, job := range w.jobs {
+			job.conversation.vacancy.wake.ring()
+		}
+	}
 	ended := tokensOf(w.releases)
 	for _, one := range r.update.Start {
 		switch token := one.FencingToken; {
@@ -388,7 +399,7 @@ func (w *worker) startJob(ctx context.Context, a assignment, node int) {
 		node = avoidLearnedShortHost(w.URLs, w.configured, node)
 	}
 	job, c := newJob(a, w.URLs, node), newConversation(ctx, w.messaging, a)
-	job.conversation = c
+	job.conversation, c.view = c, job
 	r := &running{job: job, ctx: c.job, cancel: c.stop, conversation: c}
 	if job.FinalRun && w.FinalRunTimeout > 0 {
 		r.finalRunTimer = time.AfterFunc(w.FinalRunTimeout, func() { r.cancel(ErrFinalRunTimeout) })

@@ -1,4 +1,5 @@
 // A job's loop over its messages: its position, the attempts of each message, and the replies.
+import { createHash } from 'node:crypto';
 import { InnkeeperError } from './client.js';
 import { Draft, isStream } from './draft.js';
 import { explain, isOverQuota, isTooLarge } from './failure.js';
@@ -14,18 +15,44 @@ import { encode } from './payload.js';
 
 /**
  * @typedef {{ item: Item, controller: AbortController, acknowledged: boolean, replying?: Promise<unknown> | undefined, draft?: Draft | undefined,
- *   draftName?: string, repeat: boolean, overQuota?: boolean }} Turn
+ *   draftName?: string, repeat: boolean, overQuota?: boolean, begun?: boolean, timedOut?: boolean }} Turn
  */
 
 /** The shortest time between two writes that only acknowledge. */
 const SAVE_INTERVAL = 1000;
 const MAX_TURNS = 1000;
+const MAX_TIMEOUT = 2 ** 31 - 1;
 
 /**
  * A quota has refused a write for a question that is still open. What the handler has done with that error does not matter.
  * @param {Turn} turn
  */
 const failsAtQuota = (turn) => turn.overQuota && !turn.acknowledged && !turn.item.cancelled;
+
+/**
+ * @param {readonly string[]} names
+ * @param {MessageOptions} options
+ */
+export function checkMessageOptions(names, { cancel, maxAttempts = 1, timeout = 0 }) {
+  if (names.length > 30 || ![...names, cancel ?? ''].every((name) => typeof name === 'string')) {
+    throw new TypeError("job.messages() takes a name or a list of up to 30, as in job.messages('question', { cancel: 'cancel' })");
+  }
+  if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
+  if (!(timeout >= 0 && timeout <= MAX_TIMEOUT)) throw new RangeError(`the option timeout is ${timeout}; it must be from 0 to ${MAX_TIMEOUT} ms`);
+}
+
+/**
+ * Adds the property idempotencyKey. Without a seed, it is not enumerable, so that only reading it by name throws.
+ * @param {Omit<Message, 'idempotencyKey'>} message
+ * @param {string | undefined} seed
+ */
+const withKey = (message, seed) => /** @type {Message} */ (Object.defineProperty(message, 'idempotencyKey', {
+  enumerable: Boolean(seed),
+  get() {
+    if (!seed) throw new Error('m.idempotencyKey needs Innkeeper 0.10 or later; upgrade the nodes');
+    return createHash('sha256').update(seed + message.serial).digest('hex').slice(0, 32);
+  },
+}));
 
 export class Conversation {
   /** The handler is working on a message. */
@@ -56,6 +83,7 @@ export class Conversation {
   #unsaved = false;
   #saveAt = 0;
   #maxAttempts = 0;
+  #timeout = 0;
   /** @type {readonly string[]} */
   #names = [];
   /** @type {string | undefined} */
@@ -76,6 +104,10 @@ export class Conversation {
     this.#stopped = Boolean(run.reason);
   }
 
+  get hasLoop() {
+    return Boolean(this.#inbox);
+  }
+
   /**
    * @param {readonly string[]} names
    * @param {MessageOptions} options
@@ -83,10 +115,8 @@ export class Conversation {
   messages(names, options) {
     const { cancel, maxAttempts = 3 } = options;
     if (this.#inbox) throw new Error('job.messages() was called twice; use one loop, and pass it a list of names');
-    if (names.length > 30 || ![...names, cancel ?? ''].every((name) => typeof name === 'string')) {
-      throw new TypeError("job.messages() takes a name or a list of up to 30, as in job.messages('question', { cancel: 'cancel' })");
-    }
-    if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
+    checkMessageOptions(names, options);
+    this.#timeout = options.timeout ?? 0;
     this.#maxAttempts = maxAttempts;
     this.#inbox = new Inbox(this.#run.environment.stream, this.#run.assignment.channel, names, options, this);
     this.#names = names;
@@ -136,9 +166,9 @@ export class Conversation {
         this.#unsaved = true;
       } else if (inbox.live && this.#position.question) {
         await this.#dropQuestion('expired');
-      } else if (inbox.live && (this.#run.assignment.final_run || vacancy.state !== 'occupied')) {
+      } else if (inbox.live && (this.#run.assignment.final_run || this.#run.failing || vacancy.state !== 'occupied')) {
         break;
-      } else if (inbox.live && performance.now() >= idleAt) {
+      } else if (inbox.live && idleTimeout && (performance.now() >= idleAt || this.#run.environment.crowded)) {
         this.#run.stop('idle');
       } else {
         this.#suspect &&= !inbox.live;
@@ -177,21 +207,35 @@ export class Conversation {
     if (this.#suspect) await this.#write({ op: 'save' });
     if (item.cancelled) return this.#acknowledge(turn); // during that write
     if (this.#stopped) return;
-    this.busy = true;
+    this.busy = turn.begun = true;
+    const timer = this.#timeout > 0 ? setTimeout(() => this.#timeOut(turn), this.#timeout).unref() : undefined;
+    const { channel, key_seed: seed } = this.#run.assignment;
     try {
-      yield {
-        ...messageOf(item), attempt, repeat: turn.repeat, signal: turn.controller.signal,
+      yield withKey({
+        ...messageOf(item), channel, attempt, repeat: turn.repeat, signal: turn.controller.signal,
+        publish: (name, data) => this.publish(name, data),
         reply: (name, data) => this.#reply(turn, name, data),
         history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
         published: async () => (await this.#history(turn, 1, true)).published,
-      };
+      }, seed);
       await turn.replying; // in case the handler has not awaited it
       this.aborted = false;
       if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, 'quota') : this.#acknowledge(turn));
     } finally {
+      clearTimeout(timer);
       this.busy = false;
     }
     if (this.#run.finishing) this.#run.stop('shutdown');
+  }
+
+  /**
+   * Ends a message like a cancel, but with a failure.
+   * @param {Turn} turn
+   */
+  #timeOut(turn) {
+    if (turn.acknowledged || turn.controller.signal.aborted) return;
+    turn.timedOut = turn.item.cancelled = true;
+    turn.controller.abort(new DOMException('the message has exceeded its time limit', 'TimeoutError'));
   }
 
   /**
@@ -266,7 +310,15 @@ export class Conversation {
   async #acknowledge(turn) {
     if (turn.acknowledged) return;
     turn.acknowledged = this.progress = true;
-    await this.#closeDraft(turn.item.cancelled ? 'cancel' : 'interrupt');
+    const { name, cancelled } = turn.item;
+    const isOpen = this.#position.question === turn.item.serial; // a failure may have ended it
+    if (isOpen && turn.timedOut) {
+      await this.#notifyOfFailure(name, 'timeout');
+    } else if (isOpen && cancelled && !this.#position.draft && (turn.begun || turn.repeat)) {
+      await this.#write({ op: 'cancel', name: `${name ?? 'message'}.cancelled` }).catch((error) => this.#tolerate(error));
+    } else {
+      await this.#closeDraft(cancelled ? 'cancel' : 'interrupt');
+    }
     this.#unsaved = this.#position.after !== turn.item.serial;
     this.#position = { after: turn.item.serial };
   }

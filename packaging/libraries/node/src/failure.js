@@ -17,7 +17,7 @@ const MAX_CAUSES = 8;
 export const explain = (reason, attempts) => ({
   error: `after attempt ${attempts}`,
   too_large: 'because its reply exceeds the limit messageSize; shorten it, or raise the limit',
-  timeout: 'because its channel was vacant for too long; raise vacatedTimeout',
+  timeout: 'because it has exceeded its time limit; raise timeout, or vacatedTimeout if its channel was vacant',
   expired: 'because it has expired; to keep messages longer, set persist on the namespace',
   quota: 'because the app has used up a monthly quota or persist_app_bytes; raise that limit',
 })[reason];

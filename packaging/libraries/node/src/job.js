@@ -12,7 +12,7 @@ import { Vacancy } from './vacancy.js';
 
 /**
  * @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string, receipts?: boolean,
- *   failures?: number, vacated?: boolean, reoccupied?: boolean }} Assignment
+ *   failures?: number, vacated?: boolean, reoccupied?: boolean, key_seed?: string }} Assignment
  */
 /** @typedef {{ outcome: 'finished' | 'released' } | { outcome: 'failed', error: unknown }} Result */
 
@@ -28,6 +28,8 @@ import { Vacancy } from './vacancy.js';
  * @property {number} vacatedTimeout
  * @property {number} [idleTimeout]
  * @property {boolean} [wakes] the worker has wake names
+ * @property {boolean} [crowded] a question waits for a place
+ * @property {[readonly string[], MessageOptions]} [latestLoop] the arguments of the latest loop of any job, or else the wake names
  * @property {boolean} [finalRuns]
  * @property {boolean} [followUps] the cluster starts another job for a vacant channel, unless a release is settled
  * @property {'messages' | 'sdk'} [reads] how the handler reads, once that is known
@@ -46,6 +48,8 @@ export class Run {
    */
   pinnedTo;
   finished = false;
+  /** The handler has thrown before its loop. */
+  failing = false;
   /** The worker shuts down, and waits for the current message. */
   finishing = false;
   /** The job can no longer write. */
@@ -80,7 +84,27 @@ export class Run {
     if (this.reason) return;
     this.#started = true;
     if (this.assignment.final_run) this.#deadline = setTimeout(() => this.stop('timeout'), this.environment.finalRunTimeout);
-    Promise.resolve(new JobView(this)).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#settle(this.#threw(error)));
+    const job = new JobView(this);
+    Promise.resolve(job).then(handler).then(() => this.#settle(this.#returned()), (error) => this.#fail(job, error));
+  }
+
+  /**
+   * Ends a job whose handler has thrown. If that was before its loop, the first waiting question is taken, so that it uses an attempt.
+   * Otherwise, it would wake failing jobs without ever ending.
+   * @param {Job} job
+   * @param {unknown} error
+   */
+  async #fail(job, error) {
+    const result = this.#threw(error);
+    this.failing = Boolean(this.environment.wakes) && !this.reason && !this.conversation?.hasLoop;
+    try {
+      const [names, options] = this.environment.latestLoop ?? [];
+      const loop = this.failing ? job.messages(names, options) : undefined;
+      if (loop) await loop.next().then(() => loop.return?.());
+    } catch {
+      // The handler's error is reported instead.
+    }
+    await this.#settle(result);
   }
 
   converse() {
@@ -258,7 +282,9 @@ export class JobView {
   messages(names = [], options = {}) {
     this.#run.environment.reads = 'messages';
     this.#run.environment.onLoop?.();
-    return this.#run.converse().messages([names].flat(), options);
+    const loop = this.#run.converse().messages([names].flat(), options);
+    this.#run.environment.latestLoop = [[names].flat(), options];
+    return loop;
   }
 
   /**

@@ -16,7 +16,10 @@ import { Writer } from './writer.js';
  * @typedef {{ fencing_token: number, outcome: Result['outcome'], error?: string, progress?: true | undefined, blocked?: true | undefined,
  *   settled?: true | undefined }} Release
  */
-/** @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string, finishing?: boolean }} Update */
+/**
+ * @typedef {{ cursor: number, lease_ms: number, start: Assignment[], stop: Assignment[], nodes?: string[], notice?: string, finishing?: boolean,
+ *   crowded?: boolean }} Update
+ */
 /** @typedef {'polling' | 'releasing'} Lane */
 /**
  * @typedef {object} Poll
@@ -45,12 +48,21 @@ const MAX_RELEASES = 250;
 const START_GROUP = 50;
 const MAX_START_PAUSE = 100;
 const MAX_ERROR_LENGTH = 256;
-const MAX_VACATED_TIMEOUT = 24 * 3_600_000;
+export const MAX_VACATED_TIMEOUT = 24 * 3_600_000;
 const MAX_TIMER = 2 ** 31 - 1;
 
 /** @type {typeof import('../index.js').work} */
-export async function work(options, handler) {
-  const worker = new Worker(options, handler);
+export function work(options, handler) {
+  return runWorker(options, false, handler);
+}
+
+/**
+ * @param {WorkOptions} options
+ * @param {boolean} answers the worker only answers questions
+ * @param {(job: Job) => unknown} handler
+ */
+export async function runWorker(options, answers, handler) {
+  const worker = new Worker(options, answers, handler);
   const { signal, handleSignals = true } = options;
   if (signal?.aborted) return;
   const shutDown = () => worker.shutDown();
@@ -85,6 +97,7 @@ const endsWorker = (error) => error instanceof InnkeeperError && isPermanent(err
 
 class Worker {
   #options;
+  #answers;
   #handler;
   #client;
   #stream;
@@ -116,6 +129,7 @@ class Worker {
   #startAt = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #startTimer;
+  #notice = '';
   #draining = false;
   #drainAnnounced = false;
   #readsAnnounced = false;
@@ -146,14 +160,16 @@ class Worker {
 
   /**
    * @param {WorkOptions} options
+   * @param {boolean} answers
    * @param {(job: Job) => unknown} handler
    */
-  constructor(options, handler) {
+  constructor(options, answers, handler) {
     if (!options?.group || typeof handler !== 'function') throw new TypeError('work needs a group and a handler: work({ group, prefix }, handler)');
     this.#options = options;
     this.#wakeNames = [options.wake ?? []].flat();
     if (!this.#wakeNames.every((name) => typeof name === 'string')) throw new TypeError("the option wake takes a name or a list, as in wake: 'question'");
     if (options.idleTimeout && this.#wakeNames.length === 0) throw new TypeError("the option idleTimeout needs wake, as in wake: 'question'");
+    this.#answers = answers;
     this.#handler = handler;
     this.#client = new Client(options);
     // Processes that share an ID would receive the same fencing tokens.
@@ -175,6 +191,7 @@ class Worker {
       vacatedTimeout: inRange('vacatedTimeout', options.vacatedTimeout ?? 300_000, 0, MAX_VACATED_TIMEOUT),
       idleTimeout: inRange('idleTimeout', options.idleTimeout ?? 0, 0, MAX_TIMER),
       wakes: this.#wakeNames.length > 0,
+      latestLoop: [this.#wakeNames, {}],
       finalRuns: Boolean(options.finalRuns),
       onLoop: () => this.#readsAnnounced || this.#wake(),
       onEnd: (run, result) => this.#ended(run, result),
@@ -185,7 +202,8 @@ class Worker {
   get #target() {
     const { reads, vacatedTimeout } = this.#environment;
     if (reads === 'sdk') return this.#path;
-    return `${this.#path}?receipts=true${vacatedTimeout > 0 ? `&finish_ms=${vacatedTimeout}` : ''}${this.#reads ? '&reads=true' : ''}`;
+    const finish = vacatedTimeout > 0 ? `&finish_ms=${vacatedTimeout}` : '';
+    return `${this.#path}?receipts=true${finish}${this.#reads ? '&reads=true' : ''}${this.#answers ? '&answers=true' : ''}`;
   }
 
   /** The worker asks for follow-up jobs. */
@@ -371,7 +389,13 @@ class Worker {
       this.#watchLease();
     }
     this.#client.learn(poll.url, update.nodes ?? []);
-    if (update.notice) this.#client.report(new Error(update.notice));
+    if (update.notice && update.notice !== this.#notice) {
+      this.#notice = update.notice;
+      this.#client.report(new Error(update.notice));
+    }
+    const becomesCrowded = update.crowded && !this.#environment.crowded;
+    this.#environment.crowded = Boolean(update.crowded);
+    if (becomesCrowded) this.#jobs.forEach((run) => run.conversation?.wake());
     this.#environment.followUps = Boolean(update.finishing);
     for (const assignment of update.start) {
       const token = assignment.fencing_token;

@@ -3,6 +3,7 @@
 All durations are in seconds. Problems from which the library recovers go to the logger "innkeeper", or to `on_error`.
 """
 
+from ._answer import answer
 from ._client import InnkeeperError
 from ._delivery import fake_delivery
 from ._fake import FakeJob
@@ -29,6 +30,7 @@ __all__ = [
     "SignatureError",
     "StopReason",
     "Turn",
+    "answer",
     "fake_delivery",
     "receive",
     "watch",

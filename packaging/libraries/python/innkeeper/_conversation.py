@@ -24,6 +24,15 @@ RECORD_START = "record-start"
 """A local operation, which saves the position at which the open message was taken unless another write has."""
 
 
+def check_message_options(names: Sequence[str], cancel: str | None, max_attempts: int, timeout: float) -> None:
+    if len(names) > 30 or not all(isinstance(name, str) for name in [*names, cancel or ""]):
+        raise TypeError('job.messages() takes a name or a list of up to 30, as in job.messages("question", cancel="cancel")')
+    if max_attempts < 1:
+        raise ValueError(f"the argument max_attempts is {max_attempts}; it must be at least 1")
+    if not timeout >= 0:
+        raise ValueError(f"the argument timeout is {timeout}; it must not be negative")
+
+
 class Conversation:
     def __init__(self, run: "Run") -> None:
         self.busy = False
@@ -54,6 +63,9 @@ class Conversation:
         self._unsaved = False
         self._save_at = 0.0
         self._max_attempts = 0
+        self._timeout = 0.0
+        self._timer: asyncio.TimerHandle | None = None
+        self._begun = self._timed_out = False  # of the latest message
         # The backlog may have crashed the previous job, so each attempt is recorded before it begins.
         self._suspect = bool(run.assignment.get("failures"))
         self._stopped = run.reason is not None
@@ -61,13 +73,17 @@ class Conversation:
         self._writes: list[asyncio.Task[Exception | Line]] = []
         self._unknown: Exception | None = None  # of a write with an unknown outcome; another write could move the position back
 
-    def messages(self, names: Sequence[str], cancel: str | None, cancel_own: bool, max_attempts: int) -> AsyncIterator[Message]:
+    @property
+    def has_loop(self) -> bool:
+        return self._inbox is not None
+
+    def messages(
+        self, names: Sequence[str], cancel: str | None, cancel_own: bool, max_attempts: int, timeout: float
+    ) -> AsyncIterator[Message]:
         if self._inbox:
             raise RuntimeError("job.messages() was called twice; use one loop, and pass it a list of names")
-        if len(names) > 30 or not all(isinstance(name, str) for name in [*names, cancel or ""]):
-            raise TypeError('job.messages() takes a name or a list of up to 30, as in job.messages("question", cancel="cancel")')
-        if max_attempts < 1:
-            raise ValueError(f"the argument max_attempts is {max_attempts}; it must be at least 1")
+        check_message_options(names, cancel, max_attempts, timeout)
+        self._timeout = timeout
         self._names, self._cancel, self._max_attempts, self.reading = names, cancel, max_attempts, True
         self._inbox = Inbox(self._run.environment.source, self._run.assignment["channel"], names, cancel, cancel_own, self)
         return self._loop(self._inbox)
@@ -79,8 +95,11 @@ class Conversation:
             if not self._stopped:
                 self._run.environment.source.attach(inbox.reader)
             while message := await self._next(inbox):
-                self.busy = True
+                self.busy = self._begun = True
+                if self._timeout:
+                    self._timer = asyncio.get_running_loop().call_later(self._timeout, self._time_out, message)
                 yield message
+                self._cancel_timer()
                 self.aborted = False
                 if self._replying:
                     raise RuntimeError("the loop has continued before its reply was complete; await reply()")
@@ -98,6 +117,16 @@ class Conversation:
         finally:
             self.busy = self.reading = False
             self._stop_if_vacated()
+
+    def _time_out(self, message: Message) -> None:
+        """End a message like a cancel, but with a failure."""
+        if message is self._open and not message.cancelled.is_set():
+            self._timed_out = True
+            message.cancelled.set()
+
+    def _cancel_timer(self) -> None:
+        if self._timer:
+            self._timer.cancel()
 
     def _stop_if_vacated(self) -> bool:
         """Stop a job that was only waiting for its loop. If a message is open, the handler may be about to fail, which uses an attempt."""
@@ -123,7 +152,7 @@ class Conversation:
                 await self._drop_question("expired")
             elif inbox.live and (self._run.vacancy.state != "occupied" or self._run.ends_when_idle()):
                 break
-            elif inbox.live and time.monotonic() >= idle_at:
+            elif inbox.live and (time.monotonic() >= idle_at or (self._run.environment.crowded and idle_timeout < math.inf)):
                 self._run.stop("idle")
                 await asyncio.sleep(0)  # receives the cancellation
             else:
@@ -135,8 +164,9 @@ class Conversation:
 
     async def _take(self, item: Line) -> Message:
         """Make a message the open one, and count its attempt."""
-        message = self._open = Message(item, self._reply, self._history)
+        message = self._open = Message(item, self._reply, self._history, self.publish, self._run.assignment)
         self._latest, self._draft_name = item, None
+        self._begun = self._timed_out = False
         if item.get("cancelled"):
             message.cancelled.set()
         message.repeat = self._position.get("question") == message.serial
@@ -193,7 +223,15 @@ class Conversation:
     async def _acknowledge(self) -> None:
         """Acknowledge the open message, if there is one, without a reply."""
         if message := self._open:
-            await self._close_draft("cancel" if message.cancelled.is_set() else "interrupt")
+            await self._await_writes()
+            is_open = self._position.get("question") == message.serial  # not so while an expired question is being ended
+            lacks_ending = message.cancelled.is_set() and not self._position.get("draft") and (self._begun or message.repeat)
+            if is_open and self._timed_out:
+                await self._notify_of_failure(message.name, "timeout")
+            elif is_open and lacks_ending:
+                await self._notify("cancel", {"name": f"{message.name or 'message'}.cancelled"})
+            else:
+                await self._close_draft("cancel" if message.cancelled.is_set() else "interrupt")
             self._unsaved = self._position.get("after") != message.serial
             self._position, self._open, self.progress = {"after": message.serial}, None, True
 
@@ -319,6 +357,7 @@ class Conversation:
         """End the loop. Writes remain possible."""
         self.aborted |= self.busy and not self._stopped
         self._stopped = True
+        self._cancel_timer()
         if self._inbox:
             self._run.environment.source.detach(self._inbox.reader)
             self._inbox.wake()

@@ -23,7 +23,7 @@ class PastMessage:
         """Text, bytes, or decoded JSON."""
         self.extras: dict[str, Any] = decode({"data": line.get("extras", "{}"), "encoding": "json"})
         self.serial: str = line["serial"]
-        """Identifies the message in its channel. Use it as the idempotency key of your own side effects."""
+        """Identifies the message only within its channel."""
         self.client_id: str | None = line.get("client_id")
         self.timestamp: int = line.get("time_ms", 0)
         """In Unix milliseconds."""

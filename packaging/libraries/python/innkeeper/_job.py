@@ -1,6 +1,7 @@
 """One assignment: the handler's view of it, its deadlines and its outcome."""
 
 import asyncio
+import contextlib
 import functools
 import importlib.metadata
 import importlib.util
@@ -73,6 +74,10 @@ class Environment:
     idle_timeout: float = 0
     wakes: bool = False
     """The worker has wake names."""
+    crowded: bool = False
+    """A question waits for a place."""
+    latest_loop: tuple[Sequence[str], str | None, bool, int] = ((), None, False, 3)
+    """The names, cancel, cancel_own and max_attempts of the latest loop of any job, or else the wake names."""
     follow_ups: bool = False
     """The cluster starts another job for a vacant channel, unless a release is settled."""
     reads: Literal["messages", "sdk"] | None = None
@@ -100,6 +105,7 @@ class Run:
         """An update has listed it as a stop."""
         self._stopped = asyncio.Event()
         self._started = self._ended = False
+        self._failing = False  # the handler has raised before its loop
         self._deadline: asyncio.TimerHandle | None = None
 
     def start(self, handler: Handler) -> None:
@@ -112,7 +118,21 @@ class Run:
 
     async def _call(self, handler: Handler) -> None:
         self._started = True
-        await handler(Job(self))
+        try:
+            await handler(Job(self))
+        except Exception:
+            has_loop = self.conversation is not None and self.conversation.has_loop
+            if self.environment.wakes and not self.reason and not has_loop:
+                await self._use_attempt()
+            raise
+
+    async def _use_attempt(self) -> None:
+        """Take the first waiting question, so that it uses an attempt. Otherwise, it would wake failing jobs without ever ending."""
+        self._failing = True
+        names, cancel, cancel_own, max_attempts = self.environment.latest_loop
+        with contextlib.suppress(Exception):  # the handler's error is reported instead
+            async for _ in Job(self).messages(names, cancel=cancel, cancel_own=cancel_own, max_attempts=max_attempts):
+                break
 
     def converse(self) -> Conversation:
         if not self.assignment.get("receipts"):
@@ -124,7 +144,7 @@ class Run:
 
     def ends_when_idle(self) -> bool:
         """Report whether a loop ends when it has handled all messages so far."""
-        return bool(self.assignment.get("final_run"))
+        return bool(self.assignment.get("final_run")) or self._failing
 
     def vacate(self, stop: Mapping[str, Any]) -> None:
         ends_final_run = bool(self.assignment.get("final_run")) and not self.stop_listed  # older nodes do not set reoccupied
@@ -301,7 +321,7 @@ class Job:
         )
 
     def params(self, serial: str | None = None) -> dict[str, str]:
-        """Return channel parameters for the messages since `since_ms`, or after a message's serial, followed by the live ones.
+        """Return channel parameters for the messages from shortly before `since_ms`, or after a serial, followed by the live ones.
 
         Raise RuntimeError if the cluster has a node older than 0.6.
         """
@@ -315,7 +335,13 @@ class Job:
         return {"after": serial or after}
 
     def messages(
-        self, names: str | Sequence[str] = (), *, cancel: str | None = None, cancel_own: bool = False, max_attempts: int = 3
+        self,
+        names: str | Sequence[str] = (),
+        *,
+        cancel: str | None = None,
+        cancel_own: bool = False,
+        max_attempts: int = 3,
+        timeout: float = 0,
     ) -> AsyncIterator[Message]:
         """Yield the messages with these names, or all, that the group has not acknowledged, until the job must stop.
 
@@ -327,11 +353,15 @@ class Job:
                 "question", it cancels only the message with that serial.
             cancel_own: Limit a cancel that names no question to the messages with the same client ID.
             max_attempts: How often a message may fail the job. It is then skipped, and NAME.failed is published.
+            timeout: Limits each attempt, unless it is 0. The message is then cancelled, and fails without another attempt.
         """
         if self._run.environment.reads != "messages":
             self._run.environment.reads = "messages"
             self._run.environment.on_loop()
-        return self._run.converse().messages([names] if isinstance(names, str) else list(names), cancel, cancel_own, max_attempts)
+        arguments = [names] if isinstance(names, str) else list(names), cancel, cancel_own, max_attempts
+        loop = self._run.converse().messages(*arguments, timeout)
+        self._run.environment.latest_loop = arguments
+        return loop
 
     async def publish(self, name: str, data: object = None) -> None:
         """Publish on the job's channel. This acknowledges nothing, so a job that handles a message again repeats it.

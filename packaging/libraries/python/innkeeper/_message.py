@@ -1,8 +1,9 @@
 """A message as the handler sees it."""
 
 import asyncio
-from collections.abc import Awaitable, Callable
-from typing import Literal
+import hashlib
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, Literal
 
 from ._client import Line
 from ._history import MAX_TURNS, History, PastMessage
@@ -18,15 +19,36 @@ class Message(PastMessage):
         line: Line,
         reply: Callable[["Message", str, object], Awaitable[Status]],
         history: Callable[["Message", int, bool], Awaitable[History]] | None = None,
+        publish: Callable[[str, object], Awaitable[None]] | None = None,
+        assignment: Mapping[str, Any] | None = None,
     ) -> None:
         super().__init__(line)
         self._reply = reply
         self._history = history
+        self._publish = publish
+        self._key_seed: str = (assignment or {}).get("key_seed", "")
+        self.channel: str = (assignment or {}).get("channel", "")
         self.attempt: int = 1
         self.repeat = False
         """An earlier job has begun this message, so its side effects may have happened. Unlike attempt, it includes deployments."""
         self.cancelled = asyncio.Event()
         """Set when the message is cancelled, deleted or erased. That also cancels an awaitable or a stream that was passed to reply()."""
+
+    @property
+    def idempotency_key(self) -> str:
+        """32 hexadecimal digits for your own side effects. Raise RuntimeError if the cluster is older than 0.10.
+
+        They are the same in every repeat, and differ between messages, channels, groups, apps and clusters.
+        """
+        if not self._key_seed:
+            raise RuntimeError("idempotency_key needs Innkeeper 0.10 or later; upgrade the nodes")
+        return hashlib.sha256((self._key_seed + self.serial).encode()).hexdigest()[:32]
+
+    async def publish(self, name: str, data: object = None) -> None:
+        """The same as job.publish()."""
+        if not self._publish:
+            raise RuntimeError("the message does not come from job.messages(); in a test, use FakeJob")
+        await self._publish(name, data)
 
     async def reply(self, name: str, data: object = None) -> Status:
         """Publish the one reply, and acknowledge the message in the same write. Code that follows may never run.

@@ -34,6 +34,7 @@ MAX_OPEN_REQUESTS = 32
 MAX_OPEN_TIME = 60.0
 MAX_RELEASES = 250
 MAX_ERROR_BYTES = 256
+MAX_VACATED_TIMEOUT = 24 * 3600
 
 Lane = Literal["polling", "releasing"]
 Release = dict[str, Any]
@@ -78,33 +79,46 @@ async def work(
             the job stops immediately, and its messages stay unanswered. With wake, each new message starts that time again.
         wake: The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them
             with job.messages(). It needs Innkeeper 0.9 or later on every node.
-        idle_timeout: Stop a job when its loop has waited this long for a message. It needs wake. With 0, jobs keep waiting.
+        idle_timeout: Stop a job when its loop has waited this long for a message, or sooner if a question needs its place. It needs wake.
+            With 0, jobs keep waiting.
         stop_timeout: How long a handler may take to return after its job was stopped.
         handle_signals: Shut down on SIGTERM and SIGINT, and then pass the signal on to a server's own handler.
         on_error: Receives the errors from which the library recovers, and the cluster's warnings. Default: the logger "innkeeper".
     """
-    for name, value, low, high in (
-        ("capacity", capacity, 1, 100_000),
-        ("lease", lease, 2, 240),
-        ("final_run_timeout", final_run_timeout, 0.001, math.inf),
-        ("drain_timeout", drain_timeout, 0, math.inf),
-        ("finish_timeout", finish_timeout, 0, math.inf),
-        ("vacated_timeout", vacated_timeout, 0, 24 * 3600),
-        ("idle_timeout", idle_timeout, 0, math.inf),
-        ("stop_timeout", stop_timeout, 0.001, math.inf),
+    names = list(wake) if isinstance(wake, Sequence) and not isinstance(wake, str) else [wake]
+    timeouts = final_run_timeout, drain_timeout, finish_timeout, stop_timeout, vacated_timeout
+    settings = Settings(group, prefix, capacity, lease, final_runs, *timeouts, idle_timeout, names)
+    await run_worker(handler, settings, urls, key, handle_signals, on_error)
+
+
+async def run_worker(
+    handler: Handler,
+    settings: "Settings",
+    urls: str | Sequence[str] | None,
+    key: str | None,
+    handle_signals: bool,
+    on_error: OnError | None,
+) -> None:
+    for name, low, high in (
+        ("capacity", 1, 100_000),
+        ("lease", 2, 240),
+        ("final_run_timeout", 0.001, math.inf),
+        ("drain_timeout", 0, math.inf),
+        ("finish_timeout", 0, math.inf),
+        ("vacated_timeout", 0, MAX_VACATED_TIMEOUT),
+        ("idle_timeout", 0, math.inf),
+        ("stop_timeout", 0.001, math.inf),
     ):
+        value = getattr(settings, name)
         if not low <= value <= high:
             raise ValueError(f"the argument {name} is {value}; it must be from {low} to {high}")
-    if not group:
+    if not settings.group:
         raise ValueError("the argument group is empty; name a worker group")
-    names = list(wake) if isinstance(wake, Sequence) and not isinstance(wake, str) else [wake]
-    if not all(isinstance(name, str) for name in names):
+    if not all(isinstance(name, str) for name in settings.wake):
         raise TypeError('the argument wake takes a name or a list, as in wake="question"')
-    if idle_timeout and not names:
+    if settings.idle_timeout and not settings.wake:
         raise ValueError('the argument idle_timeout needs wake, as in wake="question"')
     async with Client(urls, key, on_error) as client:
-        timeouts = final_run_timeout, drain_timeout, finish_timeout, stop_timeout, vacated_timeout
-        settings = Settings(group, prefix, capacity, lease, final_runs, *timeouts, idle_timeout, names)
         worker = Worker(client, handler, settings)
         with on_termination(worker.shut_down) if handle_signals else contextlib.nullcontext():
             await worker.run()
@@ -128,6 +142,8 @@ class Settings:
     vacated_timeout: float
     idle_timeout: float
     wake: Sequence[str]
+    answers: bool = False
+    """The worker only answers questions."""
 
 
 @dataclass(eq=False)
@@ -156,6 +172,8 @@ class Worker:
         )
         self._environment.idle_timeout = settings.idle_timeout
         self._environment.wakes = bool(settings.wake)
+        self._environment.latest_loop = settings.wake, None, False, 3
+        self._notice = ""
         # Processes that share an ID would receive the same fencing tokens.
         host = re.sub("[^A-Za-z0-9]+", "-", socket.gethostname()).strip("-")[:64] or "python"
         self._path = f"/worker-groups/{quote(settings.group, safe='')}/workers/{host}-{secrets.token_hex(6)}"
@@ -183,7 +201,8 @@ class Worker:
         if self._environment.reads == "sdk":
             return self._path
         finish_ms = math.ceil(self._settings.vacated_timeout * 1000)
-        return self._path + "?receipts=true" + (f"&finish_ms={finish_ms}" if finish_ms else "") + ("&reads=true" if self._reads else "")
+        optional = {f"&finish_ms={finish_ms}": finish_ms, "&reads=true": self._reads, "&answers=true": self._settings.answers}
+        return self._path + "?receipts=true" + "".join(parameter for parameter, applies in optional.items() if applies)
 
     @property
     def _reads(self) -> bool:
@@ -341,8 +360,13 @@ class Worker:
                 return  # the response took so long that the assignments may have moved
             self._stop_at = stop_at
         self._client.learn(poll.url, update.get("nodes", ()))
-        if notice := update.get("notice"):
-            self._client.report(RuntimeWarning(notice))
+        if update.get("notice", self._notice) != self._notice:
+            self._notice = update["notice"]
+            self._client.report(RuntimeWarning(self._notice))
+        was_crowded, self._environment.crowded = self._environment.crowded, update.get("crowded", False)
+        if self._environment.crowded and not was_crowded:
+            for conversation in filter(None, (job.conversation for job in self._jobs.values())):
+                conversation.wake()
         self._environment.follow_ups = update.get("finishing", False)
         for assignment in update["start"]:
             token = assignment["fencing_token"]

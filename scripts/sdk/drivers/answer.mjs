@@ -1,0 +1,22 @@
+// A worker for the scenarios in answers.mjs. README.md describes it.
+import { answer, work } from 'innkeeper';
+
+const { GROUP: group, PREFIX: prefix, MODE } = process.env, options = { group, prefix, lease: 24_000 };
+
+if (MODE === 'broken') {
+  await work({ ...options, wake: 'question' }, () => Promise.reject(new Error('planted failure')));
+} else if (MODE === 'full') {
+  await work({ ...options, wake: 'question', capacity: 5, idleTimeout: 600_000 }, async (job) => {
+    for await (const m of job.messages('question')) await m.reply('answer', m.data);
+  });
+} else {
+  await answer({ ...options, timeout: MODE === 'hasty' ? 300 : undefined }, async (m) => {
+    console.log(m.data);
+    if (m.data === 'think') await new Promise(() => {});
+    if (m.data === 'history') return (await m.history()).turns.map(({ status }) => status).join(' ');
+    if (m.data !== 'refund') return m.data;
+    await m.publish('key', `${m.channel} ${m.idempotencyKey}`);
+    if (m.attempt === 1) throw new Error('planted failure');
+    return 'refunded';
+  });
+}

@@ -1,0 +1,39 @@
+"""A worker for the scenarios in answers.mjs. README.md describes it."""
+
+import asyncio
+import os
+
+from innkeeper import Job, Message, answer, work
+
+GROUP, PREFIX, MODE = os.environ["GROUP"], os.environ["PREFIX"], os.environ.get("MODE")
+
+
+async def broken(_: Job) -> None:
+    raise RuntimeError("planted failure")
+
+
+async def echo(job: Job) -> None:
+    async for m in job.messages("question"):
+        await m.reply("answer", m.data)
+
+
+async def reply_to(m: Message) -> object:
+    print(m.data)
+    if m.data == "think":
+        await asyncio.Event().wait()
+    if m.data == "history":
+        return " ".join(turn.status for turn in (await m.history()).turns)
+    if m.data != "refund":
+        return m.data
+    await m.publish("key", f"{m.channel} {m.idempotency_key}")
+    if m.attempt == 1:
+        raise RuntimeError("planted failure")
+    return "refunded"
+
+
+if MODE == "broken":
+    asyncio.run(work(broken, group=GROUP, prefix=PREFIX, lease=24, wake="question"))
+elif MODE == "full":
+    asyncio.run(work(echo, group=GROUP, prefix=PREFIX, lease=24, wake="question", capacity=5, idle_timeout=600))
+else:
+    asyncio.run(answer(reply_to, group=GROUP, prefix=PREFIX, lease=24, timeout=0.3 if MODE == "hasty" else 300))
