@@ -1664,6 +1664,7 @@ paths:
         description: >-
           With receipts, for how long the jobs finish their messages after a stop. The worker then accepts follow-up jobs. Values above a day count as a day.
       - {name: reads, in: query, schema: {type: boolean}, description: 'With finish_ms, the handler reads messages, so vacated channels need follow-up jobs until they are settled.'}
+      - {name: answers, in: query, schema: {type: boolean}, description: 'With wake, the worker needs no job for a channel without a question.'}
       requestBody:
         content:
           application/json:
@@ -1716,6 +1717,7 @@ paths:
                   start: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
                   stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}, description: Their tokens stay valid until they are released.}
                   finishing: {type: boolean, description: 'The cluster has accepted finish_ms, which needs version 0.8 on all nodes.'}
+                  crowded: {type: boolean, description: 'A question waits for a place, so idle jobs should end.'}
                   notice: {type: string, description: 'A warning to show to the operator, in the response to cursor 0.'}
                   nodes: {type: array, items: {type: string}, description: 'The client addresses of all nodes, if the request was sent directly to one of them.'}
         '404':
@@ -2033,9 +2035,10 @@ components:
         final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and then exit, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
-        after: {type: string, description: 'The value of the channel parameter after that starts at since_ms. Only in start, and only if all nodes run version 0.6 or later.'}
+        after: {type: string, description: 'The value of the channel parameter after that starts up to a minute before since_ms. Only in start, and only if all nodes run version 0.6 or later.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
         receipts: {type: boolean, description: The token is valid for /jobs/write.}
+        key_seed: {type: string, description: 'Identifies the cluster, app, group and channel in idempotency keys. Only in start.'}
         failures: {type: integer, description: How many jobs of the channel have failed or were lost in a row.}
         vacated: {type: boolean, description: 'A follow-up job. The channel is vacant, so the job must answer the remaining messages and end. Only in start.'}
         reoccupied: {type: boolean, description: 'The channel is occupied again, and another job follows the release. Only in stop, and with finishing.'}
@@ -2138,6 +2141,11 @@ components:
           properties:
             occupied:
               type: boolean
+            jobs:
+              type: array
+              description: The channel's job in each worker group whose prefix it has, with group, state and worker. Without a worker, reason says why.
+              items:
+                type: object
             occupied_since_ms:
               type: integer
             attached:

@@ -24,6 +24,9 @@ unpack_promtool() {
 # compressor installs the program that compresses the layers of the container image.
 compressor() { command -v libdeflate-gzip >/dev/null || apt_install libdeflate-tools; }
 
+# install_ffmpeg installs ffmpeg where it is missing.
+install_ffmpeg() { command -v ffmpeg >/dev/null || apt_install ffmpeg; }
+
 # browser installs Chromium through apt where there is none, with its headless shell if the distribution has it. CHROMIUM names another one.
 browser() {
 	[ -n "${CHROMIUM:-}" ] && return

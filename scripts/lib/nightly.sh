@@ -80,6 +80,7 @@ step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed
 step_rolling() { scripts/chaos rolling -sdks; }
 step_libraries() {
 	build
+	install_ffmpeg
 	(cd scripts/sdk && npm ci --no-progress && LIBRARIES=long node --test --test-reporter=spec --test-concurrency=1 libraries.test.mjs released-libraries.test.mjs)
 }
 step_rewinds() {

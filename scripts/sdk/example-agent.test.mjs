@@ -72,7 +72,7 @@ async function open(address) {
 
 for (const name of ['openai', 'ai']) {
   test(`${name}: a user closes the tab in mid-answer, returns, and reads the whole conversation`, async (t) => {
-    const model = await scriptedModel(t), { site, call } = await start(t, [name], model.env);
+    const model = await scriptedModel(t), { site, call } = await start(t, [name], { ...model.env, MAX_ATTEMPTS: '3' });
     let tab = await open(site);
     await tab.ask('Hello');
     let voice = await model.next();
@@ -135,8 +135,9 @@ test("the example's own mock answers, and the manual's recipes fail when the mod
 
   await Promise.all(['openai', 'ai'].map(async (name) => {
     const model = await scriptedModel(t), channel = `${name}:a`;
-    const source = (await example('docs/backend/replies.md', 'js', `from '${name}'`)).replace('agents', name).replace('chat:', `${name}:`);
-    await call(`/worker-groups/${name}`, { method: 'PUT', body: JSON.stringify({ prefix: `${name}:` }) });
+    const source = (await example('docs/backend/replies.md', 'js', `from '${name}'`)).replace('agents', name).replace('chat:', `${name}:`)
+      .replace('group:', 'maxAttempts: 3, $&'); // the default attempts would take half a minute
+    await call(`/worker-groups/${name}`, { method: 'PUT', body: JSON.stringify({ prefix: `${name}:`, wake: ['question'] }) });
     const env = { ...process.env, ...model.env, INNKEEPER_URL: broker, INNKEEPER_KEY: key };
     const worker = spawn(process.execPath, ['--input-type=module', '--eval', source], { cwd: exampleDir('agent'), env, stdio: 'ignore' });
     t.after(() => worker.kill('SIGKILL'));

@@ -11,12 +11,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { serve } from './faults.mjs';
+import * as answers from './libraries/answers.mjs';
 import * as conversations from './libraries/conversations.mjs';
 import { corrections } from './libraries/corrections.mjs';
 import * as endings from './libraries/endings.mjs';
 import * as faults from './libraries/faults.mjs';
 import { example, install, root, run } from './libraries/install.mjs';
 import * as recipes from './libraries/recipes.mjs';
+import { relay } from './libraries/relay.mjs';
 import * as replies from './libraries/replies.mjs';
 import { disabledApp, restarts, rewinds } from './libraries/rewinds.mjs';
 import { Scene } from './libraries/scene.mjs';
@@ -70,6 +72,12 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
   if (work.previousRelease) return;
+  scenario('edits', 'a job receives what a page has published while its connection was opening', work.earlyEdits);
+  scenario('answer', 'answer() ends a question that is cancelled before its first token, and skips imported ones', answers.conversation);
+  scenario('hasty', 'a question fails at its time limit', answers.timeLimit);
+  scenario('keys', 'idempotency keys differ between channels, and not between attempts', answers.keys);
+  scenario('broken', 'a question fails if its handler keeps throwing before the loop', answers.failureBeforeTheLoop);
+  scenario('full', 'an idle job gives its place to a question', answers.fullWorker);
   scenario('fakes', 'fake jobs behave like real ones, and receivers accept fake deliveries', testing.fakes);
   scenario('guides', 'the guides to feeds and tests work', testing.guides);
   scenario('starting', 'a worker shuts down before all its jobs have started', work.shutdownWhileStarting);
@@ -114,6 +122,7 @@ describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 :
 });
 
 if (long) {
+  scenario('relay', "the manual's relay runs real ffmpeg without false failures", relay);
   scenario('blocked', 'jobs fail if their worker cannot open its stream', replies.blockedStream);
   scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
   scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
@@ -124,7 +133,7 @@ if (long) {
 
   test("types: the README's example passes tsc --strict with the installed package", async () => {
     const { dir } = libraries.find(({ name }) => name === 'node'), modules = join(root, 'scripts/sdk/node_modules');
-    await writeFile(join(dir, 'readme.mts'), await example('README.md', 'js', 'work('));
+    await writeFile(join(dir, 'readme.mts'), await example('README.md', 'js', 'answer('));
     await run(dir, join(modules, '.bin/tsc'), '--strict', '--noEmit', '--module', 'nodenext', '--target', 'es2022', '--typeRoots', join(modules, '@types'), '--types', 'node', 'readme.mts');
   });
 

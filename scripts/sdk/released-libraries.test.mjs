@@ -51,6 +51,12 @@ async function stopAtVacated(tree) {
   }
 }
 
+/** Up to 0.9, the scenario "loops" expects no ending for a question that is cancelled before its first token. */
+async function expectEarlyCancel(tree) {
+  const path = join(tree, 'scripts/sdk/libraries/replies.mjs'), source = await readFile(path, 'utf8').catch(() => '');
+  if (source) await writeFile(path, source.replace("expect('cancelled', 'sorry'", "expect('cancelled', 'cancelled', 'sorry'"));
+}
+
 async function missingNames(released, current) {
   const kept = new Set(await publicNames(current));
   return (await publicNames(released)).filter((name) => !kept.has(name));
@@ -79,6 +85,7 @@ for (const { version, commit } of withScenarios) {
         await cp(join(root, path), join(tree, path), { recursive: true });
       }
       await stopAtVacated(tree);
+      await expectEarlyCancel(tree);
       await runScenarios(tree);
     });
   }

@@ -1,19 +1,18 @@
-// A worker that runs one agent for each conversation. An answer that has begun is finished even if its last viewer leaves.
-// The cluster knows which questions have been answered, so the next job, on any worker, continues with the first open one.
-import { work } from 'innkeeper'
+// A worker that answers the questions of all conversations. An answer is finished even if its last viewer leaves.
+// The cluster knows which questions have been answered, so any worker can continue with the first open one.
+import { answer } from 'innkeeper'
 import { models } from './models.mjs'
 
 const model = models[process.argv[2]]
+const maxAttempts = Number(process.env.MAX_ATTEMPTS) || undefined
 
-await work({ group: 'agents', prefix: 'answer:', finishTimeout: 1000 }, async (job) => {
-  console.log('started', job.channel)
-  job.stopped.then(() => console.log('stopped', job.channel))
-  for await (const m of job.messages('question', { cancel: 'cancel' })) {
-    const { turns } = await m.history({ limit: 20 })
-    const context = turns.filter(({ status }) => status === 'complete').flatMap(({ question, reply }) => [
-      { role: 'user', content: question.data },
-      { role: 'assistant', content: reply.data },
-    ])
-    await m.reply('answer', model([...context, { role: 'user', content: m.data }], m.signal))
-  }
+// The short finishTimeout lets Ctrl-C end the example quickly.
+await answer({ group: 'agents', prefix: 'answer:', maxAttempts, finishTimeout: 1000 }, async (m) => {
+  console.log('answering on', m.channel)
+  const { turns } = await m.history({ limit: 20 })
+  const context = turns.filter(({ status }) => status === 'complete').flatMap(({ question, reply }) => [
+    { role: 'user', content: question.data },
+    { role: 'assistant', content: reply.data },
+  ])
+  return model([...context, { role: 'user', content: m.data }], m.signal)
 })

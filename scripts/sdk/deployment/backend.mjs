@@ -107,9 +107,10 @@ export class Backend {
     appendFileSync(join(this.dir, `${name}.log`), `${new Date().toISOString()} ${text}\n`);
   }
 
-  /** Replaces the worker with the one in a release's README. @param {string} installation */
+  /** Replaces the worker with the one in a release's README or, from 0.10, in the reference. @param {string} installation */
   async deploy(installation) {
-    const source = await example(relative(root, join(installation, 'README.md')), 'js', 'await work(');
+    const source = await example(relative(root, join(installation, 'README.md')), 'js', 'await work(')
+      .catch(() => example('docs/reference/replies.md', 'js', 'await work('));
     const observed = observedStream + source.replace('await work(', 'await observedWork(') + observedWork;
     const command = ['env', '-C', installation, process.execPath, '--input-type=module', '-e', observed];
     const previous = this.#workers.at(-1), worker = new Program(command, { INNKEEPER_URL: this.url, INNKEEPER_KEY: this.key });

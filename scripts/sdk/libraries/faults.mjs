@@ -49,7 +49,7 @@ export const frozenNode = (node, count) => async (scene) => {
 export async function unreachableSdk(scene) {
   scene.libraries = scene.libraries.filter(({ name }) => name !== 'go');
   const workers = scene.workers({ lease: 8000 });
-  const agents = previousRelease ? [] : await runExample(scene, 'node', 'README.md', 'work(');
+  const agents = previousRelease ? [] : await runExample(scene, 'node', 'README.md', 'answer(');
   await joined(scene, agents);
   const { channels: [name] } = scene.occupy('sdk');
   await scene.served();

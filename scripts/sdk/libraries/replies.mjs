@@ -102,10 +102,13 @@ export function startWorker(scene, name, command, env) {
   return Object.assign(scene.adopt(program), { group, prefix, library: { name } });
 }
 
+/** The default attempts would take half a minute. */
+const fewerAttempts = { node: ['group:', 'maxAttempts: 3, $&'], python: ['group=', 'max_attempts=3, $&'], go: ['Group:', 'MaxAttempts: 3, $&'] };
+
 /** @param {Scene} scene */
 export async function oneAnswerEach(scene) {
   const sides = await Promise.all(scene.libraries.map(async ({ name }) => {
-    const worker = await streamingWorker(scene, name, (source) => source.replace(scene.prefix, `public:${name}-`));
+    const worker = await streamingWorker(scene, name, (source) => source.replace(scene.prefix, `public:${name}-`).replace(...fewerAttempts[name]));
     await joined(scene, [worker]);
     return { worker, chat: new Chat(scene, `public:${name}-chat`), early: new Chat(scene, `public:${name}-early`) };
   }));
@@ -165,7 +168,7 @@ export async function eachMessage(scene) {
   await chat.ask('slow');
   await scene.each([worker], () => assert.match(worker.stderr, /\] slow/));
   worker.signal('SIGTERM');
-  await scene.each([worker], () => assert.deepEqual([worker.status, chat.replies], [0, ['WHY $(NOT)', 'failed', '1', 'done']]));
+  await scene.each([worker], () => assert.deepEqual([worker.status, chat.replies], [0, ['WHY $(NOT)', 'failed', '1', 'cancelled', 'done']]));
 }
 
 /**
@@ -195,7 +198,7 @@ export const loops = (scene) => withScripts(scene, 'loop', async (name, command)
   await scene.each([worker], () => assert.ok(worker.lines.includes('abort')));
   await chat.ask('', { name: 'cancel' });
   for (const question of ['apologize', 'endless']) await chat.ask(question);
-  await expect('cancelled', 'sorry', 'streaming');
+  await expect('cancelled', 'cancelled', 'sorry', 'streaming');
   await chat.channel.detach();
   await scene.each([worker], async () => {
     const last = await scene.get(`/channels/${chat.name}/messages?limit=2`), { total, failed } = await scene.get(`/worker-groups/${worker.group}`);
@@ -303,7 +306,7 @@ export async function idleConversations(scene, t) {
 }
 
 /**
- * Compares the README's worker with one that uses ably-js, in alternating turns.
+ * Compares the manual's loop with one that uses ably-js, in alternating turns.
  * @param {Scene} scene
  * @param {import('node:test').TestContext} t
  */
@@ -316,7 +319,7 @@ export async function latency(scene, t) {
       await channel.subscribe('question', ({ data }) => channel.publish('answer', 'You asked: ' + data))
       await job.stopped
     })`));
-  await joined(scene, [sdk, ...await runExample(scene, 'node', 'README.md', 'work(', (source) => source.replace(scene.prefix, 'latency-loop:'))]);
+  await joined(scene, [sdk, ...await runExample(scene, 'node', 'docs/reference/replies.md', 'work(', (source) => source.replace(scene.prefix, 'latency-loop:'))]);
   const client = scene.client(), times = [[], []];
   const channels = Array.from({ length: 60 }, (_, i) => client.channels.get((i % 2 ? 'latency-loop:' : sdk.prefix) + i));
   let answered;

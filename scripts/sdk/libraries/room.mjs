@@ -9,8 +9,8 @@ import { joined } from './work.mjs';
 
 /** @import { Scene } from './scene.mjs' */
 
-const sources = { node: 'chat.mjs', python: 'chat.py', go: 'go/chat/main.go' };
-/** The command of each library's worker, which all scenarios share. */
+const sources = { node: 'NAME.mjs', python: 'NAME.py', go: 'go/NAME/main.go' };
+/** The commands of each library's workers by name, which all scenarios share. */
 const commands = new WeakMap();
 
 /**
@@ -18,12 +18,14 @@ const commands = new WeakMap();
  * @param {Scene} scene
  * @param {object} env the worker's options
  * @param {(agent: Agent) => Promise<void>} steps
+ * @param {string} [driver]
  */
-export function withAgents(scene, env, steps) {
+export function withAgents(scene, env, steps, driver = 'chat') {
   return Promise.all(scene.libraries.map(async (library) => {
-    const build = async () => library.build('chat', await readFile(join(root, 'scripts/sdk/drivers', sources[library.name]), 'utf8'));
-    if (!commands.has(library)) commands.set(library, build());
-    const agent = new Agent(scene, library.name, await commands.get(library));
+    const path = join(root, 'scripts/sdk/drivers', sources[library.name].replace('NAME', driver));
+    if (!commands.has(library)) commands.set(library, {});
+    commands.get(library)[driver] ??= readFile(path, 'utf8').then((source) => library.build(driver, source));
+    const agent = new Agent(scene, library.name, await commands.get(library)[driver]);
     await agent.start(env);
     await steps(agent);
   }));
@@ -120,7 +122,7 @@ class Room extends Chat {
     return this.agent.until(async () => {
       const messages = await this.#messages(), questions = new Map(messages.map(({ serial, data }) => [serial, data]));
       const replies = messages.filter(({ extras }) => extras?.headers?.status).map(({ data, extras: { headers: { question, status } } }) => {
-        if (status !== 'failed') return `${questions.get(question)} ${status} ${data.slice(0, 20)}`;
+        if (status !== 'failed') return `${questions.get(question)} ${status} ${data?.slice(0, 20) ?? ''}`;
         const { reason, ...rest } = JSON.parse(data);
         assert.deepEqual(rest, { question });
         return `${questions.get(question)} failed ${reason}`;

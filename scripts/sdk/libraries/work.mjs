@@ -5,6 +5,8 @@ import { example } from './install.mjs';
 import { Program } from './programs.mjs';
 import { listen } from './scene.mjs';
 
+/** The page whose first worker loops over its messages. */
+const loopPage = 'docs/reference/replies.md';
 /** The cluster runs 0.5, which has no catch-up. */
 export const previousRelease = Boolean(process.env.PREVIOUS_RELEASE);
 
@@ -49,7 +51,7 @@ export async function outcomes(scene) {
 export async function shutdownWhileStarting(scene) {
   scene.occupy('a', 1000);
   await scene.settled();
-  const workers = await runExample(scene, 'node', 'README.md', 'work(', (source) => `const quit = new AbortController()\n${source}`
+  const workers = await runExample(scene, 'node', loopPage, 'work(', (source) => `const quit = new AbortController()\n${source}`
     .replace('prefix:', 'signal: quit.signal, stopTimeout: 600_000, $&').replace('for await', 'quit.abort()\n$&'));
   await scene.each(workers, async ({ status, group }) => assert.deepEqual([status, (await scene.get(`/worker-groups/${group}`)).assigned], [0, 0]));
 }
@@ -143,6 +145,22 @@ export async function catchUp(scene) {
   await scene.until(() => assert.deepEqual(received.map(String), jobs.map(() => String(sent))));
 }
 
+/** Pages subscribe and publish while their connections are still opening, so some edits precede the occupied event. */
+export async function earlyEdits(scene) {
+  const workers = scene.workers(), edits = ['1', '2', '3', '4', '5'];
+  await joined(scene, workers.map(({ config }) => config));
+  await Promise.all(Array.from({ length: 10 }, async (_, i) => {
+    const name = `${scene.prefix}linger:${i}`, page = scene.client(), channel = page.channels.get(name);
+    await Promise.all([channel.subscribe(() => {}), ...edits.map((edit) => channel.publish('edit', edit))]);
+    for (const { token, params } of await scene.each(workers, (worker) => worker.channels.get(name) ?? assert.fail('no job'))) {
+      const received = [];
+      await scene.client({ key: undefined, token }).channels.get(name, { params }).subscribe(({ data }) => received.push(data));
+      await scene.until(() => assert.deepEqual(received, edits));
+    }
+    page.close();
+  }));
+}
+
 /** Runs an example of the manual with the scene's own group and prefix. */
 export async function runExample(scene, language, page, text, edit = (source) => source) {
   const library = scene.libraries.find(({ name }) => name === language);
@@ -159,10 +177,9 @@ export async function runExample(scene, language, page, text, edit = (source) =>
 export const joined = (scene, workers) => scene.each(workers, async ({ group }) => assert.ok((await scene.get(`/worker-groups/${group}`)).workers > 0));
 
 export async function manualExamples(scene) {
-  const page = 'docs/backend/workers.md';
-  assert.equal(await example('README.md', 'js', 'work('), await example(page, 'js', 'work('));
   const [agents, tests, watchers] = await Promise.all([
-    runExample(scene, 'node', page, 'work('), runExample(scene, 'node', 'docs/backend/replies.md', 'fakeJob('),
+    previousRelease ? runExample(scene, 'node', loopPage, 'work(') : runExample(scene, 'node', 'README.md', 'answer('),
+    runExample(scene, 'node', 'docs/backend/replies.md', 'fakeJob('),
     runExample(scene, 'node', 'docs/backend/pulling.md', 'watch('),
   ]);
   await joined(scene, agents);
