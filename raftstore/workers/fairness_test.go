@@ -1,6 +1,7 @@
 package workers
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -67,7 +68,7 @@ func (m *mix) pass(d time.Duration) {
 }
 
 // bound is that of the manual. The channel tries each bad worker at most once, with a doubling backoff. Each try can first wait for a
-// failing job to leave its place. Until the working worker has a free place, the tries can repeat.
+// failing job to leave its place.
 func (m *mix) bound() time.Duration {
 	tries := time.Duration(m.badWorkers + 1)
 	return 2*tries*(m.failAfter+fairnessTick) + time.Second<<m.badWorkers
@@ -88,8 +89,13 @@ func TestWorkingChannelGetsAFreePlace(t *testing.T) {
 	late := 0
 	for seed := range uint64(*fairnessSeeds) {
 		m := newMix(t, seed, true)
-		m.State = reload(t, m.State)
+		replica := newMix(t, seed, true)
+		replica.State = reload(t, replica.State)
+		replica.wait(5 * time.Minute)
 		waits = append(waits, m.wait(5*time.Minute))
+		if !bytes.Equal(encode(m.State), encode(replica.State)) {
+			t.Fatalf("seed %d: a replica that has loaded a snapshot diverges", seed)
+		}
 		if waited := waits[seed]; waited > m.bound() {
 			t.Errorf("seed %d: with %d bad workers and failures after %v, the channel waited %v; the bound is %v", seed, m.badWorkers, m.failAfter, waited, m.bound())
 		}
