@@ -33,15 +33,15 @@ func (t *task) precedes(other *task) bool {
 	if t.Asked != other.Asked {
 		return t.Asked
 	}
-	if t.Demotions != other.Demotions {
-		return t.Demotions < other.Demotions
+	if t.Rank != other.Rank {
+		return t.Rank < other.Rank
 	}
 	return t.OccupiedMs < other.OccupiedMs
 }
 
 // next returns the first channel among those that a worker can take, and that worker. Both are nil if there is none.
 func (g *group) next(nowMs int64) (t *task, w *worker) {
-	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting} {
+	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting, g.seeking} {
 		if len(q) == 0 || t != nil && !q[0].precedes(t) || g.exhausted() != "" {
 			continue
 		}
@@ -65,7 +65,31 @@ func (g *group) choose(t *task, nowMs int64) (best *worker) {
 			best = w
 		}
 	}
+	repeatsFailure := best != nil && slices.Contains(t.Tried, best.Session)
+	if repeatsFailure && t.Phase == Waiting && t.Rank == rankSeeking && g.hasUntriedWorker(t) {
+		return nil // it would miss that worker's next free place
+	}
 	return best
+}
+
+// rankSeeking is the rank of a channel that has failed, but may work on a worker that it has not tried.
+const rankSeeking = 1
+
+// rankAfterFailure puts a channel behind those that have not failed. Once it has tried every worker, each failure moves it further back.
+func (g *group) rankAfterFailure(t *task) int {
+	if g.hasUntriedWorker(t) {
+		return rankSeeking
+	}
+	return rankSeeking + t.Failures
+}
+
+// hasUntriedWorker reports whether a worker on which the channel has not failed has a free place, or may have one soon. A probe either
+// fails and leaves its place, or ends within provenAfter.
+func (g *group) hasUntriedWorker(t *task) bool {
+	return slices.ContainsFunc(g.workers, func(w *worker) bool {
+		available := w.tasks.Len() < w.Capacity || w.Probe != 0
+		return available && w.accepts(t.kind()) && !slices.Contains(t.Tried, w.Session)
+	})
 }
 
 func (w *worker) accepts(kind runKind) bool {

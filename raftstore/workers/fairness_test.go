@@ -36,7 +36,7 @@ func newMix(t *testing.T, seed uint64, level10 bool) *mix {
 	for i := range 1 + r.IntN(2) {
 		m.join(fmt.Sprint("working", i), 1+r.IntN(5))
 	}
-	for i := range r.IntN(13) {
+	for i := range r.IntN(41) {
 		m.occupy(fmt.Sprint("feed:bad", i))
 		m.pass(time.Duration(r.IntN(3)) * time.Second)
 	}

@@ -58,7 +58,7 @@ func (g *group) queueFinalRun(t *task, nowMs int64) {
 		g.dropFinalRun(t, fmt.Sprintf("the final run was dropped, because %d others are waiting", MaxFinalRuns), nowMs)
 		return
 	}
-	t.Failures, t.Demotions = 0, 0
+	t.Failures, t.Rank = 0, 0
 	g.enterPhase(t, FinalWaiting)
 }
 

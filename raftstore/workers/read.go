@@ -251,7 +251,7 @@ func (s *State) Details(app, id, channel string, limit int) (Details, error) {
 		}
 		return d, nil
 	}
-	for _, q := range []taskQueue{g.backoff, g.finals, g.followUps, g.waiting} {
+	for _, q := range []taskQueue{g.backoff, g.finals, g.followUps, g.waiting, g.seeking} {
 		for _, t := range q[:min(len(q), limit-len(d.Channels))] {
 			d.Channels = append(d.Channels, t.describe())
 		}

@@ -57,7 +57,7 @@ func (s *State) fail(g *group, t *task, workerFails bool, outcome Outcome, nowMs
 		counted, t.Tried = counted-freeLosses, nil
 	}
 	if g.Level10 && outcome == OutcomeFailed && !t.Asked { // a question has few attempts, and keeps its place
-		t.Demotions++
+		t.Rank = g.rankAfterFailure(t)
 	}
 	switch {
 	case final && t.Failures >= MaxFinalAttempts:
@@ -86,7 +86,7 @@ func (s *State) abandon(g *group, t *task, nowMs int64) {
 	s.endWork(g, t, true)
 }
 
-func (t *task) forgetFailures() { t.Failures, t.Demotions, t.Tried, t.Error = 0, 0, nil, "" }
+func (t *task) forgetFailures() { t.Failures, t.Rank, t.Tried, t.Error = 0, 0, nil, "" }
 
 func (t *task) rememberFailure(session uint64, cause string) {
 	others := slices.DeleteFunc(slices.Clone(t.Tried), func(tried uint64) bool { return tried == session })

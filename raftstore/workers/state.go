@@ -50,6 +50,7 @@ type group struct {
 	workers          []*worker        // ordered by ID
 	tasks            map[string]*task // by channel
 	waiting, backoff taskQueue
+	seeking          taskQueue          // in Waiting, with the rank rankSeeking; they wait for certain workers, and must not block the others
 	finals           taskQueue          // in FinalWaiting, for a final run
 	followUps        taskQueue          // in FinalWaiting, for a follow-up job
 	crashing         map[*task]struct{} // see task.crashes
@@ -140,7 +141,7 @@ type taskRecord struct {
 	CheckToken uint64 `json:"k,omitempty"`     // of its latest check
 	Unread     string `json:"x,omitempty"`     // see CheckResult
 	Asked      bool   `json:"asked,omitempty"` // a question has woken it; changes only between two phases, because it orders the queues
-	Demotions  int    `json:"d,omitempty"`     // its failed jobs in a row, from level 10; orders the queues like Asked
+	Rank       int    `json:"d,omitempty"`     // see group.rankAfterFailure; orders the queues like Asked, and is 0 below level 10
 	obligation
 	Start
 }
@@ -199,7 +200,7 @@ func (s *State) Occupy(app, name []byte, timeMs int64) {
 		g.leavePhase(t)
 		t.OccupiedMs, t.vacantWriteMs, t.vacatedMs = timeMs, 0, g.vacated.of(t.channel)
 		if t.worker == nil { // an ordinary job takes over the obligation of the final run
-			t.Failures, t.Demotions = 0, 0
+			t.Failures, t.Rank = 0, 0
 			g.enterPhase(t, Waiting)
 			s.assign(g, timeMs)
 			continue
@@ -261,6 +262,9 @@ func (g *group) add(channel string, occupiedMs int64) {
 func (g *group) queueOf(t *task) *taskQueue {
 	switch t.Phase {
 	case Waiting:
+		if t.Rank == rankSeeking {
+			return &g.seeking
+		}
 		return &g.waiting
 	case FinalWaiting:
 		if t.kind() == followUp {
@@ -274,7 +278,9 @@ func (g *group) queueOf(t *task) *taskQueue {
 }
 
 // queued returns the number of channels that only wait for a worker.
-func (g *group) queued() int { return len(g.waiting) + len(g.finals) + len(g.followUps) }
+func (g *group) queued() int {
+	return len(g.waiting) + len(g.seeking) + len(g.finals) + len(g.followUps)
+}
 
 func (g *group) enterPhase(t *task, p Phase) {
 	t.Phase = p
@@ -351,7 +357,7 @@ func (q taskQueue) Less(i, j int) bool {
 	switch a, b := q[i], q[j]; {
 	case a.RetryMs != b.RetryMs:
 		return a.RetryMs < b.RetryMs
-	case a.Asked != b.Asked, a.Demotions != b.Demotions, a.OccupiedMs != b.OccupiedMs:
+	case a.Asked != b.Asked, a.Rank != b.Rank, a.OccupiedMs != b.OccupiedMs:
 		return a.precedes(b)
 	default:
 		return a.channel < b.channel

@@ -136,7 +136,7 @@ func (g *group) wakeTask(t *task, nowMs int64) {
 		t.UnservedMs = nowMs
 	}
 	g.leavePhase(t)
-	t.Unanswered, t.Asked = t.Phase.final(), g.wakes()
+	t.Unanswered, t.Asked, t.Rank = t.Phase.final(), g.wakes(), 0
 	g.enterPhase(t, waitingPhase(t.Phase.final()))
 }
 

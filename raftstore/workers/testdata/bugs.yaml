@@ -110,8 +110,15 @@
   says: the bound is
 - name: failing channels stay ahead of a working one
   file: release.go
-  old: 't.Demotions++'
+  old: 't.Rank = g.rankAfterFailure(t)'
   new: ''
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is
+- name: a channel returns to the worker on which it has failed
+  file: assign.go
+  old: 'best != nil && slices.Contains(t.Tried, best.Session)'
+  new: 'false'
   run: TestWorkingChannelGetsAFreePlace
   in: ./raftstore/workers
   says: the bound is
