@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-var fairnessSeeds = flag.Int("fairness-seeds", 150, "number of generated groups in TestWorkingChannelGetsAFreePlace")
+var fairnessSeeds = flag.Int("fairness-seeds", 200, "number of generated groups in TestWorkingChannelGetsAFreePlace")
 
 const fairnessTick = 250 * time.Millisecond // as the leader's supervision
 
