@@ -28,16 +28,20 @@ func (s *State) assignNext(g *group, nowMs int64) bool {
 }
 
 // precedes orders waiting channels. Those with a question go first, because each of the others can hold a job for its whole idle time.
+// Channels whose jobs keep failing go last, because they would otherwise take every place that becomes free.
 func (t *task) precedes(other *task) bool {
 	if t.Asked != other.Asked {
 		return t.Asked
+	}
+	if t.Rank != other.Rank {
+		return t.Rank < other.Rank
 	}
 	return t.OccupiedMs < other.OccupiedMs
 }
 
 // next returns the first channel among those that a worker can take, and that worker. Both are nil if there is none.
 func (g *group) next(nowMs int64) (t *task, w *worker) {
-	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting} {
+	for _, q := range [...]taskQueue{g.finals, g.followUps, g.waiting, g.seeking} {
 		if len(q) == 0 || t != nil && !q[0].precedes(t) || g.exhausted() != "" {
 			continue
 		}
@@ -48,20 +52,44 @@ func (g *group) next(nowMs int64) (t *task, w *worker) {
 	return t, w
 }
 
-// choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials, unless all workers are
-// failing. In that case, the channels are as likely to be the cause, and a few bad ones must not stop the others.
+// choose returns the best worker for a channel, or nil if none can take it. Failing workers get only trials while the channel has a
+// healthy alternative. Otherwise, other channels are as likely to be the cause, and a few bad ones must not stop this one.
 func (g *group) choose(t *task, nowMs int64) (best *worker) {
 	kind := t.kind()
-	trialsOnly := g.hasHealthyWorker(kind)
+	trialsOnly := g.hasHealthyWorker(t)
 	for _, w := range g.workers {
 		switch {
 		case !w.accepts(kind) || w.tasks.Len() >= w.Capacity:
 		case trialsOnly && w.failing() && !w.awaitsTrial():
-		case best == nil || t.compareWorkers(w, best, nowMs) < 0:
+		case best == nil || g.compareWorkers(t, w, best, nowMs) < 0:
 			best = w
 		}
 	}
+	repeatsFailure := best != nil && slices.Contains(t.Tried, best.Session)
+	if repeatsFailure && t.Phase == Waiting && t.Rank == rankSeeking && g.hasUntriedWorker(t) {
+		return nil // it would miss that worker's next free place
+	}
 	return best
+}
+
+// rankSeeking is the rank of a channel that has failed, but may work on a worker that it has not tried.
+const rankSeeking = 1
+
+// rankAfterFailure puts a channel behind those that have not failed. Once it has tried every worker, each failure moves it further back.
+func (g *group) rankAfterFailure(t *task) int {
+	if g.hasUntriedWorker(t) {
+		return rankSeeking
+	}
+	return rankSeeking + t.Failures
+}
+
+// hasUntriedWorker reports whether a worker on which the channel has not failed has a free place, or may have one soon. A probe either
+// fails and leaves its place, or ends within provenAfter.
+func (g *group) hasUntriedWorker(t *task) bool {
+	return slices.ContainsFunc(g.workers, func(w *worker) bool {
+		available := w.tasks.Len() < w.Capacity || w.Probe != 0
+		return available && w.accepts(t.kind()) && !slices.Contains(t.Tried, w.Session)
+	})
 }
 
 func (w *worker) accepts(kind runKind) bool {
@@ -71,14 +99,18 @@ func (w *worker) accepts(kind runKind) bool {
 
 // compareWorkers is negative if a suits the channel better than b. Ordinarily, that is the one that uses the smaller share of its
 // capacity, and the channel's previous worker is the last resort. After a failure, evidence that a worker works counts more than load.
-func (t *task) compareWorkers(a, b *worker, nowMs int64) int {
+func (g *group) compareWorkers(t *task, a, b *worker, nowMs int64) int {
 	load := cmp.Compare(int64(a.tasks.Len())*int64(b.Capacity), int64(b.tasks.Len())*int64(a.Capacity))
 	if len(t.Tried) == 0 {
 		return cmp.Or(falseFirst(a.Session == t.Session, b.Session == t.Session), load)
 	}
+	tried := cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session))
+	if g.Level10 && tried != 0 { // a worker that counts as failing because of other channels may be the only one that works
+		return tried
+	}
 	return cmp.Or(
 		falseFirst(a.failing(), b.failing()),
-		cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session)),
+		tried,
 		cmp.Compare(len(a.Strikes), len(b.Strikes)),
 		falseFirst(!a.established(nowMs), !b.established(nowMs)),
 		load,

@@ -101,3 +101,24 @@
   run: TestQuestionOutlastsAFailingHandler
   in: ./raftstore/workers
   says: 'G15: '
+- name: a full worker keeps channels from a failing one that has room
+  file: health.go
+  old: 'w.tasks.Len() < w.Capacity && '
+  new: ''
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is
+- name: failing channels stay ahead of a working one
+  file: release.go
+  old: 't.Rank = g.rankAfterFailure(t)'
+  new: ''
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is
+- name: a channel returns to the worker on which it has failed
+  file: assign.go
+  old: 'best != nil && slices.Contains(t.Tried, best.Session)'
+  new: 'false'
+  run: TestWorkingChannelGetsAFreePlace
+  in: ./raftstore/workers
+  says: the bound is
