@@ -62,11 +62,23 @@ func RunCases(t *testing.T, source string, start StartSender) {
 		expect(t, d, nil, 10)
 	})
 
-	t.Run("a gateway cannot connect", func(t *testing.T) {
-		d := &draw{fixed: 0.005, gateway: 5, gatewayStatus: http.StatusGatewayTimeout, outageFrom: 10, outageTo: 18, outageStatus: hangs}
-		d.emit(0, 0.1, 400, 100)
-		expect(t, d, nil, 35)
+	t.Run("a slow backend fails for some channels", func(t *testing.T) {
+		d := &draw{workers: 8, fixed: 3.5, bad: 20, badStatus: http.StatusServiceUnavailable}
+		d.emit(0, 1, 10, 10)
+		for i := range d.bad {
+			d.events = append(d.events, drawnEvent{at: 15 + 0.1*float64(i), channel: fmt.Sprint("bad", i), bad: true})
+		}
+		d.emit(30, 0.001, 1000, 1000)
+		expect(t, d, nil, 40)
 	})
+
+	for _, c := range []struct{ gateway, outage, delay float64 }{{5, 8, 35}, {5, 45, 35}, {15, 45, 95}, {29, 45, 95}} {
+		t.Run(fmt.Sprintf("a gateway cannot connect for %v s, and gives up after %v s", c.outage, c.gateway), func(t *testing.T) {
+			d := &draw{fixed: 0.005, gateway: c.gateway, gatewayStatus: http.StatusGatewayTimeout, outageFrom: 10, outageTo: 10 + c.outage, outageStatus: hangs}
+			d.emit(0, 0.01, 7000, 1000)
+			expect(t, d, nil, c.delay)
+		})
+	}
 
 	for _, f := range failuretest.Throwing {
 		t.Run("a handler throws for 94 s/"+f.Name, func(t *testing.T) {

@@ -39,6 +39,14 @@
   in: ./transport/dispatch/messages
   want: 'population\.go:\d+'
   says: which the reference delivers
+- name: every failure of a slow backend lowers its limits
+  file: result.go
+  old: 'gaveUp && result.Failed.Took > s.capacity.budget()'
+  new: 'gaveUp'
+  run: TestCases/a_slow_backend
+  in: ./transport/dispatch/messages
+  want: 'cases\.go:\d+'
+  says: events are lost
 - name: channels do not wait for a backend whose gateway has given up
   file: result.go
   old: 'h.retryAt = health.Later(h.retryAt, h.heldUntil)'
