@@ -80,6 +80,12 @@ func RunCases(t *testing.T, source string, start StartSender) {
 		})
 	}
 
+	t.Run("a rate limit holds requests for 4 s before it refuses them", func(t *testing.T) {
+		d := &draw{fixed: 0.005, gateway: 4, gatewayStatus: http.StatusTooManyRequests, outageFrom: 10, outageTo: 12, outageStatus: hangs}
+		d.emit(0, 0.1, 400, 100)
+		expect(t, d, nil, 6)
+	})
+
 	for _, f := range failuretest.Throwing {
 		t.Run("a handler throws for 94 s/"+f.Name, func(t *testing.T) {
 			d := &draw{fixed: 0.005, outageTo: 94, outageStatus: http.StatusInternalServerError}

@@ -47,6 +47,14 @@
   in: ./transport/dispatch/messages
   want: 'cases\.go:\d+'
   says: events are lost
+- name: a late 429 counts as a gateway that has given up
+  file: result.go
+  old: ' || target.Classify(result.Err).Throttled'
+  new: ''
+  run: TestCases/a_rate_limit
+  in: ./transport/dispatch/events
+  want: 'cases\.go:\d+'
+  says: want at most 6 s
 - name: channels do not wait for a backend whose gateway has given up
   file: result.go
   old: 'h.retryAt = health.Later(h.retryAt, h.heldUntil)'
