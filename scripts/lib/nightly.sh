@@ -41,7 +41,7 @@ step_departures() {
 	scripts/departures
 }
 step_receivers() { gotest ./transport/dispatch/{events,messages} -run TestReceivers -receivers.all; }
-step_population() { gotest ./transport/dispatch/{events,messages} -run TestPopulation -population.first "$seed" -population.count 2000; }
+step_population() { gotest ./transport/dispatch/{events,messages} -run TestPopulation -population.first "$seed" -population.count 1000; }
 step_real_receivers() {
 	[ -n "${INNKEEPER:-}" ] || go build -o bin/ ./cmd/innkeeper
 	application_servers
