@@ -74,7 +74,8 @@ func RunCases(t *testing.T, source string, start StartSender) {
 
 	for _, c := range []struct{ gateway, outage, delay float64 }{{5, 8, 35}, {5, 45, 35}, {15, 45, 95}, {29, 45, 95}} {
 		t.Run(fmt.Sprintf("a gateway cannot connect for %v s, and gives up after %v s", c.outage, c.gateway), func(t *testing.T) {
-			d := &draw{fixed: 0.005, gateway: c.gateway, gatewayStatus: http.StatusGatewayTimeout, outageFrom: 10, outageTo: 10 + c.outage, outageStatus: hangs}
+			d := &draw{fixed: 0.005, gateway: c.gateway, gatewayStatus: http.StatusGatewayTimeout}
+			d.outageFrom, d.outageTo, d.outageStatus = 10, 10+c.outage, hangs
 			d.emit(0, 0.01, 7000, 1000)
 			expect(t, d, nil, c.delay)
 		})
