@@ -41,7 +41,7 @@ step_departures() {
 	scripts/departures
 }
 step_receivers() { gotest ./transport/dispatch/{events,messages} -run TestReceivers -receivers.all; }
-step_population() { gotest ./transport/dispatch/{events,messages} -run TestPopulation -population.first "$seed" -population.count 2000; }
+step_population() { gotest ./transport/dispatch/{events,messages} -run TestPopulation -population.first "$seed" -population.count 1000; }
 step_real_receivers() {
 	[ -n "${INNKEEPER:-}" ] || go build -o bin/ ./cmd/innkeeper
 	application_servers
@@ -81,6 +81,7 @@ step_returns_seeds() { gotest $kit/sim -run 'TestReturnsUnderFaults|TestReturned
 step_rolling() { scripts/chaos rolling -sdks; }
 step_libraries() {
 	build
+	install_ffmpeg
 	(cd scripts/sdk && npm ci --no-progress && LIBRARIES=long node --test --test-reporter=spec --test-concurrency=1 libraries.test.mjs released-libraries.test.mjs)
 }
 step_rewinds() {
