@@ -72,6 +72,10 @@ func (g *group) choose(t *task, nowMs int64) (best *worker) {
 	return best
 }
 
+// triesFailingWorkers reports whether a channel goes to a failing worker when no healthy one is promising. Where the handler reads
+// messages, each failure uses one of a question's few attempts, so its channel waits for a healthy worker or a trial instead.
+func (g *group) triesFailingWorkers() bool { return g.Level10 && !g.Reads }
+
 // rankSeeking is the rank of a channel that has failed, but may work on a worker that it has not tried.
 const rankSeeking = 1
 
@@ -88,7 +92,8 @@ func (g *group) rankAfterFailure(t *task) int {
 func (g *group) hasUntriedWorker(t *task) bool {
 	return slices.ContainsFunc(g.workers, func(w *worker) bool {
 		available := w.tasks.Len() < w.Capacity || w.Probe != 0
-		return available && w.accepts(t.kind()) && !slices.Contains(t.Tried, w.Session)
+		eligible := g.triesFailingWorkers() || !w.failing()
+		return available && eligible && w.accepts(t.kind()) && !slices.Contains(t.Tried, w.Session)
 	})
 }
 
@@ -105,7 +110,7 @@ func (g *group) compareWorkers(t *task, a, b *worker, nowMs int64) int {
 		return cmp.Or(falseFirst(a.Session == t.Session, b.Session == t.Session), load)
 	}
 	tried := cmp.Compare(slices.Index(t.Tried, a.Session), slices.Index(t.Tried, b.Session))
-	if g.Level10 && tried != 0 { // a worker that counts as failing because of other channels may be the only one that works
+	if g.triesFailingWorkers() && tried != 0 { // a worker that counts as failing because of other channels may be the only one that works
 		return tried
 	}
 	return cmp.Or(

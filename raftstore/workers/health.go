@@ -111,12 +111,12 @@ func (w *worker) established(nowMs int64) bool {
 	return oldest != nil && nowMs-oldest.Value.(*task).AssignedMs >= provenAfter.Milliseconds()
 }
 
-// hasHealthyWorker reports whether a worker that is not failing accepts the channel's run. From level 10, it counts only if it has
-// room and the channel has not failed on it.
+// hasHealthyWorker reports whether a worker that is not failing accepts the channel's run. If the group tries failing workers, it counts
+// only if it has spare capacity and the channel has not failed on it.
 func (g *group) hasHealthyWorker(t *task) bool {
 	return slices.ContainsFunc(g.workers, func(w *worker) bool {
 		promising := w.tasks.Len() < w.Capacity && !slices.Contains(t.Tried, w.Session)
-		return w.accepts(t.kind()) && !w.failing() && (promising || !g.Level10)
+		return w.accepts(t.kind()) && !w.failing() && (promising || !g.triesFailingWorkers())
 	})
 }
 
