@@ -134,7 +134,9 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	if err := id.MayPrivilege(p.Messages, p.Name); err != nil {
 		return err
 	}
-	if id.Token != nil && frame.HasImported(p.Messages) { // a user could otherwise hide messages from a job that moderates them
+	// A user could otherwise hide messages from a job that moderates them. An edit hides nothing, and repeats the extras of its message.
+	userCreates := id.Token != nil && d.Kind != KindEdit
+	if userCreates && frame.HasImported(p.Messages) {
 		return errcode.Errorf(errcode.BadExtras, "extras.%s needs an API key; remove it, or publish with a key", frame.ImportedExtra)
 	}
 	p.App, p.Fence = id.App, id.Fence()

@@ -59,3 +59,27 @@ func TestAdmission(t *testing.T) {
 		}
 	}
 }
+
+// SDKs send a message's extras back when they edit or delete it.
+func TestTokenCanEditButNotCreateAnImportedMessage(t *testing.T) {
+	capability, err := auth.ParseCapability(map[string][]string{"room": {"*"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := &auth.Identity{App: "demo", ClientID: "alice", Capability: capability, Token: &auth.Token{}}
+	admission := Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 100}
+	for name, tc := range map[string]struct {
+		kind PublishKind
+		edit *frame.Edit
+		want int
+	}{
+		"create": {kind: KindMessages, want: errcode.BadExtras},
+		"update": {kind: KindEdit, edit: &frame.Edit{Action: frame.MessageUpdate}},
+		"delete": {kind: KindEdit, edit: &frame.Edit{Action: frame.MessageDelete}},
+	} {
+		p := &frame.Publish{Name: "room", Messages: []frame.Message{{Extras: []byte(`{"imported":true}`), Edit: tc.edit}}}
+		if got := admission.Admit(id, Draft{Kind: tc.kind, Publish: p}); codeOf(got) != tc.want {
+			t.Errorf("%s: %v, want code %d", name, got, tc.want)
+		}
+	}
+}
