@@ -89,12 +89,25 @@ type request struct {
 
 func probeTarget(path, kind string) string { return path + "?" + probe.Parameter + "=" + kind }
 
+// pathTo returns what follows the host in the URL of a target. Some targets come from the server. Without a leading slash, one such as
+// "@other.example/" would become part of the host.
+func (d *deployment) pathTo(target string) (string, error) {
+	if !strings.HasPrefix(target, "/") {
+		return "", errors.New("the server has named a path that does not start with a slash")
+	}
+	return d.prefix() + target, nil
+}
+
 func (d *deployment) send(ctx context.Context, with *http.Client, q request) (*http.Response, error) {
 	method := http.MethodGet
 	if q.body != "" {
 		method = http.MethodPost
 	}
-	r, err := http.NewRequestWithContext(ctx, method, d.base.Scheme+"://"+d.base.Host+d.prefix()+q.target, strings.NewReader(q.body))
+	path, err := d.pathTo(q.target)
+	if err != nil {
+		return nil, err
+	}
+	r, err := http.NewRequestWithContext(ctx, method, d.base.Scheme+"://"+d.base.Host+path, strings.NewReader(q.body))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +141,11 @@ func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err 
 
 // dial opens a WebSocket below the address.
 func (d *deployment) dial(ctx context.Context, with *http.Client, target string) (*client.Conn, error) {
-	conn, err := client.Endpoint{HTTP: with, TLS: d.base.Scheme == "https"}.DialPath(ctx, d.base.Host, d.prefix()+target)
+	path, err := d.pathTo(target)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := client.Endpoint{HTTP: with, TLS: d.base.Scheme == "https"}.DialPath(ctx, d.base.Host, path)
 	if rejection, ok := errors.AsType[*client.Rejection](err); ok {
 		err = statusError(rejection.Status, rejection.Body)
 	}
