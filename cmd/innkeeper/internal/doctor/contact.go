@@ -20,7 +20,7 @@ import (
 func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	entry := d.findEntry(ctx) // the key is sent only after a node has responded
 	if entry.err != nil {
-		return []result{failure(entry.err, "").of("address")}, nil
+		return []result{judgeHandshake(entry.err).of("address")}, nil
 	}
 	address, security := judgeAddress(entry.res, entry.body), judgeTLS(entry.res.TLS, entry.remote.Addr(), time.Now())
 	results, exposure := []result{address.of("address"), security.of("tls")}, named("admin-routes", d.adminRoutes)
@@ -107,6 +107,9 @@ func judgeTLS(state *tls.ConnectionState, server netip.Addr, now time.Time) resu
 		return report(warning, "plain HTTP in a private network").remedy(serveTLS)
 	case state == nil:
 		return report(failed, "plain HTTP exposes keys and messages").remedy(serveTLS)
+	}
+	if unsent := unsentIntermediate(state); unsent != nil {
+		return report(warning, "the intermediate certificate %q is missing, so only clients that already have it can connect", unsent.Subject).remedy(chainRemedy)
 	}
 	chain := state.PeerCertificates
 	if len(state.VerifiedChains) > 0 {
