@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/netip"
 	"strings"
 
 	"innkeeper/transport/errcode"
@@ -59,6 +60,9 @@ type Client struct {
 	Proxied   bool   `json:"proxied"`   // the peer is trusted, or has sent a forwarding header
 	Trusted   bool   `json:"trusted"`   // Address is in node.trusted_proxies
 	Header    string `json:"header"`    // node.client_address_header
+	// VendorHeader is the outermost header in which a CDN or a hosting platform has named its client, and VendorAddress is that client.
+	VendorHeader  string `json:"vendor_header,omitempty"`
+	VendorAddress string `json:"vendor_address,omitempty"`
 }
 
 // Echo describes a request as it has arrived.
@@ -147,6 +151,20 @@ func (h *Handler) echo(w http.ResponseWriter, r *http.Request, app App) *errcode
 		return errcode.Errorf(errcode.BadRequest, "the body of the probe is incomplete, or larger than %d bytes", maxBodyBytes)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(Echo{App: app, Client: h.cfg.Client(r), Host: r.Host, Path: r.URL.Path, Digest: digest})
+	client := h.cfg.Client(r)
+	client.VendorHeader, client.VendorAddress = vendorAddress(r.Header)
+	json.NewEncoder(w).Encode(Echo{App: app, Client: client, Host: r.Host, Path: r.URL.Path, Digest: digest})
 	return nil
+}
+
+// vendorHeaders has those of CDNs first, because a CDN can be in front of a hosting platform.
+var vendorHeaders = []string{"CF-Connecting-IP", "True-Client-IP", "Fastly-Client-IP", "X-Azure-ClientIP", "Fly-Client-IP", "DO-Connecting-IP"}
+
+func vendorAddress(h http.Header) (header, address string) {
+	for _, name := range vendorHeaders {
+		if a, err := netip.ParseAddr(h.Get(name)); err == nil {
+			return name, a.Unmap().String()
+		}
+	}
+	return "", ""
 }

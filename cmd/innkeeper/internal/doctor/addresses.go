@@ -2,12 +2,14 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 
 	"innkeeper/actor/std/parallel"
+	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/transport/web/probe"
 )
 
@@ -22,8 +24,22 @@ func addressOf(c probe.Client) netip.Addr {
 	return a.Unmap()
 }
 
-// judgeClient compares what the node sees with the ends of this machine's connection.
+// judgeClient also consults the header of a CDN or a hosting platform, whose own public address looks like that of a client.
 func judgeClient(c probe.Client, local netip.AddrPort, server netip.Addr) result {
+	r, seen := judgeConnection(c, local, server), addressOf(c)
+	contradicted := c.VendorAddress != "" && c.VendorAddress != seen.String()
+	if !contradicted {
+		return r
+	}
+	if r.Status == passed {
+		r = report(warning, "the node sees %s", seen)
+	}
+	r.Detail += ", but " + c.VendorHeader + " names " + c.VendorAddress
+	return r.remedy("set node.client_address_header to " + c.VendorHeader + " if all requests pass through that provider, or add its ranges to node.trusted_proxies")
+}
+
+// judgeConnection compares what the node sees with the ends of this machine's connection.
+func judgeConnection(c probe.Client, local netip.AddrPort, server netip.Addr) result {
 	const shared = "; all clients share its limits"
 	const trust = "add the proxy to node.trusted_proxies"
 	seen := addressOf(c)
@@ -67,6 +83,10 @@ func (d *deployment) forgery(ctx context.Context) result {
 		return d.echo(ctx, request{target: probeTarget(d.entry, probe.KindEcho), header: http.Header{name: {value}}})
 	})
 	for i, name := range headers {
+		refusal, refused := errors.AsType[*apiclient.Refusal](errs[i])
+		if refused && refusal.Status == http.StatusForbidden {
+			continue // a CDN may refuse a request that already has its header
+		}
 		if errs[i] != nil {
 			return failure(errs[i], "").about("a request with " + name).tolerated()
 		}

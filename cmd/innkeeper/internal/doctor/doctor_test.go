@@ -34,6 +34,8 @@ func TestClientAddress(t *testing.T) {
 		"an outer proxy's":          {probe.Client{Address: "10.0.0.9", Forwarded: true}, public, failed},
 		"an untrusted proxy's":      {probe.Client{Address: "198.51.100.9:1", Proxied: true}, public, failed},
 		"a silent trusted proxy's":  {probe.Client{Address: "10.0.0.9:1", Proxied: true, Trusted: true}, public, failed},
+		"a CDN's edge server":       {probe.Client{Address: "198.51.100.9", Forwarded: true, VendorHeader: "CF-Connecting-IP", VendorAddress: "198.51.100.7"}, public, warning},
+		"confirmed by a CDN":        {probe.Client{Address: "198.51.100.7", Forwarded: true, VendorHeader: "CF-Connecting-IP", VendorAddress: "198.51.100.7"}, public, passed},
 		"a TCP load balancer's":     {probe.Client{Address: "100.64.0.2:1"}, public, warning},
 		"a TCP load balancer's, v6": {probe.Client{Address: "[fd00::2]:1"}, public, warning},
 	} {
