@@ -21,8 +21,10 @@ import (
 const (
 	// Parameter marks a request as a probe. Its value is one of the kinds.
 	Parameter = "innkeeper_probe"
-	// Header is set on every response to a probe, including refusals.
+	// Header is set on every response to a probe, including refusals. It also marks the request, in case a proxy drops the query.
 	Header = "Innkeeper-Probe"
+	// LostQuery is the message of the refusal of such a request.
+	LostQuery = "the probe arrived without its query"
 	// RunParameter groups the connections of KindWatch.
 	RunParameter = "run"
 	// Padding is the name of a parameter and of a header that Echo.Digest covers.
@@ -98,7 +100,9 @@ func New(cfg Config) *Handler { return &Handler{cfg: cfg} }
 func (h *Handler) Close() { h.conns.close() }
 
 // Asked reports whether a request is a probe.
-func Asked(r *http.Request) bool {
+func Asked(r *http.Request) bool { return hasParameter(r) || len(r.Header[Header]) > 0 }
+
+func hasParameter(r *http.Request) bool {
 	return strings.Contains(r.URL.RawQuery, Parameter+"=") && r.URL.Query().Has(Parameter)
 }
 
@@ -124,6 +128,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
 	if reason := h.cfg.Unavailable(); reason != "" {
 		return errcode.Errorf(errcode.Busy, "%s", reason)
+	}
+	if !hasParameter(r) {
+		return errcode.Errorf(errcode.BadRequest, LostQuery)
 	}
 	encoded, found := strings.CutPrefix(r.Header.Get("Authorization"), scheme)
 	key, err := base64.StdEncoding.DecodeString(encoded)

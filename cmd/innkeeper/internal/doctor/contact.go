@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -29,6 +30,9 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	}
 
 	seen, err := d.echo(d.traced(ctx), request{target: probeTarget(entry.path, probe.KindEcho)})
+	if errors.Is(err, errOldNode) && d.losesQuery(ctx, entry.path) {
+		err = errLostQuery
+	}
 	own := d.protocols[0]
 	seen.App = limitTo(own, seen.App)
 	d.entry, d.seen, d.old = entry.path, seen, errors.Is(err, errOldNode)
@@ -39,6 +43,10 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	if err != nil {
 		key = failure(err, "pass an API key, PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY; the checks that need it did not run")
 	}
+	if errors.Is(err, errLostQuery) {
+		results = append(results, key.of("query"))
+		return append(results, report(skipped, "not verified, so the checks that need it did not run").of("key")), []check{exposure}
+	}
 	results = append(results, key.of("key"))
 	if key.Status == failed {
 		return results, []check{exposure}
@@ -46,6 +54,12 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 
 	d.served = d.findAppRoutes(ctx)
 	return results, append(d.appChecks(), exposure)
+}
+
+// losesQuery tells a node without probes from a proxy that drops the query. Nodes of all versions let the query select the format.
+func (d *deployment) losesQuery(ctx context.Context, path string) bool {
+	res, _, err := d.fetch(ctx, d.anonymous, request{target: path + "?format=msgpack"})
+	return err == nil && fromNode(res) && strings.Contains(res.Header.Get("Content-Type"), "json")
 }
 
 // appChecks returns the checks that apply to the app's protocols and to the paths that reach a node.
@@ -82,7 +96,7 @@ func judgeAddress(res *http.Response, body []byte) result {
 	status := statusError(res.StatusCode, body)
 	switch {
 	case res.StatusCode >= 500 || res.StatusCode == http.StatusTooManyRequests:
-		return report(failed, "%v", status).remedy("check that the nodes are ready, and that the proxy reaches their node.listen")
+		return failure(status, deadNodeRemedy)
 	case fromNode(res):
 		return report(passed, "a node responds over %s", res.Proto)
 	case res.StatusCode/100 == 3:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -17,14 +16,12 @@ import (
 	"innkeeper/transport/web/probe"
 )
 
-// errOldNode is the result of a probe that has reached a node without probes.
-var errOldNode = errors.New("needs version 0.9 or later on all nodes")
-
 // deployment is the public address under test. Its fields do not change after contact.
 type deployment struct {
 	base      apiclient.Client
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
+	retries   *retrying
 
 	protocols []string         // the key's own is first
 	routes    map[string]route // by path
@@ -42,12 +39,14 @@ type ends struct{ local, remote netip.AddrPort }
 func newDeployment(base apiclient.Client) *deployment {
 	transport := base.Transport()
 	transport.DisableKeepAlives = true // a proxy may end a whole HTTP/2 connection because of one oversized request
+	retries := &retrying{next: transport}
 	return &deployment{
+		retries:   retries,
 		base:      base,
 		protocols: protocolsFor(base.Key),
 		routes:    map[string]route{},
-		anonymous: &http.Client{Transport: transport, CheckRedirect: noRedirects},
-		withKey:   &http.Client{Transport: authorizing{transport, base.Key}, CheckRedirect: noRedirects},
+		anonymous: &http.Client{Transport: marking{retries}, CheckRedirect: noRedirects},
+		withKey:   &http.Client{Transport: authorizing{marking{retries}, base.Key}, CheckRedirect: noRedirects},
 	}
 }
 
@@ -63,6 +62,17 @@ func (a authorizing) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Header.Set("Authorization", probe.Authorization(a.key))
 	return a.next.RoundTrip(r)
+}
+
+// marking adds a header to probes, by which a node recognizes one that has lost its query.
+type marking struct{ next http.RoundTripper }
+
+func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
+	if probe.Asked(r) {
+		r = r.Clone(r.Context())
+		r.Header.Set(probe.Header, "1")
+	}
+	return m.next.RoundTrip(r)
 }
 
 // app returns the ID of the key's app, or "" if that is unknown.
@@ -158,45 +168,4 @@ func (e *ends) traced(ctx context.Context) context.Context {
 		e.local, _ = netip.ParseAddrPort(c.Conn.LocalAddr().String())
 		e.remote, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
-}
-
-func fromNode(res *http.Response) bool {
-	return res.Header.Get(probe.Header) != "" || res.Header.Get("X-Ably-Serverid") != ""
-}
-
-// refusalOf returns nil if a probe was served.
-func refusalOf(res *http.Response, body []byte) error {
-	probed, overloaded := res.Header.Get(probe.Header) != "", res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= 500
-	switch {
-	case probed && res.StatusCode == http.StatusOK:
-		return nil
-	case !probed && !overloaded && fromNode(res):
-		return errOldNode
-	}
-	return statusError(res.StatusCode, body)
-}
-
-// statusError quotes the message of a node, but not the error page of a proxy.
-func statusError(status int, body []byte) error {
-	var said struct{ Error struct{ Message string } }
-	text := fmt.Sprintf("status %d (%s)", status, http.StatusText(status))
-	if json.Unmarshal(body, &said) == nil && said.Error.Message != "" {
-		text = fmt.Sprintf("status %d: %s", status, said.Error.Message)
-	}
-	return &apiclient.Refusal{Status: status, Text: text}
-}
-
-// failure describes an error. Without a remedy, it uses the one for the network error.
-func failure(err error, remedy string) result {
-	if errors.Is(err, errOldNode) {
-		return report(skipped, "%v", err)
-	}
-	if _, refused := errors.AsType[*apiclient.Refusal](err); refused {
-		return report(failed, "%v", err).remedy(remedy)
-	}
-	problem, general, _ := strings.Cut(apiclient.WithRemedy(err).Error(), "\n")
-	if remedy == "" {
-		remedy = general
-	}
-	return report(failed, "%s", problem).remedy(remedy)
 }

@@ -28,7 +28,7 @@ type Cmd struct {
 	Token     string     `placeholder:"TOKEN" group:"which" help:"Admin token, for --admin; prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE."`
 	TestRules bool       `help:"Send a test event to the target of each enabled rule of the key's app. Requires --admin."`
 	SourceIP  netip.Addr `name:"source-ip" placeholder:"ADDRESS" help:"Connect to --url from this address of this machine."`
-	Strict    bool       `help:"Exit with code 1 for warnings too."`
+	Strict    bool       `help:"Exit with code 1 for warnings too, and if the main checks were skipped."`
 	JSON      bool       `name:"json" help:"Print the results as JSON."`
 }
 
@@ -59,6 +59,8 @@ type result struct {
 	Detail string `json:"detail"`
 	Remedy string `json:"remedy,omitempty"`
 	Ms     *int64 `json:"ms,omitempty"` // how long the node took to notice a closed connection
+
+	explained bool // the error has determined the remedy, so a check's own advice does not replace it
 }
 
 func report(status, format string, args ...any) result {
@@ -66,7 +68,9 @@ func report(status, format string, args ...any) result {
 }
 
 func (r result) remedy(text string) result {
-	r.Remedy = text
+	if !r.explained {
+		r.Remedy = text
+	}
 	return r
 }
 
@@ -116,7 +120,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	if running.Err() != nil {
 		return errors.New("interrupted")
 	}
-	return c.print(env, append(results, slices.Concat(lists...)...))
+	return c.print(env, slices.Concat(results, slices.Concat(lists...), d.retries.results()))
 }
 
 // check produces some lines of the report. All checks run concurrently.
@@ -138,7 +142,12 @@ func (c Cmd) print(env terminal.Env, results []result) error {
 		}
 	}
 	summary := fmt.Sprintf("%d passed, %d failed, %s, %d skipped", counts[passed], counts[failed], terminal.Count(counts[warning], "warning"), counts[skipped])
-	sound := counts[failed] == 0 && !(c.Strict && counts[warning] > 0)
+	incomplete := slices.ContainsFunc(results, func(r result) bool { return r.Check == "key" && r.Status == skipped })
+	if incomplete {
+		summary += "; the main checks did not run"
+	}
+	doubtful := counts[warning] > 0 || incomplete
+	sound := counts[failed] == 0 && !(c.Strict && doubtful)
 	if sound {
 		fmt.Fprintln(&text, summary)
 	}

@@ -205,6 +205,18 @@ func TestAdminRoutesBelowAdmin(t *testing.T) {
 	}
 }
 
+func TestOnlyStrictFailsWithoutMainChecks(t *testing.T) {
+	for _, c := range []struct {
+		skippedCheck  string
+		strict, fails bool
+	}{{"key", true, true}, {"key", false, false}, {"cluster", true, false}} {
+		err := Cmd{Strict: c.strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Check: c.skippedCheck, Status: skipped}})
+		if (err != nil) != c.fails {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
 func TestOnlyStrictFailsOnWarnings(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		err := Cmd{Strict: strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Status: warning}, {Status: skipped}})

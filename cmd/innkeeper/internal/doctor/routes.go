@@ -80,7 +80,7 @@ func (d *deployment) findEntry(ctx context.Context) route {
 	}
 	for _, name := range d.protocols {
 		r := d.routes[usualPaths[name]]
-		if nodeMayBeDown := r.err != nil || r.res.StatusCode >= 500; nodeMayBeDown {
+		if nodeMayBeDown := r.err != nil || r.res.StatusCode >= 500 || statusRemedy(r.res.StatusCode) != ""; nodeMayBeDown {
 			return r
 		}
 	}
@@ -147,5 +147,8 @@ func (d *deployment) notForwarded(status string, r route) result {
 	if r.res != nil {
 		refusal = statusError(r.res.StatusCode, nil)
 	}
-	return report(status, "%s does not reach a node: %v", d.prefix()+r.path, cmp.Or(r.err, refusal))
+	err := cmp.Or(r.err, refusal)
+	described := report(status, "%s does not reach a node: %v", d.prefix()+r.path, err).remedy(causeRemedy(err))
+	described.explained = described.Remedy != ""
+	return described
 }
