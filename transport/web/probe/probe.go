@@ -67,8 +67,17 @@ type Client struct {
 	VendorAddress string `json:"vendor_address,omitempty"`
 }
 
+// Node describes the node that has responded. Version 0.9 leaves it out.
+type Node struct {
+	ID      string `json:"id"`
+	Cluster string `json:"cluster"`
+	Version string `json:"version"`
+	TimeMs  int64  `json:"time_ms"` // by the clock that checks tokens and signatures
+}
+
 // Echo describes a request as it has arrived.
 type Echo struct {
+	Node   Node   `json:"node"`
 	App    App    `json:"app"`
 	Client Client `json:"client"`
 	Host   string `json:"host"`
@@ -79,6 +88,8 @@ type Echo struct {
 // Config holds the dependencies of a Handler.
 type Config struct {
 	Node string
+	// Describe is called only for authenticated probes.
+	Describe func() Node
 	// Authenticate returns the app of a key, which has the form NAME:SECRET.
 	Authenticate func(r *http.Request, key string) (App, *errcode.Error)
 	Client       func(*http.Request) Client
@@ -160,7 +171,7 @@ func (h *Handler) echo(w http.ResponseWriter, r *http.Request, app App) *errcode
 	w.Header().Set("Content-Type", "application/json")
 	client := h.cfg.Client(r)
 	client.VendorHeader, client.VendorAddress = vendorAddress(r.Header)
-	json.NewEncoder(w).Encode(Echo{App: app, Client: client, Host: r.Host, Path: r.URL.Path, Digest: digest})
+	json.NewEncoder(w).Encode(Echo{Node: h.cfg.Describe(), App: app, Client: client, Host: r.Host, Path: r.URL.Path, Digest: digest})
 	return nil
 }
 

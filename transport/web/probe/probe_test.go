@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"strings"
 	"testing"
 
@@ -16,6 +17,7 @@ import (
 func serve(t *testing.T) (*Handler, func(key, query, body string) *http.Response) {
 	h := New(Config{
 		Node: "n1", Client: func(*http.Request) Client { return Client{} }, Unavailable: func() string { return "" },
+		Describe: func() Node { return Node{Cluster: "cluster-id"} },
 		Fail: func(w http.ResponseWriter, _ *http.Request, err *errcode.Error) {
 			http.Error(w, err.Message, err.StatusCode)
 		},
@@ -54,6 +56,16 @@ func TestRefusals(t *testing.T) {
 	} {
 		if res := send(c.key, c.kind, c.body); res.StatusCode != c.want || res.Header.Get(Header) == "" {
 			t.Errorf("%q, %s, %d bytes: status %d, want %d with the header", c.key, c.kind, len(c.body), res.StatusCode, c.want)
+		}
+	}
+}
+
+func TestOnlyKeyHoldersLearnAboutTheNode(t *testing.T) {
+	_, send := serve(t)
+	for key, want := range map[string]bool{"": false, "a:wrong": false, "a:secret": true} {
+		response, _ := httputil.DumpResponse(send(key, KindEcho, ""), true)
+		if strings.Contains(string(response), "cluster-id") != want {
+			t.Errorf("key %q: %s", key, response)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (d *deployment) losesQuery(ctx context.Context, path string) bool {
 
 // appChecks returns the checks that apply to the app's protocols and to the paths that reach a node.
 func (d *deployment) appChecks() []check {
-	checks := d.protocolChecks()
+	checks := append(d.protocolChecks(), d.sample)
 	probing := func(name string, applies bool, run func(context.Context) result) {
 		if d.old {
 			checks = append(checks, named(name, func(context.Context) result { return failure(errOldNode, "") }))

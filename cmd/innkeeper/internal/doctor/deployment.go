@@ -10,18 +10,21 @@ import (
 	"net/http/httptrace"
 	"net/netip"
 	"strings"
+	"time"
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/transport/web/probe"
 )
 
-// deployment is the public address under test. Its fields do not change after contact.
+// deployment is the public address under test. After contact, only retries and census change.
 type deployment struct {
 	base      apiclient.Client
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
 	retries   *retrying
+
+	census census
 
 	protocols []string         // the key's own is first
 	routes    map[string]route // by path
@@ -139,12 +142,16 @@ func (d *deployment) fetch(ctx context.Context, with *http.Client, q request) (*
 }
 
 func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err error) {
+	sent := time.Now()
 	res, body, err := d.fetch(ctx, d.withKey, q)
 	if err == nil {
 		err = refusalOf(res, body)
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &seen)
+	}
+	if err == nil {
+		d.census.add(seen.Node, sent, time.Now())
 	}
 	return seen, err
 }

@@ -120,7 +120,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	if running.Err() != nil {
 		return errors.New("interrupted")
 	}
-	return c.print(env, slices.Concat(results, slices.Concat(lists...), d.retries.results()))
+	return c.print(env, slices.Concat(results, slices.Concat(lists...), d.comparisons(operator.clusterID()), d.retries.results()))
 }
 
 // check produces some lines of the report. All checks run concurrently.

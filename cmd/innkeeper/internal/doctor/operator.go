@@ -16,7 +16,18 @@ import (
 )
 
 // operator makes the checks that need the admin API. It is nil without --admin.
-type operator struct{ api apiclient.Client }
+type operator struct {
+	api     apiclient.Client
+	cluster string // set by status
+}
+
+// clusterID must be called after the checks. It returns "" if the ID is unknown.
+func (o *operator) clusterID() string {
+	if o == nil {
+		return ""
+	}
+	return o.cluster
+}
 
 func (c Cmd) openAdmin(env terminal.Env) (*operator, error) {
 	if c.Admin == "" && (c.TestRules || c.Token != "" && env.Variable(apiclient.FlagVariables["token"]) == "") {
@@ -31,7 +42,7 @@ func (c Cmd) openAdmin(env terminal.Env) (*operator, error) {
 		return nil, err
 	}
 	api.HTTP.CheckRedirect = noRedirects
-	return &operator{api}, flags.CheckToken(env)
+	return &operator{api: api}, flags.CheckToken(env)
 }
 
 func (o *operator) checks(app string, testRules bool) []check {
@@ -62,10 +73,14 @@ var severities = map[admin.Severity]string{admin.Error: failed, admin.Warning: w
 func (o *operator) status(ctx context.Context) []result {
 	api := o.api.At("cluster")
 	api.RawQuery = "health=true"
-	status, err := apiclient.Get[struct{ Health *admin.Health }](ctx, api, "")
+	status, err := apiclient.Get[struct {
+		ClusterID string `json:"cluster_id"`
+		Health    *admin.Health
+	}](ctx, api, "")
 	if err != nil {
 		return adminFailure("cluster", err)
 	}
+	o.cluster = status.ClusterID
 	health := status.Health
 	if health == nil {
 		return []result{failure(errOldNode, "").of("cluster")}

@@ -13,6 +13,7 @@ func (s *Server) withProbes(next http.Handler) http.Handler {
 	fail := s.cfg.Dialects.Ably.REST.Fail
 	s.probes = probe.New(probe.Config{
 		Node: s.env.NodeID, Authenticate: s.cfg.Dialects.AuthenticateProbe, Client: s.describeClient, Unavailable: s.cfg.Health.Unavailable, Fail: fail,
+		Describe: s.describeNode,
 	})
 	limited := s.perAddress.Clients(s.probes, fail)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -22,6 +23,11 @@ func (s *Server) withProbes(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+func (s *Server) describeNode() probe.Node {
+	view := s.cfg.View
+	return probe.Node{ID: s.env.NodeID, Cluster: view.Store.View().ClusterID, Version: s.env.Release, TimeMs: view.Clock.Now().UnixMilli()}
 }
 
 // describeClient tells where r.RemoteAddr comes from.
