@@ -84,6 +84,9 @@ func (d *deployment) appChecks() []check {
 	probing("long-tokens", streams, d.longTokens)
 	probing("large-requests", d.batchPath() != "", d.largeRequests)
 	probing("channel-names", d.served.clients[ably].forwarded(), d.channelNames)
+	if d.served.clients[ably].forwarded() && d.unstrippedPrefix() == "" {
+		checks = append(checks, named("cors", d.cors))
+	}
 	probing("websocket-close", d.socketPath() != "", d.webSocketClose)
 	probing("stream-close", streams, d.streamClose)
 	probing("client-address", true, func(context.Context) result { return judgeClient(d.seen.Client, d.local, d.remote.Addr()) })

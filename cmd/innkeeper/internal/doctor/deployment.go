@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,7 @@ import (
 // deployment is the public address under test. After contact, only retries and census change.
 type deployment struct {
 	base      apiclient.Client
+	origin    string // --origin
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
 	retries   *retrying
@@ -93,8 +95,9 @@ func (d *deployment) prefix() string {
 	return strings.TrimSuffix(strings.TrimSuffix(d.base.EscapedPath(), "/"), usualPaths[centrifugo])
 }
 
-// request is sent below the address. It is a POST if it has a body.
+// request is sent below the address. Without a method, it is a POST if it has a body.
 type request struct {
+	method string
 	target string // escaped path and query
 	header http.Header
 	body   string
@@ -120,7 +123,7 @@ func (d *deployment) send(ctx context.Context, with *http.Client, q request) (*h
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequestWithContext(ctx, method, d.base.Scheme+"://"+d.base.Host+path, strings.NewReader(q.body))
+	r, err := http.NewRequestWithContext(ctx, cmp.Or(q.method, method), d.base.Scheme+"://"+d.base.Host+path, strings.NewReader(q.body))
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ type Cmd struct {
 	Token     string     `placeholder:"TOKEN" group:"which" help:"Admin token, for --admin; prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE."`
 	TestRules bool       `help:"Send a test event to the target of each enabled rule of the key's app. Requires --admin."`
 	SourceIP  netip.Addr `name:"source-ip" placeholder:"ADDRESS" help:"Connect to --url from this address of this machine."`
+	Origin    string     `placeholder:"ORIGIN" help:"Origin of your web pages, such as https://example.com, if the proxy admits only some."`
 	Strict    bool       `help:"Exit with code 1 for warnings too, and if the main checks were skipped."`
 	JSON      bool       `name:"json" help:"Print the results as JSON."`
 }
@@ -114,6 +115,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	defer cancel()
 
 	d := newDeployment(base)
+	d.origin = strings.TrimSuffix(c.Origin, "/")
 	results, checks := d.contact(ctx)
 	checks = append(checks, operator.checks(d.app(), c.TestRules)...)
 	lists, _ := parallel.Map(checks, func(run check) ([]result, error) { return run(ctx), nil })
