@@ -89,6 +89,7 @@ func (d *deployment) appChecks() []check {
 	}
 	probing("websocket-close", d.socketPath() != "", d.webSocketClose)
 	probing("stream-close", streams, d.streamClose)
+	probing("idle-timeout", d.socketPath() != "", d.idleTimeout)
 	probing("client-address", true, func(context.Context) result { return judgeClient(d.seen.Client, d.local, d.remote.Addr()) })
 	probing("address-forgery", true, d.forgery)
 	return checks

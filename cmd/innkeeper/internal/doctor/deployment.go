@@ -22,6 +22,7 @@ import (
 type deployment struct {
 	base      apiclient.Client
 	origin    string // --origin
+	quick     bool   // --quick
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
 	retries   *retrying

@@ -29,13 +29,14 @@ type Cmd struct {
 	TestRules bool       `help:"Send a test event to the target of each enabled rule of the key's app. Requires --admin."`
 	SourceIP  netip.Addr `name:"source-ip" placeholder:"ADDRESS" help:"Connect to --url from this address of this machine."`
 	Origin    string     `placeholder:"ORIGIN" help:"Origin of your web pages, such as https://example.com, if the proxy admits only some."`
+	Quick     bool       `help:"Skip the check of idle timeouts, which takes 25 seconds behind a proxy."`
 	Strict    bool       `help:"Exit with code 1 for warnings too, and if the main checks were skipped."`
 	JSON      bool       `name:"json" help:"Print the results as JSON."`
 }
 
 // Help implements kong.HelpProvider.
 func (Cmd) Help() string {
-	return `Pass the public address as --url, with its path prefix if it has one. The command checks TLS, each protocol, event streams, long tokens, channel names, how soon a node notices closed connections, client addresses and admin routes. It takes less than 30 seconds, and exits with code 1 if a check fails.
+	return `Pass the public address as --url, with its path prefix if it has one. The command checks TLS, each protocol, clusters and clocks, CORS, event streams, idle timeouts, long tokens, channel names, how soon a node notices closed connections, client addresses and admin routes. It takes less than 30 seconds, and exits with code 1 if a check fails.
 
 The key can have any capability. To check only Pusher or Centrifugo, use PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY. The command uses no channel, and your backend receives nothing unless you pass --test-rules.
 
@@ -116,6 +117,7 @@ func (c Cmd) Run(env terminal.Env) error {
 
 	d := newDeployment(base)
 	d.origin = strings.TrimSuffix(c.Origin, "/")
+	d.quick = c.Quick
 	results, checks := d.contact(ctx)
 	checks = append(checks, operator.checks(d.app(), c.TestRules)...)
 	lists, _ := parallel.Map(checks, func(run check) ([]result, error) { return run(ctx), nil })
