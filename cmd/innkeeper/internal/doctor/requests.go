@@ -76,11 +76,15 @@ func (d *deployment) largeRequests(ctx context.Context) result {
 
 func (d *deployment) channelNames(ctx context.Context) result {
 	const name = "page:https://example.com/a/../b c%2F?"
-	const remedy = "forward the path without decoding or normalizing it: no path in nginx's proxy_pass, and allow encoded characters in Traefik"
+	const prefixRemedy = "strip the prefix without decoding the path, as in docs/deploy/proxies.md#serve-under-a-path-prefix"
+	remedy := "forward the path without decoding or normalizing it: no path in nginx's proxy_pass, and allow encoded characters in Traefik"
+	if d.prefix() != "" {
+		remedy = prefixRemedy
+	}
 	seen, err := d.echo(ctx, request{target: probeTarget("/channels/"+url.PathEscape(name)+"/messages", probe.KindEcho)})
 	switch {
 	case d.unstrippedPrefix() != "":
-		r := report(failed, "paths arrive with the prefix %s, where Ably's REST API and streams are not served", d.unstrippedPrefix()).remedy("strip the prefix in the proxy")
+		r := report(failed, "paths arrive with the prefix %s, where Ably's REST API and streams are not served", d.unstrippedPrefix()).remedy(prefixRemedy)
 		if d.seen.App.Pusher || d.seen.App.Centrifugo { // their clients may be the only ones
 			return r.tolerated()
 		}
