@@ -142,6 +142,9 @@ func (d *deployment) webSocketClose(ctx context.Context) result {
 
 func (d *deployment) streamClose(ctx context.Context) result {
 	r, err := measureClose(ctx, "stream", d.streamPath(), d.openStream)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return report(failed, "a stream did not open within %v", stepTimeout).remedy(bufferingRemedy)
+	}
 	if err != nil {
 		return failure(err, bufferingRemedy).about("a stream did not open")
 	}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -90,5 +91,8 @@ func failure(err error, remedy string) result {
 		return report(failed, "%v", err).remedy(remedy)
 	}
 	problem, general, _ := strings.Cut(apiclient.WithRemedy(err).Error(), "\n")
+	if errors.Is(err, context.DeadlineExceeded) {
+		remedy = "check whether a node or the proxy is overloaded or hangs"
+	}
 	return report(failed, "%s", problem).remedy(cmp.Or(remedy, general))
 }

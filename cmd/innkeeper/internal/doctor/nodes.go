@@ -59,6 +59,9 @@ func (d *deployment) sample(ctx context.Context) []result {
 	}
 	for range samples {
 		_, err := d.echo(ctx, request{target: probeTarget(d.entry, probe.KindEcho)})
+		if outOfTime := ctx.Err() != nil; outOfTime {
+			break
+		}
 		if err != nil {
 			return []result{failure(err, "check that all nodes behind this address belong to one cluster and have the same keys").about("a repeated request").of("availability")}
 		}
