@@ -66,7 +66,8 @@ func (d *deployment) openStream(ctx context.Context, target string) (events, err
 		body, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10))
 		err = refusalOf(res, body)
 	}
-	if !timeout.Stop() {
+	timedOut := !timeout.Stop()
+	if timedOut && causeRemedy(err) == "" {
 		err = context.DeadlineExceeded
 	}
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
@@ -85,6 +86,9 @@ func failure(err error, remedy string) result {
 		return report(skipped, "%v", err)
 	}
 	if cause := causeRemedy(err); cause != "" {
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			err = withURL.Err // the URL can contain a token of 60 KB
+		}
 		return result{Status: failed, Detail: err.Error(), Remedy: cause, explained: true}
 	}
 	if _, refused := errors.AsType[*apiclient.Refusal](err); refused {

@@ -66,10 +66,17 @@ func (d *deployment) longTokens(ctx context.Context) result {
 	return report(passed, "a token of 60 KB arrives intact, in the URL and in a header")
 }
 
+// largeBody is just above nginx's default limit.
+const largeBody = 1100 << 10
+
 func (d *deployment) largeRequests(ctx context.Context) result {
-	body := strings.Repeat("x", 1100<<10) // just above nginx's default limit
+	body := strings.Repeat("x", largeBody)
 	if err := d.arrives(ctx, request{target: probeTarget(d.batchPath(), probe.KindEcho), body: body}, body); err != nil {
-		return failure(err, "allow bodies of 16 MB, for batches: client_max_body_size in nginx").about("a body of 1.1 MB").tolerated()
+		r := failure(err, "allow bodies of 16 MB, for batches: client_max_body_size in nginx")
+		if r.Remedy == deadNodeRemedy {
+			r.Remedy += "; Caddy also responds with 502 to a body above its max_size"
+		}
+		return r.about("a body of 1.1 MB").tolerated()
 	}
 	return report(passed, "a body of 1.1 MB arrives intact")
 }

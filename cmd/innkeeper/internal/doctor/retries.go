@@ -30,6 +30,9 @@ func (t *retrying) RoundTrip(r *http.Request) (*http.Response, error) {
 	firstStatus := 0
 	for attempt := 1; ; attempt++ {
 		res, err := t.next.RoundTrip(r)
+		if outOfTime := err != nil && r.Context().Err() != nil; outOfTime && attempt > 1 {
+			return nil, statusError(firstStatus, nil) // the refusals have used up the time
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -37,7 +40,10 @@ func (t *retrying) RoundTrip(r *http.Request) (*http.Response, error) {
 		if reachedNode && attempt > 1 {
 			t.count(firstStatus)
 		}
-		if reachedNode || statusRemedy(res.StatusCode) == "" || attempt == maxAttempts {
+		// Caddy refuses a large body with 502, and each time counts that as a failure of the node, which affects real clients.
+		mayBeTooLarge := res.StatusCode == http.StatusBadGateway && r.ContentLength >= largeBody
+		retryable := !reachedNode && statusRemedy(res.StatusCode) != "" && !mayBeTooLarge
+		if !retryable || attempt == maxAttempts {
 			return res, nil
 		}
 		if attempt == 1 {
@@ -45,9 +51,6 @@ func (t *retrying) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		res.Body.Close()
 		sleep.For(r.Context(), rand.N(time.Duration(attempt)*retryPause))
-		if r.Context().Err() != nil {
-			return nil, statusError(res.StatusCode, nil)
-		}
 		r = r.Clone(r.Context())
 		if r.GetBody != nil {
 			r.Body, _ = r.GetBody() // cannot fail for a string
