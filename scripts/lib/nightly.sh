@@ -67,14 +67,19 @@ step_doctor() {
 	build
 	proxies
 	install_traefik
-	local commit
-	commit=$(scripts/releases commit 0.8)
-	local old=$PWD/bin/innkeeper-$commit # where scripts/chaos keeps it too
-	if [ ! -x "$old" ]; then
-		git archive --prefix=release-0.8/ "$commit" | tar -x -C "$results"
-		go build -C "$results/release-0.8" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$old" ./cmd/innkeeper
-	fi
-	(cd scripts/sdk && npm ci --no-progress && DOCTOR=long RELEASE_0_8=$old node --test --test-concurrency=1 --test-reporter=spec doctor.test.mjs tokens.test.mjs)
+	browser
+	local release commit old
+	for release in 0.8 0.9; do
+		commit=$(scripts/releases commit $release)
+		old=$PWD/bin/innkeeper-$commit # where scripts/chaos keeps it too
+		if [ ! -x "$old" ]; then
+			git archive --prefix=release-$release/ "$commit" | tar -x -C "$results"
+			go build -C "$results/release-$release" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$old" ./cmd/innkeeper
+		fi
+		local -x "RELEASE_${release/./_}=$old"
+	done
+	(cd scripts/sdk && npm ci --no-progress &&
+		DOCTOR=long DOCTOR_SEED=${DOCTOR_SEED:-$seed} node --test --test-concurrency=1 --test-reporter=spec doctor.test.mjs doctor-setups.mjs tokens.test.mjs)
 }
 step_returns_seeds() { gotest $kit/sim -run TestReturnsUnderFaults -first "$seed" -return-seeds 300; }
 step_rolling() { scripts/chaos rolling -sdks; }

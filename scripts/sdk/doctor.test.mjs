@@ -1,5 +1,5 @@
 // innkeeper doctor behind the proxies of docs/deploy/proxies.md, as printed there and with one line broken at a time.
-// DOCTOR=long runs the whole matrix. It needs Traefik, and the program of version 0.8 in RELEASE_0_8.
+// DOCTOR=long runs the whole matrix. It needs Traefik, and the programs of two releases in RELEASE_0_8 and RELEASE_0_9.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -86,8 +86,9 @@ async function besideWebsite(t, pattern, example, changes = []) {
 // doctor returns the exit code, the results, and by status the names of the checks. Its address is no trusted proxy's.
 async function doctor(url, ...args) {
   const defaults = [['--key', key], ['--ca-file', join(dir, 'site.crt')], ['--source-ip', '127.0.0.2']].filter(([flag]) => !args.includes(flag));
+  const quick = args.includes('--quick=false') ? [] : ['--quick'];
   const { code, stdout } = await new Promise((resolve) => {
-    execFile(binary, ['doctor', '--json', '--url', url, ...defaults.flat(), ...args], (error, stdout) => resolve({ code: error?.code ?? 0, stdout }));
+    execFile(binary, ['doctor', '--json', '--url', url, ...defaults.flat(), ...quick, ...args], (error, stdout) => resolve({ code: error?.code ?? 0, stdout }));
   });
   const { ok, checks } = JSON.parse(stdout);
   assert.equal(ok, code === 0);
@@ -96,12 +97,12 @@ async function doctor(url, ...args) {
 }
 
 const everyCheck = ['address', 'tls', 'key', 'ably', 'pusher', 'centrifugo', 'pusher-api', 'centrifugo-api', 'host', 'stream-buffering', 'long-tokens',
-  'large-requests', 'channel-names', 'websocket-close', 'stream-close', 'client-address', 'address-forgery', 'admin-routes'];
+  'large-requests', 'channel-names', 'cors', 'websocket-close', 'stream-close', 'client-address', 'address-forgery', 'admin-routes', 'nodes', 'clock'];
 const timed = ['stream-buffering', 'websocket-close', 'stream-close']; // they warn on a busy machine
 
 function assertSound(report, expected = everyCheck) {
   assert.equal(report.code, 0, report.stdout);
-  assert.deepEqual(report.names('ok', 'warning'), expected, report.stdout);
+  assert.deepEqual(report.names('ok', 'warning').filter((name) => name !== 'idle-timeout'), expected, report.stdout);
   assert.deepEqual(report.names('warning').filter((name) => !timed.includes(name)), [], report.stdout);
 }
 
@@ -132,6 +133,11 @@ const faults = [
   // Nodes turn buffering off with a header, so the line matters only if nginx ignores that.
   ['nginx', 'proxy_buffering off;', 'proxy_ignore_headers X-Accel-Buffering;', 'stream-buffering', 'failed', /proxy_buffering off/],
   ['nginx', 'proxy_buffering off;', 'proxy_buffering off; proxy_ignore_client_abort on;', 'stream-close', 'failed', /proxy_ignore_client_abort/],
+  ['nginx', 'proxy_pass http://innkeeper;        #', 'proxy_pass http://innkeeper$uri; #', 'query', 'failed', /drops the query.*\$request_uri/],
+  ['nginx', 'proxy_buffering off;', 'proxy_buffering off; add_header Access-Control-Allow-Origin *;', 'cors', 'failed', /Allow-Origin is ".*, \*"/],
+  ['nginx', 'proxy_buffering off;', 'proxy_buffering off; if ($request_method = OPTIONS) { return 405; }', 'cors', 'failed', /OPTIONS .*status 405/],
+  ['nginx', 'proxy_buffering off;', 'proxy_buffering off; proxy_set_header CF-Connecting-IP 198.51.100.7;', 'client-address', 'warning', /CF-Connecting-IP names 198/],
+  ['nginx', 'proxy_buffering off;', 'proxy_buffering off; proxy_set_header Fly-Client-IP 198.51.100.7;', 'client-address', 'warning', /header to Fly-Client-IP/],
   ['caddy', 'header_up -Forwarded', '', 'address-forgery', 'failed', /remove Forwarded/],
   ['traefik', '"forwarded", ', '', 'address-forgery', 'failed', /remove Forwarded/],
   ['traefik', 'allowEncodedSlash = true', 'allowEncodedSlash = false', 'channel-names', 'failed', /encoded characters/],
@@ -169,7 +175,7 @@ describe('doctor', { concurrency: 3 }, () => {
   test("measures behind a proxy that forwards only Pusher's paths", async (t) => {
     const url = await besideWebsite(t, 'apps?/', '/app/key');
     const report = await doctor(url, '--key', 'pusher-key:pusher-secret');
-    assertSound(report, everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel/.test(name)));
+    assertSound(report, everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel|cors/.test(name)));
     assert.match(report.of('pusher-api').detail, /\/apps\/1\/events/);
     const withAPIKey = await doctor(url);
     assert.deepEqual([withAPIKey.code, withAPIKey.of('ably').status, withAPIKey.of('pusher').status], [0, 'warning', 'ok'], withAPIKey.stdout);
@@ -178,7 +184,7 @@ describe('doctor', { concurrency: 3 }, () => {
 
   test("measures behind a proxy that forwards only Centrifugo's paths", async (t) => {
     const report = await doctor(await besideWebsite(t, 'connection/|api/', '/api/info'), '--key', 'centrifugo:api-key');
-    assertSound(report, everyCheck.filter((name) => !/ably|pusher|channel/.test(name)));
+    assertSound(report, everyCheck.filter((name) => !/ably|pusher|channel|cors/.test(name)));
   });
 
   test('names the faults of a proxy that forwards only the paths of WebSockets', async (t) => {
@@ -193,9 +199,9 @@ describe('doctor', { concurrency: 3 }, () => {
   test("a secret of Pusher or Centrifugo ignores faults on Ably's paths", async (t) => {
     const plain = 'location = / { proxy_set_header Host $host; proxy_pass http://innkeeper; }\nlocation = /sse { return 404; }\nlocation / {';
     const url = `https://127.0.0.1:${await behind(t, 'nginx', [['location / {', plain]])}`;
-    assertSound(await doctor(url, '--key', 'pusher-key:pusher-secret'), everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel/.test(name)));
+    assertSound(await doctor(url, '--key', 'pusher-key:pusher-secret'), everyCheck.filter((name) => !/ably|centrifugo|stream|long|large|channel|cors/.test(name)));
     for (const address of [url, `${url}/connection/websocket`]) {
-      assertSound(await doctor(address, '--key', 'centrifugo:api-key'), everyCheck.filter((name) => !/ably|pusher|channel/.test(name)));
+      assertSound(await doctor(address, '--key', 'centrifugo:api-key'), everyCheck.filter((name) => !/ably|pusher|channel|cors/.test(name)));
     }
     const { status, remedy } = (await doctor(url)).of('ably');
     assert.match(`${status} ${remedy}`, /^failed .*PUSHER_KEY:SECRET/);
@@ -243,7 +249,7 @@ describe('doctor', { concurrency: 3 }, () => {
   test('accepts the secrets of apps that have only Pusher or Centrifugo, and notices an untrusted proxy', async (t) => {
     const node = await serveOne({ apps: [{ id: 'p', pusher }, { id: 'c', centrifugo: { path_prefix: '/shop', http_api: { key: 'api-key' } } }] });
     t.after(() => node.stop());
-    const withoutAbly = everyCheck.filter((name) => !['tls', 'ably', 'channel-names'].includes(name));
+    const withoutAbly = everyCheck.filter((name) => !['tls', 'ably', 'channel-names', 'cors'].includes(name));
     assertSound(await doctor(node.url(0), '--key', 'pusher-key:pusher-secret'), withoutAbly.filter((name) => !/centrifugo|stream|long|large/.test(name)));
     assertSound(await doctor(`${node.url(0)}/shop`, '--key', 'centrifugo:api-key'), withoutAbly.filter((name) => !/pusher|stream|long/.test(name)));
     for (const wrong of ['pusher-key:wrong', 'centrifugo:wrong', 'p.root:wrong']) {
@@ -256,14 +262,64 @@ describe('doctor', { concurrency: 3 }, () => {
     assert.match(proxied.of('client-address').remedy, /node\.trusted_proxies.*node\.client_address_header/);
   });
 
-  test('passes under a path prefix that the proxy strips', nightly, async (t) => {
-    const strip = '    http-request replace-path ^/realtime(/.*) \\1\n    default_backend';
-    assertSound(await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [['    default_backend', strip]])}/realtime/`));
+  for (const [kind, anchor] of [['nginx', 'location / {'], ['haproxy', '    default_backend']]) {
+    test(`passes under a path prefix with the recipe for ${kind}`, nightly, async (t) => {
+      const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
+      const [, recipe] = page.match(new RegExp('^## Serve under a path prefix.*?^```' + kind + '\\n(.*?)^```', 'ms'));
+      assertSound(await doctor(`https://127.0.0.1:${await behind(t, kind, [[anchor, recipe + anchor]])}/realtime/`));
+    });
+  }
+
+  test('names two clusters behind one address, and an admin address of another cluster', nightly, async (t) => {
+    const other = await serveOne({ node: { trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] });
+    t.after(() => other.stop());
+    const ids = [(await cluster.status()).cluster_id, (await (await fetch(`${other.admin(0)}/cluster`)).json()).cluster_id];
+    const split = await doctor(`https://127.0.0.1:${await behind(t, 'nginx', [], [cluster.port(0), other.port(0)])}`);
+    for (const report of [split, await doctor(`http://127.0.0.1:${cluster.port(0)}`, '--admin', other.admin(0))]) {
+      assert.equal(report.of('nodes').status, 'failed', report.stdout);
+      for (const id of ids) assert.ok(report.of('nodes').detail.includes(id), report.stdout);
+    }
+  });
+
+  test('blames a dead node or a rate limit, and nothing else', nightly, async (t) => {
+    const limit = (status) => [['upstream innkeeper {', 'limit_req_zone $binary_remote_addr zone=all:1m rate=20r/s;\nupstream innkeeper {'],
+      ['location / {', `limit_req zone=all; limit_req_status ${status};\nlocation / {`]];
+    const cases = [
+      [[['location / {', 'proxy_next_upstream off;\nlocation / {']], [cluster.port(0), await freeBase([0])], /502.*nodes are ready/],
+      [limit(503), undefined, /503.*limit_req/],
+      [limit(429), undefined, /429.*raise the rate limit/],
+    ];
+    for (const [changes, nodes, words] of cases) {
+      const report = await doctor(`https://127.0.0.1:${await behind(t, 'nginx', changes, nodes)}`, '--strict');
+      assert.ok(report.code === 1 && report.of('availability'), report.stdout);
+      const problems = report.checks.filter((c) => c.status === 'failed' || (c.status === 'warning' && !timed.includes(c.check)));
+      for (const { detail, remedy } of problems) assert.match(`${detail} ${remedy}`, words);
+    }
+  });
+
+  test('names a short idle timeout', nightly, async (t) => {
+    const port = await behind(t, 'nginx', [['proxy_read_timeout 90s', 'proxy_read_timeout 10s']]);
+    const { status, detail, remedy } = (await doctor(`https://127.0.0.1:${port}`, '--quick=false')).of('idle-timeout');
+    assert.match(`${status} ${detail} ${remedy}`, /^failed a silent \w+ is closed after.*proxy_read_timeout/);
+  });
+
+  test('works with nodes of version 0.9, whose command works with this version', nightly, async (t) => {
+    const old = await serveOne({ node: { trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] }, process.env.RELEASE_0_9);
+    t.after(() => old.stop());
+    const report = await doctor(`https://127.0.0.1:${await behind(t, 'nginx', [], [old.port(0)])}`);
+    assertSound(report, everyCheck.filter((name) => !/pusher|centrifugo|nodes/.test(name)));
+    assert.match(report.of('nodes').detail, /version 0\.10/);
+    const dropping = await behind(t, 'nginx', [['proxy_pass http://innkeeper;        #', 'proxy_pass http://innkeeper$uri; #']], [old.port(0)]);
+    assert.deepEqual((await doctor(`https://127.0.0.1:${dropping}`, '--key', 'demo.root:wrong')).names('failed'), ['query']);
+
+    const args = ['--url', `https://127.0.0.1:${await behind(t, 'nginx')}`, '--key', key, '--ca-file', join(dir, 'site.crt'), '--source-ip', '127.0.0.2'];
+    const { stdout } = await promisify(execFile)(process.env.RELEASE_0_9, ['doctor', ...args]);
+    assert.match(stdout, /ok +key .*0 failed/s);
   });
 
   test('reports a path prefix that the proxy does not strip', nightly, async (t) => {
     const report = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy')}/realtime`);
-    assert.match(report.of('channel-names').remedy, /strip the prefix/);
+    assert.match(report.of('channel-names').remedy, /strip the prefix.*proxies\.md#serve-under-a-path-prefix/);
   });
 
   test('finds admin routes at the public address', nightly, async (t) => {
@@ -295,8 +351,9 @@ describe('doctor', { concurrency: 3 }, () => {
     t.after(() => (old.kill('SIGTERM'), exited));
     const report = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [port])}`, '--admin', `http://127.0.0.1:${port + 100}`);
     assert.equal(report.code, 0, report.stdout);
-    assert.deepEqual(report.names('ok'), ['address', 'tls', 'ably', 'pusher', 'centrifugo', 'admin-routes', 'cluster'], report.stdout);
-    assert.deepEqual(report.names('skipped'), everyCheck.filter((name) => !report.names('ok').includes(name)));
+    assert.deepEqual(report.names('ok'), ['address', 'tls', 'ably', 'pusher', 'centrifugo', 'cors', 'admin-routes', 'cluster', 'clock'], report.stdout);
+    assert.equal((await doctor(`http://127.0.0.1:${port}`, '--strict')).code, 1);
+    assert.deepEqual(report.names('skipped').filter((name) => name !== 'idle-timeout'), everyCheck.filter((name) => !report.names('ok').includes(name)));
     assert.match(report.of('stream-close').detail, /version 0\.9/);
     await assertNoConnections(port);
   });
