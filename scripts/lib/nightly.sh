@@ -67,6 +67,7 @@ step_doctor() {
 	build
 	proxies
 	install_traefik
+	[ -x /usr/sbin/varnishd ] || install_servers varnish
 	browser
 	local release commit old
 	for release in 0.8 0.9; do

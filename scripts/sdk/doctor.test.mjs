@@ -1,23 +1,24 @@
 // innkeeper doctor behind the proxies of docs/deploy/proxies.md, as printed there and with one line broken at a time.
-// DOCTOR=long runs the whole matrix. It needs Traefik, and the programs of two releases in RELEASE_0_8 and RELEASE_0_9.
+// DOCTOR=long runs the whole matrix. It needs Traefik, Varnish, and the programs of two releases in RELEASE_0_8 and RELEASE_0_9.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { eventually, serve } from './faults.mjs';
-import { prepareProxy, writeCertificate } from './recipes.mjs';
+import { prepareProxy, printed, writeCertificate } from './recipes.mjs';
 import { binary, freeBase, key, queue, serve as serveOne } from './server.mjs';
 
 const long = process.env.DOCTOR === 'long';
 const nightly = { skip: !long && 'only with DOCTOR=long' };
 const pusher = { app_id: '1', key: 'pusher-key', secret: 'pusher-secret' };
 const viewerKey = 'demo.viewer:secret';
+const proxiesPage = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
 
 let dir, ca, cluster, launched = 0;
 const backends = [];
@@ -264,11 +265,21 @@ describe('doctor', { concurrency: 3 }, () => {
 
   for (const [kind, anchor] of [['nginx', 'location / {'], ['haproxy', '    default_backend']]) {
     test(`passes under a path prefix with the recipe for ${kind}`, nightly, async (t) => {
-      const page = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'proxies.md'), 'utf8');
-      const [, recipe] = page.match(new RegExp('^## Serve under a path prefix.*?^```' + kind + '\\n(.*?)^```', 'ms'));
+      const [, recipe] = proxiesPage.match(new RegExp('^## Serve under a path prefix.*?^```' + kind + '\\n(.*?)^```', 'ms'));
       assertSound(await doctor(`https://127.0.0.1:${await behind(t, kind, [[anchor, recipe + anchor]])}/realtime/`));
     });
   }
+
+  test('passes behind Varnish', nightly, async (t) => {
+    const port = await freeBase([0]), vcl = join(dir, 'varnish.vcl');
+    await writeFile(vcl, `vcl 4.1;\nbackend node { .host = "127.0.0.1"; .port = "${cluster.port(0)}"; }\n${printed('vcl')}`);
+    const options = proxiesPage.match(/start `varnishd` with `(.*?)`/)[1].split(' ');
+    const varnish = spawn('varnishd', ['-F', '-j', 'none', '-T', 'none', '-n', join(dir, 'varnish'), '-a', `127.0.0.1:${port}`, '-f', vcl, ...options], { stdio: 'ignore' });
+    const exited = once(varnish, 'exit');
+    t.after(() => (varnish.kill('SIGTERM'), exited));
+    await eventually('Varnish reaches a node', true, () => fetch(`http://127.0.0.1:${port}/time`).then((response) => response.ok, () => false), 60_000);
+    assertSound(await doctor(`http://127.0.0.1:${port}`), everyCheck.filter((name) => name !== 'tls'));
+  });
 
   test('names two clusters behind one address, and an admin address of another cluster', nightly, async (t) => {
     const other = await serveOne({ node: { trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] });

@@ -156,7 +156,7 @@ func (d *deployment) streamClose(ctx context.Context) result {
 // them, and the node reports that on the other. Nothing is sent meanwhile, because a write would make a proxy notice sooner.
 func measureClose(ctx context.Context, what, path string, open func(context.Context, string) (events, error)) (result, error) {
 	const remedy = "close the connection to the node when its client disconnects, or vacated and leave events are late: " +
-		"use option abortonclose in HAProxy, and remove proxy_ignore_client_abort in nginx; behind Apache and Varnish, event streams close late"
+		"use option abortonclose in HAProxy, remove proxy_ignore_client_abort in nginx, and pipe streams in Varnish; behind Apache, event streams close late"
 	target := watchTarget(path)
 	byNode := map[string]events{}
 	for range maxConnections {

@@ -51,7 +51,7 @@ func statusError(status int, body []byte) error {
 
 const (
 	deadNodeRemedy  = "check that the nodes are ready and that the proxy reaches their node.listen; use health checks, so that it avoids failed nodes"
-	rateLimitRemedy = "raise the rate limit of the proxy or the node, or allow bursts; many clients can share an address, and all reconnect at once after a restart"
+	rateLimitRemedy = "raise the rate limit of the proxy or the node, or allow bursts; many clients can share an address, and all reconnect simultaneously after a restart"
 )
 
 // statusRemedy returns "" unless a status has the same cause for any kind of request.
