@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"net/netip"
 	"strings"
 
 	"innkeeper/transport/errcode"
@@ -20,8 +21,10 @@ import (
 const (
 	// Parameter marks a request as a probe. Its value is one of the kinds.
 	Parameter = "innkeeper_probe"
-	// Header is set on every response to a probe, including refusals.
+	// Header is set on every response to a probe, including refusals. It also marks the request, in case a proxy drops the query.
 	Header = "Innkeeper-Probe"
+	// LostQuery is the message of the refusal of such a request.
+	LostQuery = "the probe arrived without its query"
 	// RunParameter groups the connections of KindWatch.
 	RunParameter = "run"
 	// Padding is the name of a parameter and of a header that Echo.Digest covers.
@@ -59,10 +62,22 @@ type Client struct {
 	Proxied   bool   `json:"proxied"`   // the peer is trusted, or has sent a forwarding header
 	Trusted   bool   `json:"trusted"`   // Address is in node.trusted_proxies
 	Header    string `json:"header"`    // node.client_address_header
+	// VendorHeader is the outermost header in which a CDN or a hosting platform has named its client, and VendorAddress is that client.
+	VendorHeader  string `json:"vendor_header,omitempty"`
+	VendorAddress string `json:"vendor_address,omitempty"`
+}
+
+// Node describes the node that has responded. Version 0.9 leaves it out.
+type Node struct {
+	ID      string `json:"id"`
+	Cluster string `json:"cluster"`
+	Version string `json:"version"`
+	TimeMs  int64  `json:"time_ms"` // by the clock that checks tokens and signatures
 }
 
 // Echo describes a request as it has arrived.
 type Echo struct {
+	Node   Node   `json:"node"`
 	App    App    `json:"app"`
 	Client Client `json:"client"`
 	Host   string `json:"host"`
@@ -73,6 +88,8 @@ type Echo struct {
 // Config holds the dependencies of a Handler.
 type Config struct {
 	Node string
+	// Describe is called only for authenticated probes.
+	Describe func() Node
 	// Authenticate returns the app of a key, which has the form NAME:SECRET.
 	Authenticate func(r *http.Request, key string) (App, *errcode.Error)
 	Client       func(*http.Request) Client
@@ -94,7 +111,9 @@ func New(cfg Config) *Handler { return &Handler{cfg: cfg} }
 func (h *Handler) Close() { h.conns.close() }
 
 // Asked reports whether a request is a probe.
-func Asked(r *http.Request) bool {
+func Asked(r *http.Request) bool { return hasParameter(r) || len(r.Header[Header]) > 0 }
+
+func hasParameter(r *http.Request) bool {
 	return strings.Contains(r.URL.RawQuery, Parameter+"=") && r.URL.Query().Has(Parameter)
 }
 
@@ -120,6 +139,9 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) *errcode.Error {
 	if reason := h.cfg.Unavailable(); reason != "" {
 		return errcode.Errorf(errcode.Busy, "%s", reason)
+	}
+	if !hasParameter(r) {
+		return errcode.Errorf(errcode.BadRequest, LostQuery)
 	}
 	encoded, found := strings.CutPrefix(r.Header.Get("Authorization"), scheme)
 	key, err := base64.StdEncoding.DecodeString(encoded)
@@ -147,6 +169,20 @@ func (h *Handler) echo(w http.ResponseWriter, r *http.Request, app App) *errcode
 		return errcode.Errorf(errcode.BadRequest, "the body of the probe is incomplete, or larger than %d bytes", maxBodyBytes)
 	}
 	w.Header().Set("Content-Type", "application/json")
-	json.NewEncoder(w).Encode(Echo{App: app, Client: h.cfg.Client(r), Host: r.Host, Path: r.URL.Path, Digest: digest})
+	client := h.cfg.Client(r)
+	client.VendorHeader, client.VendorAddress = vendorAddress(r.Header)
+	json.NewEncoder(w).Encode(Echo{Node: h.cfg.Describe(), App: app, Client: client, Host: r.Host, Path: r.URL.Path, Digest: digest})
 	return nil
+}
+
+// vendorHeaders has those of CDNs first, because a CDN can be in front of a hosting platform.
+var vendorHeaders = []string{"CF-Connecting-IP", "True-Client-IP", "Fastly-Client-IP", "X-Azure-ClientIP", "Fly-Client-IP", "DO-Connecting-IP"}
+
+func vendorAddress(h http.Header) (header, address string) {
+	for _, name := range vendorHeaders {
+		if a, err := netip.ParseAddr(h.Get(name)); err == nil {
+			return name, a.Unmap().String()
+		}
+	}
+	return "", ""
 }

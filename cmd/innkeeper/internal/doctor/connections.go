@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"io"
@@ -67,7 +66,8 @@ func (d *deployment) openStream(ctx context.Context, target string) (events, err
 		body, _ := io.ReadAll(io.LimitReader(res.Body, 1<<10))
 		err = refusalOf(res, body)
 	}
-	if !timeout.Stop() {
+	timedOut := !timeout.Stop()
+	if timedOut && causeRemedy(err) == "" {
 		err = context.DeadlineExceeded
 	}
 	if err != nil {
@@ -143,6 +143,9 @@ func (d *deployment) webSocketClose(ctx context.Context) result {
 
 func (d *deployment) streamClose(ctx context.Context) result {
 	r, err := measureClose(ctx, "stream", d.streamPath(), d.openStream)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return report(failed, "a stream did not open within %v", stepTimeout).remedy(bufferingRemedy)
+	}
 	if err != nil {
 		return failure(err, bufferingRemedy).about("a stream did not open")
 	}
@@ -153,8 +156,8 @@ func (d *deployment) streamClose(ctx context.Context) result {
 // them, and the node reports that on the other. Nothing is sent meanwhile, because a write would make a proxy notice sooner.
 func measureClose(ctx context.Context, what, path string, open func(context.Context, string) (events, error)) (result, error) {
 	const remedy = "close the connection to the node when its client disconnects, or vacated and leave events are late: " +
-		"use option abortonclose in HAProxy, and remove proxy_ignore_client_abort in nginx"
-	target := probeTarget(path, probe.KindWatch) + "&" + probe.RunParameter + "=" + rand.Text()
+		"use option abortonclose in HAProxy, remove proxy_ignore_client_abort in nginx, and pipe streams in Varnish; behind Apache, event streams close late"
+	target := watchTarget(path)
 	byNode := map[string]events{}
 	for range maxConnections {
 		conn, err := open(ctx, target)

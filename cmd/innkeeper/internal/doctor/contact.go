@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -20,7 +21,7 @@ import (
 func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	entry := d.findEntry(ctx) // the key is sent only after a node has responded
 	if entry.err != nil {
-		return []result{failure(entry.err, "").of("address")}, nil
+		return []result{judgeHandshake(entry.err).of("address")}, nil
 	}
 	address, security := judgeAddress(entry.res, entry.body), judgeTLS(entry.res.TLS, entry.remote.Addr(), time.Now())
 	results, exposure := []result{address.of("address"), security.of("tls")}, named("admin-routes", d.adminRoutes)
@@ -29,6 +30,9 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	}
 
 	seen, err := d.echo(d.traced(ctx), request{target: probeTarget(entry.path, probe.KindEcho)})
+	if errors.Is(err, errOldNode) && d.losesQuery(ctx, entry.path) {
+		err = errLostQuery
+	}
 	own := d.protocols[0]
 	seen.App = limitTo(own, seen.App)
 	d.entry, d.seen, d.old = entry.path, seen, errors.Is(err, errOldNode)
@@ -39,6 +43,10 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	if err != nil {
 		key = failure(err, "pass an API key, PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY; the checks that need it did not run")
 	}
+	if errors.Is(err, errLostQuery) {
+		results = append(results, key.of("query"))
+		return append(results, report(skipped, "not verified, so the checks that need it did not run").of("key")), []check{exposure}
+	}
 	results = append(results, key.of("key"))
 	if key.Status == failed {
 		return results, []check{exposure}
@@ -48,9 +56,15 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	return results, append(d.appChecks(), exposure)
 }
 
+// losesQuery tells a node without probes from a proxy that drops the query. Nodes of all versions let the query select the format.
+func (d *deployment) losesQuery(ctx context.Context, path string) bool {
+	res, _, err := d.fetch(ctx, d.anonymous, request{target: path + "?format=msgpack"})
+	return err == nil && fromNode(res) && strings.Contains(res.Header.Get("Content-Type"), "json")
+}
+
 // appChecks returns the checks that apply to the app's protocols and to the paths that reach a node.
 func (d *deployment) appChecks() []check {
-	checks := d.protocolChecks()
+	checks := append(d.protocolChecks(), d.sample)
 	probing := func(name string, applies bool, run func(context.Context) result) {
 		if d.old {
 			checks = append(checks, named(name, func(context.Context) result { return failure(errOldNode, "") }))
@@ -70,8 +84,12 @@ func (d *deployment) appChecks() []check {
 	probing("long-tokens", streams, d.longTokens)
 	probing("large-requests", d.batchPath() != "", d.largeRequests)
 	probing("channel-names", d.served.clients[ably].forwarded(), d.channelNames)
+	if d.served.clients[ably].forwarded() && d.unstrippedPrefix() == "" {
+		checks = append(checks, named("cors", d.cors))
+	}
 	probing("websocket-close", d.socketPath() != "", d.webSocketClose)
 	probing("stream-close", streams, d.streamClose)
+	probing("idle-timeout", d.socketPath() != "", d.idleTimeout)
 	probing("client-address", true, func(context.Context) result { return judgeClient(d.seen.Client, d.local, d.remote.Addr()) })
 	probing("address-forgery", true, d.forgery)
 	return checks
@@ -82,7 +100,7 @@ func judgeAddress(res *http.Response, body []byte) result {
 	status := statusError(res.StatusCode, body)
 	switch {
 	case res.StatusCode >= 500 || res.StatusCode == http.StatusTooManyRequests:
-		return report(failed, "%v", status).remedy("check that the nodes are ready, and that the proxy reaches their node.listen")
+		return failure(status, deadNodeRemedy)
 	case fromNode(res):
 		return report(passed, "a node responds over %s", res.Proto)
 	case res.StatusCode/100 == 3:
@@ -107,6 +125,9 @@ func judgeTLS(state *tls.ConnectionState, server netip.Addr, now time.Time) resu
 		return report(warning, "plain HTTP in a private network").remedy(serveTLS)
 	case state == nil:
 		return report(failed, "plain HTTP exposes keys and messages").remedy(serveTLS)
+	}
+	if unsent := unsentIntermediate(state); unsent != nil {
+		return report(warning, "the intermediate certificate %q is missing, so only clients that already have it can connect", unsent.Subject).remedy(chainRemedy)
 	}
 	chain := state.PeerCertificates
 	if len(state.VerifiedChains) > 0 {

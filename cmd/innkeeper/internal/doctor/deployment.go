@@ -1,30 +1,33 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/netip"
 	"strings"
+	"time"
 
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/transport/web/probe"
 )
 
-// errOldNode is the result of a probe that has reached a node without probes.
-var errOldNode = errors.New("needs version 0.9 or later on all nodes")
-
-// deployment is the public address under test. Its fields do not change after contact.
+// deployment is the public address under test. After contact, only retries and census change.
 type deployment struct {
 	base      apiclient.Client
+	origin    string // --origin
+	quick     bool   // --quick
 	anonymous *http.Client
 	withKey   *http.Client // for probes only
+	retries   *retrying
+
+	census census
 
 	protocols []string         // the key's own is first
 	routes    map[string]route // by path
@@ -42,12 +45,14 @@ type ends struct{ local, remote netip.AddrPort }
 func newDeployment(base apiclient.Client) *deployment {
 	transport := base.Transport()
 	transport.DisableKeepAlives = true // a proxy may end a whole HTTP/2 connection because of one oversized request
+	retries := &retrying{next: transport}
 	return &deployment{
+		retries:   retries,
 		base:      base,
 		protocols: protocolsFor(base.Key),
 		routes:    map[string]route{},
-		anonymous: &http.Client{Transport: transport, CheckRedirect: noRedirects},
-		withKey:   &http.Client{Transport: authorizing{transport, base.Key}, CheckRedirect: noRedirects},
+		anonymous: &http.Client{Transport: marking{retries}, CheckRedirect: noRedirects},
+		withKey:   &http.Client{Transport: authorizing{marking{retries}, base.Key}, CheckRedirect: noRedirects},
 	}
 }
 
@@ -65,6 +70,17 @@ func (a authorizing) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a.next.RoundTrip(r)
 }
 
+// marking adds a header to probes, by which a node recognizes one that has lost its query.
+type marking struct{ next http.RoundTripper }
+
+func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
+	if probe.Asked(r) {
+		r = r.Clone(r.Context())
+		r.Header.Set(probe.Header, "1")
+	}
+	return m.next.RoundTrip(r)
+}
+
 // app returns the ID of the key's app, or "" if that is unknown.
 func (d *deployment) app() string {
 	name, _, _ := strings.Cut(d.base.Key, ":")
@@ -80,8 +96,9 @@ func (d *deployment) prefix() string {
 	return strings.TrimSuffix(strings.TrimSuffix(d.base.EscapedPath(), "/"), usualPaths[centrifugo])
 }
 
-// request is sent below the address. It is a POST if it has a body.
+// request is sent below the address. Without a method, it is a POST if it has a body.
 type request struct {
+	method string
 	target string // escaped path and query
 	header http.Header
 	body   string
@@ -89,12 +106,25 @@ type request struct {
 
 func probeTarget(path, kind string) string { return path + "?" + probe.Parameter + "=" + kind }
 
+// pathTo returns what follows the host in the URL of a target. Some targets come from the server. Without a leading slash, one such as
+// "@other.example/" would become part of the host.
+func (d *deployment) pathTo(target string) (string, error) {
+	if !strings.HasPrefix(target, "/") {
+		return "", errors.New("the server has named a path that does not start with a slash")
+	}
+	return d.prefix() + target, nil
+}
+
 func (d *deployment) send(ctx context.Context, with *http.Client, q request) (*http.Response, error) {
 	method := http.MethodGet
 	if q.body != "" {
 		method = http.MethodPost
 	}
-	r, err := http.NewRequestWithContext(ctx, method, d.base.Scheme+"://"+d.base.Host+d.prefix()+q.target, strings.NewReader(q.body))
+	path, err := d.pathTo(q.target)
+	if err != nil {
+		return nil, err
+	}
+	r, err := http.NewRequestWithContext(ctx, cmp.Or(q.method, method), d.base.Scheme+"://"+d.base.Host+path, strings.NewReader(q.body))
 	if err != nil {
 		return nil, err
 	}
@@ -116,6 +146,7 @@ func (d *deployment) fetch(ctx context.Context, with *http.Client, q request) (*
 }
 
 func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err error) {
+	sent := time.Now()
 	res, body, err := d.fetch(ctx, d.withKey, q)
 	if err == nil {
 		err = refusalOf(res, body)
@@ -123,12 +154,19 @@ func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err 
 	if err == nil {
 		err = json.Unmarshal(body, &seen)
 	}
+	if err == nil {
+		d.census.add(seen.Node, sent, time.Now())
+	}
 	return seen, err
 }
 
 // dial opens a WebSocket below the address.
 func (d *deployment) dial(ctx context.Context, with *http.Client, target string) (*client.Conn, error) {
-	conn, err := client.Endpoint{HTTP: with, TLS: d.base.Scheme == "https"}.DialPath(ctx, d.base.Host, d.prefix()+target)
+	path, err := d.pathTo(target)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := client.Endpoint{HTTP: with, TLS: d.base.Scheme == "https"}.DialPath(ctx, d.base.Host, path)
 	if rejection, ok := errors.AsType[*client.Rejection](err); ok {
 		err = statusError(rejection.Status, rejection.Body)
 	}
@@ -141,45 +179,4 @@ func (e *ends) traced(ctx context.Context) context.Context {
 		e.local, _ = netip.ParseAddrPort(c.Conn.LocalAddr().String())
 		e.remote, _ = netip.ParseAddrPort(c.Conn.RemoteAddr().String())
 	}})
-}
-
-func fromNode(res *http.Response) bool {
-	return res.Header.Get(probe.Header) != "" || res.Header.Get("X-Ably-Serverid") != ""
-}
-
-// refusalOf returns nil if a probe was served.
-func refusalOf(res *http.Response, body []byte) error {
-	probed, overloaded := res.Header.Get(probe.Header) != "", res.StatusCode == http.StatusTooManyRequests || res.StatusCode >= 500
-	switch {
-	case probed && res.StatusCode == http.StatusOK:
-		return nil
-	case !probed && !overloaded && fromNode(res):
-		return errOldNode
-	}
-	return statusError(res.StatusCode, body)
-}
-
-// statusError quotes the message of a node, but not the error page of a proxy.
-func statusError(status int, body []byte) error {
-	var said struct{ Error struct{ Message string } }
-	text := fmt.Sprintf("status %d (%s)", status, http.StatusText(status))
-	if json.Unmarshal(body, &said) == nil && said.Error.Message != "" {
-		text = fmt.Sprintf("status %d: %s", status, said.Error.Message)
-	}
-	return &apiclient.Refusal{Status: status, Text: text}
-}
-
-// failure describes an error. Without a remedy, it uses the one for the network error.
-func failure(err error, remedy string) result {
-	if errors.Is(err, errOldNode) {
-		return report(skipped, "%v", err)
-	}
-	if _, refused := errors.AsType[*apiclient.Refusal](err); refused {
-		return report(failed, "%v", err).remedy(remedy)
-	}
-	problem, general, _ := strings.Cut(apiclient.WithRemedy(err).Error(), "\n")
-	if remedy == "" {
-		remedy = general
-	}
-	return report(failed, "%s", problem).remedy(remedy)
 }

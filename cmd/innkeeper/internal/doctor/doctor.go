@@ -28,13 +28,15 @@ type Cmd struct {
 	Token     string     `placeholder:"TOKEN" group:"which" help:"Admin token, for --admin; prefer INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE."`
 	TestRules bool       `help:"Send a test event to the target of each enabled rule of the key's app. Requires --admin."`
 	SourceIP  netip.Addr `name:"source-ip" placeholder:"ADDRESS" help:"Connect to --url from this address of this machine."`
-	Strict    bool       `help:"Exit with code 1 for warnings too."`
+	Origin    string     `placeholder:"ORIGIN" help:"Origin of your web pages, such as https://example.com, if the proxy admits only some."`
+	Quick     bool       `help:"Skip the check of idle timeouts, which takes 25 seconds behind a proxy."`
+	Strict    bool       `help:"Exit with code 1 for warnings too, and if the main checks were skipped."`
 	JSON      bool       `name:"json" help:"Print the results as JSON."`
 }
 
 // Help implements kong.HelpProvider.
 func (Cmd) Help() string {
-	return `Pass the public address as --url, with its path prefix if it has one. The command checks TLS, each protocol, event streams, long tokens, channel names, how soon a node notices closed connections, client addresses and admin routes. It takes less than 30 seconds, and exits with code 1 if a check fails.
+	return `Pass the public address as --url, with its path prefix if it has one. The command checks TLS, each protocol, clusters and clocks, CORS, event streams, idle timeouts, long tokens, channel names, how soon a node notices closed connections, client addresses and admin routes. It takes less than 30 seconds, and exits with code 1 if a check fails.
 
 The key can have any capability. To check only Pusher or Centrifugo, use PUSHER_KEY:SECRET or centrifugo:HTTP_API_KEY. The command uses no channel, and your backend receives nothing unless you pass --test-rules.
 
@@ -59,6 +61,8 @@ type result struct {
 	Detail string `json:"detail"`
 	Remedy string `json:"remedy,omitempty"`
 	Ms     *int64 `json:"ms,omitempty"` // how long the node took to notice a closed connection
+
+	explained bool // the error has determined the remedy, so a check's own advice does not replace it
 }
 
 func report(status, format string, args ...any) result {
@@ -66,7 +70,9 @@ func report(status, format string, args ...any) result {
 }
 
 func (r result) remedy(text string) result {
-	r.Remedy = text
+	if !r.explained {
+		r.Remedy = text
+	}
 	return r
 }
 
@@ -110,13 +116,15 @@ func (c Cmd) Run(env terminal.Env) error {
 	defer cancel()
 
 	d := newDeployment(base)
+	d.origin = strings.TrimSuffix(c.Origin, "/")
+	d.quick = c.Quick
 	results, checks := d.contact(ctx)
 	checks = append(checks, operator.checks(d.app(), c.TestRules)...)
 	lists, _ := parallel.Map(checks, func(run check) ([]result, error) { return run(ctx), nil })
 	if running.Err() != nil {
 		return errors.New("interrupted")
 	}
-	return c.print(env, append(results, slices.Concat(lists...)...))
+	return c.print(env, slices.Concat(results, slices.Concat(lists...), d.comparisons(operator.clusterID()), d.retries.results()))
 }
 
 // check produces some lines of the report. All checks run concurrently.
@@ -138,7 +146,12 @@ func (c Cmd) print(env terminal.Env, results []result) error {
 		}
 	}
 	summary := fmt.Sprintf("%d passed, %d failed, %s, %d skipped", counts[passed], counts[failed], terminal.Count(counts[warning], "warning"), counts[skipped])
-	sound := counts[failed] == 0 && !(c.Strict && counts[warning] > 0)
+	incomplete := slices.ContainsFunc(results, func(r result) bool { return r.Check == "key" && r.Status == skipped })
+	if incomplete {
+		summary += "; the main checks did not run"
+	}
+	doubtful := counts[warning] > 0 || incomplete
+	sound := counts[failed] == 0 && !(c.Strict && doubtful)
 	if sound {
 		fmt.Fprintln(&text, summary)
 	}

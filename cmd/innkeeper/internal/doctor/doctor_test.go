@@ -34,6 +34,8 @@ func TestClientAddress(t *testing.T) {
 		"an outer proxy's":          {probe.Client{Address: "10.0.0.9", Forwarded: true}, public, failed},
 		"an untrusted proxy's":      {probe.Client{Address: "198.51.100.9:1", Proxied: true}, public, failed},
 		"a silent trusted proxy's":  {probe.Client{Address: "10.0.0.9:1", Proxied: true, Trusted: true}, public, failed},
+		"a CDN's edge server":       {probe.Client{Address: "198.51.100.9", Forwarded: true, VendorHeader: "CF-Connecting-IP", VendorAddress: "198.51.100.7"}, public, warning},
+		"confirmed by a CDN":        {probe.Client{Address: "198.51.100.7", Forwarded: true, VendorHeader: "CF-Connecting-IP", VendorAddress: "198.51.100.7"}, public, passed},
 		"a TCP load balancer's":     {probe.Client{Address: "100.64.0.2:1"}, public, warning},
 		"a TCP load balancer's, v6": {probe.Client{Address: "[fd00::2]:1"}, public, warning},
 	} {
@@ -200,6 +202,18 @@ func TestAdminRoutesBelowAdmin(t *testing.T) {
 	}))
 	if !strings.Contains(out, "failed admin-routes anyone can read /admin/cluster") {
 		t.Error(out)
+	}
+}
+
+func TestOnlyStrictFailsWithoutMainChecks(t *testing.T) {
+	for _, c := range []struct {
+		skippedCheck  string
+		strict, fails bool
+	}{{"key", true, true}, {"key", false, false}, {"cluster", true, false}} {
+		err := Cmd{Strict: c.strict}.print(terminal.Env{Stdout: io.Discard}, []result{{Check: c.skippedCheck, Status: skipped}})
+		if (err != nil) != c.fails {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

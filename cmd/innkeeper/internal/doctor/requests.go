@@ -66,21 +66,32 @@ func (d *deployment) longTokens(ctx context.Context) result {
 	return report(passed, "a token of 60 KB arrives intact, in the URL and in a header")
 }
 
+// largeBody is just above nginx's default limit.
+const largeBody = 1100 << 10
+
 func (d *deployment) largeRequests(ctx context.Context) result {
-	body := strings.Repeat("x", 1100<<10) // just above nginx's default limit
+	body := strings.Repeat("x", largeBody)
 	if err := d.arrives(ctx, request{target: probeTarget(d.batchPath(), probe.KindEcho), body: body}, body); err != nil {
-		return failure(err, "allow bodies of 16 MB, for batches: client_max_body_size in nginx").about("a body of 1.1 MB").tolerated()
+		r := failure(err, "allow bodies of 16 MB, for batches: client_max_body_size in nginx")
+		if r.Remedy == deadNodeRemedy {
+			r.Remedy += "; Caddy also responds with 502 to a body above its max_size"
+		}
+		return r.about("a body of 1.1 MB").tolerated()
 	}
 	return report(passed, "a body of 1.1 MB arrives intact")
 }
 
 func (d *deployment) channelNames(ctx context.Context) result {
 	const name = "page:https://example.com/a/../b c%2F?"
-	const remedy = "forward the path without decoding or normalizing it: no path in nginx's proxy_pass, and allow encoded characters in Traefik"
+	const prefixRemedy = "strip the prefix without decoding the path, as in docs/deploy/proxies.md#serve-under-a-path-prefix"
+	remedy := "forward the path without decoding or normalizing it: no path in nginx's proxy_pass, and allow encoded characters in Traefik"
+	if d.prefix() != "" {
+		remedy = prefixRemedy
+	}
 	seen, err := d.echo(ctx, request{target: probeTarget("/channels/"+url.PathEscape(name)+"/messages", probe.KindEcho)})
 	switch {
 	case d.unstrippedPrefix() != "":
-		r := report(failed, "paths arrive with the prefix %s, where Ably's REST API and streams are not served", d.unstrippedPrefix()).remedy("strip the prefix in the proxy")
+		r := report(failed, "paths arrive with the prefix %s, where Ably's REST API and streams are not served", d.unstrippedPrefix()).remedy(prefixRemedy)
 		if d.seen.App.Pusher || d.seen.App.Centrifugo { // their clients may be the only ones
 			return r.tolerated()
 		}
