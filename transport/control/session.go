@@ -152,6 +152,18 @@ func (a *Access) SessionAttempts(r *http.Request) iter.Seq2[string, string] {
 	}
 }
 
+// WithoutSessions returns a copy of a request that has all its cookies except those of sessions.
+func WithoutSessions(r *http.Request) *http.Request {
+	stripped := r.Clone(r.Context())
+	stripped.Header.Del("Cookie")
+	for _, cookie := range r.Cookies() {
+		if cookie.Name != sessionCookie {
+			stripped.AddCookie(cookie)
+		}
+	}
+	return stripped
+}
+
 // startSession returns the cookie of a new session. Cookies differ only in their second of expiry, so it ends earlier if the same cookie
 // was just signed out. Nodes of earlier versions would reject a cookie with a nonce.
 func (a *Access) startSession(key, person string) string {

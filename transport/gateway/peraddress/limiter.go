@@ -166,20 +166,20 @@ func (l *Limiter) Operators(access *control.Access, next http.Handler) http.Hand
 			return
 		}
 		client, token := ClientOf(r.RemoteAddr), control.TokenOf(r)
-		wait := l.sessionWait(client, access, r)
-		if token != "" {
-			if wait > 0 { // an outdated cookie must not keep its browser from signing in
-				r = r.Clone(r.Context())
-				r.Header.Del("Cookie")
-			}
-			wait = l.signInWait(client, adminTokens, token, token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
-		}
-		if wait > 0 {
+		if l.sessionWait(client, access, r) > 0 {
+			// The request continues without a session, so that a browser with an outdated cookie can still load the page and sign in.
 			l.refuse(ofSignIns, client)
-			w.Header().Set("Retry-After", seconds(wait))
-			control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: errcode.RateSystem,
-				Message: fmt.Sprintf("the address %v has tried too many wrong tokens; try again later", client)})
-			return
+			r = control.WithoutSessions(r)
+		}
+		if token != "" {
+			wait := l.signInWait(client, adminTokens, token, token, time.Now(), func() bool { _, err := access.Check(r); return err == nil })
+			if wait > 0 {
+				l.refuse(ofSignIns, client)
+				w.Header().Set("Retry-After", seconds(wait))
+				control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: errcode.RateSystem,
+					Message: fmt.Sprintf("the address %v has tried too many wrong tokens; try again later", client)})
+				return
+			}
 		}
 		next.ServeHTTP(w, r)
 	})

@@ -55,8 +55,8 @@ func TestGuessesInSessionCookiesAreLimited(t *testing.T) {
 				}
 				expect("a guess", 401, "", guesses...)
 			}
-			expect("one more guess", 429, "", cookieOf("another"))
-			expect("a lucky guess", 429, "", cookieOf(short))
+			expect("one more guess", 401, "", cookieOf("another"))
+			expect("a lucky guess", 401, "", cookieOf(short))
 			expect("a guess in the header", 429, short)
 			expect("a repeated cookie", 401, "", cookieOf("guess0"))
 			expect("a session of a token that was accepted before", 200, "", cookieOf(used))
@@ -64,4 +64,36 @@ func TestGuessesInSessionCookiesAreLimited(t *testing.T) {
 			expect("a long token with an outdated cookie", 200, long, cookieOf("outdated"))
 		})
 	}
+}
+
+func TestOutdatedCookieDoesNotLockOutItsBrowser(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const token = "short-token"
+		access := &control.Access{Tokens: []string{token}}
+		l := NewLimiter(Config{Trusted: func(string) bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+		h := l.Operators(access, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if len(r.CookiesNamed("other")) != 1 { // single sign-on has a cookie of its own
+				w.WriteHeader(http.StatusBadRequest)
+			}
+		}))
+		get := func(signer string) int {
+			r, w := httptest.NewRequest(http.MethodGet, "/dashboard/", nil), httptest.NewRecorder()
+			r.AddCookie(cookieOf(signer))
+			r.AddCookie(&http.Cookie{Name: "other", Value: "1"})
+			h.ServeHTTP(w, r)
+			return w.Code
+		}
+		for range 2 * GuessBurst {
+			get("removed-token")
+		}
+		if n := l.Stats()["sign_ins"]; n > 0 {
+			t.Errorf("polling with one outdated cookie has exceeded the limit %d times", n)
+		}
+		for i := range GuessBurst {
+			get(fmt.Sprint("guess", i))
+		}
+		if status := get("another-removed-token"); status != http.StatusOK {
+			t.Errorf("the sign-in page has the status %d while others at the address are throttled", status)
+		}
+	})
 }
