@@ -47,7 +47,7 @@ func NewAttempt(start time.Time, took time.Duration, response Response, err erro
 	if err != nil {
 		a.Error = err.Error()
 	} else if isWebPage(response.Body) {
-		a.Warning = webPageWarning
+		a.Warning = WebPageWarning
 	}
 	if e, ok := errors.AsType[*target.Error](err); ok && a.Status == "" {
 		a.Status = e.Code

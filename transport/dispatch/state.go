@@ -13,7 +13,7 @@ const (
 	StateDisabled State = "disabled"
 	StateUnknown  State = "unknown" // no node that delivers the rule responded
 	StateHealthy  State = "healthy"
-	StateDegraded State = "degraded" // the target accepts events, but some are parked, late or possibly discarded
+	StateDegraded State = "degraded" // the target accepts events, but some are parked or late
 	StateFailing  State = "failing"
 	StatePaused   State = "paused"
 )
@@ -36,14 +36,14 @@ func (s *RuleStatus) State() (state State, detail string) {
 		return StateDegraded, "1 channel parked"
 	case s.ParkedChannels > 1:
 		return StateDegraded, fmt.Sprintf("%d channels parked", s.ParkedChannels)
-	case s.WebPage:
-		return StateDegraded, webPageWarning
 	case s.Bottleneck && s.LagSeconds > lateAfter.Seconds():
 		return StateDegraded, s.describeBottleneck()
 	case s.Bottleneck:
 		return StateHealthy, s.describeBottleneck()
 	case s.LagSeconds > lateAfter.Seconds():
 		return StateDegraded, "behind"
+	case s.WebPage: // a working handler may render a page too, so this must not fire alerts
+		return StateHealthy, WebPageWarning
 	case s.Hook:
 		return StateHealthy, ""
 	}
@@ -54,10 +54,10 @@ func (s *RuleStatus) describeBottleneck() string {
 	return fmt.Sprintf("the target is the bottleneck: responses take %.2f s, and the oldest event has waited %.0f s", s.ResponseSeconds, s.LagSeconds)
 }
 
-// Settled reports whether a rule is healthy and has no event that waits for its target.
+// Settled reports whether a rule is healthy, has no warning, and has no event that waits for its target.
 func (s *RuleStatus) Settled() bool {
 	state, _ := s.State()
-	return state == StateHealthy && s.LagSeconds == 0
+	return state == StateHealthy && !s.WebPage && s.LagSeconds == 0
 }
 
 // Merge adds the status of the same rule on another node. The rule fails if it fails on any node, and the newest error is kept.

@@ -9,8 +9,8 @@ import (
 // events still count as delivered, because a real handler may render a page too, but the attempt and the rule's status warn.
 
 const (
-	// webPageWarning describes an accepted request whose response is a page.
-	webPageWarning = "the target answered with a whole HTML page, so its URL may hit a catch-all route that discards events"
+	// WebPageWarning describes an accepted request whose response is a page.
+	WebPageWarning = "the target answered with a whole HTML page, so its URL may hit a catch-all route that discards events"
 	// WebPageRemedy says what to do about that.
 	WebPageRemedy = "check the rule's target.url; if it is right, make the handler respond without a page"
 

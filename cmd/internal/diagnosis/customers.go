@@ -17,7 +17,7 @@ const (
 // customerRemedies has the kinds of problems that a customer can have, and how to see all problems of each kind. These are the ones
 // that the customer's own backend or usage causes. A missing plan or a lack of memory is the operator's problem, whoever it affects.
 var customerRemedies = map[kind]string{
-	ruleFailing: listRules, rulePaused: listRules, ruleDegraded: listRules,
+	ruleFailing: listRules, rulePaused: listRules, ruleDegraded: listRules, ruleWebPage: listDetails,
 	outboxFailing: listDetails, outboxStalled: listDetails, workersFailing: listDetails, workersLacking: listDetails,
 	limitExceeded:    "to list them, run: innkeeper limits list --level exceeded",
 	limitApproaching: "to list them, run: innkeeper limits list --level approaching",

@@ -103,6 +103,7 @@ var (
 	mixedVersions    = kind{"upgrade_unfinished", admin.Info, ""}
 	twoNodes         = kind{"two_nodes", admin.Info, ""}
 	restoredCopy     = kind{"copy", admin.Info, ""}
+	ruleWebPage      = kind{"rule_web_page", admin.Info, "rules may hit a catch-all route"}
 	limitExceeded    = kind{"limit_exceeded", admin.Info, "limits are exceeded"}
 	limitApproaching = kind{"limit_approaching", admin.Info, "limits are nearly reached"}
 )
@@ -318,6 +319,12 @@ func (a *assessment) configuration() {
 func (a *assessment) rules() {
 	for i := range a.Rules {
 		r := &a.Rules[i]
+		if r.WebPage {
+			a.addForApp(ruleWebPage, admin.Problem{
+				App: r.App, Rule: r.Rule, Summary: fmt.Sprintf("rule %s of app %s may not reach its handler", r.Rule, r.App),
+				Detail: dispatch.WebPageWarning, Remedy: dispatch.WebPageRemedy,
+			})
+		}
 		state, detail := r.State()
 		k, command := ruleFailing, "attempts"
 		switch state {

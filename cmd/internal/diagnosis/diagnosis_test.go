@@ -107,6 +107,9 @@ func TestAssess(t *testing.T) {
 			"degraded rule_failing", "rule state of app shop is failing: answered 500; check its target, and run: innkeeper rules attempts shop state"},
 		{"a parked channel", func(f *Facts) { f.Rules[0].ParkedChannels, f.Rules[0].InBackoff, f.Rules[0].LagSeconds = 1, true, 360 },
 			"degraded rule_degraded", "is degraded: 1 channel parked"},
+		{"a webhook that answers with a page", func(f *Facts) { f.Rules[0].WebPage = true }, "healthy rule_web_page", "check the rule's target.url"},
+		{"a late webhook that answers with a page", func(f *Facts) { f.Rules[0].WebPage, f.Rules[0].LagSeconds = true, 360 },
+			"degraded rule_degraded rule_web_page", "is degraded: behind"},
 		{"an outbox that two nodes cannot read", func(f *Facts) {
 			failing := []admin.OutboxFailure{{App: "shop", ID: "orders", Error: "connection\n\trefused"}}
 			f.Summary.Members[1].Figures.Outboxes, f.Summary.Members[2].Figures.Outboxes = failing, failing

@@ -27,14 +27,18 @@ func TestWebhookThatHitsACatchAllRouteWarns(t *testing.T) {
 		a.MustOpen("ably/websocket", nodetest.Ann, "room")
 		time.Sleep(nodetest.Spread)
 		for _, rule := range []string{"state", "occupancy"} {
-			a.Expect(a.Change("GET", "/rules/"+rule, ""), "degraded", "web_page")
+			a.Expect(a.Change("GET", "/rules/"+rule, ""), "healthy", "web_page")
 		}
-		a.AwaitStatus(warning, true)
+		if status := a.AwaitStatus(warning, true); strings.Contains(status, "rule_degraded") {
+			t.Errorf("a page degrades the cluster, although the events may have arrived: %s", status)
+		}
 
 		repaired.Store(true)
 		a.MustOpen("ably/websocket", nodetest.Ann, "another-room")
 		time.Sleep(nodetest.Spread)
-		a.Expect(a.Change("GET", "/rules/state", ""), "healthy")
+		if got := a.Change("GET", "/rules/state", ""); strings.Contains(got, "web_page") {
+			t.Errorf("the status of a repaired target warns: %s", got)
+		}
 		if got := a.Change("POST", "/rules/state/test", ""); strings.Contains(got, warning) {
 			t.Errorf("the test of a repaired target warns: %s", got)
 		}

@@ -32,7 +32,8 @@ const levels = { healthy: 'good', failing: 'bad', paused: 'bad' };
 // judge is [level, text] of the state that the node reports for a rule.
 export function judge(r) {
   const next = r.paused && `next attempt ${when(Date.parse(r.next_attempt))}`;
-  return [levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
+  const doubtful = r.state === 'healthy' && r.web_page;
+  return [doubtful ? 'warn' : levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
 }
 
 // rulesOf are the rules of a summary, those that fail first, and among them the operator's own.
