@@ -135,6 +135,24 @@ func TestConnectionThatResumesBeforeTheReportOfItsDeparture(t *testing.T) {
 	}
 }
 
+func TestRecordedArrivalsAreReleasedWhenIdle(t *testing.T) {
+	in := newInterpreter(false)
+	for _, line := range []string{"settings grace=75s delay=5s", "register gateway=1 subscribers=1", "commit all", "register gateway=1 subscribers=2"} {
+		in.run(line)
+	}
+	if in.state.extras.returns() != nil {
+		t.Error("arrivals are recorded although all clients are on one gateway")
+	}
+	in.run("register gateway=2 subscribers=1")
+	if in.state.extras.returns() == nil {
+		t.Fatal("an arrival on a second gateway is not recorded")
+	}
+	in.run("wait for=16s")
+	if in.state.extras.returns() != nil {
+		t.Error("the arrivals are still kept after 16 seconds")
+	}
+}
+
 // No tick has an effect before the answer, so one that is overdue would be repeated without a pause.
 func TestRestoredChannelSleepsWhileItWaitsForAPermit(t *testing.T) {
 	in := newInterpreter(false)
