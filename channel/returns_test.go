@@ -79,6 +79,9 @@ func TestArrivalBeforeTheReportOfADeparture(t *testing.T) {
 		"a return":                          {40 * time.Millisecond, 50 * time.Millisecond, gwA, true},
 		"the gateway's clock is ahead":      {50 * time.Millisecond, 0, gwA, true},
 		"a slow report":                     {9 * time.Second, 10 * time.Second, gwA, true},
+		"the clock is further ahead":        {50 * time.Millisecond, -400 * time.Millisecond, gwA, true},
+		"a slow report from such a clock":   {300 * time.Millisecond, -100 * time.Millisecond, gwA, false},
+		"an arrival during a short silence": {5 * time.Second, 12 * time.Second, gwA, true},
 		"a visitor who came first":          {time.Second, 50 * time.Millisecond, gwA, false},
 		"a visitor during a long silence":   {time.Second, 28 * time.Second, gwA, false},
 		"the departed client's own arrival": {10 * time.Millisecond, 5 * time.Millisecond, gwB, false},
@@ -129,6 +132,24 @@ func TestConnectionThatResumesBeforeTheReportOfItsDeparture(t *testing.T) {
 	run("register gateway=2 conn=c1 era=1 state=over", "wait for=7s")
 	if out := in.out.String(); !strings.Contains(out, "propose member_removed ada") {
 		t.Errorf("the user is still awaited after a goodbye:\n%s", out)
+	}
+}
+
+func TestRecordedArrivalsAreReleasedWhenIdle(t *testing.T) {
+	in := newInterpreter(false)
+	for _, line := range []string{"settings grace=75s delay=5s", "register gateway=1 subscribers=1", "commit all", "register gateway=1 subscribers=2"} {
+		in.run(line)
+	}
+	if in.state.extras.returns() != nil {
+		t.Error("arrivals are recorded although all clients are on one gateway")
+	}
+	in.run("register gateway=2 subscribers=1")
+	if in.state.extras.returns() == nil {
+		t.Fatal("an arrival on a second gateway is not recorded")
+	}
+	in.run("wait for=16s")
+	if in.state.extras.returns() != nil {
+		t.Error("the arrivals are still kept after 16 seconds")
 	}
 }
 
