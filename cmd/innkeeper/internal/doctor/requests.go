@@ -3,6 +3,7 @@ package doctor
 import (
 	"bytes"
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
@@ -37,9 +38,13 @@ func (d *deployment) publishRoute(ctx context.Context, r route, ifMissing string
 		return d.notForwarded(ifMissing, r).remedy(remedy)
 	}
 	seen, err := d.echo(ctx, request{target: probeTarget(r.path, probe.KindEcho), body: body})
+	subject := "a POST to " + d.prefix() + r.path
+	lostSignature := errors.Is(err, errLostQuery) && r.path == d.served.pusherPublish.path
 	switch {
+	case lostSignature:
+		return failure(err, remedy).about(subject)
 	case err != nil:
-		return failure(err, remedy).about("a POST to " + d.prefix() + r.path).tolerated()
+		return failure(err, remedy).about(subject).tolerated()
 	case !strings.HasSuffix(seen.Path, r.path):
 		return report(failed, "%s arrives as %s", d.prefix()+r.path, seen.Path).remedy(remedy)
 	}
