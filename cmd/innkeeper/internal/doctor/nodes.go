@@ -115,6 +115,11 @@ func judgeNodes(seen []sighting, adminCluster string) result {
 	if len(versions) > 1 {
 		r.Status = info // normal during an upgrade
 	}
+	reachedOlder := slices.ContainsFunc(seen, func(s sighting) bool { return s.Cluster == "" })
+	if reachedOlder {
+		r.Status = info
+		r.Detail += "; a node before version 0.10 also responded, and its cluster is unknown"
+	}
 	return r
 }
 
