@@ -49,7 +49,8 @@ func holdSilent(ctx context.Context, what, path string, open func(context.Contex
 	silence := time.Since(began).Round(time.Second)
 	if endedEarly {
 		return report(failed, "a silent %s is closed after %v, so clients keep reconnecting", what, silence).
-			remedy("allow 90 seconds of silence: proxy_read_timeout in nginx, and timeout tunnel, client and server in HAProxy")
+			remedy("allow 90 seconds of silence: proxy_read_timeout in nginx, and timeout tunnel, client and server in HAProxy; " +
+				"if a node or the proxy has just restarted, run this command again")
 	}
 	return report(passed, "a silent connection stays open for %v", silence)
 }
