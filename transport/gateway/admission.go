@@ -109,11 +109,18 @@ func (a *Admission) runHooks(id *auth.Identity, d Draft, hooks ...PublishHook) *
 		if err := hook.BeforePublish(ctx, id, d); err != nil {
 			return err
 		}
-		if size, maxSize := frame.Size(d.Publish.Messages), a.maxSize(id.App); size > maxSize {
+		if size, maxSize := frame.Size(d.Publish.Messages), a.maxSize(id.App); exceeds(d.Publish.Messages, maxSize) {
 			return a.tooLarge(id.App, "the publish has %d bytes after a hook replaced it, the limit is %d", size, maxSize)
 		}
 	}
 	return nil
+}
+
+// exceeds reports whether a publish is too large. The mark that an import adds does not count, so that every exported message fits again.
+func exceeds(messages []frame.Message, maxSize int) bool {
+	const markBytes = len(`{"` + frame.ImportedExtra + `":true}`)
+	excess := frame.Size(messages) - maxSize
+	return excess > markBytes || excess > 0 && !frame.HasImported(messages)
 }
 
 func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
@@ -128,7 +135,7 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 		p.Messages[0].ReplaceFragments()
 	}
 	maxSize := a.maxSize(id.App)
-	if size := frame.Size(p.Messages); size > maxSize {
+	if size := frame.Size(p.Messages); exceeds(p.Messages, maxSize) {
 		return a.tooLarge(id.App, "the publish has %d bytes, the limit is %d", size, maxSize)
 	}
 	if err := id.MayPrivilege(p.Messages, p.Name); err != nil {

@@ -83,3 +83,26 @@ func TestTokenCanEditButNotCreateAnImportedMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestImportMarkDoesNotCountTowardTheMessageSize(t *testing.T) {
+	capability, err := auth.ParseCapability(map[string][]string{"room": {"*"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	id := &auth.Identity{App: "demo", Capability: capability}
+	admission := Admission{Limiters: limits.NewLimiters(), MaxMessageSize: 100}
+	for _, tc := range []struct {
+		data   int
+		extras string
+		want   int
+	}{
+		{100, `{"imported":true}`, 0},
+		{101, `{"imported":true}`, errcode.TooLarge},
+		{100, `{"exported":true}`, errcode.TooLarge},
+	} {
+		p := &frame.Publish{Name: "room", Messages: []frame.Message{{Data: make([]byte, tc.data), Extras: []byte(tc.extras)}}}
+		if got := admission.Admit(id, Draft{Kind: KindMessages, Publish: p}); codeOf(got) != tc.want {
+			t.Errorf("%d bytes with %s: %v, want code %d", tc.data, tc.extras, got, tc.want)
+		}
+	}
+}
