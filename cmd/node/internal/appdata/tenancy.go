@@ -36,7 +36,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 	return tenancy.New(tenancy.Config{
 		Log: view.Log, Records: cfg.Catalog.Incarnations,
 		Stores: stores(&remover{view.Log, store, cfg.Messages, view.Tables}, &reader{view.Log, store, cfg.Messages}),
-		Survey: s.survey, Served: s.served, Files: cfg.Catalog.Files,
+		Survey: s.survey, Served: s.served, Files: cfg.Catalog.SettledFiles,
 		FilesVersion: func() uint64 {
 			return store.Tables().Version(applied.Table) + store.Tables().Version(tenancy.Table)
 		},

@@ -3,6 +3,7 @@ package apps
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -81,7 +82,17 @@ func (c *Catalog) Problems() (withheld, late []string) {
 // WithheldFor returns the account that the configuration names for an app which is withheld, or "".
 func (c *Catalog) WithheldFor(app string) string { return (*c.withheld.Load())[app].Account }
 
-// Files implements tenancy.Config.Files. Applied apps are read from the partition log, because this node may use a changed file before it
+// SettledFiles implements tenancy.Config.Files. After a restore, it fails until the node's file has replaced the apps of the backup.
+// Those would release the IDs that the restore has reserved, and the file's apps could then take over another account's data.
+func (c *Catalog) SettledFiles() (tenancy.Files, error) {
+	s, _ := c.Applied.State() // Files reports the error
+	if s.Restoring(c.allCoreNodes()) {
+		return tenancy.Files{}, errors.New("the restored node has not applied its configuration file yet")
+	}
+	return c.Files()
+}
+
+// Files returns the apps of the configuration. Applied apps are read from the partition log, because this node may use a changed file before it
 // is committed.
 func (c *Catalog) Files() (tenancy.Files, error) {
 	s, err := c.Applied.State()

@@ -39,6 +39,11 @@ func Restored(node string, has func(table, key string) bool) []tables.Put {
 	return []tables.Put{{Table: Table, Key: keyFile + node, Value: []byte(restored)}}
 }
 
+// Restoring reports whether one of the members was restored from a backup, and has not taken up its file yet.
+func (s State) Restoring(members []string) bool {
+	return slices.ContainsFunc(members, func(node string) bool { return s.Files[node] == restored })
+}
+
 // Apps are apps that are in force on all nodes.
 type Apps struct {
 	Digest string          `json:"digest"` // tells contents apart; derived from secrets
