@@ -14,6 +14,10 @@ type segment struct {
 	fin  bool // the sender closed in order
 	rst  bool // the sender is gone
 	due  time.Time
+
+	sent    time.Time
+	transit time.Duration // the latency without retransmissions
+	backoff time.Duration // from the first transmission to the one that arrives
 }
 
 // direction carries segments from one end to the other. The connection's lock guards it and is held in all its methods.
@@ -36,7 +40,9 @@ func (d *direction) room() int { return window - d.bytes - d.to.recvBytes }
 
 // send puts a segment on the wire.
 func (d *direction) send(s segment) {
-	s.due = time.Now().Add(d.from.c.n.segmentLatency(d.way, len(s.data)))
+	s.sent = time.Now()
+	s.transit, s.backoff = d.from.c.n.segmentLatency(d.way, len(s.data))
+	s.due = s.sent.Add(s.transit + s.backoff)
 	if s.due.Before(d.last) {
 		s.due = d.last
 	}

@@ -13,6 +13,9 @@ func (q *fifo[T]) push(x T) { q.items = append(q.items, x) }
 // head is the oldest item. There must be one.
 func (q *fifo[T]) head() *T { return &q.items[q.first] }
 
+// all returns the items, oldest first. They may be modified in place.
+func (q *fifo[T]) all() []T { return q.items[q.first:] }
+
 // pop drops the oldest item.
 func (q *fifo[T]) pop() {
 	var zero T
