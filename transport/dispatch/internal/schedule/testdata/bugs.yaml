@@ -43,7 +43,7 @@
   file: result.go
   old: 'gaveUp && result.Failed.Took > s.capacity.budget()'
   new: 'gaveUp'
-  run: TestCases/a_slow_backend
+  run: TestCases/a_slow_backend_fails_for_some_channels
   in: ./transport/dispatch/messages
   want: 'cases\.go:\d+'
   says: events are lost
@@ -51,7 +51,7 @@
   file: result.go
   old: ' || target.Classify(result.Err).Throttled'
   new: ''
-  run: TestCases/a_rate_limit
+  run: TestCases/a_rate_limit_holds_requests_for_4_s_before_it_refuses_them
   in: ./transport/dispatch/events
   want: 'cases\.go:\d+'
   says: want at most 6 s
