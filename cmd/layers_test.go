@@ -79,7 +79,11 @@ var layers = []layer{
 	},
 	{path: "raftstore/internal/observe", imports: "raftstore/internal/fsm", reason: "it reads states without changing them"},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/boltfile raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/journal raftstore/workers",
+		path: "raftstore/internal/disk", imports: "cluster/ring raftstore/internal/boltfile raftstore/internal/fsm raftstore/journal",
+		reason: "it stores and repairs Raft's state without a running node or the network",
+	},
+	{
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

@@ -65,7 +65,7 @@ func TestLeaderAbdicatesWithoutItsDisk(t *testing.T) {
 }
 
 func TestFullDiskStopsANodeThatHasNotAbdicated(t *testing.T) {
-	for size, want := range map[int]time.Duration{1: 0, 3: spaceRetries * spaceRetry} {
+	for size, want := range map[int]time.Duration{1: 0, 3: 3 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, size, nil)
 			defer c.close()
@@ -79,14 +79,6 @@ func TestFullDiskStopsANodeThatHasNotAbdicated(t *testing.T) {
 			}
 			c.stopped(leader)
 		})
-	}
-}
-
-func TestFailedSyncIsNotRetried(t *testing.T) {
-	for _, err := range []error{syscall.ENOSPC, &fs.PathError{Op: "sync", Err: syscall.ENOSPC}, &fs.PathError{Op: "write", Err: syscall.EIO}} {
-		if isNoSpace(err) {
-			t.Errorf("%v would be retried", err)
-		}
 	}
 }
 

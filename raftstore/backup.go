@@ -110,13 +110,9 @@ func (e *BackupError) Unwrap() error { return e.Cause }
 func ReadBackup(name string, from io.Reader, value RowValue, inspect func(level int, rows func(table string) []Row)) (BackupInfo, error) {
 	info, s, err := readBackup(name, from, value)
 	if err == nil {
-		inspect(supportedLevel(s), rowsOf(s))
+		inspect(supportedLevel(s), s.TableRows)
 	}
 	return info, err
-}
-
-func rowsOf(s *fsm.State) func(table string) []Row {
-	return func(table string) []Row { return s.Tables().View(table).Rows() }
 }
 
 func readBackup(name string, from io.Reader, value RowValue) (BackupInfo, *fsm.State, error) {

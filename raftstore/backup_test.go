@@ -16,6 +16,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -137,8 +138,8 @@ func TestInterruptedRestore(t *testing.T) {
 		if _, err := Restore(file, dir, Additions{}); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore: %v", err)
 		}
-		late := func(string) (*fsm.State, error) { return livedState(t), nil } // another restore that found the directory empty, as this one did
-		if _, _, err := restoreAlone(late, dir, Additions{}); !errors.Is(err, ErrInUse) {
+		late := func(_, _ string) (*fsm.State, uint64, error) { return livedState(t), 1, nil } // another restore that found the directory empty, as this one did
+		if err := disk.Restore(dir, late); !errors.Is(err, ErrInUse) {
 			t.Errorf("another restore that began at the same time: %v", err)
 		}
 		return errors.Join(files(tmp), os.CopyFS(filepath.Join(killed, restoring), os.DirFS(tmp)))
@@ -186,7 +187,7 @@ func TestRestoredLogContinuesTerms(t *testing.T) {
 	must(t, err)
 	defer disk.Close()
 	s := startSession(t, disk)
-	defer s.close()
+	defer s.Close()
 	term, err := s.GetUint64([]byte("CurrentTerm"))
 	must(t, err)
 	snapshots, err := s.List()

@@ -1,19 +1,6 @@
 package raftstore
 
-import (
-	"context"
-	"errors"
-	"io/fs"
-	"syscall"
-	"time"
-)
-
-const (
-	// spaceRetry is the interval between attempts of a write that found the disk full.
-	spaceRetry = 500 * time.Millisecond
-	// spaceRetries is how often it is repeated unless the node abdicates. Then it fails, and the store stops.
-	spaceRetries = 6
-)
+import "context"
 
 // DiskObserver is told when operations on the disk begin and end. Its methods must not block.
 type DiskObserver interface {
@@ -36,7 +23,7 @@ func (unobserved) BeginSpaceWait() func() { return func() {} }
 // ProbeDisk makes a small synced write. If ctx ends first, the write continues in the background.
 func (s *Store) ProbeDisk(ctx context.Context) error {
 	result := make(chan error, 1)
-	s.spawnLoop(func() { result <- s.writeProbe() })
+	s.spawnLoop(func() { result <- s.disk.Probe() })
 	select {
 	case err := <-result:
 		return err
@@ -45,42 +32,27 @@ func (s *Store) ProbeDisk(ctx context.Context) error {
 	}
 }
 
-func (s *Store) writeProbe() error {
-	return s.disk.write("testing the disk", func() error { return s.disk.session.Set(keyTry, nil) })
+// diskNode implements disk.Node. The disk is in use before Raft runs, so some methods check for that.
+type diskNode struct{ *Store }
+
+func (n diskNode) Leading() bool        { return n.started.Load() && n.IsLeader() }
+func (n diskNode) Abdicated() bool      { return n.gate.closed.has(badDisk) }
+func (n diskNode) Dispensable() bool    { return n.membership.dispensable() }
+func (n diskNode) Stopping() bool       { return n.cut.Load() }
+func (n diskNode) DiskFailed(err error) { n.fail(&FatalError{FatalDisk, err}) }
+func (n diskNode) LogDamaged(err error) { n.fail(&FatalError{FatalCorrupt, err}) }
+
+func (n diskNode) HasLeader() bool {
+	return n.started.Load() && n.calls.HeardWithin(2*n.config.Heartbeat+n.config.RPCTimeout)
 }
 
-// isNoSpace reports whether a write call found the disk full. Such a transaction was rolled back and can be repeated. The same is not
-// true after a failed sync, which bbolt reports as a bare errno.
-func isNoSpace(err error) bool {
-	path, ok := errors.AsType[*fs.PathError](err)
-	return ok && path.Op != "sync" && (errors.Is(path, syscall.ENOSPC) || errors.Is(path, syscall.EDQUOT))
-}
-
-// retryWhileFull runs a transaction, and repeats it while the disk is full and the cluster can continue without this node. To Raft
-// and to the watchdog that is a write that takes long.
-func (g *guardedDisk) retryWhileFull(transaction func() error) error {
-	err := transaction()
-	if !isNoSpace(err) || !g.dispensable() {
-		return err
-	}
-	defer g.observer.BeginSpaceWait()()
-	retry := time.NewTicker(spaceRetry)
-	defer retry.Stop()
-	for retries := 0; isNoSpace(err) && (retries < spaceRetries || g.abdicated()); retries++ {
-		select {
-		case <-retry.C:
-			err = transaction()
-		case <-g.closing:
-			return err
-		}
-	}
-	return err
-}
-
-// lastIndex is 0 until Raft runs.
-func (s *Store) lastIndex() uint64 {
-	if !s.started.Load() {
+func (n diskNode) LastIndex() uint64 {
+	if !n.started.Load() {
 		return 0
 	}
-	return s.raft.LastIndex()
+	return n.raft.LastIndex()
+}
+
+func (n diskNode) SnapshotPostponed(err error) {
+	n.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node keeps a longer log meanwhile", "error", err)
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"innkeeper/raftstore/internal/disk"
 )
 
 func filesWith(t *testing.T, root, text string) (paths []string) {
@@ -48,7 +50,7 @@ func TestEraseHistoryLeavesNoCopyInFiles(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(snapshotsKept * compactDelay)
+		time.Sleep(disk.SnapshotsKept * compactDelay)
 		for i := range 10 {
 			c.put(leader, fmt.Sprint("meanwhile", i))
 		}

@@ -3,8 +3,8 @@ package raftstore
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -27,11 +27,11 @@ var (
 	// ErrCompacted says that events which are needed for the answer are no longer retained.
 	ErrCompacted = fsm.ErrCompacted
 	// ErrNoCluster says that the node belongs to no cluster yet.
-	ErrNoCluster = errors.New("this node belongs to no cluster")
+	ErrNoCluster = disk.ErrNoCluster
 	// ErrRestoring says that a restore into a directory is running, or was interrupted.
-	ErrRestoring = errors.New("a restore into this directory was interrupted; empty the directory and run innkeeper restore again")
+	ErrRestoring = disk.ErrRestoring
 	// ErrNotEmpty says that a directory is in use.
-	ErrNotEmpty = errors.New("the directory is not empty")
+	ErrNotEmpty = disk.ErrNotEmpty
 	// ErrAhead says that this node has not yet applied the seq that was asked for.
 	ErrAhead = fsm.ErrAhead
 	// ErrNoCursor says that there is no cursor of that name.
@@ -39,9 +39,11 @@ var (
 	// ErrInvalid says that an argument can never be accepted.
 	ErrInvalid = fsm.ErrInvalid
 	// ErrClosed says that the store is closed or stopped by a failure.
-	ErrClosed = errors.New("partition log is closed")
+	ErrClosed = disk.ErrClosed
 	// ErrInUse says that another process has the data dir open.
-	ErrInUse = errors.New("in use by another process")
+	ErrInUse = disk.ErrInUse
+	// ErrWouldLose is returned for a damaged directory unless the caller accepts the loss.
+	ErrWouldLose = disk.ErrWouldLose
 	// ErrWrongCluster says that the data dir belongs to another cluster.
 	ErrWrongCluster = errors.New("belongs to another cluster")
 )
@@ -60,45 +62,6 @@ func (e *NotLeaderError) Error() string {
 
 // Unwrap makes errors.Is(err, ErrNotLeader) true.
 func (e *NotLeaderError) Unwrap() error { return ErrNotLeader }
-
-// TruncatedError says that a file of the data dir is shorter than its own header says.
-type TruncatedError struct {
-	File         string
-	Size, Needed int64 // bytes found and bytes needed
-}
-
-func (e *TruncatedError) Error() string {
-	return e.problem() + repairRemedy(e.File)
-}
-
-func (e *TruncatedError) problem() string {
-	return fmt.Sprintf("log file %s is truncated: %d bytes found, %d needed", e.File, e.Size, e.Needed)
-}
-
-// repairRemedy is the advice for a damaged file of a data directory.
-func repairRemedy(file string) string {
-	return fmt.Sprintf("; to repair it, run: innkeeper repair --data-dir %s (or put an intact copy back, or move the whole data dir away to join as a new node)",
-		filepath.Dir(file))
-}
-
-// CorruptError says that a file of the data dir cannot be understood.
-type CorruptError struct {
-	File      string
-	Snapshots bool // File is the directory of the snapshots, not the log
-	Cause     error
-}
-
-func (e *CorruptError) Error() string { return e.problem() + repairRemedy(e.File) }
-
-func (e *CorruptError) problem() string {
-	what := "log file"
-	if e.Snapshots {
-		what = "snapshot directory"
-	}
-	return fmt.Sprintf("%s %s is damaged: %v", what, e.File, e.Cause)
-}
-
-func (e *CorruptError) Unwrap() error { return e.Cause }
 
 // FatalKind says why a store stopped by itself.
 type FatalKind uint8

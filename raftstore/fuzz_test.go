@@ -3,10 +3,7 @@ package raftstore
 import (
 	"bufio"
 	"bytes"
-	"strings"
 	"testing"
-
-	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -26,17 +23,6 @@ func FuzzForward(f *testing.F) {
 			if got, err := decodeAnswer(appendVerdicts(nil, verdicts)); err != nil || len(got) != len(verdicts) {
 				t.Fatalf("does not read back: %v", err)
 			}
-		}
-	})
-}
-
-func FuzzLogEntry(f *testing.F) {
-	b := appendLogEntry(nil, &raft.Log{Term: 1, Data: []byte("data")})
-	seed(f, b, b[:5], []byte(strings.Repeat("x", 20)))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		var l raft.Log
-		if decodeLogEntry(b, 1, &l) == nil && len(l.Data) > len(b) {
-			t.Fatal("data from nowhere")
 		}
 	})
 }

@@ -10,9 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -69,25 +66,6 @@ func seed(f *testing.F, seeds ...[]byte) {
 				f.Fatal(err)
 			}
 		}
-	}
-}
-
-func TestGoldenLogEntry(t *testing.T) {
-	l := raft.Log{
-		Index: 7, Term: 300, Type: raft.LogConfiguration, Data: []byte("data"), Extensions: []byte("ext"),
-		AppendedAt: time.Unix(0, 1_700_000_000_000_000_001),
-	}
-	b := golden(t, "log-entry", appendLogEntry(nil, &l))
-	var got raft.Log
-	if err := decodeLogEntry(b, 7, &got); err != nil {
-		t.Fatal(err)
-	}
-	if !got.AppendedAt.Equal(l.AppendedAt) {
-		t.Errorf("appended at %v, want %v", got.AppendedAt, l.AppendedAt)
-	}
-	got.AppendedAt = l.AppendedAt
-	if fmt.Sprint(got) != fmt.Sprint(l) {
-		t.Errorf("got %+v, want %+v", got, l)
 	}
 }
 

@@ -117,9 +117,9 @@ func TestStopContinuesAfterItsTimeout(t *testing.T) {
 		}
 		delete(c.stores, id)
 		time.Sleep(time.Minute)
-		session, err := c.disks[id].start()
+		session, err := c.disks[id].storage().Start()
 		must(t, err)
-		must(t, session.close())
+		must(t, session.Close())
 	})
 }
 

@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -23,34 +22,6 @@ func TestInstalledSnapshotKeepsWhatIsBehindIt(t *testing.T) {
 		l.send(20, 21, 15)
 		l.wantApplied(15)
 	})
-}
-
-// What is before a gap is neither on the disk nor in memory any more.
-func TestGapReplacesWhatIsCached(t *testing.T) {
-	session, err := NewMemDisk().start()
-	if err != nil {
-		t.Fatal(err)
-	}
-	log, err := newCachedLog(64, session, func([]*raft.Log) func() { return func() {} })
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, i := range []uint64{1, 2, 3, 100, 101} {
-		if err := log.StoreLog(&raft.Log{Index: i, Term: 1}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	var l raft.Log
-	for _, i := range []uint64{1, 2, 3} {
-		if err := log.GetLog(i, &l); !errors.Is(err, raft.ErrLogNotFound) {
-			t.Errorf("entry %d from before the gap: %+v, %v", i, l, err)
-		}
-	}
-	for _, i := range []uint64{100, 101} {
-		if err := log.GetLog(i, &l); err != nil || l.Index != i {
-			t.Errorf("entry %d: %+v, %v", i, l, err)
-		}
-	}
 }
 
 // The follower has uncommitted entries of an earlier leader that end before, at or after the end of the snapshot.

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/actor/std/wakeup"
+	"innkeeper/raftstore/internal/disk"
 )
 
 // slowDisk writes no part of a snapshot before the Store is cut off.
@@ -18,7 +19,7 @@ type slowDisk struct {
 }
 
 type slowSession struct {
-	session
+	disk.Session
 	disk *slowDisk
 }
 
@@ -27,13 +28,20 @@ type slowSink struct {
 	disk *slowDisk
 }
 
-func (d *slowDisk) start() (session, error) {
-	s, err := d.MemDisk.start()
-	return &slowSession{s, d}, err
+type slowStorage struct {
+	disk.Disk
+	slow *slowDisk
+}
+
+func (d *slowDisk) storage() disk.Disk { return slowStorage{d.memory, d} }
+
+func (d slowStorage) Start() (disk.Session, error) {
+	s, err := d.Disk.Start()
+	return &slowSession{s, d.slow}, err
 }
 
 func (s *slowSession) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration, at uint64, trans raft.Transport) (raft.SnapshotSink, error) {
-	sink, err := s.session.Create(version, index, term, configuration, at, trans)
+	sink, err := s.Session.Create(version, index, term, configuration, at, trans)
 	return &slowSink{sink, s.disk}, err
 }
 

@@ -54,7 +54,7 @@ func watchForStalls(s *Store) {
 		Node: s.node, Logger: s.log,
 		Applied:   func() uint64 { return s.View().Index },
 		Applying:  s.machine.applying.Load,
-		Writing:   func() bool { return s.disk.writing.Load() > 0 },
+		Writing:   s.disk.Writing,
 		TryWrite:  func() { _, _ = s.confirmedView(s.ctx) }, // the write gate records the outcome
 		Abdicate:  func(successors []string) { s.abdicate(stalledLeader, successors) },
 		Reinstate: func() { s.reinstate(stalledLeader) },

@@ -1,9 +1,7 @@
 package raftstore
 
 import (
-	"cmp"
 	"encoding/binary"
-	"fmt"
 	"slices"
 
 	"innkeeper/cluster/protocol"
@@ -47,15 +45,6 @@ const (
 
 // keyReader, followed by a node ID, is the key of the row in fsm.TableVersions in which that node announces its level.
 const keyReader = "node/"
-
-// checkSupported returns an error if the level in force is above the level that this node supports.
-func checkSupported(inForce fsm.LevelRow, supported Level) error {
-	if inForce.Level <= int(supported) {
-		return nil
-	}
-	return fmt.Errorf("the cluster uses feature level %d, but this version supports only level %d; upgrade this node to innkeeper %s or later",
-		inForce.Level, supported, cmp.Or(inForce.Release, "of the other nodes"))
-}
 
 // announcement is the row in which a node records its version.
 type announcement struct {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -133,10 +134,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		// The released version again, on the same disk: it must not get what it cannot read.
 		c.kill("n2")
 		old["n2"] = true
-		disk := c.disks["n2"]
-		disk.mu.Lock()
-		delete(disk.stable, string(keyLevel)) // it does not look there
-		disk.mu.Unlock()
+		setStable(t, c.disks["n2"], disk.KeyLevel, nil) // it does not look there
 		c.open("n2")
 		if err := c.stores["n1"].putPlanted("late"); err != nil {
 			t.Fatal(err)

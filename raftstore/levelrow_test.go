@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -92,7 +93,7 @@ func TestFallenLevelIsRestored(t *testing.T) {
 					}
 					c.kill(id)
 					if tc.unsaved {
-						delete(c.disks[id].stable, string(keyLevel))
+						setStable(t, c.disks[id], disk.KeyLevel, nil)
 					}
 				}
 				for id := range boots {

@@ -10,11 +10,9 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
-
-// keyLevel of the stable store keeps the level in force, so that a node knows it before a leader tells it what is committed.
-var keyLevel = []byte("innkeeper.level")
 
 // announceAgain is how long a node waits before it tries again to write its row.
 const announceAgain = time.Second
@@ -151,7 +149,7 @@ func (l *Levels) applied() {
 		return
 	}
 	l.seen = view.Level
-	if err := checkSupported(view.levelRow(), l.store.config.Level); err != nil {
+	if err := view.levelRow().CheckSupported(int(l.store.config.Level)); err != nil {
 		l.store.fail(&FatalError{FatalCommand, err})
 		return
 	}
@@ -172,7 +170,7 @@ func (l *Levels) run(saved fsm.LevelRow) {
 		}
 		if v := l.store.View(); int(v.Level) > saved.Level {
 			saved = v.levelRow()
-			l.store.disk.Set(keyLevel, saved.Encode())
+			l.store.disk.Set(disk.KeyLevel, saved.Encode())
 		}
 		if err := l.announce(); err != nil {
 			l.store.log.Debug("version not announced yet", "error", err)

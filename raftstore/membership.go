@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/ring"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -69,14 +70,7 @@ func (m *Membership) Servers() []ServerInfo {
 	if f.Error() != nil {
 		return nil
 	}
-	return serverInfos(f.Configuration())
-}
-
-func serverInfos(c raft.Configuration) (infos []ServerInfo) {
-	for _, server := range c.Servers {
-		infos = append(infos, ServerInfo{ID: string(server.ID), Addr: string(server.Address), Voter: server.Suffrage == raft.Voter})
-	}
-	return infos
+	return disk.ServerInfos(f.Configuration())
 }
 
 // addrOf is where the log has a node, "" if it is not a server.
@@ -157,7 +151,7 @@ func (m *Membership) otherVoters() (voters []string, known bool) {
 
 // dispensable reports whether the other voters are a quorum.
 func (m *Membership) dispensable() bool {
-	return m.store.started.Load() && quorumWithout(m.Servers(), m.store.config.NodeID)
+	return m.store.started.Load() && disk.QuorumWithout(m.Servers(), m.store.config.NodeID)
 }
 
 // foundEvery is how often a bootstrapped node tries to get its init command committed.

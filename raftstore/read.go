@@ -13,7 +13,7 @@ func (s *Store) Stats() Stats {
 	st := Stats{
 		LastIndex: s.raft.LastIndex(), AppliedIndex: s.raft.AppliedIndex(), Term: s.raft.CurrentTerm(),
 		Entries: s.stats.entries.Load(), EntryBytes: s.stats.bytes.Load(),
-		Commits: s.stats.commits.read(), Fsyncs: s.disk.fsyncs(), Snapshots: s.stats.snapshots.Load(),
+		Commits: s.stats.commits.read(), Fsyncs: s.disk.Fsyncs(), Snapshots: s.disk.Snapshots(),
 		Proposed: s.stats.proposed.Load(), Refused: s.stats.refused.Load(), Retries: s.stats.retries.Load(),
 		Pending:       int(s.stats.pending.Load()),
 		StaleDetected: s.stats.stale.Load(), DamageDiscarded: s.stats.discarded.Load(), SharedFolds: s.stats.sharedFolds.Load(),

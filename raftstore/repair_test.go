@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/journal"
 )
 
@@ -26,10 +27,10 @@ func newDirCluster(t *testing.T, n int) *dirCluster {
 	c := &dirCluster{root: t.TempDir()}
 	c.testCluster = newTestCluster(t, n, func(config *Config) {
 		id := config.Disk.NodeID()
-		must(t, os.MkdirAll(c.path(id), privateDir))
-		must(t, enableJournal(c.path(id)))
+		must(t, os.MkdirAll(c.path(id), 0o700))
+		must(t, os.WriteFile(filepath.Join(c.path(id), journalFile), nil, 0o600))
 		config.NodeID, config.TrailingEntries = id, 3
-		config.Disk = &dir{path: c.path(id), newID: id}
+		config.Disk = dataDir{disk.NewDir(c.path(id), id)}
 	})
 	_, leader := c.leader()
 	for i := range 5 {
@@ -87,7 +88,7 @@ func edit(pattern string, change func([]byte) []byte) func(*testing.T, string) {
 			if bytes.Equal(b, changed) {
 				t.Fatalf("%s is unchanged", file)
 			}
-			must(t, os.WriteFile(file, changed, privateFile))
+			must(t, os.WriteFile(file, changed, 0o600))
 		}
 	}
 }
@@ -115,8 +116,8 @@ var damages = map[string]struct {
 	"journal missing":        {func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, journalFile))) }, false},
 	"entry below a snapshot": {edit(logFile, flipIn("before")), true},
 	"bucket name":            {edit(logFile, flipIn("logs")), false},
-	"cluster id":             {edit(logFile, flipIn(string(keyCluster)+"0123")), true},
-	"key of the term":        {edit(logFile, flipIn(string(keyCurrentTerm))), true},
+	"cluster id":             {edit(logFile, flipIn(string(disk.KeyCluster)+"0123")), true},
+	"key of the term":        {edit(logFile, flipIn(keyCurrentTerm)), true},
 	"log truncated":          {edit(logFile, func(b []byte) []byte { return b[:3*os.Getpagesize()] }), false},
 	"log missing":            {func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, logFile))) }, false},
 	"snapshot":               {edit("snapshots/*/"+snapshotStateFile, flipMiddle), false},
@@ -144,8 +145,12 @@ func TestDamagedMinorityIsRepairedAutomatically(t *testing.T) {
 			c.everyoneHas("before")
 			c.everyoneHas("last")
 			s := c.stores["n2"]
-			until(t, "the node votes again", func() bool { cause, _ := s.disk.Get(keyDiscarded); return s.votes.current.Load() && len(cause) == 0 })
-			if discarded := exists(filepath.Join(c.path("n2"), replacedDir)); discarded == damage.local {
+			until(t, "the node votes again", func() bool {
+				cause, _ := s.disk.Get(disk.KeyDiscarded)
+				return s.votes.current.Load() && len(cause) == 0
+			})
+			_, err := os.Stat(filepath.Join(c.path("n2"), replacedDir))
+			if discarded := err == nil; discarded == damage.local {
 				t.Errorf("%s: state discarded: %v, want %v", name, discarded, !damage.local)
 			}
 			if s.config.NodeID != "n2" || !slices.Equal(s.Membership().Servers(), c.stores["n0"].Membership().Servers()) {
@@ -221,7 +226,7 @@ func TestRepairWithoutManifest(t *testing.T) {
 		}
 		must(t, os.Remove(filepath.Join(dir, manifestFile)))
 		damages["snapshot"].apply(t, dir)
-		if err := c.tryOpen("n2"); !isDamage(err) {
+		if err := c.tryOpen("n2"); !disk.IsDamage(err) {
 			t.Fatalf("got %v, want damage", err)
 		}
 		if r, err := Repair(dir, RepairOptions{}); err != nil || !r.Discarded {
@@ -254,33 +259,6 @@ func TestRecoverFromDiscardedState(t *testing.T) {
 		c.leader()
 		c.everyoneHas("last")
 	})
-}
-
-// TestInterruptedReplacement stops the replacement after each rename.
-func TestInterruptedReplacement(t *testing.T) {
-	for renames := range 9 {
-		path, _ := filledDir(t)
-		node, err := readNodeFile(filepath.Join(path, nodeFile))
-		must(t, err)
-		pending := filepath.Join(path, pendingDir)
-		must(t, stageState(pending, manifest{node: node}, func(d Disk) error { return startSession(t, d).close() }))
-		var steps [][2]string
-		for _, name := range []string{logFile, snapshotDir, nodeFile, manifestFile} {
-			steps = append(steps, [2]string{filepath.Join(path, name), filepath.Join(pending, replacedDir, name)},
-				[2]string{filepath.Join(pending, name), filepath.Join(path, name)})
-		}
-		for _, step := range steps[:renames] {
-			must(t, renameIfExists(step[0], step[1]))
-		}
-		d, err := OpenDir(path)
-		must(t, err)
-		s := startSession(t, d)
-		wantBounds(t, s, 0, 0)
-		must(t, s.close())
-		if err := checkLogFile(filepath.Join(path, replacedDir, logFile), true); err != nil || d.NodeID() != node || exists(pending) {
-			t.Errorf("after %d renames: node %s, want %s; the old log: %v", renames, d.NodeID(), node, err)
-		}
-	}
 }
 
 func TestLeaderReplacesItsDamagedSnapshot(t *testing.T) {

@@ -72,23 +72,3 @@ func TestSnapshotsWithoutDescriptors(t *testing.T) {
 	}
 	must(t, s.Close())
 }
-
-// TestShortages: only a file that was not opened is a shortage. What failed in the middle of a write is the disk's fault.
-func TestShortages(t *testing.T) {
-	for _, test := range []struct {
-		err  error
-		want bool
-	}{
-		{&os.PathError{Op: "open", Err: syscall.EMFILE}, true},
-		{&os.PathError{Op: "openat", Err: syscall.ENFILE}, true},
-		{&os.PathError{Op: "mkdir", Err: syscall.ENOMEM}, true},
-		{&os.PathError{Op: "open", Err: syscall.ENOSPC}, false},
-		{&os.PathError{Op: "write", Err: syscall.ENOMEM}, false},
-		{&os.PathError{Op: "sync", Err: syscall.EIO}, false},
-		{syscall.ENOMEM, false}, // of a mapping
-	} {
-		if got := isShortage(test.err); got != test.want {
-			t.Errorf("%v: %v", test.err, got)
-		}
-	}
-}

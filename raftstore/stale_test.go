@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/disk"
 )
 
 // lockedBuffer collects the log lines of several stores.
@@ -237,7 +239,7 @@ func TestDiscardedFounderDoesNotElectItself(t *testing.T) {
 		defer c.close()
 		c.leader()
 		c.kill("n0")
-		c.disks["n0"].stable[string(keyDiscarded)] = []byte("flipped bit")
+		setStable(t, c.disks["n0"], disk.KeyDiscarded, []byte("flipped bit"))
 		c.open("n0")
 		c.noLeaderFor(10 * time.Second)
 	})

@@ -71,7 +71,7 @@ func (h *histogram) read() Histogram {
 // counters are what a store counts while it runs.
 type counters struct {
 	commits                    histogram
-	entries, bytes, snapshots  atomic.Uint64
+	entries, bytes             atomic.Uint64
 	proposed, refused, retries atomic.Uint64
 	pending                    atomic.Int64
 	stale, discarded           atomic.Uint64

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/actor/std/wakeup"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/internal/leadership"
 	"innkeeper/raftstore/internal/observe"
@@ -20,9 +21,8 @@ import (
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
 var (
-	keyObserver = []byte("innkeeper.note")    // the note of the TableObserver
-	keyCluster  = []byte("innkeeper.cluster") // id of the cluster this log belongs to
-	keyPending  = []byte("innkeeper.init")    // init command that this node bootstrapped with, until it is committed
+	keyObserver = []byte("innkeeper.note") // the note of the TableObserver
+	keyPending  = []byte("innkeeper.init") // init command that this node bootstrapped with, until it is committed
 )
 
 // stopTimeout bounds the steps of stopping, for a disk that never comes back.
@@ -34,7 +34,7 @@ type Store struct {
 	config   Config
 	log      *slog.Logger
 	machine  *machine
-	disk     *guardedDisk
+	disk     *disk.Guard
 	stream   *raftnet.Stream
 	calls    *raftnet.QuietTransport
 	gate     leadershipGate
@@ -99,21 +99,11 @@ func Open(config Config) (*Store, error) {
 	if config.Mirror {
 		s.mirror = newMirror()
 	}
-	session, err := config.Disk.start()
+	session, err := config.Disk.storage().Start()
 	if err != nil {
 		return nil, fmt.Errorf("partition log: %w", err)
 	}
-	s.disk = &guardedDisk{
-		session: session, timeout: config.DiskTimeout, stats: &s.stats,
-		leading:  func() bool { return s.started.Load() && s.IsLeader() },
-		led:      func() bool { return s.started.Load() && s.calls.HeardWithin(2*config.Heartbeat+config.RPCTimeout) },
-		observer: config.DiskObserver, abdicated: func() bool { return s.gate.closed.has(badDisk) }, dispensable: s.membership.dispensable, lastIndex: s.lastIndex, closing: s.ctx.Done(),
-		stop:     s.fail,
-		stopping: s.cut.Load,
-		postpone: func(err error) {
-			s.log.Warn("snapshot of the partition log postponed: no file descriptors, memory or disk space; the node keeps a longer log meanwhile", "error", err)
-		},
-	}
+	s.disk = disk.NewGuard(session, diskNode{s}, config.DiskObserver, config.DiskTimeout, s.ctx.Done())
 	s.machine = newMachine(s.fail, s.onApplied)
 	s.machine.level = config.Level
 	s.stream = raftnet.NewStream(raftnet.Config{
@@ -125,34 +115,34 @@ func Open(config Config) (*Store, error) {
 	if err := s.start(); err != nil {
 		s.stream.Close()
 		s.cancel()
-		return nil, errors.Join(fmt.Errorf("partition log: %w", err), session.close())
+		return nil, errors.Join(fmt.Errorf("partition log: %w", err), session.Close())
 	}
 	return s, nil
 }
 
 // start brings up raft and the loops, or leaves nothing running.
 func (s *Store) start() error {
-	id, err := s.disk.session.Get(keyCluster)
+	id, err := s.disk.Get(disk.KeyCluster)
 	if err != nil {
 		return err
 	}
 	if want := s.config.ClusterID; want != "" && len(id) > 0 && string(id) != want {
-		return fmt.Errorf("%s %w: its cluster ID is %s, but this node is configured for %s", s.disk.file(), ErrWrongCluster, id, want)
+		return fmt.Errorf("%s %w: its cluster ID is %s, but this node is configured for %s", s.disk.File(), ErrWrongCluster, id, want)
 	}
-	pending, err := s.disk.session.Get(keyPending)
+	pending, err := s.disk.Get(keyPending)
 	if err != nil {
 		return err
 	}
-	level, err := s.disk.session.Get(keyLevel)
+	level, err := s.disk.Get(disk.KeyLevel)
 	if err != nil {
 		return err
 	}
 	known := fsm.DecodeLevelRow(level)
-	if err := checkSupported(known, s.config.Level); err != nil {
-		return fmt.Errorf("%s: %w", s.disk.file(), err)
+	if err := known.CheckSupported(int(s.config.Level)); err != nil {
+		return fmt.Errorf("%s: %w", s.disk.File(), err)
 	}
 	s.levels.stored = Level(known.Level)
-	note, err := s.disk.session.Get(keyObserver)
+	note, err := s.disk.Get(keyObserver)
 	if err != nil {
 		return err
 	}
@@ -190,7 +180,7 @@ func (s *Store) start() error {
 // startRaft makes raft run. What is damaged on the disk shows here, as an error or as a panic of raft.
 func (s *Store) startRaft() error {
 	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
-	log, err := newCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
+	log, err := disk.NewCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
 	if err != nil {
 		return err
 	}
@@ -215,13 +205,10 @@ func (s *Store) startRaft() error {
 	transport := orderedHeartbeats{Transport: s.calls, mainLoop: guarded.deliver, follows: func(term uint64) bool {
 		return s.started.Load() && term <= s.raft.CurrentTerm() && s.raft.State() == raft.Follower
 	}}
-	err = checkSnapshots(s.disk)
-	if err == nil {
-		err = snapshotError(s.disk.file(), guard(s.disk.file(), func() error {
-			s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
-			return err
-		}))
-	}
+	err = disk.Load(s.disk, func() (err error) {
+		s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
+		return err
+	})
 	if err == nil {
 		err = s.failure()
 	}
@@ -290,7 +277,7 @@ func (s *Store) Close() error {
 // end. For tests.
 func (s *Store) Kill() {
 	s.cutOff()
-	s.disk.kill()
+	s.disk.Kill()
 	s.stop(false)
 	<-s.stopped
 }
@@ -310,14 +297,14 @@ func (s *Store) stop(graceful bool) {
 	s.refuse = true
 	s.mu.Unlock()
 	if s.cut.Load() {
-		s.disk.kill() // blocked writes return
+		s.disk.Kill() // blocked writes return
 	}
 	// Futures are answered while raft runs: by a commit, or by a leader that steps down without a majority. After its
 	// shutdown some never are.
 	var err error
-	if !runSteps(s.futures.Wait, s.cutOff, func() { s.raft.Shutdown().Error() }, s.loops.Wait, func() { err = s.disk.close() }) {
+	if !runSteps(s.futures.Wait, s.cutOff, func() { s.raft.Shutdown().Error() }, s.loops.Wait, func() { err = s.disk.Close() }) {
 		s.cutOff()
-		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.file())
+		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.File())
 		return
 	}
 	s.err = err

@@ -11,6 +11,7 @@ import (
 
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -66,13 +67,13 @@ func (s *Store) reportTo(node string) peerReport {
 	return r
 }
 
-// guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of keyDiscarded.
+// guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of disk.KeyDiscarded.
 func (s *Store) guardVotes() (discarded string, err error) {
-	cause, err := s.disk.session.Get(keyDiscarded)
+	cause, err := s.disk.Get(disk.KeyDiscarded)
 	if err != nil {
 		return "", err
 	}
-	saved, err := s.disk.session.Get(keyWitness)
+	saved, err := s.disk.Get(keyWitness)
 	if err != nil {
 		return "", err
 	}
@@ -139,7 +140,7 @@ func (v survey) run(ctx context.Context) {
 func (v survey) finish(lost bool) {
 	v.store.membersChanged.Raise()
 	if v.discarded != "" {
-		_ = v.store.disk.Set(keyDiscarded, nil) // a failure stops the store
+		_ = v.store.disk.Set(disk.KeyDiscarded, nil) // a failure stops the store
 	}
 	if lost {
 		v.store.log.Info("Raft state repaired", "last_index", v.store.raft.LastIndex())

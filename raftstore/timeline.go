@@ -5,6 +5,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/cluster/protocol"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -21,7 +22,7 @@ func (e *Events) ensureTimeline(ctx context.Context) error {
 		}
 		err := s.raft.Barrier(s.config.ApplyTimeout).Error() // the view may still lack the level and the members
 		if err == nil && len(s.View().Members) > 0 && s.levels.Active(protocol.Timelines) {
-			cmd := fsm.EncodeTimeline(newClusterID()[:fsm.TimelineLength], s.config.Clock.Now().UnixMilli())
+			cmd := fsm.EncodeTimeline(disk.NewClusterID()[:fsm.TimelineLength], s.config.Clock.Now().UnixMilli())
 			_, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
 		}
 		return err

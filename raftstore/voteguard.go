@@ -219,11 +219,8 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 	return nil
 }
 
-// Keys of the stable store that belong to Raft.
-var (
-	keyCurrentTerm  = []byte("CurrentTerm")
-	keyLastVoteTerm = []byte("LastVoteTerm")
-)
+// keyLastVoteTerm of the stable store belongs to Raft.
+var keyLastVoteTerm = []byte("LastVoteTerm")
 
 var errVoteWithheld = errors.New("this node has lost Raft state and cannot elect itself")
 

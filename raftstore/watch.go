@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -106,10 +107,10 @@ func (s *Store) remember(known, id string) string {
 	switch {
 	case id == known || id == "":
 	case known == "":
-		s.disk.Set(keyCluster, []byte(id))
+		s.disk.Set(disk.KeyCluster, []byte(id))
 		return id
 	default:
-		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.file(), ErrWrongCluster, known, id)})
+		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.File(), ErrWrongCluster, known, id)})
 	}
 	return known
 }

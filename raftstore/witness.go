@@ -3,7 +3,6 @@ package raftstore
 import (
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -32,7 +32,7 @@ type witness struct {
 // loadWitness decodes what encode returned. A damaged value is ignored, because it could accuse a healthy server.
 func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
 	w := &witness{log: log, stats: stats, indexes: map[string]uint64{}, reported: map[string]uint64{}}
-	body, ok := cutChecksum(b)
+	body, ok := disk.CutChecksum(b)
 	for d := (wire.Reader{Rest: body}); ok && len(d.Rest) > 0; {
 		node := d.String(fsm.MaxStringBytes)
 		w.indexes[node] = d.Uvarint()
@@ -52,7 +52,7 @@ func (w *witness) encode(servers []ServerInfo) (b []byte) {
 			delete(w.reported, node)
 		}
 	}
-	return appendChecksum(b)
+	return disk.AppendChecksum(b)
 }
 
 func (w *witness) saw(node string, index uint64) {
@@ -100,17 +100,4 @@ func (l committedLog) DeleteRange(lo, hi uint64) error {
 		return fatal
 	}
 	return l.LogStore.DeleteRange(lo, hi)
-}
-
-func appendChecksum(b []byte) []byte {
-	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-}
-
-// cutChecksum verifies and removes what appendChecksum added.
-func cutChecksum(b []byte) (body []byte, ok bool) {
-	n := len(b) - crc32.Size
-	if n < 0 || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
-		return nil, false
-	}
-	return b[:n], true
 }

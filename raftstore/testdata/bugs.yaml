@@ -8,8 +8,8 @@
   says: no majority has on disk
 - name: a write that failed is taken for done
   # Raft may miss entries at once.
-  file: guard.go
-  old: "\t\tg.stop(&FatalError{FatalDisk, fmt.Errorf(\"%s: %w\", op, err)})\n\t}\n\treturn err"
+  file: internal/disk/guard.go
+  old: "\t\tg.node.DiskFailed(fmt.Errorf(\"%s: %w\", op, err))\n\t}\n\treturn err"
   new: "\t}\n\treturn nil"
   run: TestBadDisks
   want: run|panic

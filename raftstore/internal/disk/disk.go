@@ -1,48 +1,44 @@
-package raftstore
+package disk
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/hashicorp/raft"
 )
 
-// Disk is where a node's log lives: a data dir (OpenDir) or memory (NewMemDisk). One Store at a time uses it; after
-// that Store is closed or killed, the next one finds what was synced.
+// Disk stores a node's Raft state, in a data directory (OpenDir) or in memory (NewMemory). It has at most one Session at a time.
 type Disk interface {
-	// NodeID is the id of the node whose log this is. It was drawn when the disk was new.
 	NodeID() string
-	// ClusterID is the id of the cluster whose log this is, "" as long as it belongs to none. It is known here before the
-	// log is.
-	ClusterID() string
-	// Close lets go of a disk that no Store uses (a Store lets go of its disk itself).
-	Close() error
+	ClusterID() string // "" while the node belongs to no cluster
+	Close() error      // does nothing during a session, which releases the disk when it ends
 
-	// start begins a session. It fails while another one lasts.
-	start() (session, error)
-	// discard replaces the Raft state with an empty log, between sessions. It returns false if the manifest does not allow that.
-	discard(cause string) (done bool, err error)
+	// Start begins a session. It fails while another one lasts.
+	Start() (Session, error)
+	// Discard replaces the Raft state with an empty log, between sessions. It returns false if the manifest does not allow that.
+	Discard(cause string) (done bool, err error)
 }
 
-// session is a disk in use by one Store. Writes are synced when they return. Methods may be called from any goroutine.
-type session interface {
+// Session is a disk in use by one Store. Writes are synced when they return. Methods may be called from any goroutine.
+type Session interface {
 	raft.LogStore    // entries are contiguous; one that leaves a gap behind it replaces all before
 	raft.StableStore // absent keys are nil and 0
 	raft.SnapshotStore
-	// file names what errors are about.
-	file() string
-	// fsyncs counts the syncs.
-	fsyncs() uint64
-	// kill makes every later write fail and lets blocked ones return; reads go on until close.
-	kill()
-	// close ends the session. No other call may be running or follow.
-	close() error
+	// File names what errors are about.
+	File() string
+	// Fsyncs counts the syncs.
+	Fsyncs() uint64
+	// Kill makes every later write fail and lets blocked ones return; reads go on until Close.
+	Kill()
+	// Close ends the session. No other call may be running or follow.
+	Close() error
 }
 
 var errKilled = errors.New("disk was cut off")
 
-// snapshotsKept is how many snapshots a disk keeps: the newest, and the one before. A node whose newest one is damaged can seldom fall back
+// SnapshotsKept is how many snapshots a disk keeps: the newest, and the one before. A node whose newest one is damaged can seldom fall back
 // to the other: the log has only Config.TrailingEntries before the newest, and snapshots are further apart.
-const snapshotsKept = 2
+const SnapshotsKept = 2
 
 // newLogBounds checks that logs can follow what is stored from first to last (0, 0: nothing) and says what the bounds
 // become. replace says that all that is stored is behind a gap and must go.
@@ -77,8 +73,21 @@ func cutBounds(first, last, lo, hi uint64) (newFirst, newLast uint64, err error)
 	return 0, 0, errors.New("cannot delete from the middle of the log")
 }
 
-// OpenLog gives package raftstoretest the log of a stopped node, until done is called.
-func OpenLog(d Disk) (logs raft.LogStore, stable raft.StableStore, done func() error, err error) {
-	s, err := d.start()
-	return s, s, func() error { return s.close() }, err
+// Keys of the stable store that this package interprets.
+var (
+	KeyCluster   = []byte("innkeeper.cluster")   // the ID of the cluster that the log belongs to
+	KeyLevel     = []byte("innkeeper.level")     // the feature level in effect, which a node needs before it learns what is committed
+	KeyDiscarded = []byte("innkeeper.discarded") // why the Raft state was discarded, until the node has caught up with a leader
+	KeyManifest  = []byte("innkeeper.manifest")  // the result of EncodeManifest; a data directory keeps it in manifestFile
+
+	keyTry         = []byte("innkeeper.try") // written by Guard.Probe, and never read
+	keyCurrentTerm = []byte("CurrentTerm")   // belongs to Raft
+)
+
+// Position identifies an entry of a Raft log.
+type Position struct{ Term, Index uint64 }
+
+// Before is Raft's rule for which of two logs is more up to date.
+func (p Position) Before(q Position) bool {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index)) < 0
 }

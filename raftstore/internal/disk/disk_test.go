@@ -1,27 +1,26 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"innkeeper/channel/event"
 )
 
 // TestDisksConform holds both disks to the same rules.
 func TestDisksConform(t *testing.T) {
-	mem := NewMemDisk()
+	mem := NewMemory()
 	path := t.TempDir()
 	for name, open := range map[string]func(t *testing.T) Disk{
 		"memory": func(*testing.T) Disk { return mem },
@@ -44,7 +43,7 @@ func conform(t *testing.T, open func(t *testing.T) Disk) {
 		t.Fatalf("node id is %q", id)
 	}
 	s := startSession(t, disk)
-	if _, err := disk.start(); err == nil {
+	if _, err := disk.Start(); err == nil {
 		t.Fatal("two sessions at a time")
 	}
 	wantBounds(t, s, 0, 0)
@@ -98,7 +97,7 @@ func conform(t *testing.T, open func(t *testing.T) Disk) {
 	store(5000, 5010, 3) // after a snapshot was installed
 	wantBounds(t, s, 5000, 5010)
 	lacks(2950)
-	if s.fsyncs() == 0 {
+	if s.Fsyncs() == 0 {
 		t.Error("no syncs counted")
 	}
 
@@ -114,7 +113,7 @@ func conform(t *testing.T, open func(t *testing.T) Disk) {
 	must(t, err)
 	must(t, cancelled.Cancel())
 
-	must(t, s.close())
+	must(t, s.Close())
 	must(t, disk.Close())
 	disk = open(t)
 	if got := disk.NodeID(); got != id {
@@ -142,17 +141,17 @@ func conform(t *testing.T, open func(t *testing.T) Disk) {
 	r.Close()
 	must(t, s.DeleteRange(5000, 5010))
 	wantBounds(t, s, 0, 0)
-	s.kill()
+	s.Kill()
 	if err := s.StoreLog(&raft.Log{Index: 1}); err == nil {
 		t.Fatal("stored after kill")
 	}
-	must(t, s.close())
+	must(t, s.Close())
 	must(t, disk.Close())
 }
 
-func startSession(t *testing.T, d Disk) session {
+func startSession(t *testing.T, d Disk) Session {
 	t.Helper()
-	s, err := d.start()
+	s, err := d.Start()
 	must(t, err)
 	return s
 }
@@ -164,7 +163,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func wantBounds(t *testing.T, s session, first, last uint64) {
+func wantBounds(t *testing.T, s Session, first, last uint64) {
 	t.Helper()
 	f, _ := s.FirstIndex()
 	l, _ := s.LastIndex()
@@ -182,7 +181,7 @@ func filledDir(t *testing.T) (dir, file string) {
 	for i := range uint64(100) {
 		must(t, s.StoreLog(&raft.Log{Index: i + 1, Data: bytes.Repeat([]byte("marker!!"), 512)}))
 	}
-	must(t, s.close())
+	must(t, s.Close())
 	return dir, filepath.Join(dir, logFile)
 }
 
@@ -264,7 +263,7 @@ func TestDamagedEntryIsNoticed(t *testing.T) {
 	must(t, err)
 	defer d.Close()
 	var corrupt *CorruptError
-	if _, err := d.start(); !errors.As(err, &corrupt) || !strings.Contains(err.Error(), file) {
+	if _, err := d.Start(); !errors.As(err, &corrupt) || !strings.Contains(err.Error(), file) {
 		t.Fatalf("got %v, want a CorruptError that names %s", err, file)
 	}
 }
@@ -287,127 +286,6 @@ func TestDirInUseIsRefused(t *testing.T) {
 	d, err = OpenDir(dir)
 	must(t, err)
 	must(t, d.Close())
-}
-
-// TestRealDisk commits 20,000 transitions with fsync, closes, and finds them again; then finds itself refused as a
-// node of another cluster.
-func TestRealDisk(t *testing.T) {
-	dir := t.TempDir()
-	disk, err := OpenDir(dir)
-	must(t, err)
-	s := openOne(t, disk, testPartitions)
-	var p proposals
-	for i := range 10_000 {
-		name := fmt.Sprint("chan-", i)
-		p.propose(s, event.Occupied, name)
-		p.propose(s, event.Vacated, name)
-	}
-	p.wait(t)
-	_, _, before, err := s.Events().ReadShared(0, 1<<30)
-	must(t, err)
-	if len(before) != 20_000 {
-		t.Fatalf("%d events, want 20000", len(before))
-	}
-	if n := len(checkEvents(t, before)); n != 0 {
-		t.Fatalf("%d channels are occupied", n)
-	}
-	if st := s.Stats(); st.Fsyncs == 0 || st.Entries == 0 || st.Commits.Count == 0 || st.LastEvent != 20_000 || st.Pending != 0 {
-		t.Errorf("stats are %+v", st)
-	}
-	must(t, s.Close())
-
-	disk, err = OpenDir(dir)
-	must(t, err)
-	if got := disk.ClusterID(); got != "bench-cluster" {
-		t.Errorf("cluster id on the disk is %q", got)
-	}
-	s = openOne(t, disk, testPartitions)
-	_, _, after, err := s.Events().ReadShared(0, 1<<30)
-	must(t, err)
-	if !slices.Equal(before, after) {
-		t.Fatal("other events after reopening")
-	}
-	must(t, s.Close())
-
-	l := newTestNet()
-	_, err = Open(Config{Disk: disk, Listener: l.listen("x"), Dial: l.dialer("x"), ClusterID: "another"})
-	if !errors.Is(err, ErrWrongCluster) || !strings.Contains(err.Error(), "bench-cluster") {
-		t.Fatalf("got %v, want ErrWrongCluster", err)
-	}
-	must(t, disk.Close())
-}
-
-// TestLostEntriesAreAnError loses the first entries, with no snapshot that covers them: raft would panic.
-func TestLostEntriesAreAnError(t *testing.T) {
-	dir := t.TempDir()
-	disk, err := OpenDir(dir)
-	must(t, err)
-	s := openOne(t, disk, testPartitions)
-	must(t, s.Close())
-	sess := startSession(t, disk)
-	must(t, sess.DeleteRange(1, 2))
-	must(t, sess.close())
-	l := newTestNet()
-	_, err = Open(Config{Disk: disk, Listener: l.listen("x"), Dial: l.dialer("x")})
-	var corrupt *CorruptError
-	if !errors.As(err, &corrupt) {
-		t.Fatalf("got %v, want a CorruptError", err)
-	}
-	must(t, disk.Close())
-}
-
-// TestDamagedSnapshotsAreNamed: the log begins behind the newest of two snapshots. When that is damaged the error is about it, and not about
-// the log, which is intact.
-func TestDamagedSnapshotsAreNamed(t *testing.T) {
-	flip := func(file string) error {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		b[len(b)/2] ^= 0xff
-		return os.WriteFile(file, b, 0o600)
-	}
-	for name, c := range map[string]struct {
-		files  string // below the directory of snapshots
-		damage func(file string) error
-	}{
-		"the newest":                {"1-5000-*/state.bin", flip},
-		"both":                      {"*/state.bin", flip},
-		"what describes the newest": {"1-5000-*/meta.json", os.Remove},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			disk, err := OpenDir(dir)
-			must(t, err)
-			for _, index := range []uint64{70, 5000} {
-				s := livedState(t)
-				s.SetIndex(index)
-				must(t, storeState(s, disk, 1))
-			}
-			sess := startSession(t, disk)
-			var logs []*raft.Log
-			for i := uint64(4990); i <= 5010; i++ {
-				logs = append(logs, &raft.Log{Index: i, Term: 1, Type: raft.LogNoop})
-			}
-			must(t, sess.StoreLogs(logs))
-			must(t, sess.close())
-			files, err := filepath.Glob(filepath.Join(dir, snapshotDir, c.files))
-			must(t, err)
-			if len(files) == 0 {
-				t.Fatalf("no %s", c.files)
-			}
-			for _, file := range files {
-				must(t, c.damage(file))
-			}
-			l := newTestNet()
-			_, err = Open(Config{Disk: disk, Listener: l.listen("x"), Dial: l.dialer("x")})
-			corrupt, ok := errors.AsType[*CorruptError](err)
-			if !ok || corrupt.File != filepath.Join(dir, snapshotDir) || strings.Contains(err.Error(), logFile) {
-				t.Errorf("got %v, want an error of %s alone", err, snapshotDir)
-			}
-			must(t, disk.Close())
-		})
-	}
 }
 
 // TestRandomDamageIsNoPanic overwrites parts of a log file. Whatever is hit, opening and reading either work or fail
@@ -444,15 +322,98 @@ func TestRandomDamageIsNoPanic(t *testing.T) {
 			refused++
 			continue
 		}
-		if s, err := d.start(); err == nil {
+		if s, err := d.Start(); err == nil {
 			for i := range uint64(100) {
 				s.GetLog(i+1, &raft.Log{})
 			}
-			s.close()
+			s.Close()
 		}
 		d.Close()
 	}
 	if refused == 0 {
 		t.Error("no damage was noticed")
+	}
+}
+
+// What is before a gap is neither on the disk nor in memory any more.
+func TestGapReplacesWhatIsCached(t *testing.T) {
+	session, err := NewMemory().Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := NewCachedLog(64, session, func([]*raft.Log) func() { return func() {} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, i := range []uint64{1, 2, 3, 100, 101} {
+		if err := log.StoreLog(&raft.Log{Index: i, Term: 1}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var l raft.Log
+	for _, i := range []uint64{1, 2, 3} {
+		if err := log.GetLog(i, &l); !errors.Is(err, raft.ErrLogNotFound) {
+			t.Errorf("entry %d from before the gap: %+v, %v", i, l, err)
+		}
+	}
+	for _, i := range []uint64{100, 101} {
+		if err := log.GetLog(i, &l); err != nil || l.Index != i {
+			t.Errorf("entry %d: %+v, %v", i, l, err)
+		}
+	}
+}
+
+// TestInterruptedReplacement stops the replacement after each rename.
+func TestInterruptedReplacement(t *testing.T) {
+	for renames := range 9 {
+		path, _ := filledDir(t)
+		node, err := readNodeFile(filepath.Join(path, nodeFile))
+		must(t, err)
+		pending := filepath.Join(path, pendingDir)
+		must(t, stageState(pending, manifest{node: node}, func(d Disk) error { return startSession(t, d).Close() }))
+		var steps [][2]string
+		for _, name := range []string{logFile, snapshotDir, nodeFile, manifestFile} {
+			steps = append(steps, [2]string{filepath.Join(path, name), filepath.Join(pending, replacedDir, name)},
+				[2]string{filepath.Join(pending, name), filepath.Join(path, name)})
+		}
+		for _, step := range steps[:renames] {
+			must(t, renameIfExists(step[0], step[1]))
+		}
+		d, err := OpenDir(path)
+		must(t, err)
+		s := startSession(t, d)
+		wantBounds(t, s, 0, 0)
+		must(t, s.Close())
+		if err := checkLogFile(filepath.Join(path, replacedDir, logFile), true); err != nil || d.NodeID() != node || exists(pending) {
+			t.Errorf("after %d renames: node %s, want %s; the old log: %v", renames, d.NodeID(), node, err)
+		}
+	}
+}
+
+// TestShortages: only a file that was not opened is a shortage. What failed in the middle of a write is the disk's fault.
+func TestShortages(t *testing.T) {
+	for _, test := range []struct {
+		err  error
+		want bool
+	}{
+		{&os.PathError{Op: "open", Err: syscall.EMFILE}, true},
+		{&os.PathError{Op: "openat", Err: syscall.ENFILE}, true},
+		{&os.PathError{Op: "mkdir", Err: syscall.ENOMEM}, true},
+		{&os.PathError{Op: "open", Err: syscall.ENOSPC}, false},
+		{&os.PathError{Op: "write", Err: syscall.ENOMEM}, false},
+		{&os.PathError{Op: "sync", Err: syscall.EIO}, false},
+		{syscall.ENOMEM, false}, // of a mapping
+	} {
+		if got := IsShortage(test.err); got != test.want {
+			t.Errorf("%v: %v", test.err, got)
+		}
+	}
+}
+
+func TestFailedSyncIsNotRetried(t *testing.T) {
+	for _, err := range []error{syscall.ENOSPC, &fs.PathError{Op: "sync", Err: syscall.ENOSPC}, &fs.PathError{Op: "write", Err: syscall.EIO}} {
+		if isNoSpace(err) {
+			t.Errorf("%v would be retried", err)
+		}
 	}
 }

@@ -1,37 +1,39 @@
-package raftstore
+package disk
 
 import (
-	"bytes"
 	"encoding/binary"
-	"time"
 
-	"innkeeper/actor/std/tick"
+	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/fsm"
 )
-
-// keyManifest of the stable store holds the encoded manifest. A data directory keeps it in manifestFile instead.
-var keyManifest = []byte("innkeeper.manifest")
 
 const manifestFile = "manifest"
 
 // manifest is what a node must know to decide about a repair when its log cannot be read.
 type manifest struct {
 	node, cluster string
-	writer        Level // the newest level of the program that wrote it
-	redundant     bool  // the other voters form a quorum without this node
+	writer        int  // the newest level of the program that wrote it
+	redundant     bool // the other voters form a quorum without this node
+}
+
+// EncodeManifest returns the value of KeyManifest for a node that supports a feature level and sees a Raft configuration.
+func EncodeManifest(node, cluster string, level int, servers []fsm.ServerInfo) []byte {
+	return manifest{node, cluster, level, QuorumWithout(servers, node)}.encode()
 }
 
 func (m manifest) encode() []byte {
 	b := wire.AppendBytes(wire.AppendBytes(nil, m.node), m.cluster)
-	return appendChecksum(wire.AppendBool(binary.AppendUvarint(b, uint64(m.writer)), m.redundant))
+	return AppendChecksum(wire.AppendBool(binary.AppendUvarint(b, uint64(m.writer)), m.redundant))
 }
 
 // decodeManifest returns the zero manifest for one that is missing or damaged. A later version may append fields.
 func decodeManifest(b []byte) manifest {
-	body, _ := cutChecksum(b)
+	body, _ := CutChecksum(b)
 	d := wire.Reader{Rest: body}
-	m := manifest{node: d.String(fsm.MaxStringBytes), cluster: d.String(fsm.MaxStringBytes), writer: Level(d.Uvarint()), redundant: d.Bool()}
+	m := manifest{node: d.String(fsm.MaxStringBytes), cluster: d.String(fsm.MaxStringBytes), writer: int(d.Uvarint()), redundant: d.Bool()}
 	if d.Err != nil {
 		return manifest{}
 	}
@@ -39,10 +41,10 @@ func decodeManifest(b []byte) manifest {
 }
 
 // allowsDiscard reports whether damaged state may be discarded without asking the operator. What a later version wrote may only look damaged.
-func (m manifest) allowsDiscard() bool { return m.redundant && m.writer <= LevelNewest }
+func (m manifest) allowsDiscard() bool { return m.redundant && m.writer <= protocol.LevelNewest }
 
-// quorumWithout reports whether the voters among servers form a quorum without a node.
-func quorumWithout(servers []ServerInfo, node string) bool {
+// QuorumWithout reports whether the voters among servers form a quorum without a node.
+func QuorumWithout(servers []fsm.ServerInfo, node string) bool {
 	voters, others := 0, 0
 	for _, s := range servers {
 		if s.Voter {
@@ -55,40 +57,10 @@ func quorumWithout(servers []ServerInfo, node string) bool {
 	return others > voters/2
 }
 
-// repairStateInterval is how often the manifest and the witness are written, if they have changed.
-const repairStateInterval = time.Second
-
-// saveRepairState keeps the manifest and the witness on disk until the store stops.
-func (s *Store) saveRepairState() {
-	ticker := tick.Every(repairStateInterval)
-	for {
-		periodic := false
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-s.membersChanged:
-		case <-ticker.Next():
-			periodic = true
-		}
-		cluster := s.View().ClusterID
-		if cluster == "" || !s.votes.current.Load() { // a node that is catching up sees outdated configurations
-			continue
-		}
-		s.saveIfChanged(keyManifest, manifest{s.config.NodeID, cluster, s.config.Level, quorumWithout(s.membership.Servers(), s.config.NodeID)}.encode())
-		if periodic {
-			s.saveWitness()
-		}
+// ServerInfos lists the servers of a Raft configuration.
+func ServerInfos(c raft.Configuration) (infos []fsm.ServerInfo) {
+	for _, server := range c.Servers {
+		infos = append(infos, fsm.ServerInfo{ID: string(server.ID), Addr: string(server.Address), Voter: server.Suffrage == raft.Voter})
 	}
-}
-
-func (s *Store) saveWitness() {
-	if servers := s.membership.Servers(); len(servers) > 1 {
-		s.saveIfChanged(keyWitness, s.witness.encode(servers))
-	}
-}
-
-func (s *Store) saveIfChanged(key, value []byte) {
-	if saved, err := s.disk.Get(key); err != nil || !bytes.Equal(saved, value) {
-		_ = s.disk.Set(key, value) // a failure stops the store
-	}
+	return infos
 }

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"testing"
@@ -10,19 +10,25 @@ import (
 func TestWriteThatHasReturnedStopsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		asked, elected := make(chan struct{}), make(chan struct{})
-		g := &guardedDisk{
-			session: startSession(t, NewMemDisk()), timeout: time.Second, observer: idleObserver{},
-			abdicated: func() bool { return false },
-			leading:   func() bool { close(asked); <-elected; return true },
-			stop:      func(err *FatalError) { t.Errorf("the node stopped: %v", err) },
-		}
-		defer g.close()
+		g := NewGuard(startSession(t, NewMemory()), electedNode{t: t, asked: asked, elected: elected}, idleObserver{}, time.Second, nil)
+		defer g.Close()
 		must(t, g.watched("storing a term", 0, func() error { <-asked; return nil }))
 		close(elected)
 		synctest.Wait()
 	})
 }
 
-type idleObserver struct{ DiskObserver }
+type idleObserver struct{ Observer }
 
 func (idleObserver) BeginWrite() func() { return func() {} }
+
+// electedNode becomes the leader while the watchdog asks for its role.
+type electedNode struct {
+	Node
+	t              *testing.T
+	asked, elected chan struct{}
+}
+
+func (electedNode) Abdicated() bool        { return false }
+func (n electedNode) Leading() bool        { close(n.asked); <-n.elected; return true }
+func (n electedNode) DiskFailed(err error) { n.t.Errorf("the node stopped: %v", err) }

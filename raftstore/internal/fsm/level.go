@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 
 	"innkeeper/cluster/protocol"
 )
@@ -85,3 +87,12 @@ func CommandLevel(cmd []byte) int {
 // SetPlantedLevel gives a feature level to the command that upgrade tests use, or removes the command if level is 0. It must not be
 // called while a State is in use.
 func SetPlantedLevel(level int) { sinceLevel[cmdPlanted] = level }
+
+// CheckSupported returns an error if the level in effect is above the level that this node supports.
+func (r LevelRow) CheckSupported(supported int) error {
+	if r.Level <= supported {
+		return nil
+	}
+	return fmt.Errorf("the cluster uses feature level %d, but this version supports only level %d; upgrade this node to innkeeper %s or later",
+		r.Level, supported, cmp.Or(r.Release, "of the other nodes"))
+}

@@ -94,3 +94,6 @@ func (s *State) Stats() Stats {
 	}
 	return st
 }
+
+// TableRows returns all rows of a table.
+func (s *State) TableRows(table string) []Row { return s.Tables().View(table).Rows() }

@@ -1,8 +1,9 @@
-package raftstore
+package disk
 
 import (
 	"fmt"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -10,7 +11,7 @@ import (
 type Unused struct {
 	ClusterID string
 	// Rows has the rows of all tables except those of the log itself, by table.
-	Rows map[string][]Row
+	Rows map[string][]fsm.Row
 }
 
 // ResetUnused empties the Raft state of a stopped node if it is Unused and approve returns true, so that the node starts like a new one.
@@ -30,7 +31,7 @@ func ResetUnused(path string, approve func(Unused) bool) (done bool, err error) 
 	if !alone || s.damage != nil || s.discarded || cluster.ID == "" || cluster.Restored || state.Events().LastSeq() > 0 || len(state.Workers().Groups("")) > 0 {
 		return false, nil
 	}
-	unused := Unused{ClusterID: cluster.ID, Rows: map[string][]Row{}}
+	unused := Unused{ClusterID: cluster.ID, Rows: map[string][]fsm.Row{}}
 	for _, name := range state.Tables().Names() {
 		if name != fsm.TableVersions {
 			unused.Rows[name] = state.Tables().View(name).Rows()
@@ -39,12 +40,12 @@ func ResetUnused(path string, approve func(Unused) bool) (done bool, err error) 
 	if !approve(unused) {
 		return false, nil
 	}
-	err = replaceState(path, manifest{node: newNodeID(), writer: LevelNewest}, func(disk Disk) error {
-		empty, err := disk.start()
+	err = replaceState(path, manifest{node: newNodeID(), writer: protocol.LevelNewest}, func(disk Disk) error {
+		empty, err := disk.Start()
 		if err != nil {
 			return err
 		}
-		return empty.close()
+		return empty.Close()
 	})
 	if err != nil {
 		return false, fmt.Errorf("data dir %s: reset the unused cluster %s: %w", path, cluster.ID, err)

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"cmp"
@@ -8,10 +8,8 @@ import (
 	"path/filepath"
 
 	"innkeeper/actor/std/durable"
+	"innkeeper/cluster/protocol"
 )
-
-// keyDiscarded of the stable store holds the reason why the Raft state was discarded, until the node has caught up with a leader.
-var keyDiscarded = []byte("innkeeper.discarded")
 
 // Directories in a data directory that are used to replace its Raft state.
 const (
@@ -21,22 +19,17 @@ const (
 	olderDir    = "raft.old.1"   // the files that were replaced before those
 )
 
-// isDamage reports whether err means that stored Raft state is unusable, rather than inaccessible.
-func isDamage(err error) bool {
+// IsDamage reports whether err means that stored Raft state is unusable, rather than inaccessible.
+func IsDamage(err error) bool {
 	_, corrupt := errors.AsType[*CorruptError](err)
 	_, truncated := errors.AsType[*TruncatedError](err)
-	fatal, stopped := errors.AsType[*FatalError](err)
-	return corrupt || truncated || stopped && fatal.Kind == FatalCorrupt
+	return corrupt || truncated
 }
 
-// DiscardDamaged handles an error of Open or Config.OnFatal, after the Store has been closed. If the error is damage and the other voters
-// form a quorum, it sets the Raft state aside and returns nil. The next Store on the disk keeps the node id, receives the log from
-// the leader, and does not vote until then. In every other case it returns an error that wraps cause.
+// DiscardDamaged sets the Raft state aside because of the damage that cause describes, if the other voters form a quorum. Otherwise it
+// returns an error that wraps cause. No session may be running.
 func DiscardDamaged(d Disk, cause error) error {
-	if !isDamage(cause) {
-		return cause
-	}
-	switch done, err := d.discard(damageReason(cause)); {
+	switch done, err := d.Discard(damageReason(cause)); {
 	case err != nil:
 		return fmt.Errorf("%w\nthe automatic repair failed: %w", cause, err)
 	case !done:
@@ -56,10 +49,10 @@ func damageReason(err error) string {
 	return err.Error()
 }
 
-func (d *MemDisk) discard(cause string) (bool, error) {
+func (d *Memory) Discard(cause string) (bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	saved := d.stable[string(keyManifest)]
+	saved := d.stable[string(KeyManifest)]
 	m := decodeManifest(saved)
 	if d.session != nil || !m.allowsDiscard() {
 		return false, nil
@@ -67,11 +60,11 @@ func (d *MemDisk) discard(cause string) (bool, error) {
 	clear(d.logs)
 	d.first, d.last, d.snaps = 0, 0, nil
 	d.numbers = map[string]uint64{string(keyCurrentTerm): 1}
-	d.stable = map[string][]byte{string(keyManifest): saved, string(keyCluster): []byte(m.cluster), string(keyDiscarded): []byte(cause)}
+	d.stable = map[string][]byte{string(KeyManifest): saved, string(KeyCluster): []byte(m.cluster), string(KeyDiscarded): []byte(cause)}
 	return true, nil
 }
 
-func (d *dir) discard(cause string) (bool, error) {
+func (d *dir) Discard(cause string) (bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.inUse {
@@ -92,14 +85,14 @@ func (d *dir) discard(cause string) (bool, error) {
 
 // discardState replaces the Raft state in a locked data directory with an empty log.
 func discardState(path string, m manifest, cause string) error {
-	m.writer, m.redundant = LevelNewest, true
+	m.writer, m.redundant = protocol.LevelNewest, true
 	return replaceState(path, m, func(disk Disk) error {
-		s, err := disk.start()
+		s, err := disk.Start()
 		if err != nil {
 			return err
 		}
 		// With a term the node counts as having state, so it founds no cluster.
-		return errors.Join(s.SetUint64(keyCurrentTerm, 1), s.Set(keyCluster, []byte(m.cluster)), s.Set(keyDiscarded, []byte(cause)), s.close())
+		return errors.Join(s.SetUint64(keyCurrentTerm, 1), s.Set(KeyCluster, []byte(m.cluster)), s.Set(KeyDiscarded, []byte(cause)), s.Close())
 	})
 }
 
@@ -130,7 +123,7 @@ func stageState(staging string, m manifest, fill func(Disk) error) error {
 	if err := os.MkdirAll(filepath.Join(staging, replacedDir), privateDir); err != nil {
 		return err
 	}
-	disk := &dir{path: staging, newID: m.node}
+	disk := NewDir(staging, m.node)
 	if err := errors.Join(fill(disk), disk.Close()); err != nil {
 		return err
 	}
@@ -210,7 +203,7 @@ func Repair(path string, o RepairOptions) (Repaired, error) {
 	cause := "innkeeper repair --rejoin"
 	if !o.Rejoin {
 		node, err := checkDir(path)
-		if !isDamage(err) {
+		if !IsDamage(err) {
 			return Repaired{NodeID: node}, err
 		}
 		cause = damageReason(err)
@@ -238,11 +231,11 @@ func checkDir(path string) (node string, err error) {
 		return "", fmt.Errorf("data dir %s: %w", path, ErrRestoring)
 	}
 	d := &dir{path: path}
-	s, err := d.start()
+	s, err := d.Start()
 	if err != nil {
 		return "", errors.Join(err, d.Close())
 	}
-	if err := s.close(); err != nil {
+	if err := s.Close(); err != nil {
 		return "", err
 	}
 	source, unlock, err := openStopped(path)

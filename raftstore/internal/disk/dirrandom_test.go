@@ -1,6 +1,6 @@
 //go:build integration
 
-package raftstore
+package disk
 
 import (
 	"errors"
@@ -8,26 +8,26 @@ import (
 	"testing"
 )
 
-// TestDirMatchesMemory makes the same random changes to both kinds of disk, and sometimes closes or kills the directory's session.
+// TestDirMatchesMemory makes the same random changes to both kinds of disk, and sometimes closes or kills the directory's Session.
 func TestDirMatchesMemory(t *testing.T) {
 	for seed := range uint64(4) {
 		rng, d := rand.New(rand.NewPCG(seed, 1)), &dir{path: t.TempDir()}
-		s, model := startSession(t, d), startSession(t, NewMemDisk())
+		s, model := startSession(t, d), startSession(t, NewMemory())
 		for step := range 250 {
 			change := nextChange(rng, model)
 			must(t, errors.Join(change(s), change(model)))
 			if n := rng.IntN(60); n < 2 {
 				if n == 0 {
-					s.kill()
+					s.Kill()
 				}
-				must(t, s.close())
+				must(t, s.Close())
 				s = startSession(t, d)
 			}
 			if got, want := contentOf(s), contentOf(model); got != want {
 				t.Fatalf("seed %d, step %d: %s, want %s", seed, step, got, want)
 			}
 		}
-		must(t, s.close())
+		must(t, s.Close())
 	}
 }
 

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"errors"
@@ -23,8 +23,8 @@ import (
 // Failed writes and syncs stay fatal whatever their error is: nobody knows what they left on the disk. So is ENOMEM when the
 // file of the log grows: bbolt has unmapped the file then and cannot map it again.
 
-// isShortage says whether a file could not be opened for want of descriptors or memory.
-func isShortage(err error) bool {
+// IsShortage says whether a file could not be opened for want of descriptors or memory.
+func IsShortage(err error) bool {
 	path, ok := errors.AsType[*fs.PathError](err)
 	return ok && (strings.HasPrefix(path.Op, "open") || path.Op == "mkdir") &&
 		(errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, syscall.ENOMEM))

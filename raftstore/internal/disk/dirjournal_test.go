@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
@@ -16,23 +16,24 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
 
 // randomChange returns a call that Raft could make on a log with the given bounds.
-func randomChange(rng *rand.Rand, first, last uint64) func(session) error {
+func randomChange(rng *rand.Rand, first, last uint64) func(Session) error {
 	n := rng.IntN(100)
 	switch {
 	case n < 4 && last > 0:
 		hi := first + rng.Uint64N(last-first+1)
-		return func(s session) error { return s.DeleteRange(first, hi) }
+		return func(s Session) error { return s.DeleteRange(first, hi) }
 	case n < 8 && last > 0:
 		lo := last - rng.Uint64N(min(last-first+1, 4))
-		return func(s session) error { return s.DeleteRange(lo, last) }
+		return func(s Session) error { return s.DeleteRange(lo, last) }
 	case n < 12:
 		vote := fmt.Append(nil, rng.Uint32())
-		return func(s session) error { return s.Set([]byte("vote"), vote) }
+		return func(s Session) error { return s.Set([]byte("vote"), vote) }
 	case n < 14:
 		last += 10 // after a snapshot was installed
 	}
@@ -42,11 +43,11 @@ func randomChange(rng *rand.Rand, first, last uint64) func(session) error {
 		size := []int{0, 50, 50, 50, 4000, 9000, 50_000}[rng.IntN(7)]
 		logs = append(logs, &raft.Log{Index: last, Data: bytes.Repeat([]byte{byte(rng.Uint32())}, size)})
 	}
-	return func(s session) error { return s.StoreLogs(logs) }
+	return func(s Session) error { return s.StoreLogs(logs) }
 }
 
 // contentOf describes everything that randomChange can store.
-func contentOf(s session) string {
+func contentOf(s Session) string {
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()
 	vote, err := s.Get([]byte("vote"))
@@ -59,7 +60,7 @@ func contentOf(s session) string {
 	return fmt.Sprintf("entries %d to %d with checksum %x, vote %q, %v", first, last, sum.Sum32(), vote, err)
 }
 
-func nextChange(rng *rand.Rand, model session) func(session) error {
+func nextChange(rng *rand.Rand, model Session) func(Session) error {
 	first, _ := model.FirstIndex()
 	last, _ := model.LastIndex()
 	return randomChange(rng, first, last)
@@ -161,12 +162,12 @@ func (p *powerCuts) check(scratch string, allowed ...string) error {
 		must(p.t, os.WriteFile(filepath.Join(scratch, logFile), image.log, privateFile))
 		must(p.t, os.WriteFile(filepath.Join(scratch, journalFile), image.journal, privateFile))
 		d := &dir{path: scratch}
-		s, err := d.start()
+		s, err := d.Start()
 		if err != nil {
 			return errors.Join(err, d.Close())
 		}
 		got := contentOf(s)
-		if must(p.t, s.close()); !slices.Contains(allowed, got) {
+		if must(p.t, s.Close()); !slices.Contains(allowed, got) {
 			return fmt.Errorf("found %s, want one of %q", got, allowed)
 		}
 	}
@@ -178,20 +179,20 @@ func playPowerCuts(t *testing.T, seed uint64, bug string) error {
 	rng, scratch := rand.New(rand.NewPCG(seed, 2)), t.TempDir()
 	p := &powerCuts{t: t, rng: rng, path: t.TempDir(), bug: bug}
 	d := &dir{path: p.path, newID: "upgraded", openJournal: p.open}
-	s, model := startSession(t, d), startSession(t, NewMemDisk())
-	defer func() { s.close() }()
+	s, model := startSession(t, d), startSession(t, NewMemory())
+	defer func() { s.Close() }()
 	const migration, crash, stop, end = 3, 25, 35, 40
 	for step := range end {
 		before := contentOf(model)
 		p.cut()
 		switch step {
 		case migration:
-			must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level4)}.Encode()))
+			must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level4}.Encode()))
 		case crash:
-			s.kill()
+			s.Kill()
 			fallthrough
 		case stop:
-			must(t, s.close())
+			must(t, s.Close())
 			p.cut()
 			must(t, d.open())
 			p.cut()
@@ -216,7 +217,7 @@ func playPowerCuts(t *testing.T, seed uint64, bug string) error {
 	return nil
 }
 
-func formatOf(t *testing.T, s session) (format byte) {
+func formatOf(t *testing.T, s Session) (format byte) {
 	must(t, s.(*dirSession).view(func(tx *bbolt.Tx) error {
 		format = tx.Bucket(bucketMeta).Get(keyFormat)[0]
 		return nil
@@ -228,21 +229,21 @@ func formatOf(t *testing.T, s session) (format byte) {
 func TestJournalWaitsForLevel4(t *testing.T) {
 	d := &dir{path: t.TempDir(), newID: "upgraded"}
 	s := startSession(t, d)
-	must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level3)}.Encode()))
+	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level3}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 1}))
 	if format := formatOf(t, s); format != dirFormat || exists(filepath.Join(d.path, journalFile)) {
 		t.Fatalf("at level 3: format %d, or a journal", format)
 	}
-	must(t, s.Set(keyLevel, fsm.LevelRow{Level: int(Level4)}.Encode()))
+	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level4}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 2}))
-	syncs := s.fsyncs()
+	syncs := s.Fsyncs()
 	must(t, s.StoreLog(&raft.Log{Index: 3}))
-	if format := formatOf(t, s); format != dirFormatJournal || s.fsyncs() != syncs+1 {
-		t.Fatalf("at level 4: format %d, and %d syncs for a commit", format, s.fsyncs()-syncs)
+	if format := formatOf(t, s); format != dirFormatJournal || s.Fsyncs() != syncs+1 {
+		t.Fatalf("at level 4: format %d, and %d syncs for a commit", format, s.Fsyncs()-syncs)
 	}
-	must(t, s.close())
+	must(t, s.Close())
 	s = startSession(t, d)
-	defer s.close()
+	defer s.Close()
 	wantBounds(t, s, 1, 3)
 	if format := formatOf(t, s); format != dirFormat {
 		t.Fatalf("after a clean stop: format %d", format)
@@ -257,19 +258,19 @@ func TestLostCheckpointIsDamage(t *testing.T) {
 		for i := range entries {
 			must(t, s.StoreLog(&raft.Log{Index: i + 1}))
 		}
-		s.kill()
-		must(t, s.close())
-		edit(logFile, func(b []byte) []byte {
-			second := b[os.Getpagesize():]
-			newest, _ := readBoltMeta(b[metaOffset:])
-			if other, _ := readBoltMeta(second[metaOffset:]); other.tx > newest.tx {
-				second[metaOffset] ^= 1
-			} else {
-				b[metaOffset] ^= 1
-			}
-			return b
-		})(t, d.path)
-		if _, err := d.start(); !isDamage(err) {
+		s.Kill()
+		must(t, s.Close())
+		b, err := os.ReadFile(d.logPath())
+		must(t, err)
+		second := b[os.Getpagesize():]
+		newest, _ := readBoltMeta(b[metaOffset:])
+		if other, _ := readBoltMeta(second[metaOffset:]); other.tx > newest.tx {
+			second[metaOffset] ^= 1
+		} else {
+			b[metaOffset] ^= 1
+		}
+		must(t, os.WriteFile(d.logPath(), b, privateFile))
+		if _, err := d.Start(); !IsDamage(err) {
 			t.Errorf("after %d entries: got %v, want damage", entries, err)
 		}
 		must(t, d.Close())
@@ -285,7 +286,7 @@ func TestLogWorksWithoutRoomForJournal(t *testing.T) {
 		return journal.Open(path)
 	}}
 	s := startSession(t, d)
-	defer s.close()
+	defer s.Close()
 	must(t, s.StoreLog(&raft.Log{Index: 1}))
 	full, s.(*dirSession).journal.skip = false, 2
 	for i, want := range []byte{dirFormat, dirFormatJournal} {

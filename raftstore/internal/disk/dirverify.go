@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
@@ -27,7 +26,7 @@ const (
 // snapshotFiles is the directory of one snapshot, with the position that its name gives.
 type snapshotFiles struct {
 	path string
-	logPosition
+	Position
 }
 
 // listSnapshotDirs lists the finished snapshots of a data directory, newest first, whether or not they are readable.
@@ -38,12 +37,12 @@ func listSnapshotDirs(path string) (list []snapshotFiles, err error) {
 	}
 	for _, e := range entries {
 		s := snapshotFiles{path: filepath.Join(path, snapshotDir, e.Name())}
-		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &s.term, &s.index); err == nil && e.IsDir() && filepath.Ext(e.Name()) == "" {
+		if _, err := fmt.Sscanf(e.Name(), "%d-%d-", &s.Term, &s.Index); err == nil && e.IsDir() && filepath.Ext(e.Name()) == "" {
 			list = append(list, s)
 		}
 	}
 	slices.SortFunc(list, func(a, b snapshotFiles) int {
-		return cmp.Or(cmp.Compare(b.index, a.index), cmp.Compare(b.path, a.path))
+		return cmp.Or(cmp.Compare(b.Index, a.Index), cmp.Compare(b.path, a.path))
 	})
 	return list, nil
 }
@@ -57,14 +56,14 @@ func (s snapshotFiles) readMeta() (meta raft.SnapshotMeta, err error) {
 		return meta, err
 	}
 	sum, _ := os.ReadFile(filepath.Join(s.path, snapshotChecksumFile))
-	if json.Unmarshal(text, &meta) != nil || meta.ID != filepath.Base(s.path) || meta.Term != s.term || meta.Index != s.index ||
+	if json.Unmarshal(text, &meta) != nil || meta.ID != filepath.Base(s.path) || meta.Term != s.Term || meta.Index != s.Index ||
 		len(sum) > 0 && !bytes.Equal(sum, metaChecksum(text)) {
 		return meta, fmt.Errorf("snapshot %s: %w", filepath.Base(s.path), errSnapshotMeta)
 	}
 	return meta, nil
 }
 
-func metaChecksum(text []byte) []byte { return appendChecksum(slices.Clip(text))[len(text):] }
+func metaChecksum(text []byte) []byte { return AppendChecksum(slices.Clip(text))[len(text):] }
 
 // writeMetaChecksum adds the checksum file to a finished snapshot. The snapshot is valid without it, so errors are ignored.
 func writeMetaChecksum(path string) {
@@ -107,8 +106,8 @@ func (s *dirSession) verify() error {
 	switch {
 	case err != nil:
 		return err
-	case damaged > snapshot.index:
-		return &CorruptError{File: s.file(), Cause: damage}
+	case damaged > snapshot.Index:
+		return &CorruptError{File: s.File(), Cause: damage}
 	case damaged > 0: // the snapshot covers the entry
 		if err := s.DeleteRange(s.first, damaged); err != nil {
 			return err
@@ -119,14 +118,14 @@ func (s *dirSession) verify() error {
 	}
 	// The term has no checksum, but it cannot be lower than that of an entry.
 	term, err := s.GetUint64(keyCurrentTerm)
-	if least := max(lastTerm, snapshot.term); err == nil && term < least {
+	if least := max(lastTerm, snapshot.Term); err == nil && term < least {
 		return s.SetUint64(keyCurrentTerm, least)
 	}
 	return err
 }
 
 // verifySnapshots removes snapshots with damaged metadata if the log makes up for them, and returns the newest one that is left.
-func (s *dirSession) verifySnapshots() (newest logPosition, err error) {
+func (s *dirSession) verifySnapshots() (newest Position, err error) {
 	list, err := listSnapshotDirs(s.dir.path)
 	if err != nil {
 		return newest, err
@@ -144,37 +143,17 @@ func (s *dirSession) verifySnapshots() (newest logPosition, err error) {
 			damaged = append(damaged, snapshot)
 		case err != nil:
 			return newest, err
-		case snapshot.index > newest.index:
-			newest = snapshot.logPosition
+		case snapshot.Index > newest.Index:
+			newest = snapshot.Position
 		}
 	}
 	for _, snapshot := range damaged {
-		if snapshot.index > newest.index && (s.first > newest.index+1 || s.last < snapshot.index) {
-			return newest, lostSnapshot(s.file(), fmt.Sprintf("snapshot %s: %v", filepath.Base(snapshot.path), errSnapshotMeta))
+		if snapshot.Index > newest.Index && (s.first > newest.Index+1 || s.last < snapshot.Index) {
+			return newest, lostSnapshot(s.File(), fmt.Sprintf("snapshot %s: %v", filepath.Base(snapshot.path), errSnapshotMeta))
 		}
 		if err := os.RemoveAll(snapshot.path); err != nil {
 			return newest, err
 		}
 	}
 	return newest, nil
-}
-
-// renewingSnapshots has a leader take a new snapshot when it cannot read the one that a follower needs. Raft would retry the damaged one
-// until the next regular snapshot, which may be hours away.
-type renewingSnapshots struct {
-	raft.SnapshotStore
-	store    *Store
-	renewing atomic.Bool
-}
-
-func (r *renewingSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	meta, data, err := r.SnapshotStore.Open(id)
-	if s := r.store; err != nil && !isShortage(err) && s.started.Load() && !r.renewing.Swap(true) {
-		s.log.Warn("snapshot of the partition log cannot be read; writing a new one", "snapshot", id, "error", err)
-		s.spawnLoop(func() {
-			defer r.renewing.Store(false)
-			_ = s.Snapshot(s.ctx) // after a failure, the next Open tries again
-		})
-	}
-	return meta, data, err
 }

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"errors"
@@ -21,22 +21,30 @@ func hasSnapshots(path string) (bool, error) {
 	return len(entries) > 0, nil
 }
 
+// Load calls startRaft, which reads the session. If damage makes Raft fail or panic, the error is a CorruptError.
+func Load(s Session, startRaft func() error) error {
+	if err := checkSnapshots(s); err != nil {
+		return err
+	}
+	return snapshotError(s.File(), guard(s.File(), startRaft))
+}
+
 // checkSnapshots makes sure that the log goes on where a snapshot ends: raft would find out by a panic.
-func checkSnapshots(disk session) error {
+func checkSnapshots(disk Session) error {
 	first, err := disk.FirstIndex()
 	if err != nil || first <= 1 {
 		return err
 	}
 	snapshots, err := disk.List()
 	if err != nil {
-		return fmt.Errorf("%s: list snapshots: %w", disk.file(), err)
+		return fmt.Errorf("%s: list snapshots: %w", disk.File(), err)
 	}
 	for _, s := range snapshots {
 		if s.Index+1 >= first {
 			return nil
 		}
 	}
-	return lostSnapshot(disk.file(), fmt.Sprintf("the log begins with entry %d, and there is no snapshot of what was before", first))
+	return lostSnapshot(disk.File(), fmt.Sprintf("the log begins with entry %d, and there is no snapshot of what was before", first))
 }
 
 // lostSnapshot is the error of a log that is intact, but begins behind a snapshot that is missing or damaged.

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"encoding/binary"
@@ -76,7 +76,7 @@ func (j *dirJournal) append(first uint64, entries [][]byte) (stored bool, err er
 		if j.skip = max(j.skip-1, 0); j.skip > 0 || j.unfinished || !j.allowed.Load() {
 			return false, nil
 		}
-		if err := j.create(); isNoSpace(err) || isShortage(err) {
+		if err := j.create(); isNoSpace(err) || IsShortage(err) {
 			j.skip = journalRetry
 			return false, nil
 		} else if err != nil {
@@ -206,7 +206,7 @@ func (j *dirJournal) recover(view func(func(*bbolt.Tx) error) error, syncFile fu
 	var inUse bool
 	var last uint64
 	err := view(func(tx *bbolt.Tx) error {
-		j.allow(tx.Bucket(bucketStable).Get(keyLevel))
+		j.allow(tx.Bucket(bucketStable).Get(KeyLevel))
 		j.key, inUse = journalKey(tx)
 		if key, _ := tx.Bucket(bucketLogs).Cursor().Last(); len(key) == 8 {
 			last = binary.BigEndian.Uint64(key)
@@ -284,7 +284,7 @@ func putFormat(tx *bbolt.Tx, journalInUse bool) error {
 	format := byte(dirFormat)
 	if journalInUse {
 		format = dirFormatJournal
-	} else if len(tx.Bucket(bucketStable).Get(keyDiscarded)) > 0 {
+	} else if len(tx.Bucket(bucketStable).Get(KeyDiscarded)) > 0 {
 		format = dirFormatDiscarded
 	}
 	return tx.Bucket(bucketMeta).Put(keyFormat, []byte{format})

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import "testing"
 
@@ -7,17 +7,17 @@ func TestDiskKnowsItsCluster(t *testing.T) {
 	path := t.TempDir()
 	dir, err := OpenDir(path)
 	must(t, err)
-	for name, d := range map[string]Disk{"dir": dir, "memory": NewMemDisk()} {
+	for name, d := range map[string]Disk{"dir": dir, "memory": NewMemory()} {
 		if id := d.ClusterID(); id != "" {
 			t.Errorf("%s: a new disk is of cluster %q", name, id)
 		}
 		s := startSession(t, d)
 		must(t, s.Set([]byte("other"), []byte("value")))
-		must(t, s.Set(keyCluster, []byte("mine")))
+		must(t, s.Set(KeyCluster, []byte("mine")))
 		if id := d.ClusterID(); id != "mine" {
 			t.Errorf("%s: the disk is of cluster %q", name, id)
 		}
-		must(t, s.close())
+		must(t, s.Close())
 		if id := d.ClusterID(); id != "mine" {
 			t.Errorf("%s: closed, the disk is of cluster %q", name, id)
 		}

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"encoding/binary"
@@ -62,3 +62,17 @@ func decodeLogEntry(b []byte, index uint64, l *raft.Log) error {
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// AppendChecksum appends the CRC-32C of b, for values that the stable store would keep without a checksum.
+func AppendChecksum(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// CutChecksum verifies and removes what AppendChecksum added.
+func CutChecksum(b []byte) (body []byte, ok bool) {
+	n := len(b) - crc32.Size
+	if n < 0 || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
+		return nil, false
+	}
+	return b[:n], true
+}

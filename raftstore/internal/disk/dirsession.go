@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
@@ -44,7 +44,7 @@ func newDirSession(d *dir) (*dirSession, error) {
 	if err := os.MkdirAll(filepath.Join(d.path, snapshotDir), privateDir); err != nil { // Raft would let all users in
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(d.path, snapshotsKept, hclog.NewNullLogger())
+	snaps, err := raft.NewFileSnapshotStoreWithLogger(d.path, SnapshotsKept, hclog.NewNullLogger())
 	if err != nil {
 		return nil, fmt.Errorf("data dir %s: %w", d.path, err)
 	}
@@ -59,7 +59,7 @@ func newDirSession(d *dir) (*dirSession, error) {
 	if err := s.journal.recover(s.view, syncFile); err != nil {
 		return nil, err
 	}
-	if err := guard(s.file(), s.measure); err != nil {
+	if err := guard(s.File(), s.measure); err != nil {
 		return nil, err
 	}
 	if left := s.journal.entries; len(left) > 0 {
@@ -78,11 +78,11 @@ func (s *dirSession) measure() error {
 		c := tx.Bucket(bucketLogs).Cursor()
 		for k, _ := c.First(); k != nil; k, _ = c.Next() {
 			if len(k) != 8 {
-				return &CorruptError{File: s.file(), Cause: fmt.Errorf("entry with key %x", k)}
+				return &CorruptError{File: s.File(), Cause: fmt.Errorf("entry with key %x", k)}
 			}
 			index := binary.BigEndian.Uint64(k)
 			if s.last != 0 && index != s.last+1 {
-				return &CorruptError{File: s.file(), Cause: fmt.Errorf("entry %d follows entry %d", index, s.last)}
+				return &CorruptError{File: s.File(), Cause: fmt.Errorf("entry %d follows entry %d", index, s.last)}
 			}
 			if s.first == 0 {
 				s.first = index
@@ -93,11 +93,11 @@ func (s *dirSession) measure() error {
 	})
 }
 
-func (s *dirSession) file() string   { return s.dir.logPath() }
-func (s *dirSession) fsyncs() uint64 { return s.syncs.Load() }
-func (s *dirSession) kill()          { s.killed.Store(true) }
+func (s *dirSession) File() string   { return s.dir.logPath() }
+func (s *dirSession) Fsyncs() uint64 { return s.syncs.Load() }
+func (s *dirSession) Kill()          { s.killed.Store(true) }
 
-func (s *dirSession) close() error {
+func (s *dirSession) Close() error {
 	return errors.Join(s.journal.close(s.killed.Load()), s.dir.release())
 }
 
@@ -134,7 +134,7 @@ func (s *dirSession) GetLog(index uint64, l *raft.Log) error {
 		}
 		// Copied, since v is the mapped file.
 		if err := decodeLogEntry(append([]byte(nil), v...), index, l); err != nil {
-			return &CorruptError{File: s.file(), Cause: err}
+			return &CorruptError{File: s.File(), Cause: err}
 		}
 		return nil
 	})
@@ -232,20 +232,20 @@ func (s *dirSession) deleteSome(lo, hi uint64) (done bool, err error) {
 }
 
 func (s *dirSession) Set(key, val []byte) error {
-	if bytes.Equal(key, keyManifest) {
+	if bytes.Equal(key, KeyManifest) {
 		return s.setManifest(val)
 	}
 	err := s.update(func(tx *bbolt.Tx) error {
-		if err := tx.Bucket(bucketStable).Put(key, val); err != nil || !bytes.Equal(key, keyDiscarded) {
+		if err := tx.Bucket(bucketStable).Put(key, val); err != nil || !bytes.Equal(key, KeyDiscarded) {
 			return err
 		}
 		_, journalInUse := journalKey(tx)
 		return putFormat(tx, journalInUse)
 	})
-	if err == nil && bytes.Equal(key, keyLevel) {
+	if err == nil && bytes.Equal(key, KeyLevel) {
 		s.journal.allow(val)
 	}
-	if err == nil && bytes.Equal(key, keyCluster) {
+	if err == nil && bytes.Equal(key, KeyCluster) {
 		s.dir.noteCluster(val)
 	}
 	return err
@@ -259,14 +259,14 @@ func (s *dirSession) setManifest(val []byte) error {
 	err := writeFileAtomic(s.dir.path, manifestFile, val)
 	if err == nil {
 		s.manifest.Store(&val)
-	} else if isShortage(err) || isNoSpace(err) {
+	} else if IsShortage(err) || isNoSpace(err) {
 		return nil
 	}
 	return err
 }
 
 func (s *dirSession) Get(key []byte) (val []byte, err error) {
-	if bytes.Equal(key, keyManifest) {
+	if bytes.Equal(key, KeyManifest) {
 		return *s.manifest.Load(), nil
 	}
 	err = s.view(func(tx *bbolt.Tx) error {
@@ -288,7 +288,7 @@ func (s *dirSession) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(v) != 8 {
-		return 0, &CorruptError{File: s.file(), Cause: fmt.Errorf("number %q has %d bytes", key, len(v))}
+		return 0, &CorruptError{File: s.File(), Cause: fmt.Errorf("number %q has %d bytes", key, len(v))}
 	}
 	return binary.BigEndian.Uint64(v), nil
 }
@@ -296,16 +296,16 @@ func (s *dirSession) GetUint64(key []byte) (uint64, error) {
 func (s *dirSession) view(fn func(*bbolt.Tx) error) error {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
-	return guard(s.file(), func() error { return s.db.View(fn) })
+	return guard(s.File(), func() error { return s.db.View(fn) })
 }
 
 func (s *dirSession) update(fn func(*bbolt.Tx) error) error {
 	if s.killed.Load() {
 		return errKilled
 	}
-	err := guard(s.file(), func() error { return s.db.Update(fn) })
+	err := guard(s.File(), func() error { return s.db.Update(fn) })
 	if err != nil {
-		return fmt.Errorf("write %s: %w", s.file(), err)
+		return fmt.Errorf("write %s: %w", s.File(), err)
 	}
 	s.syncs.Add(2) // data, then the header that makes it count
 	return nil

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
@@ -28,7 +29,7 @@ type RecoverOptions struct {
 	// DryRun only reads the directory.
 	DryRun bool
 	// Inspect receives the partitions and the rows that were found, before anything is changed. It may be nil.
-	Inspect func(partitions ring.Table, rows func(table string) []Row)
+	Inspect func(partitions ring.Table, rows func(table string) []fsm.Row)
 }
 
 // Recovered describes the state that Recover found.
@@ -65,11 +66,11 @@ func Recover(path string, o RecoverOptions) (Recovered, error) {
 type salvage struct {
 	manifest  manifest // node is always set; the other fields only if the directory has a manifest
 	state     *fsm.State
-	last      logPosition  // of the last entry in state
-	term      uint64       // the current term
-	servers   []ServerInfo // nil if unknown
-	shared    bool         // an entry after the snapshot has a configuration with several servers
-	discarded bool         // the node has not caught up since its state was discarded
+	last      Position         // of the last entry in state
+	term      uint64           // the current term
+	servers   []fsm.ServerInfo // nil if unknown
+	shared    bool             // an entry after the snapshot has a configuration with several servers
+	discarded bool             // the node has not caught up since its state was discarded
 	damage    error
 }
 
@@ -90,7 +91,7 @@ func openStopped(path string) (s *salvage, unlock func() error, err error) {
 
 func readSalvage(path string) (*salvage, error) {
 	s := &salvage{state: fsm.New(), manifest: readManifest(path)}
-	if s.manifest.writer > LevelNewest {
+	if s.manifest.writer > protocol.LevelNewest {
 		return nil, fmt.Errorf("data dir %s was written by a newer version; use that version", path)
 	}
 	snapshots, err := listSnapshotDirs(path)
@@ -103,7 +104,7 @@ func readSalvage(path string) (*salvage, error) {
 		}
 	}
 	file := filepath.Join(path, logFile)
-	if err := checkLogFile(file, true); isDamage(err) {
+	if err := checkLogFile(file, true); IsDamage(err) {
 		s.damage = errors.New(damageReason(err))
 	} else if err != nil {
 		return nil, err
@@ -118,14 +119,14 @@ func readSalvage(path string) (*salvage, error) {
 	if err := guard(file, func() (err error) { stored, err = s.replayLog(file); return err }); err != nil {
 		s.damage = cmp.Or(s.damage, errors.New(damageReason(err)))
 	}
-	if len(snapshots) > 0 && s.last.index < snapshots[0].index {
+	if len(snapshots) > 0 && s.last.Index < snapshots[0].Index {
 		s.damage = cmp.Or(s.damage, fmt.Errorf("snapshot %s cannot be read", snapshots[0].path))
 	}
 	known, _ := readNodeFile(filepath.Join(path, nodeFile))
 	if m := s.manifest.node; m == "" || known != "" && known == stored && known != m { // left by an earlier node
 		s.manifest = manifest{node: cmp.Or(known, stored, newNodeID())}
 	}
-	return s, checkSupported(s.state.Tables().Level(), LevelNewest)
+	return s, s.state.Tables().Level().CheckSupported(protocol.LevelNewest)
 }
 
 // loadSnapshot relies on the checksums inside the state, so it also works if the snapshot's metadata is damaged.
@@ -139,9 +140,9 @@ func (s *salvage) loadSnapshot(snapshot snapshotFiles) bool {
 	if err != nil {
 		return false
 	}
-	s.state, s.last = loaded, snapshot.logPosition
+	s.state, s.last = loaded, snapshot.Position
 	if meta, err := snapshot.readMeta(); err == nil {
-		s.servers = serverInfos(meta.Configuration)
+		s.servers = ServerInfos(meta.Configuration)
 	}
 	return true
 }
@@ -158,7 +159,7 @@ func (s *salvage) replayLog(file string) (node string, err error) {
 			node = string(meta.Get(keyNode))
 		}
 		if stable := tx.Bucket(bucketStable); stable != nil {
-			s.discarded = len(stable.Get(keyDiscarded)) > 0
+			s.discarded = len(stable.Get(KeyDiscarded)) > 0
 			if term := stable.Get(keyCurrentTerm); len(term) == 8 {
 				s.term = binary.BigEndian.Uint64(term)
 			}
@@ -169,7 +170,7 @@ func (s *salvage) replayLog(file string) (node string, err error) {
 		}
 		key, inUse := journalKey(tx)
 		journaled, damage := readJournal(filepath.Join(filepath.Dir(file), journalFile), key, inUse)
-		return cmp.Or(s.applyEntries(entriesAfter(s.last.index, logs.Cursor(), journaled)), damage)
+		return cmp.Or(s.applyEntries(entriesAfter(s.last.Index, logs.Cursor(), journaled)), damage)
 	})
 	return node, err
 }
@@ -192,7 +193,7 @@ func entriesAfter(index uint64, c *bbolt.Cursor, journaled []journal.Entry) iter
 
 func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
 	for key, value := range entries {
-		index := s.last.index + 1
+		index := s.last.Index + 1
 		if string(key) != string(indexKey(index)) {
 			return fmt.Errorf("entry %d is missing", index)
 		}
@@ -200,7 +201,7 @@ func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
 		if err := decodeLogEntry(slices.Clone(value), index, &entry); err != nil {
 			return err
 		}
-		if entry.Term < s.last.term {
+		if entry.Term < s.last.Term {
 			return nil // left over from before a snapshot was installed, and never committed
 		}
 		switch entry.Type {
@@ -209,17 +210,17 @@ func (s *salvage) applyEntries(entries iter.Seq2[[]byte, []byte]) error {
 				return fmt.Errorf("entry %d: %w", index, err)
 			}
 		case raft.LogConfiguration:
-			s.servers = serverInfos(raft.DecodeConfiguration(entry.Data))
+			s.servers = ServerInfos(raft.DecodeConfiguration(entry.Data))
 			s.shared = s.shared || len(s.servers) > 1
 		}
-		s.last = logPosition{entry.Term, index}
+		s.last = Position{entry.Term, index}
 	}
 	return nil
 }
 
 // indispensable reports whether the other voters are known to have no quorum without this node.
 func (s *salvage) indispensable() bool {
-	if s.manifest.redundant || quorumWithout(s.servers, s.manifest.node) {
+	if s.manifest.redundant || QuorumWithout(s.servers, s.manifest.node) {
 		return false // in doubt, discard: that can be undone, and does not start a second cluster
 	}
 	return s.manifest.writer != 0 || s.servers != nil
@@ -231,7 +232,7 @@ func (s *salvage) best(path string) *salvage {
 		return s
 	}
 	old, err := readSalvage(filepath.Join(path, replacedDir))
-	if err != nil || !s.last.before(old.last) {
+	if err != nil || !s.last.Before(old.last) {
 		s.damage = cmp.Or(s.damage, errors.New("the node's Raft state was discarded, and it has not received the whole log since"))
 		return s
 	}
@@ -244,7 +245,7 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 	s = s.best(path)
 	state, node := s.state, s.manifest.node
 	r := Recovered{
-		NodeID: node, FormerClusterID: state.Cluster().ID, Term: s.last.term, Index: s.last.index,
+		NodeID: node, FormerClusterID: state.Cluster().ID, Term: s.last.Term, Index: s.last.Index,
 		LastSeq: state.Events().LastSeq(), Occupied: state.Stats().Occupied, Damage: s.damage,
 	}
 	if state.Cluster().ID == "" {
@@ -252,7 +253,7 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 			path, cmp.Or(s.damage, ErrNoCluster))
 	}
 	if o.Inspect != nil {
-		o.Inspect(state.Cluster().Table, rowsOf(state))
+		o.Inspect(state.Cluster().Table, state.TableRows)
 	}
 	kept, err := keptMembers(state.Cluster().Members, node, o.Keep)
 	switch {
@@ -261,17 +262,17 @@ func (s *salvage) recoverInto(path string, o RecoverOptions) (Recovered, error) 
 	case s.damage != nil && !o.AcceptLoss:
 		return r, fmt.Errorf("%w: data dir %s is readable up to entry %d (event seq %d): %w", ErrWouldLose, path, r.Index, r.LastSeq, s.damage)
 	}
-	r.ClusterID = newClusterID()
+	r.ClusterID = NewClusterID()
 	state.StartNewCluster(r.ClusterID, node, kept, time.Now().UnixMilli())
-	state.SetIndex(s.last.index)
-	m := manifest{node: node, cluster: r.ClusterID, writer: LevelNewest}
-	return r, replaceState(path, m, func(disk Disk) error { return storeState(state, disk, max(s.term, s.last.term, 1)) })
+	state.SetIndex(s.last.Index)
+	m := manifest{node: node, cluster: r.ClusterID, writer: protocol.LevelNewest}
+	return r, replaceState(path, m, func(disk Disk) error { return storeState(state, disk, max(s.term, s.last.Term, 1)) })
 }
 
 // keptMembers returns the members named in keep, marked as dead.
-func keptMembers(members []Member, self string, keep []string) (kept []Member, err error) {
+func keptMembers(members []fsm.Member, self string, keep []string) (kept []fsm.Member, err error) {
 	for _, node := range keep {
-		i := slices.IndexFunc(members, func(m Member) bool { return m.Node == node })
+		i := slices.IndexFunc(members, func(m fsm.Member) bool { return m.Node == node })
 		if i < 0 {
 			var ids []string
 			for _, m := range members {
@@ -280,7 +281,7 @@ func keptMembers(members []Member, self string, keep []string) (kept []Member, e
 			return nil, fmt.Errorf("node %q is not a member; the members are %q", node, ids)
 		}
 		if m := members[i]; node != self {
-			m.State = Dead
+			m.State = fsm.Dead
 			kept = append(kept, m)
 		}
 	}

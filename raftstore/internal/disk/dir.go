@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"crypto/rand"
@@ -16,6 +16,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"innkeeper/actor/std/durable"
+	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/journal"
 )
@@ -38,7 +39,7 @@ var (
 
 const (
 	dirFormat = 1
-	// dirFormatDiscarded replaces dirFormat while keyDiscarded is set. It keeps out older releases, which would vote with an empty log.
+	// dirFormatDiscarded replaces dirFormat while KeyDiscarded is set. It keeps out older releases, which would vote with an empty log.
 	dirFormatDiscarded = 2
 	// dirFormatJournal replaces both while journalFile is in use. It keeps out older releases, which would miss the newest entries.
 	dirFormatJournal = 3
@@ -78,7 +79,7 @@ func OpenDir(path string) (Disk, error) {
 		return d.open()
 	}
 	err := open()
-	if err != nil {
+	if IsDamage(err) {
 		if err = DiscardDamaged(d, err); err == nil {
 			err = open()
 		}
@@ -88,6 +89,9 @@ func OpenDir(path string) (Disk, error) {
 	}
 	return d, nil
 }
+
+// NewDir returns the disk in an existing directory, which its first session opens. A new log gets the given node ID.
+func NewDir(path, node string) Disk { return &dir{path: path, newID: node} }
 
 // IsNew says whether OpenDir would make a node where none is: path is not there, or holds neither log nor node id.
 func IsNew(path string) bool {
@@ -131,7 +135,7 @@ func (d *dir) closeDB() (err error) {
 
 func (d *dir) logPath() string { return filepath.Join(d.path, logFile) }
 
-func (d *dir) start() (session, error) {
+func (d *dir) Start() (Session, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.inUse {
@@ -177,7 +181,7 @@ func (d *dir) open() (err error) {
 	_ = Restrict(d.path) // where it fails, the node warns
 	m := readManifest(d.path)
 	known, err := readNodeFile(filepath.Join(d.path, nodeFile))
-	emptied := isDamage(err) && m.node != ""
+	emptied := IsDamage(err) && m.node != ""
 	if emptied {
 		known = m.node
 	} else if err != nil {
@@ -296,28 +300,28 @@ func (d *dir) identify(known string, m manifest) error {
 		if f := meta.Get(keyFormat); len(f) != 1 || f[0] < dirFormat || f[0] > dirFormatJournal {
 			return &CorruptError{File: d.logPath(), Cause: fmt.Errorf("unknown format %v", f)}
 		}
-		if node == m.node && m.writer <= LevelNewest {
+		if node == m.node && m.writer <= protocol.LevelNewest {
 			if err := correctStable(tx.Bucket(bucketStable), m); err != nil {
 				return err
 			}
 		}
 		d.node = node
-		d.noteCluster(tx.Bucket(bucketStable).Get(keyCluster))
+		d.noteCluster(tx.Bucket(bucketStable).Get(KeyCluster))
 		return nil
 	})
 }
 
 // correctStable repairs values of the stable store, which has no checksums, from the manifest.
 func correctStable(stable *bbolt.Bucket, m manifest) error {
-	if Level(fsm.DecodeLevelRow(stable.Get(keyLevel)).Level) > LevelNewest { // no version that ran here knew it; the log has the right one
-		if err := stable.Delete(keyLevel); err != nil {
+	if fsm.DecodeLevelRow(stable.Get(KeyLevel)).Level > protocol.LevelNewest { // no version that ran here knew it; the log has the right one
+		if err := stable.Delete(KeyLevel); err != nil {
 			return err
 		}
 	}
-	if m.cluster == "" || string(stable.Get(keyCluster)) == m.cluster {
+	if m.cluster == "" || string(stable.Get(KeyCluster)) == m.cluster {
 		return nil
 	}
-	return stable.Put(keyCluster, []byte(m.cluster))
+	return stable.Put(KeyCluster, []byte(m.cluster))
 }
 
 // noteCluster takes note of the cluster's id, as it is on the disk.

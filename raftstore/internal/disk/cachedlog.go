@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import "github.com/hashicorp/raft"
 
@@ -9,7 +9,8 @@ type cachedLog struct {
 	storing func(entries []*raft.Log) (stored func()) // is called before entries are, and its result afterward
 }
 
-func newCachedLog(entries int, log raft.LogStore, storing func([]*raft.Log) func()) (cachedLog, error) {
+// NewCachedLog caches the given number of entries of a log.
+func NewCachedLog(entries int, log raft.LogStore, storing func([]*raft.Log) func()) (raft.LogStore, error) {
 	c, err := raft.NewLogCache(entries, log)
 	return cachedLog{c, storing}, err
 }

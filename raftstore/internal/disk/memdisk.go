@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
@@ -14,14 +14,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Write tells a MemDisk's hook what is about to be written.
+// Write tells a Memory's hook what is about to be written.
 type Write struct {
 	Op    string // "log", "delete", "stable" or "snapshot"
 	Bytes int
 	Data  [][]byte // the commands, of "log"
 }
 
-// Torn is what a MemDisk's hook returns as error for a write that fails and yet leaves something behind, as when an fsync
+// Torn is what a Memory's hook returns as error for a write that fails and yet leaves something behind, as when an fsync
 // fails or the power goes.
 type Torn struct {
 	Share float64 // of the entries of a log write, from the first on; of any other write: all of it if this is 1, else nothing
@@ -29,9 +29,8 @@ type Torn struct {
 
 func (t *Torn) Error() string { return fmt.Sprintf("input/output error, %.0f %% written", 100*t.Share) }
 
-// MemDisk is a Disk in memory for simulations. It outlives the Stores that use it: what a write had made of it when it
-// returned is there for the next one, and a write that was still under way at Kill is lost.
-type MemDisk struct {
+// Memory is a Disk in memory. Its methods are documented on raftstore.MemDisk, which wraps it.
+type Memory struct {
 	mu      sync.Mutex
 	node    string
 	session *memSession                                  // the one in use
@@ -45,67 +44,56 @@ type MemDisk struct {
 	snaps   []*memSnapshot // newest first
 }
 
-// NewMemDisk returns an empty disk with a new node id.
-func NewMemDisk() *MemDisk {
-	return &MemDisk{
+// NewMemory returns an empty disk with a new node id.
+func NewMemory() *Memory {
+	return &Memory{
 		node: newNodeID(), logs: map[uint64]*raft.Log{},
 		stable: map[string][]byte{}, numbers: map[string]uint64{},
 	}
 }
 
-// SetNodeID replaces the drawn id, for simulations that must repeat. Call it before the disk is used.
-func (d *MemDisk) SetNodeID(id string) {
+func (d *Memory) SetNodeID(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.node = id
 }
 
-// NodeID is the id of the node whose disk this is.
-func (d *MemDisk) NodeID() string {
+func (d *Memory) NodeID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.node
 }
 
-// ClusterID is the id of the cluster whose log this is, "" before there is one.
-func (d *MemDisk) ClusterID() string {
+func (d *Memory) ClusterID() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return string(d.stable[string(keyCluster)])
+	return string(d.stable[string(KeyCluster)])
 }
 
-// Close does nothing: the disk can be used again.
-func (d *MemDisk) Close() error { return nil }
+func (d *Memory) Close() error { return nil }
 
-// OnWrite installs a hook that is asked before each write: the write takes the delay, and fails if err is not nil
-// (the node then stops, as it would on a real disk); unless err is a *Torn nothing of it is there later. nil removes the
-// hook. It is called from any goroutine.
-func (d *MemDisk) OnWrite(hook func(Write) (delay time.Duration, err error)) {
+func (d *Memory) OnWrite(hook func(Write) (delay time.Duration, err error)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.hook = hook
 }
 
-// OnWritten installs a hook that is told of each write once it is on the disk. nil removes it. The hook is called from any
-// goroutine.
-func (d *MemDisk) OnWritten(hook func(Write)) {
+func (d *Memory) OnWritten(hook func(Write)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.written = hook
 }
 
-// Kill cuts the power: writes under way are lost, later ones of the Store that uses the disk now fail. The disk may be
-// used by a new Store at once.
-func (d *MemDisk) Kill() {
+func (d *Memory) Kill() {
 	d.mu.Lock()
 	s := d.session
 	d.mu.Unlock()
 	if s != nil {
-		s.kill()
+		s.Kill()
 	}
 }
 
-func (d *MemDisk) start() (session, error) {
+func (d *Memory) Start() (Session, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.session != nil {
@@ -115,24 +103,24 @@ func (d *MemDisk) start() (session, error) {
 	return d.session, nil
 }
 
-// memSession is a MemDisk in use.
+// memSession is a Memory in use.
 type memSession struct {
-	disk *MemDisk
+	disk *Memory
 	dead chan struct{} // closed by kill
 	once sync.Once
 
 	syncs uint64 // guarded by disk.mu
 }
 
-func (s *memSession) file() string { return "memory disk of node " + s.disk.NodeID() }
+func (s *memSession) File() string { return "memory disk of node " + s.disk.NodeID() }
 
-func (s *memSession) fsyncs() uint64 {
+func (s *memSession) Fsyncs() uint64 {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
 	return s.syncs
 }
 
-func (s *memSession) kill() {
+func (s *memSession) Kill() {
 	s.once.Do(func() {
 		d := s.disk
 		d.mu.Lock()
@@ -144,14 +132,14 @@ func (s *memSession) kill() {
 	})
 }
 
-func (s *memSession) close() error {
-	s.kill()
+func (s *memSession) Close() error {
+	s.Kill()
 	return nil
 }
 
 // write asks the hook, waits, and then changes the disk in one step.
-func (s *memSession) write(w Write, change func(d *MemDisk) error) error {
-	return s.writeShare(w, func(d *MemDisk, share float64) error {
+func (s *memSession) write(w Write, change func(d *Memory) error) error {
+	return s.writeShare(w, func(d *Memory, share float64) error {
 		if share < 1 {
 			return nil
 		}
@@ -160,7 +148,7 @@ func (s *memSession) write(w Write, change func(d *MemDisk) error) error {
 }
 
 // writeShare is write for what may also be written in part.
-func (s *memSession) writeShare(w Write, change func(d *MemDisk, share float64) error) error {
+func (s *memSession) writeShare(w Write, change func(d *Memory, share float64) error) error {
 	d := s.disk
 	d.mu.Lock()
 	hook := d.hook
@@ -194,7 +182,7 @@ func (s *memSession) writeShare(w Write, change func(d *MemDisk, share float64) 
 }
 
 // commit changes the disk in one step and returns who is to be told.
-func (s *memSession) commit(share float64, change func(d *MemDisk, share float64) error) (written func(Write), err error) {
+func (s *memSession) commit(share float64, change func(d *Memory, share float64) error) (written func(Write), err error) {
 	d := s.disk
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -240,7 +228,7 @@ func (s *memSession) StoreLogs(logs []*raft.Log) error {
 		size += len(l.Data)
 		data[i] = l.Data
 	}
-	return s.write(Write{"log", size, data}, func(d *MemDisk) error {
+	return s.write(Write{"log", size, data}, func(d *Memory) error {
 		first, last, replace, err := newLogBounds(d.first, d.last, logs)
 		if err != nil {
 			return err
@@ -258,7 +246,7 @@ func (s *memSession) StoreLogs(logs []*raft.Log) error {
 }
 
 func (s *memSession) DeleteRange(lo, hi uint64) error {
-	return s.write(Write{Op: "delete"}, func(d *MemDisk) error {
+	return s.write(Write{Op: "delete"}, func(d *Memory) error {
 		first, last, err := cutBounds(d.first, d.last, lo, hi)
 		if err != nil {
 			return err
@@ -272,7 +260,7 @@ func (s *memSession) DeleteRange(lo, hi uint64) error {
 }
 
 func (s *memSession) Set(key, val []byte) error {
-	return s.write(Write{Op: "stable", Bytes: len(val)}, func(d *MemDisk) error {
+	return s.write(Write{Op: "stable", Bytes: len(val)}, func(d *Memory) error {
 		d.stable[string(key)] = slices.Clone(val)
 		return nil
 	})
@@ -285,7 +273,7 @@ func (s *memSession) Get(key []byte) ([]byte, error) {
 }
 
 func (s *memSession) SetUint64(key []byte, val uint64) error {
-	return s.write(Write{Op: "stable", Bytes: 8}, func(d *MemDisk) error {
+	return s.write(Write{Op: "stable", Bytes: 8}, func(d *Memory) error {
 		d.numbers[string(key)] = val
 		return nil
 	})
@@ -365,21 +353,20 @@ func (k *memSink) Close() error {
 	}
 	k.done = true
 	k.meta.Size = int64(k.buf.Len())
-	return k.session.write(Write{Op: "snapshot", Bytes: k.buf.Len()}, func(d *MemDisk) error {
+	return k.session.write(Write{Op: "snapshot", Bytes: k.buf.Len()}, func(d *Memory) error {
 		d.snaps = slices.Insert(d.snaps, 0, &memSnapshot{meta: k.meta, data: k.buf.Bytes()})
 		slices.SortStableFunc(d.snaps, func(a, b *memSnapshot) int { // as in a directory: a slow snapshot may finish after a newer one
 			return cmp.Or(cmp.Compare(b.meta.Term, a.meta.Term), cmp.Compare(b.meta.Index, a.meta.Index))
 		})
-		d.snaps = d.snaps[:min(len(d.snaps), snapshotsKept)]
+		d.snaps = d.snaps[:min(len(d.snaps), SnapshotsKept)]
 		return nil
 	})
 }
 
-// Clone copies the disk as it is synced now, under the same node id: what a copy of the data dir would be.
-func (d *MemDisk) Clone() *MemDisk {
+func (d *Memory) Clone() *Memory {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &MemDisk{
+	return &Memory{
 		node: d.node, logs: maps.Clone(d.logs), first: d.first, last: d.last,
 		stable: maps.Clone(d.stable), numbers: maps.Clone(d.numbers), snaps: slices.Clone(d.snaps),
 	}

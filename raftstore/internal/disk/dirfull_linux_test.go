@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	defer syscall.Unmount(mount, syscall.MNT_DETACH)
 	d := &dir{path: filepath.Join(mount, "data")}
 	must(t, os.Mkdir(d.path, privateDir))
-	s, model := startSession(t, d), startSession(t, NewMemDisk())
+	s, model := startSession(t, d), startSession(t, NewMemory())
 	entry := func(index uint64) *raft.Log {
 		return &raft.Log{Index: index, Data: bytes.Repeat([]byte{byte(index)}, 10_000)}
 	}
@@ -34,7 +34,7 @@ func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	}
 	restart := func() {
 		t.Helper()
-		must(t, s.close())
+		must(t, s.Close())
 		s = startSession(t, d)
 		if got, want := contentOf(s), contentOf(model); got != want {
 			t.Fatalf("%s, want %s", got, want)
@@ -54,7 +54,7 @@ func TestJournalIsReadOnAFullDisk(t *testing.T) {
 	if formatOf(t, s) != dirFormatJournal {
 		t.Error("the journal is not used again")
 	}
-	s.kill()
+	s.Kill()
 	restart()
-	must(t, s.close())
+	must(t, s.Close())
 }

@@ -1,4 +1,4 @@
-package raftstore
+package disk
 
 import (
 	"errors"
@@ -25,8 +25,8 @@ func TestRecoveredEntriesSurviveAPowerCut(t *testing.T) {
 	must(t, s.StoreLog(&raft.Log{Index: 1}))
 	must(t, persist(path))
 	must(t, s.StoreLog(&raft.Log{Index: 2}))
-	s.kill()
-	defer s.close()
+	s.Kill()
+	defer s.Close()
 
 	view, full := s.(*dirSession).view, func(func(*bbolt.Tx) error) error { return &fs.PathError{Op: "write", Err: syscall.ENOSPC} }
 	restarted := &dirJournal{path: path, update: full}
@@ -40,7 +40,7 @@ func TestRecoveredEntriesSurviveAPowerCut(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(after.path, name), content, privateFile))
 	}
 	survivor := startSession(t, after)
-	defer survivor.close()
+	defer survivor.Close()
 	wantBounds(t, survivor, 1, 2)
 
 	failing := func(name string) error {
