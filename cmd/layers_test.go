@@ -83,7 +83,11 @@ var layers = []layer{
 		reason: "it stores and repairs Raft's state without a running node or the network",
 	},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/workers",
+		path: "raftstore/internal/votes", imports: "raftstore/internal/disk raftstore/internal/fsm raftstore/internal/raftnet",
+		reason: "it restricts votes by the positions of logs, without reading their commands",
+	},
+	{
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/votes raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/cluster/clock"
+	"innkeeper/raftstore/internal/votes"
 )
 
 // Config says how a store runs. Fields without "default" are required.
@@ -154,9 +155,6 @@ func (c *Config) complete() error {
 	return nil
 }
 
-// appendEntriesMax is how many entries one call or one write to disk carries: 2 MB when they are full.
-const appendEntriesMax = 32
-
 // cachedEntries stay in memory for followers: 8 MB when they are full.
 const cachedEntries = 128
 
@@ -167,7 +165,7 @@ func (c *Config) raft(logger hclog.Logger) *raft.Config {
 		ElectionTimeout:    c.Election,
 		LeaderLeaseTimeout: c.LeaderLease,
 		CommitTimeout:      c.CommitTimeout,
-		MaxAppendEntries:   appendEntriesMax,
+		MaxAppendEntries:   votes.MaxAppendEntries,
 		BatchApplyCh:       true,
 		TrailingLogs:       c.TrailingEntries,
 		SnapshotInterval:   c.SnapshotInterval,

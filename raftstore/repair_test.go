@@ -147,7 +147,7 @@ func TestDamagedMinorityIsRepairedAutomatically(t *testing.T) {
 			s := c.stores["n2"]
 			until(t, "the node votes again", func() bool {
 				cause, _ := s.disk.Get(disk.KeyDiscarded)
-				return s.votes.current.Load() && len(cause) == 0
+				return s.votes.Current() && len(cause) == 0
 			})
 			_, err := os.Stat(filepath.Join(c.path("n2"), replacedDir))
 			if discarded := err == nil; discarded == damage.local {

@@ -28,7 +28,7 @@ func (s *Store) saveRepairState() {
 			periodic = true
 		}
 		cluster := s.View().ClusterID
-		if cluster == "" || !s.votes.current.Load() { // a node that is catching up sees outdated configurations
+		if cluster == "" || !s.votes.Current() { // a node that is catching up sees outdated configurations
 			continue
 		}
 		s.saveIfChanged(disk.KeyManifest, disk.EncodeManifest(s.config.NodeID, cluster, int(s.config.Level), s.membership.Servers()))
@@ -40,7 +40,7 @@ func (s *Store) saveRepairState() {
 
 func (s *Store) saveWitness() {
 	if servers := s.membership.Servers(); len(servers) > 1 {
-		s.saveIfChanged(keyWitness, s.witness.encode(servers))
+		s.saveIfChanged(keyWitness, s.witness.Encode(servers))
 	}
 }
 

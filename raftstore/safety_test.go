@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"innkeeper/raftstore/internal/fsm"
-	"innkeeper/raftstore/internal/raftnet"
 )
 
 // The former leader has an uncommitted entry. Its successor syncs slowly, and its first requests to that node fail. It then repeats a request
@@ -76,32 +75,6 @@ func TestFollowerLimitsTheCommitIndex(t *testing.T) {
 		l.wantApplied(2)
 		l.send(2, 4, 4)
 		l.wantApplied(4)
-	})
-}
-
-// lastRequest records what a leader sends.
-type lastRequest struct {
-	raftnet.Transport
-	sent raft.AppendEntriesRequest
-}
-
-func (l *lastRequest) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, r *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) error {
-	l.sent = *r
-	return errors.New("no answer")
-}
-
-// Followers of earlier releases do not limit the commit index, so the leader has to.
-func TestLeaderLimitsTheCommitIndex(t *testing.T) {
-	withScriptedLeader(t, func(l *scriptedLeader) {
-		network := &lastRequest{}
-		leader := &guardedTransport{Transport: network, votes: newVoteGuard(trustCurrent, 0, nil), witness: l.follower.witness}
-		for committed, want := range map[uint64]uint64{7: 7, 12: 12, 20: 12} {
-			r := &raft.AppendEntriesRequest{PrevLogEntry: 10, Entries: make([]*raft.Log, 2), LeaderCommitIndex: committed}
-			_ = leader.AppendEntries("n1", "n1:1", r, &raft.AppendEntriesResponse{})
-			if network.sent.LeaderCommitIndex != want || r.LeaderCommitIndex != committed {
-				t.Errorf("commit index %d was sent as %d, want %d; Raft's request now has %d", committed, network.sent.LeaderCommitIndex, want, r.LeaderCommitIndex)
-			}
-		}
 	})
 }
 

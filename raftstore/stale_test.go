@@ -11,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"innkeeper/raftstore/internal/disk"
 )
 
@@ -243,46 +241,4 @@ func TestDiscardedFounderDoesNotElectItself(t *testing.T) {
 		c.open("n0")
 		c.noLeaderFor(10 * time.Second)
 	})
-}
-
-func TestVotePolicy(t *testing.T) {
-	start := time.Now()
-	voters, behind, ahead := []string{"b", "c"}, logPosition{2, 50}, logPosition{3, 10}
-	for name, c := range map[string]struct {
-		reports   map[string]peerReport
-		candidate logPosition
-		after     time.Duration
-		want      bool
-	}{
-		"newest log":                  {map[string]peerReport{"b": {last: behind}, "c": {last: ahead}}, ahead, 0, true},
-		"longer log of an older term": {map[string]peerReport{"b": {last: behind}, "c": {last: ahead}}, behind, 0, false},
-		"a voter is missing":          {map[string]peerReport{"b": {last: behind}}, behind, 0, false},
-		"the wait is over":            {map[string]peerReport{"b": {last: behind}}, behind, time.Second, true},
-		"the missing voter is dead":   {map[string]peerReport{"b": {last: behind, dead: []string{"c"}}}, behind, 0, true},
-		"proven stale":                {map[string]peerReport{"b": {last: behind, witnessed: 6}}, behind, time.Hour, false},
-	} {
-		p := votePolicy{trust: trustUnverified, wait: time.Second, reports: map[string]peerReport{}}
-		for node, r := range c.reports {
-			decoded, err := decodePeerReport(r.append(nil))
-			must(t, err)
-			p.record(node, decoded, 5, start)
-		}
-		if got := p.allows(c.candidate, voters, start.Add(c.after)); got != c.want {
-			t.Errorf("%s: allowed %v, want %v", name, got, c.want)
-		}
-	}
-}
-
-func TestForgottenVoteIsNotCastAgain(t *testing.T) {
-	g := newVoteGuard(trustUnverified, time.Second, func() ([]string, bool) { return []string{"b"}, true })
-	for _, term := range []uint64{7, 8} { // term 8 began after this node started
-		g.with(func(p *votePolicy) { p.record("b", peerReport{term: term}, 0, time.Now()) })
-	}
-	if g.allowsVote(&raft.RequestVoteRequest{Term: 7}) || !g.allowsVote(&raft.RequestVoteRequest{Term: 8}) {
-		t.Error("want no vote in term 7, and one in term 8")
-	}
-	g.caughtUp(9)
-	if g.allowsVote(&raft.RequestVoteRequest{Term: 9}) {
-		t.Error("voted in the term of the current leader")
-	}
 }

@@ -74,6 +74,6 @@ type counters struct {
 	entries, bytes             atomic.Uint64
 	proposed, refused, retries atomic.Uint64
 	pending                    atomic.Int64
-	stale, discarded           atomic.Uint64
+	discarded                  atomic.Uint64
 	sharedFolds                atomic.Uint64
 }

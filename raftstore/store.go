@@ -17,12 +17,14 @@ import (
 	"innkeeper/raftstore/internal/leadership"
 	"innkeeper/raftstore/internal/observe"
 	"innkeeper/raftstore/internal/raftnet"
+	"innkeeper/raftstore/internal/votes"
 )
 
 // Keys of the stable store that are ours. Raft's own start with capital letters.
 var (
-	keyObserver = []byte("innkeeper.note") // the note of the TableObserver
-	keyPending  = []byte("innkeeper.init") // init command that this node bootstrapped with, until it is committed
+	keyObserver = []byte("innkeeper.note")    // the note of the TableObserver
+	keyWitness  = []byte("innkeeper.witness") // the encoded votes.Witness
+	keyPending  = []byte("innkeeper.init")    // init command that this node bootstrapped with, until it is committed
 )
 
 // stopTimeout bounds the steps of stopping, for a disk that never comes back.
@@ -42,8 +44,8 @@ type Store struct {
 	node     *leadership.Node
 	raft     *raft.Raft
 	stats    counters
-	votes    *voteGuard
-	witness  *witness
+	votes    *votes.Guard
+	witness  *votes.Witness
 	mirror   *mirror // nil unless Config.Mirror is set
 
 	channels   Channels
@@ -155,7 +157,11 @@ func (s *Store) start() error {
 		return err
 	}
 	if s.mirror == nil {
-		s.loops.Go(func() { survey{s, discarded}.run(s.ctx) })
+		survey := votes.Survey{
+			Node: surveyNode{s}, NodeID: s.config.NodeID, Guard: s.votes, Witness: s.witness,
+			Log: s.log, Heartbeat: s.config.Heartbeat, Discarded: discarded,
+		}
+		s.loops.Go(func() { survey.Run(s.ctx) })
 		s.loops.Go(s.saveRepairState)
 		s.loops.Go(func() { watchForStalls(s) })
 	}
@@ -179,8 +185,8 @@ func (s *Store) start() error {
 
 // startRaft makes raft run. What is damaged on the disk shows here, as an error or as a panic of raft.
 func (s *Store) startRaft() error {
-	applied := func() uint64 { return s.witness.index(s.config.NodeID) }
-	log, err := disk.NewCachedLog(cachedEntries, committedLog{s.disk, applied, s.fail}, s.calls.Storing)
+	protected := s.witness.ProtectLog(s.disk, s.config.NodeID, diskNode{s}.LogDamaged)
+	log, err := disk.NewCachedLog(cachedEntries, protected, s.calls.Storing)
 	if err != nil {
 		return err
 	}
@@ -193,7 +199,7 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	guarded := newGuardedTransport(network, s.votes, s.witness, resendFilter{s.disk, log, func() (raftProgress, bool) {
+	guarded := votes.NewTransport(network, s.votes, s.witness, resendFilter{s.disk, log, func() (raftProgress, bool) {
 		if !s.started.Load() {
 			return raftProgress{}, false
 		}
@@ -202,11 +208,11 @@ func (s *Store) startRaft() error {
 	s.gate.Transport = guarded
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
 	s.calls.Transport = &s.gate
-	transport := orderedHeartbeats{Transport: s.calls, mainLoop: guarded.deliver, follows: func(term uint64) bool {
+	transport := guarded.OrderHeartbeats(s.calls, func(term uint64) bool {
 		return s.started.Load() && term <= s.raft.CurrentTerm() && s.raft.State() == raft.Follower
-	}}
+	})
 	err = disk.Load(s.disk, func() (err error) {
-		s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, guardedVotes{s.disk, s.votes}, &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
+		s.raft, err = raft.NewRaft(s.config.raft(logger), s.machine, log, s.votes.StableStore(s.disk), &renewingSnapshots{SnapshotStore: s.disk, store: s}, transport)
 		return err
 	})
 	if err == nil {

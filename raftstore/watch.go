@@ -37,7 +37,7 @@ func (s *signal) fire() {
 // onApplied runs on raft's FSM goroutine after each batch: it only counts and wakes others.
 func (s *Store) onApplied(n notes) {
 	s.calls.Committed(n.index)
-	s.witness.saw(s.config.NodeID, n.index)
+	s.witness.Saw(s.config.NodeID, n.index)
 	s.advanced.fire()
 	for _, session := range n.sessions {
 		s.workers.assigned.of(session).fire()

@@ -21,7 +21,7 @@
   in: ./raftstore
   says: the slowest check took
 - name: a follower commits entries that the request does not cover
-  file: safety.go
+  file: internal/votes/safety.go
   old: 'min(r.LeaderCommitIndex, r.PrevLogEntry+uint64(len(r.Entries)))'
   new: r.LeaderCommitIndex
   run: TestFollowerLimitsTheCommitIndex

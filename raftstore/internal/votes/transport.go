@@ -1,79 +1,32 @@
-package raftstore
+package votes
 
 import (
-	"errors"
 	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/hashicorp/raft"
 
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/raftnet"
 )
 
-// voteGuard applies a votePolicy to the elections of one Store. It is safe for concurrent use.
-type voteGuard struct {
-	otherVoters func() (voters []string, known bool) // known is false until Raft runs
-	current     atomic.Bool                          // policy.trust is trustCurrent
-	verified    chan struct{}                        // closed when current is set
+// MaxAppendEntries must be Raft's limit for the entries in one request, because a shorter request shows that a follower has caught up.
+// So many full entries have 2 MB.
+const MaxAppendEntries = 32
 
-	mu     sync.Mutex
-	policy votePolicy
+// Filter answers or corrects the incoming requests that Raft would mishandle. Each method reports whether it has answered.
+type Filter interface {
+	// FilterEntries may call awaitIdle, which returns when Raft has finished the previous request.
+	FilterEntries(rpc raft.RPC, r *raft.AppendEntriesRequest, awaitIdle func()) (answered bool)
+	// FilterSnapshot is called while Raft is idle.
+	FilterSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) (answered bool)
 }
 
-func newVoteGuard(initial trust, wait time.Duration, otherVoters func() ([]string, bool)) *voteGuard {
-	g := &voteGuard{
-		otherVoters: otherVoters, verified: make(chan struct{}),
-		policy: votePolicy{trust: initial, wait: wait, reports: map[string]peerReport{}},
-	}
-	if initial == trustCurrent {
-		g.caughtUp(0)
-	}
-	return g
-}
-
-// with calls fn with exclusive access to the policy.
-func (g *voteGuard) with(fn func(*votePolicy)) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	fn(&g.policy)
-}
-
-func (g *voteGuard) caughtUp(term uint64) {
-	if g.current.Load() {
-		return
-	}
-	g.with(func(p *votePolicy) {
-		p.caughtUp(term)
-		if !g.current.Swap(true) {
-			close(g.verified)
-		}
-	})
-}
-
-func (g *voteGuard) noteContact() { g.with(func(p *votePolicy) { p.noteContact(time.Now()) }) }
-
-// allowsPreVote ignores the term: a candidate raises its term only after it wins a pre-vote.
-func (g *voteGuard) allowsPreVote(candidate logPosition) (ok bool) {
-	if g.current.Load() {
-		return true
-	}
-	voters, known := g.otherVoters()
-	g.with(func(p *votePolicy) { ok = known && p.allows(candidate, voters, time.Now()) })
-	return ok
-}
-
-func (g *voteGuard) allowsVote(r *raft.RequestVoteRequest) (ok bool) {
-	g.with(func(p *votePolicy) { ok = r.Term >= p.minTerm })
-	return ok && g.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex})
-}
-
-// guardedTransport applies a voteGuard and a resendFilter to Raft's network traffic, and tells a witness what other servers have stored.
-type guardedTransport struct {
+// Transport applies a Guard and a Filter to Raft's network traffic, and tells a Witness what other servers have stored.
+type Transport struct {
 	raftnet.Transport
-	votes   *voteGuard
-	witness *witness
-	resends resendFilter
+	votes   *Guard
+	witness *Witness
+	filter  Filter
 
 	requests chan raft.RPC // incoming requests that passed the guard
 	closed   chan struct{}
@@ -81,9 +34,9 @@ type guardedTransport struct {
 	running  sync.WaitGroup
 }
 
-// newGuardedTransport starts a goroutine that runs until Close.
-func newGuardedTransport(network raftnet.Transport, votes *voteGuard, w *witness, f resendFilter) *guardedTransport {
-	t := &guardedTransport{Transport: network, votes: votes, witness: w, resends: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
+// NewTransport starts a goroutine that runs until Close.
+func NewTransport(network raftnet.Transport, votes *Guard, w *Witness, f Filter) *Transport {
+	t := &Transport{Transport: network, votes: votes, witness: w, filter: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
 	t.running.Go(func() {
 		for {
 			select {
@@ -97,19 +50,19 @@ func newGuardedTransport(network raftnet.Transport, votes *voteGuard, w *witness
 	return t
 }
 
-func (t *guardedTransport) Consumer() <-chan raft.RPC { return t.requests }
+func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
-func (t *guardedTransport) Close() error {
+func (t *Transport) Close() error {
 	t.closing.Do(func() { close(t.closed) })
 	t.running.Wait()
 	return t.Transport.Close()
 }
 
-func (t *guardedTransport) receive(rpc raft.RPC) {
+func (t *Transport) receive(rpc raft.RPC) {
 	switch r := rpc.Command.(type) {
 	case *raft.RequestPreVoteRequest:
 		t.votes.noteContact()
-		if !t.votes.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex}) {
+		if !t.votes.allowsPreVote(disk.Position{Term: r.LastLogTerm, Index: r.LastLogIndex}) {
 			rpc.Respond(&raft.RequestPreVoteResponse{Term: r.Term}, nil)
 			return
 		}
@@ -120,19 +73,11 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 			return
 		}
 	case *raft.AppendEntriesRequest:
-		t.witness.saw(string(r.ID), r.LeaderCommitIndex)
+		t.witness.Saw(string(r.ID), r.LeaderCommitIndex)
 		r.LeaderCommitIndex = provenCommitIndex(r) // a leader of an earlier release has not limited it
 		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
-		if t.resends.rejectOldEntries(rpc, r) {
+		if t.filter.FilterEntries(rpc, r, t.awaitIdle) {
 			return
-		}
-		t.resends.skipCompacted(r)
-		if t.resends.followsOnlySnapshot(r) {
-			t.awaitIdle()
-			if err := t.resends.continueSnapshot(r); err != nil {
-				rpc.Respond(&raft.AppendEntriesResponse{}, err)
-				return
-			}
 		}
 		if catchesUp {
 			t.receiveLastBatch(rpc, r.Term)
@@ -140,7 +85,7 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 		}
 	case *raft.InstallSnapshotRequest:
 		t.awaitIdle()
-		if !t.resends.answerOldSnapshot(rpc, r) {
+		if !t.filter.FilterSnapshot(rpc, r) {
 			t.deliver(rpc)
 			t.awaitIdle() // the next request is compared with this snapshot
 		}
@@ -152,11 +97,11 @@ func (t *guardedTransport) receive(rpc raft.RPC) {
 // endsLeadersLog reports whether a follower that accepts r has the leader's whole log. A leader sends full batches until then.
 func endsLeadersLog(r *raft.AppendEntriesRequest) bool {
 	heartbeat := r.PrevLogEntry == 0 && len(r.Entries) == 0
-	return !heartbeat && len(r.Entries) < appendEntriesMax
+	return !heartbeat && len(r.Entries) < MaxAppendEntries
 }
 
 // receiveLastBatch delivers a request and lifts the guard if Raft accepts it.
-func (t *guardedTransport) receiveLastBatch(rpc raft.RPC, term uint64) {
+func (t *Transport) receiveLastBatch(rpc raft.RPC, term uint64) {
 	answered := make(chan raft.RPCResponse, 1)
 	t.deliver(raft.RPC{Command: rpc.Command, RespChan: answered})
 	select {
@@ -170,11 +115,11 @@ func (t *guardedTransport) receiveLastBatch(rpc raft.RPC, term uint64) {
 }
 
 // awaitIdle returns when Raft has finished the previous request. It delivers an empty one, which Raft rejects without any effect.
-func (t *guardedTransport) awaitIdle() {
+func (t *Transport) awaitIdle() {
 	t.deliver(raft.RPC{RespChan: make(chan raft.RPCResponse, 1)})
 }
 
-func (t *guardedTransport) deliver(rpc raft.RPC) {
+func (t *Transport) deliver(rpc raft.RPC) {
 	select {
 	case t.requests <- rpc:
 	case <-t.closed:
@@ -182,16 +127,16 @@ func (t *guardedTransport) deliver(rpc raft.RPC) {
 }
 
 // RequestPreVote is sent even while this node may not be elected. It changes nothing, and shows both sides that they are in contact.
-func (t *guardedTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+func (t *Transport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if err := t.Transport.RequestPreVote(id, target, r, resp); err != nil {
 		return err
 	}
 	t.votes.noteContact()
-	resp.Granted = resp.Granted && t.votes.allowsPreVote(logPosition{r.LastLogTerm, r.LastLogIndex})
+	resp.Granted = resp.Granted && t.votes.allowsPreVote(disk.Position{Term: r.LastLogTerm, Index: r.LastLogIndex})
 	return nil
 }
 
-func (t *guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, r *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if !t.votes.allowsVote(r) {
 		*resp = raft.RequestVoteResponse{Term: r.Term}
 		return nil
@@ -199,9 +144,9 @@ func (t *guardedTransport) RequestVote(id raft.ServerID, target raft.ServerAddre
 	return t.Transport.RequestVote(id, target, r, resp)
 }
 
-func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.votes.caughtUp(r.Term)                                          // only a leader sends entries
-	had := t.witness.index(string(id))                                // read first: another request may raise it before this answer arrives
+	had := t.witness.Index(string(id))                                // read first: another request may raise it before this answer arrives
 	if proven := provenCommitIndex(r); proven < r.LeaderCommitIndex { // a follower of an earlier release does not limit it
 		limited := *r
 		limited.LeaderCommitIndex = proven
@@ -214,28 +159,7 @@ func (t *guardedTransport) AppendEntries(id raft.ServerID, target raft.ServerAdd
 		t.witness.reportLoss(string(id), had, resp.LastLog)
 	}
 	if resp.Success {
-		t.witness.saw(string(id), r.LeaderCommitIndex)
+		t.witness.Saw(string(id), r.LeaderCommitIndex)
 	}
 	return nil
-}
-
-// keyLastVoteTerm of the stable store belongs to Raft.
-var keyLastVoteTerm = []byte("LastVoteTerm")
-
-var errVoteWithheld = errors.New("this node has lost Raft state and cannot elect itself")
-
-// guardedVotes keeps a node that has lost state from electing itself when it is, or believes that it is, the only voter. That election
-// needs no network, but Raft abandons it if the vote cannot be stored.
-type guardedVotes struct {
-	raft.StableStore
-	votes *voteGuard
-}
-
-func (g guardedVotes) SetUint64(key []byte, value uint64) error {
-	if string(key) == string(keyLastVoteTerm) {
-		if voters, known := g.votes.otherVoters(); known && len(voters) == 0 && !g.votes.allowsPreVote(logPosition{}) {
-			return errVoteWithheld
-		}
-	}
-	return g.StableStore.SetUint64(key, value)
 }

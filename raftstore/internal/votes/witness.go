@@ -1,4 +1,4 @@
-package raftstore
+package votes
 
 import (
 	"encoding/binary"
@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -15,23 +16,20 @@ import (
 	"innkeeper/raftstore/internal/fsm"
 )
 
-// keyWitness of the stable store holds the encoded witness.
-var keyWitness = []byte("innkeeper.witness")
-
-// witness remembers, for each server including this one, a committed index that the server has stored. Raft never removes a committed
+// Witness remembers, for each server including this one, a committed index that the server has stored. Raft never removes a committed
 // entry from the end of a log, so a server whose log ends before that index has lost data. It is safe for concurrent use.
-type witness struct {
-	log   *slog.Logger
-	stats *counters
+type Witness struct {
+	log    *slog.Logger
+	losses atomic.Uint64
 
 	mu       sync.Mutex
 	indexes  map[string]uint64 // by node
 	reported map[string]uint64 // by node: the index whose loss was logged last
 }
 
-// loadWitness decodes what encode returned. A damaged value is ignored, because it could accuse a healthy server.
-func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
-	w := &witness{log: log, stats: stats, indexes: map[string]uint64{}, reported: map[string]uint64{}}
+// LoadWitness decodes what Encode returned. A damaged value is ignored, because it could accuse a healthy server.
+func LoadWitness(b []byte, log *slog.Logger) *Witness {
+	w := &Witness{log: log, indexes: map[string]uint64{}, reported: map[string]uint64{}}
 	body, ok := disk.CutChecksum(b)
 	for d := (wire.Reader{Rest: body}); ok && len(d.Rest) > 0; {
 		node := d.String(fsm.MaxStringBytes)
@@ -40,12 +38,12 @@ func loadWitness(b []byte, log *slog.Logger, stats *counters) *witness {
 	return w
 }
 
-// encode drops the nodes that are not among servers, and serializes the rest.
-func (w *witness) encode(servers []ServerInfo) (b []byte) {
+// Encode drops the nodes that are not among servers, and serializes the rest.
+func (w *Witness) Encode(servers []fsm.ServerInfo) (b []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, node := range slices.Sorted(maps.Keys(w.indexes)) {
-		if slices.ContainsFunc(servers, func(s ServerInfo) bool { return s.ID == node }) {
+		if slices.ContainsFunc(servers, func(s fsm.ServerInfo) bool { return s.ID == node }) {
 			b = binary.AppendUvarint(wire.AppendBytes(b, node), w.indexes[node])
 		} else {
 			delete(w.indexes, node)
@@ -55,7 +53,8 @@ func (w *witness) encode(servers []ServerInfo) (b []byte) {
 	return disk.AppendChecksum(b)
 }
 
-func (w *witness) saw(node string, index uint64) {
+// Saw records that a node has stored a committed index.
+func (w *Witness) Saw(node string, index uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if index > w.indexes[node] {
@@ -63,20 +62,24 @@ func (w *witness) saw(node string, index uint64) {
 	}
 }
 
-func (w *witness) index(node string) uint64 {
+// Index returns the highest committed index that a node is known to have stored.
+func (w *Witness) Index(node string) uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.indexes[node]
 }
 
+// Losses counts the times that this node, or a follower while this node led, was found to have lost committed entries.
+func (w *Witness) Losses() uint64 { return w.losses.Load() }
+
 // reportLoss logs, once for each incident, that a follower has lost entries.
-func (w *witness) reportLoss(node string, had, has uint64) {
+func (w *Witness) reportLoss(node string, had, has uint64) {
 	w.mu.Lock()
 	first := w.reported[node] != had
 	w.reported[node] = had
 	w.mu.Unlock()
 	if first {
-		w.stats.stale.Add(1)
+		w.losses.Add(1)
 		w.log.Warn("stale Raft state detected on a follower; sending it the entries that it has lost", "peer", node, "last_index", has, "acknowledged_index", had)
 	}
 }
@@ -86,7 +89,12 @@ func (w *witness) reportLoss(node string, had, has uint64) {
 type committedLog struct {
 	raft.LogStore
 	applied func() uint64
-	stop    func(*FatalError)
+	stop    func(error)
+}
+
+// ProtectLog wraps the log of the node self. It calls stop instead of replacing entries that the node has applied.
+func (w *Witness) ProtectLog(log raft.LogStore, self string, stop func(error)) raft.LogStore {
+	return committedLog{log, func() uint64 { return w.Index(self) }, stop}
 }
 
 func (l committedLog) DeleteRange(lo, hi uint64) error {
@@ -95,7 +103,7 @@ func (l committedLog) DeleteRange(lo, hi uint64) error {
 		return err
 	}
 	if applied := l.applied(); first > 0 && first < lo && lo <= applied { // compaction begins at first
-		fatal := &FatalError{FatalCorrupt, fmt.Errorf("entries %d to %d were committed, but the leader has other ones: it was elected by nodes with stale Raft state", lo, applied)}
+		fatal := fmt.Errorf("entries %d to %d were committed, but the leader has other ones: it was elected by nodes with stale Raft state", lo, applied)
 		l.stop(fatal)
 		return fatal
 	}

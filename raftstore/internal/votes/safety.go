@@ -1,4 +1,4 @@
-package raftstore
+package votes
 
 import (
 	"github.com/hashicorp/raft"
@@ -18,8 +18,13 @@ func provenCommitIndex(r *raft.AppendEntriesRequest) uint64 {
 // the transport's goroutines. Its main loop could then continue as the leader, and append entries in the successor's term.
 type orderedHeartbeats struct {
 	raftnet.Transport
-	follows  func(term uint64) bool // this node is a follower, and does not have to adopt the term
+	follows  func(term uint64) bool
 	mainLoop func(raft.RPC)
+}
+
+// OrderHeartbeats wraps outer, which must wrap t. follows reports whether this node is a follower that does not have to adopt a term.
+func (t *Transport) OrderHeartbeats(outer raftnet.Transport, follows func(term uint64) bool) raftnet.Transport {
+	return orderedHeartbeats{Transport: outer, follows: follows, mainLoop: t.deliver}
 }
 
 // SetHeartbeatHandler implements raft.Transport.

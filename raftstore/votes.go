@@ -1,0 +1,118 @@
+package raftstore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/hashicorp/raft"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/wire"
+	"innkeeper/raftstore/internal/disk"
+	"innkeeper/raftstore/internal/votes"
+)
+
+// This file connects package votes to the Store.
+
+// peerReport is the answer to forwardReport.
+type peerReport struct{ votes.Report }
+
+func (r peerReport) append(dst []byte) []byte { return r.Append(append(dst, statusReport)) }
+
+// reportTo describes this server's Raft state to a node that has just started.
+func (s *Store) reportTo(node string) peerReport {
+	stats := s.raft.Stats() // the only way to read the term of the last entry without the disk
+	position := func(of string) disk.Position {
+		term, _ := strconv.ParseUint(stats[of+"_term"], 10, 64)
+		index, _ := strconv.ParseUint(stats[of+"_index"], 10, 64)
+		return disk.Position{Term: term, Index: index}
+	}
+	r := votes.Report{Term: s.Term(), Last: position("last_log"), Witnessed: s.witness.Index(node)}
+	if snapshot := position("last_snapshot"); snapshot.Index > r.Last.Index {
+		r.Last = snapshot
+	}
+	if s.votes.Current() {
+		for _, m := range s.View().Members {
+			if m.State == Dead {
+				r.Dead = append(r.Dead, m.Node)
+			}
+		}
+	}
+	return peerReport{r}
+}
+
+// guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of disk.KeyDiscarded.
+func (s *Store) guardVotes() (discarded string, err error) {
+	cause, err := s.disk.Get(disk.KeyDiscarded)
+	if err != nil {
+		return "", err
+	}
+	saved, err := s.disk.Get(keyWitness)
+	if err != nil {
+		return "", err
+	}
+	if len(cause) > 0 {
+		s.stats.discarded.Add(1)
+	}
+	s.votes = votes.NewGuard(len(cause) > 0, s.membership.HasState(), s.config.VoterWait, s.membership.otherVoters)
+	s.witness = votes.LoadWitness(saved, s.log)
+	return string(cause), nil
+}
+
+// surveyNode implements votes.Node.
+type surveyNode struct{ *Store }
+
+func (n surveyNode) Servers() []ServerInfo { return n.membership.Servers() }
+func (n surveyNode) LastIndex() uint64     { return n.raft.LastIndex() }
+
+// Ask returns an empty report for a running node of an older release, so that an upgrade does not delay elections.
+func (n surveyNode) Ask(ctx context.Context, node string) (votes.Report, error) {
+	c := &n.config
+	if c.Forward == nil || !protocol.RaftReports.SupportedBy(int(min(c.Level, cmp.Or(c.Linked(node), c.Level)))) {
+		return votes.Report{}, nil
+	}
+	answer, err := c.Forward.Forward(ctx, node, append([]byte{forwardReport, forwardVersion}, c.NodeID...))
+	if err != nil {
+		return votes.Report{}, err
+	}
+	d := wire.Reader{Rest: answer}
+	if status := d.Byte(); status != statusReport {
+		return votes.Report{}, fmt.Errorf("report has status %d", status)
+	}
+	return votes.DecodeReport(d.Rest)
+}
+
+// Verified implements votes.Node.
+func (n surveyNode) Verified(discarded bool) {
+	n.membersChanged.Raise()
+	if discarded {
+		_ = n.disk.Set(disk.KeyDiscarded, nil) // a failure stops the store
+	}
+}
+
+// logPosition identifies an entry for the resendFilter.
+type logPosition struct{ term, index uint64 }
+
+// FilterEntries implements votes.Filter.
+func (f resendFilter) FilterEntries(rpc raft.RPC, r *raft.AppendEntriesRequest, awaitIdle func()) (answered bool) {
+	if f.rejectOldEntries(rpc, r) {
+		return true
+	}
+	f.skipCompacted(r)
+	if !f.followsOnlySnapshot(r) {
+		return false
+	}
+	awaitIdle()
+	err := f.continueSnapshot(r)
+	if err != nil {
+		rpc.Respond(&raft.AppendEntriesResponse{}, err)
+	}
+	return err != nil
+}
+
+// FilterSnapshot implements votes.Filter.
+func (f resendFilter) FilterSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) (answered bool) {
+	return f.answerOldSnapshot(rpc, r)
+}
