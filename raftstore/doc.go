@@ -1,16 +1,32 @@
-// Package raftstore keeps the partition log: what the cluster has agreed on, replicated through Raft and kept on disk.
+// Package raftstore implements the partition log: the state that the cluster replicates through Raft and stores on disk. It and its
+// subpackages are the only users of hashicorp/raft.
 //
-// It holds members and the table of owners, the set of occupied channels, the events that occupied and vacated them,
-// how far each sink has got, and small tables of what else has to be agreed on. It decides nothing: who is alive and who owns what comes from cluster, what a channel
-// is stays with channel, and what becomes of events with the dispatcher. It is the only user of hashicorp/raft.
+// The state consists of the members, the owner of each partition, the occupied channels and their events, each rule's cursor, worker
+// groups, and small key-value tables. Package cluster decides which nodes are alive and which partitions they own, package channel
+// when a channel is occupied, and the dispatcher where events go. This package decides what must follow from the order of the log: it
+// accepts or refuses transitions, numbers events, assigns channels to workers, expires rows and discards old events.
 //
-// # Reading order
+// # Parts
 //
-// The replicated state machine is package internal/fsm; start with its documentation. machine.go connects it to Raft, and store.go opens
-// and stops a [Store]. Callers use the Store's parts: [Channels], [Events], [Tables], [Membership], [Levels], [WorkerLog] and [Mirroring].
-// proposer.go is the owner's side of a proposal, collector.go the leader's, and forward.go the protocol between them. disk.go defines the
-// disk, which dir*.go implement on a data directory and memdisk.go in memory. guard.go handles the failures of either.
-// Package internal/leadership passes leadership on, and abdicate.go gives it up without the help of Raft.
+// store.go opens and stops a [Store]. Callers use its parts: [Channels], [Events], [Tables], [Membership], [Levels], [WorkerLog] and
+// [Mirroring]. The Store connects these packages to Raft:
+//
+//   - internal/fsm is the replicated state machine. Start with its documentation. machine.go connects it.
+//   - workers is the part of that state which assigns each occupied channel to a worker.
+//   - internal/disk stores the log and snapshots, stops the node when the disk fails, and repairs damage. disk.go exports what callers
+//     need of it, and diskobserver.go connects it.
+//   - internal/votes restricts the votes of a node that may have lost data, until it has caught up. votes.go connects it, and
+//     repairstate.go saves what it and a later repair need to know.
+//   - internal/leadership transfers leadership and replaces a stalled leader. abdicate.go gives up leadership without using the disk.
+//   - internal/raftnet carries Raft's requests. Each connection names the node that it is meant for, so a new node at the address of a
+//     failed one cannot vote in its place with an empty log.
+//
+// # Guarantees
+//
+// A confirmed change is synced to the disks of a quorum. It survives the loss of any minority of the voters, and a restart of all.
+// Events have consecutive sequence numbers, alternate between occupied and vacated for each channel, and never change their number or ID.
+// Reads return this node's state, which can lag behind the leader's. [Channels.OccupiedPage] is exact as of the requested sequence number.
+// Proposals that are made for one partition under different epochs have no defined order.
 //
 // # Proposals
 //
@@ -25,77 +41,54 @@
 // An epoch goes up with each change of owner and of its boot, since n starts at 1 with it: a node that starts again must
 // not propose under the epoch it had.
 //
-// # Connections
-//
-// Raft asks addresses for votes, not nodes. A connection says which node it is for (package internal/raftnet), so that a new node at
-// the address of a dead one does not vote in its place with an empty log.
-//
 // # Tables
 //
-// Any node can read and write rows of bytes by table and key (tables.go). A write is carried
-// to the leader, which stamps it with its clock; rows expire by that clock alone, so that all nodes agree. logclock.go
-// keeps a leader whose clock is wrong from dropping rows early. A write under a key that is not to be there yet is how
-// something can happen once only in the whole cluster.
+// Any node can read and write rows by table and key (tables.go). The leader stamps each write with its clock, and rows expire by those
+// stamps, so all nodes agree. logclock.go keeps a leader with a wrong clock from expiring rows early. A write with Put.IfAbsent lets
+// something happen only once in the whole cluster.
 //
-// # Who owns the state, and which goroutines there are
+// # Retention
 //
-// The state is written by raft's FSM goroutine alone, under machine.mu. Readers hold machine.mu only to freeze what they read:
-// blocks of the occupied set and chunks of events are never changed once shared, so a snapshot of ten million channels,
-// or a page of an enumeration, costs the writer a few copies of 4 KB. Views are immutable behind an atomic pointer.
+// Events are kept beyond Config.Retention while a cursor needs them, up to Config.RetentionMax. Beyond that they are compacted into a
+// fold (see package fsm). From feature level 5, each app has its own backlog, and the largest is folded first. A fold covers a sixteenth
+// of RetentionMax at a time, and takes about 0.5 µs per event. The leader decides what to discard and appends that decision to the log,
+// because nodes may be configured differently.
 //
-// A Store runs one goroutine that sends proposals (proposer.run), one that spreads news (watch), one that tries a leader's disk (tryDisk),
-// one that replaces a leader which commits nothing (watchForStalls), one until the cluster
-// has its id on a bootstrapped node (found), and one per raft future in flight, which ends when the future does. Raft
-// brings its own. Close and Kill wait for all of them; raft's futures are waited for before raft is shut down, since
-// some would never be answered after that. Only the callback OnFatal is not waited for: it may call Close.
+// # Concurrency
 //
-// Propose, View, Leader, IsLeader, Term, Stats and the reads never wait for anything but mutexes held for moments.
-// Commit, the changes of servers and cursors, Verify and Transfer wait as long as their context and
-// Config.ApplyTimeout allow. Callbacks given to Propose run on the Store's goroutines and must not block.
+// Only Raft's FSM goroutine writes the state, under machine.mu. Readers hold that mutex only to freeze what they read. Shared blocks are
+// copied on write, so a snapshot or a page of a listing costs the writer a few copies of 4 KB. A [View] is immutable.
 //
-// # What is promised
+// Store.start starts the background loops, and each Raft future in flight has a goroutine. Close and Kill wait for all of them. They wait
+// for the futures before they shut Raft down, because some would never complete afterward. They do not wait for Config.OnFatal, which may
+// call Close.
 //
-// What is confirmed is in the log of a majority, synced to disk, and survives the loss of any minority and a stop of
-// all. Events have consecutive seqs, alternate per channel, and keep seq and id for ever. Reads show this node's state,
-// which lags behind the leader's by a moment; OccupiedPage is exact as of the seq it is asked for. Nothing is promised
-// about proposals of one partition under two epochs at a time: that is what epochs are for.
+// Propose, View, Leader, IsLeader, Term, Stats and local reads wait only for briefly held mutexes. Commit, Verify, Transfer and changes of
+// servers and cursors wait as long as their context and Config.ApplyTimeout allow. The callbacks of Propose run on the Store's goroutines
+// and must not block. The queue of proposals is bounded by what callers have in flight.
 //
-// # When things go wrong
+// # Failures
 //
-// Full: queued proposals are bounded by what callers have under way; events are kept beyond Config.Retention for as
-// long as a cursor needs them, up to Config.RetentionMax, and beyond that in folded form: see package fsm. From level 5, each app has
-// its own backlog, and the largest is folded first. Making a fold takes
-// the FSM about 0.5 µs per event given up or folded, which happens to a sixteenth of RetentionMax at a time. Leader gone: proposals wait and are sent to the next one. Disk: a write or sync that
-// fails, or hangs while there is a leader, cuts the node off from the others at once, is reported through OnFatal as a FatalError
-// and stops the Store; nothing is retried, since nobody knows what a failed sync has left behind. The same goes for an
-// entry that cannot be decoded and a log of another cluster. A data dir that is truncated, damaged or in use is an
-// error of OpenDir or Open that names the file.
-//
-// # Stale and damaged state
-//
-// After a start, votePolicy restricts a node's votes until it has caught up, because its disk may be an old copy. survey.go collects
-// what the policy needs, voteguard.go enforces it, and witness.go keeps the evidence that proves a node stale. dirverify.go finds damage,
-// and repair.go discards damaged state where the manifest says that the other voters have a quorum. Recover makes a new cluster from
-// the directory of a stopped node.
+// Without a leader, proposals wait for the next one. When a write fails or hangs, the Store takes the node off the network, reports a
+// [FatalError] to Config.OnFatal, and stops. It does the same for an entry that it cannot decode, and for the log of another cluster.
+// Package disk describes the exceptions, such as a full disk. [OpenDir] and [Open] refuse a data directory that is damaged or in use, with
+// an error that names the file. [DiscardDamaged], [Repair] and [Recover] make a damaged one usable again.
 //
 // # Backups
 //
-// Backup writes a snapshot with a head and a checksum, from any node, while the log goes on. Restore makes of it the data
-// dir of a cluster of one: another node, another cluster id, no members, partitions without owners. Only what identifies
-// events stays: the state records which cluster each of them came from.
+// [Store.Backup] writes a snapshot with a header and a checksum, on any node and without pausing the log. [Restore] turns it into the data
+// directory of a new single-node cluster, which has new node and cluster IDs and no partition owners. Events keep their IDs, because the
+// state records which cluster created each of them.
 //
-// # Choices
+// # Design choices
 //
-// The occupied set is sorted blocks rather than a hash table with an arena: 55 bytes a channel for names of 25, pages
-// and snapshots in the order of enumeration for free, and copies on write of 4 KB instead of whole partitions; the
-// price is some 0.5 µs per change. Retention is counted by the leader, which puts a trim into the log, and not by the
-// state: nodes may be configured differently. The free list of the file is not written (NoFreelistSync): an entry
-// costs two syncs of few pages, and opening scans the tree. Pipelining between nodes is off, it can deadlock in the
-// library. Raft panics on a failing disk; guard.go keeps it from noticing until the node is off the network.
+// The occupied set uses sorted blocks instead of a hash table. A channel with a name of 25 bytes takes 55 bytes, listings and snapshots
+// need no sorting, and a copy on write covers 4 KB instead of a partition. In return, a change takes about 0.5 µs. Raft's pipelining is
+// disabled, because it can deadlock in the library.
 //
-// # Testing
+// # Tests
 //
-// Stores on MemDisks and pipes run inside testing/synctest bubbles: see cluster_test.go for how to build, kill and
-// restart a cluster in a few lines. MemDisk.OnWrite makes disks slow or fail. Package fsm tests the state
-// against random logs, and has a golden file for every layout.
+// Stores run on a [MemDisk] and an in-memory network, in the simulated time of testing/synctest. cluster_test.go shows how to build, kill
+// and restart a cluster, and [MemDisk.OnWrite] makes a disk slow or faulty. Package fsm is tested with random logs, and has a golden file
+// for each encoding.
 package raftstore
