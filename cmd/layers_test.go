@@ -87,7 +87,7 @@ var layers = []layer{
 		reason: "it restricts votes by the positions of logs, without reading their commands",
 	},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/votes raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/workers",
+		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/internal/votes raftstore/journal raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

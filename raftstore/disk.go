@@ -115,7 +115,7 @@ func (d *MemDisk) Close() error { return nil }
 func (d *MemDisk) SetNodeID(id string) { d.memory.SetNodeID(id) }
 
 // Kill cuts the power: writes under way are lost, later ones of the Store that uses the disk now fail. The disk may be
-// used by a new Store at once.
+// used by a new Store immediately.
 func (d *MemDisk) Kill() { d.memory.Kill() }
 
 // Clone copies the disk as it is synced now, under the same node id: what a copy of the data dir would be.
@@ -132,7 +132,7 @@ func (d *MemDisk) OnWrite(hook func(Write) (delay time.Duration, err error)) {
 	d.memory.OnWrite(func(w disk.Write) (time.Duration, error) { return hook(Write(w)) })
 }
 
-// OnWritten installs a hook that is told of each write once it is on the disk. nil removes it. The hook is called from any
+// OnWritten installs a hook that is called for each write once it is on the disk. nil removes it. The hook is called from any
 // goroutine.
 func (d *MemDisk) OnWritten(hook func(Write)) {
 	if hook == nil {

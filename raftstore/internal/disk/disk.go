@@ -28,7 +28,7 @@ type Session interface {
 	File() string
 	// Fsyncs counts the syncs.
 	Fsyncs() uint64
-	// Kill makes every later write fail and lets blocked ones return; reads go on until Close.
+	// Kill makes every later write fail and lets blocked ones return; reads continue until Close.
 	Kill()
 	// Close ends the session. No other call may be running or follow.
 	Close() error

@@ -65,10 +65,12 @@ func restoreAlone(dir string, build Builder) error {
 		return err
 	}
 	defer lock.Close()
-	if err = vacant(dir); err != nil { // another restore may have ended meanwhile
+	err = vacant(dir) // another restore may have ended meanwhile
+	if err != nil {
 		return err
 	}
-	if err = os.RemoveAll(filepath.Join(dir, restoring)); err == nil {
+	err = os.RemoveAll(filepath.Join(dir, restoring))
+	if err == nil {
 		err = restoreInto(dir, build)
 	}
 	if err != nil && vacant(dir) == nil {
@@ -96,10 +98,12 @@ func restoreInto(dir string, build Builder) error {
 	if err == nil {
 		err = storeState(s, disk, term)
 	}
-	if err = errors.Join(err, disk.Close()); err != nil {
+	err = errors.Join(err, disk.Close())
+	if err != nil {
 		return errors.Join(err, os.RemoveAll(tmp))
 	}
-	if err = moveAll(tmp, dir); err == nil {
+	err = moveAll(tmp, dir)
+	if err == nil {
 		err = os.RemoveAll(tmp)
 	}
 	if err == nil {
@@ -141,7 +145,8 @@ func storeState(s *fsm.State, disk Disk, term uint64) error {
 	_, nowhere := raft.NewInmemTransport("") // lays out addresses
 	sink, err := session.Create(1, s.Index(), term, alone, s.Index(), nowhere)
 	if err == nil {
-		if err = s.Snapshot().Encode(sink, nil); err != nil {
+		err = s.Snapshot().Encode(sink, nil)
+		if err != nil {
 			sink.Cancel()
 		} else {
 			err = sink.Close()
