@@ -22,7 +22,7 @@ func TestREADME(t *testing.T) {
 	t.Parallel()
 	needDefaultPorts(t)
 	// Building may take longer than patience. Afterwards, the README's build command has nothing left to do.
-	if out, err := shellIn("../..", "CGO_ENABLED=0 go build -o bin/ ./cmd/innkeeper").CombinedOutput(); err != nil {
+	if out, err := shellIn("../..", "scripts/build").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	followREADME(t, "../..", readmeCommands(t, "../.."))

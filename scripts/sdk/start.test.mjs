@@ -29,7 +29,7 @@ after(async () => {
 function snippet(text, port = cluster.port(0)) {
   const block = [...unused].find((code) => code.includes(text));
   assert.ok(unused.delete(block), `the page has no snippet with ${text}`);
-  return block.replaceAll('8080', port).replace(/^(.* go build .* && )?(bin\/)?innkeeper/gm, binary);
+  return block.replaceAll('8080', port).replace(/^(scripts\/build && )?(bin\/)?innkeeper/gm, binary);
 }
 
 const environment = (more) => ({ ...process.env, HOME: dir, INNKEEPER_URL: `127.0.0.1:${cluster.port(0)}`, INNKEEPER_ADMIN: cluster.admin(0), ...more });

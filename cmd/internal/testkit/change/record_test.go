@@ -43,7 +43,7 @@ func newCheckout(t *testing.T) checkout {
 		t.Fatal(err)
 	}
 	c.expect(true, "", `mkdir -p clone/scripts tmp && cp -R "$SCRIPTS"/{test,lib} clone/scripts && cd clone
-		echo 'test_flags() { :; }' >scripts/toolchain
+		echo 'use_test_flags() { :; }' >scripts/toolchain
 		echo "$REPLACE" >>scripts/lib/nightly.sh
 		git init -q && git add . && git commit -qm first`, "SCRIPTS="+scripts, "REPLACE="+replaceSteps)
 	return c

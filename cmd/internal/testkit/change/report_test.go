@@ -19,7 +19,7 @@ func newModule(t *testing.T, tests string) checkout {
 	c.expect(true, "", `mkdir -p clone/{scripts,sample,cmd/internal/testkit} tmp && cd clone
 		cp -R "$ROOT"/scripts/{test,lib} scripts && cp "$ROOT"/go.{mod,sum} .
 		cp -R "$ROOT"/cmd/internal/testkit/testreport cmd/internal/testkit
-		echo 'test_flags() { :; }' >scripts/toolchain
+		echo 'use_test_flags() { :; }' >scripts/toolchain
 		echo 'step_sample() { go_test -vet=off ./sample; }; step_script() { node --test --test-reporter=spec ${ARGS:-} sample.mjs; }' >>scripts/lib/nightly.sh
 		echo "$TESTS" >sample/sample_test.go`, "ROOT="+root, "TESTS="+tests)
 	return c
