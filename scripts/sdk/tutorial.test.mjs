@@ -41,7 +41,7 @@ test('the tutorial works from the first page to the killed node', async (t) => {
   const close = (tab) => tab.close({ runBeforeUnload: true });
 
   // 1. The project already has the program and the packages that this block installs.
-  assert.match(block('go install'), /npm install ably express "\$clone\/packaging\/libraries\/node"/);
+  assert.match(block('scripts/build'), /npm install ably express "\$clone\/packaging\/libraries\/node"/);
   let node = type(`${block('innkeeper dev').trim()} --listen ${local('127.0.0.1:8080')}`);
   await node.prints(block('Innkeeper is ready'));
 

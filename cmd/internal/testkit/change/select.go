@@ -71,6 +71,7 @@ var stepsByPath = map[string]string{
 	"packaging/helm/":      "helm",
 	"packaging/libraries/": goCode + " eslint lint-libraries sdk integration",
 	"scripts/api/":         "api",
+	"scripts/build":        "slow integration",
 	"scripts/helm/":        "helm",
 	"scripts/hosts/":       "systemd podman",
 	"scripts/image/":       "packages",
