@@ -97,7 +97,7 @@ func (t *tour) observe(o *node.Options) {
 	disk.OnWrite(func(raftstore.Write) (time.Duration, error) { return 5 * time.Millisecond, nil })
 	disk.OnWritten(func(w raftstore.Write) {
 		if t.completesQuorum(disk, w) {
-			t.record("Leader", "raftstore/forward.go", "Replicates the entry to the disks of two of the three nodes.")
+			t.record("Leader", "raftstore/propose.go", "Replicates the entry to the disks of two of the three nodes.")
 		}
 	})
 }

@@ -6,6 +6,13 @@
   run: TestPowerFailsAtEveryStep/single.*
   in: ./cmd/node
   says: no majority has on disk
+- name: 'tour: an attach is confirmed before the commit'
+  file: gateways.go
+  old: '(t.phase == occupied || !t.inUse(c))'
+  new: 'true'
+  run: TestTour
+  in: ./cmd/node
+  says: '| 4 | Client | Receives the confirmation'
 - name: a region with a subscriber is deactivated
   file: regions.go
   old: 'if r.removing || slices.Contains(active, r.name) {'
