@@ -167,7 +167,7 @@ func (b *boot) addOperations() error {
 	b.health = health.New(b.env, b.view, b.storage, b.plane.Host, n.keys)
 	b.monitor = monitor.New(b.env, monitor.Config{
 		View: b.view, Health: b.health, Storage: b.storage, Catalog: b.catalog, Accounting: b.accounting, Plane: b.plane, Delivery: b.delivery,
-		Certs: n.certs, Security: n.security, LostLogLines: n.opts.LostLogLines,
+		Certs: n.certs, Security: n.security, LostLogLines: n.opts.LostLogLines, Settings: b.settings,
 	})
 	b.operator = operator.New(b.env, operator.Config{
 		View: b.view, Meter: b.accounting.Meter, Dispatcher: b.delivery.Dispatcher, Apps: b.catalog.AppsAfter, BeginDrain: n.beginDrain,
@@ -256,7 +256,7 @@ func (b *boot) addWorkerGroups() error {
 
 func (b *boot) addConsole() error {
 	debugconsole.Register(b.env, debugconsole.Config{
-		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, HasApp: b.catalog.Apps.HasApp,
+		Hub: b.console, View: b.view, Gateway: b.plane.Gateway, Server: b.server, Keys: b.catalog.Keys, HasApp: b.catalog.Apps.HasApp,
 		ServesPusher: b.dialects.Pusher.Serves, Events: b.monitor.Overview.Events, Stopping: b.health.Stopping,
 	})
 	return nil

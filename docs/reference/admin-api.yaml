@@ -701,11 +701,29 @@ paths:
           description: Published.
         default:
           $ref: '#/components/responses/Error'
+  /console/token:
+    post:
+      operationId: issueChannelToken
+      summary: Issue a client token that can read, publish and enter presence on one channel for an hour; needs the role admin
+      parameters:
+      - {name: app, in: query, required: true, description: App ID., schema: {type: string}}
+      - {name: channel, in: query, required: true, description: Channel name., schema: {type: string}}
+      - {name: client_id, in: query, description: The client ID of the token., schema: {type: string}}
+      responses:
+        '200':
+          description: The `token`, with its `keyName`, `capability` and `expires`.
+          content:
+            application/json:
+              schema:
+                type: object
+        default:
+          $ref: '#/components/responses/Error'
   /live:
     get:
       operationId: streamSummary
       summary: Stream events and a cluster summary every second
       parameters:
+      - {name: app, in: query, description: "Also send the event `app`, with the problems, limits and traffic of this app, whenever they change.", schema: {type: string}}
       - name: after
         in: query
         description: Start with the events after this seq.

@@ -136,7 +136,7 @@ test('a namespace is made, with a mistake shown at its field, and changed', asyn
 });
 
 test('a rule is made, delivers, is disabled and deleted', async () => {
-  await open('app?id=demo&part=rules');
+  await open('targets?app=demo');
   await press('New rule');
   await page.getByLabel('Id', { exact: false }).first().fill('worker');
   await page.getByLabel('Target').fill('nowhere');
@@ -144,35 +144,35 @@ test('a rule is made, delivers, is disabled and deleted', async () => {
   await page.locator('label', { hasText: 'Target' }).locator('.problem:not(:empty)').waitFor();
   await page.getByLabel('Target').fill(`http://127.0.0.1:${hook.address().port}/`);
   await press('Create');
-  await row('worker').getByText('enabled').waitFor();
+  await page.getByText('up to date').waitFor();
   const c = node.realtime(0);
   await c.channels.get('work').attach();
   assert.equal((await deliveries.next()).events[0].channel, 'work');
   await shot('rules');
-  await row('worker').getByRole('link', { name: 'worker' }).click();
-  await page.locator('.rule.chosen').getByText('up to date').waitFor();
-  await page.goBack();
-  await press('Edit worker');
+  await press('Edit');
   await page.getByLabel('Headers').fill('{"X-Kept": "1", "X-Removed": "1"}');
   await press('Save');
   await page.getByText('Saved rule worker.').waitFor();
-  await press('Edit worker');
+  await press('Edit');
   await page.getByLabel('Headers').fill('{"X-Kept": "1"}');
   await press('Save');
   await page.getByText('Saved rule worker.').waitFor();
   const { target } = await fetch(`${node.admin(0)}/v1/apps/demo/rules/worker`, { headers: { authorization: `Bearer ${admin}` } }).then((r) => r.json());
   assert.deepEqual(target.headers, { 'X-Kept': '1' });
-  await press('Edit worker');
+  await press('Edit');
   await page.getByLabel('Enabled').uncheck();
   await press('Save');
-  await row('worker').getByText('disabled').waitFor();
-  await press('Delete worker');
-  await press('Yes');
+  await page.getByText('disabled', { exact: true }).waitFor();
+  await page.goBack();
+  await row('worker').filter({ hasText: 'disabled' }).getByRole('link').click();
+  await press('Delete');
+  await press('Delete rule');
   await page.getByText('There are no rules.').waitFor();
   c.close();
 });
 
 test('limits are set, a wrong one is refused, and they are shown with how they stand', async () => {
+  await open('app?id=demo');
   await page.getByRole('navigation', { name: 'Parts' }).getByRole('link', { name: 'Limits' }).click();
   await page.getByLabel('Hard limit messageSize').fill('7');
   await press('Save');
@@ -212,15 +212,14 @@ test('a change whose outcome the node does not know may have been made', async (
 });
 
 test('a rule over gRPC gets the format that is known there, and keeps the headers that somebody else has changed meanwhile', async () => {
-  await open('app?id=demo&part=rules');
+  await open('targets?app=demo');
   await press('New rule');
   await page.getByLabel('Id', { exact: false }).first().fill('proxy');
   await page.getByLabel('Target').fill(`grpc://127.0.0.1:${hook.address().port}`);
   await page.getByLabel('Headers').fill('{"a": "1", "b": "1"}');
   await page.getByLabel('Enabled').uncheck();
   await press('Create');
-  await page.getByText('Created rule proxy.').waitFor();
-  await press('Edit proxy');
+  await press('Edit');
   await ask('PATCH', 'apps/demo/rules/proxy', { target: { headers: { a: '2' } } });
   await page.getByLabel('Headers').fill('{"a": "1", "b": "3"}');
   await press('Save');
@@ -231,10 +230,10 @@ test('a rule over gRPC gets the format that is known there, and keeps the header
 
 test('a phone shows the forms without scrolling sideways', async () => {
   await page.setViewportSize({ width: 360, height: 740 });
-  for (const view of ['apps', 'app?id=demo', 'app?id=demo&part=namespaces', 'app?id=demo&part=rules', 'app?id=demo&part=limits', 'try']) {
+  for (const view of ['apps', 'app?id=demo', 'app?id=demo&part=namespaces', 'targets?app=demo', 'app?id=demo&part=limits', 'try']) {
     await open(view);
     await page.locator('main button.first').first().waitFor();
-    if (/apps|demo$|=rules/.test(view)) await page.locator('main button.first').first().click();
+    if (/apps|demo$/.test(view)) await page.locator('main button.first').first().click();
     assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 360, `#/${view} is as wide as the phone`);
     await shot(`phone-${view.replace(/\W+/g, '-')}`);
   }

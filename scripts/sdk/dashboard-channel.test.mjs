@@ -78,7 +78,7 @@ test('one click shows why a channel that has closed was vacated late', async () 
   await page.getByText('not open, vacant').waitFor();
   const events = region('Recent events of the channel').locator('tbody tr');
   const text = await events.first().textContent();
-  assert.match(text, /The last subscriber lost its connection at .* UTC.*loss_grace/);
+  assert.match(text, /The last subscriber lost its connection at .* UTC.*longer than vacated_delay \(0\.1 s\).*loss_grace/);
   const shown = Number(/followed ([\d.]+) s later/.exec(text)[1]);
   assert.ok(Math.abs(shown - (vacated.time_ms - vacated.left_ms) / 1000) <= 0.5 && shown > grace / 2, text);
   await awaitState('billing', 'delivered');
@@ -99,7 +99,7 @@ test('one click shows why a webhook has not arrived, and who holds the channel',
   await delivery('search').getByText(/Last error: .*503/).waitFor();
   // The page shows no more of an error than the viewer can read in the rule's status.
   const { rules } = await (await fetch(`${node.admin(0)}/rules`, { headers: { authorization: `Bearer ${token}` } })).json();
-  await delivery('billing').getByText(`Last error: ${rules.find((r) => r.rule === 'billing').last_error}`, { exact: true }).waitFor();
+  await delivery('billing').getByText(`Last error: ${rules.find((r) => r.rule === 'billing').last_error.replaceAll('"', '')}`, { exact: true }).waitFor();
   await checkLayout('channel-webhook');
 
   await delivery('billing').getByRole('link').focus();
@@ -120,7 +120,8 @@ test('disabled rules and those for messages are listed too', async () => {
   await awaitState('old', 'disabled');
   await awaitState('copies', 'not tracked');
   await delivery('copies').getByRole('link').click();
-  await region('Rule copies of app demo').getByText('healthy').waitFor();
+  await page.getByRole('heading', { name: 'copies', level: 1 }).waitFor();
+  await region('Health').getByText('healthy').waitFor();
 });
 
 test('only clients that occupy a channel are named as its holders', async () => {

@@ -197,7 +197,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   await open('rules');
   await page.getByText(/^http:\/\/hooks:xxxxx@127\.0\.0\.1:\d+\/events$/).waitFor();
   await screenshots('rules');
-  await page.getByRole('link', { name: 'Attempts and parked events' }).click();
+  await page.getByRole('link', { name: 'state', exact: true }).click();
   await page.getByText('Request body').first().click();
   await page.locator('details[open] .payload', { hasText: 'occupied' }).waitFor();
   await screenshots('attempts');

@@ -18,16 +18,19 @@ let browser;
 try {
   browser = await launchChromium();
   const page = await browser.context.newPage();
-  let requests = 0;
+  let requests = 0, bytes = 0;
+  const devtools = await browser.context.newCDPSession(page);
+  await devtools.send('Network.enable');
+  devtools.on('Network.dataReceived', ({ dataLength }) => { bytes += dataLength; });
   page.on('request', () => requests++);
   await sleep(seconds * 1000); // the node becomes idle
   for (const view of ['', '#/', '#/?app=app5000']) {
     if (view) await page.goto(`${node.admin(0)}/dashboard/${view}`);
     await sleep(settling);
     const before = cpu();
-    requests = 0;
+    requests = bytes = 0;
     await sleep(seconds * 1000);
-    console.log(`${view || 'no page'}: ${((cpu() - before) / seconds).toFixed(1)}% of a core, ${requests} requests in ${seconds} s`);
+    console.log(`${view || 'no page'}: ${((cpu() - before) / seconds).toFixed(1)}% of a core, ${requests} requests and ${Math.round(bytes / 1024)} KB in ${seconds} s`);
   }
 } finally {
   await browser?.close();

@@ -51,7 +51,7 @@ async function nextEvent(matches) {
 }
 
 test('an operator signs a new webhook, tests it, and retries and skips parked events', async () => {
-  await page.goto(`${node.admin(0)}/dashboard/#/app?id=demo&part=rules`);
+  await page.goto(`${node.admin(0)}/dashboard/#/targets`);
   await press('New rule');
   await page.getByLabel('Id', { exact: false }).first().fill('worker');
   await page.getByLabel('Target').fill(`http://127.0.0.1:${backend.address().port}/`);
@@ -62,7 +62,6 @@ test('an operator signs a new webhook, tests it, and retries and skips parked ev
   await page.getByRole('button', { name: 'Generate secret' }).waitFor({ state: 'detached' });
   await screenshot('rule-secret');
 
-  await rowsOf('List of rules').getByRole('link', { name: 'Attempts' }).click();
   await press('Send test event');
   await page.getByText('The target accepted the sample event.').waitFor();
   assert.equal((await nextEvent((e) => e.seq === 0)).signed, true);

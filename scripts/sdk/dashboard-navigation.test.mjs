@@ -213,10 +213,10 @@ test('the sidebar is a menu on a phone', async () => {
 
 test('every page is accessible, fits both widths, and shows hostile names as text', async () => {
   const pages = {
-    '': escaped, '?app=shop': escaped, channels: escaped, connections: escaped, events: escaped, usage: 'acme-0', targets: 'Last error',
-    'deliveries?app=shop&rule=broken': 'Request body', 'workers?app=my-app&group=chats': 'chat:hello', 'console?app=shop': 'Watching 1 node',
+    '': escaped, '?app=shop': escaped, channels: escaped, connections: escaped, events: escaped, usage: 'acme-0', targets: 'failing',
+    'rule?app=shop&rule=broken': 'Request body', 'workers?app=my-app&group=chats': 'chat:hello', 'console?app=shop': 'Watching 1 node',
     [`try?${new URLSearchParams({ app: hostile })}`]: 'Not connected', 'app?id=my-app': escaped, 'app?id=shop&part=namespaces': 'There are no namespaces',
-    'app?id=shop&part=rules': 'Attempts', 'app?id=shop&part=pusher': 'Enable Pusher', 'app?id=shop&part=centrifugo': 'Enable Centrifugo',
+    'targets?app=shop': 'New rule', 'app?id=shop&part=pusher': 'Enable Pusher', 'app?id=shop&part=centrifugo': 'Enable Centrifugo',
     'app?id=shop&part=limits': 'messageSize', apps: escaped, customers: escaped, 'account?id=acme': 'messageSize', limits: 'within', nodes: 'alive',
   };
   const faults = [];
@@ -262,11 +262,10 @@ test('each role sees only what it may', async () => {
     await signIn(role);
     await entry('Customers').waitFor();
     assert.equal(await entry('Console').count(), 0);
-    for (const view of ['console?app=shop', 'app?id=shop', 'app?id=shop&part=rules']) {
+    for (const view of ['console?app=shop', 'app?id=shop', 'rule?app=shop&rule=broken']) {
       await open(view);
       await text('Sign in with a token that has the role admin').waitFor();
     }
-    await open('deliveries?app=shop&rule=broken');
     await text(role === 'operator' ? escaped : 'Sign in with a token that has the role operator').waitFor();
     assert.equal(await text('Request body').count(), 0);
   }

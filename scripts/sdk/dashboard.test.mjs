@@ -350,7 +350,7 @@ test('a failing target turns the line on top red, which leads to its lag and its
   answer = 503;
   await realtime(1).channels.get('late').attach();
   await status('bad', 'Rule state of app demo is failing').click();
-  const rule = page.locator('.rule.chosen');
+  const rule = page.getByRole('region', { name: 'Health' });
   await rule.getByText('failing, retrying').waitFor();
   await rule.getByText(/Last error, .*503/).waitFor();
   await shot('failing-target');
@@ -366,7 +366,8 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   });
   assert.equal(made.status, 201, await made.text());
   await open('targets');
-  const rule = page.locator('.rule', { hasText: 'texts' });
+  await page.getByRole('link', { name: 'texts' }).click();
+  const rule = page.getByRole('region', { name: 'Health' });
   await rule.getByText('up to date').waitFor();
   answer = 500;
   const c = realtime(0);
@@ -376,7 +377,7 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   answer = 204;
   await rule.getByText('up to date').waitFor();
   assert.equal((await fetch(`${rules}/texts`, { method: 'DELETE' })).status, 204);
-  await rule.waitFor({ state: 'detached' });
+  await rule.getByText('up to date').waitFor({ state: 'detached' });
   c.close();
 });
 
@@ -432,7 +433,7 @@ for (const scheme of ['light', 'dark']) {
     for (const view of ['', 'channels', 'channel?app=demo&channel=late', 'events', 'nodes', 'targets', 'limits']) {
       await open(view, phone);
       await phone.locator('#connection[data-state=live]').waitFor();
-      await phone.locator('main tbody tr, .rule').first().waitFor();
+      await phone.locator('main tbody tr').first().waitFor();
       assert.equal(await phone.evaluate(() => document.documentElement.scrollWidth), 360, `#/${view} is as wide as the phone`);
       await shot(`phone-${view.split('?')[0] || 'overview'}-${scheme}`, phone);
     }

@@ -28,6 +28,8 @@ type Health struct {
 	Problems []Problem `json:"problems"`
 	// Customers has the failing backends and the reached limits of customers.
 	Customers []CustomerProblems `json:"customers,omitempty"`
+	// OfApps has every problem of a backend or a limit, including those that the lists above only count.
+	OfApps []Problem `json:"-"`
 	// Findings are about the settings of the nodes. They do not affect the status. Only GET /cluster has them, and if the node has
 	// admin tokens, only for a request with one.
 	Findings []Finding `json:"findings,omitempty"`

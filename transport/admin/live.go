@@ -49,6 +49,8 @@ type LiveConfig struct {
 	MetersCluster func() bool
 	// Recent are samples of the last minutes, oldest first. Nil: there are none.
 	Recent func() []Sample
+	// App returns the state of an app without its problems, and with the samples after a time. It may be nil.
+	App func(app string, afterMs int64) AppState
 	// Standing says how far the node may speak for its cluster; nil: it always may.
 	Standing func() standing.Standing
 	// Ended says that the node is on its way out: streams end.
@@ -201,14 +203,16 @@ type live struct {
 
 // shared is a summary for all readers: for each, all nodes are asked.
 type shared struct {
-	at    time.Time // when it was begun
-	event []byte
+	at     time.Time // when it was begun
+	event  []byte
+	health Health
 }
 
 // LiveRoutes returns the routes of what pages that people look at need: GET /live, a stream of server-sent events, and GET
 // /channel, one channel, and GET /meter, what was open in the past. On the stream comes once a second an event "summary" with a Summary, and after it an event
 // "events" with {"events": […], "skipped": N} when there are new ones; the first of these tells the newest of the past,
 // or what came after parameter after, a seq.
+// With parameter app, an event "app" with an AppState precedes a summary whenever that state has changed.
 // Events that came faster than a person reads are skipped, and counted.
 func LiveRoutes(c LiveConfig) []control.Route {
 	if c.Logger == nil {
@@ -221,7 +225,7 @@ func LiveRoutes(c LiveConfig) []control.Route {
 	h.latest <- shared{}
 	return []control.Route{
 		{Method: "GET", Path: "/live", Role: control.Viewer, Traits: control.Stream, Handler: h.stream,
-			Summary: "a summary of the cluster each second, and events as they happen, as server-sent events"},
+			Summary: "a summary of the cluster each second, and events as they happen, as server-sent events; parameter app adds the problems, limits and traffic of that app"},
 		{Method: "GET", Path: "/channel", Role: control.Viewer, Handler: h.channel,
 			Summary: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
 		{Method: "GET", Path: "/meter", Role: control.Viewer, Handler: h.meter,
@@ -248,11 +252,16 @@ func (h *live) stream(w http.ResponseWriter, r *http.Request) {
 	if id, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64); err == nil && id <= last {
 		seen = max(seen, id)
 	}
+	app := followedApp{id: r.URL.Query().Get("app")}
 	tick := time.NewTicker(liveEvery)
 	defer tick.Stop()
 	for !h.Ended() {
 		var b bytes.Buffer
-		b.Write(h.summary(r.Context()))
+		summary := h.summary(r.Context())
+		if app.id != "" && h.App != nil {
+			app.update(&b, h.App(app.id, app.sampledMs), &summary.health)
+		}
+		b.Write(summary.event)
 		seen = h.news(&b, seen)
 		out.SetWriteDeadline(time.Now().Add(liveTimeout)) // not every writer has deadlines
 		if _, err := w.Write(b.Bytes()); err != nil {
@@ -271,17 +280,18 @@ func (h *live) stream(w http.ResponseWriter, r *http.Request) {
 
 // summary is the last one as an event, or a new one if that is not of this second. Readers that waited for one take it however long it took:
 // while a node does not answer, each would gather its own otherwise, one after the other.
-func (h *live) summary(ctx context.Context) []byte {
+func (h *live) summary(ctx context.Context) shared {
 	asked := time.Now()
 	last := <-h.latest
 	defer func() { h.latest <- last }()
 	if asked.Sub(last.at) > liveEvery*3/4 { // a reader's own ticks are not exactly a second apart
 		var b bytes.Buffer
 		began := time.Now()
-		said(&b, "summary", "", h.Summary(context.WithoutCancel(ctx))) // others wait for it
-		last = shared{began, b.Bytes()}
+		sum := h.Summary(context.WithoutCancel(ctx)) // others wait for it
+		said(&b, "summary", "", sum)
+		last = shared{began, b.Bytes(), sum.Health}
 	}
-	return last.event
+	return last
 }
 
 // news appends the events behind seen and returns the seq of the last.
@@ -323,6 +333,8 @@ type ChannelHistory struct {
 	Events     []LiveEvent         `json:"events"`
 	Timeline   []LiveEvent         `json:"timeline"` // only occupied and vacated, so that member events cannot displace them
 	Deliveries []dispatch.Delivery `json:"deliveries"`
+
+	VacatedDelayMs int64 `json:"vacated_delay_ms"` // the setting that applies now
 }
 
 // oneChannel is the answer to GET /channel.

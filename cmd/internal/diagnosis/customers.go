@@ -30,14 +30,16 @@ func (a *assessment) addForApp(k kind, p admin.Problem) {
 	}
 }
 
-// addForCustomer records a problem and returns true, unless the account is the operator's.
+// addForCustomer records a problem. It returns false if the account is the operator's, whose problems the caller must add.
 func (a *assessment) addForCustomer(k kind, account string, p admin.Problem) bool {
-	if account == "" || slices.Contains(a.OwnAccounts, account) {
-		return false
+	p.Kind, p.Severity = k.name, k.severity
+	customer := account != "" && !slices.Contains(a.OwnAccounts, account)
+	if customer {
+		p.Account = account
+		a.customers[k] = append(a.customers[k], p)
 	}
-	p.Kind, p.Severity, p.Account = k.name, k.severity, account
-	a.customers[k] = append(a.customers[k], p)
-	return true
+	a.ofApps = append(a.ofApps, p)
+	return customer
 }
 
 // summarizeCustomers returns one entry for each kind of problem.

@@ -151,7 +151,7 @@ func Assess(f Facts, perKind int) admin.Health {
 	if status == admin.Healthy && a.serious() {
 		status = admin.Degraded
 	}
-	return admin.Health{Status: status, Problems: append([]admin.Problem{}, a.problems...), Customers: a.summarizeCustomers()}
+	return admin.Health{Status: status, Problems: append([]admin.Problem{}, a.problems...), Customers: a.summarizeCustomers(), OfApps: a.ofApps}
 }
 
 func bySeverity(x, y admin.Severity) int {
@@ -166,6 +166,7 @@ type assessment struct {
 	counts    map[kind]int
 	truncated []kind
 	customers map[kind][]admin.Problem
+	ofApps    []admin.Problem
 }
 
 // add records a problem of the operator.

@@ -399,6 +399,7 @@ func (v *visit) operatorAPI() {
 		admin POST /backup/accept-loss
 		admin GET /audit?limit=10
 		admin POST /console/publish?app={app}&channel=private:room {"name":"n","data":"x"}
+		admin POST /console/token?app={app}&channel=private:room
 		admin GET /recent
 		admin GET /meter?app={app}&unit=minute
 		admin GET /session

@@ -21,6 +21,8 @@ func (s *Service) History(ctx context.Context, app, name string, limit int) admi
 		Events:     newest(aboutChannel),
 		Timeline:   newest(ofSource(dispatch.SourceChannelState)),
 		Deliveries: append(s.askDeliveries(ctx, app, name), s.c.OtherRules(app)...),
+
+		VacatedDelayMs: s.c.VacatedDelay(app, name).Milliseconds(),
 	}
 }
 

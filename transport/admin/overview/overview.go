@@ -6,6 +6,7 @@
 //   - holders.go: who is attached to a channel and present on it.
 //   - explain.go: why a channel is still occupied.
 //   - recent.go: the last minutes, and the names of nodes.
+//   - apps.go: the last minutes and the limits of one app.
 //   - limits.go: the limits that are raised, and the first of the others.
 //   - tables.go: events and meter rows, as this node has them.
 package overview
@@ -115,12 +116,16 @@ type Config struct {
 	Limits     Limits
 	Thresholds Thresholds
 	AccountOf  func(app string) string
+	HasApp     func(app string) bool
+	// VacatedDelay returns the setting that applies to a channel.
+	VacatedDelay func(app, name string) time.Duration
 	// OwnAccounts lists the accounts that do not belong to customers.
 	OwnAccounts func() []string
 	// Statistics reads usage by interval.
 	Statistics func(meter.Query) ([]meter.Entry, bool, error)
 	Meter      interface {
 		Totals() (channels int64, boots map[string]meter.Flow, whole bool)
+		AppTotals() (open map[string]meter.Now, flows map[meter.AppOfBoot]meter.Flow)
 	}
 	// Log returns events as dispatch.EventLog does. It fails when some of those asked for are gone.
 	Log interface {
@@ -161,7 +166,8 @@ type Service struct {
 
 // New makes a Service.
 func New(c Config) *Service {
-	return &Service{c: c, recent: recent{names: map[string]string{}, asked: map[string]time.Time{}}}
+	apps := appHistory{before: map[meter.AppOfBoot]meter.Flow{}, watched: map[string]time.Time{}}
+	return &Service{c: c, recent: recent{apps: apps, names: map[string]string{}, asked: map[string]time.Time{}}}
 }
 
 // figures is what one node answers. Other versions read it: fields are added, never renamed.

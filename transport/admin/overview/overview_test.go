@@ -211,6 +211,8 @@ func (limited) Usage(k limits.Key) quota.State {
 // noMeter has two channels, and takes 10 messages per second at one of two connections.
 type noMeter struct{ began time.Time }
 
+func (noMeter) AppTotals() (map[string]meter.Now, map[meter.AppOfBoot]meter.Flow) { return nil, nil }
+
 func (m noMeter) Totals() (channels int64, boots map[string]meter.Flow, whole bool) {
 	n := uint64(10 * time.Since(m.began).Seconds())
 	return 2, map[string]meter.Flow{"a-boot": {Connections: 1, In: n, Out: 3 * n}, "b-boot": {Connections: 1}}, true
@@ -249,7 +251,8 @@ func start(names ...string) *nodes {
 func (n *node) serve(called string) {
 	n.Service = overview.New(overview.Config{
 		Cluster: n, Gateway: fakeGateway{n.name}, Host: fakeHost{}, Rules: sender{n}, Taps: owner{n}, Limits: n.of.limits, Name: called, Meter: noMeter{time.Now()}, Log: n.of,
-		Reasons: func() []string { return nil }, Stale: func() string { return "" }, Stopping: func() bool { return n.stopped },
+		VacatedDelay: func(string, string) time.Duration { return time.Second },
+		Reasons:      func() []string { return nil }, Stale: func() string { return "" }, Stopping: func() bool { return n.stopped },
 		Security:  func() admin.Security { return admin.Security{Secret: "closed", TLS: true} },
 		Fetching:  func() int { return n.lacks },
 		RuleIndex: n.of, Thresholds: n.of.limits, AccountOf: func(string) string { return "default" },

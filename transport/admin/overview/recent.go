@@ -21,6 +21,7 @@ const (
 type recent struct {
 	mu      sync.Mutex
 	samples []admin.Sample // oldest first
+	apps    appHistory
 	before  map[string]meter.Flow
 	at      time.Time            // of before
 	names   map[string]string    // node id → name
@@ -51,15 +52,18 @@ func (s *Service) Recent() []admin.Sample {
 
 // sample leaves out a moment at which not all partitions were heard of. Boots that came or went meanwhile add nothing to rates.
 func (s *Service) sample(now time.Time) {
+	open, flows := s.c.Meter.AppTotals() // before the totals, which must include these counts
 	channels, boots, whole := s.c.Meter.Totals()
 	r := &s.recent
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before, seconds := r.before, now.Sub(r.at).Seconds()
 	r.before, r.at = boots, now
+	byApp := r.apps.rates(open, flows, boots, before, seconds)
 	if !whole || before == nil || seconds <= 0 {
 		return
 	}
+	r.apps.add(now, byApp)
 	one := admin.Sample{TimeMs: now.UnixMilli(), Channels: channels}
 	for id, b := range boots {
 		one.Connections += b.Connections

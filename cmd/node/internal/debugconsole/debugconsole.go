@@ -32,6 +32,7 @@ type Config struct {
 	View         *clusterview.View
 	Gateway      *gateway.Gateway
 	Server       *server.Server
+	Keys         *auth.Keys
 	HasApp       func(app string) bool
 	ServesPusher func(app string) bool
 	Events       func(after uint64, limit int) (first, last uint64, events []admin.LiveEvent)
@@ -61,7 +62,9 @@ func Register(env *component.Env, cfg Config) {
 		control.Route{Method: "GET", Path: "/console", Role: control.Admin, Traits: traits | control.AuditedStart, Handler: s.Stream,
 			Summary: "the debug console of one app, as lines of JSON; parameters app, channel, user, connection, type"},
 		control.Route{Method: "POST", Path: "/console/publish", Role: control.Admin, Traits: traits | control.Routine, Handler: s.SendTestEvent,
-			Summary: "publish a test event; parameters app, channel"})
+			Summary: "publish a test event; parameters app, channel"},
+		control.Route{Method: "POST", Path: "/console/token", Role: control.Admin, Traits: traits, Handler: cfg.issueToken,
+			Summary: "a client token for one channel; parameters app, channel, client_id"})
 }
 
 func (c Config) lastSeq() uint64 {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"innkeeper/cluster"
 	"innkeeper/cluster/diskhealth"
@@ -18,6 +19,7 @@ import (
 	"innkeeper/cmd/node/internal/component"
 	"innkeeper/cmd/node/internal/delivery"
 	"innkeeper/cmd/node/internal/health"
+	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/cmd/node/internal/tlscerts"
@@ -35,6 +37,7 @@ type Config struct {
 	Accounting *accounting.Accounting
 	Plane      *channels.Plane
 	Delivery   *delivery.Delivery
+	Settings   *liveconfig.ChannelSettings
 	Certs      tlscerts.Set
 	Security   func() admin.Security
 	// LostLogLines counts the lines that the logger dropped. It may be nil.
@@ -72,6 +75,8 @@ func New(env *component.Env, cfg Config) *Monitor {
 		Deliveries:      cfg.Delivery.Dispatcher.Deliveries,
 		Jobs:            cfg.View.Store.Workers().Jobs,
 		OtherRules:      cfg.Delivery.OtherRules,
+		HasApp:          cfg.Catalog.Apps.HasApp,
+		VacatedDelay:    func(app, name string) time.Duration { return cfg.Settings.Of(app, name).VacateDelay },
 		Short:           m.shortages,
 		Findings:        env.Findings.List,
 		Conditions:      m.conditions, Diagnose: m.diagnose,

@@ -2,11 +2,14 @@
 import { $, redate, say } from './dom.js';
 import { clock, span as duration } from './format.js';
 import { feed } from './feed.js';
+import { onlyApp } from './installation.js';
 import { follow } from './live.js';
 import { meet, nodeName } from './nodes.js';
 import { read } from './api.js';
 import { unlock } from './control.js';
-import { route } from './router.js';
+import { updated } from './chosenapp.js';
+import { appOf } from './navigation.js';
+import { place, route } from './router.js';
 import { memory } from './series.js';
 import { session } from './session.js';
 import { sidebar } from './sidebar.js';
@@ -17,25 +20,37 @@ import { apps } from './views/apps.js';
 import { channel } from './views/channel.js';
 import { channels } from './views/channels.js';
 import { debugConsole } from './views/console.js';
-import { deliveries } from './views/deliveries.js';
 import { connections } from './views/connections.js';
 import { events } from './views/events.js';
 import { limits } from './views/limits.js';
 import { nodes, notice } from './views/nodes.js';
 import { overview } from './views/overview.js';
+import { rulePage } from './views/rule.js';
 import { targets } from './views/targets.js';
 import { trial } from './views/try.js';
 import { usage } from './views/usage.js';
 import { workers } from './views/workers.js';
 
-// What views share: the last summary, sums over the nodes, samples of the last minutes, and events.
-const world = { summary: null, sums: null, past: memory(), feed: feed() };
+// What views share: the last summary, sums over the nodes, samples of the last minutes, events, and the state of the chosen app.
+const world = { summary: null, sums: null, past: memory(), feed: feed(), app: null };
 
 const back = sessionStorage.getItem('view'); // before signing in elsewhere
 sessionStorage.removeItem('view');
 if (back && !location.hash) history.replaceState(null, '', back);
 
-const view = route({ '': overview, channels, channel, connections, console: debugConsole, events, nodes, targets, workers, usage, deliveries, limits, apps, app, account, customers: accounts, try: trial }, world);
+let chosen = appOf(place());
+
+// choose runs before the router's listener, so that a new view never shows the state of the previous app.
+function choose() {
+  const app = appOf(place());
+  if (app === chosen) return;
+  [chosen, world.app] = [app, null];
+  followApp(app);
+  status();
+}
+addEventListener('hashchange', choose);
+
+const view = route({ '': overview, channels, channel, connections, console: debugConsole, events, nodes, targets, workers, usage, rule: rulePage, limits, apps, app, account, customers: accounts, try: trial }, world);
 const showSidebar = sidebar(world);
 const slow = 5000; // ms that figures may be behind
 let connection = { state: 'connecting' }, heard = 0, missed = true; // heard: when the figures were gathered; missed: samples of the last minutes are to be read
@@ -45,8 +60,9 @@ function status() {
   const texts = { connecting: 'Connecting…', live: late > slow ? `${duration(late / 1000)} behind` : 'Live', lost: 'No connection' };
   say($('connection'), texts[connection.state]);
   const lost = connection.state === 'lost' && `No connection: ${connection.reason}. ${heard ? `Last updated at ${clock(heard)}. ` : ''}Trying again…`;
-  showStatus($('status'), world.summary, lost);
-  showCustomers($('customer-status'), lost ? [] : world.summary?.health?.customers);
+  const oneOfSeveral = chosen && !onlyApp();
+  showStatus($('status'), world.summary, lost, oneOfSeveral ? world.app?.problems ?? [] : null);
+  showCustomers($('customer-status'), lost || oneOfSeveral ? [] : world.summary?.health?.customers);
 }
 
 // measure finds out how old a summary is: a slow connection holds back more and more of them.
@@ -96,4 +112,5 @@ $('sign-in').addEventListener('click', async (event) => {
   if (signedIn) view.show(event);
 });
 addEventListener('surveyed', () => world.summary && view.summary(world.summary, world.sums));
-follow('../live', { summary, events: world.feed.take, state });
+addEventListener('placed', choose);
+const followApp = follow('../live', chosen, { summary, events: world.feed.take, state, app(event) { world.app = updated(world.app, event); } });

@@ -10,13 +10,13 @@ const reason = (m) => `${m.error?.message ?? 'no reason given'}${m.error?.code ?
 
 export const clientURL = (path) => new URL(`../client/${path}`, location.href.split('#')[0]);
 
-// connect resolves to a client once the cluster has taken the key. on.message(channel, message) and on.presence(channel, member, action)
+// connect resolves to a client once the cluster has taken the key or token. on.message(channel, message) and on.presence(channel, member, action)
 // tell what comes, on.lost(reason) that nothing will any more. The client does not come back by itself. Errors with unknown say
 // that what was sent may have been done.
-export function connect({ key, clientId }, on = {}) {
+export function connect({ key, token, clientId }, on = {}) {
   const url = clientURL('');
   url.protocol = url.protocol.replace('http', 'ws');
-  url.search = new URLSearchParams({ key, format: 'json', v: '3', heartbeats: 'false', ...(clientId ? { clientId } : {}) });
+  url.search = new URLSearchParams({ ...(token ? { accessToken: token } : { key }), format: 'json', v: '3', heartbeats: 'false', ...(clientId ? { clientId } : {}) });
   const socket = new WebSocket(url);
   const waiting = new Map(); // what an answer is to → {resolve, reject}
   let serial = 0, over = false;
@@ -84,8 +84,8 @@ export function connect({ key, clientId }, on = {}) {
 }
 
 // publish sends one message without being attached.
-export async function publish(key, channel, message) {
-  const client = await connect({ key });
+export async function publish(credential, channel, message) {
+  const client = await connect(credential);
   try {
     await client.publish(channel, message);
   } finally {
@@ -94,10 +94,11 @@ export async function publish(key, channel, message) {
 }
 
 // history reads a page of a channel's messages, newest first. next is what names the page behind it.
-export async function history(key, channel, ask, signal) {
+export async function history({ key, token }, channel, ask, signal) {
   const url = clientURL(`channels/${encodeURIComponent(channel)}/messages`);
   url.search = ask || new URLSearchParams({ limit: 50, direction: 'backwards' });
-  const r = await fetch(url, { signal, headers: { accept: 'application/json', authorization: `Basic ${btoa(key)}` } });
+  if (token) url.searchParams.set('accessToken', token); // on this address, a bearer token would be taken for an admin token
+  const r = await fetch(url, { signal, headers: { accept: 'application/json', ...(key && { authorization: `Basic ${btoa(key)}` }) } });
   const body = await r.json().catch(() => null);
   if (!r.ok || !body) throw Object.assign(new Error(body?.error?.message ?? `the node returned status ${r.status}`), { status: r.status });
   const next = r.headers.get('link')?.split(',').find((l) => l.includes('rel="next"'))?.match(/<[^?]*\?([^>]*)>/)?.[1];

@@ -1,4 +1,4 @@
-// A list of things of the control API that can be made, changed and deleted: keys, namespaces, rules and apps.
+// A list of things of the control API that can be made, changed and deleted: keys, namespaces, accounts and apps.
 import { change, locked, look, path } from './control.js';
 import { el, note, rows, say, table, visible } from './dom.js';
 import { form } from './form.js';
@@ -7,7 +7,7 @@ import { count, failed } from './format.js';
 const most = 100; // rows; a search finds the others
 
 // definedElsewhere says where an item is defined that cannot be changed here.
-const definedElsewhere = (item) => ({ configuration: 'in the configuration file', dialect: 'in the Pusher settings' })[item.keptIn ?? item.kept_in];
+export const definedElsewhere = (item) => ({ configuration: 'in the configuration file', dialect: 'in the Pusher settings' })[item.keptIn ?? item.kept_in];
 
 // confirmed asks before something is deleted that cannot be had back.
 export function confirmed(question, verb) {
@@ -21,7 +21,7 @@ export function confirmed(question, verb) {
 // collection shows what is at a path; new ones are made at makes. one is what an item is called, columns are [title, cell(item), class], fields those of its form,
 // made(item) is shown after it was made, and actions are [label, does(item, reload), question] besides Edit and Delete.
 // If paged is set, the node searches the list, and only one page of it is loaded. With a searchHint, a short list has the search too.
-export function collection({ where, makes = where, query = '', one, about, columns, fields, made, actions = [], paged = false, searchHint = '' }) {
+export function collection({ where, makes = where, one, about, columns, fields, made, actions = [], paged = false, searchHint = '' }) {
   const editor = el('div'), answer = el('div', { role: 'status' }), shown = el('div', {}, note('Loading…'));
   const list = table(`List of ${one}s`, [...columns.map(([title, , cls]) => [title, cls]), ['', 'actions']], { stacked: true });
   const add = el('button', { type: 'button', class: 'first', onclick: () => edit(null) }, `New ${one}`);
@@ -72,7 +72,7 @@ export function collection({ where, makes = where, query = '', one, about, colum
     const mine = ++loads;
     try {
       const page = `?${new URLSearchParams({ limit: most + 1, after: cursors.at(-1) ?? '', contains: search.value.trim() })}`;
-      const loaded = await look(where + (paged ? page : query));
+      const loaded = await look(where + (paged ? page : ''));
       if (mine !== loads) return;
       items = loaded;
     } catch (e) {

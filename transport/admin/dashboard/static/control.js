@@ -57,6 +57,12 @@ export async function stream(url, signal, take) {
 export const path = (...parts) => parts.map(encodeURIComponent).join('/');
 export const look = (where) => ask('GET', where);
 
+// channelToken gets a client token for one channel. It needs the role admin, and the audit log records it.
+export async function channelToken(app, channel, clientId = '') {
+  const { token } = await ask('POST', `../console/token?${new URLSearchParams({ app, channel, ...(clientId && { client_id: clientId }) })}`);
+  return { token };
+}
+
 // change asks for a token, as often as needed, where the one there is does not allow it.
 export async function change(method, where, body) {
   for (;;) {

@@ -11,10 +11,10 @@ async function refusal(url) {
   return answer && ((await answer.json().catch(() => null))?.error?.message ?? `the node returned status ${answer.status}`);
 }
 
-// follow calls told.summary, told.events and told.state({state, ...}) until the page ends. States: connecting, live, and
-// lost with the reason. After connecting comes what happened since the last event.
-export function follow(url, told) {
-  let source, timer, tries = 0, lastID = ''; // timer is for the end of silence, or for the next attempt
+// follow calls told.summary, told.events, told.app and told.state({state, ...}) until the page ends. States: connecting, live, and
+// lost with the reason. After connecting comes what happened since the last event. It returns a function that chooses the app of told.app.
+export function follow(url, firstApp, told) {
+  let source, timer, tries = 0, lastID = '', app = firstApp; // timer is for the end of silence, or for the next attempt
   const alive = () => {
     clearTimeout(timer);
     timer = setTimeout(() => lost('no updates received'), silence);
@@ -40,12 +40,14 @@ export function follow(url, told) {
       fn(JSON.parse(e.data));
     });
   function open() {
-    source = new EventSource(url + (lastID ? `?after=${encodeURIComponent(lastID)}` : ''));
+    const query = new URLSearchParams({ ...(lastID && { after: lastID }), ...(app && { app }) });
+    source = new EventSource(url + (query.size ? `?${query}` : ''));
     const mine = source;
     let opened = false;
     source.addEventListener('open', () => { opened = true; });
     hear('summary', told.summary);
     hear('events', told.events);
+    hear('app', told.app);
     source.addEventListener('error', async () => {
       mine.close(); // the browser would try again by itself
       const reason = opened ? null : await refusal(mine.url);
@@ -62,4 +64,10 @@ export function follow(url, told) {
   }
   document.addEventListener('visibilitychange', shown);
   shown();
+  return (chosen) => {
+    app = chosen;
+    if (!source) return; // the next attempt uses it
+    close();
+    open();
+  };
 }

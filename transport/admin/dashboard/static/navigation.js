@@ -28,7 +28,7 @@ function pageOf(view, app, part) {
  * @param {string} app
  */
 export function switched({ view, params }, app) {
-  const list = { channel: 'channels', deliveries: 'targets' }[view] ?? view;
+  const list = { channel: 'channels', rule: 'targets' }[view] ?? view;
   const ofCluster = ['nodes', 'apps', 'customers', 'account', 'limits'].includes(list);
   const lacksApp = list === 'console' && !app;
   return pageOf(ofCluster || lacksApp ? '' : list, app, params.part);

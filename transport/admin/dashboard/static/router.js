@@ -15,7 +15,12 @@ export function place() {
   let hash = former[location.hash] ?? location.hash;
   if (hash.startsWith('#channel?')) hash = `#/${hash.slice(1)}`;
   const [view, ask] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
-  return { view, params: Object.fromEntries(new URLSearchParams(ask ?? '')) };
+  const params = Object.fromEntries(new URLSearchParams(ask ?? ''));
+  // Up to version 0.9, a rule was spread over three pages.
+  const ofOneRule = view === 'deliveries' || (view === 'targets' && params.rule);
+  if (ofOneRule) return { view: params.app && params.rule ? 'rule' : 'targets', params };
+  if (view === 'app' && params.part === 'rules') return { view: 'targets', params: { app: params.id ?? '' } };
+  return { view, params };
 }
 
 let shownHash; // the address of the view that is shown

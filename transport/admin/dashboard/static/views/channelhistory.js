@@ -1,5 +1,6 @@
 // The parts of a channel's page that explain its past: the timeline, and what each rule has done with the latest event.
-import { el, moment, name, note, rows, say, section, sync, table, visible } from '../dom.js';
+import { el, moment, name, note, rows, say, section, sync, table } from '../dom.js';
+import { readableError } from '../errors.js';
 import { span, when } from '../format.js';
 import { link } from '../router.js';
 
@@ -26,36 +27,44 @@ const departures = {
 /** @param {number} ms */
 const time = (ms) => el('span', { 'data-ms': ms }, when(ms));
 
-/** @param {ChannelEvent} e */
-function explanation(e) {
+const commitMs = 1000; // how long after its delay an ordinary event may be recorded
+
+/**
+ * @param {ChannelEvent} e
+ * @param {number} delayMs the channel's vacated_delay
+ */
+function explanation(e, delayMs) {
   if (e.type === 'occupied') return [el('p', {}, 'The first subscriber attached.')];
   if (!e.left_ms) return e.type === 'vacated' ? [el('p', {}, 'The time and reason of the departure were not recorded.')] : [];
   const [happened, grace] = departures[e.reason ?? ''] ?? ['left for an unknown reason'];
   const who = e.type === 'vacated' ? 'The last subscriber' : 'The member';
   const upperBound = e.reason === 'node_failure' || e.reason === 'cluster_outage';
+  const waitedLonger = e.time_ms - e.left_ms > delayMs + commitMs;
+  const cause = grace ? ['The wait after such a departure depends on ', name(grace), '.'] : ['Another client may have been expected to return, or the setting has changed since.'];
   return [
     el('p', {}, `${who} ${happened} ${upperBound ? 'at or before' : 'at'} `, time(e.left_ms), '. The event followed ',
       el('strong', {}, `${span((e.time_ms - e.left_ms) / 1000)} later`), '.'),
-    note('The wait after such a departure depends on ', grace && [name(grace), ' and '], name('vacated_delay'), '.'),
+    waitedLonger && note('That is longer than ', name('vacated_delay'), ` (${span(delayMs / 1000)}). `, cause),
   ];
 }
 
-/** @param {ChannelEvent} e */
-const eventRow = (e) => el('tr', {}, moment(e.time_ms),
+/** @type {(e: ChannelEvent, delayMs: number) => HTMLElement} */
+const eventRow = (e, delayMs) => el('tr', {}, moment(e.time_ms),
   el('td', {}, el('span', { class: `event ${e.type}` }, e.type), e.region && [' in ', name(e.region)], ' ',
-    el('small', {}, `event ${e.seq}`, e.ends && `, which ends event ${e.ends}`), explanation(e)));
+    el('small', {}, `event ${e.seq}`, e.ends && `, which ends event ${e.ends}`), explanation(e, delayMs)));
 
 export function timeline() {
   const list = table('Recent events of the channel', ['Time', 'Event'], { tall: true });
   const all = el('input', { type: 'checkbox', onchange: () => show(latest) });
-  /** @type {{events: ChannelEvent[], timeline?: ChannelEvent[]}} */
+  /** @type {{events: ChannelEvent[], timeline?: ChannelEvent[], vacated_delay_ms?: number}} */
   let latest = { events: [] };
 
   /** @param {typeof latest} channel has no timeline if a node of version 0.8 has responded */
   function show(channel) {
     latest = channel;
     const events = all.checked ? channel.events : channel.timeline ?? channel.events;
-    rows(list.body, events, 'The cluster retains no such events of this channel.', (/** @type {ChannelEvent} */ e) => e.seq, eventRow);
+    rows(list.body, events, 'The cluster retains no such events of this channel.', (/** @type {ChannelEvent} */ e) => e.seq,
+      (/** @type {ChannelEvent} */ e) => eventRow(e, channel.vacated_delay_ms ?? Infinity));
   }
 
   const node = section('Timeline', { class: 'channel-timeline' }, note('Up to 50 retained events, newest first.'), list.node,
@@ -80,27 +89,19 @@ const states = {
   unknown: ['unknown', 'warn', 'The node that delivers events did not respond, or runs an older version.'],
 };
 
-/** @type {(app: string, d: Delivery) => string} */
-function pageOfRule(app, { rule, state }) {
-  if (state === 'disabled') return link('app', { id: app, part: 'rules' });
-  return link(['invalid', 'not_tracked'].includes(state) ? 'targets' : 'deliveries', { app, rule });
-}
-
 /**
  * Updates an item in place, so that its link keeps the focus.
- * @param {string} app
  * @param {HTMLElement} item
  * @param {Delivery} d
  */
-function showDelivery(app, item, d) {
+function showDelivery(item, d) {
   const [title, event, why, error] = item.children;
   const [label, level, text] = states[d.state] ?? states.unknown;
-  title.children[0].setAttribute('href', pageOfRule(app, d));
   say(title.lastChild, label, `state ${level}`);
   say(event, d.seq ? `Event ${d.seq}: ${d.type} at ${when(d.time_ms)}` : '');
   const sentences = [text, d.rule_detail && `The rule's status is: ${d.rule_detail}.`, d.next_attempt_ms && `The next attempt is at ${when(d.next_attempt_ms)}.`];
   say(why, sentences.filter(Boolean).join(' '));
-  say(error, d.last_error ? `Last error: ${visible(d.last_error)}` : '');
+  say(error, d.last_error ? `Last error: ${readableError(d.last_error)}` : '');
 }
 
 /** @param {string} app */
@@ -109,14 +110,14 @@ export function latestDeliveries(app) {
   const none = el('p', { hidden: true }, 'This app has no rule for the events of channels.');
   const node = section('Delivery of the latest event', { class: 'channel-deliveries', hidden: true }, none, list);
   /** @param {Delivery} d */
-  const item = (d) => el('li', {}, el('p', {}, el('a', {}, name(d.rule)), ' ', el('span')),
+  const item = (d) => el('li', {}, el('p', {}, el('a', { href: link('rule', { app, rule: d.rule }) }, name(d.rule)), ' ', el('span')),
     note(), el('p'), el('p', { class: 'bad' }));
 
   /** @param {Delivery[]} [deliveries] */
   function show(deliveries) {
     node.hidden = !deliveries;
     none.hidden = Boolean(deliveries?.length);
-    sync(list, deliveries ?? [], (/** @type {Delivery} */ d) => d.rule, item, showDelivery.bind(null, app));
+    sync(list, deliveries ?? [], (/** @type {Delivery} */ d) => d.rule, item, showDelivery);
   }
   return { node, show };
 }

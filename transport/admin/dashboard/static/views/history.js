@@ -24,7 +24,7 @@ const from = (unit, ms) => (unit === 'day' || unit === 'month' ? new Date(ms).to
 const units = { minute: 'minute, last hour', hour: 'hour, last 2 days', day: 'day, last month', month: 'month, last year' };
 
 // history reads the usage of an app, or of all apps, every pause ms.
-export function history(app, pause, showPeaks = () => {}) {
+export function history(app, pause) {
   const form = el('form', { class: 'controls' },
     el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))),
     el('label', { class: 'with-customers', hidden: Boolean(app) }, 'Account ', el('input', { name: 'account', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })));
@@ -69,8 +69,6 @@ export function history(app, pause, showPeaks = () => {}) {
       answer = got;
       render();
       fill();
-      const peakOf = (key) => Math.max(0, ...got.intervals.map((r) => r[key].peak));
-      showPeaks({ channels: peakOf('channels'), connections: peakOf('connections'), period: units[got.unit].split(', ')[1] });
       say(state, `${got.stale ? `May be stale: ${got.stale}. ` : ''}${subject}. Empty where nothing was recorded; the last interval is not over. ${ask.unit === 'day' || ask.unit === 'month' ? 'Days begin at 00:00 UTC.' : `Times are in ${zone(Date.now())}.`}`, 'note');
     } catch (e) {
       if (!signal.aborted) say(state, `Usage statistics are unavailable: ${e.message}. Trying again…`, 'note bad');

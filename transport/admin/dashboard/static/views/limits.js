@@ -1,6 +1,6 @@
 // The limits with their usage: those of the summary, or those that a search finds.
 import { locked, look } from '../control.js';
-import { cells, el, name, note, rows, say, table, visible } from '../dom.js';
+import { cells, el, name, note, rows, say, section, table, visible } from '../dom.js';
 import { count, defaultSoft, limitValue, none, used, when } from '../format.js';
 import { link, moved } from '../router.js';
 import { liveSearch } from '../search.js';
@@ -21,15 +21,12 @@ function describe(s) {
   return `${count(set)} ${set === 1 ? 'limit is' : 'limits are'} set, ${raised ? count(raised) : 'none'} near or exceeded.${part}`;
 }
 
-export function limits({ of, search, app }, world) {
-  const state = note('Loading…'), problem = el('div'), units = new Map();
+// limitTable lists limits with their usage. units has the unit of each limit for the rows that lack one.
+function limitTable(units = new Map(), chosen = () => false) {
   const list = table('Limits', ['App or account', 'Limit', ['Now', 'number'], ['Soft', 'number'], ['Hard', 'number'], 'State'], { id: 'limits-table' });
-  const chosen = (l) => `${l.scope} ${l.id}` === of;
-  let located = !of;
-
   function show(all) {
     rows(list.body, all, 'No limits.', (l) => JSON.stringify([l.scope, l.id, l.limit]),
-      (l) => el('tr', { class: chosen(l) ? 'chosen' : undefined }, el('td', {}, `${l.scope} `, scopeLink(l)), el('td', {}, l.limit, el('small', {}, ` ${units.get(l.limit) ?? ''}`)), ...['Now', 'Soft', 'Hard'].map((label) => el('td', { class: 'number', 'data-label': label })), el('td', {}, el('span'))),
+      (l) => el('tr', { class: chosen(l) ? 'chosen' : undefined }, el('td', {}, `${l.scope} `, scopeLink(l)), el('td', {}, l.limit, el('small', {}, ` ${l.unit ?? units.get(l.limit) ?? ''}`)), ...['Now', 'Soft', 'Hard'].map((label) => el('td', { class: 'number', 'data-label': label })), el('td', {}, el('span'))),
       (row, l) => {
         const soft = l.soft ? limitValue(l.limit, l.soft) : l.default_soft ? `${limitValue(l.limit, l.default_soft)} (default)` : none;
         cells(row, 2, [used(l.limit, l.value), soft, l.hard ? limitValue(l.limit, l.hard) : none]);
@@ -37,6 +34,27 @@ export function limits({ of, search, app }, world) {
         say(row.lastChild.firstChild, l.level !== 'calm' && l.since_ms ? `${text} since ${when(l.since_ms)}` : text, `state ${cls}`);
       });
   }
+  return { node: list.node, show };
+}
+
+// appLimits lists the limits of the chosen app and of its account, including those of their plans. It is hidden while there are none.
+export function appLimits(world) {
+  const list = limitTable();
+  const node = section('Limits that apply', { hidden: true }, list.node,
+    note('The apps of an account share its limits. The server’s memory and the protocols’ fixed limits also apply.'));
+  function show() {
+    const all = world.app?.limits ?? [], order = ['exceeded', 'approaching', 'calm'];
+    node.hidden = !all.length;
+    list.show(all.toSorted((a, b) => order.indexOf(a.level) - order.indexOf(b.level)));
+  }
+  return { node, show };
+}
+
+export function limits({ of, search, app }, world) {
+  const state = note('Loading…'), problem = el('div'), units = new Map();
+  const chosen = (l) => `${l.scope} ${l.id}` === of;
+  const list = limitTable(units, chosen), { show } = list;
+  let located = !of;
 
   const finder = liveSearch({ label: 'Find an app or account', value: search }, async (text, signal) => {
     try {

@@ -2,9 +2,12 @@
 // make the channel occupied.
 import { repeat } from '../api.js';
 import { history, publish } from '../client.js';
+import { channelToken } from '../control.js';
+import { allows } from '../credentials.js';
 import { el, moment, name, note, rows, say, section, table, visible } from '../dom.js';
 import { clock, failed } from '../format.js';
 import { link } from '../router.js';
+import { user } from '../session.js';
 import { forget, keyForm, keyOf } from '../keys.js';
 
 const longest = 2000; // characters of a message that are shown
@@ -46,43 +49,72 @@ export function publisher(send) {
 
 export function messages(app, channel) {
   const body = el('div');
-  let polling = null;
+  let polling = null, starts = 0;
 
-  function ask(why) {
+  function stop() {
+    starts++;
     polling?.end();
     polling = null;
-    body.replaceChildren(note('Enter one of the app’s API keys to see its messages. The key stays in this browser tab.'), keyForm(app, why, show));
   }
 
-  function show(key) {
+  // start prefers a key that was entered. Without one, an admin gets a token.
+  async function start() {
+    if (keyOf(app)) return show({ key: keyOf(app) });
+    if (!allows(user.role, 'admin')) return ask('');
+    stop();
+    const mine = starts;
+    body.replaceChildren(note('Loading…'));
+    try {
+      const credential = await channelToken(app, channel);
+      if (mine === starts) show(credential);
+    } catch (e) {
+      if (mine === starts) ask(`A key is needed: ${e.message}.`);
+    }
+  }
+
+  function ask(why) {
+    stop();
+    body.replaceChildren(note('Enter one of the app’s API keys to see its messages. The key stays in this browser tab.'), keyForm(app, why, (key) => show({ key })));
+  }
+
+  function show(credential) {
+    stop();
+    let worked = false;
     const state = el('p', { class: 'note', role: 'status' }, 'Loading…');
     const list = table('Messages', messageColumns, { tall: true });
     const newest = el('button', { type: 'button', hidden: true }, 'Newest'), older = el('button', { type: 'button', disabled: true }, 'Older messages');
-    const other = el('button', { type: 'button', class: 'link', onclick: () => { forget(app); ask(''); } }, 'Use another key');
+    const other = el('button', { type: 'button', class: 'link', onclick: () => { forget(app); ask(''); } }, credential.key ? 'Use another key' : 'Use an API key');
     let page = '', next = '';
     const go = (to) => { page = to; next = ''; newest.hidden = !to; polling.now(); };
     newest.addEventListener('click', () => go(''));
     older.addEventListener('click', () => next && go(next));
-    body.replaceChildren(publisher((m) => publish(key, channel, m)), state, list.node, el('div', { class: 'controls pager' }, newest, older, other));
+    body.replaceChildren(publisher((m) => publish(credential, channel, m)), state, list.node, el('div', { class: 'controls pager' }, newest, older, other));
     polling = repeat(async (signal) => {
       try {
-        const got = await history(key, channel, page, signal);
+        const got = await history(credential, channel, page, signal);
         if (signal.aborted) return;
+        worked = true;
         next = got.next ?? '';
         older.disabled = !next;
         say(state, page ? 'Older messages.' : 'New messages appear here within a second or two.', 'note');
         rows(list.body, got.messages, page ? 'There are no older messages.' : 'The history is empty. Messages are retained for channels.retention, two minutes by default.', keyOfMessage, messageRow);
       } catch (e) {
         if (signal.aborted) return;
-        if (e.status === 401) return forget(app), ask(`The key was refused: ${e.message}.`);
+        const expired = e.status === 401 && credential.token && worked;
+        if (expired) return start();
+        if (e.status === 401) return forget(app), ask(`The ${credential.key ? 'key' : 'token'} was refused: ${e.message}.`);
         say(state, `The messages cannot be read: ${e.message}. Trying again…`, 'note bad');
         return false;
       }
     }, 1000);
   }
 
-  const key = keyOf(app);
-  if (key) show(key);
-  else ask('');
-  return { node: section('Messages', {}, body, el('p', { class: 'more' }, el('a', { href: link('try', { app, channel }) }, 'Connect to this channel as a client'))), end: () => polling?.end() };
+  const identified = () => keyOf(app) || start();
+  function end() {
+    removeEventListener('identified', identified);
+    stop();
+  }
+  addEventListener('identified', identified);
+  start();
+  return { node: section('Messages', {}, body, el('p', { class: 'more' }, el('a', { href: link('try', { app, channel }) }, 'Connect to this channel as a client'))), end };
 }

@@ -2,6 +2,7 @@
 import { read, repeat } from '../api.js';
 import { appRules } from '../apprules.js';
 import { chart } from '../chart.js';
+import { currentSample, pointsOf } from '../chosenapp.js';
 import { cells, el, moment, name, ofApp, rows, say, section, sync, table, tiles, visible } from '../dom.js';
 import { followEvents } from '../feed.js';
 import { count, rate, span as duration } from '../format.js';
@@ -13,6 +14,7 @@ import { customers } from './customers.js';
 import { eventAbout, noEvents } from './events.js';
 import { firstSteps, isUnused } from './firststeps.js';
 import { history } from './history.js';
+import { appLimits } from './limits.js';
 import { memberState } from './nodes.js';
 import { regions } from './regions.js';
 import { judge, rulesOf } from './targets.js';
@@ -23,7 +25,7 @@ const historyPause = 5000; // ms
 const more = (view, text, app) => el('p', { class: 'more' }, el('a', { href: link(view, { app }) }, text));
 
 // busiest lists the channels with the most subscribers, messages or data.
-function busiest(app, counted = () => {}) {
+function busiest(app) {
   const keys = ['subscribers', 'messages', 'bytes'];
   let sort = keys[0];
   const style = (key) => (key === 'bytes' ? 'number minor' : 'number');
@@ -36,7 +38,6 @@ function busiest(app, counted = () => {}) {
     try {
       const page = await read(`../channels?${new URLSearchParams({ sort, limit: few, app })}`, signal);
       if (signal.aborted) return;
-      counted(page.total);
       rows(list.body, page.channels, 'There are no open channels.', (c) => JSON.stringify([c.app, c.channel]),
         (c) => el('tr', {}, el('td', {}, channelLink(c.app, c.channel), ofApp(c.app)), keys.map((key) => el('td', { class: style(key) }))),
         (row, c) => cells(row, 1, keys.map((key) => measure(c, key))));
@@ -60,7 +61,7 @@ function latest(feed, app) {
 
 function ruleList(app) {
   const list = el('ul', { class: 'plain' });
-  const item = (r) => el('li', {}, el('span', {}, el('a', { href: link('targets', { app: r.app, rule: r.rule }) }, name(r.rule)), ofApp(r.app)), el('span'));
+  const item = (r) => el('li', {}, el('span', {}, el('a', { href: link('rule', { app: r.app, rule: r.rule }) }, name(r.rule)), ofApp(r.app)), el('span'));
   function show(s) {
     const rules = rulesOf(s), empty = s.problem || 'There are no enabled rules.';
     sync(list, rules.length ? rules.slice(0, few) : [null], (r) => (r ? JSON.stringify([r.app, r.rule]) : empty),
@@ -71,20 +72,36 @@ function ruleList(app) {
 
 export const overview = ({ app }, world) => (app ? ofOneApp(app, world) : ofAllApps(world));
 
+const traffic = (now, occupied) => [
+  ['Open channels', count(now.channels_open), occupied ? `${count(occupied)} occupied` : ''],
+  ['Connections', count(now.connections)],
+  ['Messages in', rate(now.messages_in), 'per second'],
+  ['Deliveries', rate(now.messages_out), 'per second'],
+];
+
+function liveCharts() {
+  const charts = [
+    [chart({ title: 'Channels', unit: 'open', series: ['open'], span, whole: true }), ['channels_open']],
+    [chart({ title: 'Connections', unit: 'open', series: ['connections'], span, whole: true }), ['connections']],
+    [chart({ title: 'Messages', unit: 'per second', series: ['published', 'delivered'], span, whole: false }), ['messages_in', 'messages_out']],
+  ];
+  return {
+    node: el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
+    draw: (points, nowMs) => charts.forEach(([c, keys]) => c.draw(points(keys), nowMs)),
+  };
+}
+
 // ofOneApp reads the history half as often as ofAllApps, which makes up for its requests for rules.
 function ofOneApp(app, world) {
-  const main = el('dl', { class: 'tiles main' }), figures = {};
-  function showFigures(news) {
-    const { open, rules, channels, connections, period } = Object.assign(figures, news);
-    tiles(main, [['Open channels', count(open)], ['Peak channels', count(channels), period], ['Peak connections', count(connections), period],
-      ['Failing rules', count(rules?.filter((r) => judge(r)[0] === 'bad').length), rules && `of ${count(rules.length)}`]]);
-  }
-  const channels = busiest(app, (open) => showFigures({ open })), events = latest(world.feed, app), past = history(app, 2 * historyPause, showFigures);
+  const main = el('dl', { class: 'tiles main' }), charts = liveCharts(), limits = appLimits(world);
+  const channels = busiest(app), events = latest(world.feed, app), past = history(app, 2 * historyPause);
   const own = appRules(app, 2 * historyPause, world, summary), targets = ruleList(app), steps = firstSteps(app);
-  const activity = el('div', { class: 'group' }, el('div', { class: 'columns' }, channels.node, events.node), targets.node, past.node);
+  const activity = el('div', { class: 'group' }, charts.node, limits.node, el('div', { class: 'columns' }, channels.node, events.node), targets.node, past.node);
   function summary(s) {
-    const part = own.of(s);
-    showFigures({ rules: part.rules && rulesOf(part) });
+    const part = own.of(s), samples = world.app?.samples ?? [];
+    tiles(main, traffic(currentSample(samples, s.time_ms) ?? {}));
+    charts.draw((keys) => pointsOf(samples, keys), s.time_ms);
+    limits.show();
     targets.show(part);
     steps.show(s);
     activity.hidden = isUnused(s);
@@ -100,28 +117,18 @@ function ofOneApp(app, world) {
 function ofAllApps(world) {
   const main = el('dl', { class: 'tiles main' }), others = el('dl', { class: 'tiles' });
   const notes = el('div', { class: 'notices' });
-  const charts = [
-    [chart({ title: 'Channels', unit: 'open', series: ['open'], span, whole: true }), ['channels_open']],
-    [chart({ title: 'Connections', unit: 'open', series: ['connections'], span, whole: true }), ['connections']],
-    [chart({ title: 'Messages', unit: 'per second', series: ['published', 'delivered'], span, whole: false }), ['messages_in', 'messages_out']],
-  ];
+  const charts = liveCharts();
   const channels = busiest(''), events = latest(world.feed), past = history('', historyPause), places = regions(), trouble = customers();
   const nodes = table('Nodes', ['Node', 'State', ['Connections', 'number'], ['Channels', 'number']], { stacked: true });
   const targets = ruleList(), steps = firstSteps('');
   const activity = el('div', { class: 'group' },
-    el('section', { class: 'charts', 'aria-label': 'Last ten minutes' }, ...charts.map(([c]) => c.figure)),
-    trouble.node, places.node, el('div', { class: 'columns' }, channels.node, events.node),
+    charts.node, trouble.node, places.node, el('div', { class: 'columns' }, channels.node, events.node),
     el('div', { class: 'columns' }, section('Nodes', { class: 'with-nodes' }, nodes.node, more('nodes', 'Traffic, partitions and moves')), targets.node), past.node);
 
   function summary(s, sums) {
     const members = current(s.members), rules = rulesOf(s);
     const worst = rules.filter((r) => r.leading || r.owners).reduce((a, r) => (!a || r.lag_seconds > a.lag_seconds ? r : a), null);
-    tiles(main, [
-      ['Open channels', count(sums.total.channels_open), s.occupied ? `${count(s.occupied)} occupied` : ''],
-      ['Connections', count(sums.total.connections)],
-      ['Messages in', rate(sums.total.messages_in), 'per second'],
-      ['Deliveries', rate(sums.total.messages_out), 'per second'],
-    ]);
+    tiles(main, traffic(sums.total, s.occupied));
     const dead = members.filter((m) => m.state === 'dead').length;
     const ofCluster = [
       ['Nodes responding', `${members.filter((m) => m.figures).length} of ${members.length}`, dead && `${dead} dead`],
@@ -134,7 +141,7 @@ function ofAllApps(world) {
       ['Maximum rule lag', worst ? duration(worst.lag_seconds) : '–', !rules.length ? 'no rules' : worst?.lag_seconds >= 1 && `app ${visible(worst.app)}`],
     ]);
     activity.hidden = isUnused(s);
-    for (const [c, keys] of charts) c.draw(world.past.of(...keys), s.time_ms);
+    charts.draw((keys) => world.past.of(...keys), s.time_ms);
     places.show(s);
     trouble.show(s.health?.customers ?? []);
     rows(nodes.body, members, 'No members yet.', (m) => `${m.node} ${m.name ?? ''}`,

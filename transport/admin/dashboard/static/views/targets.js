@@ -1,39 +1,38 @@
-// How the deliveries of each rule fare.
+// The list of rules, with the state of each.
 import { appRules } from '../apprules.js';
 import { read } from '../api.js';
-import { el, name, note, say, sync, visible } from '../dom.js';
-import { count, span, when } from '../format.js';
+import { look, path } from '../control.js';
+import { cells, el, name, note, ofApp, rows, say, table, visible } from '../dom.js';
+import { count, when } from '../format.js';
 import { allows } from '../credentials.js';
 import { onlyApp } from '../installation.js';
 import { user } from '../session.js';
-import { current, nodeName } from '../nodes.js';
 import { link, moved } from '../router.js';
 import { liveSearch } from '../search.js';
+import { newRule } from './rulesettings.js';
 
 const rulesFound = 50;
 
 // Messages, presence and occupancy are sent by the owner of each channel: such a rule has owners, no cursor, and counts channels that wait.
-const waiting = (r) => (r.owners ? [r.held, 'channel'] : [r.lag, 'event']);
-
-const failureKinds = { connect: 'connection failed', timeout: 'timeout', broken: 'connection lost', status: 'error status', answer: 'invalid response' };
-
-const figures = [
-  ['Waiting', (r) => { const [n, what] = waiting(r); return `${count(n)} ${what}${n === 1 ? '' : 's'}${r.parked_events ? `, ${count(r.parked_events)} parked` : ''}`; }],
-  ['Lag', (r) => (r.leading || r.owners ? span(r.lag_seconds) : '–')],
-  ['Delivered', (r) => count(r.sent)],
-  ['Requests', (r) => count(r.attempts)],
-  ['Failed requests', (r) => count(r.failures)],
-  ['Open requests', (r) => count(r.in_flight)],
-  ['Skipped', (r) => count(r.skipped)],
-];
+export function waiting(r) {
+  const [n, what] = r.owners ? [r.held, 'channel'] : [r.lag, 'event'];
+  return `${count(n)} ${what}${n === 1 ? '' : 's'}${r.parked_events ? `, ${count(r.parked_events)} parked` : ''}`;
+}
 
 const levels = { healthy: 'good', failing: 'bad', paused: 'bad' };
 
 // judge is [level, text] of the state that the node reports for a rule.
 export function judge(r) {
   const next = r.paused && `next attempt ${when(Date.parse(r.next_attempt))}`;
-  const doubtful = r.state === 'healthy' && r.web_page;
-  return [doubtful ? 'warn' : levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
+  if (r.state === 'healthy' && r.web_page) return ['warn', 'healthy, but responds with a web page'];
+  return [levels[r.state] ?? 'warn', [r.state ?? 'unknown', r.state_detail, next].filter(Boolean).join(', ')];
+}
+
+// judgeInactive is judge for a rule that no node reports. Only an admin can read its settings, which give the reason.
+export function judgeInactive(settings) {
+  if (!settings) return ['warn', 'This rule is disabled, or does not exist.'];
+  if (settings.problem) return ['bad', `cannot run: ${visible(settings.problem)}`];
+  return ['warn', settings.enabled === false ? 'disabled' : 'starting'];
 }
 
 // rulesOf are the rules of a summary, those that fail first, and among them the operator's own.
@@ -43,23 +42,28 @@ export function rulesOf(summary) {
     .sort((a, b) => weight[judge(a)[0]] - weight[judge(b)[0]] || !b.customer - !a.customer);
 }
 
-// senders says who sends the events of some rules.
-function senders(s, rules, alone) {
-  if (!rules.length) return 'There are no enabled rules. A rule delivers events, such as occupied and vacated, to your backend.';
-  const part = s.rules_set > rules.length && `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Choose an app to see all of its rules.`;
-  if (alone && s.rules.leading) return ['Counters reset when the server restarts.', part].filter(Boolean).join(' ');
-  const owned = rules.some((r) => r.owners) && 'Messages, presence and occupancy are delivered by each channel’s owner. Their counters are summed over the nodes that respond.';
-  const others = rules.some((r) => !r.owners) && (s.rules.leading ? `${owned ? 'State events are delivered' : 'Delivered'} by ${visible(nodeName(s.rules_from))}. Counters reset when the leader changes.`
-    : `No node is delivering${owned ? ' state events' : ''}. The backlog shown may be stale.`);
-  return [others, owned, part].filter(Boolean).join(' ');
+function describe(s, rules) {
+  if (s.rules_set > rules.length) return `Showing ${count(rules.length)} of ${count(s.rules_set)} rules, with those that are failing or behind first. Choose an app to see all of its rules.`;
+  return 'A rule delivers events, such as occupied and vacated, to your backend.';
 }
 
-export function targets({ app, rule, search }, world) {
-  const state = note('Loading…');
-  const list = el('div', { id: 'rules', class: 'cards' });
-  let chosen = rule && JSON.stringify([app, rule]); // scrolled to once
+export function targets({ app, search }, world) {
+  const state = note('Loading…'), editor = el('div');
+  const list = table('List of rules', ['Rule', 'Target', 'Waiting', 'State'], { id: 'rules', stacked: true });
   const own = appRules(app, 2000, world, summary);
-  const edit = el('a', { class: 'button' }, 'Add or edit rules');
+  const add = el('button', { type: 'button', class: 'first', hidden: true, onclick: create }, 'New rule');
+  let settings = null; // of the app's rules, including the disabled ones
+
+  function create() {
+    editor.replaceChildren(newRule(app || onlyApp(), () => { editor.replaceChildren(); add.focus(); }));
+    editor.querySelector('input').focus();
+  }
+
+  async function loadSettings(id) {
+    settings = [];
+    settings = await look(path('apps', id, 'rules')).catch(() => []); // the enabled rules are still listed
+    summary(world.summary);
+  }
 
   const finder = liveSearch({ label: 'Find the rules of an app', value: search }, async (text, signal) => {
     try {
@@ -78,39 +82,30 @@ export function targets({ app, rule, search }, world) {
   });
 
   function summary(s) {
-    const edited = app || onlyApp();
-    edit.hidden = !allows(user.role, 'admin');
-    edit.href = edited ? link('app', { id: edited, part: 'rules' }) : link('apps');
+    const edited = app || onlyApp(), admin = allows(user.role, 'admin');
+    add.hidden = !admin || !edited;
+    if (!add.hidden && !settings) loadSettings(edited);
     if (finder.text()) return;
     const part = own.of(s), rules = rulesOf(part);
-    say(state, part.problem || senders(part, rules, current(s.members).length === 1), 'note');
-    show(rules);
+    const inactive = (settings ?? []).filter((r) => (r.enabled === false || r.problem) && !rules.some((active) => active.rule === r.id));
+    say(state, part.problem || describe(part, rules) + (admin && !edited ? ' To add a rule or see disabled ones, choose an app.' : ''), 'note');
+    list.node.hidden = Boolean(part.problem);
+    show([...rules, ...inactive.map((r) => ({ app: edited, rule: r.id, target: { address: r.target?.url }, inactive: r }))]);
   }
 
   function show(rules) {
-    sync(list, rules, (r) => JSON.stringify([r.app, r.rule]),
-      (r) => el('section', { class: 'rule', 'aria-label': `Rule ${visible(r.rule)} of app ${visible(r.app)}` },
-        el('h2', {}, el('span', {}, name(r.rule), el('small', {}, ' of app ', el('a', { href: link('app', { id: r.app, part: 'rules' }) }, name(r.app)), ` · ${r.account && r.account !== 'default' ? `account ${visible(r.account)} · ` : ''}${r.format} format`)), el('span')),
-        el('p', { class: 'note target' }),
-        el('dl', { class: 'pairs' }, ...figures.map(([label]) => el('div', {}, el('dt', {}, label), el('dd')))),
-        note(), note(el('a', { href: link('deliveries', { app: r.app, rule: r.rule }) }, 'Attempts and parked events'))),
-      (node, r) => {
-        const [head, target, pairs, error] = node.children;
-        if (r.target && target.lastChild?.textContent !== visible(r.target.address)) target.replaceChildren(`${r.target.kind} `, name(r.target.address));
-        const [cls, text] = judge(r);
-        say(head.lastChild, text, `state ${cls}`);
-        figures.forEach(([, get], i) => say(pairs.children[i].lastChild, get(r)));
-        const kinds = Object.entries(r.failures_by_kind ?? {}).filter(([, n]) => n).map(([k, n]) => `${failureKinds[k] ?? k}: ${count(n)}`).join(', ');
-        say(error, r.last_error ? `Last error, ${when(Date.parse(r.last_error_time))}: ${r.last_error}${kinds ? `. Failed requests by cause: ${kinds}.` : ''}` : 'No errors.', cls === 'bad' ? 'note bad' : 'note');
-        if (node.dataset.key !== chosen) return;
-        node.classList.add('chosen');
-        node.scrollIntoView({ block: 'center' });
-        chosen = null;
+    rows(list.body, rules, settings ? 'There are no rules.' : 'There are no enabled rules.', (r) => JSON.stringify([r.app, r.rule, r.target?.address]),
+      (r) => el('tr', {}, el('td', {}, el('a', { href: link('rule', { app: r.app, rule: r.rule }) }, name(r.rule)), ofApp(r.app)),
+        el('td', { class: 'long' }, name(r.target?.address ?? '–')), el('td'), el('td', { class: 'long' }, el('span'))),
+      (row, r) => {
+        const [level, text] = r.inactive ? judgeInactive(r.inactive) : judge(r);
+        cells(row, 2, [r.inactive ? '–' : waiting(r)]);
+        say(row.lastChild.firstChild, text, `state ${level}`);
       });
   }
   return {
-    title: 'Rules', heading: el('div', { class: 'title' }, el('h1', {}, 'Rules'), edit), summary,
-    parts: search ? [finder.node, state, list] : [state, list], // only released addresses have a search
+    title: 'Rules', heading: el('div', { class: 'title' }, el('h1', {}, 'Rules'), add), summary,
+    parts: [el('section', { 'aria-label': 'Rules' }, search && finder.node, state, editor, list.node)], // only released addresses have a search
     end() {
       finder.end();
       own.end();

@@ -1,8 +1,12 @@
-// A client in the page: it connects with a key, attaches, and shows what comes.
+// A client in the page: it connects with a key or an admin's token, attaches, and shows what comes.
 import { connect } from '../client.js';
+import { channelToken } from '../control.js';
+import { allows } from '../credentials.js';
 import { el, moment, name, note, rows, say, section, table } from '../dom.js';
+import { onlyApp } from '../installation.js';
 import { appOf, keep, keyOf, problemOf } from '../keys.js';
 import { channelLink, moved } from '../router.js';
+import { user } from '../session.js';
 import { dataOf, keyOfMessage, messageColumns, messageRow, publisher } from './messages.js';
 
 const shown = 100; // messages
@@ -19,6 +23,13 @@ export function trial({ channel = '', app = '' }) {
   const more = el('div', { class: 'columns', hidden: true });
   let client = null, attempt = 0, all = [], joined = ''; // the channel that client is attached to
   const present = new Map();
+
+  const keyOptional = () => allows(user.role, 'admin') && Boolean(app || onlyApp());
+  function describeKey() {
+    key.required = !keyOptional();
+    key.placeholder = keyOptional() ? 'optional for an admin' : 'app.key:secret';
+    if (allows(user.role, 'admin') && key.required) key.placeholder += ', or choose an app';
+  }
 
   const render = () => {
     rows(received.body, all, 'No messages received yet.', keyOfMessage, messageRow);
@@ -43,7 +54,8 @@ export function trial({ channel = '', app = '' }) {
   }
 
   async function start() {
-    const mine = ++attempt, to = where.value, given = key.value.trim(), wrong = problemOf(given, '');
+    const mine = ++attempt, to = where.value, given = key.value.trim(), usesToken = !given && keyOptional();
+    const wrong = !usesToken && problemOf(given, ''), itsApp = usesToken ? app || onlyApp() : appOf(given);
     if (wrong) return say(state, wrong, 'lead bad');
     button.disabled = true;
     say(state, 'Connecting…', 'lead');
@@ -51,15 +63,16 @@ export function trial({ channel = '', app = '' }) {
     present.clear();
     let made;
     try {
-      made = await connect({ key: given, clientId: who.value }, { ...on, lost: (why) => mine === attempt && off(`Not connected: ${why}.`, 'lead bad') });
+      const credential = usesToken ? await channelToken(itsApp, to.replace(/^\[\?[^\]]*\]/, ''), who.value) : { key: given }; // parameters are not part of the name
+      made = await connect({ ...credential, clientId: who.value }, { ...on, lost: (why) => mine === attempt && off(`Not connected: ${why}.`, 'lead bad') });
       if (mine !== attempt) return made.close(); // the view was left meanwhile
       client = made;
       await client.attach(to);
       joined = to;
-      keep(given);
-      moved('try', { app: appOf(given), channel: to });
+      if (given) keep(given);
+      moved('try', { app: itsApp, channel: to });
       say(state, '');
-      state.append(`Connected as ${client.id}, attached to `, channelLink(appOf(given), to), '.');
+      state.append(`Connected as ${client.id}, attached to `, channelLink(itsApp, to), '.');
       say(button, 'Disconnect');
       for (const b of [enter, leave]) b.disabled = !who.value;
       say(presenceState, who.value ? '' : 'Entering presence requires a client ID.');
@@ -93,9 +106,10 @@ export function trial({ channel = '', app = '' }) {
   leave.addEventListener('click', say_('leave', 'You have left.'));
   const form = el('form', { class: 'controls', onsubmit: (e) => { e.preventDefault(); if (client) stop(); else start(); } },
     el('label', { class: 'wide' }, 'API key ', key), el('label', {}, 'Channel ', where), el('label', {}, 'Client id ', who), button);
+  describeKey();
   return {
     title: 'Try it', of: 'try',
     parts: [el('section', { 'aria-label': 'Connection' }, note('Connects as a real client and subscribes to a channel, which makes the channel occupied. The connection closes when you leave this page.'), form, state), more],
-    end: stop,
+    summary: describeKey, end: stop,
   };
 }

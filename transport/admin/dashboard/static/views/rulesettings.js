@@ -1,0 +1,128 @@
+// The settings of a rule, and the form for a new one. Both need the role admin.
+import { confirmed, definedElsewhere } from '../collection.js';
+import { change, locked, look, path } from '../control.js';
+import { el, name, note, section, visible } from '../dom.js';
+import { form } from '../form.js';
+import { failed } from '../format.js';
+import { link } from '../router.js';
+
+/** @typedef {{id: string, source: string, channels?: string, enabled?: boolean, problem?: string, target?: object, before_publish?: object, health?: {unsigned?: boolean}}} Rule */
+
+/** @type {Record<string, string>} */
+const sources = {
+  'channel.state': 'occupied and vacated', 'channel.lifecycle': 'opened and closed', 'channel.message': 'messages', 'channel.presence': 'presence',
+  'channel.members': 'members added and removed', 'channel.occupancy': 'occupancy', limits: 'limits met', 'channel.before_publish': 'check messages before they are published',
+};
+
+const fields = [
+  { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
+  { name: 'source', label: 'Events', kind: 'choice', options: Object.entries(sources).map(([id, text]) => [id, `${id}: ${text}`]) },
+  { name: 'channels', label: 'Channels', kind: 'text', hint: 'all', about: 'A regular expression (RE2) on the name, such as ^chat:.' },
+  { name: 'target.url', label: 'Target', kind: 'text', hint: 'URL of your backend', needed: true, about: 'http, https, grpc or grpcs. A password and query values are shown as xxxxx, and are kept unless you change the URL.' },
+  { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo for state events over gRPC.' },
+  { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
+  { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },
+  { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'Events that occur while a rule is disabled are not delivered later, except for messages and presence changes that are still retained.' },
+];
+
+/**
+ * Returns the form for a new rule, which leads to the rule's page.
+ * @param {string} app
+ * @param {() => void} cancel
+ */
+export const newRule = (app, cancel) => form({
+  fields, item: null, title: 'New rule', verb: 'Create', cancel,
+  /** @param {object} input */
+  async save(input) {
+    const made = await change('POST', path('apps', app, 'rules'), Object.fromEntries(Object.entries(input).filter(([, v]) => v !== null)));
+    location.hash = link('rule', { app, rule: made.id });
+  },
+});
+
+/**
+ * Lists nested settings under the names that the configuration file and the commands use.
+ * @param {string} prefix
+ * @param {object} [settings]
+ * @returns {string[][]}
+ */
+const flatten = (prefix, settings) => Object.entries(settings ?? {}).flatMap(([key, value]) => {
+  const nested = value && typeof value === 'object' && !Array.isArray(value);
+  return nested ? flatten(`${prefix}.${key}`, value) : [[`${prefix}.${key}`, [value].flat().join(', ')]];
+});
+
+/** @param {Rule} r */
+function pairsOf(r) {
+  const pairs = [['source', r.source], ['channels', r.channels || 'all'], ['enabled', String(r.enabled !== false)], ...flatten('target', r.target), ...flatten('before_publish', r.before_publish)];
+  return el('dl', { class: 'pairs wide' }, pairs.filter(([, value]) => value).map(([key, value]) => el('div', {}, el('dt', {}, visible(key)), el('dd', {}, name(value)))));
+}
+
+/**
+ * @param {string} app
+ * @param {string} id
+ * @param {(rule: Rule) => void} loaded
+ */
+export function ruleSettings(app, id, loaded) {
+  const where = path('apps', app, 'rules', id);
+  const answer = el('div', { role: 'status' }), body = el('div', { class: 'stack' }, note('Loading…'));
+
+  /** @type {(label: string, done: string, action: () => Promise<void>) => HTMLElement} */
+  const button = (label, done, action) => el('button', {
+    type: 'button', onclick: () => action().catch((e) => answer.replaceChildren(el('p', { class: 'notice bad' }, failed(done, e)))),
+  }, label);
+
+  async function reload() {
+    await load();
+    body.querySelector('button')?.focus();
+  }
+
+  /** @param {Rule} item */
+  async function edit(item) {
+    answer.replaceChildren();
+    body.replaceChildren(form({
+      fields, item, title: `Change rule ${visible(id)}`, verb: 'Save', cancel: reload,
+      /** @param {object} input */
+      async save(input) {
+        await change('PATCH', where, input);
+        await reload();
+        answer.replaceChildren(el('p', { class: 'notice good' }, `Saved rule ${visible(id)}.`));
+      },
+    }));
+    body.querySelector('select').focus();
+  }
+
+  async function generateSecret() {
+    const secret = `whsec_${btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(24))))}`;
+    await change('PATCH', where, { target: { secrets: [secret] } });
+    answer.replaceChildren(el('p', { class: 'notice' }, 'Copy this signing secret now. It is not shown again: ', el('code', { class: 'name secret' }, secret)));
+    await reload();
+  }
+
+  async function remove() {
+    if (!(await confirmed(`Delete rule ${visible(id)}?`, 'Delete rule'))) return;
+    await change('DELETE', where);
+    location.hash = link('targets', { app });
+  }
+
+  /** @param {Rule} r */
+  function controlsOf(r) {
+    if (definedElsewhere(r)) return [note(`This rule is defined ${definedElsewhere(r)}, and can be changed only there.`)];
+    const unsigned = r.health?.unsigned;
+    return [
+      ...(unsigned ? [note('It has no signing secret, so your backend cannot verify its requests.')] : []),
+      el('div', { class: 'controls' }, button('Edit', 'opened', () => edit(r)), unsigned && button('Generate secret', 'generated', generateSecret), button('Delete', 'deleted', remove)),
+    ];
+  }
+
+  async function load() {
+    try {
+      const r = await look(where);
+      body.replaceChildren(pairsOf(r), ...controlsOf(r));
+      loaded(r);
+    } catch (e) {
+      body.replaceChildren(locked(e, load));
+    }
+  }
+
+  load();
+  return { node: section('Settings', {}, answer, body), load };
+}
