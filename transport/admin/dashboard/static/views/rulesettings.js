@@ -46,6 +46,7 @@ export const newRule = (app, cancel) => form({
  * @returns {string[][]}
  */
 const flatten = (prefix, settings) => Object.entries(settings ?? {}).flatMap(([key, value]) => {
+  if (key === 'headers') return [[`${prefix}.${key}`, Object.keys(value ?? {}).join(', ')]]; // their values can be credentials
   const nested = value && typeof value === 'object' && !Array.isArray(value);
   return nested ? flatten(`${prefix}.${key}`, value) : [[`${prefix}.${key}`, [value].flat().join(', ')]];
 });
