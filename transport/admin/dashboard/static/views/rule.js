@@ -10,6 +10,8 @@ import { channelLink, link } from '../router.js';
 import { ruleSettings } from './rulesettings.js';
 import { judge, judgeInactive, rulesOf, waiting } from './targets.js';
 
+/** @import {Rule} from './rulesettings.js' */
+
 /**
  * @typedef {{time: string, node: string, test?: boolean, accepted: boolean, status?: string, latency_ms: number, events: number,
  *   channel?: string, request?: string, response?: string, error?: string, warning?: string}} Attempt
@@ -88,7 +90,7 @@ export function rulePage({ app = '', rule = '' }, world) {
   let active = false; // a node delivers the rule
   /** @type {Attempt[]} */
   let recentAttempts = [];
-  /** @type {import('./rulesettings.js').Rule | undefined} */
+  /** @type {Rule | undefined} */
   let configured;
   const settings = ruleSettings(app, rule, (loaded) => {
     configured = loaded;
