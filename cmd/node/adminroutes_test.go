@@ -39,6 +39,7 @@ const (
 
 // addedRoutes has the role of each route that version 0.7 does not have, such as "GET /things": "viewer".
 var addedRoutes = map[string]string{
+	"POST /console/token":            "admin",
 	"GET /v1/statements/feed":        "viewer",
 	"GET /v1/apps/{app}/revocations": "viewer", "POST /v1/apps/{app}/revocations": "admin", "DELETE /v1/apps/{app}/revocations/{revocation}": "admin",
 }
