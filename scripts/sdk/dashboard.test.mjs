@@ -386,6 +386,7 @@ test('limits are shown with how they stand, those that are met on top', async ()
   assert.equal((await patch({ channels: { soft: 1, hard: 100000 }, messageRate: { hard: 5000 } })).status, 200);
   const c = realtime(0);
   await c.channels.get('limited').attach();
+  await open('channels');
   await status('info', 'Limit channels of app demo is nearly reached').click();
   const line = page.locator('#limits-table tr.chosen').filter({ hasText: 'open at once' });
   await line.getByText('near').waitFor();

@@ -37,4 +37,4 @@ export const pointsOf = (samples, keys) => samples.flatMap((s, i) => {
  * @param {Sample[]} samples
  * @param {number} nowMs
  */
-export const currentSample = (samples, nowMs) => samples.findLast((s) => nowMs - s.time_ms <= longestGap);
+export const currentSample = (samples, nowMs) => samples.slice(-1).find((s) => nowMs - s.time_ms <= longestGap);
