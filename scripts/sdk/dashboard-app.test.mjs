@@ -161,6 +161,9 @@ test('the timeline does not explain an ordinary wait', async () => {
 });
 
 test('an admin reads and tries a channel without a key, and the audit log records that', async () => {
+  await text('you need no API key').waitFor();
+  assert.deepEqual(await issuedTokens(), []);
+  await press('Show messages');
   await text('hello from a client').waitFor();
   await press('Publish');
   await page.getByRole('region', { name: 'Messages' }).getByText('Hello from the dashboard').waitFor();
@@ -173,6 +176,8 @@ test('an admin reads and tries a channel without a key, and the audit log record
   assert.deepEqual(await issuedTokens(), ['the-admin: POST /console/token?app=demo&channel=room&client_id=ann', 'the-admin: POST /console/token?app=demo&channel=room']);
   assert.doesNotMatch(await page.evaluate(() => JSON.stringify([localStorage, sessionStorage])), /demo/);
   await open('channel?app=keyless&channel=room');
+  await text('App keyless').waitFor();
+  await press('Show messages');
   await text('has no enabled API key').waitFor();
 });
 

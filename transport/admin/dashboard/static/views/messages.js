@@ -57,10 +57,16 @@ export function messages(app, channel) {
     polling = null;
   }
 
-  // start prefers a key that was entered. Without one, an admin gets a token.
-  async function start() {
+  // start prefers a key that was entered. An admin needs none, but must ask: reading is audited, and counts as the app's usage.
+  function start() {
     if (keyOf(app)) return show({ key: keyOf(app) });
     if (!allows(user.role, 'admin')) return ask('');
+    stop();
+    body.replaceChildren(note('As an admin, you need no API key. The audit log records that you have opened the messages.'),
+      el('button', { type: 'button', class: 'first', onclick: showWithToken }, 'Show messages'));
+  }
+
+  async function showWithToken() {
     stop();
     const mine = starts;
     body.replaceChildren(note('Loading…'));
@@ -101,7 +107,7 @@ export function messages(app, channel) {
       } catch (e) {
         if (signal.aborted) return;
         const expired = e.status === 401 && credential.token && worked;
-        if (expired) return start();
+        if (expired) return showWithToken();
         if (e.status === 401) return forget(app), ask(`The ${credential.key ? 'key' : 'token'} was refused: ${e.message}.`);
         say(state, `The messages cannot be read: ${e.message}. Trying again…`, 'note bad');
         return false;
