@@ -1073,7 +1073,7 @@ paths:
           type: string
       - name: rows
         in: query
-        description: With account, the rows of apps are omitted.
+        description: With account, the rows of apps are omitted. With periods, a CSV or Excel export also has one row for each period of a plan.
         schema:
           type: string
       - name: revisions

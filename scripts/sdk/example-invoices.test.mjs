@@ -144,10 +144,49 @@ test('a change between paid plans does not collect a peak twice', async (t) => {
 
 test('a retry does not collect a line whose price has been corrected since', async (t) => {
   const { mock, job } = await install(t, source), since = '2025-03-01T00:00:00Z';
-  const plans = { pro: { 'messages.total': 'price_other', 'channels.peak': 'price_misspelled' } };
+  const plans = { pro: { 'messages.total': 'price_other', 'channels.peak': 'price_old' } };
   await assert.rejects(job(original, { since, plans }), { code: 1, stdout: /No such price/ });
+  mock.prices.push('price_old');
+  mock.archived = ['price_old'];
+  await assert.rejects(job(original, { since, plans }), { code: 1, stdout: /is inactive/ });
   assert.match(await job(original, { since }), /^acme-20250401T0000Z-1: review: .* unexpected lines$/m);
   assert.deepEqual(mock.invoices.map(({ status }) => status), ['draft', 'draft']);
+});
+
+test('an invoice is in the currency of its prices, and in that of the customer if they support it', async (t) => {
+  const since = '2025-03-01T00:00:00Z', both = ['usd', 'gbp'];
+  for (const [currencies, expected] of [
+    [{}, ['open usd', 'open usd']],
+    [{ cus_acme: ['gbp'] }, ['open usd', 'open usd']],
+    [{ cus_acme: ['gbp'], price_messages: both, price_channels: both }, ['open gbp', 'open usd']],
+    [{ price_messages: both, price_channels: ['gbp'] }, ['open gbp', 'open gbp']],
+  ]) {
+    const { mock, job } = await install(t, source);
+    mock.currencies = currencies;
+    await job(original, { since });
+    assert.deepEqual(mock.invoices.map(({ status, currency }) => `${status} ${currency}`), expected);
+  }
+  const { mock, job } = await install(t, source);
+  mock.currencies = { price_channels: ['gbp'] };
+  await assert.rejects(job(original, { since }), { code: 1, stdout: /price_messages, price_channels share no currency/ });
+  assert.deepEqual(mock.invoices, []);
+});
+
+test('a draft in another currency is replaced only if it is empty', async (t) => {
+  const { mock, job } = await install(t, source);
+  const draft = (account) => ({ id: `in_${account}`, customer: `cus_${account}`, status: 'draft', currency: 'eur', metadata: { statement: `${account}-20250401T0000Z-1` } });
+  mock.invoices.push(draft('acme'), draft('beta'));
+  mock.items.push({ id: 'ii_manual', invoice: 'in_beta' });
+  await assert.rejects(job(original, { since: '2025-03-01T00:00:00Z' }), { code: 1, stdout: /the draft in_beta is in eur, but the prices are in usd/ });
+  assert.deepEqual(mock.invoices.map(({ customer, status, currency }) => `${customer} ${status} ${currency}`), ['cus_beta draft eur', 'cus_acme open usd']);
+});
+
+test('a statement that cannot be divided keeps its whole row in the export by period', async () => {
+  const { stdout, stderr } = await run(binary, ['usage', '--statements', '--periods', '--csv', '--account', 'acme', '--admin', changing.admin(0)], { env: { INNKEEPER_ADMIN_TOKEN: token } });
+  assert.match(stdout, /^account,acme,.*,acme-20250201T0000Z-1,.*,[1-9]\r$/m);
+  assert.match(stdout, /^period,acme,,[^,]*,pro,2025-03-01 00:00:00,2025-03-10 12:07:\d\d,20,/m);
+  assert.doesNotMatch(stdout, /^app,/m);
+  assert.match(stderr, /acme-20250201T0000Z-1 has several plans but is not split/);
 });
 
 test('the command line shows the periods, and warns of a statement without them', async () => {
@@ -185,8 +224,9 @@ test('the job reads the feed in whole pages, because each request examines all a
 });
 
 for (const [name, old, planted, failure] of [
-  ['only idempotency keys prevent duplicates', 'await findInvoice(customer, statement) ??', '', /invoices are wrong/],
+  ['only idempotency keys prevent duplicates', 'await findInvoice(customer, statement)', 'undefined', /invoices are wrong/],
   ['an incomplete statement is invoiced', 'if (doubts.length) return', 'if (!complete) console.log(`${statement.key}: review: it is incomplete`);\nif (false) return', /invoices are wrong/],
+  ['the draft has no currency', '{ customer, currency, auto_advance', '{ customer, auto_advance', /only supports usd/],
   ['times are in milliseconds', 'Date.parse(time) / 1000', 'Date.parse(time)', /Invalid timestamp/],
 ]) {
   test(`planted bug: ${name}`, (t) => {

@@ -1,5 +1,5 @@
-// A mock of Stripe's invoices and invoice items. Its rules are from docs.stripe.com/api/idempotent_requests, docs.stripe.com/metadata and
-// the type declarations of the package stripe.
+// A mock of Stripe's invoices and invoice items. Its rules are from docs.stripe.com/api/idempotent_requests, docs.stripe.com/metadata,
+// docs.stripe.com/invoicing/multi-currency-customers and the type declarations of the package stripe.
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -39,11 +39,18 @@ function timestamp(value, name) {
 export class StripeMock {
   invoices = [];
   items = [];
+  /** The settlement currency of the Stripe account. */
+  currency = 'eur';
+  /** The currencies of prices, with the default first, and of customers. A price is otherwise in usd, and a new customer has none. @type {Record<string, string[]>} */
+  currencies = {};
+  /** Prices that can be read, but not used. @type {string[]} */
+  archived = [];
   /** Runs after each request that changed something. If it returns true, the response is lost. @type {() => boolean} */
   afterWrite = () => false;
   /** Decides whether a write fails with status 500, before or after it takes effect. @type {(path: string) => 'before' | 'after' | undefined} */
   fails = () => undefined;
   #now = 0;
+  #created = 0;
   #results = new Map(); // by idempotency key
   #server = createServer((request, response) => this.#serve(request, response));
 
@@ -74,7 +81,7 @@ export class StripeMock {
     try {
       need(/^Bearer sk_test_/.test(request.headers.authorization), 'Invalid API key');
       const writes = request.method === 'POST';
-      const body = writes ? this.#writeOnce(request.headers['idempotency-key'], url.pathname, form) : JSON.stringify(this.#list(url));
+      const body = writes ? this.#writeOnce(request.headers['idempotency-key'], url.pathname, form) : JSON.stringify(request.method === 'DELETE' ? this.#delete(url) : this.#read(url));
       if (writes && this.afterWrite()) return;
       response.writeHead(200, { 'content-type': 'application/json' }).end(body);
     } catch ({ type, message }) {
@@ -106,24 +113,47 @@ export class StripeMock {
 
   #write(path, form) {
     if (path === '/v1/invoices') {
-      const { customer, metadata, auto_advance } = decode(form, ['customer', 'metadata', 'auto_advance']);
+      const { customer, metadata, auto_advance, ...given } = decode(form, ['customer', 'currency', 'metadata', 'auto_advance']);
+      const currency = given.currency ?? this.currencies[customer]?.[0] ?? this.currency;
+      need(/^[a-z]{3}$/.test(currency), `Invalid currency: ${currency}`);
       need(this.customers.includes(customer), `No such customer: ${customer}`);
-      this.invoices.push({ id: `in_${this.invoices.length}`, status: 'draft', customer, metadata, auto_advance: auto_advance === 'true' });
+      this.invoices.push({ id: `in_${this.#created++}`, status: 'draft', customer, currency, metadata, auto_advance: auto_advance === 'true' });
       return this.invoices.at(-1);
     }
     if (path === '/v1/invoiceitems') {
-      const { customer, invoice, pricing, metadata, ...given } = decode(form, ['customer', 'invoice', 'pricing', 'quantity', 'period', 'metadata']);
+      const { customer, invoice, pricing, metadata, ...given } = decode(form, ['customer', 'invoice', 'currency', 'pricing', 'quantity', 'period', 'metadata']);
       const period = { start: timestamp(given.period?.start, 'period[start]'), end: timestamp(given.period?.end, 'period[end]') };
       need(this.#draft(invoice).customer === customer, `${invoice} belongs to another customer`);
       need(this.prices.includes(pricing?.price), `No such price: ${pricing?.price}`);
+      need(!this.archived.includes(pricing.price), 'The price specified is inactive');
+      const supported = this.currencies[pricing.price] ?? ['usd'], currency = given.currency ?? supported[0];
+      need(supported.includes(currency), `The price specified only supports ${supported.join(', ')}, and not ${currency}`);
+      need(currency === this.#draft(invoice).currency, 'You cannot combine currencies on a single invoice');
       need(period.end >= period.start, 'The end of the period must be greater than or equal to the start');
       const quantity = integer(given.quantity, 'quantity');
+      this.currencies[customer] ??= [currency];
       this.items.push({ id: `ii_${this.items.length}`, invoice, pricing: { price_details: { price: pricing.price } }, quantity, period, metadata });
       return this.items.at(-1);
     }
     const [, id] = /^\/v1\/invoices\/(\w+)\/finalize$/.exec(path) ?? [];
     need(id, `Unrecognized request URL: ${path}`);
     return Object.assign(this.#draft(id), { status: 'open', auto_advance: decode(form, ['auto_advance']).auto_advance === 'true' });
+  }
+
+  #delete({ pathname }) {
+    const draft = this.#draft(/^\/v1\/invoices\/(\w+)$/.exec(pathname)?.[1]);
+    this.invoices = this.invoices.filter((invoice) => invoice !== draft);
+    return { id: draft.id, deleted: true };
+  }
+
+  #read(url) {
+    const [, kind, id] = /^\/v1\/(prices|customers)\/(\w+)$/.exec(url.pathname) ?? [];
+    if (!kind) return this.#list(url);
+    const { expand = {} } = decode(url.search, ['expand']);
+    if (kind === 'customers') return this.customers.includes(id) ? { id, currency: this.currencies[id]?.[0] ?? null } : { id, deleted: true };
+    need(this.prices.includes(id), `No such price: ${id}`);
+    const supported = this.currencies[id] ?? ['usd'], expanded = Object.values(expand).includes('currency_options');
+    return { id, currency: supported[0], currency_options: expanded ? Object.fromEntries(supported.map((currency) => [currency, {}])) : undefined };
   }
 
   #list({ pathname, search }) {

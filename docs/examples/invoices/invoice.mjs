@@ -109,20 +109,64 @@ function priceStatement(statement) {
   return { lines: [...lines.values()], doubts };
 }
 
+/** @type {Map<string, string[]>} */
+const currenciesByPrice = new Map();
+
+/**
+ * Returns the currencies that all prices of a statement's plans support. The default currency of the first price comes first.
+ * @param {Statement} statement
+ * @returns {Promise<string[]>} empty if its plans have no prices
+ */
+async function currenciesOf({ rows: [account] }) {
+  const prices = [...new Set(plansOf(account).flatMap(pricesOf).map(([, price]) => price))];
+  for (const id of prices.filter((price) => !currenciesByPrice.has(price))) {
+    const price = await stripe.prices.retrieve(id, { expand: ['currency_options'] });
+    currenciesByPrice.set(id, [price.currency, ...Object.keys(price.currency_options ?? {})]);
+  }
+  const lists = prices.map((id) => currenciesByPrice.get(id) ?? []);
+  const shared = (lists[0] ?? []).filter((currency) => lists.every((list) => list.includes(currency)));
+  if (prices.length && !shared.length) throw new Error(`the prices ${prices.join(', ')} share no currency; add one to them in Stripe`);
+  return shared;
+}
+
+/**
+ * Returns a statement's invoice, which it creates if necessary. Without a currency, Stripe would use that of the customer or of your
+ * Stripe account, and then refuse the prices in any other.
+ * @param {string} customer
+ * @param {Statement} statement
+ * @param {Record<string, string>} metadata
+ * @param {string} attempt
+ */
+async function openInvoice(customer, statement, metadata, attempt) {
+  const found = await findInvoice(customer, statement);
+  if (found && found.status !== 'draft') return found;
+  const currencies = await currenciesOf(statement);
+  if (found) {
+    const fits = !currencies.length || currencies.includes(found.currency);
+    if (fits) return found;
+    const lines = await stripe.invoiceItems.list({ invoice: found.id, limit: 1 });
+    if (lines.data.length) throw new Error(`the draft ${found.id} is in ${found.currency}, but the prices are in ${currencies[0]}; finalize or delete it`);
+    await stripe.invoices.del(found.id); // the currency of an invoice cannot be changed
+  }
+  const payer = await stripe.customers.retrieve(customer), usual = payer.deleted ? undefined : payer.currency;
+  const currency = currencies.find((supported) => supported === usual) ?? currencies[0];
+  return stripe.invoices.create({ customer, currency, auto_advance: false, metadata }, { idempotencyKey: `${statement.key}/${currency}${attempt}` });
+}
+
 /**
  * Adds the lines that a draft does not have yet, and returns whether it then has exactly those.
  * @param {string} customer
- * @param {string} invoice
+ * @param {Stripe.Invoice} draft
  * @param {Line[]} lines
  * @param {string} attempt
  */
-async function addLines(customer, invoice, lines, attempt) {
+async function addLines(customer, { id: invoice, currency }, lines, attempt) {
   const list = () => stripe.invoiceItems.list({ invoice, limit: 100 }).autoPagingToArray({ limit: 1000 });
   const existing = await list();
   for (const { figure, price, quantity, period } of lines) {
     if (existing.some((line) => line.metadata?.figure === figure)) continue;
     const idempotencyKey = `${invoice}/${figure}${attempt}`;
-    await stripe.invoiceItems.create({ customer, invoice, pricing: { price }, quantity, period, metadata: { figure } }, { idempotencyKey });
+    await stripe.invoiceItems.create({ customer, invoice, currency, pricing: { price }, quantity, period, metadata: { figure } }, { idempotencyKey });
   }
   const actual = (await list()).map(({ pricing, quantity }) => `${quantity} ${pricing?.price_details?.price}`);
   const expected = lines.map(({ price, quantity }) => `${quantity} ${price}`);
@@ -143,13 +187,12 @@ async function bill(statement, attempt) {
   if (!customer) throw new Error(`account ${statement.account} has no Stripe customer; add it to customers`);
 
   const metadata = { statement: statement.key, revision: String(statement.revision), complete: String(statement.complete) };
-  const invoice = await findInvoice(customer, statement) ??
-    await stripe.invoices.create({ customer, auto_advance: false, metadata }, { idempotencyKey: statement.key + attempt });
+  const invoice = await openInvoice(customer, statement, metadata, attempt);
   const revised = invoice.metadata?.revision !== metadata.revision;
   if (revised) return `review: ${invoice.id} has revision ${invoice.metadata?.revision}, but the statement now has ${metadata.revision}`;
   if (invoice.status !== 'draft') return `already invoiced in ${invoice.id}`;
 
-  const exact = await addLines(customer, invoice.id, lines, attempt);
+  const exact = await addLines(customer, invoice, lines, attempt);
   if (!exact) doubts.push('it has unexpected lines');
   const complete = statement.complete && invoice.metadata?.complete === 'true'; // a restore may have changed it since the draft was created
   if (!complete) doubts.push('the statement is incomplete');

@@ -41,3 +41,34 @@ func (s *Statement) noteMissingPeriods() {
 		s.PeriodsUnavailable = "the statement was issued before the cluster recorded usage by plan"
 	}
 }
+
+// TableByPeriod is Table with one row for each period of a plan, and none for apps.
+func (l *List) TableByPeriod() usage.Table {
+	var parts List
+	for i := range l.Statements {
+		parts.Statements = append(parts.Statements, l.Statements[i].byPeriod()...)
+	}
+	return parts.Table()
+}
+
+// byPeriod returns a copy of the statement for each of its periods. If it has none, the only copy has the account's whole row.
+func (s *Statement) byPeriod() []Statement {
+	account := s.Rows[0]
+	account.Regions = nil // they are not divided
+	if len(s.Periods) == 0 {
+		if len(account.PlanChanges) == 0 { // a statement from below feature level 9, with one plan
+			account.Scope = "period"
+		}
+		whole := *s
+		whole.Rows = []usage.Row{account}
+		return []Statement{whole}
+	}
+	parts := make([]Statement, len(s.Periods))
+	for i := range s.Periods {
+		period := &s.Periods[i]
+		parts[i] = *s
+		parts[i].Start, parts[i].End, parts[i].Rows = period.Start, period.End, []usage.Row{account.During(period)}
+	}
+	parts[len(parts)-1].Rows[0].StoredBytes = account.StoredBytes // they were measured at the end of the cycle
+	return parts
+}

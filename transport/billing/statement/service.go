@@ -38,6 +38,7 @@ type query struct {
 	// customer is the only incarnation that may be shown, or 0 for an operator.
 	customer                int
 	superseded, withoutApps bool
+	byPeriod                bool          // an export has one row for each period of a plan
 	percent                 *atomic.Int64 // receives the progress, unless it is nil
 }
 
@@ -45,10 +46,10 @@ func (s *Service) parseQuery(r *control.Request) (query, error) {
 	page, pageErr := r.Paging()
 	format, formatErr := r.Choice("format", "json", "csv", "xlsx")
 	revisions, revisionsErr := r.Choice("revisions", "all")
-	rows, rowsErr := r.Choice("rows", "account")
+	rows, rowsErr := r.Choice("rows", "account", "periods")
 	q := query{
 		page: page, format: format, id: r.Query().Get("id"), month: strings.TrimSpace(r.Query().Get("month")),
-		ends: meter.Period{ToMs: math.MaxInt64}, superseded: revisions != "", withoutApps: rows != "",
+		ends: meter.Period{ToMs: math.MaxInt64}, superseded: revisions != "", withoutApps: rows != "", byPeriod: rows == "periods",
 	}
 	if q.month != "" {
 		p, bad := meter.ParsePeriod(q.month, "", "", time.UTC, 0)
@@ -142,10 +143,14 @@ func (s *Service) ListOwn(r *control.Request, account meter.Account) (any, error
 
 func answer(r *control.Request, q query, list *List, name string) any {
 	r.SetNext(list.Next)
-	if q.exports() {
+	switch {
+	case !q.exports():
+		return list
+	case q.byPeriod:
+		return list.TableByPeriod().Download("statements-"+name, q.format)
+	default:
 		return list.Table().Download("statements-"+name, q.format)
 	}
-	return list
 }
 
 // Report implements usage.Service.Statement.

@@ -4,7 +4,7 @@
 //   - statement.go: the format.
 //   - issuer.go: the leader stores the statements that are due.
 //   - revision.go, attempts.go: which statements have to be replaced.
-//   - periods.go: the split by plan.
+//   - periods.go: the split by plan, and its export.
 //   - delay.go: what the status reports if that stalls.
 //   - store.go: statements as documents of the meter.
 //   - life.go: the sign-up and the deletion of an account, and its first cycle.
@@ -123,7 +123,7 @@ func (l *List) Table() usage.Table {
 	}
 	table := usage.TableOf(reports...)
 	for i := range table {
-		table[i] = append(table[i], labels[i]...)
+		table[i] = slices.Insert(table[i], len(table[i])-1, labels[i]...) // plan_changes is newer than these, which keep their positions
 	}
 	return table
 }

@@ -38,6 +38,16 @@ func (r *Row) figures() PlanPeriod {
 	}
 }
 
+// During returns the part of an account's row that one of its periods covers. It has no stored bytes, because they are not divided.
+func (r *Row) During(p *PlanPeriod) Row {
+	part := *r
+	part.Scope, part.Plan = "period", p.Plan
+	part.Channels, part.Connections, part.Messages, part.Bytes = p.Channels, p.Connections, p.Messages, p.Bytes
+	part.Presence, part.PresenceBytes, part.HistoryMessages, part.HistoryBytes = p.Presence, p.PresenceBytes, p.HistoryMessages, p.HistoryBytes
+	part.StoredBytes = 0
+	return part
+}
+
 // PlanPeriods splits the row of an account at its changes of the plan. The row is that of a final period of whole quarter hours.
 func (s *Service) PlanPeriods(ctx context.Context, period meter.Period, row *Row) ([]PlanPeriod, error) {
 	parts, err := s.splitByPlan(ctx, period, row)

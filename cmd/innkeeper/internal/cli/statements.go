@@ -43,16 +43,20 @@ func (c UsageCmd) writeStatements(env terminal.Env, body []byte, list *statement
 		switch {
 		case s.PeriodsUnavailable != "":
 			fmt.Fprintf(env.Stderr, "warning: statement %s has several plans but is not split, because %s\n", terminal.Printable(s.Key), terminal.Printable(s.PeriodsUnavailable))
-		case len(s.Periods) > 1 && (c.CSV || c.XLSX):
-			fmt.Fprintf(env.Stderr, "warning: statement %s has several plans, and this format names only the last; use --json for the usage of each\n", terminal.Printable(s.Key))
+		case len(s.Periods) > 1 && (c.CSV || c.XLSX) && !c.Periods:
+			fmt.Fprintf(env.Stderr, "warning: statement %s has several plans, and its row names only the last; add --periods for the usage of each\n", terminal.Printable(s.Key))
 		}
 	}
 	warnOfGaps(env, gaps)
+	table := list.Table
+	if c.Periods {
+		table = list.TableByPeriod
+	}
 	switch {
 	case c.CSV:
-		_, err = env.Stdout.Write(list.Table().CSV())
+		_, err = env.Stdout.Write(table().CSV())
 	case c.XLSX:
-		_, err = terminal.Raw(env.Stdout).Write(list.Table().XLSX())
+		_, err = terminal.Raw(env.Stdout).Write(table().XLSX())
 	case c.JSON:
 		_, err = env.Stdout.Write(body)
 	default:
@@ -99,6 +103,14 @@ func (c UsageCmd) awaitStatements(env terminal.Env) ([]byte, *statement.List, er
 	}
 }
 
+func planCell(row *usage.Row) string {
+	plan := terminal.OrDash(terminal.Printable(row.Plan))
+	if len(row.PlanChanges) > 0 {
+		return plan + " (changed)"
+	}
+	return plan
+}
+
 func drawStatements(env terminal.Env, list *statement.List) error {
 	const minutes = "2006-01-02 15:04"
 	out := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)
@@ -111,7 +123,7 @@ func drawStatements(env terminal.Env, list *statement.List) error {
 		for _, row := range s.Rows {
 			if row.App == "" {
 				fmt.Fprintf(out, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%d\t%d\t%d\t%t\t%t\n", terminal.Printable(s.Account), s.Start.In(zone).Format(minutes), s.End.In(zone).Format(minutes), zone,
-					terminal.OrDash(terminal.Printable(row.Plan)), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Reissued, s.Complete)
+					planCell(&row), row.Channels.Peak, row.Connections.Peak, row.Messages.Total, row.Bytes.Total, s.Revision, s.Reissued, s.Complete)
 			}
 		}
 		if len(s.Periods) < 2 {

@@ -30,19 +30,21 @@ type UsageCmd struct {
 	XLSX     bool          `name:"xlsx" help:"Write an Excel workbook to standard output. Unlike in CSV, IDs such as 007 stay text."`
 
 	Statements bool   `help:"Show stored bills: those of --account, or those whose billing cycles began in --month."`
+	Periods    bool   `help:"With --statements, give --csv and --xlsx one row for each period of a plan, and none for apps."`
 	CursorFile string `placeholder:"FILE" help:"With --statements, show those that were issued or revised since the cursor in this file, and then update the file. If it does not exist, show all."`
 }
 
 func (UsageCmd) Help() string {
 	return `Prints one row for each account and app. Messages and bytes count those published plus those delivered. An account's peak is that of its apps together, so it can be lower than the sum of their peaks. STORED is the current size of the stored messages on all replicas, and MEMORY that of the channels in memory, without replicas. In a cluster with regions, a second table shows the connections in each region. Times are in UTC.
 
+To invoice, use --statements, which follows each account's billing cycle and plans.
+
 Examples:
   innkeeper usage
   innkeeper usage --explain --account acme
-  innkeeper usage --month 2026-01 --final --csv
   innkeeper usage --month 2026-01 --xlsx > usage.xlsx
-  innkeeper usage --statements --month 2026-01 --csv
-  innkeeper usage --statements --cursor-file billing.cursor --csv
+  innkeeper usage --statements --periods --month 2026-01 --csv
+  innkeeper usage --statements --periods --cursor-file billing.cursor --csv
   innkeeper usage --start 2026-01-15 --end 2026-02-14 --account acme`
 }
 
@@ -57,6 +59,9 @@ func (c UsageCmd) Run(env terminal.Env) error {
 	if c.Explain && (c.CSV || c.XLSX) {
 		return terminal.UsageError(errors.New("--explain cannot be combined with --csv or --xlsx; --json includes the explanations"))
 	}
+	if c.Periods && !c.Statements {
+		return terminal.UsageError(errors.New("--periods needs --statements, because only statements divide usage by plan"))
+	}
 	if c.CursorFile != "" {
 		return c.printFeed(env)
 	}
@@ -68,6 +73,9 @@ func (c UsageCmd) Run(env terminal.Env) error {
 		return err
 	}
 	warnOfGaps(env, report.Gaps)
+	if c.CSV || c.XLSX {
+		warnOfPlanChanges(env, report.Rows)
+	}
 	if report.StoredBytesIncomplete {
 		fmt.Fprintln(env.Stderr, "warning: a node did not answer, so the stored bytes may be too low")
 	}

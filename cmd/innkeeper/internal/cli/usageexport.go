@@ -49,3 +49,16 @@ func warnOfGaps(env terminal.Env, gaps []usage.Gap) {
 		printed[text] = true
 	}
 }
+
+// warnOfPlanChanges prints one line if any row has usage from another plan than the one that it names.
+func warnOfPlanChanges(env terminal.Env, rows []usage.Row) {
+	changed := 0
+	for i := range rows {
+		if len(rows[i].PlanChanges) > 0 {
+			changed++
+		}
+	}
+	if changed > 0 {
+		fmt.Fprintf(env.Stderr, "warning: rows that name only the last of several plans: %d; see the column plan_changes, and invoice with --statements --periods\n", changed)
+	}
+}
