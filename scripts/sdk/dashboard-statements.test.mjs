@@ -67,7 +67,7 @@ test('a past cycle is compared with its own limits, in the time zone of the acco
   await checkLayouts('statement');
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
   assert.equal(download.suggestedFilename(), 'usage-acme-2025-01-01.csv');
-  assert.match(await readFile(await download.path(), 'utf8'), /\naccount,acme,,Acme Inc.,pro,.*,Europe\/Berlin,acme-20250131T2300Z-1,2025-01-17 18:00:\d\d,\r/);
+  assert.match(await readFile(await download.path(), 'utf8'), /\naccount,acme,,Acme Inc.,pro,.*,Europe\/Berlin,acme-20250131T2300Z-1,2025-01-17 18:00:\d\d,,0\r/);
 });
 
 test('a peak before a downgrade is not compared with the lower limit', async () => {
@@ -127,10 +127,11 @@ test('the chart has the first and the last day of a cycle, without the usage of 
   await page.locator('.peaks').getByText(/^80/).waitFor();
 });
 
-test('Usage opens a customer if the account default has no app', async () => {
+test('Usage opens with all customers, and leads to each of them', async () => {
   await open('usage');
+  await row('Usage of all customers', 'zeta').waitFor();
+  await row('Usage of all customers', 'acme').getByRole('link').click();
   await page.getByRole('heading', { name: 'Limits of plan free' }).waitFor();
-  assert.equal(await page.getByLabel('Account or app').inputValue(), 'account/acme');
   await checkLayouts('usage-of-customer');
 });
 

@@ -16,12 +16,12 @@ async function read(path) {
 }
 
 const heading = el('h1', {}, 'Usage'), suspended = el('p', { class: 'notice bad', hidden: true }, 'This account is suspended, so its apps refuse all clients.');
-const report = usageReport(params, () => ({ read, id: params.token?.split('.')[1] ?? '', usage: 'usage?', stats: 'stats', limits: 'limits', statements: 'statements' }), ({ report: { rows }, limits }) => {
+const report = usageReport(params, { read, id: params.token?.split('.')[1] ?? '', usage: 'usage?', stats: 'stats', limits: 'limits', statements: 'statements' }, ({ report: { rows }, limits }) => {
   heading.textContent = document.title = `Usage of ${visible(limits.name ?? limits.id)}`;
   suspended.hidden = limits.status !== 'suspended';
   return [appsOf(rows)];
 }, (error, again) => el('div', {}, el('p', { class: 'note bad', role: 'alert' }, `This cannot be shown: ${error.message}.`), el('button', { type: 'button', onclick: again }, 'Try again')));
 
-document.querySelector('main')?.replaceChildren(heading, suspended, el('section', { 'aria-label': 'Period' }, el('form', { class: 'controls' }, report.controls, report.outcome)), report.shown);
+document.querySelector('main')?.replaceChildren(heading, suspended, report.form, report.shown);
 window.addEventListener('hashchange', () => location.reload());
 report.load();

@@ -1,9 +1,9 @@
 // Billing cycles and their statements, in the time zone of the account.
-import { el, labeled, note, section, table, visible } from './dom.js';
-import { bytes, count } from './format.js';
+import { el, labeled, note, say, section, table, visible } from './dom.js';
+import { bytes, count, failed, none } from './format.js';
 
 /** @typedef {{start: string, end: string, timezone: string, signedUp?: string}} Cycle */
-/** @typedef {Cycle & {id: string, incarnation: number, revision: number, complete: boolean, rows: any[]}} Statement */
+/** @typedef {Cycle & {id: string, account: string, incarnation: number, revision: number, complete: boolean, rows: any[]}} Statement */
 /** @typedef {{statements: Statement[], current?: Cycle, next?: string, warning?: string}} Billing */
 
 /**
@@ -92,6 +92,34 @@ export function readBilling(read, path, limit = 36, after = '') {
     if (e.status === 404) return { statements: [] };
     throw e;
   });
+}
+
+/**
+ * Saves an export, or shows in outcome why that failed.
+ * @param {(path: string) => Promise<Blob>} read
+ * @param {() => {path: string, file: string} | Promise<{path: string, file: string}>} select
+ * @param {HTMLElement} outcome
+ */
+export async function downloadCSV(read, select, outcome) {
+  try {
+    const { path, file } = await select();
+    const href = URL.createObjectURL(await read(`${path}&format=csv`));
+    el('a', { href, download: `${file}.csv` }).click();
+    setTimeout(() => URL.revokeObjectURL(href), minute);
+    say(outcome, '');
+  } catch (e) {
+    say(outcome, failed('downloaded', e));
+  }
+}
+
+/**
+ * Names the plans of a row in order, such as "pro → free". It abbreviates more than three.
+ * @param {{plan?: string, planChanges?: {from: string}[]}} row
+ */
+export function plansOf({ plan = '', planChanges = [] }) {
+  if (!planChanges.length) return visible(plan || none);
+  const plans = [...planChanges.map((change) => change.from), plan].map((id) => visible(id || 'none'));
+  return (plans.length > 3 ? [plans[0], '…', plans.at(-1)] : plans).join(' → ');
 }
 
 /** @type {Record<string, string>} */

@@ -1,12 +1,13 @@
 // The usage of one account or app over a period, compared with its limits. The Usage view and the customers' page both show it.
-import { el, labeled, name, note, say, section, table, tiles, visible } from './dom.js';
-import { average, bytes, count, failed } from './format.js';
+import { el, labeled, name, note, section, table, tiles, visible } from './dom.js';
+import { average, bytes, count } from './format.js';
 import { rangeChart, rangeLegend, rangeText } from './ranges.js';
-import { daysOf, gapNotices, isMonthInUTC, readBilling, readPartialDays, standingOf, timeIn, usageByPlan, withinCycle } from './statements.js';
+import { daysOf, downloadCSV, gapNotices, isMonthInUTC, readBilling, readPartialDays, standingOf, timeIn, usageByPlan, withinCycle } from './statements.js';
 
 /** @import {Billing, Cycle, Statement} from './statements.js' */
 /** @import {Range} from './ranges.js' */
 /** @typedef {{start: Date, end: Date, unit: 'minute' | 'hour' | 'day' | 'month', zone?: string, cycle?: Cycle}} Period */
+/** @typedef {{period?: string, from?: string, to?: string}} Choice a period as the address and the controls have it */
 
 const minute = 60_000, hour = 60 * minute, day = 24 * hour;
 const idLength = { minute: 16, hour: 13, day: 10, month: 7 }; // of an interval's ID, such as 2026-01-31:12
@@ -16,7 +17,7 @@ const presets = { month: 'This month', previous: 'Last month', hour: 'Last hour'
 const isStatementID = (text = '') => /^\d{8}T\d{4}Z-\d+-\d+$/.test(text);
 
 /** @type {(t: Date, months: number) => Date} */
-const monthAfter = (t, months) => new Date(Date.UTC(t.getUTCFullYear(), t.getUTCMonth() + months));
+export const monthAfter = (t, months) => new Date(Date.UTC(t.getUTCFullYear(), t.getUTCMonth() + months));
 
 /**
  * @param {string} preset
@@ -24,7 +25,7 @@ const monthAfter = (t, months) => new Date(Date.UTC(t.getUTCFullYear(), t.getUTC
  * @param {string} to its last day
  * @returns {Period}
  */
-function periodOf(preset, from, to) {
+export function periodOf(preset, from, to) {
   const now = new Date();
   /** @type {(length: number, n: number) => {start: Date, end: Date}} */
   const last = (length, n) => {
@@ -68,7 +69,7 @@ const periodOfCycle = (cycle) => ({ start: new Date(cycle.start), end: new Date(
 const charted = (period) => (period.cycle ? { ...period, start: new Date(+period.start - (+period.start % day)) } : period);
 
 /** @type {(start: Date, end: Date) => string} */
-const queryOf = (start, end) => String(new URLSearchParams({ start: start.toISOString(), end: end.toISOString() }));
+export const queryOf = (start, end) => String(new URLSearchParams({ start: start.toISOString(), end: end.toISOString() }));
 
 /** @param {{rows: any[]}} report */
 const mainRow = ({ rows }) => rows.filter((r) => r.scope === rows[0].scope).at(-1); // the latest user of the ID
@@ -235,13 +236,17 @@ function explanationOf({ explanation, unexplained }) {
     !explanation.exact && note('There were many prefixes, so the other channels may include some with the listed ones.'))];
 }
 
-/** @param {any[]} rows of a report */
-export function appsOf(rows) {
+/**
+ * @param {any[]} rows of a report
+ * @param {(app: string) => string} [hrefOf]
+ */
+export function appsOf(rows, hrefOf) {
+  const title = (/** @type {any} */ r) => (hrefOf && !r.deleted ? el('a', { href: hrefOf(r.app) }, name(r.name ?? r.app)) : name(r.name ?? r.app));
   const list = table('Usage by app', ['App', ['Messages', 'number'], ['Data', 'number minor'], ['Peak connections', 'number minor'], ['Peak channels', 'number']]);
-  list.body.append(...rows.filter((r) => r.app).map((r) => el('tr', {}, el('th', { scope: 'row' }, name(r.name ?? r.app), r.deleted && el('small', {}, ' deleted')),
+  list.body.append(...rows.filter((r) => r.app).map((r) => el('tr', {}, el('th', { scope: 'row' }, title(r), r.deleted && el('small', {}, ' deleted')),
     el('td', { class: 'number' }, count(r.messages.total)), [bytes(r.bytes.total), count(r.connections.peak)].map((text) => el('td', { class: 'number minor' }, text)),
     el('td', { class: 'number' }, count(r.channels.peak)))));
-  return section('By app', { hidden: !list.body.children.length }, list.node, note('Apps can peak at different times, so their peaks can add up to more than the total.'));
+  return section('By app', { class: 'with-others', hidden: !list.body.children.length }, list.node, note('Apps can peak at different times, so their peaks can add up to more than the total.'));
 }
 
 /**
@@ -258,25 +263,40 @@ export function appsOf(rows) {
  * @typedef {object} Loaded
  * @property {any} report
  * @property {any} limits
- * @property {string} query the parameters of the period
- * @property {Record<string, string>} chosen the period as the controls have it
+ * @property {Choice} chosen
  * @property {boolean} current
- * @property {boolean} isStatement the period was chosen from the statements, so it may have expired for other accounts
  */
 
 /**
+ * Returns the controls that choose a period.
+ * @param {Choice} params
+ * @param {HTMLElement} stored further options
+ * @param {() => void} changed
+ */
+export function periodPicker(params, stored, changed) {
+  const today = new Date().toISOString().slice(0, 10);
+  const preset = el('select', { onchange: change }, Object.entries(presets).map(([value, text]) => el('option', { value, selected: value === params.period }, text)), stored);
+  const from = el('input', { type: 'date', onchange: change, value: params.from ?? `${today.slice(0, 8)}01` }), to = el('input', { type: 'date', onchange: change, value: params.to ?? today });
+  const hidden = params.period !== 'custom', days = [el('label', { hidden }, 'First day ', from), el('label', { hidden }, 'Last day ', to)];
+  function change() {
+    for (const label of days) label.hidden = preset.value !== 'custom';
+    changed();
+  }
+  /** @returns {Choice} */
+  const chosen = () => ({ period: preset.value, ...(preset.value === 'custom' && { from: from.value, to: to.value }) });
+  return { controls: [el('label', { class: 'period' }, 'Period ', preset), ...days], preset, chosen };
+}
+
+/**
  * Returns the controls for a period, and the report that they select.
- * @param {{period?: string, from?: string, to?: string}} params
- * @param {() => Source} source
+ * @param {Choice} params
+ * @param {Source} of
  * @param {(loaded: Loaded) => Node[]} more further parts of the page
  * @param {(error: any, again: () => void) => Node} refused what replaces a report that cannot be read
  */
-export function usageReport(params, source, more, refused) {
-  const today = new Date().toISOString().slice(0, 10);
+export function usageReport(params, of, more, refused) {
   const stored = el('optgroup', { label: 'Statements' }, isStatementID(params.period) && el('option', { value: params.period, selected: true }, 'Loading…'));
-  const preset = el('select', { onchange: load }, Object.entries(presets).map(([value, text]) => el('option', { value, selected: value === params.period }, text)), stored);
-  const from = el('input', { type: 'date', onchange: load, value: params.from ?? `${today.slice(0, 8)}01` }), to = el('input', { type: 'date', onchange: load, value: params.to ?? today });
-  const days = [el('label', {}, 'First day ', from), el('label', {}, 'Last day ', to)];
+  const picker = periodPicker(params, stored, load), { preset } = picker;
   const outcome = el('p', { class: 'note bad', role: 'alert' }), shown = el('div', { class: 'stack' }, note('Loading…'));
   /** @type {{end: () => void}[]} */
   let charts = [];
@@ -284,18 +304,17 @@ export function usageReport(params, source, more, refused) {
 
   /**
    * Returns the period that the controls select, and its statement if it has one. For an account, the months are its billing cycles.
-   * @param {Source} of
    * @returns {Promise<{period: Period, query: string, billing: Billing, statement?: Statement}>}
    */
-  async function selected(of) {
-    const choice = preset.value;
+  async function selected() {
+    const { period: choice = 'month', from = '', to = '' } = picker.chosen();
     /** @type {Billing} */
     const billing = of.statements ? await readBilling(of.read, of.statements) : { statements: [] };
     const id = choice === 'previous' ? billing.statements.find((s) => s.end === billing.current?.start)?.id : isStatementID(choice) && choice;
     const statement = id && of.statements ? (await of.read(`${of.statements}?id=${id}`)).statements[0] : undefined;
-    const fallback = isStatementID(choice) ? 'month' : choice; // the statement may be of the account that was shown before
+    const fallback = isStatementID(choice) ? 'month' : choice; // the address may name a statement that does not exist
     const cycle = statement ?? (fallback === 'month' && billing.current);
-    const period = cycle ? periodOfCycle(cycle) : periodOf(fallback, from.value, to.value);
+    const period = cycle ? periodOfCycle(cycle) : periodOf(fallback, from, to);
     return { period, billing, statement, query: queryOf(period.start, period.end) };
   }
 
@@ -314,18 +333,10 @@ export function usageReport(params, source, more, refused) {
     preset.value = isStatementID(choice) && !chosen ? 'month' : choice;
   }
 
-  /** @param {Pick<Source, 'read' | 'usage' | 'id' | 'statements'>} [of] the default is the scope that is shown */
-  async function download(of) {
-    try {
-      const { read, usage, id, statements } = of ?? source(), { period, query, statement } = await selected(source());
-      const href = URL.createObjectURL(await read(`${statement && statements ? `${statements}?id=${statement.id}` : usage + query}&format=csv`));
-      el('a', { href, download: `usage-${id}-${timeIn(+period.start, period.zone).slice(0, 10)}.csv` }).click();
-      setTimeout(() => URL.revokeObjectURL(href), minute);
-      say(outcome, '');
-    } catch (e) {
-      say(outcome, failed('downloaded', e));
-    }
-  }
+  const download = () => downloadCSV(of.read, async () => {
+    const { period, query, statement } = await selected();
+    return { path: statement ? `${of.statements}?id=${statement.id}` : of.usage + query, file: `usage-${of.id}-${timeIn(+period.start, period.zone).slice(0, 10)}` };
+  }, outcome);
 
   function end() {
     latest++;
@@ -333,23 +344,24 @@ export function usageReport(params, source, more, refused) {
   }
 
   async function load() {
-    const mine = ++latest, custom = preset.value === 'custom';
+    const mine = ++latest;
     const selectedAt = Date.now(); // the last hour ends with this minute, which can be over when the report arrives
-    for (const label of days) label.hidden = !custom;
     try {
-      const of = source(), { period, query, billing, statement } = await selected(of), whole = charted(period), { zone = 'UTC' } = period;
+      const { period, query, billing, statement } = await selected(), whole = charted(period), { zone = 'UTC' } = period;
+      /** @type {(fallback: any) => (error: any) => any} */
+      const unlessGone = (fallback) => (e) => (statement && e.status === 404 ? fallback : Promise.reject(e)); // a statement outlives its account
       const statsPath = `${of.stats}?unit=${period.unit}&start=${+whole.start}&end=${+whole.end - 1}&limit=1000`;
-      const [report, stats, limits] = await Promise.all([statement ?? of.read(of.usage + query), of.read(statsPath), of.read(of.limits)]);
+      const [report, stats, limits] = await Promise.all([statement ?? of.read(of.usage + query), of.read(statsPath).catch(unlessGone([])), of.read(of.limits).catch(unlessGone(undefined))]);
       const row = mainRow(report);
       const parts = period.cycle && stats.length ? await readPartialDays(period.cycle, async (start, until) => mainRow(await of.read(of.usage + queryOf(start, until))) ?? {}) : [];
       /** @type {Parameters<typeof byRegion>[1]} */
       const regions = row?.regions ?? [];
-      const regionStats = await Promise.all(regions.map(({ region }) => of.read(`${statsPath}&region=${encodeURIComponent(region)}`)));
+      const regionStats = await Promise.all(regions.map(({ region }) => of.read(`${statsPath}&region=${encodeURIComponent(region)}`).catch(unlessGone([]))));
       if (mine !== latest) return;
       end();
       offer(billing, statement);
       const current = !statement && +period.end > selectedAt;
-      const further = more({ report, limits, query, current, isStatement: isStatementID(preset.value), chosen: { period: preset.value, ...(custom && { from: from.value, to: to.value }) } });
+      const further = more({ report, limits, current, chosen: picker.chosen() });
       if (!row) {
         shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...gapNotices(report, zone), ...further);
         return;
@@ -367,6 +379,6 @@ export function usageReport(params, source, more, refused) {
     }
   }
 
-  const controls = [el('label', { class: 'period' }, 'Period ', preset), ...days, el('button', { type: 'button', onclick: () => download() }, 'Download CSV')];
-  return { controls, outcome, shown, load, download, end };
+  const form = el('section', { 'aria-label': 'Period' }, el('div', { class: 'controls' }, picker.controls, el('button', { type: 'button', onclick: download }, 'Download CSV'), outcome));
+  return { form, shown, load, end };
 }

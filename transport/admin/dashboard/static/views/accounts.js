@@ -1,13 +1,15 @@
 // The Customers page, which lists the accounts, and the page of one account.
 import { collection, confirmed } from '../collection.js';
 import { change, locked, look, path } from '../control.js';
-import { el, labeled, name, note, say, section, table, tiles, visible } from '../dom.js';
+import { el, labeled, name, note, say, section, table, visible } from '../dom.js';
 import { bytes, count, failed, none } from '../format.js';
-import { link } from '../router.js';
-import { daysOf, readBilling } from '../statements.js';
+import { link, moved } from '../router.js';
+import { daysOf, downloadCSV, plansOf, readBilling } from '../statements.js';
+import { scopeUsage } from './scopeusage.js';
 import { setLimits } from './setlimits.js';
 
 /** @import {Statement} from '../statements.js' */
+/** @import {Choice} from '../usagereport.js' */
 /** @typedef {{id: string, name?: string, plan?: string, status?: string, apps: string[], moreApps?: boolean, timezone?: string, billingDay?: number}} Account */
 
 const statementsPerPage = 6;
@@ -45,7 +47,7 @@ export function accounts() {
     title: 'Customers',
     parts: [el('section', { 'aria-label': 'Customers' }, collection({
       where: 'accounts', one: 'account', fields, columns, paged: true, searchHint: 'ID, name, plan or status',
-      about: 'Each customer has an account, whose apps share a plan and a bill. Open an account to see its statements.',
+      about: 'Each customer has an account, whose apps share a plan and a bill. Open an account to see its usage and statements.',
       made: (/** @type {Account} */ a) => el('span', {}, ' ', el('a', { href: link('account', { id: a.id }) }, 'Open it'), '.'),
     }))],
   };
@@ -58,7 +60,7 @@ export function accounts() {
  */
 function suspension({ id, status }, reload) {
   const resumes = status === 'suspended', answer = el('p', { class: 'note bad', role: 'alert' });
-  const button = el('button', { type: 'button', class: resumes ? 'first' : 'danger', onclick: toggle }, resumes ? 'Resume account' : 'Suspend account');
+  const button = el('button', { type: 'button', class: resumes && 'first', onclick: toggle }, resumes ? 'Resume account' : 'Suspend account');
   async function toggle() {
     const agreed = resumes || await confirmed(`Suspend account ${visible(id)}? The clients of all its apps are disconnected.`, 'Suspend');
     if (!agreed) return;
@@ -75,64 +77,80 @@ function suspension({ id, status }, reload) {
   return el('div', { class: 'controls', hidden: status === 'deleting' }, button, answer);
 }
 
-/** @param {string} id */
+/**
+ * Returns the line of facts that heads an account's page, and the section that ends it.
+ * @param {string} id
+ */
 function summaryOf(id) {
-  const node = el('div', { class: 'stack' }, note('Loading…'));
+  const facts = el('div', { class: 'stack' }, note('Loading…')), status = el('div', { class: 'stack' });
   async function load() {
     try {
       /** @type {Account} */
-      const a = await look(path('accounts', id));
-      const facts = el('dl', { class: 'tiles' });
-      tiles(facts, [['Name', visible(a.name ?? none)], ['Plan', visible(a.plan ?? none)], ['Status', a.status], ['Billing day', a.billingDay ?? 1, a.timezone ?? 'UTC']]);
-      node.replaceChildren(facts, suspension(a, load), section('Apps', {}, el('p', {}, appLinks(a, 100))));
-      if (a.status === 'suspended') node.prepend(el('p', { class: 'notice bad' }, 'This account is suspended, so its apps refuse all clients.'));
+      const a = await look(path('accounts', id)), suspended = a.status === 'suspended';
+      facts.replaceChildren(note(a.name && `${visible(a.name)} · `, a.plan ? `Plan ${visible(a.plan)}` : 'No plan', ` · Billing day ${a.billingDay ?? 1}, ${a.timezone ?? 'UTC'} · `, appLinks(a, 10)));
+      if (suspended) facts.prepend(el('p', { class: 'notice bad' }, 'This account is suspended, so its apps refuse all clients. Resume it at the end of this page.'));
+      status.replaceChildren(note(`The status is ${a.status}. The apps of a suspended account refuse all clients, and keep their settings and data.`), suspension(a, load));
     } catch (e) {
-      node.replaceChildren(locked(e, load));
+      const isGone = /** @type {any} */ (e).status === 404;
+      facts.replaceChildren(isGone ? note('This account does not exist. A deleted account keeps its statements.') : locked(e, load));
     }
+    ending.hidden = !status.children.length;
   }
+  const ending = section('Suspension', { hidden: true }, status);
   load();
-  return node;
+  return { facts, ending };
 }
 
+/** @param {boolean} ofAll whether the rows name their accounts */
+export const statementTable = (ofAll) => table('Statements', [...(ofAll ? ['Account'] : []), 'Billing cycle', 'Plan', 'Figures',
+  ['Messages', 'number'], ['Data', 'number'], ['Peak connections', 'number'], ['Peak channels', 'number']], { stacked: true });
+
 /**
- * @param {string} id of the account
  * @param {Statement} s
+ * @param {boolean} ofAll
  */
-function statementRow(id, s) {
-  const [row] = s.rows;
-  return el('tr', {}, el('th', { scope: 'row' }, el('a', { href: link('usage', { of: `account/${id}`, period: s.id }) }, daysOf(s)), ' ',
-    el('small', {}, s.timezone, s.incarnation > 1 && `, customer ${s.incarnation} with this ID`, s.revision > 1 && `, revision ${s.revision}`)),
-  el('td', {}, visible(row.plan ?? none)), el('td', {}, el('span', { class: `state ${s.complete ? 'good' : 'warn'}` }, s.complete ? 'complete' : 'incomplete')),
-  [count(row.messages.total), bytes(row.bytes.total), count(row.connections.peak), count(row.channels.peak)].map((text) => el('td', { class: 'number' }, text)));
+export function statementRow(s, ofAll) {
+  const [row] = s.rows, href = link('account', { id: s.account, period: s.id });
+  const remarks = el('small', {}, s.timezone, s.incarnation > 1 && `, customer ${s.incarnation} with this ID`, s.revision > 1 && `, revision ${s.revision}`);
+  const head = ofAll
+    ? [el('th', { scope: 'row' }, el('a', { href }, name(s.account))), el('td', {}, el('span', {}, daysOf(s), ' ', remarks))]
+    : el('th', { scope: 'row' }, el('a', { href }, daysOf(s)), ' ', remarks);
+  return el('tr', {}, head, el('td', {}, plansOf(row)), el('td', {}, el('span', { class: `state ${s.complete ? 'good' : 'warn'}` }, s.complete ? 'complete' : 'incomplete')),
+    [count(row.messages.total), bytes(row.bytes.total), count(row.connections.peak), count(row.channels.peak)].map((text) => el('td', { class: 'number' }, text)));
 }
 
 /** @param {string} id */
 function statementsOf(id) {
-  const list = table('Statements', ['Billing cycle', 'Plan', 'Figures', ['Messages', 'number'], ['Data', 'number'], ['Peak connections', 'number'], ['Peak channels', 'number']], { stacked: true });
+  const list = statementTable(false), outcome = el('p', { class: 'note bad', role: 'alert' });
+  const download = () => downloadCSV(look, () => ({ path: `${path('accounts', id, 'statements')}?rows=periods`, file: `statements-${id}` }), outcome);
   const footer = el('div', { class: 'controls' });
   async function load(after = '') {
     footer.replaceChildren(note('Loading…'));
     try {
       const { statements, current, next, warning } = await readBilling(look, path('accounts', id, 'statements'), statementsPerPage, after);
-      list.body.append(...statements.map((s) => labeled(list.body, statementRow(id, s))));
+      list.body.append(...statements.map((s) => labeled(list.body, statementRow(s, false))));
       list.node.hidden = !list.body.children.length;
       footer.replaceChildren(note(list.node.hidden && 'There are no statements yet. ', warning && `Note that ${warning}. `,
-        current && ['The current cycle is ', el('a', { href: link('usage', { of: `account/${id}` }) }, daysOf(current)), '.']));
+        current && ['The current cycle is ', el('a', { href: link('account', { id }) }, daysOf(current)), '.']));
+      if (!list.node.hidden) footer.prepend(el('button', { type: 'button', onclick: download }, 'Download statements'));
       if (next) footer.prepend(el('button', { type: 'button', onclick: () => load(next) }, 'Older statements'));
     } catch (e) {
       footer.replaceChildren(locked(e, () => load(after)));
     }
   }
   load();
-  return section('Statements', {}, list.node, footer);
+  return section('Statements', {}, list.node, footer, outcome);
 }
 
-/** @param {{id?: string}} params */
-export const account = ({ id = 'default' }) => ({
-  title: `Account ${visible(id)}`, of: 'customers',
-  heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('customers') }, 'Customers'), ' /'), el('h1', {}, 'Account ', name(id))),
-  parts: [summaryOf(id), statementsOf(id), section('Limits', {}, setLimits('accounts', id))],
-});
+/** @param {Choice & {id?: string}} params */
+export function account({ id = 'default', ...params }) {
+  const { facts, ending } = summaryOf(id), usage = scopeUsage('account', id, params, (chosen) => moved('account', { id, ...chosen }));
+  return {
+    title: `Account ${visible(id)}`, of: 'customers', end: usage.end,
+    heading: el('div', { class: 'heading' }, el('p', {}, el('a', { href: link('customers') }, 'Customers'), ' /'), el('h1', {}, 'Account ', name(id))),
+    parts: [facts, ...usage.parts, statementsOf(id), section('Set limits', {}, setLimits('accounts', id)), ending],
+  };
+}
 
 /**
  * Returns a notice that appears if the account of an app is suspended.
