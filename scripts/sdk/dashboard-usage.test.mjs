@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { launchChromium } from './chromium.mjs';
+import { pageFaults } from './dashboard-checks.mjs';
 import { start } from './server.mjs';
 
 const pictures = process.env.SCREENSHOTS; // a directory, to inspect the pages
@@ -63,6 +64,10 @@ let bob;
 test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   await control('POST', 'plans', { id: 'free', connections: { hard: 5 }, monthlyMessages: { hard: 1000 } });
   await control('PATCH', 'apps/demo/limits', { plan: 'free' });
+  await open('usage');
+  await page.getByRole('heading', { name: 'Limits of app demo' }).waitFor();
+  assert.doesNotMatch(await page.locator('main').innerText(), /No limit applies|account/);
+  assert.deepEqual(await pageFaults(page, 'usage-of-one-app'), []);
   await control('POST', 'accounts/default/apps', { id: 'other', name: '=1+1' });
   bob = await Promise.all([connect(1, 'Bob'), connect(2, 'Bob')]);
   await Promise.all([connect(0, 'ann'), connect(2, hostile)]);

@@ -161,12 +161,14 @@ test('a viewer finds the account that is over its quota, and its page opens with
   assert.equal(await page.locator('main').getByRole('combobox').count(), 1, 'the page has a second selector');
   assert.match(await download('Download report'), /^account,delta,/m);
   const faults = await pageFaults(page, 'all-customers');
-  await page.getByRole('combobox', { name: 'Period' }).selectOption('2025-02');
+  await open('usage?period=2025-02');
   await region('Statements').waitFor();
   faults.push(...await pageFaults(page, 'all-statements'));
 
+  await page.getByRole('link', { name: 'Customers', exact: true }).waitFor();
   await page.locator('#switcher').press('Enter');
   await page.getByLabel('Find an app or account').fill('onerror');
+  await page.getByRole('dialog').getByText('All apps').waitFor({ state: 'detached' });
   await page.getByRole('dialog').getByRole('link', { name: /^busy shop <img/ }).waitFor();
   await page.getByRole('dialog').getByRole('link', { name: /^Account delta <img/ }).waitFor();
   faults.push(...await pageFaults(page, 'switcher-with-accounts'));
@@ -178,6 +180,11 @@ test('a viewer finds the account that is over its quota, and its page opens with
   const buttons = await page.locator('main').getByRole('button').allTextContents();
   assert.deepEqual([buttons[0], buttons.at(-1)], ['Download CSV', 'Suspend account']);
   faults.push(...await pageFaults(page, 'account-over-quota'));
+
+  await open('usage?of=app/busy');
+  await page.locator('section', { hasText: 'Limits of account delta' }).locator('.quota.bad').waitFor();
+  assert.doesNotMatch(await page.locator('main').textContent(), /No limit applies/);
+  faults.push(...await pageFaults(page, 'app-over-quota'));
 
   await open('usage?of=account/gamma&period=20250315T0700Z-1-1');
   await region('Usage by plan').waitFor();

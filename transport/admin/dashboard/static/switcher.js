@@ -35,7 +35,8 @@ async function findScopes(text) {
   let accounts = withAccounts ? await find('accounts', 'search', text, accountsShown) : [];
   const isFull = () => apps.length > appsShown || accounts.length > accountsShown;
   if (text && apps.length <= appsShown) apps = union(apps, await find('apps', 'contains', text, appsShown));
-  if (text && withAccounts && !isFull()) accounts = union(accounts, await find('accounts', 'contains', text, accountsShown));
+  const isSettled = isFull() || [...apps, ...accounts].some(({ id }) => id === text);
+  if (text && withAccounts && !isSettled) accounts = union(accounts, await find('accounts', 'contains', text, accountsShown));
   const scopes = [...apps.slice(0, appsShown), ...accounts.slice(0, accountsShown).map((account) => ({ ...account, isAccount: true }))];
   return { scopes: scopes.sort((a, b) => Number(b.id === text) - Number(a.id === text)), more: isFull() };
 }

@@ -10,6 +10,7 @@ import { daysOf, downloadCSV, gapNotices, isMonthInUTC, readBilling, readPartial
 /** @typedef {{period?: string, from?: string, to?: string}} Choice a period as the address and the controls have it */
 
 const minute = 60_000, hour = 60 * minute, day = 24 * hour;
+const appsShown = 200;
 const idLength = { minute: 16, hour: 13, day: 10, month: 7 }; // of an interval's ID, such as 2026-01-31:12
 const presets = { month: 'This month', previous: 'Last month', hour: 'Last hour', day: 'Last 24 hours', year: 'Last 12 months', custom: 'Other days…' };
 
@@ -71,10 +72,16 @@ const charted = (period) => (period.cycle ? { ...period, start: new Date(+period
 /** @type {(start: Date, end: Date) => string} */
 export const queryOf = (start, end) => String(new URLSearchParams({ start: start.toISOString(), end: end.toISOString() }));
 
+/**
+ * Returns a handler that replaces a 404 with a value, because reports and statements outlive their accounts and apps.
+ * @param {any} fallback
+ */
+const ifMissing = (fallback) => (/** @type {any} */ error) => (error.status === 404 ? fallback : Promise.reject(error));
+
 /** @param {{rows: any[]}} report */
 const mainRow = ({ rows }) => rows.filter((r) => r.scope === rows[0].scope).at(-1); // the latest user of the ID
 
-/** @typedef {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string}} Limits */
+/** @typedef {{limits: Record<string, {soft?: number, hard?: number}>, now: Record<string, {value: number}>, plan?: string, scope?: string, id?: string}} Limits */
 
 /**
  * Returns the limits with which a report can be compared. Today's say nothing about a past period, so that needs a statement.
@@ -106,38 +113,62 @@ function underEarlierPlan(set, row, key) {
  * @param {Limits | undefined} set
  * @param {any} row the scope's usage in the period
  * @param {string} zone
+ * @param {Limits} [other] further limits that apply
  */
-function peakTiles(set, row, zone) {
+function peakTiles(set, row, zone, other) {
   return el('dl', { class: 'tiles main peaks' }, ['channels', 'connections'].map((key) => {
     const { soft, hard } = set?.limits[key] ?? {}, { peak, peakAt } = row[key];
-    const limit = hard ? `limit ${count(hard)}` : soft ? `soft limit ${count(soft)}` : 'no limit';
+    const otherwise = other?.limits[key] ? `limited by the ${other.scope}` : 'no limit';
+    const limit = hard ? `limit ${count(hard)}` : soft ? `soft limit ${count(soft)}` : otherwise;
     return el('div', {}, el('dt', {}, `Peak ${key}`), el('dd', {}, count(peak), ' ', set && el('small', {}, underEarlierPlan(set, row, key) ? 'under an earlier plan' : limit),
       el('small', { class: 'at' }, timeIn(peakAt, zone) || 'No activity')));
   }));
 }
 
+/** @typedef {[limit: string, label: string, value: number | undefined, format: (n: number) => string]} Total */
+
 /**
- * Returns a bar for each limit that has a total. A past period has none for the totals that describe the present.
+ * Returns a bar for each total that is known and has a limit.
  * @param {Limits} set
- * @param {any} row the scope's usage in the period
+ * @param {Total[]} totals
  * @param {boolean} current
  */
-function limitBars(set, row, current) {
-  const peak = (/** @type {string} */ key) => (underEarlierPlan(set, row, key) ? undefined : row[key].peak), month = current ? ' this billing cycle' : '';
-  /** @type {[string, string, number | undefined, (n: number) => string][]} */
-  const totals = [
-    ['channels', 'Peak channels in the period', peak('channels'), count], ['connections', 'Peak connections in the period', peak('connections'), count],
-    ['monthlyMessages', `Messages${month}`, set.now.monthlyMessages?.value, count], ['monthlyBytes', `Data${month}`, set.now.monthlyBytes?.value, bytes],
-    ['retainedBytes', 'Memory now', current ? row.retainedBytes : undefined, bytes],
-  ];
-  const limited = totals.filter(([limit]) => set.limits[limit]);
-  const bars = limited.filter(([, , value]) => value !== undefined).map(([limit, label, value = 0, format]) => {
+function barsOf(set, totals, current) {
+  return totals.filter(([limit, , value]) => set.limits[limit] && value !== undefined).map(([limit, label, value = 0, format]) => {
     const { soft, hard } = set.limits[limit], max = hard ?? soft ?? 1, near = soft ?? 0.8 * max;
     const level = hard && value >= hard ? 'bad' : value >= near ? 'warn' : 'good';
     return el('label', { class: `quota ${level}` }, el('span', {}, label), el('span', {}, `${format(value)} of ${format(max)}${hard ? '' : ' (soft)'}`), el('progress', { value, max }),
       current && hard !== undefined && limit.startsWith('monthly') && el('small', {}, `${format(Math.max(hard - value, 0))} remaining`));
   });
-  return section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', { hidden: limited.length > 0 && !bars.length }, bars.length ? el('div', { class: 'charts' }, bars) : note(`No limit applies to ${current ? 'channels, connections, monthly messages or monthly data' : 'channels or connections'}.`));
+}
+
+/**
+ * Returns the sections that compare usage with its limits. A past period has no bars for the totals that describe the present.
+ * @param {Limits} set
+ * @param {any} row the scope's usage in the period
+ * @param {boolean} current
+ * @param {Limits} [other] further limits that apply, which are compared with their usage now
+ */
+function limitBars(set, row, current, other) {
+  const peak = (/** @type {string} */ key) => (underEarlierPlan(set, row, key) ? undefined : row[key].peak), month = current ? ' this billing cycle' : '';
+  /** @type {(of: Limits) => Total[]} */
+  const quotas = ({ now }) => [['monthlyMessages', `Messages${month}`, now.monthlyMessages?.value, count], ['monthlyBytes', `Data${month}`, now.monthlyBytes?.value, bytes]];
+  /** @type {Total[]} */
+  const totals = [
+    ['channels', 'Peak channels in the period', peak('channels'), count], ['connections', 'Peak connections in the period', peak('connections'), count],
+    ...quotas(set), ['retainedBytes', 'Memory now', current ? row.retainedBytes : undefined, bytes],
+  ];
+  const bars = barsOf(set, totals, current), otherBars = other ? barsOf(other, [
+    ['channels', 'Channels now', other.now.channels?.value, count], ['connections', 'Connections now', other.now.connections?.value, count],
+    ...quotas(other), ['retainedBytes', 'Memory now', other.now.retainedBytes?.value, bytes],
+  ], true) : [];
+  const isLimited = otherBars.length > 0 || totals.some(([limit]) => set.limits[limit]);
+  const unlimited = note(`No limit applies to ${current ? 'channels, connections, monthly messages or monthly data' : 'channels or connections'}.`,
+    !other && row.scope === 'account' && ' An app can have limits of its own.');
+  return [
+    section(set.plan ? `Limits of plan ${visible(set.plan)}` : 'Limits', { hidden: isLimited && !bars.length }, bars.length ? el('div', { class: 'charts' }, bars) : !isLimited && unlimited),
+    ...(other && otherBars.length ? [section(`Limits of ${other.scope} ${visible(other.id)}`, {}, el('div', { class: 'charts' }, otherBars))] : []),
+  ];
 }
 
 /** @param {Range[]} ranges */
@@ -243,10 +274,14 @@ function explanationOf({ explanation, unexplained }) {
 export function appsOf(rows, hrefOf) {
   const title = (/** @type {any} */ r) => (hrefOf && !r.deleted ? el('a', { href: hrefOf(r.app) }, name(r.name ?? r.app)) : name(r.name ?? r.app));
   const list = table('Usage by app', ['App', ['Messages', 'number'], ['Data', 'number minor'], ['Peak connections', 'number minor'], ['Peak channels', 'number']]);
-  list.body.append(...rows.filter((r) => r.app).map((r) => el('tr', {}, el('th', { scope: 'row' }, title(r), r.deleted && el('small', {}, ' deleted')),
+  const apps = rows.filter((r) => r.app), tooMany = apps.length > appsShown;
+  if (tooMany) apps.sort((a, b) => b.messages.total - a.messages.total);
+  list.body.append(...apps.slice(0, appsShown).map((r) => el('tr', {}, el('th', { scope: 'row' }, title(r), r.deleted && el('small', {}, ' deleted')),
     el('td', { class: 'number' }, count(r.messages.total)), [bytes(r.bytes.total), count(r.connections.peak)].map((text) => el('td', { class: 'number minor' }, text)),
     el('td', { class: 'number' }, count(r.channels.peak)))));
-  return section('By app', { class: 'with-others', hidden: !list.body.children.length }, list.node, note('Apps can peak at different times, so their peaks can add up to more than the total.'));
+  return section('By app', { class: 'with-others', hidden: !list.body.children.length }, list.node,
+    note('Apps can peak at different times, so their peaks can add up to more than the total.',
+      tooMany && ` These are the ${appsShown} of ${count(apps.length)} apps with the most messages. The download has all.`));
 }
 
 /**
@@ -255,6 +290,7 @@ export function appsOf(rows, hrefOf) {
  * @property {string} usage a path that ends in ? or &, so that parameters can follow
  * @property {string} stats
  * @property {string} limits
+ * @property {(rows: any[]) => string | undefined} [otherLimits] the path of further limits that apply to the rows of a report
  * @property {string} [statements] only an account has them
  * @property {string} id for the name of a download
  */
@@ -348,19 +384,18 @@ export function usageReport(params, of, more, refused) {
     const selectedAt = Date.now(); // the last hour ends with this minute, which can be over when the report arrives
     try {
       const { period, query, billing, statement } = await selected(), whole = charted(period), { zone = 'UTC' } = period;
-      /** @type {(fallback: any) => (error: any) => any} */
-      const unlessGone = (fallback) => (e) => (statement && e.status === 404 ? fallback : Promise.reject(e)); // a statement outlives its account
       const statsPath = `${of.stats}?unit=${period.unit}&start=${+whole.start}&end=${+whole.end - 1}&limit=1000`;
-      const [report, stats, limits] = await Promise.all([statement ?? of.read(of.usage + query), of.read(statsPath).catch(unlessGone([])), of.read(of.limits).catch(unlessGone(undefined))]);
+      const [report, stats, limits] = await Promise.all([statement ?? of.read(of.usage + query), of.read(statsPath).catch(ifMissing([])), of.read(of.limits).catch(ifMissing(undefined))]);
       const row = mainRow(report);
       const parts = period.cycle && stats.length ? await readPartialDays(period.cycle, async (start, until) => mainRow(await of.read(of.usage + queryOf(start, until))) ?? {}) : [];
       /** @type {Parameters<typeof byRegion>[1]} */
       const regions = row?.regions ?? [];
-      const regionStats = await Promise.all(regions.map(({ region }) => of.read(`${statsPath}&region=${encodeURIComponent(region)}`).catch(unlessGone([]))));
+      const regionStats = await Promise.all(regions.map(({ region }) => of.read(`${statsPath}&region=${encodeURIComponent(region)}`).catch(ifMissing([]))));
+      const current = !statement && +period.end > selectedAt;
+      const otherPath = current && row && of.otherLimits?.(report.rows), other = otherPath ? await of.read(otherPath).catch(ifMissing(undefined)) : undefined;
       if (mine !== latest) return;
       end();
       offer(billing, statement);
-      const current = !statement && +period.end > selectedAt;
       const further = more({ report, limits, current, chosen: picker.chosen() });
       if (!row) {
         shown.replaceChildren(note(`${visible(of.id)} did not exist in this period.`), ...gapNotices(report, zone), ...further);
@@ -372,8 +407,8 @@ export function usageReport(params, of, more, refused) {
       made.detail.hidden = Boolean(statement) && !stats.length; // a statement outlives its days
       if (parts.some((p) => !p.row)) made.detail.append(note('The first and the last day may include usage of the adjacent billing cycles, because their hours are no longer stored.'));
       if ([stats, ...regionStats].flat().some((s) => s.lost)) made.detail.append(note(`Some ${period.unit}s may be missing from the charts, because a file was lost.`));
-      shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone), made.totals, ...usageByPlan(report, zone),
-        ...(applied ? [limitBars(applied, row, current)] : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
+      shown.replaceChildren(standingOf(report, row, zone), ...gapNotices(report, zone), peakTiles(applied, row, zone, other), made.totals, ...usageByPlan(report, zone),
+        ...(applied ? limitBars(applied, row, current, other) : []), ...explanationOf(row.channels), made.detail, regional.node, ...further);
     } catch (e) {
       if (mine === latest) shown.replaceChildren(refused(e, load));
     }

@@ -18,6 +18,15 @@ function memoryByApp(rows) {
   return section('Memory', { hidden: !apps.length }, list.node, note('Channels, messages and presence in memory, without replicas. At most 20 apps are listed.'));
 }
 
+/** @param {{account: string}[]} rows of an app */
+const limitsOfAccount = (rows) => path('accounts', rows.at(-1)?.account, 'limits');
+
+/** @param {{app?: string, deleted?: boolean}[]} rows of an account */
+function limitsOfOnlyApp(rows) {
+  const apps = rows.filter((r) => r.app && !r.deleted);
+  return apps.length === 1 ? path('apps', apps[0].app, 'limits') : undefined;
+}
+
 /**
  * @param {'account' | 'app'} kind
  * @param {string} id
@@ -29,7 +38,7 @@ export function scopeUsage(kind, id, params, changed) {
   const where = path(`${kind}s`, id), isAccount = kind === 'account';
   const source = {
     read: look, id, usage: `usage?${new URLSearchParams({ [kind]: id })}&`, stats: `${where}/stats`, limits: `${where}/limits`,
-    statements: isAccount ? `${where}/statements` : undefined,
+    statements: isAccount ? `${where}/statements` : undefined, otherLimits: isAccount ? limitsOfOnlyApp : limitsOfAccount,
   };
   const report = usageReport(params, source, ({ report: { rows }, chosen, current }) => {
     changed(chosen);
