@@ -89,6 +89,8 @@ test('an app’s overview has live charts of its own traffic, and the quota of i
     await page.locator('#limits-table tr', { hasText: /app shop.*messageRate.*500/ }).waitFor();
     await checkLayout(`app-quota-${view.length}`);
   }
+  await page.locator('#limits-table').getByRole('link', { name: 'acme' }).click();
+  await page.getByRole('button', { name: 'Switch app: Account acme' }).waitFor();
   await open('?app=zeta');
   await tile('Open channels', 1).waitFor();
   await page.getByRole('img', { name: /^Messages, per second.*peak 0$/ }).waitFor();

@@ -205,9 +205,8 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   assert.ok(attempts.length && attempts.every((a) => !a.request), 'an operator must not read request bodies');
 
   await open('usage?of=app/demo');
-  await page.getByLabel('Account or app').fill('def');
-  await page.getByLabel('Account or app').press('Enter');
-  await page.waitForURL(/of=account%2Fdefault/);
+  await page.locator('#switcher').click();
+  await page.getByRole('dialog').getByRole('link', { name: 'All apps' }).click();
   await page.locator('#customers tr', { hasText: 'acme' }).getByText('starter').waitFor();
   await screenshots('usage');
 

@@ -118,7 +118,7 @@ test('limits show the default soft threshold, and searches find what a page lack
   await page.locator('#limits-table tr', { hasText: 'of-shop-109' }).getByText('800 (default)').waitFor();
   await shot('limits');
   await open('targets?app=shop-109&rule=state');
-  await page.locator('.rule.chosen', { hasText: 'account of-shop-109' }).waitFor();
+  await region('Health').getByText('account of-shop-109').waitFor();
   await shot('rules');
 });
 

@@ -178,7 +178,7 @@ test('the switcher finds an app with the keyboard, and the choice stays in the a
   await page.getByText('These are the first 10.').waitFor();
   const faults = await pageFaults(page, 'switcher');
   await page.getByLabel('Find an app').fill('onerror');
-  await page.getByRole('dialog').getByText(escaped).waitFor();
+  await page.getByRole('dialog').getByRole('link', { name: `shop ${escaped}` }).waitFor();
   await page.keyboard.press('ArrowDown');
   await page.keyboard.press('Enter');
   await page.waitForURL(/#\/channels\?app=shop$/);

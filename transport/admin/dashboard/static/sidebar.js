@@ -7,7 +7,7 @@ import { appOf, groupsOf, switched } from './navigation.js';
 import { current } from './nodes.js';
 import { place, section } from './router.js';
 import { user } from './session.js';
-import { openSwitcher } from './switcher.js';
+import { accountOf, openSwitcher } from './switcher.js';
 
 /** @import {Entry, Group} from './navigation.js' */
 
@@ -45,7 +45,8 @@ export function sidebar(world) {
   function render() {
     const app = appOf(place()), shown = app || onlyApp(), s = world.summary;
     const clustered = !s || current(s.members).length > 1;
-    say($('chosen-app'), visible(shown || 'All apps'));
+    const account = installation.hasCustomers && accountOf(place());
+    say($('chosen-app'), visible(account ? `Account ${account}` : shown || 'All apps'));
     document.body.classList.toggle('one-app', Boolean(shown));
     document.body.classList.toggle('one-node', !clustered);
     document.body.classList.toggle('no-customers', Boolean(installation.apps) && !installation.hasCustomers);
