@@ -102,7 +102,7 @@ test('the chosen app’s problems come first, and the others fold into one line'
   const folded = page.locator('#status summary');
   for (const [app, problem] of [['shop', 'Limit monthlyMessages of account acme is exceeded'], ['zeta', 'Rule state of app zeta is failing']]) {
     await open(`channels?app=${app}`);
-    await page.locator('#status > :first-child', { hasText: problem }).waitFor();
+    await page.locator('#status > a:first-child', { hasText: problem }).waitFor();
     await folded.getByText(/other problems/).waitFor();
     assert.deepEqual(await page.locator('#status a, #customer-status a').filter({ visible: true }).allTextContents(), [problem]);
     assert.ok((await folded.boundingBox()).height < 25);
@@ -157,7 +157,7 @@ test('the page of a rule warns of a target that responds with a web page', async
 
 test('the timeline does not explain an ordinary wait', async () => {
   await open('channel?app=demo&channel=room');
-  await text('The last subscriber said goodbye').waitFor();
+  await text(/said goodbye at .* The event followed/).waitFor();
   const waited = Number(/followed ([\d.]+) s later/.exec(await page.locator('.channel-timeline').innerText())[1]);
   assert.equal(await text('vacated_delay').count(), waited > 3 ? 1 : 0, `after ${waited} s`); // a stalled machine does wait longer
 });
