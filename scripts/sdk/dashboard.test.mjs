@@ -350,7 +350,7 @@ test('a failing target turns the line on top red, which leads to its lag and its
   answer = 503;
   await realtime(1).channels.get('late').attach();
   await status('bad', 'Rule state of app demo is failing').click();
-  const rule = page.locator('.rule.chosen');
+  const rule = page.getByRole('region', { name: 'Health' });
   await rule.getByText('failing, retrying').waitFor();
   await rule.getByText(/Last error, .*503/).waitFor();
   await shot('failing-target');
@@ -366,7 +366,8 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   });
   assert.equal(made.status, 201, await made.text());
   await open('targets');
-  const rule = page.locator('.rule', { hasText: 'texts' });
+  await page.getByRole('link', { name: 'texts' }).click();
+  const rule = page.getByRole('region', { name: 'Health' });
   await rule.getByText('up to date').waitFor();
   answer = 500;
   const c = realtime(0);
@@ -376,7 +377,7 @@ test('a rule for messages is a target too, and fails on whichever node owns the 
   answer = 204;
   await rule.getByText('up to date').waitFor();
   assert.equal((await fetch(`${rules}/texts`, { method: 'DELETE' })).status, 204);
-  await rule.waitFor({ state: 'detached' });
+  await rule.getByText('up to date').waitFor({ state: 'detached' });
   c.close();
 });
 
@@ -385,6 +386,7 @@ test('limits are shown with how they stand, those that are met on top', async ()
   assert.equal((await patch({ channels: { soft: 1, hard: 100000 }, messageRate: { hard: 5000 } })).status, 200);
   const c = realtime(0);
   await c.channels.get('limited').attach();
+  await open('channels');
   await status('info', 'Limit channels of app demo is nearly reached').click();
   const line = page.locator('#limits-table tr.chosen').filter({ hasText: 'open at once' });
   await line.getByText('near').waitFor();
@@ -432,7 +434,7 @@ for (const scheme of ['light', 'dark']) {
     for (const view of ['', 'channels', 'channel?app=demo&channel=late', 'events', 'nodes', 'targets', 'limits']) {
       await open(view, phone);
       await phone.locator('#connection[data-state=live]').waitFor();
-      await phone.locator('main tbody tr, .rule').first().waitFor();
+      await phone.locator('main tbody tr').first().waitFor();
       assert.equal(await phone.evaluate(() => document.documentElement.scrollWidth), 360, `#/${view} is as wide as the phone`);
       await shot(`phone-${view.split('?')[0] || 'overview'}-${scheme}`, phone);
     }
