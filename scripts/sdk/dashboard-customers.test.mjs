@@ -99,8 +99,10 @@ test('the figures of the overview agree, and its rows name their app and time zo
   await region('Busiest channels').getByText('app shop-000').waitFor();
   await region('Latest events').locator('tbody tr').filter({ hasText: /UTC\+5:30.*app shop-/ }).first().waitFor();
   await shot('overview');
-  await page.locator('#history').getByLabel('Account').fill('of-shop-001');
-  await page.locator('#history .readout').getByText('highest peak 1,').waitFor();
+  await page.locator('#switcher').click();
+  await page.getByLabel('Find an app or account').fill('of-shop-001');
+  await page.keyboard.press('Enter');
+  await page.getByRole('img', { name: /^Channels: Highest: 1,/ }).waitFor();
 });
 
 test('channels can be filtered by their state', async () => {

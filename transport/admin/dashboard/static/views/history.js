@@ -26,13 +26,12 @@ const units = { minute: 'minute, last hour', hour: 'hour, last 2 days', day: 'da
 // history reads the usage of an app, or of all apps, every pause ms.
 export function history(app, pause) {
   const form = el('form', { class: 'controls' },
-    el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))),
-    el('label', { class: 'with-customers', hidden: Boolean(app) }, 'Account ', el('input', { name: 'account', type: 'search', autocomplete: 'off', spellcheck: 'false', maxlength: 256, placeholder: 'all' })));
+    el('label', {}, 'Per ', el('select', { name: 'unit' }, ...Object.entries(units).map(([value, text]) => el('option', { value }, text)))));
   const chart = rangeChart(el('b', {}, 'Channels (open)'), rangeLegend());
   chart.figure.classList.add('history');
   const state = note('Loading…');
   const list = table('Open channels by interval', ['From', ['Min', 'number'], ['Mean', 'number'], ['Peak', 'number'], ['Peak of connections', 'number']], { tall: true });
-  let answer = null, typed;
+  let answer = null;
 
   // slots are the starts of all intervals of the picture, oldest first.
   function slots() {
@@ -60,12 +59,11 @@ export function history(app, pause) {
   }
 
   const polling = repeat(async (signal) => {
-    const account = form.elements.account.value.trim();
-    const ask = { unit: form.elements.unit.value, ...(app ? { app } : account ? { account } : { scope: 'cluster' }), consistency: 'stale' };
+    const ask = { unit: form.elements.unit.value, ...(app ? { app } : { scope: 'cluster' }), consistency: 'stale' };
     try {
       const got = await read(`../meter?${new URLSearchParams(ask)}`, signal);
       if (signal.aborted) return;
-      const subject = app ? `App “${visible(app)}”` : got.account ? `All apps of the account “${visible(got.account)}”` : 'All apps';
+      const subject = app ? `App “${visible(app)}”` : 'All apps';
       answer = got;
       render();
       fill();
@@ -76,13 +74,9 @@ export function history(app, pause) {
     }
   }, pause);
 
-  form.addEventListener('submit', (e) => { e.preventDefault(); polling.now(); });
-  form.addEventListener('input', () => {
-    clearTimeout(typed);
-    typed = setTimeout(polling.now, 250);
-  });
+  form.addEventListener('input', () => polling.now());
   return {
     node: section('Open channels over time', { id: 'history' }, form, chart.figure, state, el('details', {}, el('summary', {}, 'As a table'), list.node)),
-    end() { clearTimeout(typed); chart.end(); polling.end(); },
+    end() { chart.end(); polling.end(); },
   };
 }
