@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,12 +35,13 @@ const (
 type events struct {
 	Etcd      string        `required:"" type:"existingfile" help:"The etcd program."`
 	Bin       string        `default:"bin/innkeeper" type:"existingfile" help:"The innkeeper program to measure."`
-	Baseline  string        `type:"existingfile" help:"Another innkeeper program to measure in the same run. With four or more rounds, the table also has the ratios of the programs' means."`
+	Baseline  []string      `type:"existingfile" help:"Other innkeeper programs to measure in the same run."`
 	Dir       string        `type:"path" help:"Where servers keep their data. Default: the system's temporary directory."`
 	Rates     []int         `default:"30,300" help:"Channels or keys per second."`
-	Rounds    int           `default:"3" help:"How often each server is started and measured. The table has the medians."`
+	Rounds    int           `default:"3" help:"How often each server is started and measured. The table has the medians and, with four or more rounds, the ratios of the means."`
 	Seconds   int           `default:"6" help:"Duration of each measurement."`
 	SyncDelay time.Duration `help:"Add this to every fsync and fdatasync of the servers, as on a network volume."`
+	Traces    string        `type:"existingdir" help:"Write execution traces of the Innkeeper nodes to this directory, for go tool trace. Tracing distorts the other figures."`
 }
 
 // eventSystem is a cluster in which clients create and delete items, and one observer is told of both.
@@ -52,8 +54,8 @@ type eventSystem struct {
 // eventObserver is called for each event that the observer receives.
 type eventObserver func(name string, created bool)
 
-// eventCost is one column of the table. CPU and disk are totals of all servers per item, without their idle cost.
-type eventCost struct{ cpuMs, diskKB, confirmedMs, observedMs, idlePercent float64 }
+// eventCost is one column of the table. CPU, context switches and disk are totals of all servers per item, without their idle cost.
+type eventCost struct{ cpuMs, switches, diskKB, confirmedMs, observedMs, idlePercent float64 }
 
 type eventContender struct {
 	name  string
@@ -79,8 +81,8 @@ func (e *events) Run() error {
 		}},
 		{name: "Innkeeper", start: innkeeper(e.Bin)},
 	}
-	if e.Baseline != "" {
-		all = append(all, &eventContender{name: "baseline", start: innkeeper(e.Baseline)})
+	for _, bin := range e.Baseline {
+		all = append(all, &eventContender{name: filepath.Base(bin), start: innkeeper(bin)})
 	}
 	err := withSyncDelay(e.SyncDelay, func() error {
 		order := slices.Clone(all)
@@ -91,7 +93,7 @@ func (e *events) Run() error {
 					return fmt.Errorf("%s: %w", c.name, err)
 				}
 			}
-			slices.Reverse(order[1:]) // the programs take turns at following etcd
+			order = slices.Concat(order[:1], order[2:], order[1:2]) // the programs take turns at following etcd
 		}
 		return nil
 	})
@@ -141,13 +143,19 @@ func (e *events) measure(ctx context.Context, c *eventContender) error {
 	for _, rate := range e.Rates {
 		period := time.Duration(e.Seconds) * time.Second
 		run := newRun(rate * int((eventLeadIn + period).Seconds()))
-		used, count, err := run.measureSteadyState(ctx, system, rate, period)
+		used, count, err := run.measureSteadyState(ctx, system, rate, func() error {
+			if e.Traces != "" && system.cluster != nil {
+				return system.cluster.trace(ctx, e.Seconds, filepath.Join(e.Traces, fmt.Sprintf("%s-%d", c.name, rate)))
+			}
+			return sleep(ctx, period)
+		})
 		if err != nil {
 			return err
 		}
 		share := used.seconds / idle.seconds
 		c.costs[rate] = append(c.costs[rate], eventCost{
 			cpuMs: (used.cpuMs - share*idle.cpuMs) / count, diskKB: (used.diskKB - share*idle.diskKB) / count,
+			switches:    (used.switches - share*idle.switches) / count,
 			confirmedMs: micros(run.confirmed.Quantile(0.5)) / 1000, observedMs: micros(run.observed.Quantile(0.5)) / 1000,
 			idlePercent: idle.cpuMs / idle.seconds / 10,
 		})
@@ -156,20 +164,34 @@ func (e *events) measure(ctx context.Context, c *eventContender) error {
 }
 
 // usage is what all servers used in a period.
-type usage struct{ seconds, cpuMs, diskKB float64 }
+type usage struct{ seconds, cpuMs, switches, diskKB float64 }
 
 func (b *broker) usageDuring(fn func() error) (usage, error) {
 	before, err := b.written()
 	if err != nil {
 		return usage{}, err
 	}
+	switchesBefore := b.switches()
 	start := time.Now()
 	cpuMs, err := b.during(1000, fn)
 	if err != nil {
 		return usage{}, err
 	}
 	after, err := b.written()
-	return usage{time.Since(start).Seconds(), cpuMs, float64(after-before) / 1000}, err
+	return usage{time.Since(start).Seconds(), cpuMs, float64(b.switches() - switchesBefore), float64(after-before) / 1000}, err
+}
+
+// switches is the number of voluntary context switches of all servers. The kernel counts them by thread, and Go programs keep their threads.
+func (b *broker) switches() (total int64) {
+	for _, p := range b.servers {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p.PID()))
+		for _, path := range threads {
+			text, _ := os.ReadFile(path) // the thread may have ended
+			n, _ := strconv.ParseInt(field(string(text), "voluntary_ctxt_switches", "0"), 10, 64)
+			total += n
+		}
+	}
+	return total
 }
 
 // written is the number of bytes that the kernel has sent, or will send, to the disk for all servers.
@@ -209,15 +231,15 @@ func (r *eventRun) observe(name string, created bool) {
 	}
 }
 
-// measureSteadyState plays the run, and returns the usage and the number of creations in a period after eventLeadIn. Creations and
-// removals overlap during all of that period, so they can share commits as they would in production.
-func (r *eventRun) measureSteadyState(ctx context.Context, system *eventSystem, rate int, period time.Duration) (used usage, count float64, err error) {
+// measureSteadyState plays the run, and returns the usage and the number of creations during wait, which begins after eventLeadIn. Creations and
+// removals overlap during all of that time, so they can share commits as they would in production.
+func (r *eventRun) measureSteadyState(ctx context.Context, system *eventSystem, rate int, wait func() error) (used usage, count float64, err error) {
 	played := make(chan error, 1)
 	go func() { played <- r.play(ctx, system, rate) }()
 	err = sleep(ctx, eventLeadIn)
 	before := r.created.Load()
 	if err == nil {
-		used, err = system.usageDuring(func() error { return sleep(ctx, period) })
+		used, err = system.usageDuring(wait)
 	}
 	count = float64(max(r.created.Load()-before, 1))
 	return used, count, errors.Join(err, <-played)
@@ -286,7 +308,7 @@ func startEventCluster(ctx context.Context, bin, dir string, observe eventObserv
 		return nil, err
 	}
 	conns, err := open(ctx, c.client, eventClients, 4<<10, func(int) string { return "" }, nil)
-	system := &eventSystem{hold: eventHold, broker: broker{stop: func() { conns.Close(); c.stop(); webhook.Close() }}}
+	system := &eventSystem{hold: eventHold, broker: broker{cluster: c, stop: func() { conns.Close(); c.stop(); webhook.Close() }}}
 	if err != nil {
 		system.stop()
 		return nil, err

@@ -14,6 +14,7 @@ type eventRow struct {
 
 var eventRows = []eventRow{
 	{figure: figure{"CPU", "ms", 0.7, "etcd"}, of: func(c eventCost) float64 { return c.cpuMs }},
+	{figure: figure{"Voluntary context switches", "", 0, ""}, of: func(c eventCost) float64 { return c.switches }},
 	{figure: figure{"Bytes written to disk", "KB", 0.9, "etcd"}, of: func(c eventCost) float64 { return c.diskKB }},
 	{figure: figure{"Attach or put confirmed, p50", "ms", 1, "etcd"}, of: func(c eventCost) float64 { return c.confirmedMs }},
 	{figure: figure{"Webhook or watch event, p50", "ms", 0, ""}, of: func(c eventCost) float64 { return c.observedMs }},
@@ -36,15 +37,18 @@ func (r eventRow) ratio(baseline, measured []eventCost) string {
 	return fmt.Sprintf("%.2f ± %.2f", ratio, margin)
 }
 
-// eventTable formats the medians at one rate. The contenders are etcd, this build and an optional baseline.
+// eventTable formats the medians at one rate. The contenders are etcd, this build and any baselines.
 func eventTable(rate int, all []*eventContender) string {
 	head := []string{fmt.Sprintf("%d per second", rate)}
 	for _, c := range all {
 		head = append(head, c.name)
 	}
-	ratios := len(all) > 2 && len(all[2].costs[rate]) >= startsForRatios
-	if ratios {
-		head = append(head, "Innkeeper ÷ baseline, with its 95% interval")
+	var others []*eventContender // to which this build is compared
+	if len(all[1].costs[rate]) >= startsForRatios {
+		others = slices.Concat(all[:1], all[2:])
+	}
+	for _, c := range others {
+		head = append(head, fmt.Sprintf("Innkeeper ÷ %s, with its 95%% interval", c.name))
 	}
 	text := tableLine(append(head, "goal")) + tableLine(slices.Repeat([]string{"---"}, len(head)+1))
 	for _, row := range eventRows {
@@ -58,8 +62,8 @@ func eventTable(rate int, all []*eventContender) string {
 				reference, goal = 1, fmt.Sprintf("≤ %g %s", row.goal, row.unit)
 			}
 		}
-		if ratios {
-			cells = append(cells, row.ratio(all[2].costs[rate], all[1].costs[rate]))
+		for _, c := range others {
+			cells = append(cells, row.ratio(c.costs[rate], all[1].costs[rate]))
 		}
 		text += tableLine(append(cells, goal))
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -28,4 +29,21 @@ func (b *bench) profile(ctx context.Context, name string, nodes []*process.Node)
 		})
 	}
 	return all.Wait
+}
+
+// trace writes an execution trace of each node's next seconds to a file whose name begins with prefix.
+func (c *cluster) trace(ctx context.Context, seconds int, prefix string) error {
+	var all sync.WaitGroup
+	errs := make([]error, len(c.nodes))
+	for i, n := range c.nodes {
+		all.Go(func() {
+			content, err := callNode(ctx, "GET", fmt.Sprintf("%s/debug/pprof/trace?seconds=%d", n.Admin, seconds), "")
+			if err == nil {
+				err = os.WriteFile(fmt.Sprintf("%s-%d.trace", prefix, i), []byte(content), 0o600)
+			}
+			errs[i] = err
+		})
+	}
+	all.Wait()
+	return errors.Join(errs...)
 }
