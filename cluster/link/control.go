@@ -12,6 +12,7 @@ import (
 	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/rawsocket"
 )
 
 // Leases and placement must not wait behind messages. Priority within the data connection would not be enough, because the kernel's
@@ -29,14 +30,20 @@ const (
 
 // controlConn is one end of a control connection. The dialer sends requests and pings, and the acceptor answers them.
 type controlConn struct {
-	conn  net.Conn
-	links *Manager
-	wake  wakeup.Signal
+	conn   net.Conn
+	socket *rawsocket.Conn // nil if conn cannot be written without blocking
+	links  *Manager
+	wake   wakeup.Signal
 
-	mu     sync.Mutex
-	queue  []byte
-	closed bool
-	pinged time.Time // when the unanswered ping was sent; zero if there is none
+	mu      sync.Mutex
+	queue   []byte
+	backlog bool // the writer goroutine has work, and only it may write
+	closed  bool
+	pinged  time.Time // when the unanswered ping was sent; zero if there is none
+}
+
+func newControlConn(conn net.Conn, l *Manager) *controlConn {
+	return &controlConn{conn: conn, socket: socketOf(conn), links: l, wake: wakeup.New()}
 }
 
 // controlService opens and accepts control connections.
@@ -66,7 +73,7 @@ func (s controlService) connFor(node string, kind byte) *controlConn {
 func (p *peerLink) keepControl(session context.Context, boot string) {
 	for {
 		if conn, err := p.dialControl(session, boot); err == nil {
-			c := &controlConn{conn: conn, links: p.links, wake: wakeup.New()}
+			c := newControlConn(conn, p.links)
 			p.mu.Lock()
 			if session.Err() == nil {
 				p.control = c
@@ -137,7 +144,7 @@ func (s controlService) accept(conn net.Conn) {
 	conn.SetDeadline(time.Time{})
 	ctx, cancel := context.WithCancel(session)
 	defer cancel()
-	c := &controlConn{conn: conn, links: l, wake: wakeup.New()}
+	c := newControlConn(conn, l)
 	c.run(ctx, func(f frame) {
 		if f.typ == frameRequest {
 			l.requests.runHandler(ctx, from, f, func(_ context.Context, status byte, prefix, body []byte) {
@@ -179,6 +186,7 @@ func (c *controlConn) run(ctx context.Context, onFrame func(frame), onPing func(
 	}
 }
 
+// write writes what send could not write without blocking.
 func (c *controlConn) write(ctx context.Context) {
 	for {
 		select {
@@ -190,14 +198,39 @@ func (c *controlConn) write(ctx context.Context) {
 		buf := c.queue
 		c.queue = nil
 		c.mu.Unlock()
-		if writeAll(c.links, c.conn, buf) != nil {
+		if c.flush() != nil || writeAll(c.links, c.conn, buf) != nil {
 			return
 		}
+		c.mu.Lock()
+		c.backlog = len(c.queue) > 0
+		c.mu.Unlock()
 	}
 }
 
-// send queues a frame. It returns false if the connection is closed or its queue is full. A request is preceded by a ping, because its
-// response may take long even on a working connection.
+// flush writes the bytes that the socket did not accept from writeQueue.
+func (c *controlConn) flush() error {
+	if c.socket == nil {
+		return nil
+	}
+	c.conn.SetWriteDeadline(time.Now().Add(c.links.timeout))
+	return c.socket.Flush()
+}
+
+// writeQueue writes the queue on the caller's goroutine if it is short, and reports whether the socket has accepted all of it. mu is held.
+func (c *controlConn) writeQueue() bool {
+	if c.backlog || c.socket == nil || len(c.queue) > turnBytes {
+		return false
+	}
+	rest, err := c.socket.NeverBlock(func() error { return writeAll(c.links, c.conn, c.queue) })
+	if err != nil {
+		c.socket.Close() // ends run
+	}
+	c.queue = c.queue[:0]
+	return !rest
+}
+
+// send writes or queues a frame, and never blocks. It returns false if the connection is closed or its queue is full. A request is
+// preceded by a ping, because its response may take long even on a working connection.
 func (c *controlConn) send(typ frameType, kind byte, prefix, payload []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,7 +244,10 @@ func (c *controlConn) send(typ frameType, kind byte, prefix, payload []byte) boo
 	if typ != framePing {
 		c.links.count.framesSent.Add(1)
 	}
-	c.wake.Raise()
+	if !c.writeQueue() {
+		c.backlog = true
+		c.wake.Raise()
+	}
 	return true
 }
 

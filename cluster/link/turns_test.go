@@ -1,6 +1,7 @@
 package link
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/cluster/secure"
 )
@@ -115,6 +117,40 @@ func turnsKeepOrder(t *testing.T, keys *secure.Keys) {
 	case <-all:
 	case <-ctx.Done():
 		t.Fatalf("%d of %d answers came", heard.Load(), senders*each)
+	}
+}
+
+// TestControlRequestsSurviveAFullSocket sends requests that the socket accepts only in part, so that their senders and the writer goroutine
+// take turns at writing.
+func TestControlRequestsSurviveAFullSocket(t *testing.T) {
+	keys, err := secure.New(slog.New(slog.DiscardHandler), []string{secure.NewSecret()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, keys := range map[string]*secure.Keys{"plain": nil, "encrypted": keys} {
+		t.Run(name, func(t *testing.T) {
+			ends := overLoopback(t, tightNet{}, keys, func(c *Config) { c.Level = protocol.ControlLinks.Level() })
+			ends[1].HandleRequest(KindReserved, func(_ context.Context, _ Peer, m []byte) ([]byte, error) { return m, nil })
+			link(t, ends)
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			for ends[0].requests.control.connFor("n1", KindReserved) == nil && ctx.Err() == nil {
+				runtime.Gosched()
+			}
+			var senders sync.WaitGroup
+			for sender := range 4 {
+				senders.Go(func() {
+					for n := range 5 + 5*sender { // the last sender ends alone, so no later request completes its writes
+						request := bytes.Repeat([]byte{byte(sender), byte(n)}, []int{10, 8000, 8000, 8000, 20_000}[(n+sender)%5])
+						if response, err := ends[0].Request(ctx, "n1", KindReserved, request); !bytes.Equal(response, request) {
+							t.Errorf("a request of %d bytes was answered with %d other ones: %v", len(request), len(response), err)
+							return
+						}
+					}
+				})
+			}
+			senders.Wait()
+		})
 	}
 }
 

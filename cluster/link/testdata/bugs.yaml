@@ -13,3 +13,10 @@
   run: TestOnlyMessagesOfBorrowedKindsShareTheReadBuffer
   in: ./cluster/link
   want: 'borrow_test\.go:\d+'
+- name: the rest of a control frame is not written
+  file: control.go
+  old: "return c.socket.Flush()"
+  new: "return nil"
+  run: TestControlRequestsSurviveAFullSocket
+  in: ./cluster/link
+  says: was answered with
