@@ -1,24 +1,15 @@
 package raftstore
 
 import (
-	"crypto/rand"
-	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"innkeeper/actor/std/durable"
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
-
-// restoring is where a data dir is made, inside of the dir that it becomes.
-const restoring = "restoring.tmp"
 
 // Restored says what a restore has made.
 type Restored struct {
@@ -47,11 +38,6 @@ func LevelRow(level int, release string) Put {
 	return Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: fsm.LevelRow{Level: level, Release: release}.Encode()}
 }
 
-// ofFileSystem tells whether an entry of a directory is the file system's own: a new volume has these in its root.
-func ofFileSystem(e os.DirEntry) bool {
-	return e.IsDir() && (e.Name() == "lost+found" || e.Name() == ".snapshot")
-}
-
 // Restore makes a data dir of a backup: that of the one node of a new cluster, which begins with what the old one had. dir
 // must be empty, but for lost+found of a new volume, or not there. Events keep their ids. The new cluster has an id of its own, so that what is left of the old
 // one can have nothing to do with it; the first start counts as one after a stop of the whole cluster.
@@ -65,89 +51,33 @@ func Restore(backup, dir string, add Additions) (Restored, error) {
 }
 
 // RestoreStream is Restore for a stream, which it reads once. name identifies it in errors.
-func RestoreStream(name string, backup io.Reader, dir string, add Additions) (r Restored, err error) {
-	if err := vacant(dir); err != nil {
-		return Restored{}, fmt.Errorf("restore: %w", err)
-	}
-	read := func(tmp string) (s *fsm.State, err error) {
+func RestoreStream(name string, backup io.Reader, dir string, add Additions) (Restored, error) {
+	var r Restored
+	err := disk.Restore(dir, func(tmp, node string) (s *fsm.State, term uint64, err error) {
 		r.Backup, s, err = readBackup(name, backup, func(table string, row Row) ([]byte, error) {
 			if add.Value == nil {
 				return row.Value, nil
 			}
 			return add.Value(tmp, table, row)
 		})
-		return s, err
-	}
-	existed := exists(dir)
-	r.NodeID, r.ClusterID, err = restoreAlone(read, dir, add)
-	if err == nil {
-		return r, nil
-	}
-	if !existed {
-		os.Remove(dir) // fails if another restore is using it
-	}
-	return Restored{}, fmt.Errorf("restore into %s: %w", dir, err)
-}
-
-// vacant is nil if a directory has nothing in it but what a restore leaves that was interrupted, or is running.
-func vacant(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	for _, e := range entries {
-		if !ofFileSystem(e) && e.Name() != restoring && e.Name() != lockFile {
-			return fmt.Errorf("%w: %s contains %s", ErrNotEmpty, dir, e.Name())
+		if err != nil {
+			return nil, 0, err
 		}
+		term, err = startNewCluster(s, tmp, node, add)
+		r.NodeID, r.ClusterID = node, s.Cluster().ID
+		return s, term, err
+	})
+	if err != nil {
+		return Restored{}, err
 	}
-	return nil
+	return r, nil
 }
 
-// restoreAlone is restoreInto under the lock of the data dir, so that of two restores into it one fails and changes nothing.
-func restoreAlone(read func(tmp string) (*fsm.State, error), dir string, add Additions) (node, cluster string, err error) {
-	if err := os.MkdirAll(dir, privateDir); err != nil {
-		return "", "", err
-	}
-	lock, err := lockDir(dir)
-	if err != nil {
-		return "", "", err
-	}
-	defer lock.Close()
-	if err = vacant(dir); err != nil { // another restore may have ended meanwhile
-		return "", "", err
-	}
-	if err = os.RemoveAll(filepath.Join(dir, restoring)); err == nil {
-		node, cluster, err = restoreInto(read, dir, add)
-	}
-	if err != nil && vacant(dir) == nil {
-		err = errors.Join(err, os.Remove(lock.Name()))
-	}
-	return node, cluster, err
-}
-
-// interrupted reports whether a restore into a data dir did not reach its end, which is the file with the node's id.
-func interrupted(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, restoring))
-	_, missing := os.Stat(filepath.Join(dir, nodeFile))
-	return err == nil && errors.Is(missing, os.ErrNotExist)
-}
-
-// restoreInto makes the data dir in a directory inside of it and then moves everything to its place, the node's id last: until then, no
-// node starts on it (interrupted).
-func restoreInto(read func(tmp string) (*fsm.State, error), dir string, add Additions) (node, cluster string, err error) {
-	tmp := filepath.Join(dir, restoring)
-	disk, err := OpenDir(tmp)
-	if err != nil {
-		return "", "", errors.Join(err, os.RemoveAll(tmp))
-	}
-	s, err := read(tmp)
-	if err != nil {
-		return "", "", errors.Join(err, disk.Close(), os.RemoveAll(tmp))
-	}
-	node = disk.NodeID()
+// startNewCluster turns the state of a backup into that of a new cluster with one node, and returns the cluster's first Raft term.
+func startNewCluster(s *fsm.State, tmp, node string, add Additions) (term uint64, err error) {
 	level := supportedLevel(s)
-	s.StartNewCluster(newClusterID(), node, nil, time.Now().UnixMilli())
-	rows := rowsOf(s)
+	s.StartNewCluster(disk.NewClusterID(), node, nil, time.Now().UnixMilli())
+	rows := s.TableRows
 	if add.Inspect != nil {
 		add.Inspect(level, rows)
 	}
@@ -160,23 +90,11 @@ func restoreInto(read func(tmp string) (*fsm.State, error), dir string, add Addi
 	if add.Rows != nil {
 		s.AddRows(add.Rows(node, rows))
 	}
-	term := uint64(1)
+	term = 1
 	if add.Term != nil {
 		term = max(term, add.Term(rows))
 	}
-	if err == nil {
-		err = storeState(s, disk, term)
-	}
-	if err = errors.Join(err, disk.Close()); err != nil {
-		return "", "", errors.Join(err, os.RemoveAll(tmp))
-	}
-	if err = moveAll(tmp, dir); err == nil {
-		err = os.RemoveAll(tmp)
-	}
-	if err == nil {
-		err = durable.SyncDir(dir)
-	}
-	return node, s.Cluster().ID, err
+	return term, err
 }
 
 // supportedLevel returns the lowest feature level that the members of a state have announced, or the level in effect if that is higher.
@@ -190,58 +108,4 @@ func supportedLevel(s *fsm.State) int {
 		return s.Tables().Level().Level
 	}
 	return max(slices.Min(levels), s.Tables().Level().Level)
-}
-
-// moveAll moves the files of a node, but for the lock.
-func moveAll(from, to string) error {
-	entries, err := os.ReadDir(from)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if name := e.Name(); err == nil && name != lockFile && name != nodeFile {
-			err = os.Rename(filepath.Join(from, name), filepath.Join(to, name))
-		}
-	}
-	if err == nil {
-		err = durable.SyncDir(to)
-	}
-	if err == nil {
-		err = os.Rename(filepath.Join(from, nodeFile), filepath.Join(to, nodeFile))
-	}
-	return err
-}
-
-// storeState writes s as the snapshot that a log begins with, as of a term.
-func storeState(s *fsm.State, disk Disk, term uint64) error {
-	session, err := disk.start()
-	if err != nil {
-		return err
-	}
-	s.SetIndex(max(s.Index(), 1))
-	alone := raft.Configuration{Servers: []raft.Server{{
-		Suffrage: raft.Voter, ID: raft.ServerID(disk.NodeID()), Address: raft.ServerAddress(disk.NodeID()), // corrected by itself
-	}}}
-	_, nowhere := raft.NewInmemTransport("") // lays out addresses
-	sink, err := session.Create(1, s.Index(), term, alone, s.Index(), nowhere)
-	if err == nil {
-		if err = s.Snapshot().Encode(sink, nil); err != nil {
-			sink.Cancel()
-		} else {
-			err = sink.Close()
-		}
-	}
-	if err == nil {
-		err = session.SetUint64(keyCurrentTerm, term)
-	}
-	if err == nil {
-		err = session.Set(keyCluster, []byte(s.Cluster().ID))
-	}
-	return errors.Join(err, session.close())
-}
-
-func newClusterID() string {
-	var id [16]byte
-	rand.Read(id[:])
-	return hex.EncodeToString(id[:])
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -36,7 +37,7 @@ func (s *signal) fire() {
 // onApplied runs on raft's FSM goroutine after each batch: it only counts and wakes others.
 func (s *Store) onApplied(n notes) {
 	s.calls.Committed(n.index)
-	s.witness.saw(s.config.NodeID, n.index)
+	s.witness.Saw(s.config.NodeID, n.index)
 	s.advanced.fire()
 	for _, session := range n.sessions {
 		s.workers.assigned.of(session).fire()
@@ -106,10 +107,10 @@ func (s *Store) remember(known, id string) string {
 	switch {
 	case id == known || id == "":
 	case known == "":
-		s.disk.Set(keyCluster, []byte(id))
+		s.disk.Set(disk.KeyCluster, []byte(id))
 		return id
 	default:
-		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.file(), ErrWrongCluster, known, id)})
+		s.fail(&FatalError{FatalCluster, fmt.Errorf("%s %w: its cluster ID is %s, but the partition log has %s", s.disk.File(), ErrWrongCluster, known, id)})
 	}
 	return known
 }
