@@ -77,6 +77,10 @@ var layers = []layer{
 		path: "raftstore/internal/fsm", imports: "cluster/ring raftstore/workers", never: "cluster/clock actor/std/tick github.com/hashicorp/raft/... os/...",
 		reason: "the state is a pure function of the partition log",
 	},
+	{
+		path: "raftstore/internal/proposal", imports: "cluster/ring raftstore/internal/fsm", never: "cluster/clock actor/std/tick github.com/hashicorp/raft/... os/...",
+		reason: "batches and retries are a pure function of their inputs and the time",
+	},
 	{path: "raftstore/internal/observe", imports: "raftstore/internal/fsm", reason: "it reads states without changing them"},
 	{
 		path: "raftstore/internal/disk", imports: "cluster/ring raftstore/internal/boltfile raftstore/internal/fsm raftstore/journal",
@@ -87,7 +91,7 @@ var layers = []layer{
 		reason: "it restricts votes by the positions of logs, without reading their commands",
 	},
 	{
-		path: "raftstore", imports: "cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/raftnet raftstore/internal/votes raftstore/journal raftstore/workers",
+		path: "raftstore", imports: "actor/turn cluster/clock cluster/ring raftstore/internal/disk raftstore/internal/fsm raftstore/internal/leadership raftstore/internal/observe raftstore/internal/proposal raftstore/internal/raftnet raftstore/internal/votes raftstore/journal raftstore/workers",
 		reason: "it stores members, partitions and events, but does not deliver them",
 	},
 

@@ -11,7 +11,7 @@ import (
 // their active regions.
 type Channels struct {
 	store     *Store
-	proposer  proposer
+	proposer  *proposer
 	collector collector
 }
 

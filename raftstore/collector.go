@@ -7,123 +7,92 @@ import (
 	"time"
 
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/proposal"
 )
+
+// collector runs a proposal.Collector, which makes all decisions. Each entry in flight has a goroutine that waits for Raft.
+type collector struct {
+	store      *Store
+	committing sync.WaitGroup // the entries in flight
+
+	mu     sync.Mutex
+	core   proposal.Collector
+	closed bool
+}
+
+// commitOn says which goroutine waits for Raft. That wait cannot be canceled, and lasts as long as the disk hangs.
+type commitOn bool
 
 const (
-	entryBytes    = 64 << 10 // batches are gathered up to this size
-	entriesFlying = 4        // entries in flight at most, the later ones only when full
+	onCaller     commitOn = true  // saves two handoffs, for a caller that may be abandoned, as this node's proposer may
+	inBackground commitOn = false // for a caller that must return when its context ends, such as a handler that a link waits for
 )
 
-// collector is the leader's side of proposing: it joins the batches of several nodes into entries. A batch that finds
-// no entry in flight goes at once; others are gathered until an entry comes back or is full. So a quiet cluster has no
-// added delay and a busy one full entries.
-type collector struct {
-	// apply submits an entry and waits for its result. It ends by itself in bounded time while raft runs.
-	apply func(cmd []byte) (any, error)
-	// spawn runs fn on a goroutine that the store waits for.
-	spawn func(fn func())
-	stats *counters
-
-	mu      sync.Mutex
-	pending []*batch // guarded by mu, as all below
-	bytes   int      // of pending
-	flying  int      // entries in flight
-	closed  bool
-}
-
-// batch is what one node sent.
-type batch struct {
-	records []byte
-	count   int
-	answer  chan answer // cap 1
-}
-
-type answer struct {
-	verdicts []fsm.RecordResult
-	err      error
-}
-
-// submit hands in records that were checked, and waits for the verdicts. An error other than NotLeaderError means that
-// the outcome is unknown.
-func (c *collector) submit(ctx context.Context, records []byte, count int) ([]fsm.RecordResult, error) {
-	b := &batch{records: records, count: count, answer: make(chan answer, 1)}
+// submit commits records that have passed fsm.CheckRecords, and returns their outcomes.
+func (c *collector) submit(ctx context.Context, records []byte, count int, on commitOn) proposal.Answer {
+	if !c.store.IsLeader() {
+		return proposal.Answer{Err: &NotLeaderError{Leader: c.store.Leader()}}
+	}
+	reply := make(chan proposal.Answer, 1)
 	c.mu.Lock()
 	if c.closed {
 		c.mu.Unlock()
-		return nil, ErrClosed
+		return proposal.Answer{Err: ErrClosed}
 	}
-	c.pending = append(c.pending, b)
-	c.bytes += len(records)
-	c.pump()
+	entries := c.core.Add(proposal.Request{Records: records, Count: count, Reply: reply})
+	c.committing.Add(len(entries))
 	c.mu.Unlock()
-	select {
-	case a := <-b.answer:
-		return a.verdicts, a.err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, context.Cause(ctx))
-	}
-}
-
-// pump sends what may go now. mu is held.
-func (c *collector) pump() {
-	for len(c.pending) > 0 && !c.closed && (c.flying == 0 || c.bytes >= entryBytes && c.flying < entriesFlying) {
-		batches := c.take()
-		c.flying++
-		c.spawn(func() { c.fly(batches) })
-	}
-}
-
-// take removes whole batches, at least one, up to the size of an entry. mu is held.
-func (c *collector) take() []*batch {
-	n, size := 0, 0
-	for n < len(c.pending) && (n == 0 || size+len(c.pending[n].records) <= entryBytes) {
-		size += len(c.pending[n].records)
-		n++
-	}
-	batches := c.pending[:n:n]
-	c.pending = c.pending[n:]
-	c.bytes -= size
-	return batches
-}
-
-// fly takes one entry through raft and answers its batches.
-func (c *collector) fly(batches []*batch) {
-	records := make([][]byte, len(batches))
-	for i, b := range batches {
-		records[i] = b.records
-	}
-	cmd := fsm.EncodeRecords(records)
-	start := time.Now()
-	result, err := c.apply(cmd)
-	c.mu.Lock()
-	c.flying--
-	c.pump()
-	c.mu.Unlock()
-	verdicts, ok := result.([]fsm.RecordResult)
-	if err == nil && !ok {
-		err = fmt.Errorf("%w: %v", ErrUnknownOutcome, result)
-	}
-	if err == nil {
-		c.stats.commits.observe(time.Since(start))
-	}
-	for _, b := range batches {
-		if err != nil {
-			b.answer <- answer{err: err}
-			continue
+	for i, entry := range entries {
+		if last := i == len(entries)-1; last && on == onCaller {
+			c.commit(entry)
+		} else {
+			go c.commit(entry)
 		}
-		b.answer <- answer{verdicts: verdicts[:b.count]}
-		verdicts = verdicts[b.count:]
+	}
+	select {
+	case answer := <-reply:
+		return answer
+	case <-ctx.Done():
+		return proposal.Answer{Err: fmt.Errorf("%w: %w", ErrUnknownOutcome, context.Cause(ctx))}
 	}
 }
 
-// close refuses what is pending and whatever comes. Entries in flight still get their answers.
+// commit takes an entry through Raft, starts the entries that have waited for it, and answers its requests.
+func (c *collector) commit(entry proposal.Entry) {
+	defer c.committing.Done()
+	outcome := c.apply(entry.Command())
+	c.mu.Lock()
+	answers, next := c.core.Finish(entry, outcome)
+	c.committing.Add(len(next))
+	c.mu.Unlock()
+	for _, e := range next {
+		go c.commit(e)
+	}
+	for i, request := range entry {
+		request.Reply <- answers[i]
+	}
+}
+
+func (c *collector) apply(command []byte) proposal.Answer {
+	began := time.Now()
+	result, err := c.store.applyFuture(command)
+	if err != nil {
+		return proposal.Answer{Err: err}
+	}
+	records, ok := result.([]fsm.RecordResult)
+	if !ok {
+		return proposal.Answer{Err: fmt.Errorf("%w: %v", ErrUnknownOutcome, result)}
+	}
+	c.store.stats.commits.observe(time.Since(began))
+	return proposal.Answer{Records: records}
+}
+
+// close rejects the waiting requests and all later ones. The entries in flight still get their answers.
 func (c *collector) close() {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	c.closed = true
-	pending := c.pending
-	c.pending, c.bytes = nil, 0
-	c.mu.Unlock()
-	for _, b := range pending {
-		b.answer <- answer{err: ErrClosed}
+	for _, request := range c.core.TakeWaiting() {
+		request.Reply <- proposal.Answer{Err: ErrClosed}
 	}
 }

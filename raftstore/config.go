@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"innkeeper/actor/turn"
 	"innkeeper/cluster/clock"
 	"innkeeper/raftstore/internal/votes"
 )
@@ -86,6 +87,7 @@ type Config struct {
 	Logger *slog.Logger // default: discard
 
 	tableObserver TableObserver
+	turns         *turn.Turns // see WithTurns
 }
 
 // WithTableObserver returns c with an observer, which may be nil. It is a function because the fields and methods of Config are public API.

@@ -13,6 +13,8 @@
 //
 //   - internal/fsm is the replicated state machine. Start with its documentation. machine.go connects it.
 //   - workers is the part of that state which assigns each occupied channel to a worker.
+//   - internal/proposal batches, numbers and retries transitions. proposer.go runs it on the owner, collector.go runs it on the leader,
+//     and forward.go is the protocol between them.
 //   - internal/disk stores the log and snapshots, stops the node when the disk fails, and repairs damage. disk.go exports what callers
 //     need of it, and diskobserver.go connects it.
 //   - internal/votes restricts the votes of a node that may have lost data, until it has caught up. votes.go connects it, and
@@ -30,16 +32,11 @@
 //
 // # Proposals
 //
-// An owner proposes transitions under its epoch. Store joins what waits per partition into one record (partition,
-// epoch, n, transitions), has one batch of records in flight, and sends it to the leader, again and again with the
-// same n, until the outcome is known. The leader joins the batches of several nodes into an entry: at once when none
-// is in flight, else up to 64 KB. The state takes a record only under the current epoch and with the next n: what it
-// has already is answered done, another epoch is refused for good. So a lost answer, a leader that dies or a late copy
-// neither loses nor doubles anything. Alternation is enforced once more by the state itself: occupying what is
-// occupied, or vacating what is vacant, changes nothing and is confirmed all the same.
+// A partition's owner passes each transition to [Channels.Propose], with its epoch. The Store sends it to the leader until it is committed
+// or the epoch ends, and the log applies it at most once, and in order. Package internal/proposal explains why, and what happens when the
+// leader dies meanwhile. A transition to the state that a channel is already in is confirmed, but creates no event.
 //
-// An epoch goes up with each change of owner and of its boot, since n starts at 1 with it: a node that starts again must
-// not propose under the epoch it had.
+// A node that restarts must not propose under its former epoch. Each change of a partition's owner or of its boot therefore begins a new one.
 //
 // # Tables
 //

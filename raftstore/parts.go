@@ -3,7 +3,7 @@ package raftstore
 import "innkeeper/actor/std/wakeup"
 
 func (s *Store) initParts() {
-	s.channels = Channels{store: s}
+	s.channels = Channels{store: s, proposer: newProposer(s), collector: collector{store: s}}
 	s.events = Events{store: s}
 	s.tables = Tables{store: s, changed: wakeup.New()}
 	s.membership = Membership{store: s, transferring: make(chan struct{}, 1)}

@@ -7,17 +7,19 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
+	"innkeeper/raftstore/internal/proposal"
 )
 
-// Propose notes t for a channel of part, as the owner of epoch. It never waits. done is called exactly once, later,
-// from a goroutine of this store, and must not block: with nil when t is committed (or the channel was in that state
-// already), with ErrEpochOver when the epoch ended first, ErrInvalid when t cannot be accepted, ErrClosed when the
-// store stopped. The transitions of a partition are taken in the order proposed.
+// Propose queues a transition of a channel in part, which this node owns under epoch. It never blocks. The transitions of a partition are
+// applied in the order in which they were proposed, and at most once; package internal/proposal explains why.
 //
-// Committed means: in the log of a majority, and applied on the leader. This node's own View and Occupied may lag
-// behind by a moment when it does not lead.
+// done is called exactly once, on another goroutine, and must not block. Its argument is one of:
 //
-// What waits is kept in memory without a bound of its own: callers have few transitions per channel under way.
+//   - nil: a quorum has stored t, and the leader has applied it. A follower's own reads may not show it yet.
+//   - ErrEpochOver or ErrClosed: the epoch has ended or the store has stopped first. t may or may not have been applied.
+//   - ErrInvalid: the log can never accept t.
+//
+// The queue has no limit of its own, because each channel has only a few transitions in progress.
 func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
 	if t.Kind.HasUser() && !c.store.levels.Active(protocol.MemberEvents) { // an older leader would reject the whole batch
 		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, protocol.MemberEvents.Level()))
@@ -70,51 +72,46 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 	if err != nil {
 		return nil, fmt.Errorf("forwarded records: %w: %w", ErrInvalid, err)
 	}
-	verdicts, err := s.channels.submit(ctx, body, count)
-	if err != nil {
-		return appendRefusal(nil, err), nil
-	}
-	return appendVerdicts(nil, verdicts), nil
-}
-
-// submit is the leader's side, for local and forwarded records.
-func (c *Channels) submit(ctx context.Context, records []byte, count int) ([]fsm.RecordResult, error) {
-	if !c.store.IsLeader() {
-		return nil, &NotLeaderError{Leader: c.store.Leader()}
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.store.config.ApplyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.config.ApplyTimeout)
 	defer cancel()
-	return c.collector.submit(ctx, records, count)
+	answer := s.channels.collector.submit(ctx, body, count, inBackground)
+	if answer.Err != nil {
+		return appendRefusal(nil, answer.Err), nil
+	}
+	return appendVerdicts(nil, answer.Records), nil
 }
 
-// send takes a batch of this node to the leader.
-func (c *Channels) send(ctx context.Context, leader string, records []byte, count int) ([]fsm.RecordResult, error) {
-	if leader == c.store.config.NodeID {
-		return c.submit(ctx, records, count)
+// send takes an attempt of this node's proposer to the leader. If that is this node, the call can outlast ctx; see collector.submit.
+func (c *Channels) send(ctx context.Context, a *proposal.Attempt) proposal.Answer {
+	config := &c.store.config
+	if a.Leader == config.NodeID {
+		return c.collector.submit(ctx, a.Records, a.Count, onCaller)
 	}
-	if c.store.config.Forward == nil {
-		return nil, &NotLeaderError{Leader: leader}
+	if config.Forward == nil {
+		return proposal.Answer{Err: &NotLeaderError{Leader: a.Leader}}
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.store.config.ApplyTimeout)
-	defer cancel()
-	payload := append(make([]byte, 0, 2+len(records)), forwardRecords, forwardVersion)
-	answer, err := c.store.config.Forward.Forward(ctx, leader, append(payload, records...))
+	payload := append(make([]byte, 0, 2+len(a.Records)), forwardRecords, forwardVersion)
+	response, err := config.Forward.Forward(ctx, a.Leader, append(payload, a.Records...))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+		return proposal.Answer{Err: err}
 	}
-	return decodeAnswer(answer)
+	records, err := decodeAnswer(response)
+	return proposal.Answer{Records: records, Err: err}
 }
 
-// epoch is the current epoch of part as applied here.
-func (c *Channels) epoch(part uint32) (uint64, bool) {
-	slots := c.store.View().Table.Slots
+// appliedLog implements proposal.Log.
+type appliedLog struct{ store *Store }
+
+func (l appliedLog) Leader() string { return l.store.Leader() }
+
+func (l appliedLog) Epoch(part uint32) (uint64, bool) {
+	slots := l.store.View().Table.Slots
 	if int(part) >= len(slots) {
 		return 0, false
 	}
 	return slots[part].Epoch, true
 }
 
-// taken is the number of the last record of the present epoch of part as applied here.
-func (c *Channels) taken(part uint32) uint64 {
-	return locked(c.store, func(s *fsm.State) uint64 { return s.LastRecord(part) })
+func (l appliedLog) LastRecord(part uint32) uint64 {
+	return locked(l.store, func(s *fsm.State) uint64 { return s.LastRecord(part) })
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
+	"innkeeper/raftstore/internal/proposal"
 )
 
 func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
@@ -25,14 +26,14 @@ func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
 			}
 		}
 		expect("occupied", 1, 0, func() { p.propose(s, event.Occupied, "a") })
-		expect("vacated before occupied", 1, shareDelay/2, func() {
+		expect("vacated before occupied", 1, proposal.ShareDelay/2, func() {
 			p.propose(s, event.Vacated, "a")
-			time.Sleep(shareDelay / 2)
+			time.Sleep(proposal.ShareDelay / 2)
 			p.propose(s, event.Occupied, "b")
 		})
-		expect("vacated and closed", 1, shareDelay, func() {
+		expect("vacated and closed", 1, proposal.ShareDelay, func() {
 			p.propose(s, event.Vacated, "b")
-			time.Sleep(shareDelay / 2)
+			time.Sleep(proposal.ShareDelay / 2)
 			p.propose(s, event.Closed, "b")
 		})
 		expect("vacated while a subscriber waits", 1, 0, func() {
@@ -40,7 +41,7 @@ func TestTransitionsThatNobodyAwaitsShareACommit(t *testing.T) {
 			synctest.Wait()
 			s.Channels().Expedite()
 		})
-		time.Sleep(2 * shareWindow)
+		time.Sleep(2 * proposal.ShareWindow)
 		expect("vacated on a quiet node", 1, 0, func() { p.propose(s, event.Vacated, "d") })
 	})
 }

@@ -70,7 +70,7 @@ type Store struct {
 	started atomic.Bool // raft is set
 	cut     atomic.Bool // permanently off the network; set by Kill, a fatal error and the end of Close
 
-	loops sync.WaitGroup // watch, proposer.run and what they start
+	loops sync.WaitGroup // the background goroutines and what they start
 
 	mu      sync.Mutex
 	refuse  bool           // guarded by mu; no new futures
@@ -165,12 +165,7 @@ func (s *Store) start() error {
 		s.loops.Go(s.saveRepairState)
 		s.loops.Go(func() { watchForStalls(s) })
 	}
-	s.channels.collector = collector{apply: s.applyFuture, spawn: s.spawn, stats: &s.stats}
-	s.channels.proposer = proposer{
-		send: s.channels.send, leader: s.Leader, current: s.channels.epoch, taken: s.channels.taken, spawn: s.spawnLoop, stats: &s.stats,
-	}
-	s.channels.proposer.init()
-	s.loops.Go(func() { s.channels.proposer.run(s.ctx) })
+	s.loops.Go(s.channels.proposer.closeWithStore)
 	s.loops.Go(func() { s.watch(string(id)) })
 	s.loops.Go(s.tryDisk)
 	s.loops.Go(func() { s.levels.run(known) })
@@ -308,7 +303,7 @@ func (s *Store) stop(graceful bool) {
 	// Futures are answered while raft runs: by a commit, or by a leader that steps down without a majority. After its
 	// shutdown some never are.
 	var err error
-	if !runSteps(s.futures.Wait, s.cutOff, func() { s.raft.Shutdown().Error() }, s.loops.Wait, func() { err = s.disk.Close() }) {
+	if !runSteps(s.futures.Wait, s.channels.collector.committing.Wait, s.cutOff, func() { s.raft.Shutdown().Error() }, s.loops.Wait, func() { err = s.disk.Close() }) {
 		s.cutOff()
 		s.err = fmt.Errorf("partition log: an operation on %s is blocked, so the file was left open", s.disk.File())
 		return
@@ -346,9 +341,6 @@ func runSteps(steps ...func()) bool {
 	}
 	return true
 }
-
-// spawn is future for the collector, which spawns nothing any more once it is closed.
-func (s *Store) spawn(fn func()) { s.future(fn) }
 
 // future runs fn on a goroutine that stop waits for, unless stopping has begun.
 func (s *Store) future(fn func()) bool {

@@ -24,8 +24,8 @@ type View struct {
 // Server is a raft server for Bootstrap.
 type Server struct{ ID, Addr string }
 
-// Forwarder carries a payload to the leader's HandleForward and brings the answer back. It is called from one
-// goroutine at a time for proposals; an error means that the outcome is unknown.
+// Forwarder carries a payload to the leader's HandleForward and brings the answer back. It must be safe for
+// concurrent use. An error means that the outcome is unknown.
 type Forwarder interface {
 	Forward(ctx context.Context, leader string, payload []byte) ([]byte, error)
 }

@@ -90,12 +90,12 @@ func (s *Store) watch(known string) {
 			if !s.IsLeader() {
 				s.tables.clock.resigned()
 			}
-			s.channels.proposer.leaderMoved()
+			s.channels.proposer.leaderChanged()
 			s.mirroring.changed.fire()
 			s.leaderChanged.Raise()
 		case <-s.placed:
 			known = s.remember(known, s.View().ClusterID)
-			s.channels.proposer.expire()
+			s.channels.proposer.placementChanged()
 			s.changed.Raise()
 		}
 	}

@@ -6,7 +6,7 @@ const (
 	// maxLateness and latenessShare bound how late a delayed event may be: by 250 ms, and by 5% of the vacate delay.
 	maxLateness   = 250 * time.Millisecond
 	latenessShare = 20
-	// proposerWait is the part of that time which the event may spend waiting for another commit; see shareDelay in package raftstore.
+	// proposerWait is the part of that time which the event may spend waiting for another commit; see ShareDelay in raftstore/internal/proposal.
 	proposerWait = 50 * time.Millisecond
 )
 

@@ -1,11 +1,4 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
-- name: 'power failure: an unknown outcome counts as success'
-  file: proposer.go
-  old: 'p.stats.retries.Add(1)'
-  new: 'for _, d := range drafts { p.finish(d.items, nil) }; return'
-  run: TestPowerFailsAtEveryStep/.*leader.*
-  in: ./cmd/node
-  says: no majority has on disk
 - name: a write that failed is taken for done
   # Raft may miss entries at once.
   file: internal/disk/guard.go

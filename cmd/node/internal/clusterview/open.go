@@ -82,7 +82,7 @@ func (v *View) openLog(cfg Config) (err error) {
 	if cfg.AdjustLog != nil {
 		cfg.AdjustLog(&log)
 	}
-	v.Store, err = raftstore.Open(log)
+	v.Store, err = raftstore.Open(raftstore.WithTurns(log, v.env.Turns))
 	if errors.Is(err, raftstore.ErrWrongCluster) {
 		return fmt.Errorf("cluster.id: %w; use the data directory of the right cluster, or correct cluster.id", err)
 	}
