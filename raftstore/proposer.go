@@ -163,7 +163,7 @@ func (p *proposer) drive() {
 
 // send cancels the previous attempt, which the core has abandoned if it is still in progress. It releases mu until it has an answer.
 func (p *proposer) send(attempt *proposal.Attempt) proposal.Answer {
-	ctx, cancel := context.WithTimeout(p.store.ctx, p.store.config.ApplyTimeout) // a remote leader is told this timeout
+	ctx, cancel := context.WithTimeout(p.store.ctx, p.store.config.ApplyTimeout) // a forwarded request carries this timeout
 	defer cancel()
 	p.cancelAttempt()
 	p.cancelAttempt = cancel

@@ -38,3 +38,21 @@
   run: TestInterruptedTransfers
   want: availability
   says: accepts no write
+- name: a forwarded proposal waits for the disk
+  file: propose.go
+  old: 'count, inBackground)'
+  new: 'count, onCaller)'
+  run: TestForwardedProposalEndsWithItsContext
+  in: ./raftstore
+  says: want an unknown outcome
+- name: a proposer has no driver while it waits for its own commit
+  file: proposer.go
+  old: "p.driving = false"
+  new: "p.driving = attempt != nil"
+  also:
+    - file: proposer.go
+      old: "if p.driving {\n\t\t\treturn\n\t\t}\n\t\tp.driving = true"
+      new: ""
+  run: TestOwnerRetriesWhileItsOwnCommitHangs
+  in: ./raftstore
+  says: was not abandoned

@@ -114,16 +114,16 @@ func (s *queues) takeBatch(now time.Time) (records []record) {
 	if s.deadline(now).After(now) {
 		return nil
 	}
-	for room := batchBytes; len(s.ready) > 0 && room > 0; {
+	for space := batchBytes; len(s.ready) > 0 && space > 0; {
 		part := s.ready[0]
 		q := s.byPart[part]
 		s.ready, q.ready = s.ready[1:], false
 		if len(q.proposals) == 0 {
 			continue // its epoch has ended
 		}
-		r := q.takeRecord(part, room)
+		r := q.takeRecord(part, space)
 		records = append(records, r)
-		room -= r.body.Size()
+		space -= r.body.Size()
 		if len(q.proposals) > 0 {
 			s.markReady(part)
 		}
@@ -137,12 +137,12 @@ func (s *queues) takeBatch(now time.Time) (records []record) {
 	return records
 }
 
-// takeRecord moves the oldest proposals into the next record, until that has at least room bytes.
-func (q *queue) takeRecord(part uint32, room int) record {
+// takeRecord moves the oldest proposals into the next record, until that has at least space bytes.
+func (q *queue) takeRecord(part uint32, space int) record {
 	q.lastRecord++
 	r := record{part: part, epoch: q.epoch, number: q.lastRecord}
 	n := 0
-	for ; n < len(q.proposals) && r.body.Size() < room; n++ {
+	for ; n < len(q.proposals) && r.body.Size() < space; n++ {
 		r.body.Add(&q.proposals[n].Transition)
 	}
 	r.proposals, q.proposals = q.proposals[:n:n], q.proposals[n:]

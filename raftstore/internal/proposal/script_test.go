@@ -22,7 +22,7 @@ var update = flag.Bool("update", false, "rewrite the output in the scripts")
 //
 //	NODE proposes KIND CHANNEL...    under the epoch that the node knows; CHANNEL*N is N channels, and CHANNEL*N*SIZE pads their names
 //	NODE expedites | NODE closes
-//	NODE follows LEADER|nobody       the node learns of a change of the leader
+//	NODE follows LEADER|unknown       the node learns of a change of the leader
 //	NODE applies                     the node catches up with the log
 //
 // These are what the network and Raft do:
@@ -105,7 +105,7 @@ func (s *script) input(n *node, verb string, args []string) {
 	case "closes":
 		n.proposer.Close()
 	case "follows":
-		s.learnLeader(n, strings.TrimPrefix(args[0], "nobody"))
+		s.learnLeader(n, strings.TrimPrefix(args[0], "unknown"))
 	case "applies":
 		s.catchUp(n)
 	default:

@@ -23,7 +23,7 @@ var (
 	testStart   = time.Unix(1e9, 0)
 )
 
-// world connects Proposers and Collectors to the real state machine. Nothing moves by itself: a test delivers each attempt, commits each
+// world connects Proposers and Collectors to the real state machine. Nothing happens automatically: a test delivers each attempt, commits each
 // entry and returns each answer, as often and as late as it likes. It stands in for Raft by choosing one order of the committed entries.
 type world struct {
 	t        *testing.T
