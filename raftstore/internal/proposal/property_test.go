@@ -199,9 +199,11 @@ func (h *history) heal() {
 	}
 	for round := 0; ; round++ {
 		sent := len(h.attempts)
-		h.run(testTimeout + maxBackoff)
-		if len(h.attempts) == sent {
-			return
+		for waited := time.Duration(0); len(h.attempts) == sent; waited += maxBackoff { // in steps, to answer an attempt before its timeout
+			if waited > testTimeout+maxBackoff {
+				return
+			}
+			h.run(maxBackoff)
 		}
 		if round == 1000 {
 			h.t.Fatal("the attempts do not end")
