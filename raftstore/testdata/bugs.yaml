@@ -1,11 +1,4 @@
 # Planted bugs, which TestPlantedBugs runs. See Entry in cmd/internal/testkit/mutant.
-- name: 'power failure: an unknown outcome counts as success'
-  file: proposer.go
-  old: 'p.stats.retries.Add(1)'
-  new: 'for _, d := range drafts { p.finish(d.items, nil) }; return'
-  run: TestPowerFailsAtEveryStep/.*leader.*
-  in: ./cmd/node
-  says: no majority has on disk
 - name: a write that failed is taken for done
   # Raft may miss entries at once.
   file: internal/disk/guard.go
@@ -45,3 +38,21 @@
   run: TestInterruptedTransfers
   want: availability
   says: accepts no write
+- name: a forwarded proposal waits for the disk
+  file: propose.go
+  old: 'count, inBackground)'
+  new: 'count, onCaller)'
+  run: TestForwardedProposalEndsWithItsContext
+  in: ./raftstore
+  says: want an unknown outcome
+- name: a proposer has no driver while it waits for its own commit
+  file: proposer.go
+  old: "p.driving = false"
+  new: "p.driving = attempt != nil"
+  also:
+    - file: proposer.go
+      old: "if p.driving {\n\t\t\treturn\n\t\t}\n\t\tp.driving = true"
+      new: ""
+  run: TestOwnerRetriesWhileItsOwnCommitHangs
+  in: ./raftstore
+  says: was not abandoned
