@@ -13,6 +13,9 @@
 //
 // pending.go, fence.go and wake.go queue the requests that must wait. takeover.go moves a channel between owners, by way of a [Replica].
 //
+// The parts are packages so that none can write another's fields. They are called directly, because interfaces would add allocations to
+// every message. Only this package creates effects, so their order is visible in stepper.settle and no part depends on the others' effects.
+//
 // # Guarantees to a gateway
 //
 // A frame.Registered follows the commits that it depends on, and later deliveries have greater serials. Its counts initialize the

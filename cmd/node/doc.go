@@ -39,5 +39,9 @@
 //   - Export metrics: b.server.Metrics.MustRegister
 //
 // Never pass a component *boot, or a closure that reads a field which a later step assigns. If an earlier component needs a later one,
-// give it a Bind method.
+// give it a Bind method. A forgotten Bind fails in the first test that starts a node.
+//
+// The wiring is explicit because a dependency injection library would hide the start order, and could not resolve cycles either.
+// Components share no interface, because some have no goroutine and most have nothing to close. Merging their packages would hide their
+// dependencies, and each compiles in under a second. Gateway nodes build an idle host and dispatcher, which avoids nil checks elsewhere.
 package node

@@ -1,4 +1,6 @@
 // The Node library's index.cjs is a bundle of its sources, which this file rewrites if it gets --update. runtimes/run.mjs loads it in Jest.
+// It serves runtimes whose require() cannot load ES modules. Current Node selects the sources through the condition module-sync instead,
+// so that require() and import share one copy.
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

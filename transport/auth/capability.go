@@ -169,6 +169,7 @@ func parseCapabilityJSON(text string, parse func(resource string) (rule, error))
 	return parseCapability(m, parse)
 }
 
+// parseKeyResource refuses [chat]. Unlike tokens, keys are stored, and their operator sees the error immediately.
 func parseKeyResource(resource string) (rule, error) {
 	r, err := parseResource(resource)
 	if r.kind == kindChat {

@@ -15,6 +15,9 @@ const (
 )
 
 // compressAbove is the size of encoded resources up to which a token keeps the form that all releases read.
+// Larger ones are compressed inside the encryption, so only a key's holder can make a node decompress anything. The length reveals
+// nothing, because the response to a token request includes the capability. Random names do not compress, but storing capabilities in
+// the partition log instead would replicate each user's list to every node for up to a day.
 const compressAbove = 1024
 
 const shorterCapability = "name fewer channels, or match them with a wildcard such as team-7:*"

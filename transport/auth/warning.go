@@ -25,7 +25,7 @@ var knownClaims = []string{
 }
 
 // checkSpelling warns about the claims of a verified JWT that seem to be meant for this server, but have no effect.
-// configured has the claims that an issuer's settings name.
+// It does not refuse such tokens, because released versions accept them. configured has the claims that an issuer's settings name.
 func (k *Keys) checkSpelling(key *Key, t *Token, claims map[string]any, configured ...string) {
 	var ignored []string
 	for name := range claims {

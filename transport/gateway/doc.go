@@ -79,7 +79,7 @@
 //
 // Rate limits apply afterwards, in Conn.Publish and Channels.Publish.
 //
-// The gateway and auth also enforce these rules for every dialect (decision 0064):
+// The gateway and auth also enforce these rules for every dialect (decision 0030):
 //
 //   - Conn.Attach, Conn.Presence, Admission.Admit and Channels refuse internal channels. The node's own components use InternalChannels.
 //   - A member of AttachOptions.Enter obeys the size and member limits (entrants.go and attacher.confirm). With Users, the limit counts
@@ -87,6 +87,13 @@
 //   - A connection belongs to the client ID of its identity, and to those of SetUser and Enter. Users closes the connections of blocked
 //     users.
 //   - auth.Keys.Judge, to which a dialect reports each check, throttles wrong secrets and signatures.
+//
+// # Costs
+//
+// A single message needs one system call per subscriber, and most of that time is spent in the kernel's TCP code. io_uring would save
+// little, and container runtimes often block it. A message on a small channel needs a second write for its acknowledgment; a flush timer
+// or batched acknowledgments would delay single messages, and publishers that wait for each one. Connecting costs net/http,
+// authentication and a Raft commit, and no part dominates. A separate handshake parser would duplicate proxies, limits and routes.
 //
 // # Tests
 //

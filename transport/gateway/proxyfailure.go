@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file has the rule that recognizes the failure of a proxy (decision 0151). It reads no clock and takes no lock. Times are Unix
+// This file has the rule that recognizes the failure of a proxy (decision 0104). It reads no clock and takes no lock. Times are Unix
 // milliseconds.
 
 const (

@@ -1,5 +1,6 @@
 // Package diagnosis computes the health of a cluster from facts, without I/O. The CLI, the dashboard, the metrics and the alerts all show
-// its result, and none of them judges facts on its own.
+// its result, and none of them judges facts on its own. Only alerts on trends have their own thresholds. A status request collects the
+// facts of all nodes, but a scrape uses only local ones, so it never waits for another node.
 package diagnosis
 
 import (

@@ -182,6 +182,9 @@ func (tb *table) freeze(name string) TableView {
 }
 
 // cloneRows returns a copy-on-write clone of the rows. It is safe for concurrent use if the table is mirrored.
+//
+// That depends on the internals of google/btree, so a replacement would need a new proof. The library is archived, but it parses no input,
+// does no I/O, and memberlist requires it anyway. Replace it, or copy it under its Apache license, if a defect or a Go release breaks it.
 func (tb *table) cloneRows() *btree.BTreeG[Row] {
 	rows := tb.rows
 	if tb.mirrored { // Clone writes to its receiver, but only later changes of the table would need that

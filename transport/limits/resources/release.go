@@ -14,6 +14,7 @@ const (
 
 // idleRelease decides when to collect garbage and return free memory to the operating system: once after a burst of allocations, such
 // as a reconnect storm, has ended. Go's runtime alone would keep up to twice the live heap until its next collection, two minutes later.
+// A lower GOGC would cost CPU time during the burst.
 type idleRelease struct {
 	windowStart time.Time
 	allocated   int64 // at windowStart

@@ -3,6 +3,10 @@
 // Components report to their node's [Hub], after checking [Hub.Watched]. The node that serves a viewer runs a [Server], which polls
 // the hubs of all nodes. A poll starts or renews a watch, so a watch ends by itself when the viewer or its node disappears. Each hub
 // filters and samples its own entries, and never waits for a viewer.
+//
+// Components record an entry where they answer a request, and never where they deliver a message. Polling delays entries by up to 250 ms,
+// or longer with more than 50 nodes or a silent one, but pushing them would need flow control and the detection of dead viewers. A
+// metachannel would put the feed on one owner and under the app's limits, and would fail when channels do.
 package console
 
 import (

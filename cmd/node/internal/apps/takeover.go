@@ -24,9 +24,13 @@ import (
 )
 
 // Takeovers finds the stored objects that a committed file has defined, and plans their deletion. It implements raftstore.TableObserver,
-// because an older node can replace that file in the next entry of the log. See decision 0122.
+// because an older node can replace that file in the next entry of the log, and a handler that follows the tables could skip it.
+// Deleting in the state machine, or refusing the next file there, would make older replicas diverge. A tombstone needs a commit, so it
+// could be lost in the same ways as the deletion.
 //
-// If the file was replaced before this node was running, the stored object has returned, and may be in use. It is then only reported.
+// If the file was replaced before this node was running, the stored object has returned, and may be in use. It is then only reported
+// (decision 0111). Its fingerprint distinguishes it from an edited or later object. Below level 7, core nodes keep the fingerprints in
+// Raft's stable store, under a key that older versions ignore, so that the report survives restarts and snapshots.
 type Takeovers struct {
 	planned wakeup.Signal
 
@@ -101,6 +105,7 @@ func (t *Takeovers) plan(id string, row raftstore.Row, entry func() *config.App)
 		return nil
 	}
 	// A dialect section has no creation time, so the changes that a snapshot skips may have replaced it with an identical one.
+	// Such a section is only reported, although it may be a new one.
 	skipped := row.Version > t.appsVersion+1
 	file, next := entry(), takeover{version: row.Version}
 	next.rest, next.deleted = definition.Without(&stored, func(o definition.StoredObject) bool {

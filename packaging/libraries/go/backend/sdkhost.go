@@ -9,6 +9,7 @@ import (
 // Endpoint returns Host in the form that ably.WithEndpoint needs. That option turns a host without a dot into HOST.realtime.ably.net, so
 // Endpoint gives such a host a final dot. The resolver then uses neither search domains nor /etc/hosts, so configure a full name or an
 // address where those are needed, as in Kubernetes.
+// Host itself gets no dot for the same reason, and because a changed name can fail a certificate or the routing of a proxy.
 func (j *Job) Endpoint() string {
 	if isShortHost(j.Host) {
 		return j.Host + "."
@@ -27,6 +28,8 @@ func hasShortHost(url string) bool {
 }
 
 // warnAboutShortHosts reports the first configured URL whose host has no dot.
+// It only warns, because programs that pass Host to other options work, and the use of WithEndpoint cannot be detected reliably. A program
+// that ignores the warning never works, and sends Ably a token that is limited to one channel of a private host.
 func (c *WorkConfig) warnAboutShortHosts() {
 	i := slices.IndexFunc(c.URLs, hasShortHost)
 	if i < 0 || c.AllowShortHosts {
