@@ -1,8 +1,7 @@
 // Eleventy runs in the root of the repository.
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import MiniSearch from 'minisearch';
-import { indexOptions } from './assets/search.js';
+import { buildIndex } from './assets/search.js';
 import { apiReference, layout, redirect } from './layout.js';
 import { brokenLinks, rewriteLinks } from './links.js';
 import { apis, llmsText, readManual, redirects, searchEntries, sourceOf, urlOf } from './manual.js';
@@ -13,6 +12,7 @@ const libraries = {
   'highlight.css': '@highlightjs/cdn-assets/styles/github.min.css',
   'mermaid.js': '@mermaid-js/tiny/dist/mermaid.tiny.js',
   'minisearch.js': 'minisearch/dist/es/index.js',
+  'stemmer.js': 'stemmer/index.js',
   'swagger.css': 'swagger-ui-dist/swagger-ui.css',
   'swagger.js': 'swagger-ui-dist/swagger-ui-bundle.js',
 };
@@ -48,8 +48,7 @@ export default function configure(eleventy) {
   eleventy.on('eleventy.after', ({ results }) => {
     const broken = brokenLinks(results);
     if (broken.length > 0) throw new Error(`Correct these broken links in docs/:\n${broken.join('\n')}`);
-    const index = new MiniSearch(indexOptions);
-    index.addAll(searchEntries(pages));
+    const index = buildIndex(searchEntries(pages));
     writeFileSync(join(output, 'assets/index.json'), JSON.stringify(index));
     writeFileSync(join(output, 'llms.txt'), llmsText(groups));
   });

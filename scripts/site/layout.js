@@ -20,6 +20,7 @@ export function layout(content, page, groups) {
 <link rel="icon" href="data:,">
 <link rel="stylesheet" href="${root}assets/highlight.css">
 <link rel="stylesheet" href="${root}assets/site.css">
+<script type="importmap">{"imports": {"minisearch": "./${root}assets/minisearch.js", "stemmer": "./${root}assets/stemmer.js"}}</script>
 <script type="module" src="${root}assets/page.js"></script>
 <header>
   <a href="${root}index.html">Innkeeper</a>

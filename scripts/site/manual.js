@@ -114,16 +114,32 @@ function withVariable(page, name) {
   return hasVariable ? `INNKEEPER_${name.replaceAll('.', '_').toUpperCase()}, ${name}` : name;
 }
 
-/** Another product's term leads to the page that the glossary names for it. @param {Map<string, Page>} pages */
+/** A page's file name counts as a part of its title. @param {Page} page @returns {import('./assets/search.js').PageEntry} */
+function pageEntry({ file, title, passages }) {
+  return {
+    id: urlOf(file),
+    title: `${title} ${path.parse(file).name}`,
+    opening: passages[0]?.text.slice(0, 400) ?? '',
+    headings: passages.filter(({ name }) => !name).map(({ headings }) => headings.at(-1)).join('\n'),
+    text: passages.map(({ name, text }) => `${name} ${text}`).join('\n'),
+  };
+}
+
+/**
+ * Another product's term leads to the page that the glossary names for it. Decision records are left out, and so is the home page, whose
+ * list of pages would match every query.
+ * @param {Map<string, Page>} pages
+ */
 export function searchEntries(pages) {
   const synonyms = rowsBelow(pages.get('concepts/glossary.md'), 'Terms of other products');
-  const entries = [...pages.values()].flatMap((page) => page.passages.map((passage) => {
+  const searched = [...pages.values()].filter(({ file }) => file !== 'README.md' && !file.startsWith('decisions/'));
+  const passages = searched.flatMap((page) => page.passages.map((passage) => {
     const { anchor, headings, name, text, links } = passage;
     if (synonyms.includes(passage)) return { url: urlOf(links[0]), title: pages.get(links[0].split('#')[0]).title, name, text, isSynonym: true };
     const title = [...new Set([page.title, ...headings.slice(-2)])].join(' › ');
     return { url: `${urlOf(page.file)}#${anchor}`, title, name: withVariable(page, name) || headings.at(-1), text };
   }));
-  return entries.map((entry, id) => ({ id, ...entry }));
+  return { passages, pages: searched.map(pageEntry) };
 }
 
 /** @param {Group[]} groups */

@@ -1,10 +1,9 @@
 // The search box, the sidebar's position and the language tabs.
-import MiniSearch from './minisearch.js';
-import { excerpt, indexOptions, search } from './search.js';
+import { excerpt, loadIndex, search } from './search.js';
 
 const input = document.querySelector('header input');
 const results = document.querySelector('#search-results');
-/** @type {Promise<MiniSearch> | undefined} */
+/** @type {Promise<import('./search.js').Index> | undefined} */
 let loading;
 
 /** @param {string} tag @param {...(Node | string)} children */
@@ -14,9 +13,9 @@ function element(tag, ...children) {
   return node;
 }
 
-async function loadIndex() {
+async function fetchIndex() {
   const response = await fetch(new URL('index.json', import.meta.url));
-  return MiniSearch.loadJSON(await response.text(), indexOptions);
+  return loadIndex(await response.json());
 }
 
 /** @param {import('minisearch').SearchResult} result */
@@ -27,7 +26,7 @@ function resultLink(result) {
 }
 
 async function showResults() {
-  loading ??= loadIndex();
+  loading ??= fetchIndex();
   results.ariaBusy = 'true';
   try {
     const index = await loading;

@@ -1,49 +1,113 @@
 // How text is indexed and results are ranked. Both the build and the browser use this file.
+import MiniSearch from 'minisearch';
+import { stemmer } from 'stemmer';
 
-/** Splits text into words, without the s of plurals. @param {string} text @returns {string[]} */
-const words = (text) => text.toLowerCase().replace(/(?<=[a-z]{2}[a-rt-z])(?<!http)s(?![a-z])/g, '').match(/[\p{L}\p{N}]+/gu) ?? [];
+/**
+ * @typedef {{url: string, title: string, name: string, text: string, isSynonym?: boolean}} PassageEntry a section or a table row
+ * @typedef {{id: string, title: string, opening: string, headings: string, text: string}} PageEntry its id is the page's address
+ * @typedef {{passages: MiniSearch, pages: MiniSearch}} Index
+ * @typedef {import('minisearch').SearchResult} Result
+ */
+
+/** Articles, pronouns, auxiliary verbs and the like, which say nothing about the topic of a question. */
+const fillers = new Set(`a about am an and any are as at be been but by can cannot could d did didn do does doesn don for from get gets had has have
+  how i if in into is isn it its ll m many me much my need not of on or our s should so some t than that the their them there these they this to
+  use using ve want was way we were what when where whether which while who why will with won would you your`.split(/\s+/));
+
+/** @param {string} text @returns {string[]} */
+const words = (text) => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
+/** The stemmer would take HTTPS and TLS for plurals. @param {string} word */
+const stem = (word) => (/[aeiouy]/.test(word) ? stemmer(word) : word);
 /** @param {string} text */
-const phrase = (text) => ` ${words(text).join(' ')} `;
+const phrase = (text) => ` ${words(text).map(stem).join(' ')} `;
+/** @param {string} url */
+const pageOf = (url) => url.split('#')[0];
 
-export const indexOptions = { fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text', 'isSynonym'], tokenize: words };
+/** Returns the words to search for. Fillers count only if the query has nothing else. @param {string} query */
+function keywords(query) {
+  const meaningful = words(query).filter((word) => !fillers.has(word));
+  return [...new Set(meaningful.length > 0 ? meaningful : words(query))];
+}
 
-/** Pages about the past rank below those about the current product. @param {string} url */
+const analysis = { tokenize: words, processTerm: stem };
+const passageOptions = { ...analysis, fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text', 'isSynonym'] };
+const pageOptions = { ...analysis, fields: ['title', 'opening', 'headings', 'text'] };
+
+/** @param {{passages: PassageEntry[], pages: PageEntry[]}} entries @returns {Index} */
+export function buildIndex(entries) {
+  const index = { passages: new MiniSearch(passageOptions), pages: new MiniSearch(pageOptions) };
+  index.passages.addAll(entries.passages.map((entry, id) => ({ id, ...entry })));
+  index.pages.addAll(entries.pages);
+  return index;
+}
+
+/** @param {{passages: object, pages: object}} json an index after JSON.stringify and JSON.parse @returns {Index} */
+export const loadIndex = (json) => ({ passages: MiniSearch.loadJS(json.passages, passageOptions), pages: MiniSearch.loadJS(json.pages, pageOptions) });
+
+/** Guides rank above the reference, and pages for maintainers or about the past come last. @param {string} url */
 function relevance(url) {
-  if (url.startsWith('decisions/')) return 0.05;
-  return /^(changelog|operate\/upgrading)/.test(url) ? 0.3 : 1;
+  if (/^(changelog|operate\/upgrading|internals\/(?!guarantees))/.test(url)) return 0.5;
+  return url.startsWith('reference/') ? 0.75 : 1;
+}
+
+/** Only a word that the manual lacks can be unfinished or mistyped. @param {Index} index @param {string[]} terms */
+function tolerance(index, terms) {
+  const unknown = terms.map((term) => index.pages.search(term).length === 0);
+  const isUnfinished = (i) => i === terms.length - 1 && (unknown[i] || terms.length === 1);
+  return { prefix: (_, i) => isUnfinished(i), fuzzy: (term, i) => (unknown[i] && !/\d/.test(term) ? 0.2 : false) };
+}
+
+/** Reports whether the query is the name of a row or a section, such as a setting or an error code. @param {Result} passage @param {string} query */
+function defines({ name }, query) {
+  return name.endsWith(`.${query}`) || name.split(',').some((part) => words(part).join() === words(query).join());
+}
+
+/** Reports whether a passage is a term of another product that the query contains. @param {Result} passage @param {string} query */
+function translates({ isSynonym, name }, query) {
+  const isWithin = (term) => words(term).length > 1 && phrase(query).includes(phrase(term));
+  return isSynonym && name.split(',').some(isWithin);
+}
+
+/** Rates a passage's literal agreement with the query. The other two parts of its score are at most 1 each. @param {Result} passage @param {string} query */
+function bonus(passage, query) {
+  if (translates(passage, query)) return 4;
+  const isTitle = passage.name === passage.title && phrase(`${passage.title} ${passage.url.match(/[\w-]+(?=\.html)/)}`).includes(phrase(query));
+  if (isTitle) return 3;
+  if (defines(passage, query)) return 2;
+  const isQuoted = words(query).length > 1 && passage.text.toLowerCase().includes(query.toLowerCase());
+  return isQuoted ? 1 : 0;
 }
 
 /**
- * Prefers a page whose title or file name matches, then a row or section that defines the query, and then one that quotes it.
- * @param {import('minisearch').SearchResult} result @param {string} query
+ * Scales scores to at most 1. MiniSearch multiplies a score by the number of matching words, which lets several common words outweigh a
+ * rare one, so this reduces that factor to its square root.
+ * @param {Result[]} results
  */
-function weight({ url, name, title, text, terms }, query) {
-  const wanted = phrase(query);
-  const audience = relevance(url);
-  const termsInTitle = name === title ? terms.filter((term) => words(`${title} ${url.match(/[\w-]+(?=\.html)/)}`).includes(term)) : [];
-  if (termsInTitle.length >= words(query).length) return 30 * audience;
-  const isDefinition = name.endsWith(`.${query}`) || name.split(',').some((part) => phrase(part) === wanted);
-  if (isDefinition) return 20 * audience;
-  return phrase(text).includes(wanted) ? 3 * audience : audience;
+function normalized(results) {
+  const scores = results.map(({ score, queryTerms }) => score / Math.sqrt(queryTerms.length));
+  const highest = Math.max(...scores);
+  return results.map((result, i) => ({ ...result, score: scores[i] / highest }));
 }
 
-/** Finds the glossary's terms of several words, also within a question. @param {import('minisearch').default} index @param {string} query */
-function synonymsWithin(index, query) {
-  const isWithin = (term) => words(term).length > 1 && phrase(query).includes(phrase(term));
-  return index.search(query, { fields: ['name'], filter: ({ isSynonym, name }) => isSynonym && name.split(',').some(isWithin) });
-}
-
-/** Returns the best passage of each of the best pages. @param {import('minisearch').default} index @param {string} query */
+/**
+ * Returns the best passage of each of the best pages. A page's score adds up how well the whole page matches, which finds the topic of a
+ * question, and how well its best passage does, which finds a detail. Neither needs to contain every word.
+ * @param {Index} index @param {string} query @returns {Result[]}
+ */
 export function search(index, query) {
-  const options = { boost: { name: 3 }, prefix: (_, i, terms) => i === terms.length - 1 };
-  let found = index.search(query, { ...options, combineWith: 'AND' });
-  if (found.length === 0) found = index.search(query, { ...options, fuzzy: (term) => (/\d/.test(term) ? false : 0.2) });
-  for (const result of found) result.score *= weight(result, query);
-  found.sort((a, b) => b.score - a.score);
+  const terms = keywords(query);
+  const options = tolerance(index, terms);
+  const pages = normalized(index.pages.search(terms.join(' '), { ...options, boost: { title: 3, opening: 1.5, headings: 1.5, text: 2 }, bm25: { k: 2, b: 0.75, d: 0 } }));
+  const pageScores = new Map(pages.map(({ id, score }) => [id, score]));
+  const passages = normalized(index.passages.search(terms.join(' '), options));
+  for (const passage of passages) {
+    const hasEveryWord = passage.queryTerms.length >= new Set(terms.map(stem)).size;
+    const literal = hasEveryWord || passage.isSynonym ? bonus(passage, query) : 0;
+    passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * relevance(passage.url);
+  }
   const best = new Map();
-  for (const result of [...synonymsWithin(index, query), ...found]) {
-    const [page] = result.url.split('#');
-    if (!best.has(page)) best.set(page, result);
+  for (const passage of passages.sort((a, b) => b.score - a.score)) {
+    if (!best.has(pageOf(passage.url))) best.set(pageOf(passage.url), passage);
   }
   return [...best.values()].slice(0, 10);
 }
@@ -52,7 +116,8 @@ export function search(index, query) {
 export function excerpt({ name, title, text: passage, terms }) {
   const repeatsHeading = title.endsWith(name) && passage.startsWith(name);
   const text = repeatsHeading ? passage.slice(name.length) : passage;
-  const start = text.lastIndexOf(' ', text.toLowerCase().indexOf(terms[0]) - 50) + 1;
+  const firstMatch = [...text.matchAll(/[\p{L}\p{N}]+/gu)].find(([word]) => terms.includes(stem(word.toLowerCase())));
+  const start = text.lastIndexOf(' ', (firstMatch?.index ?? 0) - 50) + 1;
   const end = start + 170;
   return `${start > 0 ? '…' : ''}${text.slice(start, end)}${end < text.length ? '…' : ''}`;
 }
