@@ -10,14 +10,17 @@ import (
 )
 
 var laravelServices = []*regexp.Regexp{
-	regexp.MustCompile(`reverb:start`), regexp.MustCompile(`(?im)^(REVERB_APP_KEY|PUSHER_APP_KEY|PUSHER_URL)`), regexp.MustCompile(`(?m)^env_file`),
+	regexp.MustCompile(`reverb:start`), regexp.MustCompile(`(?im)^(REVERB_APP_KEY|PUSHER_APP_KEY|PUSHER_URL|ABLY_KEY)`),
+	regexp.MustCompile(`(?m)^env_file`),
 }
+
+const clientEventsNote = "client_events is on, so that Echo's whisper works. Turn it off if the application does not use it."
 
 // reverbOption matches the options of reverb:start that override variables.
 var reverbOption = regexp.MustCompile(`--(host|port|path)[= ]["']?([^\s"']+)`)
 
-// Laravel converts the variables of an application that broadcasts through Pusher, soketi or Reverb. They are in a .env file or a Compose
-// file.
+// Laravel converts the variables of an application that broadcasts through Pusher, soketi, Reverb or Ably. They are in a .env file or a
+// Compose file.
 func Laravel(src Source) (Result, error) {
 	r := Result{Document: map[string]any{}}
 	vars, err := r.readLaravel(src)
@@ -33,9 +36,15 @@ func Laravel(src Source) (Result, error) {
 	name := strings.ToLower(cmp.Or(s.peek("APP_NAME"), "laravel"))
 	r.set("channels", "per_connection", unlimited)
 	driver := strings.ToLower(cmp.Or(s.peek("BROADCAST_CONNECTION"), s.peek("BROADCAST_DRIVER")))
-	if driver == "reverb" || driver != "pusher" && s.peek("REVERB_APP_KEY") != "" {
+	hasOnlyAblyKey := s.peek("ABLY_KEY") != "" && s.peek("PUSHER_APP_KEY")+s.peek("PUSHER_KEY")+s.peek("PUSHER_URL") == ""
+	switch {
+	case driver == "ably":
+		r.addAblyApp(s)
+	case driver == "reverb" || driver != "pusher" && s.peek("REVERB_APP_KEY") != "":
 		r.addReverbApp(name, s)
-	} else {
+	case driver != "pusher" && hasOnlyAblyKey:
+		r.addAblyApp(s)
+	default:
 		r.addPusherApp(name, s)
 	}
 	r.reportUnused(s, []explanation{{"SOKETI_", "they configure the server, so import this file with: innkeeper config import soketi"}})
@@ -55,15 +64,15 @@ func (r *Result) readLaravel(src Source) (map[string]string, error) {
 	}
 	name, ok := c.choose(r, laravelServices...)
 	if !ok {
-		return nil, errors.New("no service of the Compose file runs reverb:start or has REVERB_ or PUSHER_ variables; import the application's " +
-			".env file, or use: innkeeper config import soketi")
+		return nil, errors.New("no service of the Compose file runs reverb:start or has REVERB_, PUSHER_ or ABLY_ variables; import the " +
+			"application's .env file, or use: innkeeper config import soketi")
 	}
 	own, err := c.variables(r, name)
 	if err != nil {
 		return nil, err
 	}
 	vars := map[string]string{}
-	if own["REVERB_APP_KEY"]+own["PUSHER_APP_KEY"]+own["PUSHER_URL"] == "" { // the application reads its .env file itself
+	if own["REVERB_APP_KEY"]+own["PUSHER_APP_KEY"]+own["PUSHER_URL"]+own["ABLY_KEY"] == "" { // the application reads its .env file itself
 		if file, err := c.readEnvFile(".env"); err == nil {
 			vars = file
 		}
@@ -109,7 +118,7 @@ func (r *Result) addPusherApp(name string, s settings) {
 		r.note("Replace the host in PUSHER_URL with Innkeeper's client address, and set that host in the clients.")
 	}
 	r.noteClientAddress(s, "PUSHER_")
-	r.note("client_events is on, so that Echo's whisper works. Turn it off if the application does not use it.")
+	r.note(clientEventsNote)
 	r.note("A .env file has no webhooks. Copy them from Pusher's dashboard or soketi's configuration to pusher.webhooks.")
 	r.reportUnused(s, []explanation{
 		{"PUSHER_APP_CLUSTER PUSHER_CLUSTER", "Innkeeper ignores the cluster, but pusher-js still requires one"},

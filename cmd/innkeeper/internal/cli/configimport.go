@@ -12,7 +12,7 @@ import (
 type configImportCmd struct {
 	Centrifugo importCentrifugoCmd `cmd:"" help:"Print the Innkeeper configuration that is equivalent to a Centrifugo configuration."`
 	Soketi     importSoketiCmd     `cmd:"" help:"Print the Innkeeper configuration for the apps in a soketi configuration."`
-	Laravel    importLaravelCmd    `cmd:"" help:"Print the Innkeeper configuration for the Pusher or Reverb settings in a Laravel .env file."`
+	Laravel    importLaravelCmd    `cmd:"" help:"Print the Innkeeper configuration for the Pusher, Reverb or Ably settings in a Laravel .env file."`
 }
 
 type importCentrifugoCmd struct {

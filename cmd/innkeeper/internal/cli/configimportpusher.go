@@ -33,7 +33,7 @@ type importLaravelCmd struct {
 }
 
 func (importLaravelCmd) Help() string {
-	return `The command reads the PUSHER_ or REVERB_ variables, depending on BROADCAST_CONNECTION. The output contains the secret. Notes go to standard error.
+	return `The command reads the PUSHER_ or REVERB_ variables or ABLY_KEY, depending on BROADCAST_CONNECTION or BROADCAST_DRIVER. The output contains the secret. Notes go to standard error.
 
 Example:
   (umask 077; innkeeper config import laravel .env > innkeeper.yaml)`

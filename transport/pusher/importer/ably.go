@@ -1,0 +1,35 @@
+package importer
+
+import (
+	"regexp"
+	"strings"
+)
+
+// ablyKey matches an Ably API key, and captures its name, app ID and secret.
+var ablyKey = regexp.MustCompile(`^(([\w-]+)\.[\w-]+):([^\s:.]+)$`)
+
+// addAblyApp converts an application with Laravel's Ably driver. The backend publishes through Ably's REST API with the whole key. Echo
+// uses Pusher's protocol with the key's name, and the backend signs its subscriptions with the key's secret.
+func (r *Result) addAblyApp(s settings) {
+	key := strings.TrimSpace(s.get("ABLY_KEY"))
+	parts := ablyKey.FindStringSubmatch(key)
+	if parts == nil || strings.Contains(key, "${") {
+		r.fail("ABLY_KEY is not set to a whole key of the form APP.KEY:SECRET; import the .env file of the environment that has the key")
+		return
+	}
+	name, id, secret := parts[1], parts[2], parts[3]
+	pusher := map[string]any{"app_id": id, "key": name, "secret": secret, "client_events": true}
+	if r.isOn(s.use("ABLY_DISABLE_PUBLIC_CHANNELS"), false) {
+		pusher["public_channels"] = false
+	}
+	r.Document["apps"] = []any{map[string]any{"id": id, "keys": []any{map[string]any{"key": key}}, "pusher": pusher}}
+	r.note("In config/broadcasting.php, add restHost and tlsPort to the connection ably, with Innkeeper's client address. " +
+		"Without TLS, add restHost, port, 'tls' => false and 'useTokenAuth' => true instead.")
+	r.note("In Echo's options, set wsHost, wsPort and wssPort to that address, and rebuild the frontend. Its key stays the same.")
+	r.note(clientEventsNote)
+	r.note("A .env file has no capabilities, namespaces or rules, so the key allows everything. Copy them from Ably's dashboard.")
+	r.reportUnused(s, []explanation{
+		{"ABLY_", "only the application uses them"},
+		{"PUSHER_ REVERB_", "the application broadcasts with the ably driver"},
+	})
+}
