@@ -114,7 +114,8 @@ export function search(index, query) {
   for (const passage of passages) {
     const hasEveryWord = passage.queryTerms.length >= rarity.size;
     const literal = hasEveryWord || translates(passage, query) ? bonus(passage, query) : 0;
-    passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * relevance(passage.url);
+    const isLookup = literal > 0 && passage.url.startsWith('reference/') && /^\S+[._]\S+$/.test(query); // an identifier, such as data_dir
+    passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * (isLookup ? 1 : relevance(passage.url));
   }
   const byScore = (a, b) => b.score - a.score;
   // Proximity needs the stems of a whole passage, which is too slow for all of them.
