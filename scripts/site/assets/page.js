@@ -1,10 +1,9 @@
-// The search box, the sidebar's position and the language tabs.
-import MiniSearch from './minisearch.js';
-import { excerpt, indexOptions, search } from './search.js';
+// The search box, the sidebar's position, the language tabs and the copy buttons.
+import { excerpt, loadIndex, search } from './search.js';
 
 const input = document.querySelector('header input');
 const results = document.querySelector('#search-results');
-/** @type {Promise<MiniSearch> | undefined} */
+/** @type {Promise<import('./search.js').Index> | undefined} */
 let loading;
 
 /** @param {string} tag @param {...(Node | string)} children */
@@ -14,9 +13,9 @@ function element(tag, ...children) {
   return node;
 }
 
-async function loadIndex() {
+async function fetchIndex() {
   const response = await fetch(new URL('index.json', import.meta.url));
-  return MiniSearch.loadJSON(await response.text(), indexOptions);
+  return loadIndex(await response.json());
 }
 
 /** @param {import('minisearch').SearchResult} result */
@@ -27,7 +26,7 @@ function resultLink(result) {
 }
 
 async function showResults() {
-  loading ??= loadIndex();
+  loading ??= fetchIndex();
   results.ariaBusy = 'true';
   try {
     const index = await loading;
@@ -79,4 +78,25 @@ for (const tabs of document.querySelectorAll('.tabs')) {
   buttons.forEach((button, i) => button.addEventListener('click', () => select(i)));
   tabs.prepend(...buttons);
   select(0);
+}
+
+/** Browsers offer the clipboard only over HTTPS and on localhost. Otherwise this selects the code. @param {Element} code @returns {Promise<string>} the outcome */
+async function copy(code) {
+  try {
+    await navigator.clipboard.writeText(code.textContent.trimEnd()); // a final newline would run a pasted command
+    return 'Copied';
+  } catch {
+    getSelection().selectAllChildren(code);
+    return 'Selected';
+  }
+}
+
+for (const code of document.querySelectorAll('.example > pre > code')) {
+  const button = element('button', 'Copy');
+  button.ariaLive = 'polite';
+  button.addEventListener('click', async () => {
+    button.textContent = await copy(code);
+    setTimeout(() => button.replaceChildren('Copy'), 2000);
+  });
+  code.parentElement.before(button);
 }
