@@ -195,9 +195,12 @@ func (c *controlConn) write(ctx context.Context) {
 		case <-c.wake:
 		}
 		c.mu.Lock()
-		buf := c.queue
+		buf, backlog := c.queue, c.backlog
 		c.queue = nil
 		c.mu.Unlock()
+		if !backlog {
+			continue // the previous round has served this wake-up too, and the senders are writing again
+		}
 		if c.flush() != nil || writeAll(c.links, c.conn, buf) != nil {
 			return
 		}
