@@ -194,12 +194,7 @@ func (s *Store) startRaft() error {
 		Timeout:               s.config.RPCTimeout,
 		Logger:                logger,
 	})
-	guarded := votes.NewTransport(network, s.votes, s.witness, resendFilter{s.disk, log, func() (raftProgress, bool) {
-		if !s.started.Load() {
-			return raftProgress{}, false
-		}
-		return raftProgress{s.raft.CurrentTerm(), s.raft.AppliedIndex(), s.raft.LastIndex()}, true
-	}})
+	guarded := votes.NewTransport(network, s.votes, s.witness, votes.ResendFilter{Disk: s.disk, Cache: log, Progress: s.raftProgress})
 	s.gate.Transport = guarded
 	s.gate.leads = func() bool { return s.raft.State() == raft.Leader } // called only after Abdicate
 	s.calls.Transport = &s.gate

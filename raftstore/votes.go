@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/hashicorp/raft"
-
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/disk"
@@ -61,6 +59,13 @@ func (s *Store) guardVotes() (discarded string, err error) {
 	return string(cause), nil
 }
 
+func (s *Store) raftProgress() (p votes.Progress, running bool) {
+	if !s.started.Load() {
+		return votes.Progress{}, false
+	}
+	return votes.Progress{Term: s.raft.CurrentTerm(), Applied: s.raft.AppliedIndex(), Last: s.raft.LastIndex()}, true
+}
+
 // surveyNode implements votes.Node.
 type surveyNode struct{ *Store }
 
@@ -90,29 +95,4 @@ func (n surveyNode) Verified(discarded bool) {
 	if discarded {
 		_ = n.disk.Set(disk.KeyDiscarded, nil) // a failure stops the store
 	}
-}
-
-// logPosition identifies an entry for the resendFilter.
-type logPosition struct{ term, index uint64 }
-
-// FilterEntries implements votes.Filter.
-func (f resendFilter) FilterEntries(rpc raft.RPC, r *raft.AppendEntriesRequest, awaitIdle func()) (answered bool) {
-	if f.rejectOldEntries(rpc, r) {
-		return true
-	}
-	f.skipCompacted(r)
-	if !f.followsOnlySnapshot(r) {
-		return false
-	}
-	awaitIdle()
-	err := f.continueSnapshot(r)
-	if err != nil {
-		rpc.Respond(&raft.AppendEntriesResponse{}, err)
-	}
-	return err != nil
-}
-
-// FilterSnapshot implements votes.Filter.
-func (f resendFilter) FilterSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) (answered bool) {
-	return f.answerOldSnapshot(rpc, r)
 }

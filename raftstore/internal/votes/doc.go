@@ -8,5 +8,5 @@
 //   - A [Witness] remembers what each server has stored, which is the evidence that proves a node stale.
 //   - A [Guard] holds the policy of a running node, and a [Transport] applies it to Raft's incoming and outgoing requests.
 //
-// The Transport is also where safety.go and a [Filter] correct faults of the Raft library.
+// The Transport is also where safety.go and resend.go correct faults of the Raft library.
 package votes

@@ -13,20 +13,12 @@ import (
 // So many full entries have 2 MB.
 const MaxAppendEntries = 32
 
-// Filter answers or corrects the incoming requests that Raft would mishandle. Each method reports whether it has answered.
-type Filter interface {
-	// FilterEntries may call awaitIdle, which returns when Raft has finished the previous request.
-	FilterEntries(rpc raft.RPC, r *raft.AppendEntriesRequest, awaitIdle func()) (answered bool)
-	// FilterSnapshot is called while Raft is idle.
-	FilterSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) (answered bool)
-}
-
-// Transport applies a Guard and a Filter to Raft's network traffic, and tells a Witness what other servers have stored.
+// Transport applies a Guard and a ResendFilter to Raft's network traffic, and tells a Witness what other servers have stored.
 type Transport struct {
 	raftnet.Transport
 	votes   *Guard
 	witness *Witness
-	filter  Filter
+	resends ResendFilter
 
 	requests chan raft.RPC // incoming requests that passed the guard
 	closed   chan struct{}
@@ -35,8 +27,8 @@ type Transport struct {
 }
 
 // NewTransport starts a goroutine that runs until Close.
-func NewTransport(network raftnet.Transport, votes *Guard, w *Witness, f Filter) *Transport {
-	t := &Transport{Transport: network, votes: votes, witness: w, filter: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
+func NewTransport(network raftnet.Transport, votes *Guard, w *Witness, f ResendFilter) *Transport {
+	t := &Transport{Transport: network, votes: votes, witness: w, resends: f, requests: make(chan raft.RPC), closed: make(chan struct{})}
 	t.running.Go(func() {
 		for {
 			select {
@@ -76,8 +68,16 @@ func (t *Transport) receive(rpc raft.RPC) {
 		t.witness.Saw(string(r.ID), r.LeaderCommitIndex)
 		r.LeaderCommitIndex = provenCommitIndex(r) // a leader of an earlier release has not limited it
 		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
-		if t.filter.FilterEntries(rpc, r, t.awaitIdle) {
+		if t.resends.rejectOldEntries(rpc, r) {
 			return
+		}
+		t.resends.skipCompacted(r)
+		if t.resends.followsOnlySnapshot(r) {
+			t.awaitIdle()
+			if err := t.resends.continueSnapshot(r); err != nil {
+				rpc.Respond(&raft.AppendEntriesResponse{}, err)
+				return
+			}
 		}
 		if catchesUp {
 			t.receiveLastBatch(rpc, r.Term)
@@ -85,7 +85,7 @@ func (t *Transport) receive(rpc raft.RPC) {
 		}
 	case *raft.InstallSnapshotRequest:
 		t.awaitIdle()
-		if !t.filter.FilterSnapshot(rpc, r) {
+		if !t.resends.answerOldSnapshot(rpc, r) {
 			t.deliver(rpc)
 			t.awaitIdle() // the next request is compared with this snapshot
 		}

@@ -1,97 +1,96 @@
-package raftstore
+package votes
 
 import (
 	"errors"
 	"io"
 
 	"github.com/hashicorp/raft"
+
+	"innkeeper/raftstore/internal/disk"
 )
 
-// resendFilter handles requests that overlap a follower's snapshot, which hashicorp/raft 1.8.0 gets wrong. They occur because a leader
+// ResendFilter handles requests that overlap a follower's snapshot, which hashicorp/raft 1.8.0 gets wrong. They occur because a leader
 // repeats a request whose answer it did not get, and because a request that it gave up on may still arrive after later ones.
-type resendFilter struct {
-	disk interface {
-		raft.LogStore
-		raft.SnapshotStore
-	}
-	cache    raft.LogStore // the log as Raft sees it
-	progress func() (p raftProgress, running bool)
+type ResendFilter struct {
+	Disk     disk.Session
+	Cache    raft.LogStore // the log as Raft sees it
+	Progress func() (p Progress, running bool)
 }
 
-// raftProgress is Raft's view of its own state.
-type raftProgress struct {
-	term, applied uint64
-	last          uint64 // the end of the log or of the snapshot, whichever is later
+// Progress is Raft's view of its own state.
+type Progress struct {
+	Term, Applied uint64
+	Last          uint64 // the end of the log or of the snapshot, whichever is later
 }
 
 var errNotReadyForSnapshot = errors.New("this node cannot take the snapshot now")
 
 // answerOldSnapshot answers a request whose snapshot ends before the last applied entry, and reports whether it did. Raft would install
 // it, and then panic on the compacted entries that it has to apply again. Raft must be idle.
-func (f resendFilter) answerOldSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) bool {
-	p, running := f.progress()
-	if running && (r.Term < p.term || r.LastLogIndex >= p.applied || r.LastLogIndex > p.last) {
+func (f ResendFilter) answerOldSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) bool {
+	p, running := f.Progress()
+	if running && (r.Term < p.Term || r.LastLogIndex >= p.Applied || r.LastLogIndex > p.Last) {
 		return false
 	}
-	same, known := f.sameHistory(logPosition{r.LastLogTerm, r.LastLogIndex})
+	same, known := f.sameHistory(disk.Position{Term: r.LastLogTerm, Index: r.LastLogIndex})
 	if running && known && !same {
 		return false // the leader was elected by nodes with stale state, and its snapshot has to replace this node's
 	}
 	_, err := io.Copy(io.Discard, rpc.Reader)  // the next request follows on the same connection
-	if !running || !known || r.Term > p.term { // only Raft may accept a new term, which the next heartbeat brings
+	if !running || !known || r.Term > p.Term { // only Raft may accept a new term, which the next heartbeat brings
 		err = errNotReadyForSnapshot
 	}
-	rpc.Respond(&raft.InstallSnapshotResponse{Term: p.term, Success: err == nil}, err)
+	rpc.Respond(&raft.InstallSnapshotResponse{Term: p.Term, Success: err == nil}, err)
 	return true
 }
 
 // sameHistory compares a position of the leader's log with what this node has applied.
-func (f resendFilter) sameHistory(entry logPosition) (same, known bool) {
+func (f ResendFilter) sameHistory(entry disk.Position) (same, known bool) {
 	var stored raft.Log
-	err := f.disk.GetLog(entry.index, &stored) // first, because a new snapshot may compact it
-	if snapshot := f.newestSnapshot(); snapshot.index >= entry.index {
-		return snapshot.term >= entry.term, true
+	err := f.Disk.GetLog(entry.Index, &stored) // first, because a new snapshot may compact it
+	if snapshot := f.newestSnapshot(); snapshot.Index >= entry.Index {
+		return snapshot.Term >= entry.Term, true
 	}
-	return stored.Term == entry.term, err == nil
+	return stored.Term == entry.Term, err == nil
 }
 
 // newestSnapshot returns the zero position if there is none, or if the snapshots cannot be listed.
-func (f resendFilter) newestSnapshot() logPosition {
-	snapshots, err := f.disk.List()
+func (f ResendFilter) newestSnapshot() disk.Position {
+	snapshots, err := f.Disk.List()
 	if err != nil || len(snapshots) == 0 {
-		return logPosition{}
+		return disk.Position{}
 	}
-	return logPosition{snapshots[0].Term, snapshots[0].Index}
+	return disk.Position{Term: snapshots[0].Term, Index: snapshots[0].Index}
 }
 
 // rejectOldEntries rejects entries that begin inside a snapshot which is ahead of the log, and reports whether it did. Raft would append
 // them to the outdated log, and take an old configuration among them for the current one.
-func (f resendFilter) rejectOldEntries(rpc raft.RPC, r *raft.AppendEntriesRequest) bool {
-	p, _ := f.progress()
-	if len(r.Entries) == 0 || r.PrevLogEntry >= p.last {
+func (f ResendFilter) rejectOldEntries(rpc raft.RPC, r *raft.AppendEntriesRequest) bool {
+	p, _ := f.Progress()
+	if len(r.Entries) == 0 || r.PrevLogEntry >= p.Last {
 		return false
 	}
-	if stored, err := f.disk.LastIndex(); err != nil || stored >= p.last {
+	if stored, err := f.Disk.LastIndex(); err != nil || stored >= p.Last {
 		return false
 	}
-	rpc.Respond(&raft.AppendEntriesResponse{Term: p.term, LastLog: p.last}, nil)
+	rpc.Respond(&raft.AppendEntriesResponse{Term: p.Term, LastLog: p.Last}, nil)
 	return true
 }
 
 // skipCompacted makes a request begin where the log does, if it begins earlier and includes the first entry. Raft rejects a request whose
 // previous entry is only in a snapshot, and the leader would then resend that snapshot until it has a newer one.
-func (f resendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
-	first, err := f.disk.FirstIndex()
+func (f ResendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
+	first, err := f.Disk.FirstIndex()
 	last := r.PrevLogEntry + uint64(len(r.Entries))
 	if err != nil || r.PrevLogEntry == 0 || first <= r.PrevLogEntry || first > last {
 		return
 	}
 	at := first - r.PrevLogEntry - 1
-	before := logPosition{r.PrevLogTerm, first - 1}
+	before := disk.Position{Term: r.PrevLogTerm, Index: first - 1}
 	if at > 0 {
-		before.term = r.Entries[at-1].Term
+		before.Term = r.Entries[at-1].Term
 	}
-	if p, running := f.progress(); running && p.applied < first && before == f.newestSnapshot() {
+	if p, running := f.Progress(); running && p.Applied < first && before == f.newestSnapshot() {
 		// The first entry may be uncommitted, so Raft has to be able to replace it. The snapshot proves what comes before.
 		r.PrevLogEntry, r.PrevLogTerm, r.Entries = 0, 0, r.Entries[at:]
 	} else {
@@ -101,30 +100,30 @@ func (f resendFilter) skipCompacted(r *raft.AppendEntriesRequest) {
 
 // followsOnlySnapshot reports whether a request continues the newest snapshot, whose last entry the log contradicts or no longer has. Raft compares
 // the request with the log and rejects it, so the leader would send the same snapshot again and again.
-func (f resendFilter) followsOnlySnapshot(r *raft.AppendEntriesRequest) bool {
-	if p, running := f.progress(); !running || r.Term < p.term || r.PrevLogEntry == 0 || r.PrevLogEntry != p.applied {
+func (f ResendFilter) followsOnlySnapshot(r *raft.AppendEntriesRequest) bool {
+	if p, running := f.Progress(); !running || r.Term < p.Term || r.PrevLogEntry == 0 || r.PrevLogEntry != p.Applied {
 		return false
 	}
 	var stored raft.Log
-	if err := f.cache.GetLog(r.PrevLogEntry, &stored); err == nil && stored.Term == r.PrevLogTerm {
+	if err := f.Cache.GetLog(r.PrevLogEntry, &stored); err == nil && stored.Term == r.PrevLogTerm {
 		return false
 	}
-	return f.newestSnapshot() == logPosition{r.PrevLogTerm, r.PrevLogEntry}
+	return f.newestSnapshot() == disk.Position{Term: r.PrevLogTerm, Index: r.PrevLogEntry}
 }
 
 // continueSnapshot makes Raft accept a request for which followsOnlySnapshot is true. It deletes the entries that the snapshot covers, because
 // some were never committed and must not reach another node. Raft replaces the later ones itself, and must be idle.
-func (f resendFilter) continueSnapshot(r *raft.AppendEntriesRequest) error {
-	first, err := f.cache.FirstIndex()
+func (f ResendFilter) continueSnapshot(r *raft.AppendEntriesRequest) error {
+	first, err := f.Cache.FirstIndex()
 	if err != nil {
 		return err
 	}
-	last, err := f.cache.LastIndex()
+	last, err := f.Cache.LastIndex()
 	if err != nil {
 		return err
 	}
 	if first != 0 && first <= r.PrevLogEntry {
-		err = f.cache.DeleteRange(first, min(last, r.PrevLogEntry))
+		err = f.Cache.DeleteRange(first, min(last, r.PrevLogEntry))
 	}
 	r.PrevLogEntry, r.PrevLogTerm = 0, 0
 	return err
