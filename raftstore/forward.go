@@ -28,7 +28,7 @@ import (
 //	newest      uvarint seq of an event that is no older than any committed before the question
 //	table       uvarint version of the table, whether the row was there and is another
 //	older       a text: some node would not understand what was asked, which was not done. Only for commands above LevelReleased
-//	report      see peerReport.append
+//	report      see votes.Report.Append
 const (
 	forwardRecords byte = 1
 	forwardInit    byte = 2

@@ -54,7 +54,7 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		}
 		return appendNewest(nil, view.Index), nil
 	case forwardReport:
-		return s.reportTo(string(body)).append(nil), nil
+		return s.reportTo(string(body)).Append([]byte{statusReport}), nil
 	case forwardWake:
 		return s.workers.forwardedWake(ctx, body)
 	case forwardTable:

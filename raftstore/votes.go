@@ -14,13 +14,8 @@ import (
 
 // This file connects package votes to the Store.
 
-// peerReport is the answer to forwardReport.
-type peerReport struct{ votes.Report }
-
-func (r peerReport) append(dst []byte) []byte { return r.Append(append(dst, statusReport)) }
-
 // reportTo describes this server's Raft state to a node that has just started.
-func (s *Store) reportTo(node string) peerReport {
+func (s *Store) reportTo(node string) votes.Report {
 	stats := s.raft.Stats() // the only way to read the term of the last entry without the disk
 	position := func(of string) disk.Position {
 		term, _ := strconv.ParseUint(stats[of+"_term"], 10, 64)
@@ -38,7 +33,7 @@ func (s *Store) reportTo(node string) peerReport {
 			}
 		}
 	}
-	return peerReport{r}
+	return r
 }
 
 // guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of disk.KeyDiscarded.
