@@ -24,7 +24,7 @@ type collector struct {
 type commitOn bool
 
 const (
-	onCaller     commitOn = true  // saves two handoffs, for a caller that may be abandoned, as this node's proposer may
+	onCaller     commitOn = true  // saves two handoffs; this node's proposer uses it, because it can retry on another goroutine
 	inBackground commitOn = false // for a caller that must return when its context ends, such as a handler that a link waits for
 )
 

@@ -17,8 +17,8 @@
 //     and forward.go is the protocol between them.
 //   - internal/disk stores the log and snapshots, stops the node when the disk fails, and repairs damage. disk.go exports what callers
 //     need of it, and diskobserver.go connects it.
-//   - internal/votes restricts the votes of a node that may have lost data, until it has caught up. votes.go connects it, and
-//     repairstate.go saves what it and a later repair need to know.
+//   - internal/votes restricts the votes of a node that may have lost data, until it has caught up. It also corrects the
+//     requests that the Raft library would mishandle. votes.go connects it, and repairstate.go saves what it and a later repair need.
 //   - internal/leadership transfers leadership and replaces a stalled leader. abdicate.go gives up leadership without using the disk.
 //   - internal/raftnet carries Raft's requests. Each connection names the node that it is meant for, so a new node at the address of a
 //     failed one cannot vote in its place with an empty log.
@@ -53,8 +53,9 @@
 //
 // # Concurrency
 //
-// Only Raft's FSM goroutine writes the state, under machine.mu. Readers hold that mutex only to freeze what they read. Shared blocks are
-// copied on write, so a snapshot or a page of a listing costs the writer a few copies of 4 KB. A [View] is immutable.
+// Only Raft's FSM goroutine writes the state, under machine.mu. On a mirror, [Mirroring.Update] replaces the state instead. Readers hold
+// that mutex only to freeze what they read. Shared blocks are copied on write, so a snapshot or a page of a listing costs the writer a few
+// copies of 4 KB. A [View] is immutable.
 //
 // Store.start starts the background loops, and each Raft future in flight has a goroutine. Close and Kill wait for all of them. They wait
 // for the futures before they shut Raft down, because some would never complete afterward. They do not wait for Config.OnFatal, which may

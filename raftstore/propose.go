@@ -17,7 +17,7 @@ import (
 //
 //   - nil: a quorum has stored t, and the leader has applied it. A follower's own reads may not show it yet.
 //   - ErrEpochOver or ErrClosed: the epoch has ended or the store has stopped first. t may or may not have been applied.
-//   - ErrInvalid: the log can never accept t.
+//   - ErrInvalid: t is malformed, or the cluster's feature level is too low for it.
 //
 // The queue has no limit of its own, because each channel has only a few transitions in progress.
 func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
@@ -35,9 +35,8 @@ func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done f
 // milliseconds, so that they can share a commit.
 func (c *Channels) Expedite() { c.proposer.expedite() }
 
-// HandleForward answers what another node's Forwarder carried here. A node that does not lead answers who does, as far
-// as it knows, in the payload it returns; the error is for payloads that no version of this room has sent. The payload
-// is kept for a while after the return: do not write to it.
+// HandleForward answers a request from another node's Forwarder. A refusal, such as that of a node which is not the leader, is part of the
+// response. An error means that the request is malformed. The caller must not modify payload, even after the call.
 func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, error) {
 	kind, body, err := splitForward(payload)
 	if err != nil {

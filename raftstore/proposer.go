@@ -12,7 +12,8 @@ import (
 	"innkeeper/raftstore/internal/proposal"
 )
 
-// turnProposals is the most callbacks that are called in a turn, which must be short because other goroutines leave work to it.
+// turnProposals is the most callbacks that are called in a turn (see package turn). A turn must be short, because other goroutines
+// leave work to it.
 const turnProposals = 16
 
 // proposer runs a proposal.Proposer, which makes all decisions. It has no permanent goroutine. When the core's deadline has come, one
@@ -101,11 +102,17 @@ func (p *proposer) schedule(now time.Time) {
 		return
 	}
 	deadline := p.core.Deadline(now)
-	if due := !deadline.IsZero() && !deadline.After(now); due {
-		p.driving = true
-		p.running.Go(p.drive)
-		deadline = time.Time{}
+	if due := !deadline.IsZero() && !deadline.After(now); !due {
+		p.setTimer(now, deadline)
+		return
 	}
+	p.setTimer(now, time.Time{})
+	p.driving = true
+	p.running.Go(p.drive)
+}
+
+// setTimer replaces the timer. A zero deadline only stops it. mu is held.
+func (p *proposer) setTimer(now, deadline time.Time) {
 	if deadline.Equal(p.timerAt) {
 		return
 	}
@@ -147,13 +154,17 @@ func (p *proposer) drive() {
 		now := time.Now()
 		attempt := p.core.Next(now)
 		p.store.stats.retries.Store(p.core.Retries())
+
+		// The attempt may hang, so its timeout and other inputs must be able to start another driver.
 		p.driving = false
 		p.schedule(now)
 		if attempt == nil {
 			return
 		}
-		answer := p.send(attempt)
+		answer := p.sendUnlocked(attempt)
 		p.core.Answer(time.Now(), attempt, answer)
+
+		// If another goroutine has become the driver meanwhile, it reports the results of this answer.
 		if p.driving {
 			return
 		}
@@ -161,8 +172,8 @@ func (p *proposer) drive() {
 	}
 }
 
-// send cancels the previous attempt, which the core has abandoned if it is still in progress. It releases mu until it has an answer.
-func (p *proposer) send(attempt *proposal.Attempt) proposal.Answer {
+// sendUnlocked releases mu while it waits for the answer. It first cancels the previous attempt, whose answer the core would ignore.
+func (p *proposer) sendUnlocked(attempt *proposal.Attempt) proposal.Answer {
 	ctx, cancel := context.WithTimeout(p.store.ctx, p.store.config.ApplyTimeout) // a forwarded request carries this timeout
 	defer cancel()
 	p.cancelAttempt()

@@ -31,7 +31,7 @@
 //  4. An epoch has one Proposer, and the log rejects the records of every epoch but the current one. The epoch is a fencing token: it
 //     increases when a partition gets another owner or its owner restarts, and the numbers then start again at 1. Otherwise a former owner
 //     could vacate a channel that is in use, or use up a number, so that the new owner's record would be confirmed but not applied.
-//     The caller is responsible for the first half: it proposes only under an epoch that this node has applied, and that names this boot.
+//     The caller ensures that an epoch has one Proposer: it uses only an epoch that its copy of the log assigns to this run of the node.
 //
 // Invariants 1 and 4 give "at most once", 2 gives "at least once" while the epoch lasts, and 3 gives the order. If the epoch ends first, the
 // result is [EpochOver], and the transition was applied once or not at all. The next owner finds out which by reading the log's set of occupied
@@ -51,5 +51,6 @@
 //   - If the entry was lost, the retry has the next numbers, and the log applies it.
 //
 // The owner gets the same answer in both cases, and reports [Committed]. If the dead leader was the owner too, its batch and its callers are
-// gone. Its entry is then applied before the partition's next epoch begins, or never. testdata/scripts/leader-dies.txt shows all three cases.
+// gone. If its entry survives, the log applies it only if it precedes the entry that assigns the partition to a new owner (invariant 4).
+// testdata/scripts/leader-dies.txt shows all three cases.
 package proposal

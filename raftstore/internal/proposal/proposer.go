@@ -73,7 +73,8 @@ type batch struct {
 	attempt  *Attempt      // nil during a backoff
 	deadline time.Time     // the end of the attempt or of the backoff
 	backoff  time.Duration // the latest one
-	changed  bool          // the leader or the placement has changed since the latest attempt began, so the next one need not wait
+
+	skipBackoff bool // the leader or the placement has changed since the latest attempt began
 }
 
 // NewProposer returns a Proposer that abandons an attempt after timeout.
@@ -106,7 +107,7 @@ func (p *Proposer) Deadline(now time.Time) time.Time {
 		return now
 	case b == nil:
 		return p.queues.deadline(now)
-	case b.attempt == nil && b.changed:
+	case b.attempt == nil && b.skipBackoff:
 		return now
 	default:
 		return b.deadline
@@ -120,7 +121,8 @@ func (p *Proposer) TakeResults() []Result {
 	return results
 }
 
-// Next returns the attempt that is due, or nil. The caller sends it, and passes the response to Answer. An earlier attempt is abandoned by then.
+// Next returns the attempt that is due, or nil. The caller sends it, and passes the response to Answer.
+// Next also abandons an attempt that has timed out.
 func (p *Proposer) Next(now time.Time) *Attempt {
 	if p.batch == nil {
 		records := p.queues.takeBatch(now)
@@ -134,7 +136,7 @@ func (p *Proposer) Next(now time.Time) *Attempt {
 	if timedOut {
 		p.backOff(now)
 	}
-	backingOff := now.Before(b.deadline) && !b.changed
+	backingOff := now.Before(b.deadline) && !b.skipBackoff
 	if b.attempt != nil || backingOff {
 		return nil
 	}
@@ -144,7 +146,7 @@ func (p *Proposer) Next(now time.Time) *Attempt {
 // beginAttempt encodes the records whose epochs have not ended. Each one is the same in every attempt (invariant 2).
 func (p *Proposer) beginAttempt(now time.Time) *Attempt {
 	b := p.batch
-	b.changed = false
+	b.skipBackoff = false
 	var live []record
 	for _, r := range b.records {
 		if r.epoch < p.currentEpoch(r.part) {
@@ -183,7 +185,7 @@ func (p *Proposer) Answer(now time.Time, attempt *Attempt, answer Answer) {
 	b := p.batch
 	abandoned := b == nil || b.attempt != attempt
 	if abandoned {
-		return // its outcomes may be for other records than the batch has now
+		return // outcomes are matched to records by position, and the current attempt may have other records
 	}
 	if answer.Err != nil || len(answer.Records) != len(b.records) {
 		p.backOff(now)
@@ -206,7 +208,7 @@ func (p *Proposer) settle(r record, result fsm.RecordResult) {
 		if !p.queues.putBack(r, result.Last) {
 			p.finish(r.proposals, EpochOver)
 		}
-	default:
+	default: // fsm.OutcomeEpochOver, which also applies to the proposals that are queued behind the record
 		p.finish(r.proposals, EpochOver)
 		p.finish(p.queues.dropBefore(r.part, r.epoch+1), EpochOver)
 	}
@@ -218,11 +220,11 @@ func (p *Proposer) LeaderChanged(now time.Time) {
 	if b == nil {
 		return
 	}
-	b.changed = true
+	b.skipBackoff = true
 	leader := p.log.Leader()
 	replaced := b.attempt != nil && leader != "" && leader != b.attempt.Leader
 	if replaced {
-		p.backOff(now)
+		p.backOff(now) // only ends the attempt, because skipBackoff is set
 	}
 }
 
@@ -232,7 +234,7 @@ func (p *Proposer) PlacementChanged() {
 		p.finish(p.queues.dropBefore(part, p.currentEpoch(part)), EpochOver)
 	}
 	if p.batch != nil {
-		p.batch.changed = true
+		p.batch.skipBackoff = true
 	}
 }
 
