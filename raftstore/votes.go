@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/hashicorp/raft"
-
 	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/disk"
@@ -16,13 +14,8 @@ import (
 
 // This file connects package votes to the Store.
 
-// peerReport is the answer to forwardReport.
-type peerReport struct{ votes.Report }
-
-func (r peerReport) append(dst []byte) []byte { return r.Append(append(dst, statusReport)) }
-
 // reportTo describes this server's Raft state to a node that has just started.
-func (s *Store) reportTo(node string) peerReport {
+func (s *Store) reportTo(node string) votes.Report {
 	stats := s.raft.Stats() // the only way to read the term of the last entry without the disk
 	position := func(of string) disk.Position {
 		term, _ := strconv.ParseUint(stats[of+"_term"], 10, 64)
@@ -40,7 +33,7 @@ func (s *Store) reportTo(node string) peerReport {
 			}
 		}
 	}
-	return peerReport{r}
+	return r
 }
 
 // guardVotes sets up the vote guard and the witness from what the disk holds. discarded is the value of disk.KeyDiscarded.
@@ -59,6 +52,13 @@ func (s *Store) guardVotes() (discarded string, err error) {
 	s.votes = votes.NewGuard(len(cause) > 0, s.membership.HasState(), s.config.VoterWait, s.membership.otherVoters)
 	s.witness = votes.LoadWitness(saved, s.log)
 	return string(cause), nil
+}
+
+func (s *Store) raftProgress() (p votes.Progress, running bool) {
+	if !s.started.Load() {
+		return votes.Progress{}, false
+	}
+	return votes.Progress{Term: s.raft.CurrentTerm(), Applied: s.raft.AppliedIndex(), Last: s.raft.LastIndex()}, true
 }
 
 // surveyNode implements votes.Node.
@@ -90,29 +90,4 @@ func (n surveyNode) Verified(discarded bool) {
 	if discarded {
 		_ = n.disk.Set(disk.KeyDiscarded, nil) // a failure stops the store
 	}
-}
-
-// logPosition identifies an entry for the resendFilter.
-type logPosition struct{ term, index uint64 }
-
-// FilterEntries implements votes.Filter.
-func (f resendFilter) FilterEntries(rpc raft.RPC, r *raft.AppendEntriesRequest, awaitIdle func()) (answered bool) {
-	if f.rejectOldEntries(rpc, r) {
-		return true
-	}
-	f.skipCompacted(r)
-	if !f.followsOnlySnapshot(r) {
-		return false
-	}
-	awaitIdle()
-	err := f.continueSnapshot(r)
-	if err != nil {
-		rpc.Respond(&raft.AppendEntriesResponse{}, err)
-	}
-	return err != nil
-}
-
-// FilterSnapshot implements votes.Filter.
-func (f resendFilter) FilterSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) (answered bool) {
-	return f.answerOldSnapshot(rpc, r)
 }
