@@ -139,7 +139,10 @@ func checkPusherCodes(t *testing.T, files map[string]string) {
 
 func checkCentrifugoCodes(t *testing.T, files map[string]string) {
 	used := usedCodes(t, files, "transport/centrifugo/codes/codes.go")
-	text := files["docs/clients/centrifugo-clients.md"] + files["docs/reference/centrifugo-clients.md"] + files["docs/migrate/centrifugo.md"]
+	text := files["docs/clients/centrifugo-clients.md"] + files["docs/migrate/centrifugo.md"]
+	_, shared, _ := strings.Cut(files["docs/reference/centrifugo-compatibility.md"], "## Shared channels")
+	shared, _, _ = strings.Cut(shared, "\n## ")
+	text += shared
 	for _, heading := range []string{"## Differences in the client protocol", "## Differences in the server API", "## Limits"} {
 		for _, row := range tableBelow(t, files["docs/reference/centrifugo-compatibility.md"], heading) {
 			text += "\n" + row[2]

@@ -85,9 +85,9 @@ test('search', async (t) => {
     ['operate/backups', ['backup']],
     ['backend/limits', ['rate limits']],
     ['backend/disconnects', ['last will']],
-    ['reference/centrifugo-clients', ['publish proxy']],
+    ['clients/centrifugo-clients', ['publish proxy']],
     ['reference/client-api', ['GET /time']],
-    ['start', ['send a message']],
+    ['backend/publishing', ['send a message']],
     ['changelog', ['changelog', 'release notes']],
     ['operate/upgrading', ['upgrade', 'upgrade from 0.8']],
   ]) await t.test(`${queries.length} queries such as ${queries[0]} find ${wanted}`, () => assertFinds(wanted, queries));

@@ -114,8 +114,8 @@ export const guides = (scene, t) => Promise.all(scene.libraries.filter(({ name }
   await scene.each([worker], () => assert.deepEqual([first.seen, second.seen], [['10', '11'], ['10', '11']]));
   if (name === 'node') {
     const programs = [
-      await start('publish', example(page, 'js', 'POST')),
-      await start('fakejob', example('docs/backend/testing.md', 'js', 'fakeJob(')),
+      await start('publish', example('docs/backend/publishing.md', 'js', 'POST')),
+      await start('fakejob', example('docs/backend/testing.md', 'js', 'rounds: 2')),
       await start('fakedelivery', example('docs/backend/testing.md', 'js', 'fakeDelivery(')),
     ];
     await scene.each(programs, ({ status }) => assert.deepEqual([status, second.seen.at(-1)], [0, '12.50']));

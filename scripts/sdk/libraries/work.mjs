@@ -179,7 +179,7 @@ export const joined = (scene, workers) => scene.each(workers, async ({ group }) 
 export async function manualExamples(scene) {
   const [agents, tests, watchers] = await Promise.all([
     previousRelease ? runExample(scene, 'node', loopPage, 'work(') : runExample(scene, 'node', 'README.md', 'answer('),
-    runExample(scene, 'node', 'docs/backend/replies.md', 'fakeJob('),
+    runExample(scene, 'node', 'docs/backend/testing.md', 'job.messages('),
     runExample(scene, 'node', 'docs/backend/pulling.md', 'watch('),
   ]);
   await joined(scene, agents);
