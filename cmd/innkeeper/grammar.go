@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -107,16 +108,23 @@ func takesFlag(command *kong.Node, name string) bool {
 	return command != nil && slices.ContainsFunc(command.Flags, func(f *kong.Flag) bool { return f.Name == name })
 }
 
-// usageHint returns the line that follows an error of the parser. It explains a flag that other commands have.
+// usageHint returns the line that follows an error of the parser. It explains a flag that other commands have, and looks up an unknown
+// command in the descriptions.
 func usageHint(err error) string {
 	var command *kong.Node
+	var related []string
 	if e, ok := errors.AsType[*kong.ParseError](err); ok && e.Context != nil {
 		command = e.Context.Selected()
+		if word := unknownWord.FindStringSubmatch(err.Error()); word != nil && command == nil {
+			related = commandsAbout(e.Context.Model.Node, word[1], word[2])
+		}
 	}
 	unknown := func(flag string) bool {
 		return strings.HasPrefix(err.Error()+",", "unknown flag --"+flag+",")
 	}
 	switch {
+	case len(related) > 0:
+		return "Related commands:\n" + strings.Join(related, "\n")
 	case unknown("app") && takesFlag(command, "key"):
 		return "This command acts on the app of its key. Select the app with --key, --key-file or --context."
 	case unknown("url") && takesFlag(command, "admin"):
@@ -125,6 +133,23 @@ func usageHint(err error) string {
 		return "This command uses the client API. Pass the node's client address with --url."
 	}
 	return `Try "innkeeper --help", or "innkeeper COMMAND --help".`
+}
+
+// unknownWord captures the word that the parser did not expect, as a stem and an ending.
+var unknownWord = regexp.MustCompile(`^unexpected argument (\w{3,}?)(s|ing|ed|)(?:$|[,-])`)
+
+// commandsAbout describes up to five commands whose name or description has a word, its stem or its plural. Main commands come first.
+func commandsAbout(root *kong.Node, stem, ending string) []string {
+	mention := regexp.MustCompile(`(?i)\b` + stem + `(e?s?|` + ending + `)\b`)
+	var found []string
+	for queue := slices.Clone(root.Children); len(queue) > 0 && len(found) < 5; queue = queue[1:] {
+		if command := queue[0]; mention.MatchString(command.Name + " " + command.Help) {
+			found = append(found, fmt.Sprintf("  %s: %s", command.FullPath(), command.Help))
+		} else {
+			queue = append(queue, command.Children...)
+		}
+	}
+	return found
 }
 
 // withAddressFlags completes the error of a command that found no node with the flags by which this command selects another.

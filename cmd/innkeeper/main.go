@@ -21,7 +21,7 @@ import (
 	"innkeeper/cmd/node"
 )
 
-const description = `A clustered realtime message broker with exact occupancy tracking. Clients connect with Ably, Centrifugo or Pusher SDKs.
+const description = `A clustered realtime message broker with exact occupancy tracking. It sends a webhook when a channel gains its first subscriber or loses its last one, and meters each customer's peak channels. Clients connect with Ably, Centrifugo or Pusher SDKs.
 
 To try it, run each command in a separate terminal:
   innkeeper dev
@@ -37,55 +37,51 @@ type commands struct {
 	Debug     cli.DebugCmd         `cmd:"" group:"start" help:"Watch an app live, and see why clients are refused."`
 	Publish   cli.PublishCmd       `cmd:"" group:"start" help:"Publish a message on a channel."`
 	Channels  cli.ChannelsCmd      `cmd:"" group:"start" help:"List the open channels of an app (--app ID), and show their occupancy."`
-	Serve     serve.Cmd            `cmd:"" group:"start" help:"Run one node of a cluster."`
+	Serve     serve.Cmd            `cmd:"" group:"start" help:"Start one node of a cluster."`
 	Status    cli.ClusterStatusCmd `cmd:"" group:"start" help:"Show whether a cluster is healthy, and list its problems."`
 
-	History  cli.HistoryCmd  `cmd:"" group:"use" help:"Print the latest messages of a channel."`
-	Presence cli.PresenceCmd `cmd:"" group:"use" help:"List a channel's presence members, or enter presence."`
+	Rules    cli.RulesCmd    `cmd:"" group:"use" help:"Manage webhooks and other rules, which deliver events to your backend or a queue."`
+	Usage    cli.UsageCmd    `cmd:"" group:"use" help:"Report the peak channels and other usage of each account and app, for billing."`
 	Work     workcmd.Cmd     `cmd:"" group:"use" help:"Run a command for each occupied channel, on one worker of a group."`
 	Workers  cli.WorkersCmd  `cmd:"" group:"use" help:"Show and manage worker groups."`
-	Bench    cli.BenchCmd    `cmd:"" group:"use" help:"Measure a cluster's throughput and latency."`
+	Events   cli.EventsCmd   `cmd:"" group:"use" help:"Follow or replay state events, such as occupied and vacated."`
+	History  cli.HistoryCmd  `cmd:"" group:"use" help:"Print the latest messages of a channel."`
+	Presence cli.PresenceCmd `cmd:"" group:"use" help:"List who is online in a channel, or enter presence."`
+	Stats    cli.StatsCmd    `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
 	Token    cli.TokenCmd    `cmd:"" group:"use" help:"Create tokens for clients."`
 	Context  cli.ContextCmd  `cmd:"" group:"use" help:"Save cluster addresses and credentials under a name."`
-
-	Config cli.ConfigCmd `cmd:"" group:"run" help:"Work with configuration files."`
-
-	Cluster     cli.ClusterCmd     `cmd:"" group:"operate" help:"Inspect a cluster and manage its members."`
-	Messages    cli.MessagesCmd    `cmd:"" group:"operate" help:"Show, export, import and delete stored messages."`
-	Connections cli.ConnectionsCmd `cmd:"" group:"operate" help:"List and close client connections."`
-
-	Events cli.EventsCmd `cmd:"" group:"use" help:"Follow or replay state events."`
-	Stats  cli.StatsCmd  `cmd:"" group:"use" help:"Show the usage statistics of an app or an account."`
-	Doctor doctor.Cmd    `cmd:"" group:"operate" help:"Check a deployment from the outside, as a client through its proxies."`
-	Health cli.HealthCmd `cmd:"" group:"operate" help:"Check whether the node on this machine is ready."`
-
-	Reload cli.ReloadCmd `cmd:"" group:"operate" help:"Make a node read its configuration again, and show the result."`
-
-	Drain cli.DrainCmd `cmd:"" group:"operate" help:"Hand over a node's partitions and clients, and stop it."`
-	Audit cli.AuditCmd `cmd:"" group:"operate" help:"Show the audit log."`
 
 	Accounts   cli.AccountsCmd   `cmd:"" group:"manage" help:"Manage accounts, each of which is a customer with its apps."`
 	Apps       cli.AppsCmd       `cmd:"" group:"manage" help:"Manage apps."`
 	Keys       cli.KeysCmd       `cmd:"" group:"manage" help:"Manage API keys."`
 	Namespaces cli.NamespacesCmd `cmd:"" group:"manage" help:"Manage namespaces."`
-	Rules      cli.RulesCmd      `cmd:"" group:"manage" help:"Manage the rules that deliver events to targets."`
 	Dialects   cli.DialectsCmd   `cmd:"" group:"manage" help:"Manage the Centrifugo and Pusher settings of apps."`
-	Blocks     cli.BlocksCmd     `cmd:"" group:"manage" help:"Block users in all protocols."`
-	Limits     cli.LimitsCmd     `cmd:"" group:"manage" help:"Manage the limits of apps and accounts."`
+	Blocks     cli.BlocksCmd     `cmd:"" group:"manage" help:"Block (ban) users in all protocols."`
+	Limits     cli.LimitsCmd     `cmd:"" group:"manage" help:"Manage the quotas and rate limits of apps and accounts."`
 	Plans      cli.PlansCmd      `cmd:"" group:"manage" help:"Manage plans, which are named sets of limits."`
-	Usage      cli.UsageCmd      `cmd:"" group:"manage" help:"Report the usage of each account and app, for billing."`
 
-	Backup  cli.BackupCmd  `cmd:"" group:"operate" help:"Back up a running cluster to a file."`
-	Restore cli.RestoreCmd `cmd:"" group:"run" help:"Create the data directory of a new cluster from a backup."`
-	Repair  cli.RepairCmd  `cmd:"" group:"run" help:"Repair the damaged data directory of a stopped node."`
-	Recover cli.RecoverCmd `cmd:"" group:"run" help:"Continue from one stopped node after the quorum is permanently lost."`
-	Idle    cli.IdleCmd    `cmd:"" group:"run" help:"Keep a container running without starting a node."`
+	Config cli.ConfigCmd `cmd:"" group:"run" help:"Create, check and apply configuration files, or import them to migrate."`
+	Secret secretCmd     `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
+	Reload cli.ReloadCmd `cmd:"" group:"run" help:"Make a node read its configuration again, and show the result."`
+	Health cli.HealthCmd `cmd:"" group:"run" help:"Check whether the node on this machine is ready."`
+	Drain  cli.DrainCmd  `cmd:"" group:"run" help:"Hand over a node's partitions and clients, and stop it."`
 
-	Secret secretCmd `cmd:"" group:"run" help:"Generate a secret for cluster.secrets or admin.tokens."`
+	Cluster     cli.ClusterCmd     `cmd:"" group:"operate" help:"Inspect a cluster and manage its members."`
+	Doctor      doctor.Cmd         `cmd:"" group:"operate" help:"Check a deployment from the outside, as a client through its proxies."`
+	Backup      cli.BackupCmd      `cmd:"" group:"operate" help:"Back up a running cluster to a file."`
+	Messages    cli.MessagesCmd    `cmd:"" group:"operate" help:"Show, export, import and delete stored messages."`
+	Connections cli.ConnectionsCmd `cmd:"" group:"operate" help:"List and close client connections."`
+	Audit       cli.AuditCmd       `cmd:"" group:"operate" help:"Show the audit log."`
 
-	Help        helpCmd       `cmd:"" group:"run" help:"Show the help of a command."`
-	Completion  completionCmd `cmd:"" group:"run" help:"Print a shell completion script."`
-	Version     versionCmd    `cmd:"" group:"run" help:"Show the version, Go version and revision."`
+	Restore cli.RestoreCmd `cmd:"" group:"recover" help:"Create the data directory of a new cluster from a backup."`
+	Repair  cli.RepairCmd  `cmd:"" group:"recover" help:"Repair the damaged data directory of a stopped node."`
+	Recover cli.RecoverCmd `cmd:"" group:"recover" help:"Continue from one stopped node after the quorum is permanently lost."`
+
+	Bench       cli.BenchCmd  `cmd:"" group:"other" help:"Measure a cluster's throughput and latency."`
+	Idle        cli.IdleCmd   `cmd:"" group:"other" help:"Keep a container running without starting a node."`
+	Help        helpCmd       `cmd:"" group:"other" help:"Show the help of a command."`
+	Completion  completionCmd `cmd:"" group:"other" help:"Print a shell completion script."`
+	Version     versionCmd    `cmd:"" group:"other" help:"Show the version, Go version and revision."`
 	ShowVersion versionFlag   `name:"version" help:"Show the version."`
 }
 
@@ -93,9 +89,11 @@ type commands struct {
 var commandGroups = []kong.Group{
 	{Key: "start", Title: "Get started:"},
 	{Key: "use", Title: "Use a cluster:"},
+	{Key: "manage", Title: "Manage apps:"},
 	{Key: "run", Title: "Run nodes:"},
 	{Key: "operate", Title: "Operate a cluster:"},
-	{Key: "manage", Title: "Manage apps:"},
+	{Key: "recover", Title: "Recover from a failure:"},
+	{Key: "other", Title: "Other commands:"},
 	{Key: "which", Title: "Cluster address and credentials:"},
 }
 

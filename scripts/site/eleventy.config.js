@@ -10,6 +10,7 @@ import { markdown } from './markdown.js';
 const output = 'bin/site';
 const libraries = {
   'highlight.css': '@highlightjs/cdn-assets/styles/github.min.css',
+  'highlight-dark.css': '@highlightjs/cdn-assets/styles/github-dark.min.css',
   'mermaid.js': '@mermaid-js/tiny/dist/mermaid.tiny.js',
   'minisearch.js': 'minisearch/dist/es/index.js',
   'stemmer.js': 'stemmer/index.js',
@@ -30,6 +31,7 @@ export default function configure(eleventy) {
     const page = pages.get(relative('docs', this.page.inputPath));
     return page ? layout(rewriteLinks(html, page.file, pages), page, groups) : html;
   });
+  eleventy.addPreprocessor('home', 'md', ({ page }, text) => (relative('docs', page.inputPath) === 'README.md' ? sourceOf('README.md') : text));
   eleventy.addTemplate('changelog.md', sourceOf('changelog.md'));
   for (const file of Object.values(apis)) addPage(file, layout(apiReference(file), pages.get(file), groups));
   for (const [file, targets] of Object.entries(redirects(pages))) addPage(file, redirect(targets));

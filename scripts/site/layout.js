@@ -3,6 +3,8 @@ import { basename } from 'node:path';
 import { urlOf } from './manual.js';
 import { escape, wrappable } from './markdown.js';
 
+const diagramTheme = `<script>mermaid.initialize({ theme: matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'default' });</script>`;
+
 /** @param {string} content @param {import('./manual.js').Page} page @param {import('./manual.js').Group[]} groups */
 export function layout(content, page, groups) {
   const root = '../'.repeat(page.file.split('/').length - 1);
@@ -16,9 +18,10 @@ export function layout(content, page, groups) {
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>${escape(page.title)} | Innkeeper</title>
+<title>${page.file === 'README.md' ? '' : `${escape(page.title)} | `}Innkeeper</title>
 <link rel="icon" href="data:,">
-<link rel="stylesheet" href="${root}assets/highlight.css">
+<link rel="stylesheet" href="${root}assets/highlight.css" media="not (prefers-color-scheme: dark)">
+<link rel="stylesheet" href="${root}assets/highlight-dark.css" media="(prefers-color-scheme: dark)">
 <link rel="stylesheet" href="${root}assets/site.css">
 <script type="importmap">{"imports": {"minisearch": "./${root}assets/minisearch.js", "stemmer": "./${root}assets/stemmer.js"}}</script>
 <script type="module" src="${root}assets/page.js"></script>
@@ -30,7 +33,7 @@ export function layout(content, page, groups) {
 <main>${content}</main>
 <nav id="site-menu" aria-label="Manual">${sidebar.join('')}</nav>
 <nav id="site-outline" aria-label="This page">${outline.join('')}<a href="${basename(page.file)}">Source of this page</a></nav>
-${content.includes('<pre class="mermaid">') ? `<script src="${root}assets/mermaid.js"></script>` : ''}
+${content.includes('<pre class="mermaid">') ? `<script src="${root}assets/mermaid.js"></script>${diagramTheme}` : ''}
 </html>`;
 }
 

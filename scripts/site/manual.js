@@ -2,6 +2,7 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { posix as path } from 'node:path';
 import yaml from 'js-yaml';
+import { homePage } from './home.js';
 import { markdown, plainText } from './markdown.js';
 
 /**
@@ -23,6 +24,7 @@ export const sitePaths = { ...apis, '../CHANGELOG.md': 'changelog.md' };
 
 /** @param {string} file a page of the site @returns {string} its Markdown */
 export function sourceOf(file) {
+  if (file === 'README.md') return homePage();
   return file === 'changelog.md' ? readFileSync('CHANGELOG.md', 'utf8').replaceAll('](docs/', '](') : readFileSync(`docs/${file}`, 'utf8');
 }
 
@@ -38,9 +40,9 @@ function markdownFiles(dir) {
   });
 }
 
-/** @param {string} file @returns {Page} */
-function readPage(file) {
-  const tokens = markdown.parse(sourceOf(file), {});
+/** @param {string} file @param {string} source @returns {Page} */
+function readPage(file, source) {
+  const tokens = markdown.parse(source, {});
   if (tokens[0]?.tag !== 'h1') throw new Error(`docs/${file} has no title; begin it with "# Title"`);
   const passages = [];
   let section, current;
@@ -85,10 +87,11 @@ function readAPI([source, file]) {
 
 /** Each section of the index is one group of the sidebar. @returns {{pages: Map<string, Page>, groups: Group[]}} */
 export function readManual() {
-  const texts = [...markdownFiles(''), 'changelog.md'].map(readPage);
+  const texts = [...markdownFiles(''), 'changelog.md'].map((file) => readPage(file, sourceOf(file)));
   const references = Object.entries(apis).map(readAPI);
   const pages = new Map([...texts, ...references].map((page) => [page.file, page]));
-  const groups = pages.get('README.md').passages.map(({ headings, links }, i) => ({
+  const index = readPage('README.md', readFileSync('docs/README.md', 'utf8'));
+  const groups = index.passages.map(({ headings, links }, i) => ({
     title: i === 0 ? 'Start' : headings.at(-1),
     pages: [...new Set(links.flatMap((link) => pages.get(link.split('#')[0]) ?? []))],
   }));

@@ -33,11 +33,14 @@ const areAlternatives = (a, b) => a?.info in tabNames && b?.info in tabNames && 
 export const wrappable = (name) => escape(name).replace(/(?<=[^\s./]{4}[./])(?=\w)/g, '<wbr>');
 markdown.renderer.rules.code_inline = (tokens, i) => `<code>${wrappable(tokens[i].content)}</code>`;
 
+// A table or an example that is too wide scrolls, which needs the keyboard's focus.
+markdown.renderer.rules.table_open = () => '<table tabindex="0">';
+
 const renderFence = markdown.renderer.rules.fence;
 markdown.renderer.rules.fence = (tokens, i, ...rest) => {
   const token = tokens[i];
   if (token.info === 'mermaid') return `<pre class="mermaid">${escape(token.content)}</pre>`;
-  const html = renderFence(tokens, i, ...rest);
+  const html = `<div class="example">${renderFence(tokens, i, ...rest).replace('<pre>', '<pre tabindex="0">')}</div>`;
   const isFirst = !areAlternatives(tokens[i - 1], token);
   const isLast = !areAlternatives(token, tokens[i + 1]);
   if (isFirst && isLast) return html;

@@ -80,6 +80,9 @@ test('search', async (t) => {
     ['backend/feeds', ['get the last message', 'What is the last message?', 'cache recovery mode']],
     ['reference/centrifugo-compatibility', ['cache recovery']],
     ['clients/presence', ['who is online', 'Who is online?', 'presence', 'presense']],
+    ['clients/presence', ['how many users are online in a channel']],
+    ['backend/webhooks', ['webhook when last subscriber leaves', 'webhook not arriving', 'verifying the signatures of webhooks']],
+    ['deploy/proxies', ['How do I run it behind nginx on my Raspberry?']],
     ['clients/history', ['rewind']],
     ['deploy/tls', ['https', 'ssl']],
     ['operate/backups', ['backup']],
@@ -109,7 +112,7 @@ test('the sidebar leads to a page with tabs for three languages', async () => {
   await page.locator('nav [href="backend/replies.html"]').click();
   const tabs = page.locator('.tabs').first();
   await tabs.getByRole('button', { name: 'Python' }).click();
-  assert.deepEqual(await tabs.getByRole('button').allInnerTexts(), ['JavaScript', 'Python', 'Go']);
+  assert.deepEqual(await tabs.locator('> button').allInnerTexts(), ['JavaScript', 'Python', 'Go']);
   assert.match(await tabs.locator('pre:visible').innerText(), /async def/);
   await screenshot('tabs');
 });
@@ -165,6 +168,44 @@ test('the OpenAPI references show their operations', async () => {
   await screenshot('api');
 });
 
+test('decision records are not searched', () => {
+  const urls = Object.values(JSON.parse(readFileSync(join(site, 'assets/index.json'))).passages.storedFields).map(({ url }) => url);
+  assert.deepEqual([...new Set(urls.flatMap((url) => url.match(/^(decisions|backend)\//g) ?? []))], ['backend/']);
+});
+
+test('the home page has the introduction, comparison, limits and license of the README', async () => {
+  await page.goto('index.html');
+  const text = await page.locator('main').innerText();
+  for (const pattern of [/^# .*\n\n([\w ,-]+)/g, /## Comparison\n[^]*?\n\| (\w[\w ]+) \|/g, /## Limits\n\n- ([\w ,]+)/g, /\[(.*)\]\(LICENSE\)/g]) {
+    const [words] = matches('../../README.md', pattern);
+    assert.ok(words && text.includes(words), `${pattern}: ${words}`);
+  }
+});
+
+test('a button copies an example', async () => {
+  await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
+  await page.goto('start.html');
+  await page.getByRole('button', { name: 'Copy' }).first().click();
+  await page.getByRole('button', { name: 'Copied' }).waitFor();
+  assert.equal(await page.evaluate(() => navigator.clipboard.readText()), matches('start.md', /^```\w*\n([^]*?)\n```/gm)[0]);
+});
+
+for (const [colorScheme, background] of [['dark', 'rgb(13, 17, 23)'], ['light', 'rgb(255, 255, 255)']]) {
+  test(`the ${colorScheme} theme follows the system, and axe-core finds no violation`, async () => {
+    await page.emulateMedia({ colorScheme });
+    for (const [name, width] of [['index', 390], ['tutorial', 390], ['index', 1400], ['backend/replies', 1400], ['concepts/overview', 1400]]) {
+      await page.setViewportSize({ width, height: 850 });
+      await page.goto(`${name}.html`);
+      await page.waitForFunction(() => !document.querySelector('.mermaid:not(:has(svg))'));
+      await screenshot(`${colorScheme}-${width}-${name.split('/').at(-1)}`);
+      await page.addScriptTag({ path: join(here, 'node_modules/axe-core/axe.min.js') });
+      const { violations } = await page.evaluate(() => globalThis.axe.run({ runOnly: ['wcag2a', 'wcag2aa'], resultTypes: ['violations'] }));
+      assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${name}: ${id}: ${html}`)), []);
+      assert.equal(await page.evaluate(() => getComputedStyle(document.body).backgroundColor), background);
+    }
+  });
+}
+
 test('a former path leads to the current section, which fits a phone', async () => {
   await page.setViewportSize({ width: 390, height: 850 });
   await page.goto('operations.html#the-majority-is-lost', { waitUntil: 'commit' });
@@ -186,6 +227,8 @@ test('broken links fail the build', (t) => {
   for (const name of Object.keys(apis)) write(name, '{"info": {"title": "API"}, "paths": {}}');
   write('../eleventy.config.mjs', `export { default, config } from '${new URL('eleventy.config.js', import.meta.url)}';`);
   write('../CHANGELOG.md', '# Changelog');
+  write('../README.md', '# Name\n\n## Comparison\nNone\n\n## Limits\nNone\n\n[License](LICENSE)');
+  write('../LICENSE', '');
   write('page.md', '# Page');
   write('README.md', '# Index\n[good](page.md#page) [a](gone.md) [b](page.md#gone) [c](#gone) [d](../gone.go) ![e](gone.png)');
   const { status, stderr } = spawnSync(join(here, 'node_modules/.bin/eleventy'), { cwd, encoding: 'utf8' });

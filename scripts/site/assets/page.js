@@ -1,4 +1,4 @@
-// The search box, the sidebar's position and the language tabs.
+// The search box, the sidebar's position, the language tabs and the copy buttons.
 import { excerpt, loadIndex, search } from './search.js';
 
 const input = document.querySelector('header input');
@@ -78,4 +78,25 @@ for (const tabs of document.querySelectorAll('.tabs')) {
   buttons.forEach((button, i) => button.addEventListener('click', () => select(i)));
   tabs.prepend(...buttons);
   select(0);
+}
+
+/** Browsers offer the clipboard only over HTTPS and on localhost. Otherwise this selects the code. @param {Element} code @returns {Promise<string>} the outcome */
+async function copy(code) {
+  try {
+    await navigator.clipboard.writeText(code.textContent.trimEnd()); // a final newline would run a pasted command
+    return 'Copied';
+  } catch {
+    getSelection().selectAllChildren(code);
+    return 'Selected';
+  }
+}
+
+for (const code of document.querySelectorAll('.example > pre > code')) {
+  const button = element('button', 'Copy');
+  button.ariaLive = 'polite';
+  button.addEventListener('click', async () => {
+    button.textContent = await copy(code);
+    setTimeout(() => button.replaceChildren('Copy'), 2000);
+  });
+  code.parentElement.before(button);
 }

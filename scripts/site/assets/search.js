@@ -12,7 +12,7 @@ import { stemmer } from 'stemmer';
 /** Articles, pronouns, auxiliary verbs and the like, which say nothing about the topic of a question. */
 const fillers = new Set(`a about am an and any are as at be been but by can cannot could d did didn do does doesn don for from get gets had has have
   how i if in into is isn it its ll m many me much my need not of on or our s should so some t than that the their them there these they this to
-  use using ve want was way we were what when where whether which while who why will with won would you your`.split(/\s+/));
+  up use using ve want was way we were what when where whether which while who why will with won would you your`.split(/\s+/));
 
 /** @param {string} text @returns {string[]} */
 const words = (text) => text.toLowerCase().match(/[\p{L}\p{N}]+/gu) ?? [];
@@ -32,6 +32,7 @@ function keywords(query) {
 const analysis = { tokenize: words, processTerm: stem };
 const passageOptions = { ...analysis, fields: ['name', 'title', 'text'], storeFields: ['url', 'name', 'title', 'text', 'isSynonym'] };
 const pageOptions = { ...analysis, fields: ['title', 'opening', 'headings', 'text'] };
+const pageWeights = { boost: { title: 3, opening: 1.5, headings: 1.5, text: 2 }, bm25: { k: 2, b: 0.75, d: 0 } };
 
 /** @param {{passages: PassageEntry[], pages: PageEntry[]}} entries @returns {Index} */
 export function buildIndex(entries) {
@@ -50,10 +51,10 @@ function relevance(url) {
   return url.startsWith('reference/') ? 0.75 : 1;
 }
 
-/** Only a word that the manual lacks can be unfinished or mistyped. @param {Index} index @param {string[]} terms */
-function tolerance(index, terms) {
-  const unknown = terms.map((term) => index.pages.search(term).length === 0);
-  const isUnfinished = (i) => i === terms.length - 1 && (unknown[i] || terms.length === 1);
+/** Only a word that the manual lacks can be unfinished or mistyped. @param {number[]} pageCounts how many pages have each word */
+function tolerance(pageCounts) {
+  const unknown = pageCounts.map((count) => count === 0);
+  const isUnfinished = (i) => i === unknown.length - 1 && (unknown[i] || i === 0);
   return { prefix: (_, i) => isUnfinished(i), fuzzy: (term, i) => (unknown[i] && !/\d/.test(term) ? 0.2 : false) };
 }
 
@@ -68,23 +69,24 @@ function translates({ isSynonym, name }, query) {
   return isSynonym && name.split(',').some(isWithin);
 }
 
-/** Rates a passage's literal agreement with the query. The other two parts of its score are at most 1 each. @param {Result} passage @param {string} query */
+/** Rates how literally a passage with every word agrees with the query. The other two parts of its score are at most 1 each. @param {Result} passage @param {string} query */
 function bonus(passage, query) {
   if (translates(passage, query)) return 4;
   const isTitle = passage.name === passage.title && phrase(`${passage.title} ${passage.url.match(/[\w-]+(?=\.html)/)}`).includes(phrase(query));
   if (isTitle) return 3;
   if (defines(passage, query)) return 2;
   const isQuoted = words(query).length > 1 && passage.text.toLowerCase().includes(query.toLowerCase());
-  return isQuoted ? 1 : 0;
+  const isInHeading = passage.title.endsWith(passage.name) && phrase(passage.name).includes(phrase(query));
+  return isQuoted || isInHeading ? 1 : 0.4;
 }
 
 /**
  * Scales scores to at most 1. MiniSearch multiplies a score by the number of matching words, which lets several common words outweigh a
- * rare one, so this reduces that factor to its square root.
- * @param {Result[]} results
+ * rare one. This multiplies it by their rarity instead.
+ * @param {Result[]} results @param {Map<string, number>} rarity the inverse document frequency of each stem
  */
-function normalized(results) {
-  const scores = results.map(({ score, queryTerms }) => score / Math.sqrt(queryTerms.length));
+function normalized(results, rarity) {
+  const scores = results.map(({ score, queryTerms }) => score / queryTerms.length * queryTerms.reduce((sum, term) => sum + rarity.get(term), 0));
   const highest = Math.max(...scores);
   return results.map((result, i) => ({ ...result, score: scores[i] / highest }));
 }
@@ -96,13 +98,15 @@ function normalized(results) {
  */
 export function search(index, query) {
   const terms = keywords(query);
-  const options = tolerance(index, terms);
-  const pages = normalized(index.pages.search(terms.join(' '), { ...options, boost: { title: 3, opening: 1.5, headings: 1.5, text: 2 }, bm25: { k: 2, b: 0.75, d: 0 } }));
+  const pageCounts = terms.map((term) => index.pages.search(term).length);
+  const rarity = new Map(terms.map((term, i) => [stem(term), Math.log(1 + index.pages.documentCount / (pageCounts[i] + 1))]));
+  const options = tolerance(pageCounts);
+  const pages = normalized(index.pages.search(terms.join(' '), { ...options, ...pageWeights }), rarity);
   const pageScores = new Map(pages.map(({ id, score }) => [id, score]));
-  const passages = normalized(index.passages.search(terms.join(' '), options));
+  const passages = normalized(index.passages.search(terms.join(' '), options), rarity);
   for (const passage of passages) {
-    const hasEveryWord = passage.queryTerms.length >= new Set(terms.map(stem)).size;
-    const literal = hasEveryWord || passage.isSynonym ? bonus(passage, query) : 0;
+    const hasEveryWord = passage.queryTerms.length >= rarity.size;
+    const literal = hasEveryWord || translates(passage, query) ? bonus(passage, query) : 0;
     passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * relevance(passage.url);
   }
   const best = new Map();

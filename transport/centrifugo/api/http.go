@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -47,6 +48,23 @@ func (a *App) Route(path string) http.HandlerFunc {
 		}
 	})
 	return a.routes[name]
+}
+
+// unsupportedMethod matches the methods of Centrifugo and its PRO edition that Innkeeper lacks.
+var unsupportedMethod = regexp.MustCompile(`^((map|shared_poll|device|user_topic)_\w+|(update|get|delete)_user_status|` +
+	`send_push_notification|update_push_status|cancel_push|rate_limit)$`)
+
+// ExplainMethod describes a path below the prefix of the HTTP API that names no method. It returns "" for any other path.
+func (a *App) ExplainMethod(path string) string {
+	name, ok := strings.CutPrefix(path, strings.TrimSuffix(a.Settings.HTTPAPI.HandlerPrefix, "/")+"/")
+	if !ok || a.Settings.HTTPAPI.Disabled || a.Route(path) != nil {
+		return ""
+	}
+	problem := "unknown"
+	if unsupportedMethod.MatchString(name) {
+		problem = "unsupported"
+	}
+	return fmt.Sprintf("%s method %.60q of Centrifugo's HTTP API; Innkeeper supports batch, %s", problem, name, strings.Join(MethodNames(), ", "))
 }
 
 // handler authenticates a request and reads its body. serve returns the response, or what is wrong with the body.

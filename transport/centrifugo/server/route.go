@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"net/url"
@@ -101,7 +102,8 @@ func (s *Server) ServeInternal(w http.ResponseWriter, r *http.Request) {
 	}
 	h, _ := routeOrRedirect(r, s.internalRoute)
 	if h == nil {
-		h = http.NotFound
+		http.Error(w, cmp.Or(s.explainMethod(r), "404 page not found"), http.StatusNotFound)
+		return
 	}
 	h(w, r)
 }

@@ -46,10 +46,23 @@ func intendedSection(r *http.Request) string {
 // unservedRoute returns the handler for a Centrifugo request that no app serves, or nil for a request of another protocol.
 func (s *Server) unservedRoute(r *http.Request) (h http.HandlerFunc, connects bool) {
 	section := intendedSection(r)
+	hasAPIKey := r.Method == http.MethodPost && r.Header.Get("X-API-Key") != "" && !hasAblyCredentials(r)
+	if section == "" && hasAPIKey && s.explainMethod(r) != "" {
+		section = apiSection // the app has its own handler_prefix
+	}
 	if section == "" {
 		return nil, false
 	}
 	return func(w http.ResponseWriter, r *http.Request) { s.serveUnserved(w, r, section) }, handshake.Asked(r)
+}
+
+// explainMethod describes a request for a method that the HTTP API lacks. It returns "" for any other request.
+func (s *Server) explainMethod(r *http.Request) string {
+	a, path := s.apps.find(r.Host, r.URL.Path)
+	if a == nil || a.clients == nil {
+		return ""
+	}
+	return a.api.ExplainMethod(path)
 }
 
 // explainUnserved says why no app serves a request for a section. app is the one that the host and path select, or "".
@@ -62,6 +75,8 @@ func (s *Server) explainUnserved(r *http.Request, section string) (app, message 
 		return "", "Centrifugo is not enabled for an app at this host and path; compare them with the app's centrifugo.hosts and centrifugo.path_prefix, or " + howToEnable
 	case section == apiSection && s.cfg.InternalAPI && !a.settings.HTTPAPI.External:
 		return a.ID, "Centrifugo's HTTP API is not enabled on this port; use the address in node.centrifugo.api_listen, or set the app's centrifugo.http_api.external"
+	case section == apiSection && s.explainMethod(r) != "":
+		return a.ID, s.explainMethod(r)
 	}
 	switchName := "enabled"
 	if section == webSocketSection || section == apiSection { // these are on by default

@@ -24,7 +24,7 @@ func (r *Result) addAblyApp(s settings) {
 	}
 	r.Document["apps"] = []any{map[string]any{"id": id, "keys": []any{map[string]any{"key": key}}, "pusher": pusher}}
 	r.note("In config/broadcasting.php, add restHost and tlsPort to the connection ably, with Innkeeper's client address. " +
-		"Without TLS, add restHost, port, 'tls' => false and 'useTokenAuth' => true instead.")
+		"That address needs TLS, because ably-php does not send a key without it.")
 	r.note("In Echo's options, set wsHost, wsPort and wssPort to that address, and rebuild the frontend. Its key stays the same.")
 	r.note(clientEventsNote)
 	r.note("A .env file has no capabilities, namespaces or rules, so the key allows everything. Copy them from Ably's dashboard.")

@@ -37,12 +37,24 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 	} else if line, _, _ := bytes.Cut(body, []byte("\n")); len(line) > 0 {
 		text += fmt.Sprintf(": %.200q", line)
 	}
+	if resp.StatusCode == http.StatusUnauthorized && strings.Contains(text, "admin.tokens") {
+		text = explainAdminToken(resp.Request)
+	}
 	unknown := resp.StatusCode == http.StatusNotFound && strings.Contains(text, unknownRouteHint)
 	if unknown {
 		text = fmt.Sprintf("the node at %s does not support this request, probably because it runs an older version than this command; "+
 			"upgrade it, or choose another node with --admin", resp.Request.URL.Host)
 	}
 	return &Refusal{resp.StatusCode, text, unknown}
+}
+
+// explainAdminToken replaces the node's advice, which is written for HTTP clients, with that for a command.
+func explainAdminToken(refused *http.Request) string {
+	const remedy = " with --token, or in the variable " + config.TokenEnv + " or " + config.TokenEnv + config.FileSuffix
+	if refused.Header.Get("Authorization") == "" {
+		return "no token: pass one of admin.tokens or admin.access of the node's configuration" + remedy
+	}
+	return "the token is not in admin.tokens or admin.access of the node's configuration; pass another" + remedy
 }
 
 // unknownRouteHint distinguishes a route that the control API lacks from a missing object, which has the same code.

@@ -135,7 +135,7 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 			fmt.Fprintf(out, "finding\t%s\n", terminal.Escape(fmt.Sprintf("%s: %s (on %s)", f.Severity, f, strings.Join(f.Nodes, ", "))))
 		}
 		if health.FindingsHidden {
-			fmt.Fprintln(out, "findings\tnot shown without a valid admin token; set INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE")
+			fmt.Fprintln(out, "findings\tnot shown without a valid admin token; pass --token, or set INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE")
 		}
 		c.printCustomers(out, health.Customers)
 		fmt.Fprintf(out, "cluster\t%s\n", terminal.OrDash(s.ClusterID))

@@ -297,12 +297,15 @@ type KeysCmd struct {
 	Unrevoke    keysUnrevokeCmd    `cmd:"" help:"Undo the revocation of a secret."`
 }
 
-var keyColumns = []column{{"KEY", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"REVOCABLE TOKENS", "revocableTokens"}, {definedIn, "keptIn"}, {"CAPABILITY", "capability"}}
+var keyColumns = []column{{"ID", "id"}, {"NAME", "name"}, {"STATUS", "status"}, {"REVOCABLE TOKENS", "revocableTokens"}, {definedIn, "keptIn"}, {"CAPABILITY", "capability"}}
+
+// wholeKeyColumns begin with the key as clients use it. That includes the secret, so lists never have these columns.
+var wholeKeyColumns = append([]column{{"KEY", "key"}}, keyColumns...)
 
 type keyArgs struct {
 	controlFlags
 	App string `arg:"" help:"App ID."`
-	Key string `arg:"" help:"Key ID, the part between the dot and the colon."`
+	Key string `arg:"" name:"key-id" help:"Key ID, the part between the dot and the colon."`
 }
 
 // AfterApply refuses a whole key, so that its secret reaches no prompt, URL or proxy log.
@@ -332,7 +335,7 @@ type keysGetCmd struct{ keyArgs }
 
 // Run shows a key.
 func (c keysGetCmd) Run(env terminal.Env) error {
-	return c.show(env, append([]column{{"SECRET", "key"}}, keyColumns...), "GET", nil, c.path()...)
+	return c.show(env, wholeKeyColumns, "GET", nil, c.path()...)
 }
 
 type keyChange struct {
@@ -382,7 +385,7 @@ func (c keysCreateCmd) Run(env terminal.Env) error {
 	if err := c.addSecret(env, c.App, body); err != nil {
 		return err
 	}
-	return c.show(env, append([]column{{"SECRET", "key"}}, keyColumns...), "POST", body, "apps", c.App, "keys")
+	return c.show(env, wholeKeyColumns, "POST", body, "apps", c.App, "keys")
 }
 
 type keysUpdateCmd struct {

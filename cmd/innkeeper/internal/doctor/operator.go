@@ -101,7 +101,7 @@ func (o *operator) status(ctx context.Context) []result {
 	}
 	if health.FindingsHidden {
 		hidden := report(failed, "the node shows its findings only to a valid admin token")
-		results = append(results, hidden.remedy("pass one in INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE").of("finding"))
+		results = append(results, hidden.remedy("pass one with --token, or in INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE").of("finding"))
 	}
 	return results
 }

@@ -25,7 +25,7 @@ function stepsOf(s, chosen) {
   const hasRule = (s.rules?.rules ?? []).some((/** @type {{app: string}} */ r) => r.app === existing);
   return [
     { title: 'Create an app', text: 'An app has its own channels, keys and rules.', line: `apps create ${app} ${admin}`, done: Boolean(existing) },
-    { title: 'Get an API key', text: 'Use a key that you already have, or create one. Put it in place of KEY below.', line: `keys create ${app} ${admin}`, done: subscribed },
+    { title: 'Get an API key', text: 'Use a key that you already have, or create one. Put the whole key, including its secret, in place of KEY below.', line: `keys create ${app} ${admin}`, done: subscribed },
     { title: 'Subscribe to a channel', text: 'The first subscriber makes the channel occupied, and it appears on this page.', line: `subscribe chat:hello ${client}`, done: subscribed },
     { title: 'Publish a message', text: 'Run this in a second terminal.', line: `publish chat:hello hello ${client}`, done: anyNodeHas(s, 'messages_in') },
     {
