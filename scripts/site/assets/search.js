@@ -80,6 +80,13 @@ function bonus(passage, query) {
   return isQuoted || isInHeading ? 1 : 0.4;
 }
 
+/** Returns the share of the query's neighboring words that are also neighbors in a passage. @param {Result} passage @param {string[]} stems */
+function proximity({ name, text }, stems) {
+  const sequence = ` ${words(`${name} ${text}`).filter((word) => !fillers.has(word)).map(stem).join(' ')} `;
+  const pairs = stems.slice(1).map((second, i) => [` ${stems[i]} ${second} `, ` ${second} ${stems[i]} `]);
+  return pairs.filter((orders) => orders.some((pair) => sequence.includes(pair))).length / Math.max(pairs.length, 1);
+}
+
 /**
  * Scales scores to at most 1. MiniSearch multiplies a score by the number of matching words, which lets several common words outweigh a
  * rare one. This multiplies it by their rarity instead.
@@ -107,10 +114,14 @@ export function search(index, query) {
   for (const passage of passages) {
     const hasEveryWord = passage.queryTerms.length >= rarity.size;
     const literal = hasEveryWord || translates(passage, query) ? bonus(passage, query) : 0;
-    passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * relevance(passage.url);
+    const isLookup = literal > 0 && passage.url.startsWith('reference/') && /^\S+[._]\S+$/.test(query); // an identifier, such as data_dir
+    passage.score = (passage.score + (pageScores.get(pageOf(passage.url)) ?? 0) + literal) * (isLookup ? 1 : relevance(passage.url));
   }
+  const byScore = (a, b) => b.score - a.score;
+  // Proximity needs the stems of a whole passage, which is too slow for all of them.
+  for (const passage of passages.sort(byScore).slice(0, 60)) passage.score += 0.6 * proximity(passage, [...rarity.keys()]) * relevance(passage.url);
   const best = new Map();
-  for (const passage of passages.sort((a, b) => b.score - a.score)) {
+  for (const passage of passages.sort(byScore)) {
     if (!best.has(pageOf(passage.url))) best.set(pageOf(passage.url), passage);
   }
   return [...best.values()].slice(0, 10);
