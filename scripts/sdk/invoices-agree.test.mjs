@@ -206,3 +206,20 @@ test('the statement of a deleted account can be opened', async () => {
   await region('Usage by plan').waitFor();
   assert.deepEqual(ofCSV(await download('Download CSV')), [ofBill(bills['2025-02'][1])]);
 });
+
+test('a download says how many cycles it lacks, also of accounts that are not on the page', async () => {
+  for (let i = 0; i < 25; i++) await api('accounts', 'POST', { id: `a${i}` });
+  const month = new Date().toISOString().slice(0, 7);
+  const recorded = async () => (await api(`accounts/a24/statements?month=${month}`)).pending > 0;
+  for (const deadline = Date.now() + 60_000; !await recorded();) assert.ok(Date.now() < deadline, 'the last sign-up is not recorded');
+  await open(`usage?period=${month}`);
+  await page.getByText('without a statement yet: 25.').waitFor();
+  const alert = page.locator('main').getByRole('alert');
+  await download('Download statements');
+  const lacking = /have no statement yet: (\d+)\. Download this month again/.exec(await alert.textContent());
+  assert.ok(Number(lacking?.[1]) > 25, await alert.textContent());
+  await page.getByRole('combobox', { name: 'Period' }).selectOption('2025-01');
+  assert.equal((await alert.allTextContents()).join(''), '');
+  await download('Download statements');
+  assert.equal((await alert.allTextContents()).join(''), '');
+});

@@ -3,6 +3,7 @@ package control
 import (
 	"bufio"
 	"io"
+	"maps"
 	"mime"
 	"net/http"
 )
@@ -11,6 +12,7 @@ import (
 type Download struct {
 	Name, ContentType string
 	Content           []byte
+	Header            http.Header // further headers of the response
 	// Stream replaces Content for a file of any size. An error is reported as usual if nothing has been sent yet, and aborts the response
 	// otherwise.
 	Stream func(io.Writer) error
@@ -50,6 +52,7 @@ func (a *attachment) begin() {
 		return
 	}
 	a.begun = true
+	maps.Copy(a.w.Header(), a.file.Header)
 	a.w.Header().Set("Content-Type", a.file.ContentType)
 	a.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": a.file.Name}))
 	a.w.Header().Set("Cache-Control", "no-store")

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -143,14 +145,18 @@ func (s *Service) ListOwn(r *control.Request, account meter.Account) (any, error
 
 func answer(r *control.Request, q query, list *List, name string) any {
 	r.SetNext(list.Next)
-	switch {
-	case !q.exports():
+	if !q.exports() {
 		return list
-	case q.byPeriod:
-		return list.TableByPeriod().Download("statements-"+name, q.format)
-	default:
-		return list.Table().Download("statements-"+name, q.format)
 	}
+	table := list.Table
+	if q.byPeriod {
+		table = list.TableByPeriod
+	}
+	file := table().Download("statements-"+name, q.format)
+	if q.month != "" {
+		file.Header = http.Header{"X-Innkeeper-Pending": {strconv.Itoa(list.Pending)}}
+	}
+	return file
 }
 
 // Report implements usage.Service.Statement.

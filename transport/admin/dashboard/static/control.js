@@ -23,7 +23,7 @@ async function ask(method, path, body) {
   const r = await fetch(path.startsWith('../') ? path : `../v1/${path}`, { method, headers, signal, body: body === undefined ? undefined : JSON.stringify(body) })
     .catch((e) => { throw Object.assign(e, { unknown: method !== 'GET' }); }); // a change whose answer is lost may have been made
   if (r.status === 204) return null;
-  if (r.ok && r.headers.has('content-disposition')) return r.blob();
+  if (r.ok && r.headers.has('content-disposition')) return Object.assign(await r.blob(), { pending: Number(r.headers.get('x-innkeeper-pending')) });
   const answer = await r.json().catch(() => null);
   if (!r.ok) throw new Refusal(r.status, answer?.error);
   return answer;

@@ -95,18 +95,18 @@ export function readBilling(read, path, limit = 36, after = '') {
 }
 
 /**
- * Saves an export, or shows in outcome why that failed.
- * @param {(path: string) => Promise<Blob>} read
+ * Saves an export, or shows in outcome why that failed. It also warns there if the export lacks billing cycles.
+ * @param {(path: string) => Promise<Blob & {pending?: number}>} read
  * @param {() => {path: string, file: string} | Promise<{path: string, file: string}>} select
  * @param {HTMLElement} outcome
  */
 export async function downloadCSV(read, select, outcome) {
   try {
     const { path, file } = await select();
-    const href = URL.createObjectURL(await read(`${path}&format=csv`));
+    const content = await read(`${path}&format=csv`), href = URL.createObjectURL(content);
     el('a', { href, download: `${file}.csv` }).click();
     setTimeout(() => URL.revokeObjectURL(href), minute);
-    say(outcome, '');
+    say(outcome, content.pending ? `The file lacks the billing cycles that have no statement yet: ${count(content.pending)}. Download this month again when they have ended.` : '');
   } catch (e) {
     say(outcome, failed('downloaded', e));
   }

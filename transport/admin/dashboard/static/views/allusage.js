@@ -56,7 +56,7 @@ function statementsPage({ statements, pending, warning }, month) {
   return [
     note(`Statements of the billing cycles that began in ${month}. A cycle is listed and downloaded only after it has ended. `,
       'The download has one row for each period of a plan.', warning && ` Note that ${warning}.`),
-    pending > 0 && el('p', { class: 'notice' }, `Billing cycles of these accounts without a statement yet: ${count(pending)}.`),
+    pending > 0 && el('p', { class: 'notice' }, `Billing cycles of these accounts without a statement yet: ${count(pending)}. They will appear in this month, and not in the next.`),
     statements.length ? list.node : note('These accounts have no statements for this month.'),
   ];
 }
@@ -102,6 +102,7 @@ export function allUsage(params) {
   async function show(cursors) {
     const mine = ++latest, chosen = picker.chosen();
     moved('usage', chosen);
+    say(outcome, '');
     try {
       const source = sourceOf(chosen);
       say(button, source.label);
