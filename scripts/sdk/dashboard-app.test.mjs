@@ -189,7 +189,12 @@ test('only an admin gets a token, and it opens only its channel', async () => {
   for (const token of ['', tokens.viewer, tokens.operator, ofAccount, keys.shop]) assert.ok([401, 403].includes((await call('POST', path, token)).status));
   assert.equal((await call('POST', path, tokens.admin, { 'sec-fetch-site': 'cross-site' })).status, 403);
   assert.equal(await page.evaluate((to) => fetch(to, { method: 'POST' }).then((r) => r.status), path), 403, 'the cookie alone');
+  for (const pattern of ['*', 'chat:*', '*:inbox', '[*]a', '[meta]*']) {
+    const refused = await call('POST', `/console/token?app=shop&channel=${encodeURIComponent(pattern)}`, tokens.admin);
+    assert.match(`${refused.status} ${await refused.text()}`, /^400 .*would also open other channels/s, pattern);
+  }
   assert.deepEqual(await issuedTokens(), issued);
+  assert.equal((await call('POST', '/console/token?app=shop&channel=a*', tokens.admin)).status, 200, 'a star within a segment is no wildcard');
 
   const details = await (await call('POST', path, tokens.admin)).json();
   const history = async (channel) => (await fetch(`${node.url(0)}/channels/${channel}/messages?accessToken=${details.token}`)).status;

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"net/http"
 	"slices"
+	"strings"
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/control"
@@ -19,6 +20,11 @@ func (c Config) issueToken(w http.ResponseWriter, r *http.Request) {
 	keys := c.Keys.OfApp(app)
 	if len(keys) == 0 || channel == "" {
 		message := fmt.Sprintf("app %.100q has no enabled API key for channel %.100q; check both names, or create a key", app, channel)
+		control.Refuse(w, &control.Error{Status: http.StatusBadRequest, Message: message})
+		return
+	}
+	if isPattern(channel) {
+		message := fmt.Sprintf("a token for channel %.100q would also open other channels, because * is a wildcard in capabilities; use an API key", channel)
 		control.Refuse(w, &control.Error{Status: http.StatusBadRequest, Message: message})
 		return
 	}
@@ -40,4 +46,13 @@ func (c Config) issueToken(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	control.Reply(w, http.StatusOK, token)
+}
+
+// isPattern reports whether a capability would read a channel's name as a pattern.
+func isPattern(channel string) bool {
+	qualifier, name := "", channel
+	if rest, qualified := strings.CutPrefix(channel, "["); qualified {
+		qualifier, name, _ = strings.Cut(rest, "]")
+	}
+	return qualifier == "*" || slices.Contains(strings.Split(name, ":"), "*")
 }
