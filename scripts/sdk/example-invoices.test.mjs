@@ -187,6 +187,7 @@ test('a statement that cannot be divided keeps its whole row in the export by pe
   assert.match(stdout, /^period,acme,,[^,]*,pro,2025-03-01 00:00:00,2025-03-10 12:07:\d\d,20,/m);
   assert.doesNotMatch(stdout, /^app,/m);
   assert.match(stderr, /acme-20250201T0000Z-1 has several plans but is not split/);
+  assert.match(stderr, /statements with an app that has a plan of its own: \d+, such as acme-20250601T0000Z-1;/);
 });
 
 test('the command line shows the periods, and warns of a statement without them', async () => {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"text/tabwriter"
 	"time"
 
@@ -51,6 +52,7 @@ func (c UsageCmd) writeStatements(env terminal.Env, body []byte, list *statement
 	table := list.Table
 	if c.Periods {
 		table = list.TableByPeriod
+		warnOfAppPlans(env, list.Statements)
 	}
 	switch {
 	case c.CSV:
@@ -66,6 +68,21 @@ func (c UsageCmd) writeStatements(env terminal.Env, body []byte, list *statement
 		}
 	}
 	return err
+}
+
+// warnOfAppPlans prints one line if an export by period omits an app that has had a plan of its own.
+func warnOfAppPlans(env terminal.Env, statements []statement.Statement) {
+	hasOwnPlan := func(row usage.Row) bool { return row.App != "" && (row.Plan != "" || len(row.PlanChanges) > 0) }
+	var keys []string
+	for i := range statements {
+		if slices.ContainsFunc(statements[i].Rows, hasOwnPlan) {
+			keys = append(keys, statements[i].Key)
+		}
+	}
+	if len(keys) > 0 {
+		fmt.Fprintf(env.Stderr, "warning: statements with an app that has a plan of its own: %d, such as %s; if you charge for those plans, omit --periods to get the rows of apps\n",
+			len(keys), terminal.Printable(keys[0]))
+	}
 }
 
 // awaitStatements returns the statements. With --final, it waits until the month can gain none.
