@@ -12,6 +12,8 @@ import (
 // appsSampled bounds the memory of samples. While more apps are active, only those that a dashboard has recently shown are sampled.
 const appsSampled = 500
 
+const sweepEvery = 10 * time.Minute
+
 // appSamples are the samples of apps at one moment.
 type appSamples struct {
 	timeMs  int64
@@ -24,6 +26,7 @@ type appHistory struct {
 	moments []appSamples                   // oldest first
 	before  map[meter.AppOfBoot]meter.Flow // includes idle apps, whose counters continue when they return
 	watched map[string]time.Time           // when each app was last shown
+	swept   time.Time
 }
 
 // rates returns what the apps have open, and their messages since the previous call. boots has the totals of each boot.
@@ -46,8 +49,19 @@ func (h *appHistory) rates(open map[string]meter.Now, flows map[meter.AppOfBoot]
 		one.MessagesOut += float64(flow.Out-min(flow.Out, last.Out)) / seconds
 		byApp[id.App] = one
 	}
-	maps.DeleteFunc(h.before, func(id meter.AppOfBoot, _ meter.Flow) bool { _, live := boots[id.Boot]; return !live })
 	return byApp
+}
+
+// sweep drops the counters of ended boots and deleted apps. It visits idle apps too, so it does that only every few minutes.
+func (h *appHistory) sweep(now time.Time, boots map[string]meter.Flow, hasApp func(string) bool) {
+	if now.Sub(h.swept) < sweepEvery {
+		return
+	}
+	h.swept = now
+	maps.DeleteFunc(h.before, func(id meter.AppOfBoot, _ meter.Flow) bool {
+		_, live := boots[id.Boot]
+		return !live || !hasApp(id.App)
+	})
 }
 
 func (h *appHistory) add(now time.Time, byApp map[string]admin.Sample) {

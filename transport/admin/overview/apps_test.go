@@ -2,6 +2,8 @@ package overview
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -35,9 +37,42 @@ func TestRatesOfAppsThatReportsOmitWhileIdle(t *testing.T) {
 			t.Errorf("%s: got %v, want %v for shop and %v for the other", step.name, got, step.shop, step.other)
 		}
 	}
-	if h.rates(nil, nil, nil, before, 5); len(h.before) != 0 {
-		t.Errorf("the counters of a boot that has ended remain: %v", h.before)
+}
+
+// fixedMeter reports one message for each of its apps, on one boot.
+type fixedMeter struct {
+	boot string
+	apps []string
+}
+
+func (m *fixedMeter) Totals() (int64, map[string]meter.Flow, bool) {
+	return 0, map[string]meter.Flow{m.boot: {}}, true
+}
+
+func (m *fixedMeter) AppTotals() (map[string]meter.Now, map[meter.AppOfBoot]meter.Flow) {
+	flows := map[meter.AppOfBoot]meter.Flow{}
+	for _, app := range m.apps {
+		flows[meter.AppOfBoot{App: app, Boot: m.boot}] = meter.Flow{In: 1}
 	}
+	return nil, flows
+}
+
+func TestCountersOfDeletedAppsAndEndedBootsAreDropped(t *testing.T) {
+	reports, now := &fixedMeter{"first", []string{"idle", "deleted"}}, time.Unix(1000, 0)
+	s := New(Config{Meter: reports, HasApp: func(app string) bool { return app != "deleted" }})
+	expect := func(want string) {
+		t.Helper()
+		for end := now.Add(15 * time.Minute); now.Before(end); now = now.Add(sampleEvery) {
+			s.sample(now)
+			reports.apps = nil
+		}
+		if got := fmt.Sprint(slices.Collect(maps.Keys(s.recent.apps.before))); got != want {
+			t.Errorf("got counters for %s, want %s", got, want)
+		}
+	}
+	expect("[{idle first}]")
+	reports.boot = "second"
+	expect("[]")
 }
 
 func TestOnlyWatchedAppsAreSampledAmongMany(t *testing.T) {

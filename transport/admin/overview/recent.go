@@ -60,6 +60,7 @@ func (s *Service) sample(now time.Time) {
 	before, seconds := r.before, now.Sub(r.at).Seconds()
 	r.before, r.at = boots, now
 	byApp := r.apps.rates(open, flows, boots, before, seconds)
+	r.apps.sweep(now, boots, s.c.HasApp)
 	if !whole || before == nil || seconds <= 0 {
 		return
 	}
