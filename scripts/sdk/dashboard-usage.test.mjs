@@ -77,6 +77,7 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
     return demo.messages.total === 50 && demo.connections.peak === 4 && demo.connections.minutes > 0;
   });
 
+  await page.goto('about:blank'); // an open page notices the second app only after a while
   await open('usage?of=app/demo&period=hour');
   await page.getByRole('heading', { name: 'Limits of plan free' }).waitFor();
   await page.getByText('4 of 5', { exact: true }).waitFor();
@@ -84,7 +85,7 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   const [minimum, , peak, peakAt] = await row('Minimum, mean and peak', 'Connections').getByRole('cell').allTextContents();
   assert.deepEqual([minimum, peak], ['0', '4']);
   assert.ok(Math.abs(Date.parse(peakAt) - Date.now()) < 300_000, peakAt);
-  await page.locator('#status[data-level=info]').getByText('Limit connections of app demo is nearly reached').waitFor();
+  await page.locator('#status[data-level=warn]').getByText('Limit connections of app demo is nearly reached').waitFor();
   assert.match(await page.locator('.peaks > div', { hasText: 'Peak connections' }).innerText(), /4 limit 5\s+[-\d]+ [:\d]+ UTC/);
   await checkLayouts('usage');
   await page.getByRole('img', { name: /^Connections: Highest: 4/ }).press('ArrowLeft');
@@ -103,6 +104,7 @@ test('the Usage page shows peaks and limits, and downloads CSV', async () => {
   await page.locator('#switcher').click();
   await page.getByRole('link', { name: 'All apps' }).click();
   await page.getByText('No limit applies').waitFor();
+  await page.locator('#status[data-level=info]').getByText('Limit connections of app demo is nearly reached').waitFor();
   const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Download CSV' }).click()]);
   const lines = (await readFile(await download.path(), 'utf8')).trim().split('\r\n');
   assert.equal(lines.length, 4);
