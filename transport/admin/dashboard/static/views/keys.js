@@ -8,7 +8,7 @@ const secretOf = (k) => k.key && el('span', {}, ' Copy it now: ', el('code', { c
 export const keys = (app) => collection({
   where: path('apps', app, 'keys'), one: 'key',
   about: 'Backends authenticate with a key, and clients with a token derived from one. A key’s capability defines what it allows.',
-  columns: [['Key', (k) => name(`${k.appId}.${k.id}`)], ['Name', (k) => visible(k.name)], ['Capability', (k) => el('code', { class: 'name' }, JSON.stringify(k.capability)), 'minor'], ['Status', (k) => el('span', { class: `state ${k.status === 'enabled' ? 'good' : 'warn'}` }, k.status)]],
+  columns: [['Key name', (k) => name(`${k.appId}.${k.id}`)], ['Name', (k) => visible(k.name)], ['Capability', (k) => el('code', { class: 'name' }, JSON.stringify(k.capability)), 'minor'], ['Status', (k) => el('span', { class: `state ${k.status === 'enabled' ? 'good' : 'warn'}` }, k.status)]],
   fields: [
     { name: 'id', label: 'Id', kind: 'text', hint: 'generated if empty', once: true },
     { name: 'name', label: 'Name', kind: 'text', hint: 'such as Backend', empty: 'id' },
