@@ -128,30 +128,28 @@ for (const name of ['openai', 'ai']) {
   });
 }
 
-test("the example's own mock answers, and the manual's recipes fail when the model does", async (t) => {
+test("the example's own mock answers, and the manual's recipe fails when the model does", async (t) => {
   const { site, broker, call } = await start(t, [], { OPENAI_BASE_URL: '' }), tab = await open(site);
   await tab.ask('why');
   await tab.page.getByText('You asked: why.').waitFor();
 
-  await Promise.all(['openai', 'ai'].map(async (name) => {
-    const model = await scriptedModel(t), channel = `${name}:a`;
-    const source = (await example('docs/backend/replies.md', 'js', `from '${name}'`)).replace('agents', name).replace('chat:', `${name}:`)
-      .replace('group:', 'maxAttempts: 3, $&'); // the default attempts would take half a minute
-    await call(`/worker-groups/${name}`, { method: 'PUT', body: JSON.stringify({ prefix: `${name}:`, wake: ['question'] }) });
-    const env = { ...process.env, ...model.env, INNKEEPER_URL: broker, INNKEEPER_KEY: key };
-    const worker = spawn(process.execPath, ['--input-type=module', '--eval', source], { cwd: exampleDir('agent'), env, stdio: 'ignore' });
-    t.after(() => worker.kill('SIGKILL'));
-    const viewer = await fetch(`${broker}/sse?v=1.2&channels=${channel}&key=${key}`);
-    for (const data of ['error', 'why']) await call(`/channels/${channel}/messages`, { method: 'POST', body: new URLSearchParams({ name: 'question', data }) });
-    const cut = await model.next();
-    cut.say('be');
-    await eventually(`the draft with ${name}`, 'be', async () => (await call(`/channels/${channel}/messages`))[0].data, patience);
-    cut.endWithoutReason();
-    const voice = await model.next();
-    voice.say('because');
-    voice.end();
-    const replies = async () => (await call(`/channels/${channel}/messages`)).reverse().slice(2).map(({ name, extras }) => `${name} ${extras.headers.status}`);
-    await eventually(`the replies with ${name}`, ['question.failed failed', 'answer complete'], replies, patience);
-    await viewer.body.cancel();
-  }));
+  const model = await scriptedModel(t), channel = 'recipe:a';
+  const source = (await example('docs/backend/replies.md', 'js', "from 'openai'")).replace('agents', 'recipe').replace('chat:', 'recipe:')
+    .replace('group:', 'maxAttempts: 3, $&'); // the default attempts would take half a minute
+  await call('/worker-groups/recipe', { method: 'PUT', body: JSON.stringify({ prefix: 'recipe:', wake: ['question'] }) });
+  const env = { ...process.env, ...model.env, INNKEEPER_URL: broker, INNKEEPER_KEY: key };
+  const worker = spawn(process.execPath, ['--input-type=module', '--eval', source], { cwd: exampleDir('agent'), env, stdio: 'ignore' });
+  t.after(() => worker.kill('SIGKILL'));
+  const viewer = await fetch(`${broker}/sse?v=1.2&channels=${channel}&key=${key}`);
+  for (const data of ['error', 'why']) await call(`/channels/${channel}/messages`, { method: 'POST', body: new URLSearchParams({ name: 'question', data }) });
+  const cut = await model.next();
+  cut.say('be');
+  await eventually('the draft', 'be', async () => (await call(`/channels/${channel}/messages`))[0].data, patience);
+  cut.endWithoutReason();
+  const voice = await model.next();
+  voice.say('because');
+  voice.end();
+  const replies = async () => (await call(`/channels/${channel}/messages`)).reverse().slice(2).map(({ name, extras }) => `${name} ${extras.headers.status}`);
+  await eventually('the replies', ['question.failed failed', 'answer complete'], replies, patience);
+  await viewer.body.cancel();
 });
