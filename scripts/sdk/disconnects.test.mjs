@@ -1,16 +1,19 @@
 // Follows docs/backend/disconnects.md with each protocol.
 import { test } from 'node:test';
 import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { example } from './libraries/install.mjs';
 import { follow } from './reader.mjs';
 
 test('the backend learns that a user has connected and disconnected', async (t) => {
-  const { listeners, block, save, type, unused } = await follow(t, 'backend/disconnects.md');
-  for (const file of ['innkeeper.yaml', 'backend.mjs', 'jwt.mjs']) await save(file);
+  const { dir, local, listeners, block, save, type, unused } = await follow(t, 'backend/disconnects.md');
+  for (const file of ['innkeeper.yaml', 'jwt.mjs']) await save(file);
+  await writeFile(join(dir, 'receiver.mjs'), local(await example('docs/backend/webhooks.md', 'js', 'receive(')));
   const node = type(block('innkeeper serve'), { ...listeners, INNKEEPER_STATE_EVENTS_VACATED_DELAY: '200ms' });
   await node.prints(/\bready\b.*http:/);
-  const backend = type('node backend.mjs');
-  await backend.prints('listening\n');
-  const [connected, disconnected] = block('user 42 connected').split(/(?<=\n)/);
+  const backend = type(block('node receiver.mjs')); // the node retries until it listens
+  const [connected, disconnected] = block('member_added presence').split(/(?<=\n)/);
 
   for (const file of ['ably.mjs', 'centrifugo.mjs', 'pusher.mjs']) {
     await t.test(file, async () => {

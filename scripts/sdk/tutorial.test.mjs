@@ -1,6 +1,8 @@
 // Follows docs/tutorial.md in Chromium, with the files and commands that the page prints.
 import { test } from 'node:test';
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { launchChromium } from './chromium.mjs';
 import { eventually } from './faults.mjs';
 import { follow, patience } from './reader.mjs';
@@ -24,7 +26,7 @@ async function ticks(tab) {
 }
 
 test('the tutorial works from the first page to the killed node', async (t) => {
-  const { page, local, listeners, block, save, type, unused } = await follow(t, 'tutorial.md');
+  const { dir, page, local, listeners, block, save, type, unused } = await follow(t, 'tutorial.md');
   const browser = await launchChromium();
   t.after(() => browser.close());
   browser.context.setDefaultTimeout(patience);
@@ -57,7 +59,8 @@ test('the tutorial works from the first page to the killed node', async (t) => {
   }, patience);
 
   // 3. Viewers
-  await save('page.js');
+  const script = join(dir, 'page.js');
+  await writeFile(script, (await readFile(script, 'utf8')).replace(/(.+\n){2}$/, () => block('[meta]occupancy')));
   await lobby.reload();
   await shows(lobby, 'Viewers: 1');
   const second = await open('lobby');
