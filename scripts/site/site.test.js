@@ -91,7 +91,9 @@ test('search', async (t) => {
     ['backend/disconnects', ['last will']],
     ['clients/centrifugo-clients', ['publish proxy']],
     ['reference/client-api', ['GET /time']],
-    ['backend/publishing', ['send a message']],
+    ['backend/publishing', ['send a message', 'publish a message from my Python backend']],
+    ['backend/testing', ['write integration tests for my app in CI']],
+    ['operate/troubleshooting', ['client keeps disconnecting every 60 seconds', 'CORS error allowed origins']],
     ['changelog', ['changelog', 'release notes']],
     ['operate/upgrading', ['upgrade', 'upgrade from 0.8']],
   ]) await t.test(`${queries.length} queries such as ${queries[0]} find ${wanted}`, () => assertFinds(wanted, queries));
