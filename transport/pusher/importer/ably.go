@@ -26,6 +26,7 @@ func (r *Result) addAblyApp(s settings) {
 	r.note("In config/broadcasting.php, add restHost and tlsPort to the connection ably, with Innkeeper's client address. " +
 		"That address needs TLS, because ably-php does not send a key without it.")
 	r.note("In Echo's options, set wsHost, wsPort and wssPort to that address, and rebuild the frontend. Its key stays the same.")
+	r.note("If the frontend uses @ably/laravel-echo, set realtimeHost, restHost and tlsPort instead. That package ignores wsHost.")
 	r.note(clientEventsNote)
 	r.note("A .env file has no capabilities, namespaces or rules, so the key allows everything. Copy them from Ably's dashboard.")
 	r.reportUnused(s, []explanation{

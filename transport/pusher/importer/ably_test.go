@@ -31,3 +31,29 @@ func TestLaravelWithAbly(t *testing.T) {
 		}
 	}
 }
+
+func TestLaravelKeepsOtherCredentialsBesideAbly(t *testing.T) {
+	const pusher = "PUSHER_APP_ID=1\nPUSHER_APP_KEY=kept\nPUSHER_APP_SECRET=s\n"
+	const compose = "services:\n  bot:\n    environment:\n      ABLY_KEY: a.b:c\n"
+	readEnv := func(string) (string, error) { return "BROADCAST_CONNECTION=pusher\n" + pusher, nil }
+	for _, src := range []Source{
+		{Text: "BROADCAST_CONNECTION=ably\nABLY_KEY=\n" + pusher},
+		{Text: "BROADCAST_CONNECTION=ably\n" + strings.ReplaceAll(pusher, "PUSHER", "REVERB")},
+		{Text: "BROADCAST_CONNECTION=log\nABLY_KEY=a.b:c\n" + pusher},
+		{Text: compose + "  web:\n    environment: {PUSHER_APP_ID: '1', PUSHER_APP_KEY: kept, PUSHER_APP_SECRET: s}\n"},
+		{Text: compose, ReadFile: readEnv},
+	} {
+		r, err := Laravel(src)
+		if got, _ := json.Marshal(r.Document["apps"]); err != nil || !strings.Contains(string(got), `"key":"kept"`) {
+			t.Errorf("%q: %v\n%s", src.Text, err, got)
+		}
+	}
+}
+
+func TestLaravelNamesTheOptionsOfBothEchoPackages(t *testing.T) {
+	r, err := Laravel(Source{Text: "BROADCAST_CONNECTION=ably\nABLY_KEY=a.b:c"})
+	notes := strings.Join(r.Notes, "\n")
+	if err != nil || !strings.Contains(notes, "wsHost") || !strings.Contains(notes, "realtimeHost") {
+		t.Errorf("%v\n%s", err, notes)
+	}
+}

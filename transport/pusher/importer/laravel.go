@@ -10,8 +10,8 @@ import (
 )
 
 var laravelServices = []*regexp.Regexp{
-	regexp.MustCompile(`reverb:start`), regexp.MustCompile(`(?im)^(REVERB_APP_KEY|PUSHER_APP_KEY|PUSHER_URL|ABLY_KEY)`),
-	regexp.MustCompile(`(?m)^env_file`),
+	regexp.MustCompile(`reverb:start`), regexp.MustCompile(`(?im)^(REVERB_APP_KEY|PUSHER_APP_KEY|PUSHER_URL)`),
+	regexp.MustCompile(`(?im)^ABLY_KEY`), regexp.MustCompile(`(?m)^env_file`),
 }
 
 const clientEventsNote = "client_events is on, so that Echo's whisper works. Turn it off if the application does not use it."
@@ -36,7 +36,14 @@ func Laravel(src Source) (Result, error) {
 	name := strings.ToLower(cmp.Or(s.peek("APP_NAME"), "laravel"))
 	r.set("channels", "per_connection", unlimited)
 	driver := strings.ToLower(cmp.Or(s.peek("BROADCAST_CONNECTION"), s.peek("BROADCAST_DRIVER")))
-	hasOnlyAblyKey := s.peek("ABLY_KEY") != "" && s.peek("PUSHER_APP_KEY")+s.peek("PUSHER_KEY")+s.peek("PUSHER_URL") == ""
+	hasAblyKey := s.peek("ABLY_KEY") != ""
+	hasOtherKey := s.peek("PUSHER_APP_KEY")+s.peek("PUSHER_KEY")+s.peek("PUSHER_URL")+s.peek("REVERB_APP_KEY") != ""
+	if driver == "ably" && !hasAblyKey && hasOtherKey {
+		r.note("The driver is ably, but ABLY_KEY is not set, so the other credentials were converted. " +
+			"If the application uses Ably, import the .env file of the environment that has the key.")
+		driver = ""
+	}
+	hasOnlyAblyKey := hasAblyKey && !hasOtherKey
 	switch {
 	case driver == "ably":
 		r.addAblyApp(s)
@@ -72,7 +79,7 @@ func (r *Result) readLaravel(src Source) (map[string]string, error) {
 		return nil, err
 	}
 	vars := map[string]string{}
-	if own["REVERB_APP_KEY"]+own["PUSHER_APP_KEY"]+own["PUSHER_URL"]+own["ABLY_KEY"] == "" { // the application reads its .env file itself
+	if own["REVERB_APP_KEY"]+own["PUSHER_APP_KEY"]+own["PUSHER_URL"] == "" { // the application reads its .env file itself
 		if file, err := c.readEnvFile(".env"); err == nil {
 			vars = file
 		}
