@@ -47,6 +47,13 @@ func TestHelpListsMainFeaturesBeforeRareCommands(t *testing.T) {
 	}
 }
 
+func TestHelpOfWorkNamesNoVersion(t *testing.T) {
+	t.Parallel()
+	if _, out, _ := command("work", "--help"); strings.Contains(out, "0.10") || !strings.Contains(out, "INNKEEPER_MESSAGE_IDEMPOTENCY_KEY") {
+		t.Error(out)
+	}
+}
+
 func TestARefusedTokenNamesTheFlagAndTheVariable(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
@@ -125,6 +132,20 @@ func TestAMissingCentrifugoMethodIsNamed(t *testing.T) {
 		res.Body.Close()
 		if res.StatusCode != http.StatusNotFound || !strings.Contains(string(body), c.want) {
 			t.Errorf("%+v: %s %s", c, res.Status, body)
+		}
+	}
+	for method, want := range map[string]string{"publsh": `unknown method "publsh"`, "device_list": `unsupported method "device_list"`} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.client+"/api", strings.NewReader(`{"method":"`+method+`"}`))
+		r.Host = "a"
+		r.Header.Set("X-API-Key", "k")
+		res, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, _ := io.ReadAll(res.Body)
+		res.Body.Close()
+		if res.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), want) {
+			t.Errorf("%s in the body: %s %s", method, res.Status, body)
 		}
 	}
 }

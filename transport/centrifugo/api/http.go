@@ -60,11 +60,15 @@ func (a *App) ExplainMethod(path string) string {
 	if !ok || a.Settings.HTTPAPI.Disabled || a.Route(path) != nil {
 		return ""
 	}
+	return describeMissingMethod(name) + " of Centrifugo's HTTP API; Innkeeper supports batch, " + strings.Join(MethodNames(), ", ")
+}
+
+func describeMissingMethod(name string) string {
 	problem := "unknown"
 	if unsupportedMethod.MatchString(name) {
 		problem = "unsupported"
 	}
-	return fmt.Sprintf("%s method %.60q of Centrifugo's HTTP API; Innkeeper supports batch, %s", problem, name, strings.Join(MethodNames(), ", "))
+	return fmt.Sprintf("%s method %.60q", problem, name)
 }
 
 // handler authenticates a request and reads its body. serve returns the response, or what is wrong with the body.
@@ -278,7 +282,7 @@ func serveLegacy(s scope, r *http.Request, body []byte) (output, error) {
 		case len(ids) == MaxItems:
 			return output{}, errTooManyCommands
 		case m == nil && name != "":
-			return output{}, fmt.Errorf("unknown method %.60q", name)
+			return output{}, errors.New(describeMissingMethod(name))
 		}
 		b.commands, ids = append(b.commands, command{m, line.Params}), append(ids, line.ID)
 	}

@@ -70,7 +70,7 @@ func (Cmd) Help() string {
 
 Each process receives INNKEEPER_CHANNEL, INNKEEPER_FENCING_TOKEN, INNKEEPER_SINCE_MS, INNKEEPER_AFTER, INNKEEPER_URL, INNKEEPER_DIRECT_URL, and INNKEEPER_TOKEN, a passive token for its channel. It receives SIGTERM when the channel is vacated, and can publish until it exits. If it fails, it is restarted with a backoff. If it exits with status 0, it is not started again until the channel is next occupied, unless you pass --restart.
 
-With --answer or --each, the messages of a channel are handled one at a time. A process also receives INNKEEPER_MESSAGE_NAME, INNKEEPER_MESSAGE_SERIAL, INNKEEPER_MESSAGE_CLIENT_ID and, from a cluster of version 0.10, INNKEEPER_MESSAGE_IDEMPOTENCY_KEY. INNKEEPER_MESSAGE_REPEAT is 1 if an earlier job has begun the message. Status 0 acknowledges the message, and publishes the output, if any, without its final line breaks.
+With --answer or --each, the messages of a channel are handled one at a time. A process also receives INNKEEPER_MESSAGE_NAME, INNKEEPER_MESSAGE_SERIAL, INNKEEPER_MESSAGE_CLIENT_ID and INNKEEPER_MESSAGE_IDEMPOTENCY_KEY. INNKEEPER_MESSAGE_REPEAT is 1 if an earlier job has begun the message. Status 0 acknowledges the message, and publishes the output, if any, without its final line breaks.
 
 On SIGTERM, the worker takes no new channels and waits for --drain-timeout. On SIGINT or a second signal, it stops its processes immediately.
 
