@@ -21,7 +21,7 @@ type Disk interface {
 
 // Session is a disk in use by one Store. Writes are synced when they return. Methods may be called from any goroutine.
 type Session interface {
-	raft.LogStore    // entries are contiguous; one that leaves a gap behind it replaces all before
+	raft.LogStore    // entries are contiguous; one that follows a gap replaces all earlier ones
 	raft.StableStore // absent keys are nil and 0
 	raft.SnapshotStore
 	// File names what errors are about.

@@ -9,8 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// followerPatience is for how many timeouts a follower's write may hang. A stall of storage that all nodes share stops the leader
-// first, even if it has nothing to write: see tryDisk in package raftstore. Then nobody renews leases, and the followers stay: they have the messages that are in memory only.
+// followerPatience is the number of timeouts for which a follower's write may hang. If storage that all nodes share stalls, the leader
+// stops first, even if it has nothing to write (see tryDisk in package raftstore). No node then renews leases, and the followers keep
+// running, because they have the messages that exist only in memory.
 const followerPatience = 2
 
 // A snapshot takes several syncs, and one of all its data. So it gets more time, and some for each MiB.

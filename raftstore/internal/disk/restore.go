@@ -140,7 +140,7 @@ func storeState(s *fsm.State, disk Disk, term uint64) error {
 	}
 	s.SetIndex(max(s.Index(), 1))
 	alone := raft.Configuration{Servers: []raft.Server{{
-		Suffrage: raft.Voter, ID: raft.ServerID(disk.NodeID()), Address: raft.ServerAddress(disk.NodeID()), // corrected by itself
+		Suffrage: raft.Voter, ID: raft.ServerID(disk.NodeID()), Address: raft.ServerAddress(disk.NodeID()), // corrected automatically
 	}}}
 	_, nowhere := raft.NewInmemTransport("") // lays out addresses
 	sink, err := session.Create(1, s.Index(), term, alone, s.Index(), nowhere)
