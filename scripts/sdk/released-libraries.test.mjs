@@ -32,7 +32,14 @@ async function checkout(t, commit) {
   return tree;
 }
 
+/** Up to 0.9, the scenario "each" expects no ending for a question that is cancelled before its first token. It runs the current command, which sends one. */
+async function expectEarlyCancelOfCommand(tree) {
+  const path = join(tree, 'scripts/sdk/libraries/replies.mjs'), source = await readFile(path, 'utf8').catch(() => '');
+  if (source) await writeFile(path, source.replace(/(\['WHY \$\(NOT\)', 'failed', (?:'1', )?)'done'/, "$1'cancelled', 'done'"));
+}
+
 async function runScenarios(tree) {
+  await expectEarlyCancelOfCommand(tree);
   const env = { ...process.env, INNKEEPER: binary, LIBRARIES: '' };
   delete env.NODE_TEST_CONTEXT;
   const selection = long ? [] : ['--test-name-pattern=^(outcomes|final|shutdown|webhooks|signatures|refusals|catchup|manual|loops):'];

@@ -284,7 +284,8 @@ export const blockedStream = (scene) => withScripts(scene, 'loop', async (name, 
  */
 export async function idleConversations(scene, t) {
   const count = 10_000, { channels } = scene.occupy('idle', count);
-  const withCapacity = (source) => source.replace('prefix: ', `capacity: ${count}, $&`).replace('prefix=', `capacity=${count}, $&`).replace('Prefix: ', `Capacity: ${count}, $&`);
+  const withCapacity = (source) => source.replace('prefix: ', `capacity: ${count}, $&`).replace('prefix=', `capacity=${count}, $&`)
+    .replace('Prefix: ', `Worker: backend.WorkConfig{Capacity: ${count}}, $&`);
   await scene.settled();
   for (const { name } of scene.libraries) {
     const worker = await streamingWorker(scene, name, withCapacity);
