@@ -86,7 +86,7 @@ class Machine {
   }
   // What is asked of the leader misses nothing that was confirmed before, whichever node answers.
   events = async () => (await this.get('/events?limit=10000&consistency=leader')).events;
-  occupied = async () => (await this.get('/occupied?consistency=leader')).channels.map((c) => c.channel).sort();
+  occupied = async () => (await this.get('/occupied?limit=10000&consistency=leader')).channels.map((c) => c.channel).sort();
   // client is an SDK client of this node.
   client() {
     const c = new Ably.Realtime({ key, ...ablyAddress(this.base), logLevel: 0, disconnectedRetryTimeout: 200 });
