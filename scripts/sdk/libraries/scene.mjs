@@ -108,8 +108,8 @@ export class Scene {
     }
   }
 
-  async get(path) {
-    const response = await fetch(this.url(this.home) + path, { headers: { authorization }, signal: AbortSignal.timeout(10_000) });
+  async get(path, node = this.home) {
+    const response = await fetch(this.url(node) + path, { headers: { authorization }, signal: AbortSignal.timeout(10_000) });
     assert.equal(response.status, 200, await response.clone().text());
     return response.json();
   }

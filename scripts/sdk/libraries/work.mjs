@@ -173,8 +173,11 @@ export async function runExample(scene, language, page, text, edit = (source) =>
   return [start()];
 }
 
-/** A group answers no question from before its creation. */
-export const joined = (scene, workers) => scene.each(workers, async ({ group }) => assert.ok((await scene.get(`/worker-groups/${group}`)).workers > 0));
+/** A group answers a question only if the channel's owner already knew the group. A consistent read makes a node catch up with the leader. */
+export const joined = (scene, workers) => scene.each(workers, async ({ group }) => {
+  assert.ok((await scene.get(`/worker-groups/${group}`)).workers > 0);
+  for (let node = 0; node < scene.cluster.count; node++) await scene.get('/occupied?limit=1&consistency=leader', node);
+});
 
 export async function manualExamples(scene) {
   const [agents, tests, watchers] = await Promise.all([
