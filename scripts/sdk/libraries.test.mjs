@@ -125,7 +125,7 @@ if (long) {
   scenario('relay', "the manual's relay runs real ffmpeg without false failures", relay);
   scenario('blocked', 'jobs fail if their worker cannot open its stream', replies.blockedStream);
   scenario('idle', 'one worker holds 10,000 idle jobs', work.idleJobs);
-  scenario('conversations', 'one worker holds 10,000 idle conversations', replies.idleConversations);
+  scenario('conversations', 'one worker holds 10,000 idle conversations', answers.idleConversations);
   scenario('latency', 'the time from a question to its reply', replies.latency);
   scenario('recipes', "the manual's recipes work in their frameworks", recipes.frameworks);
   scenario('bun', 'a worker exits on SIGTERM beside Bun.serve', recipes.besideBunServe);

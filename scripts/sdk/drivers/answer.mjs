@@ -1,12 +1,12 @@
 // A worker for the scenarios in answers.mjs. README.md describes it.
 import { answer, work } from 'innkeeper';
 
-const { GROUP: group, PREFIX: prefix, MODE } = process.env, options = { group, prefix, lease: 24_000 };
+const { GROUP: group, PREFIX: prefix, MODE, CAPACITY } = process.env, options = { group, prefix, lease: 24_000 };
 
 if (MODE === 'broken') {
   await work({ ...options, wake: 'question' }, () => Promise.reject(new Error('planted failure')));
-} else if (MODE === 'full') {
-  await work({ ...options, wake: 'question', capacity: 5, idleTimeout: 600_000 }, async (job) => {
+} else if (MODE === 'patient') {
+  await work({ ...options, wake: 'question', capacity: Number(CAPACITY), idleTimeout: 600_000 }, async (job) => {
     for await (const m of job.messages('question')) await m.reply('answer', m.data);
   });
 } else {

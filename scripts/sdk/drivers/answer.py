@@ -33,7 +33,8 @@ async def reply_to(m: Message) -> object:
 
 if MODE == "broken":
     asyncio.run(work(broken, group=GROUP, prefix=PREFIX, lease=24, wake="question"))
-elif MODE == "full":
-    asyncio.run(work(echo, group=GROUP, prefix=PREFIX, lease=24, wake="question", capacity=5, idle_timeout=600))
+elif MODE == "patient":
+    capacity = int(os.environ["CAPACITY"])
+    asyncio.run(work(echo, group=GROUP, prefix=PREFIX, lease=24, wake="question", capacity=capacity, idle_timeout=600))
 else:
     asyncio.run(answer(reply_to, group=GROUP, prefix=PREFIX, lease=24, timeout=0.3 if MODE == "hasty" else 300))

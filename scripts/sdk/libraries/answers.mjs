@@ -1,6 +1,10 @@
 // Scenarios for answer(), and for the endings that it shares with work().
 import assert from 'node:assert/strict';
-import { withAgents } from './room.mjs';
+import { readFile, readdir, readlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Chat } from './replies.mjs';
+import { startAgent, withAgents } from './room.mjs';
 
 /** @import { Scene } from './scene.mjs' */
 
@@ -52,10 +56,44 @@ export const failureBeforeTheLoop = (scene) => withAgents(scene, { MODE: 'broken
 }, 'answer');
 
 /** @param {Scene} scene */
-export const fullWorker = (scene) => withAgents(scene, { MODE: 'full' }, async (agent) => {
+export const fullWorker = (scene) => withAgents(scene, { MODE: 'patient', CAPACITY: '5' }, async (agent) => {
   await Promise.all([1, 2, 3, 4, 5].map((i) => agent.enter(`idle${i}`)));
   await agent.until(async () => assert.equal((await agent.group()).assigned, 5));
   const room = await agent.enter('sixth');
   await room.ask('why');
   await room.expect('why complete why');
 }, 'answer');
+
+/**
+ * Checks what 10,000 idle jobs that read messages cost a worker. It uses work(), because answer() keeps no idle jobs.
+ * @param {Scene} scene
+ * @param {import('node:test').TestContext} t
+ */
+export async function idleConversations(scene, t) {
+  const count = 10_000, { channels } = scene.occupy('idle', count);
+  await scene.settled();
+  for (const library of scene.libraries) {
+    const agent = await startAgent(scene, library, { MODE: 'patient', CAPACITY: String(count), PREFIX: scene.prefix }, 'answer');
+    const { name, worker } = agent, runsAll = async () => assert.equal((await agent.group()).assigned, count);
+    await agent.until(runsAll);
+    await sleep(30_000); // the idle period before the measurement
+    for (const chat of channels.filter((_, i) => i % 2000 === 1999).map((channel) => new Chat(scene, channel))) {
+      await chat.subscribe();
+      await chat.ask(name);
+      await agent.until(() => assert.deepEqual(chat.replies, [name]));
+    }
+    await runsAll();
+    const { megabytes, seconds } = worker.usage(), connections = await countConnections(worker.child.pid);
+    t.diagnostic(`${name}: ${megabytes.toFixed(0)} MiB, ${connections} TCP connections, ${seconds.toFixed(1)} CPU seconds`);
+    assert.ok(megabytes <= 150 && connections <= 12, `${name} has ${megabytes.toFixed(0)} MiB and ${connections} connections; the limits are 150 and 12`);
+    worker.signal('SIGTERM');
+    await worker.closed;
+  }
+}
+
+/** @param {number} pid */
+async function countConnections(pid) {
+  const files = `/proc/${pid}/fd`;
+  const links = await Promise.all((await readdir(files)).map((fd) => readlink(join(files, fd)).catch(() => '')));
+  return (await readFile('/proc/net/tcp', 'utf8')).split('\n').filter((row) => links.includes(`socket:[${row.trim().split(/ +/)[9]}]`)).length;
+}

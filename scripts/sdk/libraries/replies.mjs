@@ -1,7 +1,7 @@
 // Scenarios for jobs that read messages and reply. Each receives a Scene.
 import assert from 'node:assert/strict';
 import { randomUUID } from 'node:crypto';
-import { readFile, readdir, readlink } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
@@ -276,35 +276,6 @@ export const blockedStream = (scene) => withScripts(scene, 'loop', async (name, 
   blocked = false;
   await scene.each([worker], () => assert.deepEqual(chat.replies, ['why']));
 });
-
-/**
- * Checks what 10,000 idle conversations cost the manual's workers.
- * @param {Scene} scene
- * @param {import('node:test').TestContext} t
- */
-export async function idleConversations(scene, t) {
-  const count = 10_000, { channels } = scene.occupy('idle', count);
-  const withCapacity = (source) => source.replace('prefix: ', `capacity: ${count}, $&`).replace('prefix=', `capacity=${count}, $&`)
-    .replace('Prefix: ', `Worker: backend.WorkConfig{Capacity: ${count}}, $&`);
-  await scene.settled();
-  for (const { name } of scene.libraries) {
-    const worker = await streamingWorker(scene, name, withCapacity);
-    await scene.each([worker], async () => assert.equal((await scene.get(`/worker-groups/${worker.group}`)).assigned, count));
-    await new Promise((resolve) => setTimeout(resolve, 30_000)); // the idle period before the measurement
-    for (const chat of channels.filter((_, i) => i % 2000 === 1999).map((channel) => new Chat(scene, channel))) {
-      await chat.subscribe();
-      await chat.ask(name);
-      await scene.each([worker], () => assert.deepEqual(chat.replies, [`You asked: ${name} `]));
-    }
-    const files = `/proc/${worker.child.pid}/fd`, { megabytes, seconds } = worker.usage();
-    const links = await Promise.all((await readdir(files)).map((fd) => readlink(join(files, fd)).catch(() => '')));
-    const connections = (await readFile('/proc/net/tcp', 'utf8')).split('\n').filter((row) => links.includes(`socket:[${row.trim().split(/ +/)[9]}]`)).length;
-    t.diagnostic(`${name}: ${megabytes.toFixed(0)} MiB, ${connections} TCP connections, ${seconds.toFixed(1)} CPU seconds`);
-    assert.ok(megabytes <= 150 && connections <= 12, `${name} exceeds 150 MiB or 12 connections`);
-    worker.signal('SIGTERM');
-    await worker.closed;
-  }
-}
 
 /**
  * Compares the manual's loop with one that uses ably-js, in alternating turns.

@@ -21,14 +21,23 @@ const commands = new WeakMap();
  * @param {string} [driver]
  */
 export function withAgents(scene, env, steps, driver = 'chat') {
-  return Promise.all(scene.libraries.map(async (library) => {
-    const path = join(root, 'scripts/sdk/drivers', sources[library.name].replace('NAME', driver));
-    if (!commands.has(library)) commands.set(library, {});
-    commands.get(library)[driver] ??= readFile(path, 'utf8').then((source) => library.build(driver, source));
-    const agent = new Agent(scene, library.name, await commands.get(library)[driver]);
-    await agent.start(env);
-    await steps(agent);
-  }));
+  return Promise.all(scene.libraries.map(async (library) => steps(await startAgent(scene, library, env, driver))));
+}
+
+/**
+ * Builds and starts the worker of one library.
+ * @param {Scene} scene
+ * @param {{ name: string, build: (name: string, source: string) => Promise<string[]> }} library
+ * @param {object} env
+ * @param {string} driver
+ */
+export async function startAgent(scene, library, env, driver) {
+  const path = join(root, 'scripts/sdk/drivers', sources[library.name].replace('NAME', driver));
+  if (!commands.has(library)) commands.set(library, {});
+  commands.get(library)[driver] ??= readFile(path, 'utf8').then((source) => library.build(driver, source));
+  const agent = new Agent(scene, library.name, await commands.get(library)[driver]);
+  await agent.start(env);
+  return agent;
 }
 
 /** A worker with its model. */

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -59,8 +60,12 @@ func main() {
 	switch mode {
 	case "broken":
 		log.Fatal(backend.Work(ctx, cfg, func(context.Context, *backend.Job) error { return errPlanted }))
-	case "full":
-		cfg.Capacity, cfg.IdleTimeout = 5, 10*time.Minute
+	case "patient":
+		capacity, err := strconv.Atoi(os.Getenv("CAPACITY"))
+		if err != nil {
+			log.Fatal(err)
+		}
+		cfg.Capacity, cfg.IdleTimeout = capacity, 10*time.Minute
 		log.Fatal(backend.Work(ctx, cfg, echo))
 	}
 	timeout := map[string]time.Duration{"hasty": 300 * time.Millisecond}[mode]
