@@ -60,7 +60,7 @@ func (o *operator) checks(app string, testRules bool) []check {
 // adminFailure describes an error of package apiclient, whose further lines give advice for other commands.
 func adminFailure(name string, err error) []result {
 	problem, _, _ := strings.Cut(err.Error(), "\n")
-	remedy := "check --admin and the admin token"
+	remedy := "check --admin, and the admin token in --token, INNKEEPER_ADMIN_TOKEN or INNKEEPER_ADMIN_TOKEN_FILE"
 	if strings.Contains(problem, http.ErrSchemeMismatch.Error()) {
 		remedy = "start --admin with http://, because --ca-file makes an address without a scheme use TLS"
 	}
