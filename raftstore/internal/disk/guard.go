@@ -73,7 +73,7 @@ func (g *Guard) Probe() error {
 	return g.write("testing the disk", func() error { return g.Session.Set(keyTry, nil) })
 }
 
-// write runs a write under the watchdog. A leader whose disk hangs still sends heartbeats, so nobody would replace it. A
+// write runs a write under the watchdog. A leader whose disk hangs still sends heartbeats, so no election would replace it. A
 // follower whose disk hangs still answers them and renews its lease, but applies nothing any more: it would neither learn of
 // partitions that it has to take over nor of revoked tokens.
 func (g *Guard) write(op string, fn func() error) error { return g.writes(op, 1, fn) }
@@ -147,7 +147,7 @@ func (g *Guard) GetLog(index uint64, l *raft.Log) error {
 	return err
 }
 
-// Set and SetUint64 keep terms and votes. Raft panics if they fail, so it never hears of it.
+// Set and SetUint64 store terms and votes. They return no error, because Raft would panic.
 func (g *Guard) Set(key, val []byte) error {
 	_ = g.write("storing a vote", func() error { return g.Session.Set(key, val) })
 	return nil
