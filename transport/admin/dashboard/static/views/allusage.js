@@ -55,7 +55,7 @@ function statementsPage({ statements, pending, warning }, month) {
   list.body.append(...statements.map((s) => labeled(list.body, statementRow(s, true))));
   return [
     note(`Statements of the billing cycles that began in ${month}. A cycle is listed and downloaded only after it has ended. `,
-      'The download has one row for each period of a plan.', warning && ` Note that ${warning}.`),
+      'The download has one row for each period of an account’s plan, and omits the plans of apps.', warning && ` Note that ${warning}.`),
     pending > 0 && el('p', { class: 'notice' }, `Billing cycles of these accounts without a statement yet: ${count(pending)}. They will appear in this month, and not in the next.`),
     statements.length ? list.node : note('These accounts have no statements for this month.'),
   ];
