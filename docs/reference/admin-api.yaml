@@ -723,7 +723,7 @@ paths:
       operationId: streamSummary
       summary: Stream events and a cluster summary every second
       parameters:
-      - {name: app, in: query, description: "Also send the event `app`, with the problems, limits and traffic of this app, whenever they change.", schema: {type: string}}
+      - {name: app, in: query, description: "Also send the event `app`, with the problems, limits and traffic of this app and whether its account is suspended, whenever they change.", schema: {type: string}}
       - name: after
         in: query
         description: Start with the events after this seq.

@@ -156,6 +156,10 @@ test('the Customers page finds and suspends an account, and leads to its stateme
   await open('apps');
   await row('List of apps', 'suspended').getByRole('link', { name: 'shop' }).click();
   await page.getByText('because its account acme is suspended').waitFor();
+  await open('?app=shop');
+  await page.getByRole('heading', { name: 'Overview' }).waitFor();
+  await page.getByText('because its account acme is suspended').waitFor();
+  await checkLayouts('overview-suspended');
   assert.equal(await page.evaluate('window.hacked'), undefined);
   assert.deepEqual(errors, []);
 });

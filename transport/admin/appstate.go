@@ -8,11 +8,12 @@ import (
 
 // AppState is what a summary may omit about one app.
 type AppState struct {
-	App      string       `json:"app"`
-	Account  string       `json:"account,omitempty"`  // absent if there is no such app
-	Problems []Problem    `json:"problems,omitempty"` // of the app and of its account as a whole
-	Limits   []LimitState `json:"limits,omitempty"`   // likewise
-	Samples  []Sample     `json:"samples,omitempty"`  // those that the stream has not sent yet
+	App       string       `json:"app"`
+	Account   string       `json:"account,omitempty"`   // absent if there is no such app
+	Suspended bool         `json:"suspended,omitempty"` // its account is, so it refuses all clients
+	Problems  []Problem    `json:"problems,omitempty"`  // of the app and of its account as a whole
+	Limits    []LimitState `json:"limits,omitempty"`    // likewise
+	Samples   []Sample     `json:"samples,omitempty"`   // those that the stream has not sent yet
 }
 
 // followedApp is what a stream has sent about its app.

@@ -103,7 +103,8 @@ func (c *Catalog) outdated() bool {
 	return c.served.config != c.env.Live.Load() || c.served.replaced != c.replaced.Load()
 }
 
-func (c *Catalog) suspended(account string) bool {
+// Suspended reports whether an account is suspended.
+func (c *Catalog) Suspended(account string) bool {
 	return c.Accounts.Of(account).State == accounts.Suspended
 }
 
@@ -114,7 +115,7 @@ func (c *Catalog) sources(f fileInEffect, id string, row []byte) (definition.Sou
 	if err != nil { // any secret could be revoked, so the app is not served
 		return definition.Sources{ID: id}, fmt.Errorf("app %q: %w", id, err)
 	}
-	s := definition.Sources{ID: id, File: f.apps[id], Revocations: revocations, Adopts: f.adopts, Suspended: c.suspended}
+	s := definition.Sources{ID: id, File: f.apps[id], Revocations: revocations, Adopts: f.adopts, Suspended: c.Suspended}
 	if row == nil {
 		return s, nil
 	}

@@ -3,7 +3,7 @@ import { span } from './series.js';
 
 /**
  * @typedef {{time_ms: number} & Record<string, number>} Sample
- * @typedef {{app: string, account?: string, problems?: any[], limits?: any[], samples?: Sample[]}} AppState
+ * @typedef {{app: string, account?: string, suspended?: boolean, problems?: any[], limits?: any[], samples?: Sample[]}} AppState
  */
 
 const longestGap = 12_000; // ms between two samples that a line connects; the node takes one every 5 s

@@ -153,15 +153,18 @@ export function account({ id = 'default', ...params }) {
 }
 
 /**
- * Returns a notice that appears if the account of an app is suspended.
- * @param {string} app
+ * Returns a notice that appears while the account of the chosen app is suspended.
+ * @param {{app: {account?: string, suspended?: boolean} | null}} world
  */
-export function suspensionOf(app) {
-  const notice = el('p', { class: 'notice bad', hidden: true });
-  look(path('apps', app)).then(({ suspended, accountId: id }) => {
+export function appSuspension(world) {
+  const account = el('a');
+  const node = el('p', { class: 'notice bad', hidden: true }, 'This app refuses all clients, because its account ', account, ' is suspended.');
+  function show() {
+    const { suspended, account: id = '' } = world.app ?? {};
+    node.hidden = !suspended;
     if (!suspended) return;
-    notice.append('This app refuses all clients, because its account ', el('a', { href: link('account', { id }) }, visible(id)), ' is suspended.');
-    notice.hidden = false;
-  }, () => {}); // the rest of the page reports the error
-  return notice;
+    account.setAttribute('href', link('account', { id }));
+    say(account, visible(id));
+  }
+  return { node, show };
 }

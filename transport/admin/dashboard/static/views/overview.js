@@ -10,6 +10,7 @@ import { measure, measureTitles } from '../measures.js';
 import { current, nodeLink, nodeName } from '../nodes.js';
 import { channelLink, link } from '../router.js';
 import { span } from '../series.js';
+import { appSuspension } from './accounts.js';
 import { customers } from './customers.js';
 import { eventAbout, noEvents } from './events.js';
 import { firstSteps, isUnused } from './firststeps.js';
@@ -93,7 +94,7 @@ function liveCharts() {
 
 // ofOneApp reads the history half as often as ofAllApps, which makes up for its requests for rules.
 function ofOneApp(app, world) {
-  const main = el('dl', { class: 'tiles main' }), charts = liveCharts(), limits = appLimits(world);
+  const main = el('dl', { class: 'tiles main' }), charts = liveCharts(), limits = appLimits(world), suspension = appSuspension(world);
   const channels = busiest(app), events = latest(world.feed, app), past = history(app, 2 * historyPause);
   const own = appRules(app, 2 * historyPause, world, summary), targets = ruleList(app), steps = firstSteps(app);
   const activity = el('div', { class: 'group' }, charts.node, limits.node, el('div', { class: 'columns' }, channels.node, events.node), targets.node, past.node);
@@ -101,13 +102,14 @@ function ofOneApp(app, world) {
     const part = own.of(s), samples = world.app?.samples ?? [];
     tiles(main, traffic(currentSample(samples, s.time_ms) ?? {}));
     charts.draw((keys) => pointsOf(samples, keys), s.time_ms);
+    suspension.show();
     limits.show();
     targets.show(part);
     steps.show(s);
     activity.hidden = isUnused(s);
   }
   return {
-    title: 'Overview', parts: [main, steps.node, activity], summary,
+    title: 'Overview', parts: [suspension.node, main, steps.node, activity], summary,
     end() {
       for (const part of [channels, events, past, own, steps]) part.end();
     },
