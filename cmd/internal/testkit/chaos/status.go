@@ -28,7 +28,8 @@ var symptoms = map[kind][]string{
 	cut: isolated, mute: isolated, deaf: isolated, refuse: isolated,
 	cutPair: {"link_relayed", "node_unreachable"}, refusePair: {"link_relayed", "node_unreachable"},
 	loss: append([]string{"link_slow"}, isolated...), slow: append([]string{"link_slow"}, isolated...),
-	hookFails: {"rule_failing"}, hookHangs: {"rule_failing"}, hookCuts: {"rule_failing"},
+	hookFails: {"rule_failing"}, hookCuts: {"rule_failing"},
+	hookHangs: {"rule_degraded"}, // a request fails only at its deadline, which is later than namedWithin
 
 	clockOffset: {"clock_offset"}, clockStep: {"clock_offset"}, stalling: {"node_impaired"},
 	diskFull: {"disk_failing"}, diskSlow: {"disk_failing"}, diskHang: {"disk_failing"}, noSpace: {"disk_failing"}, diskLow: {"disk_low", "disk_failing"},
