@@ -66,4 +66,6 @@ type Holders struct {
 	Nodes       []string
 	// Spares have those messages too, except for recent ones that the asking node has itself. It may be one of them.
 	Spares []string `json:",omitempty"`
+	// Previous together are one more spare. They are the holders of the previous layout's partitions that overlap this one.
+	Previous []Holders `json:",omitempty"`
 }

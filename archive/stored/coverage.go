@@ -33,7 +33,20 @@ func (c *coverage) ofSource(s *source) (nodes []string, since archive.Serial, lo
 			return nodes, since, false
 		}
 	}
-	return nil, archive.Serial{}, false
+	nodes, since = c.ofAll(s.previous())
+	return nodes, since, false
+}
+
+// ofAll is ofSource for sources that each have some of the channels.
+func (c *coverage) ofAll(sources []*source) (nodes []string, since archive.Serial) {
+	for _, s := range sources {
+		more, from, _ := c.ofSource(s)
+		if from == (archive.Serial{}) {
+			return nil, from
+		}
+		nodes, since = append(nodes, more...), later(since, from)
+	}
+	return nodes, since
 }
 
 // ofNode is ofSource for everything that a node was to have up to a serial.

@@ -122,3 +122,27 @@ func TestCoverage(t *testing.T) {
 		}
 	}
 }
+
+func TestCoverageByThePreviousLayout(t *testing.T) {
+	h := everything("owner")
+	h.Layout, h.Previous = 2, []channel.Holders{{Layout: 1, Nodes: []string{"owner", "b"}}, {Layout: 1, Part: 1, Nodes: []string{"owner", "c"}}}
+	b, c := visit{node: "b", at: place{1, 0}}, visit{node: "c", at: place{1, 1}}
+	fetching := &part{since: at(30), lacks: []*source{newSource(everything("owner"), at(30))}}
+	for name, tc := range map[string]struct {
+		parts map[visit]*part
+		want  []string
+	}{
+		"both partitions":     {map[visit]*part{b: {since: at(1)}, c: {since: at(5)}}, []string{"b", "c"}},
+		"one is down":         {map[visit]*part{b: {since: at(1)}}, nil},
+		"one never caught up": {map[visit]*part{b: {since: at(1)}, c: fetching}, nil},
+	} {
+		search := coverage{partOf: func(node string, at place) *part { return tc.parts[visit{node: node, at: at}] }}
+		saved := readPart((&part{since: at(50), lacks: []*source{newSource(h, at(50))}}).encode())
+		if nodes, since, _ := search.ofSource(saved.lacks[0]); !slices.Equal(nodes, tc.want) || (since == at(5)) != (tc.want != nil) {
+			t.Errorf("%s: %v since %v, want %v", name, nodes, since, tc.want)
+		}
+		if copies := references(saved.lacks, search.partOf); !slices.Contains(copies, b) || !slices.Contains(copies, c) {
+			t.Errorf("%s: the fetch depends on %v", name, copies)
+		}
+	}
+}

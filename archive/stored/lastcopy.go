@@ -20,6 +20,7 @@ const partitionsAtOnce = 32
 func references(sources []*source, partOf func(node string, at place) *part) (copies []visit) {
 	for queue := slices.Clone(sources); len(queue) > 0; queue = queue[1:] {
 		s := queue[0]
+		queue = append(queue, s.previous()...)
 		for _, node := range slices.Concat(s.Nodes, s.Spares) {
 			v := visit{node: node, at: place{s.Layout, s.Part}}
 			if slices.Contains(copies, v) {

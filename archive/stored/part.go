@@ -73,6 +73,14 @@ func newSource(h channel.Holders, until archive.Serial) *source {
 	return &source{Holders: h, until: until, known: make(chan struct{}), moved: make(chan struct{})}
 }
 
+// previous returns the sources of the previous layout that can replace this one.
+func (s *source) previous() (list []*source) {
+	for _, h := range s.Previous {
+		list = append(list, newSource(h, s.until))
+	}
+	return list
+}
+
 // found notes which node has what; "" is none. catalog.mu is held.
 func (s *source) found(node string, a answer) {
 	s.node, s.answer, s.none, s.standIns, s.live = node, a, node == "", nil, nil
@@ -122,7 +130,7 @@ func (p *part) next(self string, now archive.Serial, from []channel.Holders) *pa
 		}
 		kept := newSource(s.Holders, s.until)
 		if kept.local = s.local; slices.ContainsFunc(merged, func(o *source) bool { return same(o) && o.local == (archive.Serial{}) }) {
-			kept.local, kept.Spares = archive.Serial{}, nil // its spares do not cover the later source that it replaces
+			kept.local, kept.Spares, kept.Previous = archive.Serial{}, nil, nil // its spares do not cover the later source that it replaces
 		}
 		n.lacks = append(n.lacks, kept)
 	}

@@ -47,6 +47,7 @@ func (r replicationHost) MarkInSync(h replication.History, owner string) {
 		record, _ := p.host.cfg.Records.Record(p.of.began, p.id)
 		holders := p.of.holders(p.id, []string{owner})
 		holders.Spares = content.spares(&record, owner, p.host.now())
+		holders.Previous = p.previousHolders(content.replica, &record)
 		archive.SetSince(p.of.began, p.id, content.begun, []channel.Holders{holders}, nil)
 		content.stores = true
 	}

@@ -24,6 +24,10 @@ type Record struct {
 	// FormerUntil. Releases below level 3 ignore both fields and do not write them.
 	Former      []string
 	FormerUntil Offset
+
+	// RepartitionedAt is set after a change of the partition count, until a second node is in sync. What was acknowledged before it is on
+	// the disks that the previous layout's rows name. Releases below level 10 ignore the field and do not write it.
+	RepartitionedAt Offset
 }
 
 // Nodes lists the nodes of the in-sync replicas.
@@ -43,6 +47,7 @@ func (r *Record) successor(epoch uint64, inSync []Replica, now Offset) Record {
 	next.Former, next.FormerUntil = slices.DeleteFunc(r.Nodes(), func(node string) bool { return node == inSync[0].Node }), now
 	if len(next.Former) == 0 {
 		next.Former, next.FormerUntil = r.Former, r.FormerUntil
+		next.RepartitionedAt = r.RepartitionedAt
 	}
 	return next
 }
@@ -79,11 +84,14 @@ func (r *Record) Append(dst []byte) []byte {
 		b = binary.AppendUvarint(b, x.Stream)
 		dst = wire.AppendBytes(dst, string(b))
 	}
-	if len(r.Former) > 0 {
+	if len(r.Former) > 0 || r.RepartitionedAt != "" {
 		dst = binary.AppendUvarint(wire.AppendBytes(dst, r.FormerUntil), uint64(len(r.Former)))
 		for _, node := range r.Former {
 			dst = wire.AppendBytes(dst, node)
 		}
+	}
+	if r.RepartitionedAt != "" {
+		dst = wire.AppendBytes(dst, r.RepartitionedAt)
 	}
 	return dst
 }
@@ -112,6 +120,9 @@ func DecodeRecord(b []byte) (r Record, ok bool) {
 	}
 	if d.Err == nil && len(former) > 0 {
 		r.Former, r.FormerUntil = former, until
+	}
+	if at := d.Text(); d.Err == nil {
+		r.RepartitionedAt = at
 	}
 	return r, true
 }

@@ -120,6 +120,9 @@ func (s *Sender) apply() {
 	}
 	if plan.Propose != nil {
 		previous, _ := s.env.Records.Record(s.env.layout.Began, s.env.id)
+		if firstAfterRepartition := s.env.layout.Began > 0 && len(previous.InSync) == 0; firstAfterRepartition {
+			previous.RepartitionedAt = s.env.host.Floor()
+		}
 		s.env.Records.Commit(s.env.layout.Began, s.env.id, previous.successor(s.epoch, plan.Propose, s.env.host.Floor()), func(inForce bool) {
 			if inForce {
 				s.env.host.Locked(s.committed)

@@ -68,3 +68,9 @@
   run: TestPublishThatIsPendingDuringAMoveIsCountedOnce
   in: ./channel/host
   says: 'G8: 0 messages are counted'
+- name: the first replica after a repartition knows only its owner
+  file: replicationhost.go
+  old: 'holders.Previous = p.previousHolders(content.replica, &record)'
+  new: 'holders.Previous = nil'
+  run: TestRegionIsLostAfterRepartition
+  says: history cannot be read

@@ -115,7 +115,7 @@ func Restored(node string, row []byte) []byte {
 		return nil
 	}
 	r.InSync = []replication.Replica{{GatewayID: frame.GatewayID{Node: node, Boot: "restored"}}} // a boot that is over
-	r.Former = nil
+	r.Former, r.RepartitionedAt = nil, ""
 	return r.Append(nil)
 }
 

@@ -34,3 +34,17 @@ func TestRegions(t *testing.T) {
 		})
 	}
 }
+
+// The new replicas are in sync, but have not copied the older stored messages yet. Those must be read from the previous layout's replicas.
+func TestRegionIsLostAfterRepartition(t *testing.T) {
+	t.Parallel()
+	o := Options{Nodes: 6, Regions: 3, Persist: true, Hasty: true, NoHooks: true}
+	scenario(t, 2, o, func(s *Sim) (*History, []Violation) {
+		return s.Observe(func() {
+			s.StayCalm(10 * time.Second)
+			s.repartition(64)
+			time.Sleep(2 * time.Second)
+			s.injectNodeFault(Fault{Name: LoseZone, Loss: LossPower, Leader: true, Delay: 100 * time.Millisecond})
+		})
+	})
+}
