@@ -73,4 +73,5 @@
   old: 'holders.Previous = p.previousHolders(content.replica, &record)'
   new: 'holders.Previous = nil'
   run: TestRegionIsLostAfterRepartition
+  want: run
   says: history cannot be read
