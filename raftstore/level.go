@@ -39,6 +39,10 @@ const (
 	Level9 Level = protocol.Level9
 	// Level10 is the level of version 0.10.
 	Level10 Level = protocol.Level10
+	// Level11 is the level of version 0.11.
+	Level11 Level = protocol.Level11
+	// LevelOldest is the lowest level at which this version runs.
+	LevelOldest Level = protocol.LevelOldest
 	// LevelNewest is what this version understands.
 	LevelNewest Level = protocol.LevelNewest
 )

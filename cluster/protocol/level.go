@@ -27,6 +27,10 @@ const (
 	Level9 = 9
 	// Level10 is version 0.10.
 	Level10 = 10
+	// Level11 is version 0.11.
+	Level11 = 11
 	// LevelNewest is the level of this version. It changes with each release, so a feature names a numbered level.
-	LevelNewest = Level10
+	LevelNewest = Level11
+	// LevelOldest is the level of the previous release, which is the oldest one that can be in a cluster with this version.
+	LevelOldest = Level10
 )
