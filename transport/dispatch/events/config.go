@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
@@ -23,7 +24,7 @@ import (
 // Config holds the dependencies and settings of a Dispatcher. Only Log is required.
 type Config struct {
 	Log    dispatch.EventLog
-	Parked ParkedStore     // without it, parked events hold back their rule's cursor, and neither restores nor open requests are recorded
+	Parked tables.Log      // without it, parked events hold back their rule's cursor, and neither restores nor open requests are recorded
 	Rules  []dispatch.Rule // the initial ones; see Dispatcher.Replace
 	// Settled returns when every rule that was created on any node before the call has been passed to Replace. No cursor is dropped before.
 	Settled func(ctx context.Context) error

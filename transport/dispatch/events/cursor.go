@@ -76,6 +76,7 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach,
 	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
 	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
+	q.parking.durable = c.Parked != nil
 	d.restore, d.restoreDue = c.restores().Due(rule)
 	if from.mayBeInFlight && !created {
 		q.takeover = d.awaitPredecessor(cursor)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
@@ -56,9 +55,6 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 		return runner.Next{Stop: true}
 	}
 	q.scheduler.Paused = d.paused(now)
-	if q.scheduler.Stuck() > 0 {
-		d.enableParking()
-	}
 	d.openRestoreGap(now)
 	d.read(now, woken)
 	if marker := q.nextGap(now); marker != nil {
@@ -87,13 +83,6 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 		deadline = health.Sooner(deadline, d.RecordSlowRequests(now, progress.Timing))
 	}
 	return runner.Next{Deadline: deadline, Idle: !d.unread && !d.recording && q.idle(), Stop: q.lost}
-}
-
-// enableParking lets the queue store events if the cluster supports that.
-func (d *driver) enableParking() {
-	if k := &d.queue.parking; !k.durable && d.config.Parked != nil {
-		k.durable = d.config.Parked.Check(protocol.ParkedEvents).Usable()
-	}
 }
 
 // chargeMemory charges the queue to its app, and restricts it if the app holds too much.
@@ -138,9 +127,6 @@ func (d *driver) sendRequest(r *request) {
 		}
 	}
 	d.send(batch, func(now time.Time, err error) {
-		if err != nil {
-			d.enableParking()
-		}
 		o := d.queue.done(now, r, err, d.config.Rand())
 		d.record(r, o, err)
 		if o.Explained {

@@ -190,18 +190,16 @@ func TestSuccessorWaitsForASlowTarget(t *testing.T) {
 
 func TestSuccessorDoesNotWaitWithoutReason(t *testing.T) {
 	for name, c := range map[string]struct {
-		takes, pause    time.Duration
-		older, recovers bool
+		takes, pause time.Duration
+		recovers     bool
 	}{
-		"fast target":            {takes: 900 * time.Millisecond, pause: time.Second},
-		"slow a long time ago":   {takes: 10 * time.Second, pause: 3 * time.Minute},
-		"fast again":             {takes: 10 * time.Second, pause: 16 * time.Second, recovers: true},
-		"older nodes in cluster": {takes: 10 * time.Second, pause: 11 * time.Second, older: true},
+		"fast target":          {takes: 900 * time.Millisecond, pause: time.Second},
+		"slow a long time ago": {takes: 10 * time.Second, pause: 3 * time.Minute},
+		"fast again":           {takes: 10 * time.Second, pause: 16 * time.Second, recovers: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newTakeoverWorld(t, c.takes)
-				w.store.older.Store(c.older)
 				w.log.occupy("chat:1")
 				time.Sleep(c.pause)
 				if c.recovers {

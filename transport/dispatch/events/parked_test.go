@@ -17,34 +17,23 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/dispatchtest"
 )
 
-// parkedLog is a ParkedStore in memory.
+// parkedLog is a table store in memory, whose conditional writes fail while it is broken.
 type parkedLog struct {
 	*tablestest.Log
-	older, broken atomic.Bool
+	broken atomic.Bool
 }
 
-func (l *parkedLog) Active(f protocol.Feature) bool { return l.Check(f).Usable() }
-
-func (l *parkedLog) Check(f protocol.Feature) protocol.Support {
-	if l.older.Load() {
-		return protocoltest.WithOlder(protocol.Level2).Check(f)
-	}
-	return protocol.Support{}
-}
-
-func (l *parkedLog) Require(context.Context, protocol.Feature) error {
+func (l *parkedLog) Swap(ctx context.Context, p tables.Put, was uint64, remove bool) (uint64, error) {
 	if l.broken.Load() {
-		return errors.New("no quorum")
+		return 0, errors.New("no quorum")
 	}
-	return nil
+	return l.Log.Swap(ctx, p, was, remove)
 }
 
 // parkingWorld is a cluster with one rule whose target rejects every batch with a channel that contains "bad".
@@ -211,24 +200,18 @@ func TestATargetThatRejectsEverythingStoresNothing(t *testing.T) {
 }
 
 func TestTheCursorPassesOnlyStoredEvents(t *testing.T) {
-	for _, cause := range []string{"older node", "failed write"} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newParkingWorld(t, 400)
-			obstacle := &w.store.older
-			if cause == "failed write" {
-				obstacle = &w.store.broken
-			}
-			obstacle.Store(true)
-			w.log.occupy("bad")
-			last := w.log.occupy(names(160)...)
-			time.Sleep(time.Minute)
-			if got, cursor := len(w.sink.take()), w.log.cursor("demo/state"); got != 160 || cursor != 0 || w.hasRow() {
-				t.Fatalf("%s: %d delivered, cursor %d, row: %v", cause, got, cursor, w.hasRow())
-			}
-			obstacle.Store(false)
-			w.awaitCursor(last)
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newParkingWorld(t, 400)
+		w.store.broken.Store(true)
+		w.log.occupy("bad")
+		last := w.log.occupy(names(160)...)
+		time.Sleep(time.Minute)
+		if got, cursor := len(w.sink.take()), w.log.cursor("demo/state"); got != 160 || cursor != 0 || w.hasRow() {
+			t.Fatalf("%d delivered, cursor %d, row: %v", got, cursor, w.hasRow())
+		}
+		w.store.broken.Store(false)
+		w.awaitCursor(last)
+	})
 }
 
 func TestAFullParkedSetLosesNothing(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"innkeeper/channel/event"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/wire"
 	"innkeeper/transport/dispatch"
@@ -19,18 +18,12 @@ import (
 // ParkedTable has one row for each rule with stored parked events. The key is the name of the rule's cursor.
 const ParkedTable = "parked"
 
-// ParkedStore is the part of the partition log that keeps parked events.
-type ParkedStore interface {
-	tables.Log
-	protocol.Gate
-}
-
 // errRowChanged means that a write of an earlier leader or session took effect after the row was read.
 var errRowChanged = errors.New("the parked events were changed by an earlier write")
 
 // parkedRow reads and writes the row of one rule during one session. It is not safe for concurrent use.
 type parkedRow struct {
-	store ParkedStore // nil: nothing is stored
+	store tables.Log // nil: nothing is stored
 	key   string
 	saved []byte // the expected value; nil if there is no row
 }
@@ -55,9 +48,6 @@ func (r *parkedRow) save(ctx context.Context, value []byte, write bool) error {
 	}
 	if !write || bytes.Equal(value, r.saved) {
 		return nil
-	}
-	if err := r.store.Require(ctx, protocol.ParkedEvents); err != nil {
-		return err
 	}
 	_, err := r.store.Swap(ctx, tables.Put{Table: ParkedTable, Key: r.key, Value: value}, row.Version, len(value) == 0)
 	if err == nil {
@@ -85,8 +75,7 @@ func OldestParked(row []byte) (seq uint64) {
 // Within a channel, seq and time are differences from the previous event, and the ID is empty if it follows from the previous one.
 const parkedVersion = 1
 
-// parkedDeparture is added to the kind of an event that has a departure. Only events from feature level 9 on have one, so no node that
-// cannot read it remains.
+// parkedDeparture is added to the kind of an event that has a departure.
 const parkedDeparture = 0x40
 
 // parkedKinds lists the kinds by their number in a row. Released versions have stored these numbers, which differ from those of the

@@ -36,7 +36,7 @@ type parkedChannel struct {
 type parking struct {
 	channels []*channel // in the order of parking
 
-	durable bool // the cluster can store parked events
+	durable bool // the dispatcher has a store for parked events
 	events  int  // stored
 	bytes   int  // upper bound of the row's size
 	dirty   bool // the row is out of date
@@ -178,7 +178,7 @@ func (q *queue) restoreParked(now time.Time, row []*parkedChannel, wanted func(*
 		}
 		c := &channel{Channel: schedule.Channel{Name: p.name}, parked: p}
 		q.channels[p.name], q.waiting = c, q.waiting+len(p.events)
-		k.channels, k.events, k.bytes, k.durable = append(k.channels, c), k.events+len(p.events), k.bytes+p.storedSize(), true
+		k.channels, k.events, k.bytes = append(k.channels, c), k.events+len(p.events), k.bytes+p.storedSize()
 		q.scheduler.Restore(now, &c.Channel)
 		q.enqueue(now, c)
 	}

@@ -21,6 +21,7 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
 	"innkeeper/transport/dispatch/internal/runner"
@@ -80,7 +81,7 @@ func New(c Config) *Engine {
 	if c.Rand == nil {
 		c.Rand = rand.Float64
 	}
-	var store runner.Store
+	var store tables.Log
 	if c.CountStore != nil {
 		store = c.CountStore.Log
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/health"
@@ -33,12 +32,6 @@ const (
 	listedChannelsMax = 8192
 	writeTimeout      = 5 * time.Second
 )
-
-// Store is the part of the partition log that has the rows.
-type Store interface {
-	tables.Log
-	protocol.Gate
-}
 
 // openRow is the value of a row. Its key is the name of the rule's cursor.
 type openRow struct {
@@ -79,10 +72,9 @@ func (w *Worker) Predecessor() Predecessor {
 	return Predecessor{Wait: min(time.Duration(row.WaitMs)*time.Millisecond, remains), channels: row.Channels}
 }
 
-// recordsOpenRequests reports whether the rule's requests can outlast its timeout, and all nodes read the rows.
+// recordsOpenRequests reports whether the rule's requests can outlast its timeout, and can be recorded.
 func (w *Worker) recordsOpenRequests() bool {
-	store := w.runtime.config.Store
-	return store != nil && w.Rule.Deadline() > w.Rule.Timeout && store.Check(protocol.OpenRequests).Usable()
+	return w.runtime.config.Store != nil && w.Rule.Deadline() > w.Rule.Timeout
 }
 
 func (w *Worker) writeRow(ctx context.Context, wait, lifetime time.Duration, channels []uint32) error {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
 )
 
@@ -22,7 +23,7 @@ type Config struct {
 	Sink     dispatch.SinkConfig
 	Defaults dispatch.Defaults
 	// Store records slow requests for the rule's successor. Optional.
-	Store Store
+	Store tables.Log
 	// Report is called when a rule's target begins to fail, and with nil when it has recovered. It must not block. Optional.
 	Report func(app, rule string, failure error)
 }
