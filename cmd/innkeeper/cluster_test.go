@@ -100,7 +100,7 @@ func TestClusterRulesAreTheLeaders(t *testing.T) {
 	leader := fakeAdmin(t, cluster.Status{}, dispatch.Status{Leading: true, Rules: []dispatch.RuleStatus{
 		{
 			App: "demo", Rule: "state", Format: "innkeeper", Cursor: 10, Last: 12, Lag: 2, LagSeconds: 61.26, Sent: 9, Attempts: 5, Failures: 3, Held: 2,
-			InBackoff: true, LastError: "answered 500:\n\"no\"", ErrorTime: at,
+			InBackoff: true, Failing: true, LastError: "answered 500:\n\"no\"", ErrorTime: at,
 		},
 		{App: "demo", Rule: "calm", Format: "centrifugo", Cursor: 12, Last: 12, Sent: 1, Attempts: 1},
 	}})

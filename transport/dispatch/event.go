@@ -40,7 +40,7 @@ type Event struct {
 	Ends    uint64 // vacated, closed, member_removed: seq of the event that it ends
 	User    string // member_added, member_removed: the client ID; region.…: the region
 
-	Left event.Departure // vacated, member_removed: when and why the last subscriber or the user left; zero below feature level 9
+	Left event.Departure // vacated, member_removed: when and why the last subscriber or the user left; zero in events that 0.8 or an earlier release stored
 
 	Trace *frame.Trace // of a message; that of an event of the log follows from the rest
 

@@ -30,7 +30,7 @@ func (s *RuleStatus) State() (state State, detail string) {
 		return StateFailing, "too many events are parked"
 	case s.Failing && s.Hook:
 		return StateFailing, "the last call failed"
-	case s.Failing, s.InBackoff && s.ParkedChannels == 0: // older versions report only InBackoff
+	case s.Failing:
 		return StateFailing, "retrying"
 	case s.ParkedChannels == 1:
 		return StateDegraded, "1 channel parked"

@@ -17,8 +17,8 @@ type RuleStatus struct {
 	App    string      `json:"app"`
 	Rule   string      `json:"rule"`
 	Format Format      `json:"format"`
-	Target Destination `json:"target,omitzero"` // older nodes omit it
-	Hook   bool        `json:"hook,omitempty"`  // it is a before-publish hook
+	Target Destination `json:"target,omitzero"`
+	Hook   bool        `json:"hook,omitempty"` // it is a before-publish hook
 
 	Cursor uint64 `json:"cursor"`   // everything up to this seq is done
 	Last   uint64 `json:"last_seq"` // last seq of the log

@@ -170,7 +170,7 @@ type owner struct{ *node }
 func (o owner) Select(sel dispatch.Selection) []dispatch.RuleStatus {
 	r := dispatch.RuleStatus{App: "demo", Rule: "messages", Sent: 2, Attempts: 3, Held: 1}
 	if o.name != "a" {
-		r.Failures, r.InBackoff, r.ByKind = 1, true, map[dispatch.FailureKind]uint64{dispatch.FailedStatus: 1}
+		r.Failures, r.InBackoff, r.Failing, r.ByKind = 1, true, true, map[dispatch.FailureKind]uint64{dispatch.FailedStatus: 1}
 		r.LastError, r.ErrorTime = "500 by "+o.name, time.Unix(int64(o.name[0]), 0)
 	}
 	return selected(sel, r)
@@ -304,7 +304,7 @@ func TestSummaryOfManyRules(t *testing.T) {
 	for i := range 1000 {
 		all.rules = append(all.rules, dispatch.RuleStatus{App: "demo", Rule: fmt.Sprint(i)})
 	}
-	all.rules[700].InBackoff, all.rules[800].LagSeconds = true, 3
+	all.rules[700].Failing, all.rules[800].LagSeconds = true, 3
 	s := all.list[0].Summary(t.Context())
 	var got struct{ Rules []struct{ Rule string } }
 	if err := json.Unmarshal(s.Rules, &got); err != nil || len(got.Rules) != admin.RulesShown || got.Rules[0].Rule != "700" || got.Rules[1].Rule != "800" {

@@ -57,12 +57,8 @@ func (s *Service) Undelivered(ctx context.Context, app string) (byRule map[strin
 	responses, silent := s.askAll(ctx, request{Op: opStatus, App: app})
 	byRule = map[string]int{}
 	for _, r := range responses {
-		for i := range r.Rules {
-			waiting, known := r.Waiting[r.Rules[i].Rule]
-			if !known {
-				waiting = r.Rules[i].Held
-			}
-			byRule[r.Rules[i].Rule] += waiting
+		for rule, waiting := range r.Waiting {
+			byRule[rule] += waiting
 		}
 	}
 	return byRule, len(silent) == 0

@@ -65,7 +65,7 @@ const (
 	opRetry    = "retry"
 	opSkip     = "skip"
 
-	// These concern the rules of package messages. A node below level 7 answers them with an error.
+	// These concern the rules of package messages.
 	opOwnerParked = "owner-parked"
 	opOwnerRetry  = "owner-retry"
 	opOwnerSkip   = "owner-skip"
@@ -84,7 +84,7 @@ type response struct {
 	Parked   json.RawMessage       `json:"parked,omitempty"`
 	Skipped  int                   `json:"skipped,omitempty"`
 
-	Waiting  map[string]int           `json:"waiting,omitempty"` // dispatch.RuleStatus.Waiting by rule; older nodes omit it
+	Waiting  map[string]int           `json:"waiting,omitempty"` // dispatch.RuleStatus.Waiting by rule
 	Channels []messages.ParkedChannel `json:"channels,omitempty"`
 	Retried  bool                     `json:"retried,omitempty"`
 

@@ -54,7 +54,7 @@ func (s *Service) changeOnOwners(ctx context.Context, op string, rule *dispatch.
 	case name != nil && found:
 	case len(silent) > 0:
 		err = &control.Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
-			"the nodes %q did not respond or run a version before 0.7, so their channels may be unchanged; try again", silent)}
+			"the nodes %q did not respond, so their channels may be unchanged; try again", silent)}
 	case name != nil:
 		err = &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf("rule %q has no parked events for channel %q", rule.ID, *name)}
 	}

@@ -2,10 +2,8 @@ package delivery
 
 import (
 	"context"
-	"errors"
 	"slices"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/terms"
@@ -49,9 +47,5 @@ func (d *Delivery) beforeDroppingCursors(ctx context.Context) error {
 	if err := d.source.settled(ctx); err != nil {
 		return err
 	}
-	err := d.Webhooks.Record(ctx)
-	if _, nothingStored := errors.AsType[*protocol.UnsupportedError](err); nothingStored {
-		return nil
-	}
-	return err
+	return d.Webhooks.Record(ctx)
 }

@@ -12,8 +12,7 @@ import (
 	"innkeeper/transport/dispatch/target/postgres"
 )
 
-// all needs feature level 3. A kind that is added after its release needs a new level: an older leader drops the cursor of a
-// rule that it cannot read.
+// all lists the kinds. A new one needs a feature level, so that every leader can run its rules.
 var all = []*target.Kind{&aws.Lambda, &aws.SQS, &aws.Kinesis, &kafka.Kind, &nats.Kind, &amqp.Kind, &postgres.Kind}
 
 // Of returns the kind that a URL's scheme selects, or nil.
