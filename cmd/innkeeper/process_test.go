@@ -238,12 +238,17 @@ func (s site) occupied(t *testing.T) []heldChannel {
 // attach opens a WebSocket that is attached to channels, and waits until the node has confirmed them all.
 func (s site) attach(t *testing.T, channels ...string) net.Conn {
 	t.Helper()
+	return s.attachAs(t, "demo.root:geheim", channels...)
+}
+
+func (s site) attachAs(t *testing.T, key string, channels ...string) net.Conn {
+	t.Helper()
 	conn, err := net.Dial("tcp", s.client)
 	if err != nil {
 		t.Fatal(err)
 	}
 	conn.SetReadDeadline(time.Now().Add(patience))
-	io.WriteString(conn, "GET /?v=5&key=demo.root:geheim HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n")
+	io.WriteString(conn, "GET /?v=5&key="+key+" HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n")
 	for _, name := range channels {
 		frame := fmt.Appendf(nil, `{"action":10,"channel":%q}`, name)
 		conn.Write(append([]byte{0x81, 0x80 | byte(len(frame)), 0, 0, 0, 0}, frame...))
