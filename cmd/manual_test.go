@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"cmp"
 	"io/fs"
 	"os"
 	"path"
@@ -17,22 +16,6 @@ import (
 
 // index is the page that leads to all others of the manual.
 const index = "docs/README.md"
-
-// olderUpgrades has the steps from early versions, and the table of former paths.
-const olderUpgrades = "docs/operate/upgrading-older.md"
-
-// printed lists the pages and sections that released versions name in errors, help, alerts and the output of "config example".
-// When such a page moves, the table of former paths in the upgrade guide leads to it.
-var printed = []string{
-	"docs/access.md", "docs/compression.md", "docs/gateway-nodes.md", "docs/innkeeper.yaml", "docs/limits.md",
-	"docs/migrate/centrifugo.md", "docs/migrate/pusher.md", "docs/monitoring.md#traces", "docs/operations.md#quorum-loss",
-	"docs/operations.md#replace-a-dead-node", "docs/operations.md#the-majority-is-lost", "docs/partial-partitions.md",
-	"docs/pulling.md", "docs/reference/configuration.md", "docs/regions.md", "docs/security.md#certificates", "docs/sizing.md",
-	"docs/targets.md", "docs/tls.md", "docs/tokens.md", "docs/webhooks.md", "docs/zones.md",
-}
-
-// formerPath matches a row of the table of former paths.
-var formerPath = regexp.MustCompile("(?m)^\\| `([^`]+)` \\| \\[[^]]+\\]\\(([^)]+)\\)")
 
 // texts reads the files of the repository that people write, by path from its root.
 func texts(t *testing.T) map[string]string {
@@ -151,21 +134,6 @@ func TestNamedPagesExist(t *testing.T) {
 			if !exists(m[2]) {
 				t.Errorf("%s names %s, which does not exist", name, m[2])
 			}
-		}
-	}
-}
-
-// TestReleasedPathsStillWork requires every printed page and section, at its path or through the table of former paths.
-func TestReleasedPathsStillWork(t *testing.T) {
-	files := texts(t)
-	moved := map[string]string{}
-	for _, row := range formerPath.FindAllStringSubmatch(files[olderUpgrades], -1) {
-		moved["docs/"+row[1]] = path.Join(path.Dir(olderUpgrades), row[2])
-	}
-	for _, place := range printed {
-		name, anchor, _ := strings.Cut(cmp.Or(moved[place], place), "#")
-		if page, ok := files[cmp.Or(moved[name], name)]; !ok || anchor != "" && !anchors(page)[anchor] {
-			t.Errorf("%s is missing, and released versions name it; list it under \"Former paths\" in %s", place, olderUpgrades)
 		}
 	}
 }

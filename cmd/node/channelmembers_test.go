@@ -16,7 +16,6 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/backend/pull"
 )
@@ -84,12 +83,10 @@ func TestMemberEventsAreDeliveredListedAndRestored(t *testing.T) {
 	configure := func(dir string) config.Config {
 		c := settings(dir)
 		c.StateEvents.RestartGrace = 200 * time.Millisecond
-		c.Cluster.FeatureLevel = int(raftstore.LevelReleased)
 		c.Apps[0].Rules = []config.Rule{{ID: "online", Source: "channel.members", Channels: "^chat:", Target: config.Target{URL: hook.URL}}}
 		return c
 	}
 	n := run(t, configure(t.TempDir())).ready()
-	n.until("feature level 3", func() bool { return n.boot.Load().view.Store.Levels().InForce() == raftstore.Level3 })
 
 	n.enterAs("zoë", "chat:a")
 	n.enterAs("zoë", "chat:a")

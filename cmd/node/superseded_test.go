@@ -6,10 +6,7 @@ import (
 	"testing"
 
 	"innkeeper/cluster/tables"
-	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/apps/applied"
-	"innkeeper/raftstore"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 )
@@ -35,37 +32,6 @@ func TestHiddenKeyOfAnEarlierVersionIsNeverServed(t *testing.T) {
 		}
 		stored, _ := b.view.Log.Row(authority.TableApps, "demo")
 		return !found && !bytes.Contains(stored.Value, []byte("hidden"))
-	})
-}
-
-// A node of version 0.6 commits the next file without waiting for the deletion of what the previous one took over.
-func TestKeyThatAnOlderNodeMovesAndRemovesDoesNotReturn(t *testing.T) {
-	t.Parallel()
-	log := newLogs()
-	n, err := New(Options{Config: settings(t.TempDir()), Logger: log.logger(), MessageFS: faultfs.Spacious(), Level: raftstore.Level6})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := launch(t, n, log).ready()
-	b := r.boot.Load()
-	r.until("the first lease", b.view.Lease.CaughtUp)
-	for _, id := range []string{"web", "mobile", "kept"} {
-		r.steer("POST", "/apps/demo/keys", `{"id":"`+id+`"}`, http.StatusCreated, nil)
-	}
-	older := b.catalog.Applied.Config
-	if err := older.Supersede(t.Context()); err != nil { // the node now knows that its replay has ended
-		t.Fatal(err)
-	}
-	older.Supersede = nil
-	for _, key := range []string{"demo.web:file", "demo.mobile:file", "demo.other:file"} {
-		apps := withKey(r.cfg, key).Apps
-		if err := applied.New(older).Apply(t.Context(), applied.Apps{Digest: config.AppsDigest(apps), Apps: jsonOf(t, config.AppRecords(apps))}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	r.until("the deletion of the keys that the files took over", func() bool {
-		app := b.catalog.Apps.App("demo")
-		return app.Key("web") == nil && app.Key("mobile") == nil && app.Key("kept") != nil
 	})
 }
 

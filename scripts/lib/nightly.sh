@@ -15,7 +15,6 @@ step_upgrades() {
 		scripts/chaos upgrade -quick -backlog -from $release
 		scripts/chaos upgrade -quick -usage -from $release
 	done
-	scripts/chaos upgrade -quick -fallen-level -from 0.6
 	scripts/chaos upgrade -quick -stall 3.2s -from "$(scripts/releases previous)"
 }
 step_overload() { scripts/chaos overload; }

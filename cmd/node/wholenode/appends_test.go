@@ -10,8 +10,6 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/internal/testkit/process"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 )
 
 func TestAppendsAreJoined(t *testing.T) {
@@ -179,22 +177,6 @@ func TestAppendsThatAreSentWhole(t *testing.T) {
 			if bytes >= 10_000_000 { // it takes about 4 MB, and the whole answer for each append would take 25 MB
 				t.Error("want less than 10 MB")
 			}
-		}
-	})
-}
-
-func TestAppendsBelowLevel7(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Tune: func(_ int, o *node.Options) { o.Level = raftstore.Level(6) }}, func(cluster *nodetest.Cluster) {
-		a := cluster.App()
-		createForAnswers(a, "")
-		c := newAnswerClient(a, "appendRollupWindow=500", "{}")
-		c.stream(20, "")
-		serial := c.results[0]
-		c.publish(`{"action":5,"serial":%q,"data":"\ud83d"}`, serial)
-		c.sent[serial] += "\ufffd"
-		c.settle()
-		if n, _ := c.await(a, "the subscriber", c.sent); n != 22 {
-			t.Errorf("%d messages, want 22", n)
 		}
 	})
 }

@@ -114,8 +114,8 @@ func TestNodesThatJoinACopyOpenNoConnection(t *testing.T) {
 					c.Start()
 					c.Demo().AwaitStatus("this cluster is a copy", asCopy)
 					time.Sleep(15 * time.Second)
-					if got := verifiedBackup(c.Demo().On(1)).OfCopy; got != asCopy || asCopy && c.Nodes[1].Status().Level < 7 {
-						c.T.Errorf("OfCopy is %v at level %d", got, c.Nodes[1].Status().Level)
+					if got := verifiedBackup(c.Demo().On(1)).OfCopy; got != asCopy {
+						c.T.Errorf("OfCopy is %v", got)
 					}
 					for _, n := range c.Nodes {
 						n.Kill()

@@ -12,11 +12,8 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 	"innkeeper/transport/billing/usage"
 )
 
@@ -149,30 +146,25 @@ func TestAccountOfAFileAppChangesDuringARestart(t *testing.T) {
 			cfg.Apps[0].Account = account
 		}
 	}
-	for name, level := range map[string]int{"newest": levels.LevelNewest, "without records": levels.Level5} {
-		t.Run(name, func(t *testing.T) {
-			options := nodetest.Options{Nodes: 3, Configure: inAccount("acme"), Tune: func(_ int, o *node.Options) { o.Level = raftstore.Level(level) }}
-			nodetest.Run(t, options, func(c *nodetest.Cluster) {
-				leader := c.Leader()
-				a := billedApp{c.Demo().On((leader.Index + 1) % 3)}
-				a.send("a", 30)
-				time.Sleep(usageCommitted)
-				leader.Kill()
-				for _, n := range c.Nodes {
-					if n == leader {
-						inAccount("zeta")(&n.Config)
-					} else {
-						a.Must(n.Reload(inAccount("zeta")))
-					}
-				}
-				c.Start()
-				a.Eventually("the app has moved", func() error { _, err := a.Admin("GET", "/v1/accounts/zeta", ""); return err })
-				time.Sleep(2 * usageCommitted)
-				a.send("a", 5)
-				a.expectMessages("", "acme/=30 zeta/=5 zeta/demo=35")
-			})
-		})
-	}
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Configure: inAccount("acme")}, func(c *nodetest.Cluster) {
+		leader := c.Leader()
+		a := billedApp{c.Demo().On((leader.Index + 1) % 3)}
+		a.send("a", 30)
+		time.Sleep(usageCommitted)
+		leader.Kill()
+		for _, n := range c.Nodes {
+			if n == leader {
+				inAccount("zeta")(&n.Config)
+			} else {
+				a.Must(n.Reload(inAccount("zeta")))
+			}
+		}
+		c.Start()
+		a.Eventually("the app has moved", func() error { _, err := a.Admin("GET", "/v1/accounts/zeta", ""); return err })
+		time.Sleep(2 * usageCommitted)
+		a.send("a", 5)
+		a.expectMessages("", "acme/=30 zeta/=5 zeta/demo=35")
+	})
 }
 
 func TestSuspensionAppliesToEveryEntry(t *testing.T) {

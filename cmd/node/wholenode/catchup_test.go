@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 )
 
 // catchUpFeed publishes messages whose data counts from 0.
@@ -170,29 +168,5 @@ func TestCatchUp(t *testing.T) {
 				a.Refused(n.attach(key, after, "").Await(`"action":11,`, `"error":`), "40003", want)
 			}
 		})
-	})
-}
-
-func TestCatchUpIsOfferedOnlyIfAllNodesSupportIt(t *testing.T) {
-	level := raftstore.Level5
-	older := func(index int, o *node.Options) {
-		if index == 2 {
-			o.Level = level
-		}
-	}
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: older}, func(c *nodetest.Cluster) {
-		a := c.App().CreateWithAllDialects()
-		w := &apiWorker{App: a, id: "one", settings: `,"lease_ms":60000`}
-		a.MustOpen("ably/websocket", nodetest.Ann, "private:doc")
-		before := w.next().Start[0]
-
-		a.Must(c.Nodes[2].Stop())
-		level = raftstore.Level6
-		c.Start()
-		time.Sleep(nodetest.Spread)
-		a.MustOpen("ably/websocket", nodetest.Ann, "private:other")
-		if after := w.next().Start[0]; before.After != "" || after.After != fmt.Sprint(after.SinceMs-60_000) {
-			t.Errorf("before the upgrade, the assignment is %+v, and afterwards %+v", before, after)
-		}
 	})
 }

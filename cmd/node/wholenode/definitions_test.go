@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 // demoFile returns the apps of a file as JSON. keys and settings of the app demo are empty, or start with a comma.
@@ -158,20 +156,6 @@ func TestShorterRetentionCanBeReverted(t *testing.T) {
 	})
 }
 
-func TestNoEraseDelayIsPromisedBesideAnOlderNode(t *testing.T) {
-	older := func(index int, o *node.Options) {
-		if index == 2 {
-			o.Level = raftstore.Level6
-		}
-	}
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: older}, func(c *nodetest.Cluster) {
-		a := tenant{c.Demo()}
-		a.Change("POST", "/namespaces", `{"id":"private","persist":"72h"}`)
-		a.Expect(a.Change("PATCH", "/namespaces/private", `{"persist":"1h"}`), "erased immediately")
-		a.Expect(a.must(a.apply(demoFile("", `,"namespaces":[{"id":"private","persist":"1m"}]`))), "erased immediately")
-	})
-}
-
 func TestRetentionThatReturnsLowerCanBeReverted(t *testing.T) {
 	const delay = time.Minute
 	configure := func(cfg *config.Config) { cfg.Channels.EraseDelay, cfg.Channels.Retention = delay, time.Minute }
@@ -225,19 +209,15 @@ func TestLossIsStatedByANodeWithoutTheMessages(t *testing.T) {
 }
 
 func TestSandboxAppsAreValidated(t *testing.T) {
-	options := nodetest.Options{
-		Configure: func(cfg *config.Config) { cfg.Auth.AppsAPI = true },
-		Tune:      func(_ int, o *node.Options) { o.Level = raftstore.Level6 },
-	}
+	options := nodetest.Options{Configure: func(cfg *config.Config) { cfg.Auth.AppsAPI = true }}
 	nodetest.Run(t, options, func(c *nodetest.Cluster) {
 		a := tenant{c.Demo()}
 		create := func(settings string) (string, error) {
 			return a.Call("POST", a.URL("/apps"), `{"keys":[{}],"namespaces":[{"id":"chat",`+settings+`}]}`)
 		}
 		for settings, reason := range map[string]string{
-			`"config":{"id":"chat","persist":"1s"}`:       "out of range",
-			`"config":{"id":"chat","forward_edits":true}`: "cannot be used yet",
-			`"presenceMembers":-1`:                        "presenceMembers is -1",
+			`"config":{"id":"chat","persist":"1s"}`: "out of range",
+			`"presenceMembers":-1`:                  "presenceMembers is -1",
 		} {
 			_, err := create(settings)
 			a.Refused(err, "status 400", reason)

@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 // stateHook counts the events that a webhook accepts, by type.
@@ -102,7 +100,6 @@ type entryCounts struct{ events, restart int }
 
 func entriesBesideIdleRules(t *testing.T, idle int) (counts entryCounts) {
 	manyApps := func(c *config.Config) {
-		c.Cluster.FeatureLevel = int(raftstore.LevelReleased)
 		for i := range idle {
 			target := config.Target{URL: "http://" + nodetest.BackendAddr + "/idle", Format: "innkeeper", Timeout: new(config.DefaultTargetTimeout)}
 			c.Apps = append(c.Apps, config.App{ID: fmt.Sprint("idle", i), Rules: []config.Rule{{ID: "state", Source: "channel.state", Target: target}}})
@@ -131,7 +128,6 @@ func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
 	smallLog := func(c *config.Config) {
 		c.StateEvents.Retention, c.StateEvents.RetentionMax = 100, 400
 		c.StateEvents.RestartGrace = 30 * time.Second
-		c.Cluster.FeatureLevel = int(raftstore.Level4) // as after an upgrade
 	}
 	nodetest.Run(t, nodetest.Options{Configure: smallLog}, func(c *nodetest.Cluster) {
 		small, idle, big := c.App(), c.App(), c.App().Create()
@@ -140,13 +136,10 @@ func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
 			return a.Call("GET", a.URL(fmt.Sprintf("/events?after=%d&key=%s", after, url.QueryEscape(a.Key))), "")
 		}
 
-		// The cursors of idle rules are swept, so they neither block the trim nor end the possibility of a rollback.
+		// The cursors of idle rules are swept, so they do not block the trim.
 		for i := range 8 {
 			occupyRooms(big, fmt.Sprint("slow", i, "-"), 60)
 			time.Sleep(2 * time.Second)
-		}
-		if level := c.Nodes[0].Status().Level; level >= 5 {
-			t.Errorf("idle rules raised the feature level to %d", level)
 		}
 
 		smallHook.setDown(true)
@@ -163,22 +156,5 @@ func TestWhoeverFillsTheLogLosesEventsFirst(t *testing.T) {
 		smallHook.await(small, "map[occupied:41 vacated:41]")
 		occupyRooms(idle, "room", 1)
 		idleHook.await(idle, "map[occupied:1]")
-	})
-}
-
-func TestStatusReportsAFullLogWithAnOlderNode(t *testing.T) {
-	options := nodetest.Options{
-		Configure: func(c *config.Config) { c.StateEvents.Retention, c.StateEvents.RetentionMax = 50, 100 },
-		Tune:      func(_ int, o *node.Options) { o.Level = raftstore.Level4 },
-	}
-	nodetest.Run(t, options, func(c *nodetest.Cluster) {
-		small := c.App()
-		hook := withStateHook(small)
-		hook.setDown(true)
-		occupyRooms(small, "room", 3)
-		occupyRooms(c.App().Create(), "burst", 150)
-		small.AwaitStatus("event_log_full", true)
-		hook.setDown(false)
-		hook.await(small, "map[occupied:3]") // the rule had read them, and the fold keeps them
 	})
 }

@@ -18,10 +18,8 @@ import (
 
 	"innkeeper/cluster/wire"
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/appdata"
-	"innkeeper/raftstore"
 	"innkeeper/transport/backend/outbox"
 )
 
@@ -432,47 +430,6 @@ func TestNoDataIsPurgedOnOneNodesWord(t *testing.T) {
 		_, err = a.Admin("POST", "/v1/apps/shop/purge", "")
 		a.Refused(err, "409", "does not respond")
 	})
-}
-
-func TestAppThatIsDeletedDuringAnUpgradeReservesItsID(t *testing.T) {
-	create := func(a tenant) (string, error) {
-		return a.Admin("POST", "/v1/accounts/default/apps", `{"id":"`+a.ID+`"}`)
-	}
-	purge := func(a tenant) (string, error) { return a.Admin("POST", "/v1/apps/"+a.ID+"/purge", "") }
-	for name, trigger := range map[string]func(tenant) (string, error){"purge": purge, "create": create} {
-		t.Run(name, func(t *testing.T) {
-			old := true
-			tune := func(i int, o *node.Options) {
-				if old && i == 1 {
-					o.Level = raftstore.Level4
-				}
-			}
-			nodetest.Run(t, nodetest.Options{Nodes: 2, Tune: tune}, func(c *nodetest.Cluster) {
-				a := tenant{c.App().Create()}
-				a.Change("POST", "/namespaces", `{"id":"private","persist":"24h"}`)
-				a.must(a.rest("POST", shopHistory, `{"data":"`+former+`"}`))
-				_, err := purge(a)
-				a.Refused(err, "409", "innkeeper apps delete")
-				a.Change("DELETE", "", "")
-				_, err = purge(a)
-				a.Refused(err, "409", c.Nodes[1].ID())
-				_, err = create(a)
-				a.Refused(err, "409", "the data of a deleted app")
-				a.awaitAdmin("/v1/removals", `"state": "deleted"`, true)
-
-				a.Must(c.Nodes[1].Stop())
-				old = false
-				c.Start()
-				time.Sleep(5 * time.Second)
-				a.awaitAdmin("/backup/messages", former, true)
-				if level := c.Leader().Status().Level; level >= int(raftstore.Level5) {
-					a.Fatalf("the upgrade alone has raised the level to %d", level)
-				}
-				a.must(trigger(a))
-				a.awaitAdmin("/backup/messages", former, false)
-			})
-		})
-	}
 }
 
 func TestFileThatLosesItsAppsRemovesNone(t *testing.T) {

@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/raftstore"
 )
 
 // echo is answerQuestions for backend.Answer.
@@ -225,23 +223,6 @@ func TestIdempotencyKeys(t *testing.T) {
 			t.Fatalf("the key %q was used in %d attempts, want 2", key, n)
 		}
 	}
-}
-
-// A node of level 9 would stop at a command of level 10.
-func TestAnswerAtLevel9(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) {
-		if i == 1 {
-			o.Level = raftstore.Level9
-		}
-	}}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
-		defer c.answer(backend.AnswerConfig{}, echo)()
-		c.visit()
-		time.Sleep(3 * time.Second)
-		c.expectGroup(`"total":0,"finished":1`)
-		c.ask("why")
-		c.expectReplies("complete: why")
-	})
 }
 
 func TestAnsweringJobsUnderFaults(t *testing.T) {

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/raftstore"
 	"innkeeper/raftstore/raftstoretest"
 )
 
@@ -149,32 +147,6 @@ func TestJobErrorsAreErased(t *testing.T) {
 				c.expectFailures("refuses kept", "secret")
 			})
 		}
-	})
-}
-
-// The group has no worker by then, and one node is down during the deletion.
-func TestJobErrorsAreErasedAfterAnUpgrade(t *testing.T) {
-	levels := []raftstore.Level{7, 6, 7}
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) { o.Level = levels[i] }}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
-		c.visit()
-		c.work(backend.WorkConfig{}, func(_ context.Context, job *backend.Job) error { return fmt.Errorf("secret of %s", job.Channel) })()
-		c.expectFailures("secret", "erased")
-		c.Must(cluster.Nodes[1].Stop())
-		time.Sleep(15 * time.Second)
-		_, err := c.Admin("POST", "/messages/delete?app="+c.ID+"&client_id=eve", "")
-		c.Must(err)
-		levels[1] = 7
-		cluster.Start()
-		time.Sleep(2 * time.Minute)
-		c.Must(cluster.Nodes[1].Stop())
-		levels[1] = 6 // the deletion has not ruled out a rollback
-		cluster.Start()
-		c.Must(cluster.Nodes[1].Stop())
-		levels[1], cluster.Nodes[1].Config.Cluster.FeatureLevel = 7, 7
-		cluster.Start()
-		time.Sleep(time.Minute)
-		c.expectFailures("erased", "secret")
 	})
 }
 

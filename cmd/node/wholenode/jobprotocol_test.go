@@ -10,10 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/raftstore"
-	workerapi "innkeeper/transport/backend/workers"
 )
 
 // plainJob makes the requests of one job without a library.
@@ -260,41 +257,5 @@ func TestStreamingContinuesAfterARestartWithoutPersist(t *testing.T) {
 			cluster.Nodes[0].Kill()
 			cluster.Start()
 		})
-	})
-}
-
-// A node of level 7 could not apply the commands of follow-up jobs, or decode a question about losses.
-func TestFinishingNeedsLevel8(t *testing.T) {
-	level := raftstore.Level(7)
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) {
-		if i == 1 {
-			o.Level = level
-		}
-	}}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
-		var u workerapi.Update
-		poll := func() error {
-			body := map[string]any{"prefix": "private:", "lease_ms": 200_000, "cursor": u.Cursor}
-			text, err := c.post("/worker-groups/agents/workers/w?receipts=true&finish_ms=60000&reads=true", body)
-			if err != nil {
-				return err
-			}
-			return json.Unmarshal([]byte(text), &u)
-		}
-		c.visit()
-		c.Must(poll())
-		if u.Finishing || len(u.Start) != 1 {
-			c.Fatalf("beside an older node, the update is %+v", u)
-		}
-		j := &plainJob{chatApp: c, token: u.Start[0].Token}
-		j.expectTurns(j.converse(), 0, "more false, expired false"+wholeConversation)
-		level = 8
-		c.Must(cluster.Nodes[1].Stop())
-		cluster.Start()
-		time.Sleep(nodetest.Spread)
-		c.Eventually("the worker polls", poll)
-		if !u.Finishing {
-			c.Fatalf("after the upgrade, the update is %+v", u)
-		}
 	})
 }

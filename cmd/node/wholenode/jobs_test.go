@@ -17,10 +17,8 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/raftstore"
 )
 
 const chatChannel = "private:chat"
@@ -450,26 +448,6 @@ func TestJobStreamHasNoLifetime(t *testing.T) {
 				c.Fatalf("the stream has ended %v early: %v", time.Until(end), lines.Err())
 			}
 		}
-	})
-}
-
-func TestJobsNeedLevel7(t *testing.T) {
-	level := raftstore.Level(6)
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) {
-		if i == 1 {
-			o.Level = level
-		}
-	}}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
-		c.visit()
-		defer c.agent()()
-		c.Expect(c.reported(), "need Innkeeper 0.7")
-		level = 7
-		c.Must(cluster.Nodes[1].Stop())
-		cluster.Start()
-		time.Sleep(nodetest.Spread)
-		c.ask("upgraded")
-		c.expectReplies("complete: upgraded")
 	})
 }
 

@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/packaging/libraries/go/backend"
-	"innkeeper/raftstore"
 )
 
 const wakingGroup = `{"prefix":"private:","wake":["question"]}`
@@ -245,25 +243,6 @@ func TestWakingAfterTheRetention(t *testing.T) {
 				})
 			}
 		}
-	})
-}
-
-func TestWakingNeedsLevel9(t *testing.T) {
-	level := raftstore.Level8
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) {
-		if i == 1 {
-			o.Level = level
-		}
-	}}, func(cluster *nodetest.Cluster) {
-		c := newChatApp(cluster.App(), "")
-		defer c.work(waking(0), answerQuestions(0))()
-		c.Expect(c.reported(), "messages that wake jobs")
-		level = raftstore.Level9
-		c.Must(cluster.Nodes[1].Stop())
-		cluster.Start()
-		time.Sleep(10 * time.Second)
-		c.ask("upgraded")
-		c.expectReplies("complete: upgraded")
 	})
 }
 

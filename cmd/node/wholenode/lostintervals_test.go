@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
 	"innkeeper/transport/admin"
@@ -103,34 +102,6 @@ func TestStatisticsMarkLostIntervals(t *testing.T) {
 		a.Must(json.Unmarshal([]byte(chart), &read))
 		if len(read.Intervals) < 2 || !read.Intervals[0].Lost || read.Intervals[1].Lost {
 			a.Fatalf("the dashboard's chart must mark only January: %s", chart)
-		}
-	})
-}
-
-func TestOverdueStatementIsNotMarkedAsReissued(t *testing.T) {
-	older := func(cfg *config.Config) {
-		usageInFiles(cfg)
-		cfg.Cluster.FeatureLevel = levels.Level6
-	}
-	nodetest.Run(t, nodetest.Options{Configure: older}, func(c *nodetest.Cluster) {
-		a := billedApp{c.App()}
-		a.signUp(`"name":"Acme"`, "shop")
-		a.send("room", 7)
-		a.restartAt("2000-06-10 12:00:00")
-		a.deleteFiles(meter.Month)
-		c.Nodes[0].Config.Cluster.FeatureLevel = levels.Level7
-
-		// January holds up the cursor, while May is issued and then lost.
-		const may = "/accounts/acme/statements?month=2000-05"
-		a.restartAt("2000-10-10 12:00:00")
-		a.expectStatements(may, "20000601T0000Z-1-1=0")
-		a.loseFiles(meter.Month)
-		time.Sleep(time.Minute) // the next attempt
-		if a.expectStatements(januaryStatements, "20000201T0000Z-1-1=7").Statements[0].Reissued {
-			a.Fatalf("the first statement for January is marked as reissued")
-		}
-		if !a.expectStatements(may, "20000601T0000Z-1-2=0").Statements[0].Reissued {
-			a.Fatalf("the second statement for May is not marked as reissued")
 		}
 	})
 }

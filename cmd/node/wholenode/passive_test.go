@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 )
 
@@ -114,12 +112,9 @@ func matchesAny(text string, parts ...string) bool {
 	return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(text, part) })
 }
 
-// TestPassiveChannelsDuringAnUpgrade ends with the failure of an owner.
-func TestPassiveChannelsDuringAnUpgrade(t *testing.T) {
+func TestPassiveChannelsSurviveTheLossOfAnOwner(t *testing.T) {
 	const channels = 24 // enough for every node to own some
-	level := raftstore.Level4
-	tune := func(index int, o *node.Options) { firstNodeAt(level)(index, o) }
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: tune}, func(c *nodetest.Cluster) {
+	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
 		a := c.App().Create().On(1)
 		time.Sleep(nodetest.Spread)
 		names := make([]string, channels)
@@ -127,14 +122,9 @@ func TestPassiveChannelsDuringAnUpgrade(t *testing.T) {
 			names[i] = fmt.Sprint("room", i)
 		}
 		agent := a.MustOpen("ably/websocket", passiveAnn, names...)
-		page, err := a.Call("GET", a.URL("/channels?by=id&"+a.AblyQuery(nodetest.Ann)), "")
-		a.Must(err)
-		if n := strings.Count(page, "room"); n == 0 || n == channels {
-			a.Fatalf("%d channels are listed, want only those of the newer owners", n)
-		}
+		expectOpen(a, channels)
 
 		a.Must(c.Nodes[0].Stop())
-		level = raftstore.Level5
 		c.Start()
 		expectOpen(a, channels)
 
@@ -142,13 +132,10 @@ func TestPassiveChannelsDuringAnUpgrade(t *testing.T) {
 		time.Sleep(pastIdleClose + 15*time.Second)
 		expectOpen(a, channels)
 		expectNeverOccupied(a)
-		if log := c.Log(); strings.Contains(log, "frame dropped") {
-			t.Errorf("an older node was sent a newer frame: %s", log)
-		}
 
 		agent.Close()
 		time.Sleep(pastIdleClose)
-		page, err = a.Call("GET", a.URL("/channels?by=id&"+a.AblyQuery(nodetest.Ann)), "")
+		page, err := a.Call("GET", a.URL("/channels?by=id&"+a.AblyQuery(nodetest.Ann)), "")
 		if a.Must(err); strings.Contains(page, "room") {
 			t.Errorf("channels are still open: %s", page)
 		}

@@ -5,9 +5,7 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/transport/billing/usage"
 )
 
@@ -66,17 +64,5 @@ func TestHistoryIsCountedAsItIsReturned(t *testing.T) {
 			a.Fatalf("got %+v", row)
 		}
 		a.Expect(a.get("/stats?v=3&unit=month"), `"messages.outbound.rest.all.count":6`, `"messages.all.all.count":4`)
-	})
-}
-
-func TestHistoryIsCountedFromLevel7(t *testing.T) {
-	options := nodetest.Options{Tune: func(_ int, o *node.Options) { o.Level = levels.Level6 }}
-	nodetest.Run(t, options, func(c *nodetest.Cluster) {
-		a := billedApp{c.Demo()}
-		a.send("a", 1)
-		a.get("/channels/a0/messages?limit=1")
-		if row := a.ownUsage(); row.HistoryMessages != 0 || row.Messages.Total != 1 {
-			a.Fatalf("got %+v", row)
-		}
 	})
 }

@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 )
 
 var browserHandshake = []string{
@@ -46,17 +44,5 @@ func TestOnlyBrowsersMustAnswerPusherPings(t *testing.T) {
 				t.Errorf("%s: received %q, %v", client.name, seen, err)
 			}
 		}
-	})
-}
-
-func TestRequirePongIsRefusedBesideAnOlderNode(t *testing.T) {
-	older := func(_ int, o *node.Options) { o.Level = raftstore.Level6 }
-	nodetest.Run(t, nodetest.Options{Tune: older}, func(c *nodetest.Cluster) {
-		app := c.App().CreateWithAllDialects()
-		_, err := app.Admin("PATCH", "/v1/apps/"+app.ID+"/dialects/pusher", `{"require_pong":false}`)
-		app.Refused(err, "does not support pusher.require_pong")
-		_, err = app.Admin("PUT", "/v1/configuration",
-			`{"apps":[{"id":"shop","keys":[{"key":"shop.root:secret"}],"pusher":{"app_id":"2","key":"shop","secret":"secret","require_pong":false}}]}`)
-		app.Refused(err, "does not support pusher.require_pong")
 	})
 }

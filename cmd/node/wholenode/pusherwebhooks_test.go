@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 // pusherBackend receives the Pusher webhooks of one app at any path.
@@ -188,71 +186,5 @@ func TestPusherWebhookOfTheAPIKeepsItsProgress(t *testing.T) {
 		c.Start()
 		b.occupy("c")
 		b.expect("/new channel_occupied private-c")
-	})
-}
-
-// Nodes that announce level 7 store no identities, so they leave what version 0.7 does: the cursors.
-func TestPusherWebhooksAfterAnUpgrade(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		paths []string
-		level int
-		want  []string
-	}{
-		"unchanged":      {[]string{"/b y", "/a x"}, 7, []string{"/a channel_occupied private-x2", "/b channel_occupied private-y2"}},
-		"added":          {[]string{"/c", "/a x", "/b y"}, 7, []string{"/a channel_occupied private-x2", "/b channel_occupied private-y2"}},
-		"one URL":        {[]string{"/c x", "/b y"}, 8, []string{"/c channel_occupied private-x2", "/b channel_occupied private-y2"}},
-		"all their URLs": {[]string{"/c y", "/d x"}, 7, []string{"/d channel_occupied private-x2", "/c channel_occupied private-y2"}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			announced := raftstore.Level(7)
-			options := nodetest.Options{Configure: occupiedHooks("/a x", "/b y"), Tune: func(_ int, o *node.Options) { o.Level = announced }}
-			nodetest.Run(t, options, func(cluster *nodetest.Cluster) {
-				b := newPusherBackend(cluster.Demo())
-				b.occupy("x1")
-				b.occupy("y1")
-				b.expect("/a channel_occupied private-x1", "/b channel_occupied private-y1")
-				b.fail("/a", "/b")
-				b.occupy("x2")
-				b.occupy("y2")
-				cluster.Nodes[0].Kill()
-				b.fail()
-				announced = 0
-				restartWithHooks(cluster, c.paths...)
-				b.expect(c.want...)
-				if level := int(cluster.Nodes[0].Status().Level); (level == 8) != (c.level == 8) {
-					t.Errorf("the feature level is %d, want %d", level, c.level)
-				}
-				restartWithHooks(cluster, c.paths...)
-				b.expect()
-			})
-		})
-	}
-}
-
-// An older leader would drop a cursor that it does not expect, so the rule IDs follow the URL until the upgrade is complete.
-func TestPusherWebhookChangesDuringAnUpgrade(t *testing.T) {
-	lastLevel := raftstore.Level(7)
-	tune := func(i int, o *node.Options) {
-		if i == 2 {
-			o.Level = lastLevel
-		}
-	}
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Configure: occupiedHooks("/a"), Tune: tune}, func(c *nodetest.Cluster) {
-		b := newPusherBackend(c.Demo())
-		b.occupy("1")
-		b.expect("/a channel_occupied private-1")
-		reloadWithHooks(c, "/b")
-		b.expect("/b channel_occupied private-1")
-		b.Expect(b.Change("GET", "/rules?dialects=true", ""), new(occupiedHook("/b")).RulePrefix())
-
-		lastLevel = 0
-		b.Must(c.Nodes[2].Stop())
-		c.Start()
-		b.expect()
-		b.fail("/b")
-		b.occupy("2")
-		reloadWithHooks(c, "/c")
-		b.expect("/c channel_occupied private-2")
 	})
 }

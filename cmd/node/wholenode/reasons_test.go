@@ -12,9 +12,6 @@ import (
 
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
-	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 // reasons records the first vacated and member_removed of each channel that a webhook has accepted.
@@ -218,40 +215,5 @@ func TestCrashInANewClusterIsANodeFailure(t *testing.T) {
 		crashed := time.Now()
 		c.Nodes[1].Kill()
 		events.expect("presence:room", "node_failure", crashed, crashed.Add(10*time.Second))
-	})
-}
-
-func TestReasonsWaitForLevel9(t *testing.T) {
-	older := true
-	options := nodetest.Options{Gateways: 1, Tune: func(index int, o *node.Options) {
-		if index == 0 && older {
-			o.Level = raftstore.Level8
-		}
-	}}
-	nodetest.Run(t, options, func(c *nodetest.Cluster) {
-		app := c.App().CreateWithAllDialects()
-		events := watchReasons(app)
-		expectNoReason := func(channel string) {
-			app.On(1).MustOpen("pusher/websocket", nodetest.Ann, channel).Close()
-			for _, e := range events.await(channel) {
-				if e.Reason != "" || e.LeftMs != 0 {
-					t.Errorf("an event has a departure below level 9: %s", e.Full())
-				}
-			}
-		}
-		restart := func(change func(*config.Config)) {
-			app.Must(c.Nodes[0].Stop())
-			change(&c.Nodes[0].Config)
-			c.Start()
-		}
-		expectNoReason("presence:mixed")
-		older = false
-		restart(func(*config.Config) {})
-		expectNoReason("presence:upgraded") // a rollback stays possible
-		restart(func(cfg *config.Config) { cfg.Cluster.FeatureLevel = 9 })
-		time.Sleep(nodetest.Spread)
-		app.On(1).MustOpen("pusher/websocket", nodetest.Ann, "presence:finished").Close()
-		lost := time.Now()
-		events.expect("presence:finished", "connection_lost", lost, lost)
 	})
 }

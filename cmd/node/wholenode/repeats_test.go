@@ -6,9 +6,7 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
 )
 
 // repeatableRequests publish one message of five bytes on a channel. A request with the same key is a repetition.
@@ -134,21 +132,5 @@ func TestPublishesDuringMovesAreBilledOnce(t *testing.T) {
 		if client.repeated == 0 {
 			a.Fatalf("no publish was repeated, so the test proves nothing")
 		}
-	})
-}
-
-// An owner below level 8 counts nothing, so the gateway must.
-func TestPublishesAreBilledInAMixedCluster(t *testing.T) {
-	options := nodetest.Options{Nodes: 3, Tune: func(i int, o *node.Options) {
-		if i == 0 {
-			o.Level = levels.Level7
-		}
-	}}
-	nodetest.Run(t, options, func(c *nodetest.Cluster) {
-		a := billedApp{c.Demo()}
-		for i := range 60 {
-			a.Must(repeatableRequests["Ably message ID"](a.On(i%3), fmt.Sprint("room", i), "key"))
-		}
-		a.expectBilled("with an older node", 60)
 	})
 }

@@ -10,8 +10,6 @@ import (
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
-	"innkeeper/cmd/node/config"
-	"innkeeper/raftstore"
 )
 
 const leakedKey, replacementKey = "demo.web:the-leaked-secret", "demo.web:the-next-secret"
@@ -194,62 +192,12 @@ func TestRevocationOutlivesItsAppAndARestore(t *testing.T) {
 	})
 }
 
-func TestRevocationNeedsLevel10(t *testing.T) {
-	for name, older := range map[string]int{"core node": 2, "gateway node": 3} {
-		t.Run(name, func(t *testing.T) {
-			upgraded := false
-			tune := func(index int, o *node.Options) {
-				if index == older && !upgraded {
-					o.Level = raftstore.Level9
-				}
-			}
-			configure := func(cfg *config.Config) {
-				withApps(t, fileWithKey(leakedKey))(cfg)
-				cfg.Cluster.FeatureLevel = int(raftstore.Level9)
-			}
-			nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1, Tune: tune, Configure: configure}, func(c *nodetest.Cluster) {
-				a := tenant{c.Demo()}
-				_, err := a.Admin("POST", "/v1/apps/demo/keys/web/revoke", "")
-				a.Refused(err, "status 409", c.Nodes[older].ID(), "does not support revoking a secret")
-				a.Must(a.publishWith(leakedKey, "room"))
-
-				created := a.On(0)
-				created.Key = a.CreateKey(`{"*":["*"]}`)
-				a.Expect(a.Change("POST", keyPath(created)+"/revoke", ""), `"revoked"`, "could still use its secret")
-				a.wantRefused(created.Key)
-
-				a.Must(c.Nodes[older].Stop())
-				upgraded = true
-				c.Start()
-				a.Eventually("the revocation", func() error {
-					_, err := a.Admin("POST", "/v1/apps/demo/keys/web/revoke", "")
-					return err
-				})
-				a.wantRefused(leakedKey)
-			})
-		})
-	}
-}
-
-// Earlier versions revoke such keys too, so doing that after an upgrade must not rule out a rollback.
-func TestRevokingAStoredKeyKeepsTheFeatureLevel(t *testing.T) {
-	configure := func(cfg *config.Config) {
-		withApps(t, fileWithKey(leakedKey))(cfg)
-		cfg.Cluster.FeatureLevel = int(raftstore.Level9)
-	}
-	nodetest.Run(t, nodetest.Options{Configure: configure}, func(c *nodetest.Cluster) {
+func TestSecretOfARevokedStoredKeyCannotBeReused(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		a, created := tenant{c.Demo()}, c.Demo()
 		created.Key = a.CreateKey(`{"*":["*"]}`)
-		a.Expect(a.Change("POST", keyPath(created)+"/revoke", ""), `"revoked"`, "set cluster.feature_level to 10")
+		a.Expect(a.Change("POST", keyPath(created)+"/revoke", ""), `"revoked"`)
 		a.wantRefused(created.Key)
-		var status struct{ Level int }
-		a.Must(json.Unmarshal([]byte(a.must(a.Admin("GET", "/cluster", ""))), &status))
-		if status.Level != int(raftstore.Level9) {
-			a.Fatalf("the feature level is %d; want 9", status.Level)
-		}
-
-		a.Change("POST", "/keys/web/revoke", "") // a key from the file does raise the level
-		a.Change("POST", keyPath(created)+"/revoke", "")
 		_, secret, _ := strings.Cut(created.Key, ":")
 		_, err := a.Admin("POST", "/v1/apps/demo/keys", fmt.Sprintf(`{"secret":%q}`, secret))
 		a.Refused(err, "status 409", "innkeeper keys unrevoke demo")

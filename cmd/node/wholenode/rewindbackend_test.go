@@ -37,10 +37,10 @@ type rewindBackend struct {
 }
 
 // startRewindBackend can omit the worker, which raises the feature level.
-func startRewindBackend(ctx context.Context, a *nodetest.App, withWorker bool) *rewindBackend {
+func startRewindBackend(ctx context.Context, a *nodetest.App) *rewindBackend {
 	b := &rewindBackend{
 		t: a.T, events: map[string]string{}, markers: map[string]int{}, counted: map[string]bool{}, tokens: map[uint64]string{},
-		sets: map[string]map[string]bool{"receiver": {}, "watcher": {}},
+		sets: map[string]map[string]bool{"receiver": {}, "watcher": {}, "worker": {}},
 	}
 	var urls []string
 	for i := range a.Nodes {
@@ -57,10 +57,6 @@ func startRewindBackend(ctx context.Context, a *nodetest.App, withWorker bool) *
 			b.t.Error(err)
 		}
 	})
-	if !withWorker {
-		return b
-	}
-	b.locked(func() { b.sets["worker"] = map[string]bool{} })
 	b.tasks.Go(func() { // its lease outlasts every outage
 		cfg := library.WorkConfig{Group: "rooms", Prefix: "room:", Lease: time.Minute, Key: a.Key, URLs: urls, HTTPClient: web, Logger: silent}
 		if err := library.Work(ctx, cfg, b.runJob); err != nil && ctx.Err() == nil {

@@ -43,12 +43,12 @@ type rewindRun struct {
 	onDirs  bool                         // the nodes use real directories, which restore and recover need
 }
 
-func runRewinds(t *testing.T, seed, nodes int, level raftstore.Level, script func(*rewindRun)) {
+func runRewinds(t *testing.T, seed, nodes int, script func(*rewindRun)) {
 	r := &rewindRun{random: rand.New(rand.NewPCG(uint64(seed), 18)), users: map[string]*nodetest.Session{}}
 	nodetest.Run(t, nodetest.Options{
 		Nodes: nodes,
 		Configure: func(c *config.Config) {
-			c.Cluster.FeatureLevel, c.StateEvents.RestartGrace, c.StateEvents.VacatedDelay = int(level), rewindGrace, time.Second
+			c.StateEvents.RestartGrace, c.StateEvents.VacatedDelay = rewindGrace, time.Second
 			for _, id := range slices.Sorted(maps.Keys(rewindRules)) {
 				rule := config.Rule{ID: id, Source: rewindRules[id], Target: config.Target{URL: "http://" + nodetest.BackendAddr + "/rewinds", Secrets: []string{rewindSecret}}}
 				if id == "state" {
@@ -65,7 +65,7 @@ func runRewinds(t *testing.T, seed, nodes int, level raftstore.Level, script fun
 	}, func(c *nodetest.Cluster) {
 		ctx, cancel := context.WithCancel(c.T.Context())
 		r.App = c.Demo().On(nodes - 1)
-		r.backend = startRewindBackend(ctx, r.App, level == raftstore.LevelNewest)
+		r.backend = startRewindBackend(ctx, r.App)
 		defer r.backend.tasks.Wait()
 		defer cancel()
 		r.churn()
@@ -216,7 +216,7 @@ func TestRewinds(t *testing.T) {
 	t.Parallel()
 	for seed := 1; seed <= *rewindSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			runRewinds(t, seed, 3-2*(seed%2), raftstore.LevelNewest, func(r *rewindRun) {
+			runRewinds(t, seed, 3-2*(seed%2), func(r *rewindRun) {
 				r.revert(false, true)
 				r.restore()
 				r.recoverFirst()
@@ -225,16 +225,6 @@ func TestRewinds(t *testing.T) {
 			})
 		})
 	}
-}
-
-// An upgraded cluster reports a restore too, and can still be rolled back.
-func TestRestoreBelowLevel7(t *testing.T) {
-	runRewinds(t, 1, 1, raftstore.Level6, func(r *rewindRun) {
-		r.restore()
-		if level := r.Nodes[0].Status().Level; level != int(raftstore.Level6) {
-			r.Fatalf("the feature level is %d", level)
-		}
-	})
 }
 
 // A gateway node has no disk to revert, so its copy of the log is ahead of the cluster.
@@ -274,7 +264,7 @@ func revertBesideGateway(c *nodetest.Cluster, restarts int) {
 
 // The app is idle, so no event wakes its rules.
 func TestReportedRestoresBelongToTheirApp(t *testing.T) {
-	runRewinds(t, 1, 1, raftstore.LevelNewest, func(r *rewindRun) {
+	runRewinds(t, 1, 1, func(r *rewindRun) {
 		a, hook := r.Cluster.App().Create(), &bodies{}
 		r.Backend.Handle("/other", hook)
 		for _, source := range []string{"message", "state"} {

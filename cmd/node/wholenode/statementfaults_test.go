@@ -9,11 +9,9 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/aged"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
-	"innkeeper/cmd/node/config"
 	"innkeeper/raftstore"
 )
 
@@ -80,23 +78,6 @@ func TestDowntimeIsNotBlamedOnTheClock(t *testing.T) {
 		a.restartAt("2000-03-02 12:00:00")
 		if all := a.expectStatements(path, "20000301T0000Z-1-1=5 20000201T0000Z-1-1=10").Statements; all[0].Complete || !a.report("month=2000-01").Complete {
 			a.Fatalf("only February must be marked: %+v", all)
-		}
-	})
-}
-
-func TestRefusedBillingCycleKeepsTheFeatureLevel(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Cluster.FeatureLevel = levels.Level6 }}, func(c *nodetest.Cluster) {
-		a := billedApp{c.App()}
-		a.control("POST", "/plans", `{"id":"free"}`)
-		a.signUp(`"plan":"free"`, "shop")
-		_, err := a.Admin("PATCH", "/v1/accounts/typo", `{"billingDay":15}`)
-		a.Refused(err, "there is no account")
-		_, err = a.Admin("POST", "/v1/accounts", `{"id":"acme","plan":"free","billingDay":15}`)
-		a.Refused(err, "already exists")
-		a.Expect(a.expectStatements("/accounts/acme/statements", "").Warning, "cluster.feature_level: 7")
-		a.control("PATCH", "/accounts/acme", `{"billingDay":15}`)
-		if warning := a.expectStatements("/accounts/acme/statements", "").Warning; warning != "" {
-			a.Fatalf("an accepted cycle has not raised the level: %s", warning)
 		}
 	})
 }

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/faultfs"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
@@ -180,7 +179,7 @@ func (a billedApp) statementsOfAcme() []statement.Statement {
 // Version 0.7.0 has written the backup, and has answered GET /v1/accounts/acme/statements with the list in the JSON file.
 func TestStatementsOfTheLastReleaseKeepTheirFigures(t *testing.T) {
 	var disk restorer
-	configure := func(cfg *config.Config) { cfg.Apps, cfg.Cluster.FeatureLevel = nil, levels.Level8 }
+	configure := func(cfg *config.Config) { cfg.Apps = nil }
 	nodetest.Run(t, nodetest.Options{Manual: true, Configure: configure, Tune: disk.tune}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App()}
 		backup, err := os.ReadFile("testdata/statements-0.7.backup")
@@ -207,25 +206,6 @@ func TestStatementsOfTheLastReleaseKeepTheirFigures(t *testing.T) {
 				a.Fatalf("%+v\nhas become\n%+v", old[i], s)
 			}
 		}
-	})
-}
-
-// At level 7, a node of 0.7 may lead or enforce limits at any time.
-func TestCyclesKeepTheirRulesUntilTheUpgradeIsFinished(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Cluster.FeatureLevel = levels.Level7 }}, func(c *nodetest.Cluster) {
-		a := billedApp{c.App()}
-		a.signUp(`"billingDay":15`, "shop")
-		a.control("PATCH", "/accounts/acme/limits", `{"monthlyMessages":{"hard":3}}`)
-		a.send("room", 3)
-		a.restartAt("2000-01-20 12:00:00")
-		a.expectStatements("/statements?month=1999-12", "20000115T0000Z-1-1=3")
-		a.expectQuotaUsed()
-		_, err := a.Admin("GET", "/v1/statements/feed", "")
-		a.Refused(err, "cluster.feature_level: 8")
-
-		a.control("POST", "/accounts", `{"id":"late","billingDay":29}`) // it raises the level
-		(&billingJob{billedApp: a}).expect("acme-20000115T0000Z-1#1=3")
-		a.send("room", 1)
 	})
 }
 

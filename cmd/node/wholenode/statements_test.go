@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	levels "innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node"
 	"innkeeper/cmd/node/config"
@@ -121,22 +120,6 @@ func TestDeletedAccountGetsItsLastStatement(t *testing.T) {
 		}
 		_, err = a.asCustomer(token, "usage?"+cycle)
 		a.Refused(err, "is kept for only")
-	})
-}
-
-func TestStatementsAreBackfilledWhenAnUpgradeIsFinished(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Configure: func(cfg *config.Config) { cfg.Cluster.FeatureLevel = levels.Level6 }}, func(c *nodetest.Cluster) {
-		a := billedApp{c.App()}
-		a.signUp(`"timezone":"utc"`, "shop")
-		a.send("room", 3)
-		a.restartAt("2000-02-20 12:00:00")
-		time.Sleep(usageCommitted)
-		a.Expect(a.expectStatements("/accounts/acme/statements", "").Warning, "cluster.feature_level: 7")
-		c.Nodes[0].Config.Cluster.FeatureLevel = levels.Level7
-		a.restartAt("2000-02-21 12:00:00")
-		if s := a.expectStatements("/accounts/acme/statements", "20000201T0000Z-1-1=3").Statements[0]; s.Limits != nil {
-			a.Fatalf("January has today's limits: %+v", s)
-		}
 	})
 }
 

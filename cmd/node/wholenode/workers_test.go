@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 	"innkeeper/transport/backend/workers"
 )
 
@@ -202,37 +200,6 @@ func TestRequestsThatChangeNothingWriteNothing(t *testing.T) {
 		}
 		if after := applied.FindString(w.admin("/metrics")); after != before || before == "" {
 			t.Errorf("the log has grown from %q to %q", before, after)
-		}
-	})
-}
-
-func TestWorkersDuringAnUpgrade(t *testing.T) {
-	level := raftstore.Level4
-	older := func(index int, o *node.Options) {
-		if index == 2 {
-			o.Level = level
-		}
-	}
-	nodetest.Run(t, nodetest.Options{Nodes: 3, Tune: older}, func(c *nodetest.Cluster) {
-		a := c.App().CreateWithAllDialects()
-		old, final := &apiWorker{App: a, id: "old", settings: `,"lease_ms":60000`}, &apiWorker{App: a, id: "new", settings: `,"final_run":true`}
-		a.MustOpen("pusher/websocket", nodetest.Ann, "private:doc")
-		old.release(old.next().Start[0], "failed")
-		job := old.next().Start[0]
-		_, err := final.try("")
-		a.Refused(err, "503", "does not support final runs")
-
-		a.Must(c.Nodes[2].Stop())
-		level = raftstore.Level5
-		c.Start()
-		time.Sleep(nodetest.Spread)
-		old.release(job, "released")
-		if got := c.Leader().Status().Level; got != int(raftstore.Level4) {
-			t.Errorf("a healthy worker has raised the level to %d", got)
-		}
-		final.poll("")
-		if got := c.Leader().Status().Level; got != int(raftstore.Level5) {
-			t.Errorf("final runs are in use at level %d", got)
 		}
 	})
 }

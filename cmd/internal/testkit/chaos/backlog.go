@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/internal/testkit/checker"
 )
 
@@ -60,12 +59,6 @@ func (u *upgrade) backlog(ctx context.Context, s *stage) error {
 			return fmt.Errorf("after the upgrade of %s: %w", p.Name, err)
 		}
 	}
-	if err := raiseLevel(ctx, first); err != nil {
-		return err
-	}
-	if err := errors.Join(visit(first), checkBookmarks(ctx, s.ps.procs, marks)); err != nil {
-		return fmt.Errorf("at the new feature level: %w", err)
-	}
 
 	want := u.channels + 2*len(passing)
 	logged, err := awaitEvents(ctx, first, want)
@@ -100,22 +93,6 @@ func awaitEvents(ctx context.Context, p *proc, n int) (events []checker.Event, e
 		return nil, errors.Join(err, fmt.Errorf("%d of %d events were logged in 30 s", len(events), n))
 	}
 	return events, nil
-}
-
-// raiseLevel deletes an app, which needs a feature level above that of any release before 0.5.
-func raiseLevel(ctx context.Context, p *proc) error {
-	var err error
-	level := 0
-	if !poll(ctx, 30*time.Second, func() bool { // the nodes learn each other's versions shortly after the last restart
-		_, created := p.control(ctx, "POST", "/accounts/default/apps", map[string]any{"id": "brief"})
-		_, deleted := p.control(ctx, "DELETE", "/apps/brief", nil)
-		st, asked := p.status()
-		err, level = errors.Join(created, deleted, asked), st.Level
-		return protocol.AppRemoval.SupportedBy(level)
-	}) {
-		return errors.Join(err, fmt.Errorf("the feature level stays at %d", level))
-	}
-	return nil
 }
 
 // bookmark is a request with a cursor that the release has issued, and the channels that the release returned for it.

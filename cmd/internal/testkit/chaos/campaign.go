@@ -77,17 +77,12 @@ func perform(ctx context.Context, pl plan) (*campaign, error) {
 	return c, c.stage(ctx, c.play)
 }
 
-// buildForNodeFaults builds all binaries before the cluster starts, so that compiling does not starve it.
+// buildForNodeFaults builds the binary before the cluster starts, so that compiling does not starve it.
 func (c *campaign) buildForNodeFaults(ctx context.Context) (err error) {
 	if why := volumesPossible(); why != nil {
 		c.say("no slow, hung or full disks: cannot mount a file system: %v", why)
 	} else {
 		c.volumes = true
-	}
-	for _, r := range releases {
-		if _, err := r.binary(ctx); err != nil {
-			return err
-		}
 	}
 	c.bin, err = buildSkewed(ctx, c.dir)
 	return err
@@ -139,11 +134,8 @@ func (c *campaign) stage(ctx context.Context, story func(context.Context) error)
 	defer c.ps.kill9(c.ps.procs...)
 	start, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	founding := []string{noReconnectGrace} // a node that restarts has the grace, so a campaign covers both
-	if pl.nodeFaults {                     // as in an upgraded cluster, so that some downgrades are accepted
-		founding = append(founding, "--cluster.feature_level", "1")
-	}
-	if err := c.ps.startAll(start, founding...); err != nil {
+	// A node that restarts has the grace, so a campaign covers both.
+	if err := c.ps.startAll(start, noReconnectGrace); err != nil {
 		return err
 	}
 	return story(ctx)

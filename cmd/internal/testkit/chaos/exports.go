@@ -76,7 +76,7 @@ func awaitFinal(ctx context.Context, p *proc, period exportedPeriod) (err error)
 		report, read := p.control(ctx, "GET", period.usagePath(), nil)
 		fields, _ := report.(map[string]any)
 		err = errors.Join(created, asked, read)
-		return protocol.Accounts.SupportedBy(st.Level) && fields["final"] == true
+		return st.Level >= protocol.LevelOldest && fields["final"] == true
 	}) {
 		return errors.Join(err, errors.New("the release's period does not become final at the new feature level"))
 	}

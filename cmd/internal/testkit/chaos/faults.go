@@ -20,7 +20,6 @@ import (
 type faultScenario struct {
 	name    string
 	volumes bool
-	release string // the commit whose binary it needs, if any
 	run     func(context.Context, *injector) error
 }
 
@@ -29,7 +28,7 @@ const quickFaults = "^hang-leader$"
 
 // injecting returns a scenario that applies node faults in turn: to the leader if a fault says so, and otherwise to a follower.
 func injecting(name string, faults ...fault) faultScenario {
-	return faultScenario{name, faults[0].kind.needsVolume(), faults[0].release, func(ctx context.Context, in *injector) error {
+	return faultScenario{name, faults[0].kind.needsVolume(), func(ctx context.Context, in *injector) error {
 		for _, f := range faults {
 			if err := in.prepare(ctx); err != nil {
 				return err
@@ -73,9 +72,6 @@ func faultScenarios() []faultScenario {
 		injecting("stall-follower", fault{kind: stalling, lasts: 6 * time.Second}),
 		injecting("stall-leader", fault{kind: stalling, lasts: 6 * time.Second, lead: true}),
 		injecting("kill-in-publish", fault{kind: midPublish}, fault{kind: midPublish}, fault{kind: midPublish}),
-	}
-	for _, r := range releases {
-		all = append(all, injecting("downgrade-"+r.commit, fault{kind: downgrade, lasts: 6 * time.Second, nodeFaultParams: nodeFaultParams{release: r.commit}}))
 	}
 	for _, disk := range []struct {
 		name string
@@ -204,11 +200,6 @@ const violationsShown = 8
 
 // play runs the scenario on a new cluster and checks G10.
 func (sc faultScenario) play(ctx context.Context, pl plan) (summary string, err error) {
-	if sc.release != "" {
-		if _, err := (release{commit: sc.release}).binary(ctx); err != nil { // before the cluster competes for the CPU
-			return "", err
-		}
-	}
 	c := &campaign{plan: pl}
 	err = c.stage(ctx, func(ctx context.Context) error {
 		s := newStriker(c.ps, c.recv, false, c.say)

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
@@ -59,8 +58,6 @@ func (in *injector) inject(ctx context.Context, b *blow) error {
 		err = in.restartWithOffset(ctx, b, p)
 	case restoreAll:
 		err = in.restore(ctx, b, p, s.ps.procs)
-	case downgrade:
-		err = in.downgrade(ctx, b, p)
 	case midPublish:
 		in.load.Burst()
 		pass(ctx, time.Duration(in.rng.IntN(5000))*time.Microsecond)
@@ -238,34 +235,4 @@ func (in *injector) corrupt(ctx context.Context, b *blow, p *proc) error {
 	err := errors.Join(apply(), in.load.readThrough(ctx, p, "with a damaged file on "+p.Name))
 	pass(ctx, b.lasts)
 	return errors.Join(err, in.killAndRestart([]*proc{p}, nil))
-}
-
-// downgrade runs a released binary on the node's data directory. The cluster must refuse it if it lacks the feature level in
-// force, and accept it otherwise. All nodes are then killed, so that any message which it kept only in memory is lost.
-func (in *injector) downgrade(ctx context.Context, b *blow, p *proc) error {
-	s := in.striker
-	old := releases[slices.IndexFunc(releases, func(r release) bool { return r.commit == b.release })]
-	bin, err := old.binary(ctx)
-	if err != nil {
-		return err
-	}
-	st, err := p.status()
-	if err != nil {
-		return err
-	}
-	end := in.load.BeginFault(p.Name, b.title(), 0)
-	if err = errors.Join(in.stop(ctx, p), p.Start(bin)); err == nil {
-		if mustRefuse := old.level < max(st.Level, persistLevel); !mustRefuse {
-			starting, cancel := context.WithTimeout(ctx, readyMax)
-			err = p.AwaitReady(starting)
-			cancel()
-		} else if poll(ctx, b.lasts, p.IsReady) {
-			err = fmt.Errorf("%s is ready as release %s (feature level %d) in a cluster that uses persist and has level %d", p.Name, old.commit, old.level, st.Level)
-		}
-	}
-	if p.IsReady() {
-		pass(ctx, b.lasts) // it owns partitions and acknowledges messages
-	}
-	end()
-	return errors.Join(err, in.killAndRestart(s.ps.procs, nil))
 }

@@ -65,9 +65,6 @@
 // replacement, every node must show the same apps, keys, rules, limits and messages as before. Each version must also open the data
 // directories and backups of the other.
 //
-// With -fallen-level, the cluster starts with a build of 0.6 that always lowers its feature level. The first upgraded node must restore
-// it.
-//
 // With -backlog, the backend is down during the upgrade. The waiting events must then arrive in order, and the release's cursors must
 // return the same pages. With -usage, every node must export a period that the release has measured with the same rows, fields, columns
 // and figures.
@@ -264,7 +261,7 @@ func campaignMain(bin string, args []string) int {
 	quick := flags.Bool("quick", false, "one minute, a fault every 4 s")
 	loop := flags.Bool("loopback", false, "use loopback addresses even where network namespaces are possible")
 	flags.BoolVar(&pl.secrets, "secrets", false, "give the nodes a cluster secret and change it, in two rounds, again and again while faults go on")
-	flags.BoolVar(&pl.nodeFaults, "node-faults", false, "mix in faults of clocks, disks and files, restored copies and downgrades, and check G10")
+	flags.BoolVar(&pl.nodeFaults, "node-faults", false, "mix in faults of clocks, disks and files and restored copies, and check G10")
 	flags.BoolVar(&pl.overload, "overload", false, "mix in publish bursts and read storms on limited links, and check G12")
 	file := flags.String("report", "", "`file` for the report in Markdown; the timeline goes beside it as .svg")
 	keep := flags.Bool("keep", false, "keep the directory with configurations, logs and all that was seen")

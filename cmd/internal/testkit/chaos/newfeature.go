@@ -84,7 +84,7 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 	if err != nil {
 		return err
 	}
-	level := max(before.Level, protocol.Level1) // the first release reports no level
+	level := before.Level
 	rest := slices.DeleteFunc(slices.Clone(s.ps.procs), func(p *proc) bool { return p == lead })
 	for _, p := range rest {
 		if err := u.restart(ctx, s, crowd, p); err != nil {

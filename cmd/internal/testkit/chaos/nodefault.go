@@ -22,12 +22,11 @@ const (
 	truncation  kind = "truncation"
 	restoreOne  kind = "restore"         // the node is killed and returns with an older copy of its data directory
 	restoreAll  kind = "restore all"     // the same, but all nodes are killed
-	downgrade   kind = "downgrade"       // the node runs a released binary, then all nodes are killed
 	midPublish  kind = "kill in publish" // all nodes are killed while publishes are in flight
 )
 
 var nodeFaultKinds = []kind{
-	clockOffset, clockStep, diskSlow, diskHang, diskLow, noSpace, bitFlip, truncation, restoreOne, restoreAll, downgrade, midPublish,
+	clockOffset, clockStep, diskSlow, diskHang, diskLow, noSpace, bitFlip, truncation, restoreOne, restoreAll, midPublish,
 	stalling,
 }
 
@@ -48,7 +47,6 @@ type nodeFaultParams struct {
 	offset  time.Duration // clockOffset, clockStep
 	file    damage.Kind   // bitFlip, truncation
 	running bool          // bitFlip: the node keeps running
-	release string        // downgrade: the commit
 }
 
 // detail describes the parameters for reports.
@@ -59,7 +57,7 @@ func (p nodeFaultParams) detail() string {
 	case p.running:
 		return p.file.Name + ", running"
 	}
-	return p.file.Name + p.release
+	return p.file.Name
 }
 
 // clockOffsets lie on either side of a lease, the in-memory retention and the persist time.
@@ -108,8 +106,6 @@ func drawNodeFault(rng *rand.Rand, k kind) fault {
 	case k == bitFlip || k == truncation:
 		f.file = damage.Kinds[rng.IntN(len(damage.Kinds))]
 		f.running = k == bitFlip && !f.file.AfterStop && rng.IntN(2) == 0
-	case k == downgrade:
-		f.release = releases[rng.IntN(len(releases))].commit
 	}
 	return f
 }

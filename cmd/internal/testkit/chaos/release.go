@@ -62,8 +62,8 @@ type missingHistory struct{ reason string }
 
 func (e *missingHistory) Error() string { return e.reason }
 
-// buildRelease builds innkeeper as of a commit of the repository that holds dir. Sources and binary go below into. edits change the sources first.
-func buildRelease(ctx context.Context, dir, commit, into string, edits ...func(source string) error) (bin string, err error) {
+// buildRelease builds innkeeper as of a commit of the repository that holds dir. Sources and binary go below into.
+func buildRelease(ctx context.Context, dir, commit, into string) (bin string, err error) {
 	shallow, err := output(ctx, dir, "git", "rev-parse", "--is-shallow-repository")
 	if err != nil {
 		return "", &missingHistory{fmt.Sprintf("commit %s is built from git history, run this in a clone of the repository: %v", commit, err)}
@@ -96,11 +96,6 @@ func buildRelease(ctx context.Context, dir, commit, into string, edits ...func(s
 		}
 	}
 	source := filepath.Join(into, "src")
-	for _, edit := range edits {
-		if err := edit(source); err != nil {
-			return "", err
-		}
-	}
 	// Without paths and version stamps, the build cache serves every later run. Without inlining, the first one ends sooner.
 	if _, err := output(ctx, source, "go", "build", "-trimpath", "-buildvcs=false", "-gcflags=work=-dwarf=false -l", "-o", bin, "./cmd/innkeeper"); err != nil {
 		return "", fmt.Errorf("building commit %s: %w", commit, err)

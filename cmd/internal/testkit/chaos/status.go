@@ -34,7 +34,7 @@ var symptoms = map[kind][]string{
 	clockOffset: {"clock_offset"}, clockStep: {"clock_offset"}, stalling: {"node_impaired"},
 	diskFull: {"disk_failing"}, diskSlow: {"disk_failing"}, diskHang: {"disk_failing"}, noSpace: {"disk_failing"}, diskLow: {"disk_low", "disk_failing"},
 	bitFlip: {"data_repaired"}, truncation: {"data_repaired"}, restoreOne: {"data_repaired"},
-	restoreAll: headless, midPublish: headless, downgrade: stopped,
+	restoreAll: headless, midPublish: headless,
 
 	burst: {"node_overloaded", "link_slow"}, readStorm: {"node_overloaded", "link_slow"}, burstKill: absent,
 

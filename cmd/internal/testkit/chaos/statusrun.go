@@ -27,8 +27,6 @@ func statusFault(k kind) fault {
 		f.offset = 90 * time.Second
 	case bitFlip, truncation:
 		f.file = damage.Kinds[0]
-	case downgrade:
-		f.release, f.lasts = releases[0].commit, 3*time.Second
 	case restoreOne, restoreAll:
 		f.lasts = 3 * time.Second
 	case burst, burstKill, readStorm:
@@ -89,8 +87,6 @@ func checkStatusOf(ctx context.Context, pl plan, f fault) (said string, err erro
 	}
 	if f.offset != 0 {
 		pl.bin, err = buildSkewed(ctx, filepath.Dir(pl.dir))
-	} else if f.release != "" {
-		_, err = releases[0].binary(ctx)
 	}
 	if err != nil {
 		return "", err

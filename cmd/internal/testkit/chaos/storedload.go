@@ -17,8 +17,6 @@ import (
 const (
 	storedChannels = 30
 	storedEvery    = 300 * time.Millisecond
-	// persistLevel is the feature level of the first release that stores messages.
-	persistLevel = 2
 )
 
 // storedLoad is the G10 workload on real processes.

@@ -33,7 +33,6 @@ type upgrade struct {
 	noFeature bool // skip the second cluster, in which a new feature begins
 	waiting   bool // play only the upgrade with waiting events
 	exporting bool // play only the upgrade with stored usage
-	fallen    bool // play only the upgrade of a cluster whose feature level has fallen
 
 	runs   map[*proc]string // the binary of each node
 	due    []string         // channels that came and went
@@ -51,14 +50,13 @@ func upgradeMain(bin string, args []string) int {
 	noFeature := flags.Bool("no-new-feature", false, "skip the second cluster, in which a feature begins that the release does not know")
 	waiting := flags.Bool("backlog", false, "instead, upgrade while events wait for a backend that is down, and check the release's cursors")
 	exporting := flags.Bool("usage", false, "instead, compare the exports of usage that the release has measured, before and after the upgrade")
-	fallen := flags.Bool("fallen-level", false, "instead, upgrade a cluster of 0.6 whose feature level has fallen")
 	stall := flags.Duration("stall", 0, "suspend each node for this long while it stops, and again when its replacement is ready")
 	flags.Parse(args)
 	if flags.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
 		return 2
 	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200, stall: *stall}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting, fallen: *fallen}
+	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200, stall: *stall}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting}
 	if *quick {
 		u.clients, u.channels, u.rate = 60, 20, 100
 	}
@@ -94,11 +92,7 @@ func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	var edits []func(source string) error
-	if u.fallen {
-		edits = append(edits, lowerLevelAfterFounding)
-	}
-	if u.older, err = buildRelease(ctx, ".", commit, dir, edits...); err != nil {
+	if u.older, err = buildRelease(ctx, ".", commit, dir); err != nil {
 		return err
 	}
 	stories := []func(context.Context, *stage) error{u.run}
@@ -106,8 +100,6 @@ func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
 		stories[0] = u.backlog
 	} else if u.exporting {
 		stories[0] = u.exports
-	} else if u.fallen {
-		stories[0] = u.fallenLevel
 	} else if !u.noFeature {
 		if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
 			return err
@@ -236,11 +228,6 @@ func (u *upgrade) replaceAll(ctx context.Context, s *stage, crowd talkers, bin s
 	for _, p := range order {
 		if err := u.replace(ctx, s, crowd, p); err != nil {
 			return fmt.Errorf("%s: %w", p.Name, err)
-		}
-		if u.fallen && bin == u.newer && p == order[0] {
-			if err := awaitRestoredLevel(ctx, order[1:]); err != nil {
-				return err
-			}
 		}
 	}
 	return nil

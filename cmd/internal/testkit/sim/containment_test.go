@@ -31,7 +31,6 @@ func containmentScenarios() []containmentScenario {
 		one("clock-step-back", Fault{Name: ClockStep, Leader: true, Offset: -2 * time.Hour, For: 8 * time.Second}),
 		one("restore-all", Fault{Name: RestoreAll, For: 4 * time.Second}),
 		one("restore-leader", Fault{Name: Restore, Leader: true, For: 4 * time.Second}),
-		one("downgrade", Fault{Name: Downgrade, For: 8 * time.Second}),
 		{"power-loss", powerLosses},
 	}
 	for _, name := range []NodeFault{DiskSlow, DiskHang, DiskLow, DiskFull} {
@@ -49,7 +48,7 @@ func containmentScenarios() []containmentScenario {
 }
 
 // briefScenarios are those that run with -short or the race detector. The planted bugs need the first three.
-var briefScenarios = []string{"clock-ahead", "restore-all", "downgrade", "hang-leader", "flip-sst", "flip-raft-log"}
+var briefScenarios = []string{"clock-ahead", "restore-all", "hang-leader", "flip-sst", "flip-raft-log"}
 
 // TestContainment checks G10 for each kind of node fault. The flag -seed selects another seed, and -simlog prints the nodes' logs.
 func TestContainment(t *testing.T) {

@@ -23,7 +23,6 @@ const (
 	inFile             // its app is in the configuration file
 	atRunTime          // its app was created through the control API
 	kept               // its app has left the file, and was not purged
-	postponed          // its app was deleted while a node could not remove the data
 	unowned            // its app was created after a backup, which was restored with later messages
 )
 
@@ -162,7 +161,7 @@ func (r *custodyRun) newKey(h *holding) string {
 // The steps below report whether they apply to the ID as it is.
 
 func (r *custodyRun) create(h *holding) bool {
-	if h.standing != unused && (h.standing != postponed || !r.removes()) {
+	if h.standing != unused {
 		return false
 	}
 	r.nextCustomer(h, atRunTime, r.chance(), false)
@@ -179,11 +178,9 @@ func (r *custodyRun) addToFile(h *holding) bool {
 	case h.standing == kept:
 		h.standing = inFile
 	case h.standing == unowned:
-		r.request(h, "PATCH", "/v1/accounts/"+h.account+"/limits", `{"channels":{"hard":10000}}`, "") // this creates the account at any level
+		r.request(h, "PATCH", "/v1/accounts/"+h.account+"/limits", `{"channels":{"hard":10000}}`, "") // this creates the account
 		r.request(h, "POST", h.path()+"/assign", `{"accountId":"`+h.account+`"}`, "")
 		h.standing = inFile
-	case h.standing == postponed && !r.removes(): // older nodes serve the ID with whatever data it has, so the account gets it back
-		h.standing, h.key, h.owed = inFile, h.id+".root:again", nil
 	default:
 		return false
 	}
@@ -202,7 +199,7 @@ func (r *custodyRun) extend(h *holding) bool {
 }
 
 func (r *custodyRun) dropFromFile(h *holding) bool {
-	if h.standing != inFile || !r.removes() { // older versions reserve no ID
+	if h.standing != inFile {
 		return false
 	}
 	h.standing = kept
@@ -215,7 +212,7 @@ func (r *custodyRun) remove(h *holding) bool {
 	switch {
 	case h.standing == atRunTime, h.standing == kept && h.extended:
 		r.request(h, "DELETE", h.path(), "", "status 404")
-	case (h.standing == kept || h.standing == postponed || h.standing == unowned) && r.removes():
+	case h.standing == kept, h.standing == unowned:
 		r.request(h, "POST", h.path()+"/purge", "", "")
 	default:
 		return false
@@ -223,16 +220,14 @@ func (r *custodyRun) remove(h *holding) bool {
 	if r.backup != nil {
 		r.backup.removedSince[h.id] = true
 	}
-	if h.standing, h.extended, h.owed = unused, false, nil; !r.removes() {
-		h.standing = postponed
-	}
+	h.standing, h.extended, h.owed = unused, false, nil
 	return true
 }
 
 // reuse gives an ID to another account in the file, although the operator has not purged it.
 func (r *custodyRun) reuse(h *holding) bool {
 	former := *h
-	if h.standing != inFile && h.standing != kept && h.standing != unowned || !r.removes() || h.standing == inFile && !r.upgraded() {
+	if h.standing != inFile && h.standing != kept && h.standing != unowned {
 		return false
 	}
 	r.nextCustomer(h, inFile, false, former.standing == kept && r.chance())

@@ -42,7 +42,6 @@ func (r *custodyRun) running() []*Node {
 	return slices.DeleteFunc(slices.Clone(r.Nodes()), func(n *Node) bool { return !n.Up() })
 }
 
-func (r *custodyRun) removes() bool  { return protocol.AppRemoval.SupportedBy(slices.Min(r.levels)) }
 func (r *custodyRun) upgraded() bool { return slices.Min(r.levels) == protocol.LevelNewest }
 
 // settle waits until all nodes serve and have had time to copy their partitions.
@@ -127,7 +126,6 @@ func (r *custodyRun) rollBack(*holding) bool {
 	if r.founding == protocol.LevelNewest || slices.Max(r.levels) == r.founding {
 		return false
 	}
-	r.awaitRemovals() // they raise the level
 	if status, err := r.Status(); err != nil || status.Level > r.founding {
 		return false
 	}
@@ -140,7 +138,7 @@ func (r *custodyRun) rollBack(*holding) bool {
 }
 
 func (r *custodyRun) backUp(h *holding) bool {
-	if !r.removes() || r.writings == 0 { // older versions do not record the accounts of the file's apps
+	if r.writings == 0 {
 		return false
 	}
 	r.awaitRemovals()
@@ -155,7 +153,7 @@ func (r *custodyRun) restore(lateMessages bool) bool {
 		return false
 	}
 	then, messages := slices.Clone(r.backup.holdings), r.backup.messages
-	if lateMessages = lateMessages && r.founding == protocol.LevelNewest; lateMessages { // older versions do not label messages
+	if lateMessages {
 		r.awaitRemovals()
 		messages = r.request(&r.holdings[0], "GET", "/backup/messages", "", "")
 		for i, now := range r.holdings {
@@ -213,7 +211,7 @@ func (r *custodyRun) reconcile(then []holding) {
 			}
 		case former.standing == unused:
 			h.extended, h.owed = false, nil
-		case former.account != h.account || former.standing == postponed || former.standing == unowned:
+		case former.account != h.account || former.standing == unowned:
 			h.extended, h.owed, conflicts = false, nil, append(conflicts, i)
 		default: // the account gets its own data of that time
 			h.customer, h.extended, h.owed = former.customer, former.extended, former.owed

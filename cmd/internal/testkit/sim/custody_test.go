@@ -128,14 +128,14 @@ func TestCustody(t *testing.T) {
 		seed            uint64
 	}{
 		"replaced-hosts":    {3, protocol.LevelNewest, "add drop replace-hosts add drop back-up", 0},
-		"rollback":          {3, protocol.Level4, "upgrade create remove roll-back add upgrade-all create' remove' wait", 0},
+		"rollback":          {3, protocol.LevelOldest, "upgrade create remove roll-back add upgrade-all create' remove' wait", 0},
 		"clock":             {1, protocol.LevelNewest, "clock-ahead create remove wait clock-ahead create clock-ahead clock-ahead remove create crash", 0},
 		"clock-and-restart": {1, protocol.LevelNewest, "clock-ahead add clock-ahead drop clock-behind crash clock-behind add", 0},
 		"restore":           {1, protocol.LevelNewest, "add-other create' back-up drop remove add-other remove' add-other' restore", 0},
 		"slow-restore":      {3, protocol.LevelNewest, "create create' back-up slow-first-node restore", 0},
 		"late-messages":     {1, protocol.LevelNewest, "create back-up remove create restore-late", 0},
 		"unowned-messages":  {1, protocol.LevelNewest, "create' back-up create restore-late reuse", 0},
-		"assigned-messages": {1, protocol.LevelNewest, "create' back-up create restore-late add", 2}, // the level in effect is 1
+		"assigned-messages": {1, protocol.LevelNewest, "create' back-up create restore-late add", 2}, // the cluster begins at the oldest level
 		"leftover":          {1, protocol.LevelNewest, "add extend drop remove add-other reuse", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -154,9 +154,8 @@ func TestCustody(t *testing.T) {
 
 func TestCustodyUnderFaults(t *testing.T) {
 	t.Parallel()
-	// A single node does not begin at level 5, which separates incarnations by the clock that this test makes wrong.
 	kinds := []struct{ nodes, founding int }{
-		{1, protocol.LevelNewest}, {3, protocol.Level4}, {1, protocol.Level4}, {3, protocol.LevelNewest}, {1, protocol.LevelNewest}, {3, protocol.Level5},
+		{1, protocol.LevelNewest}, {3, protocol.LevelOldest}, {1, protocol.LevelOldest}, {3, protocol.LevelNewest}, {1, protocol.LevelNewest}, {3, protocol.LevelOldest},
 	}
 	for i := range *custodySeeds {
 		seed := uint64(*first + i)

@@ -49,7 +49,6 @@
 //   - low-space, full: The disk is almost or completely full.
 //   - flip, truncate: A file of the message store or the partition log is damaged.
 //   - restore, restore-all: One node or all nodes lose power, and one returns with an older copy of its disk.
-//   - downgrade: A node returns at feature level 1, and then all nodes are killed.
 //   - power-loss: All nodes fail during a publish. Only the simulator loses unsynced data.
 //   - stall: A node repeatedly stops for 1 to 2.5 seconds. It runs only if named.
 //   - resync-hang, resync-crash, resync-power-loss: The fault strikes while replicas catch up. These run only if named, and only in the

@@ -271,36 +271,6 @@ func TestGatewayClientsGetTheRestartGrace(t *testing.T) {
 	})
 }
 
-func TestGatewayWaitsForOlderCoreNodes(t *testing.T) {
-	t.Parallel()
-	scenario(t, 6, Options{Hasty: true}, func(s *Sim) (*History, []Violation) {
-		s.Ready()
-		old := s.Nodes()[2]
-		old.Stop()
-		old.downgraded.Store(true)
-		old.Start()
-		s.Ready()
-		s.Options.Gateways = 1
-		gateway := s.Join()
-		if !await(readyWait, 100*time.Millisecond, func() bool {
-			return strings.Contains(gateway.whyNotReady(), "which does not support gateway nodes; upgrade")
-		}) {
-			s.fail("the gateway node does not name the older node: %s", gateway.whyNotReady())
-		}
-		time.Sleep(5 * time.Second)
-		if st, _ := s.Status(); len(st.Members) != 3 || len(st.Servers) != 3 || st.Level >= 3 {
-			s.fail("the gateway node has changed the cluster: %+v", st)
-		}
-		old.Stop()
-		old.downgraded.Store(false)
-		old.Start()
-		if st, _ := s.Status(); !s.Ready() {
-			s.fail("the gateway node does not join after the upgrade: %s: %+v", gateway.whyNotReady(), st)
-		}
-		return s.rec.History(), s.Failures()
-	})
-}
-
 func TestGatewaysUnderRandomFaults(t *testing.T) {
 	t.Parallel()
 	c := Case{Seed: 3, Nodes: 3, Gateways: 3, Minutes: 1.75}

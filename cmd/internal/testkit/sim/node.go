@@ -46,7 +46,7 @@ type Node struct {
 	skew  atomic.Int64           // added to the clock that leases count, in nanoseconds
 
 	hardware
-	downgraded atomic.Bool // the next process acts as the first release
+	previous atomic.Bool // the next process announces the feature level of the previous release
 
 	turn    chan struct{}           // held by whoever starts or ends a process; a mutex would stop fake time meanwhile
 	process atomic.Pointer[process] // nil while it is down
@@ -145,7 +145,7 @@ func (n *Node) config() config.Config {
 	cfg.Cluster.Partitions = o.Partitions
 	cfg.Cluster.Relay = new(!o.NoRelay)
 	if o.Upgraded || n.sim.Seed%4 == 2 {
-		cfg.Cluster.FeatureLevel = protocol.Level1
+		cfg.Cluster.FeatureLevel = protocol.LevelOldest
 	}
 	if n.sim.Seed%2 == 1 {
 		cfg.Cluster.Secrets = []string{"the-secret-of-simulated-clusters-0123456789"}
@@ -182,8 +182,8 @@ func (n *Node) Start() {
 	if n.sim.Options.LogFiles {
 		opts.Disk = nil
 	}
-	if n.downgraded.Load() {
-		downgrade(&opts)
+	if n.previous.Load() {
+		opts.Level = protocol.LevelOldest
 	}
 	if tune := n.sim.Options.Tune; tune != nil {
 		tune(n, &opts)

@@ -11,8 +11,6 @@ import (
 
 	"innkeeper/cmd/internal/testkit/checker"
 	"innkeeper/cmd/internal/testkit/faultfs"
-	"innkeeper/cmd/node"
-	"innkeeper/raftstore"
 )
 
 // NodeFault is a fault that leaves a node running, or lets it return, in a bad state. G10 promises that it stays on that node.
@@ -30,7 +28,6 @@ const (
 	Truncation  NodeFault = "truncate"     // File is cut short while the node is down
 	Restore     NodeFault = "restore"      // the node is killed and returns with a copy of its disk that is For old
 	RestoreAll  NodeFault = "restore-all"  // the same, but all nodes are killed
-	Downgrade   NodeFault = "downgrade"    // the node runs as the first release, which stores no messages; then all nodes are killed
 	PowerLoss   NodeFault = "power-loss"   // all nodes lose power Delay after the writers have published
 )
 
@@ -46,7 +43,7 @@ var TopologyFaults = []NodeFault{LoseZone, PartialCut, Stall, ResyncHang, Resync
 
 // NodeFaults lists the faults of single nodes.
 var NodeFaults = []NodeFault{
-	ClockOffset, ClockStep, DiskSlow, DiskHang, DiskLow, DiskFull, BitFlip, Truncation, Restore, RestoreAll, Downgrade, PowerLoss,
+	ClockOffset, ClockStep, DiskSlow, DiskHang, DiskLow, DiskFull, BitFlip, Truncation, Restore, RestoreAll, PowerLoss,
 }
 
 const (
@@ -93,8 +90,6 @@ func (s *Sim) injectNodeFault(f Fault) {
 		s.stallRepeatedly(n, f)
 	case ResyncHang, ResyncCrash, ResyncPowerLoss:
 		s.injectDuringResync(n, f)
-	case Downgrade:
-		s.runDowngraded(n, f.For)
 	case PowerLoss:
 		s.writers.Burst()
 		time.Sleep(f.Delay)
@@ -184,30 +179,6 @@ func (s *Sim) restoreDisk(n *Node, killed []*Node, age time.Duration) {
 		s.note("node %d gets the copy of its disk", n.Index)
 		restore()
 	})
-}
-
-// runDowngraded restarts the node as the first release, which the cluster must refuse. All nodes then lose power, so that any
-// message which the old node acknowledged without storing it is lost.
-func (s *Sim) runDowngraded(n *Node, d time.Duration) {
-	end := s.writers.BeginFault(n.name(), string(Downgrade), 0)
-	n.Stop()
-	n.downgraded.Store(true)
-	s.up(n)
-	if await(d, 250*time.Millisecond, n.Ready) {
-		s.violate("G10", "node %d is ready after a downgrade to a release that stores no messages", n.Index)
-		time.Sleep(d)
-	}
-	end()
-	s.killAndRestart(s.Nodes(), func() { n.downgraded.Store(false) })
-}
-
-// downgrade approximates the first release with the current code: it has the first feature level and no message store.
-// scripts/chaos runs the real binaries.
-func downgrade(o *node.Options) {
-	if o.Disk != nil {
-		o.Config.Node.DataDir = ""
-	}
-	o.Level = raftstore.LevelReleased
 }
 
 // killAndRestart cuts the power of nodes at the same instant, calls meanwhile, and starts them again.

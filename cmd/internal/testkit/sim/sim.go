@@ -41,7 +41,7 @@ type Options struct {
 	Idle           []int         // clients that do nothing in Run
 	Replicas       int           // of each partition beside its owner's; as nodes do by default
 	NoRelay        bool          // nodes do not relay around partial partitions
-	Upgraded       bool          // start at the first feature level, which rises when a feature needs it; every fourth seed does so anyway
+	Upgraded       bool          // start at the oldest feature level, which rises when a feature needs it; every fourth seed does so anyway
 	Lifecycle      bool          // the app has lifecycle events
 	Overload       bool          // the cluster has the apps of package overload
 	NoHooks        bool          // no webhook rules

@@ -216,10 +216,10 @@ func (s *Sim) Tenants(upgrade bool) (*History, []Violation) {
 	return s.rec.History(), append(found, s.Failures()...)
 }
 
-// replaceNodes restarts the nodes one by one, as the first release or as this one.
+// replaceNodes restarts the nodes one by one, as the previous release or as this one.
 func (s *Sim) replaceNodes(older bool) {
 	for _, n := range s.Nodes() {
-		s.killAndRestart([]*Node{n}, func() { n.downgraded.Store(older) })
+		s.killAndRestart([]*Node{n}, func() { n.previous.Store(older) })
 		if !s.Ready() {
 			s.fail("the cluster is not ready after %s was replaced", n.name())
 		}

@@ -17,7 +17,7 @@ func TestTenants(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			o, upgrade := TenantOptions(), seed%3 == 1
-			o.Upgraded = upgrade || seed%2 == 0 // such a cluster must switch to retention per app by itself
+			o.Upgraded = upgrade
 			if h, found := inBubble(t, seed, o, func(s *Sim) (*History, []Violation) { return s.Tenants(upgrade) }); len(found) > 0 {
 				Report(t.Output(), seed, nil, h, found)
 				t.Fail()
