@@ -31,7 +31,8 @@ type start struct {
 	SinceMs int64  `json:"since_ms,omitempty"`
 }
 
-// identitiesOf returns the identities that follow from the settings alone, which are those that nodes before version 0.8 use.
+// identitiesOf returns the identities that follow from the settings alone. Data directories without stored identities have
+// their cursors under these rule IDs.
 func identitiesOf(p *config.Pusher) (list []identity) {
 	if p == nil {
 		return nil
@@ -109,21 +110,6 @@ func unusedPrefix(prefix string, taken map[string]bool) string {
 		prefix = fmt.Sprintf("pusher-%x-", digest[:4])
 	}
 	return prefix
-}
-
-// forOlderNodes undoes the effect of carryOver on the webhooks for which an older node would use other rule IDs.
-func forOlderNodes(list, wanted []identity) []identity {
-	list = slices.Clone(list)
-	for i := range list {
-		if list[i].Prefix != wanted[i].Prefix {
-			list[i] = wanted[i]
-		}
-	}
-	return list
-}
-
-func samePrefixes(a, b []identity) bool {
-	return slices.EqualFunc(a, b, func(x, y identity) bool { return x.Prefix == y.Prefix })
 }
 
 // progress holds the seq up to which the rules of an app's webhooks have delivered everything, by prefix and suffix.

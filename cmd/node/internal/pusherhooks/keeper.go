@@ -20,7 +20,6 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/terms"
@@ -34,8 +33,6 @@ const Table = "pusher-webhooks"
 // Log is the part of the partition log that a Keeper uses.
 type Log interface {
 	tables.Log
-	protocol.Gate
-	WaitActive(context.Context, protocol.Feature) error
 	LastSeq() uint64
 }
 
@@ -69,7 +66,6 @@ type Keeper struct {
 type servedApp struct {
 	identities []identity
 	rowVersion uint64 // from which they were derived, or 0
-	renamed    bool   // an older node would use other rule IDs
 }
 
 // New returns a Keeper. Its rules are provisional until CatchUp, and the events of the partition log must not be delivered before then.
@@ -157,10 +153,7 @@ func (k *Keeper) resolve(app string, p *config.Pusher) servedApp {
 		earlier = k.served[app].identities
 	}
 	list := carryOver(earlier, wanted, func(prefix, suffix string) start { return k.startOf(app, prefix, suffix) })
-	if !samePrefixes(list, wanted) && len(k.cfg.Log.Check(protocol.WebhookIdentities).Older) > 0 {
-		list = forOlderNodes(list, wanted)
-	}
-	return servedApp{identities: list, rowVersion: row.Version, renamed: !samePrefixes(list, wanted)}
+	return servedApp{identities: list, rowVersion: row.Version}
 }
 
 // startOf returns where a new rule begins, which is where this node has first seen it. k.mu is held.

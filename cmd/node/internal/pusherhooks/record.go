@@ -5,10 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"sync"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 )
 
@@ -41,13 +39,6 @@ func (k *Keeper) Wake() { k.wake.Raise() }
 
 // Run calls Record after each change, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
-	var waiting sync.WaitGroup
-	defer waiting.Wait()
-	waiting.Go(func() {
-		if k.cfg.Log.WaitActive(ctx, protocol.WebhookIdentities) == nil {
-			k.Wake()
-		}
-	})
 	for {
 		var retry <-chan time.Time
 		attempt, cancel := context.WithTimeout(ctx, recordTimeout)
@@ -81,9 +72,6 @@ func (k *Keeper) Record(ctx context.Context) (err error) {
 		return err
 	}
 	for app, s := range k.due() {
-		if err := k.cfg.Log.Require(ctx, protocol.WebhookIdentities); err != nil {
-			return err
-		}
 		value := s.value()
 		_, failure := k.cfg.Log.Swap(ctx, tables.Put{Table: Table, Key: app, Value: value}, s.rowVersion, value == nil)
 		if !errors.Is(failure, tables.ErrExists) { // otherwise the row has changed, and Serve is about to be called
@@ -93,16 +81,13 @@ func (k *Keeper) Record(ctx context.Context) (err error) {
 	return err
 }
 
-// due returns the apps whose rows have to be written. Only a changed rule ID is a reason to raise the feature level, which rules out a
-// rollback.
+// due returns the apps whose rows have to be written.
 func (k *Keeper) due() map[string]servedApp {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	active, due := k.cfg.Log.Active(protocol.WebhookIdentities), map[string]servedApp{}
+	due := map[string]servedApp{}
 	for app := range k.unrecorded {
-		if s := k.served[app]; active || s.renamed {
-			due[app] = s
-		}
+		due[app] = k.served[app]
 	}
 	return due
 }
