@@ -70,15 +70,14 @@ var (
 
 	Statements = Feature{"statements and billing cycles", Level7} // an older node drops an account's cycle when it changes the account
 
-	Copies           = Feature{"copies made by restore --copy", Level7}           // an older node would contact the original's backends
-	PendingCounts    = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
-	JobReceipts      = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
-	JobErrorErasure  = Feature{"erasing the errors of jobs", Level7}              // an older node stops at the command
-	AppendRollup     = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
-	Timelines        = Feature{"timelines of event IDs", Level7}                  // an older node stops at the command
-	AppendIndex      = Feature{"the index of stored appends", Level7}             // an older node would not erase its copies of the text
-	OrderedTakeovers = Feature{"deletion of objects that files replace", Level7}  // an older node commits the next file without it
-	EraseDelay       = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
+	Copies          = Feature{"copies made by restore --copy", Level7}           // an older node would contact the original's backends
+	PendingCounts   = Feature{"records of undelivered occupancy counts", Level7} // an older owner does not deliver them
+	JobReceipts     = Feature{"jobs that read messages and reply", Level7}       // an older node cannot decode their publishes
+	JobErrorErasure = Feature{"erasing the errors of jobs", Level7}              // an older node stops at the command
+	AppendRollup    = Feature{"joined appends and split characters", Level7}     // an older node cannot decode their publishes
+	Timelines       = Feature{"timelines of event IDs", Level7}                  // an older node stops at the command
+	AppendIndex     = Feature{"the index of stored appends", Level7}             // an older node would not erase its copies of the text
+	EraseDelay      = Feature{"the setting channels.erase_delay", Level7}        // an older node erases immediately
 
 	JobFollowUps  = Feature{"follow-up jobs on vacated channels", Level8}         // an older node stops at the command
 	HistoryLosses = Feature{"asking whether a history has lost messages", Level8} // an older owner cannot decode the request
@@ -120,9 +119,4 @@ type AppSetting struct {
 }
 
 // AppSettings need no code of their own. Until all nodes support one, changes that introduce it are refused. Its first use raises the level.
-var AppSettings = []AppSetting{
-	{"pusher.require_pong", Feature{"pusher.require_pong", Level7}},                      // an older node cannot decode the section
-	{"namespaces.loss_grace", Feature{"namespaces with loss_grace", Level7}},             // an older node ignores the whole namespace
-	{"namespaces.forward_edits", Feature{"namespaces with forward_edits", Level7}},       // as loss_grace
-	{"rules.target.kafka.compression", Feature{"the setting kafka.compression", Level7}}, // an older node cannot read the rule
-}
+var AppSettings []AppSetting

@@ -68,7 +68,7 @@ type backupReader struct {
 
 	rows           func(table string) []tables.Row
 	selection      *stored.Selection
-	recordsAllApps bool // older versions do not record the apps of files, so their messages may have an owner nevertheless
+	recordsAllApps bool // if not, the messages of an app without a record may have an owner nevertheless
 }
 
 func openBackup(ctx context.Context, source BackupSource) (*backupReader, error) {
@@ -88,7 +88,7 @@ func openBackup(ctx context.Context, source BackupSource) (*backupReader, error)
 func (r *backupReader) inspect(supportedLevel int, rows func(table string) []raftstore.Row) {
 	r.rows = func(table string) []tables.Row { return tableRows(rows(table)) }
 	r.selection = stored.NewSelection(r.rows(stored.TableDeletions), tenancy.BeingRemoved(r.rows(tenancy.Table)))
-	r.recordsAllApps = protocol.AppRemoval.SupportedBy(supportedLevel)
+	r.recordsAllApps = protocol.RecordedApps.In(supportedLevel)
 	c := &r.contents
 	c.CoversMessages = r.archive != nil || r.source.Messages != nil
 	c.MissingUsage, c.OfCopy = r.usage.Missing, recovery.MarksCopy(rows(recovery.Table))

@@ -81,7 +81,7 @@ type restorer struct {
 }
 
 func (r *restorer) setLevel(level int) {
-	r.level, r.selection.IndexAppends = level, protocol.AppendIndex.SupportedBy(level)
+	r.level, r.selection.IndexAppends = level, true
 }
 
 func (r *restorer) writeFiles(dir string) error {
@@ -98,8 +98,8 @@ func (r *restorer) addedRows(node string, rows func(table string) []raftstore.Ro
 	if r.asCopy {
 		puts = append(puts, recovery.CopyRows()...)
 	}
-	if r.asCopy && !protocol.Copies.SupportedBy(r.level) {
-		puts = append(puts, raftstore.LevelRow(protocol.Copies.Level(), version.Current))
+	if r.asCopy && r.level < protocol.LevelOldest { // a release that does not know copies would contact the original's backends
+		puts = append(puts, raftstore.LevelRow(protocol.LevelOldest, version.Current))
 	}
 	return puts
 }

@@ -71,12 +71,6 @@ func (p *Pusher) WebhookRulePrefix(i int) string {
 	return fmt.Sprintf("%s%x-", w.RulePrefix(), digest[:4])
 }
 
-// NeedsLevel4 reports whether the section has a setting that nodes below feature level 4 do not know.
-func (p *Pusher) NeedsLevel4() bool {
-	filtered := func(w PusherWebhook) bool { return w.ChannelPrefix != "" || w.ChannelSuffix != "" }
-	return len(p.AllowedOrigins) > 0 || p.Payloads != "" || slices.ContainsFunc(p.Webhooks, filtered)
-}
-
 var (
 	originPattern     = regexp.MustCompile(`^([A-Za-z*][\w+.*-]*://)?[\w*.:-]+/?$`)
 	pusherChannelText = regexp.MustCompile(`^[\w=@,.;-]*$`)

@@ -143,20 +143,3 @@ func (c ruleChecker) unusedSettings(at string, t *Target, kind *target.Kind) {
 
 // releasedSources are the sources that nodes below feature level 3 know.
 var releasedSources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "limits"}
-
-// Level3Feature names what the rule uses that nodes below feature level 3 cannot serve. It returns "" if there is nothing.
-func (r *Rule) Level3Feature() string {
-	switch kind, format := kinds.Of(r.Target.URL), dispatch.Format(r.Target.Format); {
-	case kind != nil:
-		return "a rule that delivers to " + kind.Name
-	case r.Target.grpc() && format != dispatch.Centrifugo && format != "":
-		return "the format " + r.Target.Format + " over gRPC"
-	case format == dispatch.CloudEvents:
-		return "the format cloudevents"
-	case r.Source != "" && !slices.Contains(releasedSources, r.Source):
-		return "the source " + r.Source
-	case format == dispatch.Innkeeper && dispatch.IsTap(r.Source):
-		return "the format innkeeper for the source " + r.Source
-	}
-	return ""
-}

@@ -47,19 +47,18 @@ func TestDefaultsDependOnTheTarget(t *testing.T) {
 	for _, c := range []struct {
 		source, target, format string
 		batch                  int
-		level3                 bool
 	}{
-		{"channel.state", "url: 'grpc://a:1'", "centrifugo", 100, false},
-		{"channel.state", "url: 'grpc://a:1', format: innkeeper", "innkeeper", 100, true},
-		{"channel.lifecycle", "url: 'grpc://a:1'", "innkeeper", 100, true},
-		{"channel.message", "url: 'grpc://a:1', format: ably", "ably", 100, true},
-		{"channel.lifecycle", "url: 'http://a/'", "innkeeper", 100, false},
-		{"channel.state", "url: 'postgres://u@a/db'", "innkeeper", 1000, true},
-		{"channel.state", "url: 'postgres://u@a/db', batch_size: 5", "innkeeper", 5, true},
+		{"channel.state", "url: 'grpc://a:1'", "centrifugo", 100},
+		{"channel.state", "url: 'grpc://a:1', format: innkeeper", "innkeeper", 100},
+		{"channel.lifecycle", "url: 'grpc://a:1'", "innkeeper", 100},
+		{"channel.message", "url: 'grpc://a:1', format: ably", "ably", 100},
+		{"channel.lifecycle", "url: 'http://a/'", "innkeeper", 100},
+		{"channel.state", "url: 'postgres://u@a/db'", "innkeeper", 1000},
+		{"channel.state", "url: 'postgres://u@a/db', batch_size: 5", "innkeeper", 5},
 	} {
 		r, problems := ruleWithTarget(t, c.source, c.target)
-		if len(problems) > 0 || r.Target.Format != c.format || *r.Target.BatchSize != c.batch || (r.Level3Feature() != "") != c.level3 {
-			t.Errorf("%+v: got %v, format %s, batches of %d, level 3 feature %q", c, problems, r.Target.Format, *r.Target.BatchSize, r.Level3Feature())
+		if len(problems) > 0 || r.Target.Format != c.format || *r.Target.BatchSize != c.batch {
+			t.Errorf("%+v: got %v, format %s, batches of %d", c, problems, r.Target.Format, *r.Target.BatchSize)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -86,7 +85,7 @@ func (s *surveyor) ask(ctx context.Context, node, app string) (r report, err err
 func (s *surveyor) survey(ctx context.Context, app string) (tenancy.Activity, error) {
 	nodes := append(s.cfg.View.Others(), s.env.NodeID)
 	reports, errs := parallel.Map(nodes, func(node string) (report, error) { return s.ask(ctx, node, app) })
-	activity := tenancy.Activity{EarliestMs: math.MaxInt64}
+	var activity tenancy.Activity
 	for i, r := range reports {
 		if errs[i] != nil {
 			return activity, fmt.Errorf("node %s does not respond: %w", nodes[i], errs[i])
@@ -94,7 +93,7 @@ func (s *surveyor) survey(ctx context.Context, app string) (tenancy.Activity, er
 		if r.Busy != "" {
 			return tenancy.Activity{Busy: "node " + nodes[i] + " " + r.Busy}, nil
 		}
-		activity.EarliestMs, activity.LatestMs = min(activity.EarliestMs, r.NowMs), max(activity.LatestMs, r.NowMs)
+		activity.LatestMs = max(activity.LatestMs, r.NowMs)
 	}
 	if s.cfg.View.Store.Channels().HasAny(app) {
 		activity.Busy = "some channels have not been vacated yet"
@@ -112,7 +111,7 @@ func (s *surveyor) served(ctx context.Context, app string) error {
 	if claim, ok := files.Apps[app]; ok && !s.cfg.Catalog.Incarnations.Of(app).Withholds(claim) {
 		return control.Conflict("app %q is in the configuration; remove it from the file first, and run: innkeeper config apply FILE", app)
 	}
-	if files.Applied || !s.cfg.View.Log.Check(protocol.AppRemoval).Usable() { // with an older member, no removal begins
+	if files.Applied {
 		return nil
 	}
 	for _, node := range s.cfg.Catalog.NodesWithOtherApps() {

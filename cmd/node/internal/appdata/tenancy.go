@@ -45,7 +45,7 @@ func New(env *component.Env, cfg Config) *tenancy.Service {
 			var app auth.App
 			return ok && (json.Unmarshal(row.Value, &app) != nil || definition.Standalone(&app))
 		},
-		Features: view.Log, CaughtUp: store.Membership().CaughtUp,
-		Leads: view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
+		CaughtUp: store.Membership().CaughtUp,
+		Leads:    view.Leads, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 	})
 }

@@ -68,7 +68,7 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	c.Apps = newIndex(c.Keys, c.Incarnations, env.Logger)
 	c.Apps.publish(c.resolveRows(tables.Changes{Complete: true}))
 	c.Applied = applied.New(applied.Config{
-		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes, Features: view.Log,
+		Log: view.Log, Node: env.NodeID, Name: env.Name, Members: view.LiveCoreNodes, AllNodes: c.allCoreNodes,
 		File: func() applied.File { return fileOf(env.Live.FileApps()) }, Spread: view.Tables.Spread, Clock: view.Clock, Logger: env.Logger,
 		LastFile: func() applied.File { return fileOf(env.Live.LastFileApps()) }, Supersede: c.supersede, Reread: c.rereadFile,
 		Disk: diskOf(env), Founder: view.Cluster.Founder,

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/sleep"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 )
 
@@ -39,9 +38,6 @@ func (o Owners) Await(ctx context.Context) error {
 
 // unrecorded returns an app whose record the leader has yet to write, or "".
 func (o Owners) unrecorded(files tenancy.Files) string {
-	if support := o.Catalog.cfg.View.Log.Check(protocol.AppRemoval); !support.Usable() && !support.Pending() {
-		return "" // it writes no records
-	}
 	for app, claim := range files.Apps {
 		if r := o.Catalog.Incarnations.Of(app); r.State == tenancy.Idle || r.State == tenancy.Configured && r.Account != claim.Account {
 			return app

@@ -10,7 +10,6 @@ import (
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -21,7 +20,6 @@ import (
 	"innkeeper/cmd/node/internal/liveconfig"
 	"innkeeper/cmd/node/internal/memberevents"
 	"innkeeper/cmd/node/internal/rotation"
-	"innkeeper/raftstore"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/quota"
@@ -79,7 +77,7 @@ type Reconciler struct {
 // NewReconciler returns a Reconciler that has applied the configuration in effect, and follows the tables of apps.
 func NewReconciler(env *component.Env, cfg ReconcilerConfig) *Reconciler {
 	r := &Reconciler{env: env, cfg: cfg, usageChanged: wakeup.New(), reloaded: wakeup.New()}
-	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Activated: r.reconfigureChannels, Wants: func(app string) bool {
+	r.MemberEvents = &memberevents.Switch{Log: cfg.View.Log, Wants: func(app string) bool {
 		return cfg.Catalog.Apps.App(app).MemberEvents || cfg.Rules.HasMemberRule(app)
 	}}
 	r.setChannelSettings(env.Live.Load())
@@ -114,12 +112,6 @@ func (r *Reconciler) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { compat.KeepLevel(ctx, r.cfg.View.Log, r.Usage, r.usageChanged, r.env.Logger) })
-	tasks.Go(func() { r.MemberEvents.Run(ctx) })
-	tasks.Go(func() {
-		if r.cfg.View.Log.WaitActive(ctx, protocol.RegionEvents) == nil {
-			r.cfg.Host.Reconfigure() // Settings.RegionEvents depends on the level
-		}
-	})
 	r.followConfig(ctx)
 }
 
@@ -158,7 +150,6 @@ func (r *Reconciler) applyClusterApps() {
 		r.Reloaded() // followConfig does the rest
 	}
 	r.cfg.Catalog.Applied.Look()
-	r.usageChanged.Raise()
 }
 
 // applyConfig applies what depends on the configuration alone. Apps take effect when the table of apps is applied next.
@@ -181,8 +172,5 @@ func (r *Reconciler) reloadIssuers() {
 
 // Usage returns the features in use, which decide the feature level that the cluster needs.
 func (r *Reconciler) Usage() compat.Usage {
-	state, _ := r.cfg.Catalog.Applied.State() // unreadable apps are not in effect
-	usage := r.usageOf(r.cfg.Catalog.Apps.All())
-	usage.Applied, usage.Requested = state.Apps, raftstore.Level(r.env.Config.Cluster.FeatureLevel)
-	return usage
+	return compat.Usage{Apps: r.cfg.Catalog.Apps.All(), Requested: r.env.Config.Cluster.FeatureLevel}
 }

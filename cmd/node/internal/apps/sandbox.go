@@ -3,14 +3,12 @@ package apps
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"time"
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/channel/frame"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
 	"innkeeper/transport/billing/quota"
@@ -56,7 +54,7 @@ func (a Sandbox) DeleteApp(ctx context.Context, id string) error {
 		return auth.ErrNotProvisioned
 	}
 	err := a.Catalog.tenancy.Begin(ctx, id, func() (string, error) { return a.Catalog.Apps.AccountOf(id), nil })
-	if err != nil && !errors.Is(err, tenancy.ErrUnsupported) { // with an older member, the removal of the data is postponed
+	if err != nil {
 		return err
 	}
 	version, err := a.Catalog.cfg.View.Log.Delete(ctx, authority.TableApps, id)

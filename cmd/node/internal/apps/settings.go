@@ -5,7 +5,6 @@ import (
 
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
@@ -15,11 +14,11 @@ import (
 // setChannelSettings combines the settings of namespaces, rules, limits and dialects.
 func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 	native := terms.Settings(*cfg, r.cfg.Catalog.Apps.App, r.cfg.Rules.Tapped, r.cfg.Limits.OfChannel, r.cfg.Rules.Lifecycle.Of)
-	withDialects, store := r.cfg.Dialects.ChannelSettings(native), r.cfg.View.Store
+	withDialects := r.cfg.Dialects.ChannelSettings(native)
 	r.cfg.Settings.Set(func(app, name string) channel.Settings {
 		s := withDialects(app, name)
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
-		s.RegionEvents = s.Lifecycle && !s.ClosedWaits && store.Levels().Active(protocol.RegionEvents) // with ClosedWaits, the app has not asked for Lifecycle
+		s.RegionEvents = s.Lifecycle && !s.ClosedWaits // with ClosedWaits, the app has not asked for Lifecycle
 		s.ClosedWaits = s.RuleSources&channel.SourceOccupancy != 0
 		if r.cfg.Catalog.Apps.App(app).Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
@@ -30,13 +29,8 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 
 // SettingsChanged applies the current settings to open channels and to stored messages.
 func (r *Reconciler) SettingsChanged() {
-	r.reconfigureChannels()
-	r.TrimMessages()
-}
-
-func (r *Reconciler) reconfigureChannels() {
-	r.usageChanged.Raise()
 	r.cfg.Host.Reconfigure()
+	r.TrimMessages()
 }
 
 // TrimMessages applies lowered retention limits to stored messages. It does nothing without a lease, because the limits that this node

@@ -24,13 +24,13 @@ import (
 )
 
 // Takeovers finds the stored objects that a committed file has defined, and plans their deletion. It implements raftstore.TableObserver,
-// because an older node can replace that file in the next entry of the log, and a handler that follows the tables could skip it.
-// Deleting in the state machine, or refusing the next file there, would make older replicas diverge. A tombstone needs a commit, so it
+// because in a stored log below level 7 the next entry can replace that file, and a handler that follows the tables could skip it.
+// Deleting in the state machine, or refusing the next file there, would change how stored logs replay. A tombstone needs a commit, so it
 // could be lost in the same ways as the deletion.
 //
 // If the file was replaced before this node was running, the stored object has returned, and may be in use. It is then only reported
 // (decision 0111). Its fingerprint distinguishes it from an edited or later object. Below level 7, core nodes keep the fingerprints in
-// Raft's stable store, under a key that older versions ignore, so that the report survives restarts and snapshots.
+// Raft's stable store, so that the report survives restarts and snapshots.
 type Takeovers struct {
 	planned wakeup.Signal
 
@@ -82,7 +82,7 @@ func (t *Takeovers) Observe(states []raftstore.TableState) (note []byte) {
 		}
 		for _, id := range ids {
 			found := t.plan(id, rows.Row(id), func() *config.App { return t.servedEntry(s, id) })
-			if t.noted[id] != nil || !protocol.OrderedTakeovers.SupportedBy(s.Level) {
+			if t.noted[id] != nil || !protocol.OrderedTakeovers.In(s.Level) {
 				found = distinct(slices.Concat(t.restored[id], found))
 				unsaved = unsaved || !slices.Equal(t.noted[id], found)
 				setOrDelete(t.noted, id, found)
@@ -149,7 +149,7 @@ func (t *Takeovers) pending() map[string]takeover {
 	return pending
 }
 
-// Returned lists the stored objects that are in effect again since an older node removed them from the file, ordered by app.
+// Returned lists the stored objects that are in effect again since a log below level 7 removed them from the file, ordered by app.
 func (c *Catalog) Returned() (list []admin.AppObject) {
 	t := c.cfg.Takeovers
 	t.mu.Lock()
@@ -162,7 +162,7 @@ func (c *Catalog) Returned() (list []admin.AppObject) {
 	return list
 }
 
-// RunTakeovers commits the planned deletions until ctx ends. Every node runs it, because the file's writer may have crashed or may be older.
+// RunTakeovers commits the planned deletions until ctx ends. Every node runs it, because the file's writer may have crashed.
 func (c *Catalog) RunTakeovers(ctx context.Context) {
 	retry := time.After(0) // the first attempt also finds the end of the replay
 	for {

@@ -65,7 +65,7 @@ func (r *Reconciler) apply(changes []definition.Change, all bool) {
 		r.cfg.Host.ReconfigureApps(slices.Compact(slices.Sorted(slices.Values(affected))))
 	}
 	r.trimMessages(reconfigured)
-	if all || compat.UsesInactive(r.usageOf(versions), r.cfg.View.Log) {
+	if _, needsLevel := compat.Required(compat.Usage{Apps: versions}, r.cfg.View.Log); all || needsLevel {
 		r.usageChanged.Raise()
 	}
 }
@@ -94,10 +94,4 @@ func (r *Reconciler) updateRules(ids []string) (affected []string) {
 		r.env.Logger.Error("some rules could not be activated", "err", err) // a TLS file is missing
 	}
 	return append(affected, r.MemberEvents.Refresh(ids)...)
-}
-
-// usageOf returns the features that some apps use.
-func (r *Reconciler) usageOf(list []*definition.App) compat.Usage {
-	lifecycle := r.env.Config.Auth.AppsAPI || slices.ContainsFunc(list, func(a *definition.App) bool { return a.Lifecycle })
-	return compat.Usage{Apps: list, MemberEvents: r.MemberEvents.InUse(), RegionEvents: r.env.Config.Node.Region != "" && lifecycle}
 }

@@ -9,72 +9,29 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"time"
 
 	"innkeeper/cluster/protocol"
-	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/apps/definition"
-	"innkeeper/raftstore"
 )
 
 // Usage is the configuration that is in effect in a cluster.
 type Usage struct {
-	Apps    []*definition.App
-	Applied *applied.Apps // nil if each node uses its own file
-
-	MemberEvents bool // some app has member events
-	RegionEvents bool // this node has a region, and some app has lifecycle events
-
-	Requested raftstore.Level // by the setting cluster.feature_level; 0 if it is not set
+	Apps      []*definition.App
+	Requested int // by the setting cluster.feature_level; 0 if it is not set
 }
 
-// features lists the features in use that raise the level.
-func (u Usage) features() (list []protocol.Feature) {
-	add := func(used bool, f protocol.Feature) {
-		if used && !slices.Contains(list, f) {
-			list = append(list, f)
-		}
-	}
-	add(u.MemberEvents, protocol.MemberEvents)
-	add(u.RegionEvents, protocol.RegionEvents)
+// Required returns a feature in use that the cluster has yet to activate.
+func Required(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
 	for _, app := range u.Apps {
 		for _, use := range app.Features() {
-			add(use.Policy != definition.Refuse, use.Feature)
+			if !cluster.Active(use.Feature) {
+				return use.Feature, true
+			}
 		}
 	}
-	// Apps that came from a changed file do not count, because editing the files is how an operator prepares a rollback.
-	add(u.Applied != nil && !u.Applied.FromFile(), protocol.AppliedApps)
-	return list
-}
-
-// Required returns the feature in use that has the highest level. It returns false if every release can serve the cluster.
-func Required(u Usage) (protocol.Feature, bool) {
-	list := u.features()
-	if u.Requested > raftstore.LevelReleased {
-		list = append(list, protocol.AtLevel("the setting cluster.feature_level", int(u.Requested)))
-	}
-	if len(list) == 0 {
-		return protocol.Feature{}, false
-	}
-	return slices.MaxFunc(list, func(a, b protocol.Feature) int { return a.Level() - b.Level() }), true
-}
-
-// UsesInactive reports whether a feature is in use that the cluster has yet to activate.
-func UsesInactive(u Usage, cluster protocol.Gate) bool {
-	return slices.ContainsFunc(u.features(), func(f protocol.Feature) bool { return !cluster.Active(f) })
-}
-
-// next returns the feature for which the level must be raised. The setting comes last, because an older node can prevent its level while
-// it permits the one that a feature needs.
-func next(u Usage, cluster protocol.Gate) (protocol.Feature, bool) {
-	withoutSetting := u
-	withoutSetting.Requested = 0
-	if f, ok := Required(withoutSetting); ok && !cluster.Active(f) {
-		return f, true
-	}
-	f, ok := Required(u)
-	return f, ok && !cluster.Active(f)
+	requested := protocol.AtLevel("the setting cluster.feature_level", u.Requested)
+	return requested, u.Requested > protocol.LevelOldest && !cluster.Active(requested)
 }
 
 const (
@@ -87,7 +44,7 @@ const (
 // the current state and not at changes, so it also covers features that an earlier release began to use without raising the level.
 func KeepLevel(ctx context.Context, log protocol.Gate, usage func() Usage, changed <-chan struct{}, logger *slog.Logger) {
 	for newest := protocol.AtLevel("", protocol.LevelNewest); !log.Active(newest) && ctx.Err() == nil; {
-		if f, ok := next(usage(), log); ok {
+		if f, ok := Required(usage(), log); ok {
 			raise(ctx, log, f, changed, logger)
 			continue
 		}

@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"innkeeper/channel"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps"
@@ -74,10 +73,6 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 	if len(problems) > 0 {
 		return nil, api.Invalid(problems)
 	}
-	features := a.cfg.View.Log
-	if err := features.Check(protocol.AppliedApps).Err(); err != nil {
-		return nil, control.Conflict("%v; until then, change the file of each node and restart it", err)
-	}
 	digests, _ := in["settings"].(map[string]any)
 	skipped := config.UnappliedSettings(*a.env.Live.Load(), digests, a.cfg.Overridden)
 	changes, err := a.review(r.Context(), apps, skipped)
@@ -100,7 +95,7 @@ func (a *API) applyFile(r *control.Request, apply bool) (any, error) {
 		}
 		out.Changes = append(out.Changes, config.AppChange{Op: "change", Text: text})
 	}
-	erasure := definition.DescribeErasure(a.env.Live.Load().Channels.EraseDelay.String(), features)
+	erasure := definition.DescribeErasure(a.env.Live.Load().Channels.EraseDelay.String())
 	kept := a.keptLimits(r.Context(), "")
 	for _, c := range changes {
 		out.Changes = append(out.Changes, c.Diff(erasure, kept)...)

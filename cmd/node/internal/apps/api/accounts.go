@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/sleep"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
@@ -195,7 +194,7 @@ func (s accountOps) saveAccount(ctx context.Context, id string, in accountInput,
 		in.applyCycle(r, isNew)
 		r.Name = *cmp.Or(in.Name, &r.Name)
 		r.State = cmp.Or(accounts.State(*cmp.Or(in.Status, new(""))), r.State, accounts.Active)
-		return s.requireCycle(ctx, in)
+		return nil
 	})
 	if err == nil && in.hasPlan {
 		err = limitOps(s).changeLimits(ctx, limits.AccountScope(id), map[string]any{"plan": in.Plan})
@@ -210,9 +209,6 @@ func (s accountOps) changeAccount(ctx context.Context, id string, do func(*accou
 		before = next
 		if err == nil {
 			err = do(&next)
-		}
-		if err == nil {
-			err = s.c.Features.Require(ctx, protocol.Accounts)
 		}
 		return next, was, err
 	})

@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/json"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/meter"
@@ -68,8 +67,6 @@ func (s tokenOps) createAccountToken(r *control.Request, in struct{ Name, Durati
 		return nil, control.Conflict("the account has %d tokens, which is the maximum; revoke some, or give them a duration", maxAccountTokens)
 	case record.State == accounts.Implicit: // otherwise the token would outlive the account's last app, and pass to the next user of the ID
 		_, err = accountOps(s).saveAccount(ctx, id, accountInput{}, false, func(accounts.Record) error { return nil })
-	default:
-		err = s.c.Features.Require(ctx, protocol.Accounts)
 	}
 	if err != nil {
 		return nil, err

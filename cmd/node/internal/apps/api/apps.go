@@ -5,7 +5,6 @@ import (
 	"errors"
 	"strings"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -152,11 +151,6 @@ func (s appOps) updateApp(r *control.Request) (any, error) {
 	app, err := s.change(r.Context(), r.Path("app"), func(app *definition.App) error {
 		if app.File != nil && (in.Name != nil || in.Account != nil || in.Status == nil) {
 			return readOnly("app", app.ID)
-		}
-		if app.File != nil && *in.Status == "disabled" {
-			if err := s.c.Features.Require(r.Context(), protocol.DisabledFileApps); err != nil {
-				return err
-			}
 		}
 		return cmp.Or(s.moveApp(app.Row, in.Account), setApp(app.Row, in.Name, in.Status))
 	})

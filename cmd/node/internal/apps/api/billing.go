@@ -7,7 +7,6 @@ import (
 	"maps"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/cycle"
@@ -46,17 +45,6 @@ func (s accountOps) checkCycle(in *accountInput) error {
 	return nil
 }
 
-// requireCycle raises the feature level if the input has its own billing cycle. That rules out a rollback, so it must follow all checks.
-func (s accountOps) requireCycle(ctx context.Context, in accountInput) error {
-	if *cmp.Or(in.BillingDay, new(1)) > cycle.LastCommonDay {
-		return s.c.Features.Require(ctx, protocol.Invoicing)
-	}
-	if *cmp.Or(in.Timezone, new("UTC")) == "UTC" && *cmp.Or(in.BillingDay, new(1)) == 1 {
-		return nil
-	}
-	return s.c.Features.Require(ctx, protocol.Statements)
-}
-
 // applyCycle changes the billing cycle of a record from its next boundary, or from the start for a new account.
 func (in accountInput) applyCycle(r *accounts.Record, isNew bool) {
 	latest := r.Schedule().Latest()
@@ -84,7 +72,7 @@ func (s accountOps) createWithPlan(ctx context.Context, id string, in accountInp
 			return err
 		}
 		r.FirstPlan = plan
-		return s.requireCycle(ctx, in)
+		return nil
 	})
 	if err != nil {
 		return nil, err

@@ -3,7 +3,6 @@ package api
 import (
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/authority"
@@ -36,9 +35,6 @@ func (b blockOps) set(r *control.Request, app *definition.App) (any, error) {
 	key := authority.BlockKey(block.App, block.User)
 	if _, replaces := b.c.Log.Row(authority.TableBlocks, key); !replaces && len(b.c.Blocks(block.App)) >= maxBlocks {
 		return nil, control.Conflict("the app has %d blocked users, which is the maximum; delete some blocks, or give them a duration", maxBlocks)
-	}
-	if err := b.c.Features.Require(r.Context(), protocol.BlockedUsers); err != nil {
-		return nil, err
 	}
 	return block, b.putRow(r.Context(), authority.TableBlocks, key, block, block.ExpiresMs)
 }

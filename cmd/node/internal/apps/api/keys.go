@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"strings"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/auth"
@@ -146,8 +145,7 @@ func (s keyOps) updateKey(r *control.Request, in keyInput) (any, error) {
 	})
 }
 
-// revokeKey records the fingerprint of a key's secret, and flags a stored key. All versions obey the flag, so that works in any cluster.
-// Revoking a stored key is routine and often automated, so it must not raise the feature level and thereby rule out a rollback.
+// revokeKey records the fingerprint of a key's secret, and flags a stored key.
 func (s keyOps) revokeKey(r *control.Request, app *definition.App) (any, error) {
 	id := r.Path("key")
 	k := app.Key(id)
@@ -167,13 +165,8 @@ func (s keyOps) revokeKey(r *control.Request, app *definition.App) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	const incomplete = "the key is revoked, but a file or a new key could still use its secret; to prevent that, repeat this "
-	if !s.c.Features.Active(protocol.RevokedSecrets) {
-		shown.Warning = incomplete + "after you have upgraded all nodes and set cluster.feature_level to 10"
-		return shown, nil
-	}
 	if _, err := s.revoke(r.Context(), app, secret); err != nil {
-		shown.Warning = incomplete + "later: " + err.Error()
+		shown.Warning = "the key is revoked, but a file or a new key could still use its secret; to prevent that, repeat this later: " + err.Error()
 	}
 	return shown, nil
 }

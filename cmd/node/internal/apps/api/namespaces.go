@@ -120,7 +120,7 @@ func (s namespaceOps) saveNamespace(r *control.Request, id string, edit func(dra
 		return err
 	})
 	if err == nil && erases {
-		shown["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay", s.c.Features)
+		shown["warning"] = "stored messages that exceed the lower limits are " + definition.DescribeErasure("channels.erase_delay")
 	}
 	return shown, err
 }

@@ -2,13 +2,11 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
@@ -20,27 +18,20 @@ import (
 type Tenancy interface {
 	Admit(ctx context.Context, app, account string) error
 	Begin(ctx context.Context, app string, confirm func() (account string, err error)) error
-	Purge(ctx context.Context, app string, confirm func() (account string, err error)) error
 	Assign(ctx context.Context, app, account string) error
 	Reservations(context.Context) ([]tenancy.Reservation, error)
 	Measure(ctx context.Context, app string) ([]tenancy.Size, error)
 	Export(ctx context.Context, app string, w io.Writer) error
 }
 
-// beginRemoval commits the removal of an app's data, unless its row has changed since version was. While an older node is a member, the
-// removal is postponed, and the ID stays reserved.
+// beginRemoval commits the removal of an app's data, unless its row has changed since version was.
 func (s removalOps) beginRemoval(ctx context.Context, id string, was uint64) error {
-	err := s.c.Tenancy.Begin(ctx, id, func() (string, error) {
+	return s.c.Tenancy.Begin(ctx, id, func() (string, error) {
 		if _, version, _ := s.c.Sources(id); version != was {
 			return "", control.Conflict("app %q was changed concurrently; review it and try again", id)
 		}
 		return s.c.Apps.AccountOf(id), nil
 	})
-	if errors.Is(err, tenancy.ErrUnsupported) {
-		s.c.Logger.Warn("a deleted app keeps its data; after the upgrade, remove the data with: innkeeper apps purge APP", "app", id, "err", err)
-		return nil
-	}
-	return err
 }
 
 // confirmCreated fails if a removal began between the admission of an app and its creation. That removal deletes the new app too.
@@ -60,16 +51,13 @@ func (s removalOps) purgeApp(r *control.Request) (any, error) {
 	if text := config.CheckID(id); text != "" {
 		return nil, invalidField("app", "%.80q is not a valid id; %s", id, text)
 	}
-	err := s.c.Tenancy.Purge(r.Context(), id, func() (string, error) {
+	err := s.c.Tenancy.Begin(r.Context(), id, func() (string, error) {
 		app, version, err := s.c.Sources(id)
 		if err == nil && version > 0 && definition.Standalone(app.Row) {
 			err = control.Conflict("app %q exists; delete it, together with its data, with: innkeeper apps delete %[1]s", id)
 		}
 		return s.c.Apps.AccountOf(id), err
 	})
-	if errors.Is(err, tenancy.ErrUnsupported) {
-		return nil, control.Conflict("%v", err)
-	}
 	return control.NoContent, err
 }
 
@@ -101,7 +89,7 @@ func (s removalOps) checkAssignee(ctx context.Context, app, account string) erro
 	moves := func(r tenancy.Reservation) bool {
 		return r.App == app && r.Account != account && r.State != tenancy.Removing
 	}
-	if !slices.ContainsFunc(reserved, moves) || !s.c.Features.Check(protocol.Accounts).Usable() { // older nodes prevent creating the account
+	if !slices.ContainsFunc(reserved, moves) {
 		return err
 	}
 	_, _, err = accountOps(s).findAccount(account)

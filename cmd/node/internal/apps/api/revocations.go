@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/auth"
@@ -129,7 +128,7 @@ func (s *store) revoke(ctx context.Context, app *definition.App, secret definiti
 		if len(next.List) > revocationsMax {
 			return next, control.Conflict("the app has %d revoked secrets, which is the maximum; undo some that no file or backup contains, with: innkeeper keys unrevoke", revocationsMax)
 		}
-		return next, s.c.Features.Require(ctx, protocol.RevokedSecrets)
+		return next, nil
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -91,10 +90,7 @@ func (s *store) change(ctx context.Context, id string, edit func(draft *definiti
 		if len(problems) > 0 {
 			return nil, 0, control.Invalid(problems...)
 		}
-		if len(draft.Row.Dialects) > len(current.Row.Dialects) { // only now, so that a refused request does not raise the level
-			err = s.c.Features.Require(ctx, protocol.DialectSettings)
-		}
-		return draft.Row, was, err
+		return draft.Row, was, nil
 	})
 	return after, err
 }

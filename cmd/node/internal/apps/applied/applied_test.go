@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -23,31 +22,29 @@ func TestDecide(t *testing.T) {
 		apps   *Apps
 		files  map[string]string
 		digest string
-		older  string
 		want   bool // a applies its file
 		own    bool // a goes by its own file
 	}{
-		"a first start":                               {nil, nil, "1", "", false, true},
-		"a first start in a cluster with apps":        {inForce, nil, "2", "", false, false},
-		"as before":                                   {nil, map[string]string{"a": "1", "b": "1"}, "1", "", false, true},
-		"changed":                                     {nil, map[string]string{"a": "1", "b": "1"}, "2", "", true, true},
-		"changed, as others were before":              {nil, map[string]string{"a": "1", "b": "2", "c": "1"}, "2", "", true, true},
-		"changed beside other files":                  {nil, map[string]string{"a": "1", "b": "3"}, "2", "", false, true},
-		"changed beside files without apps":           {nil, map[string]string{"a": "1", "b": noApps}, "2", "", true, true},
-		"changed beside an older node":                {nil, map[string]string{"a": "1", "b": "1"}, "2", "c", false, true},
-		"changed after something was applied":         {inForce, map[string]string{"a": "1", "b": "3"}, "2", "", true, true},
-		"changed to what is in force":                 {inForce, map[string]string{"a": "2"}, "1", "", false, false},
-		"different, as it was":                        {inForce, map[string]string{"a": "2"}, "2", "", false, false},
-		"apps in a file that had none":                {nil, map[string]string{"a": noApps}, "2", "", true, true},
-		"another one than in the backup":              {inForce, map[string]string{"a": restored}, "2", "", true, true},
-		"the one of the backup":                       {inForce, map[string]string{"a": restored}, "1", "", false, false},
-		"without apps, after a restore":               {inForce, map[string]string{"a": restored}, "", "", false, false},
-		"no apps any more":                            {inForce, map[string]string{"a": "1"}, "", "", false, false},
-		"no apps any more, and none applied":          {nil, map[string]string{"a": "1"}, "", "", false, true},
-		"other files of nodes that are gone for good": {nil, map[string]string{"a": "1", "gone": "3"}, "2", "", true, true},
+		"a first start":                               {nil, nil, "1", false, true},
+		"a first start in a cluster with apps":        {inForce, nil, "2", false, false},
+		"as before":                                   {nil, map[string]string{"a": "1", "b": "1"}, "1", false, true},
+		"changed":                                     {nil, map[string]string{"a": "1", "b": "1"}, "2", true, true},
+		"changed, as others were before":              {nil, map[string]string{"a": "1", "b": "2", "c": "1"}, "2", true, true},
+		"changed beside other files":                  {nil, map[string]string{"a": "1", "b": "3"}, "2", false, true},
+		"changed beside files without apps":           {nil, map[string]string{"a": "1", "b": noApps}, "2", true, true},
+		"changed after something was applied":         {inForce, map[string]string{"a": "1", "b": "3"}, "2", true, true},
+		"changed to what is in force":                 {inForce, map[string]string{"a": "2"}, "1", false, false},
+		"different, as it was":                        {inForce, map[string]string{"a": "2"}, "2", false, false},
+		"apps in a file that had none":                {nil, map[string]string{"a": noApps}, "2", true, true},
+		"another one than in the backup":              {inForce, map[string]string{"a": restored}, "2", true, true},
+		"the one of the backup":                       {inForce, map[string]string{"a": restored}, "1", false, false},
+		"without apps, after a restore":               {inForce, map[string]string{"a": restored}, "", false, false},
+		"no apps any more":                            {inForce, map[string]string{"a": "1"}, "", false, false},
+		"no apps any more, and none applied":          {nil, map[string]string{"a": "1"}, "", false, true},
+		"other files of nodes that are gone for good": {nil, map[string]string{"a": "1", "gone": "3"}, "2", true, true},
 	} {
 		s := State{Apps: c.apps, Files: c.files}
-		if got := s.decide("a", c.digest, members, c.older == ""); got != c.want {
+		if got := s.decide("a", c.digest, members); got != c.want {
 			t.Errorf("%s: applied %v, want %v", name, got, c.want)
 		}
 		if got := s.Own("a", c.digest); got != c.own {
@@ -110,7 +107,7 @@ func TestKeeper(t *testing.T) {
 			return nil
 		}
 		k := New(Config{
-			Log: log, Node: "a", Name: "fra-1", Members: func() []string { return []string{"a"} }, Features: new(protocoltest.Gate), Logger: slog.New(slog.DiscardHandler),
+			Log: log, Node: "a", Name: "fra-1", Members: func() []string { return []string{"a"} }, Logger: slog.New(slog.DiscardHandler),
 			Spread: func(context.Context, string, uint64) error { return nil },
 			File: func() File {
 				now := digest.Load().(string)

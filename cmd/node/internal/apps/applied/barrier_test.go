@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"testing"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -37,8 +36,8 @@ func TestFileIsJudgedAfterTheLogIsReplayed(t *testing.T) {
 	file := File{Digest: "edited", Apps: func() (json.RawMessage, error) { return json.RawMessage(`[]`), nil }}
 	k := New(Config{
 		Log: log, Node: "a", Logger: slog.New(slog.DiscardHandler), File: func() File { return file },
-		Members: func() []string { return []string{"a"} }, Features: new(protocoltest.Gate),
-		Spread: func(context.Context, string, uint64) error { return nil },
+		Members: func() []string { return []string{"a"} },
+		Spread:  func(context.Context, string, uint64) error { return nil },
 	})
 	if err := k.takeUp(t.Context(), file, false); err != nil {
 		t.Fatal(err)

@@ -67,7 +67,7 @@ type revision struct {
 	Changes []entry `json:"changes,omitempty"` // added or removed by this revision
 	Unknown bool    `json:"unknown,omitempty"` // the changes were not recorded, so anything may have changed
 
-	// Versions before 0.9 ignore and drop these fields. A revision without them counts as a recent "config apply", which no older file undoes.
+	// Stored revisions of 0.8 and earlier lack these fields. A revision without them counts as a recent "config apply", which no older file undoes.
 	Version  uint64 `json:"version,omitempty"`   // of the row of the apps
 	FromFile bool   `json:"from_file,omitempty"` // of a single node
 

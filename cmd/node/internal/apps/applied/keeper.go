@@ -13,7 +13,6 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 )
 
@@ -55,11 +54,10 @@ type Config struct {
 	// AllNodes lists the ids of all members, including dead ones. The default is Members.
 	AllNodes func() []string
 	// Founder reports whether this process has bootstrapped the cluster together with other nodes. It may be nil.
-	Founder  func() bool
-	Features protocol.Gate
-	Spread   func(ctx context.Context, table string, version uint64) error
-	Logger   *slog.Logger
-	Clock    *clock.Clock // nil: the local clock
+	Founder func() bool
+	Spread  func(ctx context.Context, table string, version uint64) error
+	Logger  *slog.Logger
+	Clock   *clock.Clock // nil: the local clock
 
 	// Supersede deletes what the committed apps replace in other tables. It must succeed before the next commit. It may be nil.
 	Supersede func(context.Context) error
@@ -133,7 +131,6 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer retry.Stop()
 	written, tooLarge, differ := "", "", []string(nil)
 	var agreed agreement
-	reliable := false // see diskRecord
 	for {
 		select {
 		case <-ctx.Done():
@@ -142,9 +139,6 @@ func (k *Keeper) Run(ctx context.Context) {
 			written = ""
 		case <-k.look:
 		case <-retry.C:
-		}
-		if !reliable && k.Features.Active(protocol.OldDisks) {
-			reliable, written = true, "" // record the file again
 		}
 		reloads, handled := k.reloads.Load(), k.handled.Load()
 		recognized := k.recognizeFile()
@@ -188,7 +182,7 @@ func (k *Keeper) Rejects(s State, file File) bool {
 func (k *Keeper) situation(file File) situation {
 	members := k.allNodes()
 	return situation{
-		node: k.Node, running: k.Members(), members: members, supported: k.supported(), founder: k.Founder(),
+		node: k.Node, running: k.Members(), members: members, founder: k.Founder(),
 		atStartup: file.Digest == k.first && k.reloads.Load() == 0, onDisk: k.onDisk.lastUsed(), alone: k.alone.Load() || len(members) == 1,
 	}
 }
@@ -207,12 +201,9 @@ func (k *Keeper) settled(s State, file File, agreed *agreement) bool {
 	return lasted >= settleTime || len(at.running) == len(at.members)
 }
 
-// supported reports whether all nodes read Table.
-func (k *Keeper) supported() bool { return k.Features.Check(protocol.AppliedApps).Usable() }
-
 // rescues reports whether the apps that this node serves must be applied, because some node's file has lost them or a new node has others.
 func (k *Keeper) rescues(s State) bool {
-	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members()) && k.supported()
+	return len(s.lost) > 0 && s.Apps == nil && s.rescues(k.LastFile().Digest, k.Members())
 }
 
 func (k *Keeper) allNodes() []string {
@@ -297,8 +288,8 @@ func (k *Keeper) noteFile(ctx context.Context, file File) error {
 	if r := s.receiptOf(file, at); r != (receipt{}) {
 		rows = append(rows, [2]string{keyReceipt, r.String()})
 	}
-	// A refused file must not be recorded without its receipt. Version 0.9 would take the receipt of an accepted one, without the file,
-	// for a withdrawal of the change.
+	// A refused file must not be recorded without its receipt. The receipt of an accepted one, without the file, could be taken for a
+	// withdrawal of the change.
 	if s.ignores(digest) {
 		slices.Reverse(rows)
 	}
@@ -391,7 +382,6 @@ func (k *Keeper) write(ctx context.Context, s State, apps Apps) error {
 }
 
 // record appends apps to the history in s, unless their row no longer has the value that was written.
-// The history is a separate row, so that nodes of older versions preserve it.
 func (k *Keeper) record(ctx context.Context, s State, apps Apps, written []byte) error {
 	var before entries
 	if s.Apps != nil {

@@ -81,7 +81,7 @@ func (sim *simulator) after(w world, s step) (world, event) {
 
 // view returns what a node knows.
 func (sim *simulator) view(w *world, node int8) (State, situation) {
-	s, at := sim.logs[w.log], situation{node: ids[node], supported: true}
+	s, at := sim.logs[w.log], situation{node: ids[node]}
 	s.Files, s.receipts = map[string]string{}, map[string]receipt{}
 	for i, h := range w.hosts {
 		if h.exists {

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-
-	"innkeeper/cluster/protocol"
 )
 
 // Disk keeps one small record in the node's data directory. Losing it is harmless: an old disk then looks like an old file.
@@ -18,7 +16,7 @@ type Disk interface {
 // and its file was not rolled back.
 type diskRecord struct {
 	Digest string `json:"digest"`
-	// Reliable is set once the feature level excludes older versions. They use the directory with other files, and do not update the record.
+	// Reliable is unset in records that 0.10 wrote below its own level. An earlier release may have used the directory with another file since.
 	Reliable bool `json:"reliable,omitempty"`
 	// Entries are kept until apps are applied. A node that makes the first change by restarting has no other way to know what it removes.
 	Entries []entry `json:"entries,omitempty"`
@@ -44,7 +42,7 @@ func (k *Keeper) storeDisk(s State, file File) {
 	if k.Disk == nil {
 		return
 	}
-	r := diskRecord{Digest: file.Digest, Reliable: k.Features.Active(protocol.OldDisks)}
+	r := diskRecord{Digest: file.Digest, Reliable: true}
 	if s.Apps == nil {
 		r.Entries = slices.Sorted(maps.Keys(file.entries()))
 	}

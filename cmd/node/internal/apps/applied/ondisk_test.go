@@ -3,20 +3,17 @@ package applied
 import (
 	"fmt"
 	"testing"
-
-	"innkeeper/cluster/protocol"
 )
 
-// A release upgrades the nodes and changes their file. It is rolled back to version 0.9, and then deployed again.
+// A release upgraded the nodes to 0.10 and changed their file. It was rolled back to 0.9, and is now deployed again with this version.
 func TestReleaseIsRepeatedAfterADowngrade(t *testing.T) {
 	for _, nodes := range [][]string{{"a"}, {"a", "b", "c"}} {
 		t.Run(fmt.Sprint(len(nodes), " nodes"), func(t *testing.T) {
 			withFounders(t, "old", nodes, func(f *fleet) {
-				f.gate.SetOlder(int(protocol.Level9))
 				f.deploy("new", nodes...)
 				f.want("new")
 
-				upgraded := *f.disks["a"]
+				upgraded := memoryDisk{[]byte(`{"digest":"new"}`)} // as 0.10 wrote it below its own level
 				f.deploy("old", nodes...)
 				f.want("old")
 
@@ -31,11 +28,11 @@ func TestReleaseIsRepeatedAfterADowngrade(t *testing.T) {
 	}
 }
 
-func TestOldDiskIsRecognizedOnceTheLevelHasRisen(t *testing.T) {
+func TestOldDiskIsRecognizedAfterAnUpgrade(t *testing.T) {
 	withFleet(t, func(f *fleet) {
-		f.gate.SetOlder(int(protocol.Level9))
+		f.stop("c")
+		f.disks["c"] = &memoryDisk{[]byte(`{"digest":"old"}`)}
 		f.start("c", "old")
-		f.gate.SetOlder(0)
 		f.settle()
 		snapshot := *f.disks["c"]
 

@@ -15,7 +15,7 @@ func (released) withdrawable(apps *Apps) bool { return apps.FromFile() }
 func (released) challenged(State, File, situation) bool { return false }
 
 func (r released) judge(s State, file File, at situation) verdict {
-	changed := s.decide(at.node, file.Digest, at.running, at.supported)
+	changed := s.decide(at.node, file.Digest, at.running)
 	switch {
 	case changed && !r.outdated(s, file, at):
 		return accepted

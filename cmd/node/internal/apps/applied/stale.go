@@ -7,7 +7,6 @@ package applied
 type situation struct {
 	node             string
 	running, members []string // the members include dead ones
-	supported        bool     // all members read Table
 	founder          bool     // see Config.Founder
 	atStartup        bool     // the node has had its file since it started
 	onDisk           string   // the digest of the file that the node's data directory was last used with, or ""
@@ -22,7 +21,7 @@ const (
 	rejected                   // the file has changed, but would undo a newer change
 	accepted                   // it takes effect as this node's change
 	completes                  // it takes effect because this node is the last member to get it
-	reinstating                // it takes effect again after a node of an older version has overridden it
+	reinstating                // it takes effect again after an unrecorded revision has overridden it
 )
 
 // judge decides about a file that a node has just read.
@@ -30,7 +29,7 @@ func (s State) judge(file File, at situation) verdict {
 	switch {
 	case !at.atStartup && s.overridden(file, at.node):
 		return reinstating
-	case !s.decide(at.node, file.Digest, at.running, at.supported):
+	case !s.decide(at.node, file.Digest, at.running):
 		return unchanged
 	case s.oldDisk(file, at):
 		return rejected

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -25,7 +24,6 @@ type fleet struct {
 	t     *testing.T
 	log   *tablestest.Log
 	disks map[string]*memoryDisk
-	gate  protocoltest.Gate
 
 	mu    sync.Mutex            // only the test's goroutine writes these fields
 	ids   []string              // all members
@@ -98,7 +96,7 @@ func (f *fleet) start(id, keys string) {
 	n := &fleetNode{}
 	n.file.Store(keys)
 	n.Keeper = New(Config{
-		Log: f.log, Disk: f.disks[id], Node: id, Name: id, Members: f.running, AllNodes: f.members, Features: &f.gate,
+		Log: f.log, Disk: f.disks[id], Node: id, Name: id, Members: f.running, AllNodes: f.members,
 		Spread: func(context.Context, string, uint64) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		File: func() File { return fileWith(n.file.Load().(string)) },
 		Reread: func() (string, func(func())) {

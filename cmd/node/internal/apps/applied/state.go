@@ -150,15 +150,13 @@ func (s State) Changed(node, digest string) bool {
 
 // decide reports whether the apps of a node's file are applied to the cluster. A file that has not changed is not, whatever is in force. As
 // long as nothing was applied, neither is one beside files that differed before: each node has its own apps then. members are the nodes
-// that count, and supported is false if one would not take part.
-func (s State) decide(node, digest string, members []string, supported bool) bool {
+// that count.
+func (s State) decide(node, digest string, members []string) bool {
 	switch {
 	case !s.Changed(node, digest):
 		return false
 	case s.Apps != nil:
 		return s.Apps.Digest != digest
-	case !supported:
-		return false
 	}
 	same := []string{"", noApps, s.Files[node], digest}
 	return !slices.ContainsFunc(members, func(m string) bool { return !slices.Contains(same, s.Files[m]) })
@@ -237,7 +235,7 @@ func (s State) loses(node, digest string) bool {
 // Founders have no order, so each of them keeps its own file.
 func (s State) challenged(digest string, at situation) (common string) {
 	joins := s.newNode && !at.founder
-	if s.Apps != nil || !joins || digest == "" || !at.supported {
+	if s.Apps != nil || !joins || digest == "" {
 		return ""
 	}
 	for _, node := range without(at.running, at.node) {

@@ -9,7 +9,6 @@ import (
 	"innkeeper/actor/std/plural"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 )
 
@@ -52,10 +51,7 @@ func (c Change) Diff(erasure string, kept KeptLimits) []config.AppChange {
 }
 
 // DescribeErasure says when the messages beyond lowered limits are erased. delay is the name or the value of channels.erase_delay.
-func DescribeErasure(delay string, cluster protocol.Gate) string {
-	if !cluster.Check(protocol.EraseDelay).Usable() {
-		return "erased immediately by the nodes that run a version before 0.7"
-	}
+func DescribeErasure(delay string) string {
 	return "erased after " + delay + ", unless you restore the limits"
 }
 

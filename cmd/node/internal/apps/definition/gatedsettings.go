@@ -20,9 +20,11 @@ type gatedSetting struct {
 var objectSections = []string{"keys", "namespaces", "rules", "pusher"}
 
 // gatedSettings has the settings of each of the objectSections. The key "" has the others, which only a file can set.
-var gatedSettings = func() map[string][]gatedSetting {
+var gatedSettings = locate(protocol.AppSettings)
+
+func locate(settings []protocol.AppSetting) map[string][]gatedSetting {
 	bySection := map[string][]gatedSetting{}
-	for _, s := range protocol.AppSettings {
+	for _, s := range settings {
 		index := fieldIndex(s.Path)
 		section, field, _ := strings.Cut(s.Path, ".")
 		if slices.Contains(objectSections, section) {
@@ -33,7 +35,7 @@ var gatedSettings = func() map[string][]gatedSetting {
 		bySection[section] = append(bySection[section], gatedSetting{s.Feature, field, index})
 	}
 	return bySection
-}()
+}
 
 // fieldIndex returns the numbers of the fields that lead from config.App to a setting.
 func fieldIndex(path string) (index []int) {

@@ -82,11 +82,11 @@ func Validate(c Change, others Claims, cluster protocol.Gate) (list []Problem) {
 	}
 	used := c.Before.Features()
 	for _, u := range c.After.Features() {
-		if u.Policy == RaiseLevel || slices.Contains(used, u) {
+		if slices.Contains(used, u) {
 			continue
 		}
 		if err := cluster.Check(u.Feature).Err(); err != nil {
-			list = append(list, Problem{App: c.After.ID, Object: u.object, Field: u.field, Text: "cannot be used yet: " + err.Error() + u.advice})
+			list = append(list, Problem{App: c.After.ID, Object: u.object, Field: u.field, Text: "cannot be used yet: " + err.Error()})
 		}
 	}
 	return list

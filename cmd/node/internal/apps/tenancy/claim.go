@@ -57,8 +57,7 @@ func (r Record) Refusal(app, account string) string {
 	case Removing:
 		return "the data of the previous app " + app + " is still being removed (" + r.Progress.String() + "); wait until innkeeper apps removals no longer lists it"
 	case Deleted:
-		return "the ID " + app + " still has the data of a deleted app, because a node did not support removing it; use another ID, " +
-			"or upgrade or remove the older nodes and run: innkeeper apps purge " + app
+		return "the ID " + app + " still has the data of a deleted app; use another ID, or run: innkeeper apps purge " + app
 	case Configured:
 		return "the ID " + app + " has the data of an app of account " + r.Account + "; to move that app to another account, keep one of its keys, and replace that key in a second step. " +
 			"To start a new app, first remove the old one from the configuration and run: innkeeper apps purge " + app

@@ -16,15 +16,14 @@ type Files struct {
 // the monotonic clock. After a long outage or a step of the clocks, an operator therefore has time to correct the configuration.
 const witnessPeriod = 24 * time.Hour
 
-// deletionPeriod is how long an app's row may outlast the state Deleted. After that, the deletion has failed, or a node of an older release
-// has created the app again.
+// deletionPeriod is how long an app's row may outlast the state Deleted. After that, the deletion has failed, or the release that
+// stored the state has created the app again.
 const deletionPeriod = time.Minute
 
 // sighting is what the leader knows about one app ID.
 type sighting struct {
 	files     Files
 	atRunTime bool          // an app with the ID was created through an API
-	identity  bool          // all members support protocol.IdentityRecords
 	unclaimed time.Duration // for how long this leader has seen the ID reserved and absent from the configuration
 	now       time.Time
 }
@@ -36,9 +35,7 @@ func (r Record) follow(app string, s sighting) Record {
 	case r.State == Removing:
 	case inFile && !r.Withholds(claim):
 		next := r.next(Configured, claim.Account, 0)
-		if s.identity || claim.Keys == r.Keys {
-			next.Keys = claim.Keys
-		}
+		next.Keys = claim.Keys
 		return next
 	case r.State == Idle:
 	case r.State == Configured && (inFile || s.files.Applied && !s.atRunTime):
@@ -48,7 +45,7 @@ func (r Record) follow(app string, s sighting) Record {
 	case inFile: // the evidence conflicts, so the operator decides
 	case s.atRunTime && (r.State != Deleted || s.unclaimed > deletionPeriod):
 		return r.next(Idle, r.Account, 0)
-	case r.State == Deleted && !s.atRunTime && s.files.Agreed && s.identity:
+	case r.State == Deleted && !s.atRunTime && s.files.Agreed:
 		r.Unused = true
 	}
 	return r

@@ -11,7 +11,6 @@ import (
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
-	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -33,7 +32,6 @@ type leader struct {
 	absences     map[string]absence // by reserved app ID that the configuration does not have
 	unserved     []string           // IDs with data but without an app, as of the last review. An app that is created at run time takes them over
 	filesVersion uint64
-	identity     bool // see sighting
 	reviewed     time.Time
 }
 
@@ -54,7 +52,6 @@ func (s *Service) Run(ctx context.Context) {
 	var l *leader
 	ticker := tick.Every(passInterval)
 	for sleep.Until(ctx, ticker.Next()) {
-		s.noteOlderMembers(ctx)
 		if !s.cfg.Leads() {
 			l = nil
 			continue
@@ -88,14 +85,14 @@ func forEach(apps []string, do func(app string)) {
 
 // review updates the records of the apps that have entered or left the configuration.
 func (l *leader) review(ctx context.Context) error {
-	version, identity := l.cfg.FilesVersion(), l.cfg.Features.Check(protocol.IdentityRecords).Usable()
-	due := version != l.filesVersion || identity != l.identity || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, l.cfg.AtRunTime)
-	if !due || !l.cfg.Features.Check(protocol.AppRemoval).Usable() {
+	version := l.cfg.FilesVersion()
+	due := version != l.filesVersion || time.Since(l.reviewed) >= reviewInterval || slices.ContainsFunc(l.unserved, l.cfg.AtRunTime)
+	if !due {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	l.identity, l.reviewed = identity, time.Time{} // until this review has succeeded
+	l.reviewed = time.Time{} // until this review has succeeded
 	changes, err := l.confirmedPlan(ctx)
 	if err != nil {
 		return err
@@ -149,7 +146,7 @@ func (l *leader) plan() (map[string]Record, error) {
 	for app, r := range records {
 		_, inFile := files.Apps[app]
 		next := r.follow(app, sighting{
-			files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app), identity: l.identity,
+			files: files, atRunTime: r.State != Idle && l.cfg.AtRunTime(app),
 			unclaimed: l.unclaimed(app, r, inFile), now: l.cfg.Clock.Earliest(),
 		})
 		if next != r {
@@ -177,11 +174,6 @@ func (l *leader) unclaimed(app string, r Record, inFile bool) time.Duration {
 }
 
 func (l *leader) commit(ctx context.Context, app string, r Record) error {
-	if r.State == Removing {
-		if err := l.cfg.requireRemoval(ctx); err != nil {
-			return err
-		}
-	}
 	if _, err := l.write(ctx, app, r); err != nil {
 		return err
 	}
@@ -206,7 +198,7 @@ func (l *leader) advance(ctx context.Context, app string) {
 		next = r.next(Idle, r.Account, 0)
 		next.Removals++
 		if files, err := l.cfg.Files(); err == nil { // an app that has waited for the ID is recorded before it is served
-			next = next.follow(app, sighting{files: files, identity: l.cfg.Features.Check(protocol.IdentityRecords).Usable()})
+			next = next.follow(app, sighting{files: files})
 		}
 	}
 	if next == r {
@@ -224,16 +216,14 @@ func (l *leader) advance(ctx context.Context, app string) {
 func (l *leader) pass(ctx context.Context, app string, r Record) Progress {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
-	removal := Removal{App: app, Fence: func() error {
+	removal := Removal{App: app, Incarnation: r.Incarnation(), Fence: func() error {
 		if now, err := l.read(app); err != nil || now.State != Removing || now.Removals != r.Removals {
 			return errEnded
 		}
 		return nil
 	}}
 	steps := slices.Insert(slices.Clone(l.cfg.Stores), 1, Store{Name: "connections and channels", Remove: func(ctx context.Context, _ Removal) (err error) {
-		if removal.Incarnation, err = l.labeledIncarnation(ctx, r); err == nil {
-			removal.EndMs, err = l.settle(ctx, removal)
-		}
+		removal.EndMs, err = l.settle(ctx, removal)
 		return err
 	}})
 	for i, step := range steps {
@@ -244,16 +234,7 @@ func (l *leader) pass(ctx context.Context, app string, r Record) Progress {
 	return Progress{}
 }
 
-// labeledIncarnation returns Removal.Incarnation. It raises the feature level, because every later owner must label the next app's messages.
-func (l *leader) labeledIncarnation(ctx context.Context, r Record) (int, error) {
-	if support := l.cfg.Features.Check(protocol.IncarnationLabels); !support.Usable() && !support.Pending() {
-		return 0, nil
-	}
-	return r.Incarnation(), l.cfg.Features.Require(ctx, protocol.IncarnationLabels)
-}
-
-// settle returns Removal.EndMs once the app has been inactive for settlePeriod. If that time separates the incarnations, the period must
-// also have passed on every member's clock.
+// settle returns Removal.EndMs once the app has been inactive for settlePeriod.
 func (l *leader) settle(ctx context.Context, r Removal) (int64, error) {
 	activity, err := l.cfg.Survey(ctx, r.App)
 	if err == nil && activity.Busy != "" {
@@ -265,7 +246,7 @@ func (l *leader) settle(ctx context.Context, r Removal) (int64, error) {
 	}
 	stored, _ := l.ends.LoadOrStore(r.App, end{activity.LatestMs, time.Now()})
 	e := stored.(end)
-	if time.Since(e.seen) < settlePeriod || r.Incarnation == 0 && activity.EarliestMs < e.clusterMs+settlePeriod.Milliseconds() {
+	if time.Since(e.seen) < settlePeriod {
 		return 0, errors.New("waiting for the last usage reports")
 	}
 	return e.clusterMs, nil

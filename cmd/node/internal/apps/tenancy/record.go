@@ -38,7 +38,7 @@ const (
 	Idle       State = ""           // the ID is unused, or belongs to an app that was created at run time
 	Configured State = "configured" // the app is in the configuration
 	Retained   State = "retained"   // its data is kept until the configuration has it again
-	Deleted    State = "deleted"    // it was deleted while a member did not support removals, so its data is still there
+	Deleted    State = "deleted"    // only read: 0.5 to 0.10 stored it for a deleted app whose data they could not remove yet
 	Removing   State = "removing"   // its data is being removed
 )
 
@@ -53,10 +53,10 @@ type Record struct {
 	// Keys is Claim.Keys of an app in the state Configured, if it is known.
 	Keys string `json:"keys,omitempty"`
 	// File is set for restored messages without a recorded owner. It is the digest of the apps in the nodes' files at the time of the backup.
-	// If a file with that digest has the ID, its app is the owner. Older nodes ignore the field, and withhold the app.
+	// If a file with that digest has the ID, its app is the owner.
 	File string `json:"file,omitempty"`
-	// Unused means, in the state Deleted, that no app had the ID when all members supported removals, and that no older node has been a
-	// member since. Otherwise an older node, which ignores this table, may have served a new app with the ID.
+	// Unused means, in the state Deleted, that a leader has seen that no app has the ID. Otherwise a release that ignored this table may
+	// have served a new app with the ID.
 	Unused bool `json:"unused,omitempty"`
 
 	version uint64 // of the row

@@ -1,18 +1,15 @@
 package tenancy
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"time"
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
 )
@@ -23,15 +20,12 @@ const (
 	admitPoll    = 100 * time.Millisecond
 )
 
-// ErrUnsupported is wrapped by the error of Begin while a node of an older release is a member.
-var ErrUnsupported = errors.New("app data cannot be removed yet")
-
 // Activity is what the members report about an app that is being removed.
 type Activity struct {
 	// Busy describes what is still in use, such as the channels on some node. It is empty if nothing is.
 	Busy string
-	// EarliestMs and LatestMs are the extremes of the members' clocks.
-	EarliestMs, LatestMs int64
+	// LatestMs is the latest time on the members' clocks.
+	LatestMs int64
 }
 
 // Config holds the dependencies of a Service.
@@ -51,23 +45,13 @@ type Config struct {
 	// AtRunTime reports whether the partition log has an app that was created through an API.
 	AtRunTime func(app string) bool
 
-	Features protocol.Gate
-	Leads    func() bool
+	Leads func() bool
 	// CaughtUp reports whether this node leads and has applied the entries of earlier leaders.
 	CaughtUp func() bool
 	// Spread returns when all nodes have applied a version of a table.
 	Spread func(ctx context.Context, table string, version uint64) error
 	Clock  *clock.Clock // nil: the local clock
 	Logger *slog.Logger
-}
-
-// requireRemoval raises the feature level. A node that is starting does not count as an older one, because that would postpone the removal.
-func (c *Config) requireRemoval(ctx context.Context) error {
-	err := c.Features.Require(ctx, protocol.AppRemoval)
-	if unsupported, ok := errors.AsType[*protocol.UnsupportedError](err); ok && !unsupported.Pending {
-		return fmt.Errorf("%w: %w", ErrUnsupported, err)
-	}
-	return err
 }
 
 // Service is safe for concurrent use.
@@ -93,18 +77,7 @@ func (s *Service) write(ctx context.Context, app string, r Record) (version uint
 
 // Begin commits the removal of an app and all its data, which the leader then carries out. It calls confirm after it has read the app's
 // record, and fails if that record changes before the commit. So it cannot remove a later incarnation than confirm has seen.
-//
-// While a member does not support removals, it reserves the ID for a later removal, and returns ErrUnsupported.
 func (s *Service) Begin(ctx context.Context, app string, confirm func() (account string, err error)) error {
-	return s.begin(ctx, app, true, confirm)
-}
-
-// Purge is Begin for an app that no longer exists. If it returns ErrUnsupported, it has changed nothing.
-func (s *Service) Purge(ctx context.Context, app string, confirm func() (account string, err error)) error {
-	return s.begin(ctx, app, false, confirm)
-}
-
-func (s *Service) begin(ctx context.Context, app string, postpone bool, confirm func() (account string, err error)) error {
 	if err := s.cfg.Log.ReadIndex(ctx); err != nil {
 		return err
 	}
@@ -119,20 +92,14 @@ func (s *Service) begin(ctx context.Context, app string, postpone bool, confirm 
 	if err := s.cfg.Served(ctx, app); err != nil {
 		return err
 	}
-	state, unsupported := Removing, s.cfg.requireRemoval(ctx)
-	if unsupported != nil && (!errors.Is(unsupported, ErrUnsupported) || !postpone) {
-		return unsupported
-	} else if unsupported != nil {
-		state = Deleted
-	}
-	version, err := s.write(ctx, app, r.next(state, account, s.cfg.Clock.Now().UnixMilli()))
+	version, err := s.write(ctx, app, r.next(Removing, account, s.cfg.Clock.Now().UnixMilli()))
 	if errors.Is(err, tables.ErrExists) {
 		return control.Conflict("app %q was changed concurrently; review it and try again", app)
 	}
 	if err != nil {
 		return err
 	}
-	return cmp.Or(s.cfg.Spread(ctx, Table, version), unsupported)
+	return s.cfg.Spread(ctx, Table, version)
 }
 
 // Admit returns nil if an account may create an app with an ID. It begins a postponed removal, and waits briefly for one that is in progress.
@@ -147,7 +114,7 @@ func (s *Service) Admit(ctx context.Context, app, account string) error {
 			return err
 		case r.State == Deleted && s.cfg.AtRunTime(app):
 			return control.Conflict("app %q exists", app)
-		case r.State == Configured || r.State == Retained || r.State == Deleted && !s.cfg.Features.Check(protocol.AppRemoval).Usable() || time.Now().After(deadline):
+		case r.State == Configured || r.State == Retained || time.Now().After(deadline):
 			return control.Conflict("%s", r.Refusal(app, account))
 		case r.State == Deleted:
 			if err := s.resume(ctx, app, r); err != nil {
@@ -165,13 +132,7 @@ func (s *Service) resume(ctx context.Context, app string, r Record) error {
 	if err := s.cfg.Served(ctx, app); err != nil {
 		return err
 	}
-	err := s.cfg.requireRemoval(ctx)
-	if errors.Is(err, ErrUnsupported) {
-		return control.Conflict("%s", r.Refusal(app, r.Account))
-	}
-	if err == nil {
-		_, err = s.write(ctx, app, r.next(Removing, r.Account, s.cfg.Clock.Now().UnixMilli()))
-	}
+	_, err := s.write(ctx, app, r.next(Removing, r.Account, s.cfg.Clock.Now().UnixMilli()))
 	if errors.Is(err, tables.ErrExists) {
 		return nil
 	}
@@ -202,21 +163,6 @@ func (s *Service) Assign(ctx context.Context, app, account string) error {
 		return err
 	}
 	return s.cfg.Spread(ctx, Table, version)
-}
-
-// noteOlderMembers clears Record.Unused after a rollback. Every node does so, because the leader may be one of the older nodes.
-func (s *Service) noteOlderMembers(ctx context.Context) {
-	if s.cfg.Features.Active(protocol.AppRemoval) {
-		return
-	}
-	for _, app := range s.cfg.Records.Reserved() {
-		if r := s.cfg.Records.Of(app); r.Unused && len(s.cfg.Features.Check(protocol.AppRemoval).Older) > 0 {
-			r.Unused = false
-			ctx, cancel := context.WithTimeout(ctx, passTimeout)
-			_, _ = s.write(ctx, app, r) // the next pass tries again
-			cancel()
-		}
-	}
 }
 
 // Reservation is an app ID that has data but no app, as the control API shows it.

@@ -3,6 +3,7 @@ package tenancy
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -10,8 +11,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -105,7 +104,7 @@ func newWorld(t *testing.T) *world {
 			return w.deleteData(ctx, r)
 		}}},
 		Survey: func(context.Context, string) (Activity, error) {
-			return Activity{EarliestMs: time.Now().UnixMilli(), LatestMs: time.Now().UnixMilli()}, nil
+			return Activity{LatestMs: time.Now().UnixMilli()}, nil
 		},
 		Files: func() (files Files, _ error) {
 			w.locked(func() { files = w.files })
@@ -114,7 +113,6 @@ func newWorld(t *testing.T) *world {
 		FilesVersion: func() uint64 { return w.log.TableVersion(Table) },
 		Served:       func(context.Context, string) error { return nil },
 		AtRunTime:    func(string) bool { return false },
-		Features:     new(protocoltest.Gate),
 		CaughtUp:     func() bool { return true },
 		Spread:       func(context.Context, string, uint64) error { return nil },
 		Leads: func() bool {
@@ -180,48 +178,39 @@ func TestRetainedDataOutlivesAnOutage(t *testing.T) {
 	})
 }
 
-func TestPostponedDeletionAcrossARollback(t *testing.T) {
+func TestStoredPostponedDeletionIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, ctx := newWorld(t), t.Context()
-		gate, confirm := w.cfg.Features.(*protocoltest.Gate), func() (string, error) { return "a", nil }
-		withholds := func() bool { return w.cfg.Leads() && w.cfg.Records.Of("shop").Withholds(Claim{Account: "a"}) }
 		w.files = Files{Agreed: true}
-		gate.SetOlder(protocol.Level4)
-		if err := w.Purge(ctx, "shop", confirm); !errors.Is(err, ErrUnsupported) || w.log.TableVersion(Table) != 0 {
-			t.Fatalf("a refused purge has returned %v, or has written a record", err)
+		w.log.Put(ctx, tables.Put{Table: Table, Key: "shop", Value: fmt.Appendf(nil, `{"state":"deleted","account":"a","since_ms":%d}`, time.Now().UnixMilli())})
+		w.lead(t, time.Hour)
+		if !w.cfg.Records.Of("shop").Withholds(Claim{Account: "a"}) || !w.hasData() {
+			t.Fatal("a new app of a file is served with the deleted app's data, or the data is gone without a command")
 		}
-		if err := w.Begin(ctx, "shop", confirm); !errors.Is(err, ErrUnsupported) || withholds() {
-			t.Fatalf("the deletion has returned %v, or withholds an app that older nodes serve", err)
-		}
-		gate.SetOlder(0)
-		if w.lead(t, time.Hour); !withholds() || !w.hasData() {
-			t.Fatal("after the upgrade, a new app is served, or the data is gone")
-		}
-		gate.SetOlder(protocol.Level4)
-		if w.noteOlderMembers(ctx); withholds() {
-			t.Fatal("after the rollback, an app that older nodes serve is withheld")
+		admitted := make(chan error, 1)
+		go func() { admitted <- w.Admit(ctx, "shop", "b") }()
+		w.lead(t, admitTimeout/2)
+		if err := <-admitted; err != nil || w.hasData() {
+			t.Errorf("creating an app with the ID has returned %v; data left: %v", err, w.hasData())
 		}
 	})
 }
 
-func TestRemovalIgnoresClocksOnlyWithLabels(t *testing.T) {
-	for older, incarnation := range map[int]int{0: 1, protocol.Level5: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			w, offset := newWorld(t), 2*time.Hour
-			w.cfg.Features = protocoltest.WithOlder(older)
-			w.cfg.Survey = func(context.Context, string) (Activity, error) { // the clock is corrected after the first survey
-				ms := time.Now().Add(offset).UnixMilli()
-				offset = 0
-				return Activity{EarliestMs: ms, LatestMs: ms}, nil
-			}
-			if err := w.Begin(t.Context(), "shop", func() (string, error) { return "a", nil }); err != nil {
-				t.Fatal(err)
-			}
-			if w.lead(t, time.Minute); w.hasData() != (incarnation == 0) || w.removal.Incarnation != incarnation {
-				t.Errorf("with a member of level %d: data left: %v, removal %+v", older, w.hasData(), w.removal)
-			}
-		})
-	}
+func TestRemovalIgnoresClocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, offset := newWorld(t), 2*time.Hour
+		w.cfg.Survey = func(context.Context, string) (Activity, error) { // the clock is corrected after the first survey
+			ms := time.Now().Add(offset).UnixMilli()
+			offset = 0
+			return Activity{LatestMs: ms}, nil
+		}
+		if err := w.Begin(t.Context(), "shop", func() (string, error) { return "a", nil }); err != nil {
+			t.Fatal(err)
+		}
+		if w.lead(t, time.Minute); w.hasData() || w.removal.Incarnation != 1 {
+			t.Errorf("data left: %v, removal %+v", w.hasData(), w.removal)
+		}
+	})
 }
 
 func TestWaitingAppIsRecordedWithTheEndOfTheRemoval(t *testing.T) {

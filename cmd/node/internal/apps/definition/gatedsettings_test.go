@@ -1,14 +1,15 @@
-package compat
+package definition
 
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
 	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/auth"
 )
 
@@ -60,25 +61,34 @@ func storedApp(t *testing.T, app config.App) *auth.App {
 }
 
 func TestAppSettingsAreGated(t *testing.T) {
-	for _, s := range protocol.AppSettings {
+	settings := slices.Clone(protocol.AppSettings)
+	for _, planted := range []string{"lifecycle", "keys.passive", "pusher.require_pong", "namespaces.loss_grace", "rules.target.kafka.compression"} {
+		settings = append(settings, protocol.AppSetting{Path: planted, Feature: protocol.AtLevel(planted, protocol.LevelNewest)})
+	}
+	gatedSettings = locate(settings)
+	t.Cleanup(func() { gatedSettings = locate(protocol.AppSettings) })
+
+	for _, s := range settings {
 		var app config.App
 		if !setAt(reflect.ValueOf(&app).Elem(), s.Path) {
 			t.Errorf("protocol.AppSettings has %s, which is not a setting of an app", s.Path)
 			continue
 		}
-		origins := map[string]definition.Sources{"file": {File: &app}}
+		origins := map[string]Sources{"file": {File: &app}}
 		if len(app.Namespaces)+len(app.Rules) > 0 {
-			origins["control API"] = definition.Sources{ID: "shop", Row: storedApp(t, app)}
+			origins["control API"] = Sources{ID: "shop", Row: storedApp(t, app)}
 		}
 		for origin, sources := range origins {
-			uses := 0
-			for _, use := range definition.Resolve(sources).Features() {
-				if use.Feature == s.Feature && use.Policy == definition.RefuseAndRaise {
-					uses++
-				}
+			change := Change{Before: Resolve(Sources{}), After: Resolve(sources)}
+			if uses := change.After.Features(); len(uses) != 1 || uses[0].Feature != s.Feature {
+				t.Errorf("%s from the %s uses %v, want only its own feature", s.Path, origin, uses)
 			}
-			if uses != 1 {
-				t.Errorf("%s from the %s counts as %d uses of its feature, want 1", s.Path, origin, uses)
+			refused := func(cluster protocol.Gate) bool {
+				problems := Validate(change, func(string) []*App { return nil }, cluster)
+				return slices.ContainsFunc(problems, func(p Problem) bool { return strings.Contains(p.Text, "cannot be used yet") })
+			}
+			if !refused(protocoltest.WithOlder(protocol.LevelOldest)) || refused(new(protocoltest.Gate)) {
+				t.Errorf("%s from the %s must be refused beside the previous release, and only there", s.Path, origin)
 			}
 		}
 	}
