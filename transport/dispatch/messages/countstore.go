@@ -45,8 +45,6 @@ type CountStoreConfig struct {
 	Settled func(context.Context) error
 	// Keep reports whether an app may have rules that this node does not serve now.
 	Keep func(app string) bool
-	// Lifecycle reports whether an app receives closed events, which must not wait for a failing target.
-	Lifecycle func(app string) bool
 }
 
 // countStore reconciles CountTable with the queues of this node. An app has a goroutine while it has unfinished rows or closing channels.
@@ -119,11 +117,6 @@ func (k *countSync) round(ctx context.Context) error {
 	k.app, k.unfinished = &app{}, false
 	k.engine.withApp(k.id, func(a *app) { k.app = a })
 	return errors.Join(k.resumeFinals(ctx), k.storeFinals(ctx), k.sendMarkers(ctx))
-}
-
-// usable reports whether all nodes support the table.
-func (k *countSync) usable() bool {
-	return k.Log.Active(protocol.PendingCounts) || k.Log.Check(protocol.PendingCounts).Usable()
 }
 
 // remove deletes rows unless they have been written again.

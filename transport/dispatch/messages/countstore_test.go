@@ -25,13 +25,11 @@ import (
 type countStoreWorld struct {
 	*tapWorld
 	log             *tablestest.Log
-	gate            protocol.Gate
-	lifecycle       bool
 	closed, repeats atomic.Int64
 }
 
-func newCountStoreWorld(t *testing.T, level int, lifecycle bool) *countStoreWorld {
-	w := &countStoreWorld{tapWorld: newTapWorld(t), log: tablestest.New(), gate: protocoltest.WithOlder(level), lifecycle: lifecycle}
+func newCountStoreWorld(t *testing.T) *countStoreWorld {
+	w := &countStoreWorld{tapWorld: newTapWorld(t), log: tablestest.New()}
 	w.restart(http.StatusServiceUnavailable, tapRule("all", dispatch.SourceChannelOccupancy))
 	t.Cleanup(func() { w.taps.Close() })
 	return w
@@ -44,9 +42,9 @@ func (w *countStoreWorld) restart(status int, rules ...dispatch.Rule) {
 		Log: struct {
 			tables.Log
 			protocol.Gate
-		}{w.log, w.gate},
+		}{w.log, new(protocoltest.Gate)},
 		Owner: func() Owner { return w }, Settled: func(context.Context) error { return nil },
-		Keep: func(string) bool { return false }, Lifecycle: func(string) bool { return w.lifecycle },
+		Keep: func(string) bool { return false },
 	}})
 	if err := w.taps.Replace("demo", rules); err != nil {
 		w.t.Fatal(err)
@@ -78,7 +76,7 @@ func (w *countStoreWorld) closeChannels(n int) {
 func TestAFullCountStoreCausesAGapMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const fit = finalBytesMax / 2048
-		w := newCountStoreWorld(t, protocol.Level7, false)
+		w := newCountStoreWorld(t)
 		w.closeChannels(fit + 10)
 		if rows, closed := len(w.rows("final")), w.closed.Load(); rows != fit || closed != fit+10 {
 			t.Fatalf("%d channels have closed, and %d have rows", closed, rows)
@@ -95,7 +93,7 @@ func TestAFullCountStoreCausesAGapMarker(t *testing.T) {
 
 func TestRowsEndWithTheirRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newCountStoreWorld(t, protocol.Level7, false)
+		w := newCountStoreWorld(t)
 		w.closeChannels(finalBytesMax/2048 + 1)
 		if rows := w.rows("marker"); len(rows) != 1 || !strings.HasSuffix(rows[0].Key, "/all") {
 			t.Fatalf("the markers are %v", rows)
@@ -105,18 +103,6 @@ func TestRowsEndWithTheirRules(t *testing.T) {
 			t.Errorf("%d rows are left", rows)
 		}
 	})
-}
-
-func TestNoRowsBesideAnOlderNode(t *testing.T) {
-	for lifecycle, want := range map[bool]int64{true: 3, false: 0} {
-		synctest.Test(t, func(t *testing.T) {
-			w := newCountStoreWorld(t, protocol.Level6, lifecycle)
-			w.closeChannels(3)
-			if rows, closed := len(w.rows("")), w.closed.Load(); rows != 0 || closed != want {
-				t.Errorf("with lifecycle events %t: %d channels have closed, and there are %d rows", lifecycle, closed, rows)
-			}
-		})
-	}
 }
 
 func TestOtherChannelsCauseOneGapMarker(t *testing.T) {
@@ -130,7 +116,7 @@ func TestOtherChannelsCauseOneGapMarker(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w, r := newCountStoreWorld(t, protocol.Level7, false), tapRule("all", dispatch.SourceChannelOccupancy)
+				w, r := newCountStoreWorld(t), tapRule("all", dispatch.SourceChannelOccupancy)
 				w.restart(0, r)
 				c.change(&r)
 				if err := w.taps.Replace("demo", []dispatch.Rule{r}); err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch/target"
 )
@@ -75,19 +74,12 @@ func (k *countSync) finalPrefix() string { return k.id + "/final/" }
 
 // storeFinals records the losses of the app's rules and its closing channels, and lets those channels close.
 func (k *countSync) storeFinals(ctx context.Context) error {
-	usable := k.usable()
-	unrecorded, others := k.sortClosing(time.Now(), usable, k.Lifecycle(k.id))
-	if err := k.recordLosses(ctx, usable); err != nil {
+	unrecorded, others := k.sortClosing(time.Now())
+	if err := k.recordLosses(ctx); err != nil {
 		return err
 	}
 	for _, c := range others {
 		k.allowClose(c)
-	}
-	if len(unrecorded) == 0 {
-		return nil
-	}
-	if err := k.Log.Require(ctx, protocol.PendingCounts); err != nil {
-		return err
 	}
 	return concurrently(unrecorded, func(c closingChannel) error {
 		row := &finalRow{}
@@ -102,15 +94,15 @@ func (k *countSync) storeFinals(ctx context.Context) error {
 }
 
 // sortClosing returns the channels that need a row now, and those that may close without one.
-func (k *countSync) sortClosing(now time.Time, usable, lifecycle bool) (unrecorded, others []closingChannel) {
+func (k *countSync) sortClosing(now time.Time) (unrecorded, others []closingChannel) {
 	a := k.app
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for name, c := range a.finals.closing {
 		switch {
-		case a.delivered(channel.SourceOccupancy, name), !usable && lifecycle:
+		case a.delivered(channel.SourceOccupancy, name):
 			others = append(others, c)
-		case !usable, now.Sub(c.since) < closingGrace:
+		case now.Sub(c.since) < closingGrace:
 			k.unfinished = true
 		case k.finalBytes < finalBytesMax:
 			k.finalBytes += finalRowBytes + len(name)

@@ -11,7 +11,6 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
 )
@@ -19,7 +18,7 @@ import (
 // An occupancy rule that has missed counts sends one gap marker for all channels, after which its receiver forgets them. The node that sends
 // the marker records its acceptance, and every node then repeats the counts of its channels. The counts therefore follow the marker.
 //
-// After a restore, message and presence rules send such a marker too. dispatch.Restores records it, which needs no feature level.
+// After a restore, message and presence rules send such a marker too. dispatch.Restores records it.
 
 // allChannels is the name under which a marker is queued. No channel has it, but it has an owner as they do.
 const allChannels = ""
@@ -87,9 +86,6 @@ func (k *countSync) readMarker(r *rule) (m markerRow, version uint64) {
 }
 
 func (k *countSync) writeMarker(ctx context.Context, r *rule, m markerRow, was uint64) error {
-	if err := k.Log.Require(ctx, protocol.PendingCounts); err != nil {
-		return err
-	}
 	value, _ := json.Marshal(m) // numbers always encode
 	_, err := k.Log.Swap(ctx, tables.Put{Table: CountTable, Key: k.markerPrefix() + r.Rule.ID, Value: value}, was, false)
 	return err
@@ -105,12 +101,12 @@ func (k *countSync) occupancyRules() []*rule {
 }
 
 // recordLosses moves queue.lost of each rule to its row.
-func (k *countSync) recordLosses(ctx context.Context, usable bool) error {
+func (k *countSync) recordLosses(ctx context.Context) error {
 	for _, r := range k.occupancyRules() {
 		var lost bool
-		k.app.locked(func() { lost, r.queue.lost = r.queue.lost, r.queue.lost && !usable })
+		k.app.locked(func() { lost, r.queue.lost = r.queue.lost, false })
 		k.unfinished = k.unfinished || lost
-		if !lost || !usable {
+		if !lost {
 			continue
 		}
 		m, version := k.readMarker(r)
@@ -165,7 +161,7 @@ func (k *countSync) sendMarker(ctx context.Context, r *rule) error {
 			return err
 		}
 		k.app.locked(func() { r.marker.accepted = false })
-	case (restored || resumed || lost && nowMs-m.AcceptedMs >= markerInterval.Milliseconds()) && k.usable():
+	case restored, resumed, lost && nowMs-m.AcceptedMs >= markerInterval.Milliseconds():
 		k.Owner().IfOwner(k.id, allChannels, func(c host.Change) {
 			k.app.mu.Lock()
 			defer k.app.mu.Unlock()

@@ -52,9 +52,9 @@ func startOwner(t *testing.T, rule dispatch.Rule, config Config, retention time.
 		Log: struct {
 			tables.Log
 			protocol.Gate
-		}{tablestest.New(), protocoltest.WithOlder(protocol.Level9)},
+		}{tablestest.New(), new(protocoltest.Gate)},
 		Owner: func() Owner { return nil }, Settled: func(context.Context) error { return nil },
-		Keep: func(string) bool { return false }, Lifecycle: func(string) bool { return false },
+		Keep: func(string) bool { return false },
 	}
 	config.Source, config.CountStore, config.Keeps = o, store, func(_, _ string) time.Duration { return retention }
 	o.config = config

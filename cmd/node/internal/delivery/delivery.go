@@ -76,7 +76,7 @@ func New(env *component.Env, cfg Config) *Delivery {
 	}
 	d.Messages = messages.New(messages.Config{
 		CountStore: &messages.CountStoreConfig{
-			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts, Lifecycle: d.Lifecycle.Of,
+			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts,
 		},
 		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
