@@ -8,10 +8,6 @@ type Appends struct {
 	// Merge takes consecutive publishes. For each publish that they change, it returns one entry with the same effect and the serial of
 	// the last change. It returns nil if that is impossible, which includes that one of them is not an append.
 	Merge func(list [][]byte) []Entry
-	// Indexed reports whether the counts and the index may be written, which versions before 0.7 would mishandle.
-	Indexed func() bool
-	// StoreOverhead reports whether rows may have Usage.Overhead, which versions before 0.9 cannot read. Keep.Bytes does not depend on it.
-	StoreOverhead func() bool
 }
 
 func (a *Appends) added(data []byte) int {
@@ -22,7 +18,3 @@ func (a *Appends) added(data []byte) int {
 }
 
 func (a *Appends) is(data []byte) bool { return a.added(data) > 0 }
-
-func (a *Appends) storesOverhead() bool { return a.StoreOverhead != nil && a.StoreOverhead() }
-
-func (a *Appends) indexed() bool { return a.Indexed != nil && a.Indexed() }

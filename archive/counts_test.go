@@ -13,7 +13,7 @@ import (
 // In these tests, "-" is a publish that is no message.
 func openWithOthers(t *testing.T, fs FS, storeCounts bool) *Store {
 	s, err := Open(Options{
-		Dir: "archive", Now: func() int64 { return 1 << 30 }, Every: time.Millisecond, FS: fs, StoreCounts: func() bool { return storeCounts },
+		Dir: "archive", Now: func() int64 { return 1 << 30 }, Every: time.Millisecond, FS: fs, Provisional: func() bool { return !storeCounts },
 		Kind: func(data []byte) Kind { return map[bool]Kind{true: Aside}[bytes.Equal(data, []byte("-"))] },
 	})
 	must(t, err)
@@ -60,7 +60,7 @@ func TestOnlyMessagesCount(t *testing.T) {
 
 		s = openWithOthers(t, fs, storeCounts)
 		if stored := storedState(t, s).others; stored.complete() != storeCounts {
-			t.Fatalf("the row has %+v, and StoreCounts is %v", stored, storeCounts)
+			t.Fatalf("the row has %+v, and storeCounts is %v", stored, storeCounts)
 		}
 		write(t, s, c, keep, entry(100, "e"))
 		expect("after a restart and a fifth message", 4, 30)

@@ -1,10 +1,10 @@
 package archive
 
-// newestMark has the value of Newest. Versions before 0.9 wrote it only in a restore, which explains its name, and read it in the same way.
+// newestMark has the value of Newest. Its stored name dates from when only a restore wrote it.
 const newestMark = "restored"
 
 // Newest returns the greatest serial that was stored in any channel, even if it has been removed, or zero. It omits what was written before
-// ResetNewest, or by a version before 0.9. It does not read the disk.
+// ResetNewest, or by a release that did not maintain the mark. It does not read the disk.
 func (s *Store) Newest() Serial {
 	s.mu.Lock()
 	defer s.mu.Unlock()

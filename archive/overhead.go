@@ -27,7 +27,7 @@ func (s *state) limitedBytes() int64 { return s.Bytes - s.overhead.n }
 // needsOverhead reports whether the overhead of a channel is unknown, and is needed for its row or for trimming.
 func (w *writer) needsOverhead(r *row) bool {
 	mayBeTooLarge := r.keep.Bytes > 0 && r.Bytes > r.keep.Bytes
-	return !r.overhead.complete() && (mayBeTooLarge || w.opt.Appends.storesOverhead())
+	return !r.overhead.complete() && (mayBeTooLarge || !w.opt.Provisional())
 }
 
 // settleOverhead returns the overhead to write in a channel's row, and updates the sums. They include only what rows have, because any
@@ -35,7 +35,7 @@ func (w *writer) needsOverhead(r *row) bool {
 func (w *writer) settleOverhead(r *row) (stored classCount) {
 	switch {
 	case !r.changes || r.Count == 0: // it has no appends
-	case r.overhead.complete() && (r.Overhead > 0 || w.opt.Appends.storesOverhead()):
+	case r.overhead.complete() && (r.Overhead > 0 || !w.opt.Provisional()):
 		stored = r.overhead
 	default:
 		w.noteMissingOverhead(r.number)
@@ -53,7 +53,7 @@ func (w *writer) noteMissingOverhead(number uint64) {
 	}
 }
 
-func (w *writer) backfillDue() bool { return w.backfillFrom > 0 && w.opt.Appends.storesOverhead() }
+func (w *writer) backfillDue() bool { return w.backfillFrom > 0 && !w.opt.Provisional() }
 
 // backfill counts the overhead of the next channels whose rows lack it. Like trim, it precedes the writes of the batch.
 func (w *writer) backfill() error {

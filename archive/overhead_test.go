@@ -15,7 +15,7 @@ import (
 func openWithOverhead(t *testing.T, fs FS, stored *atomic.Bool) *Store {
 	s, err := Open(Options{
 		Dir: "archive", Now: func() int64 { return 1 << 30 }, Every: time.Millisecond, FS: fs,
-		Appends: Appends{Added: testAppendBytes, StoreOverhead: stored.Load},
+		Appends: Appends{Added: testAppendBytes}, Provisional: func() bool { return !stored.Load() },
 	})
 	must(t, err)
 	return s

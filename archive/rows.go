@@ -29,7 +29,7 @@ type Usage struct {
 	Channels int64 // in sums
 	Count    int64 // publishes
 	Bytes    int64 // of their keys and values, before they are compressed
-	// Overhead is the part of Bytes that appends take beyond their data. It is 0 until Appends.StoreOverhead allows it.
+	// Overhead is the part of Bytes that appends take beyond their data. It is 0 until the row has been migrated; see Options.Provisional.
 	Overhead int64
 	// Digest tells two archives that have as much of a channel whether it is the same. It is not in sums.
 	Digest uint64

@@ -49,7 +49,7 @@ func openWithAppends(t *testing.T, fs FS, indexed bool) *Store {
 	s, err := Open(Options{
 		Dir: "archive", Now: func() int64 { return 1 << 30 }, Every: time.Millisecond, FS: fs,
 		Kind:    func(data []byte) Kind { return map[bool]Kind{true: Change}[isTestAppend(data)] },
-		Appends: Appends{Added: testAppendBytes, Merge: mergeTestAppends, Indexed: func() bool { return indexed }},
+		Appends: Appends{Added: testAppendBytes, Merge: mergeTestAppends}, Provisional: func() bool { return !indexed },
 	})
 	must(t, err)
 	return s
@@ -163,11 +163,13 @@ func TestAppendsOfOlderVersionsAreCounted(t *testing.T) {
 	s := openWithAppends(t, fs, false)
 	write(t, s, c, keep, slices.Concat(answerEntries(1, 10, "a"), answerEntries(100, trimMax, "b"))...)
 	must(t, s.Close())
-	s = openWithAppends(t, fs, true)
-	defer s.Close()
+	s = openWithAppends(t, fs, false)
 	if _, rows := currentTexts(t, s, Range{Until: Serial{Ms: 99}}, true); rows != 21+trimMax || storedAppends(t, s) != (classCount{}) {
 		t.Fatalf("the index was written: %d rows, %+v", rows, storedAppends(t, s))
 	}
+	must(t, s.Close())
+	s = openWithAppends(t, fs, true)
+	defer s.Close()
 	write(t, s, c, keep, entry(100_000, "question"))
 	wait(t, func() bool { return storedAppends(t, s).upTo == last })
 	if got, _ := currentTexts(t, s, Range{Until: last}, true); got != "100 100000 "+strings.Repeat("b", trimMax) {

@@ -38,9 +38,9 @@ type Options struct {
 	Kind func(data []byte) Kind
 	// Appends is optional.
 	Appends Appends
-	// StoreCounts reports whether rows may have the number of publishes that are not messages, which versions before 0.8 cannot read.
-	// Otherwise, or if it is nil, a full channel is counted again after each start.
-	StoreCounts func() bool
+	// Provisional reports whether the directory may still go back to the release that wrote it. Until it returns false, the archive does not
+	// migrate its rows: it omits the counts of counts.go and overhead.go, and the index of runs.go. nil means false.
+	Provisional func() bool
 	// Fatal is told of a failed disk. What was written last may be lost, and the archive must not be used any more: the
 	// process has to end. nil: panic.
 	Fatal func(error)
@@ -116,6 +116,9 @@ func Open(opt Options) (*Store, error) {
 	}
 	if opt.Kind == nil {
 		opt.Kind = func([]byte) Kind { return Message }
+	}
+	if opt.Provisional == nil {
+		opt.Provisional = func() bool { return false }
 	}
 	if opt.Log == nil {
 		opt.Log = slog.New(slog.DiscardHandler)

@@ -564,7 +564,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 			r.changes = true
 		}
 		r.noteClass(of, e.At, 1)
-		w.runs.note(r.number, e, appends && w.opt.Appends.indexed())
+		w.runs.note(r.number, e, appends && w.opt.Appends.Merge != nil && !w.opt.Provisional())
 		r.fresh = append(r.fresh, sized{e.At, size, message, of})
 		if r.last.Less(e.At) {
 			r.last = e.At
@@ -632,11 +632,8 @@ func (w *writer) store(r *row) error {
 		w.committed.checksum += r.summed
 		st := r.state
 		st.overhead = overhead
-		if st.changes && !w.opt.Appends.indexed() {
-			st.appends = classCount{}
-		}
-		if w.opt.StoreCounts == nil || !w.opt.StoreCounts() {
-			st.others = classCount{}
+		if w.opt.Provisional() {
+			st.appends, st.others = classCount{}, classCount{}
 		}
 		return w.batch.Set(key, st.encode(), nil)
 	}

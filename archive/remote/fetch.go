@@ -63,7 +63,7 @@ func Fetch(ctx context.Context, into *archive.Store, from Source, p Plan) error 
 		plan := p
 		if !ok {
 			if keep = c.theirs.Keep; keep == (archive.Keep{}) {
-				continue // the source has nothing of it, or is of a version that does not tell
+				continue // the source has nothing of it
 			}
 			plan.Whole = archive.Serial{Ms: 1<<63 - 1}
 		}
@@ -147,9 +147,8 @@ func differingPieces(ctx context.Context, into *archive.Store, from Source, c ar
 		}
 		return failed == nil && ctx.Err() == nil
 	}
-	if err := from.Digests(c, rest, compare); errors.Is(err, errNoDigests) {
-		return []archive.Range{rest}, nil
-	} else if err := errors.Join(err, failed, ctx.Err()); err != nil {
+	err = from.Digests(c, rest, compare)
+	if err := errors.Join(err, failed, ctx.Err()); err != nil {
 		return nil, err
 	}
 	if p.Merge {

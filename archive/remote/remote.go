@@ -6,9 +6,7 @@ package remote
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/vmihailenco/msgpack/v5"
@@ -24,16 +22,13 @@ type Source interface {
 	Digests(c archive.Channel, r archive.Range, yield func(archive.Digest) bool) error
 }
 
-// errNoDigests is the answer of a node whose version has none.
-var errNoDigests = errors.New("the node does not provide digests of stored messages")
-
 type op uint8
 
 const (
 	opRead op = iota + 1
 	opChanges
 	opChannels
-	opDigests // some versions do not know it
+	opDigests
 )
 
 // The bounds of one answer.
@@ -43,8 +38,6 @@ const (
 	answerDigests  = 1000
 	answerTime     = time.Second // of digests, for which all is read
 )
-
-const unknownOp = "request %d for stored messages is not known"
 
 type request struct {
 	Op          op
@@ -113,7 +106,7 @@ func Serve(from Source, payload []byte) ([]byte, error) {
 			return true
 		})
 	default:
-		err = fmt.Errorf(unknownOp, q.Op)
+		err = fmt.Errorf("request %d for stored messages is not known", q.Op)
 	}
 	if err != nil {
 		return nil, err
@@ -220,9 +213,6 @@ func (r Archive) Digests(c archive.Channel, span archive.Range, yield func(archi
 	for {
 		a, err := r.ask(&request{Op: opDigests, Channel: c, Range: span})
 		if err != nil {
-			if strings.HasSuffix(err.Error(), fmt.Sprintf(unknownOp, opDigests)) {
-				err = errNoDigests
-			}
 			return err
 		}
 		for i := range a.Digests {

@@ -2,12 +2,9 @@ package remote
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/vmihailenco/msgpack/v5"
 
 	"innkeeper/archive"
 )
@@ -128,35 +125,28 @@ func TestFetchTransfersPieces(t *testing.T) {
 	write(t, theirs, c, entries(all)...)
 	write(t, mine, c, append(entries(all)[:all/2], entries(all)[all/2+1:]...)...)
 	write(t, mine, c, archive.Entry{At: archive.Serial{Ms: all + 1}, Data: []byte("never was")})
-	for _, knows := range []bool{true, false} {
-		sent, asked := 0, 0
-		far := Archive{Ask: func(q []byte) ([]byte, error) {
-			var r request
-			if err := msgpack.Unmarshal(q, &r); err == nil && r.Op == opDigests && !knows {
-				return nil, errors.New("request 4 for stored messages is not known")
-			}
-			asked++
-			b, err := Serve(theirs, q)
-			sent += len(b)
-			return b, err
-		}}
-		plan := Plan{
-			Last: 1<<64 - 1, Until: archive.Serial{Ms: 2 * all},
-			Entry: func(_ archive.Channel, at archive.Serial, data []byte) (archive.Entry, error) {
-				return archive.Entry{At: at, Data: data}, nil
-			},
-			Keep: func(archive.Channel) (archive.Keep, bool) { return archive.Keep{}, true },
-		}
-		if err := Fetch(context.Background(), mine, far, plan); err != nil {
-			t.Fatal(err)
-		}
-		if pieces := sent < all*100/10; pieces != knows {
-			t.Errorf("%d bytes in %d answers; the other node gives digests: %v", sent, asked, knows)
-		}
-		a, _ := theirs.Usage(c)
-		if b, err := mine.Usage(c); a != b || err != nil {
-			t.Errorf("there is %+v, want %+v (%v)", b, a, err)
-		}
-		write(t, mine, c, archive.Entry{At: archive.Serial{Ms: 7}})
+	sent, asked := 0, 0
+	far := Archive{Ask: func(q []byte) ([]byte, error) {
+		asked++
+		b, err := Serve(theirs, q)
+		sent += len(b)
+		return b, err
+	}}
+	plan := Plan{
+		Last: 1<<64 - 1, Until: archive.Serial{Ms: 2 * all},
+		Entry: func(_ archive.Channel, at archive.Serial, data []byte) (archive.Entry, error) {
+			return archive.Entry{At: at, Data: data}, nil
+		},
+		Keep: func(archive.Channel) (archive.Keep, bool) { return archive.Keep{}, true },
+	}
+	if err := Fetch(context.Background(), mine, far, plan); err != nil {
+		t.Fatal(err)
+	}
+	if sent >= all*100/10 {
+		t.Errorf("%d bytes in %d answers", sent, asked)
+	}
+	a, _ := theirs.Usage(c)
+	if b, err := mine.Usage(c); a != b || err != nil {
+		t.Errorf("there is %+v, want %+v (%v)", b, a, err)
 	}
 }

@@ -18,18 +18,18 @@ const askTimeout = 5 * time.Second
 
 // The first byte of a request between nodes.
 const (
-	askSince    = iota + 1 // what do you have of a partition? Then a question
+	askSince    = iota + 1 // askVerified, with an answer that omits the verification state; 0.10 sends it while it has no link (remove in 0.12)
 	askArchive             // a request of package remote
-	askVerified            // askSince, with an answer that includes the verification state (level 3)
-	askFenced              // a session and then a request of package remote, refused if that session is over (level 3)
-	askSalvaged            // askArchive, also answered by a damaged store (level 3)
-	askErased              // which deletions are not yet erased from your files? (level 3)
-	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part (level 3)
-	askWatched             // for which publishes do you expect a retry? Then the first and the last hash (level 6)
-	askSelected            // how many messages of your partitions does a deletion select? Then a channel.Forgotten as JSON (level 9)
+	askVerified            // what do you have of a partition, and is it verified? Then a question
+	askFenced              // a session and then a request of package remote, refused if that session is over
+	askSalvaged            // askArchive, also answered by a damaged store
+	askErased              // which deletions are not yet erased from your files?
+	askPart                // which messages of a partition do you have, and who has the rest? Then a question; the answer is a part
+	askWatched             // for which publishes do you expect a retry? Then the first and the last hash
+	askSelected            // how many messages of your partitions does a deletion select? Then a channel.Forgotten as JSON
 )
 
-// errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text, which released versions send too.
+// errNoStore is the answer of a node that has no message store. Other nodes recognize it by its text.
 var errNoStore = errors.New("no messages are kept on disk here")
 
 func hasNoStore(err error) bool { return strings.HasSuffix(err.Error(), errNoStore.Error()) }
@@ -133,7 +133,7 @@ func (ps *peerServer) serveFenced(s *archive.Store, session uint64, request []by
 // encode returns the answer to askSince or askVerified.
 func (a answer) encode(kind byte) []byte {
 	b := append(appendSerial(nil, a.since), byte(a.older))
-	if kind == askSince {
+	if kind == askSince { // remove in 0.12
 		return b
 	}
 	verified := byte(0)
@@ -176,7 +176,7 @@ func (pc *peerClient) request(ctx context.Context, node string, request []byte) 
 
 // partOn returns what a live node has of a partition, or nil.
 func (pc *peerClient) partOn(ctx context.Context, node string, at place) *part {
-	if !pc.Cluster.IsLive(node) || !pc.Cluster.VerifiesMessages(node) {
+	if !pc.Cluster.IsLive(node) {
 		return nil
 	}
 	b, err := pc.request(ctx, node, question{place: at}.encode(askPart))
@@ -188,15 +188,8 @@ func (pc *peerClient) partOn(ctx context.Context, node string, at place) *part {
 
 // ask asks another node what it has. The error is errFetching if that node is still fetching it.
 func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer, error) {
-	kind := byte(askSince)
-	if pc.Cluster.VerifiesMessages(node) {
-		kind = askVerified
-	}
-	b, err := pc.request(ctx, node, q.encode(kind))
-	if kind == askSince && err != nil && strings.Contains(err.Error(), errFetching.Error()) {
-		return answer{}, errFetching // released versions have no typed answer for it
-	}
-	if want := len(answer{}.encode(kind)); err == nil && len(b) != want {
+	b, err := pc.request(ctx, node, q.encode(askVerified))
+	if want := len(answer{}.encode(askVerified)); err == nil && len(b) != want {
 		err = fmt.Errorf("the response has %d bytes, want %d", len(b), want)
 	}
 	if err != nil {
@@ -206,9 +199,7 @@ func (pc *peerClient) ask(ctx context.Context, node string, q question) (answer,
 	if a.older == stillFetching {
 		return answer{}, errFetching
 	}
-	if kind == askVerified {
-		a.verified, a.session = b[serialBytes+1] == 1, binary.BigEndian.Uint64(b[serialBytes+2:])
-	}
+	a.verified, a.session = b[serialBytes+1] == 1, binary.BigEndian.Uint64(b[serialBytes+2:])
 	return a, nil
 }
 

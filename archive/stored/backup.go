@@ -135,9 +135,6 @@ func (bw *backupWriter) backUpChannel(ctx context.Context, w *dump.Writer, c own
 	if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
 		keep = bw.keepOnDisk(c.Channel, now)
 	}
-	if keep == (archive.Keep{}) {
-		return nil // the owner is of a version that does not tell
-	}
 	if err := w.Channel(c.Channel, keep, c.Sent); err != nil {
 		return err
 	}

@@ -204,9 +204,7 @@ func (cat *catalog) unmerged(at place) []string {
 	if v == nil || v.verified || !v.merging && (p == nil || !anyUnverified(p.lacks)) {
 		return nil
 	}
-	return slices.DeleteFunc(cat.Cluster.Nodes(), func(node string) bool {
-		return node == cat.Node || v.merged[node] || !cat.Cluster.KeepsMessages(node)
-	})
+	return slices.DeleteFunc(cat.Cluster.Nodes(), func(node string) bool { return node == cat.Node || v.merged[node] })
 }
 
 // unverified counts the partitions that are waiting to be merged from another member.

@@ -48,9 +48,7 @@ func kindOf(data []byte) archive.Kind {
 }
 
 // archiveAppends is needed by every archive that is written to. Without it, appends count as messages, and trimming removes too many.
-func archiveAppends(indexed, storeOverhead func() bool) archive.Appends {
-	return archive.Appends{Added: history.AppendedBytes, Merge: mergeAppends, Indexed: indexed, StoreOverhead: storeOverhead}
-}
+var archiveAppends = archive.Appends{Added: history.AppendedBytes, Merge: mergeAppends}
 
 // mergeAppends implements archive.Appends.Merge.
 func mergeAppends(list [][]byte) (merged []archive.Entry) {

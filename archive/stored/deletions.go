@@ -119,8 +119,6 @@ func (dl *deletionLog) askErasure(ctx context.Context, node string) (status eras
 		return dl.eraser.erasureStatus(), nil
 	case !dl.Cluster.IsLive(node):
 		return status, errors.New("down")
-	case !dl.Cluster.VerifiesMessages(node):
-		return status, errors.New("unreachable, or needs an upgrade")
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

@@ -194,7 +194,7 @@ func (fe *fetcher) find(s *source, giveUp bool) (found bool, err error) {
 	var removed []string
 	best, bestNode := answer{}, ""
 	try := func(node string) {
-		if !fe.Cluster.KeepsMessages(node) || bestNode != "" && (best.older == withNobody || !fe.Cluster.IsLive(node)) {
+		if bestNode != "" && (best.older == withNobody || !fe.Cluster.IsLive(node)) {
 			return
 		}
 		a, failure := fe.client.ask(fe.life, node, q)

@@ -46,15 +46,9 @@ type Cluster interface {
 	IsMember(node string) bool
 	// Nodes lists the members, including those that are down. The caller may modify the slice.
 	Nodes() []string
-	// VerifiesMessages reports whether a node is known to run a version that reports its verification state (level 3).
-	VerifiesMessages(node string) bool
-	// CountsSelected reports whether a node is known to count the messages that a deletion selects (level 9).
-	CountsSelected(node string) bool
 	IsLive(node string) bool
 	// IsLeaving reports whether a live node has begun to stop.
 	IsLeaving(node string) bool
-	// KeepsMessages is false for a node of a version that has none on disk.
-	KeepsMessages(node string) bool
 	// Ask has Answer of another node called.
 	Ask(ctx context.Context, node string, request []byte) ([]byte, error)
 }
@@ -94,12 +88,8 @@ type Config struct {
 	InSync func(layout uint64, part uint32) []string
 	// Replicas is the configured number of copies of a partition in addition to the owner's.
 	Replicas int
-	// IndexAppends reports whether the feature AppendIndex is active. nil means that it is not.
-	IndexAppends func() bool
-	// StoreCounts does the same for the feature MessageCounts.
-	StoreCounts func() bool
-	// StoreOverhead does the same for the feature AppendOverhead.
-	StoreOverhead func() bool
+	// Provisional is passed to archive.Options. It may be nil.
+	Provisional func() bool
 	// Fail ends the node: its disk failed.
 	Fail   func(error)
 	Logger *slog.Logger
@@ -210,8 +200,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
-		Appends:      archiveAppends(m.IndexAppends, m.StoreOverhead),
-		StoreCounts:  m.StoreCounts,
+		Appends: archiveAppends, Provisional: m.Provisional,
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { m.repair.wake.Raise() },
 	})
 	if err != nil {

@@ -104,9 +104,6 @@ const (
 
 // askCopy records in silent the nodes that do not answer, and does not ask them again.
 func (rp *repairer) askCopy(node string, at place, silent map[string]bool) copyState {
-	if !rp.Cluster.KeepsMessages(node) {
-		return copyPartial
-	}
 	if silent[node] || !rp.Cluster.IsLive(node) {
 		return copyUnknown
 	}
@@ -153,7 +150,7 @@ func (rp *repairer) findSources(at place, silent map[string]bool) []string {
 	if !replicated {
 		return nil
 	}
-	return slices.DeleteFunc(others, func(node string) bool { return !rp.Cluster.KeepsMessages(node) })
+	return others
 }
 
 // repairRun is one repair, from the salvage to the last transfer.
@@ -276,7 +273,7 @@ func (r *repairRun) handleStuck(v damageView, stuck []place) {
 func (r *repairRun) scavenge(v damageView, at place) bool {
 	rp, hashes := r.rp, v.hashes(at)
 	for _, node := range rp.Cluster.Nodes() {
-		if node == rp.Node || !rp.Cluster.IsLive(node) || !rp.Cluster.KeepsMessages(node) {
+		if node == rp.Node || !rp.Cluster.IsLive(node) {
 			continue
 		}
 		if err := rp.verifier.mergeFrom(r.store, at, node, rp.client.archiveOf(node), hashes); isDamaged(err) {

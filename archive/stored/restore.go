@@ -16,8 +16,6 @@ import (
 
 // Selection decides which publishes of a backup belong with a restored partition log, and notes their apps.
 type Selection struct {
-	IndexAppends bool // the feature AppendIndex is active in that log
-
 	labels    Labels
 	deletions map[string][]channel.Forgotten // by app
 	readable  map[string]bool
@@ -69,8 +67,7 @@ func (s *Selection) Check(from io.Reader) (dump.Counts, error) {
 
 // Restore fills the directory of a node that was never started with the messages of a backup. A nil selection restores all of them.
 func Restore(from io.Reader, dir string, selection *Selection) (n dump.Counts, err error) {
-	appends := archiveAppends(func() bool { return selection != nil && selection.IndexAppends }, nil)
-	s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: appends, Now: func() int64 { return timeUnknownMs }})
+	s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: archiveAppends, Now: func() int64 { return timeUnknownMs }})
 	if err != nil {
 		return n, err
 	}

@@ -45,24 +45,21 @@ func streamedBackup(t *testing.T, appends int) *bytes.Buffer {
 
 func TestRestoreKeepsStreamedMessages(t *testing.T) {
 	const appends = 50
-	for _, indexed := range []bool{false, true} {
-		dir, selection := t.TempDir(), NewSelection(nil, nil)
-		selection.IndexAppends = indexed
-		if _, err := Restore(streamedBackup(t, appends), dir, selection); err != nil {
-			t.Fatal(err)
-		}
-		s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: archiveAppends(nil, nil)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		unindexed := 0
-		usage, err := s.Usage(channelOf(lobby))
-		err = errors.Join(err, s.ReadWithoutRuns(channelOf(lobby), archive.Range{}, func(archive.Serial, []byte) bool {
-			unindexed++
-			return true
-		}))
-		if err := errors.Join(err, s.Close()); err != nil || usage.Count != 1+appends || (unindexed <= appends) != indexed {
-			t.Errorf("indexed %v: %d publishes were restored, and %d are not in the index: %v", indexed, usage.Count, unindexed, err)
-		}
+	dir, selection := t.TempDir(), NewSelection(nil, nil)
+	if _, err := Restore(streamedBackup(t, appends), dir, selection); err != nil {
+		t.Fatal(err)
+	}
+	s, err := archive.Open(archive.Options{Dir: dir, Kind: kindOf, Appends: archiveAppends})
+	if err != nil {
+		t.Fatal(err)
+	}
+	unindexed := 0
+	usage, err := s.Usage(channelOf(lobby))
+	err = errors.Join(err, s.ReadWithoutRuns(channelOf(lobby), archive.Range{}, func(archive.Serial, []byte) bool {
+		unindexed++
+		return true
+	}))
+	if err := errors.Join(err, s.Close()); err != nil || usage.Count != 1+appends || unindexed > appends {
+		t.Errorf("%d publishes were restored, and %d are not in the index: %v", usage.Count, unindexed, err)
 	}
 }

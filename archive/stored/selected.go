@@ -61,12 +61,12 @@ func selectedHashes(f channel.Forgotten, part uint32, partitions int) (first, la
 	return hash, hash, ring.Partition(hash, partitions) == part
 }
 
-// countOn returns an incomplete result for a node that does not answer, or is below level 9.
+// countOn returns an incomplete result for a node that does not answer.
 func (ps *peerServer) countOn(ctx context.Context, node string, f channel.Forgotten) (found Found) {
 	if node == ps.Node {
 		return ps.countOwned(ctx, f)
 	}
-	if !ps.Cluster.IsLive(node) || !ps.Cluster.CountsSelected(node) {
+	if !ps.Cluster.IsLive(node) {
 		return Found{}
 	}
 	selection, _ := json.Marshal(f) // plain data

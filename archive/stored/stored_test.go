@@ -266,16 +266,11 @@ func TestReadWaitsForNoNode(t *testing.T) {
 	w.stop("a", "b")
 }
 
-// While a cluster is upgraded, owners and replicas may run a version that keeps nothing on disk: there is nothing to wait for.
-func TestOlderNodesHaveNothing(t *testing.T) {
+func TestUnreachableNodesMayHaveMessages(t *testing.T) {
 	w := newWorld(t)
 	m := w.start("a")
 	defer w.stop("a")
-	old := newSource(channel.Holders{Nodes: []string{"old"}}, serialOf(w.at(1)))
-	if found, err := m.find(old, false); found || err != nil || !old.isKnown() || !old.none {
-		t.Errorf("an older node: found %v, %v, known %v", found, err, old.isKnown())
-	}
-	silent := newSource(channel.Holders{Nodes: []string{"old", "silent"}}, serialOf(w.at(1)))
+	silent := newSource(channel.Holders{Nodes: []string{"silent"}}, serialOf(w.at(1)))
 	if _, err := m.find(silent, false); err == nil || silent.isKnown() {
 		t.Errorf("a node that cannot be reached may have messages: %v", err)
 	}

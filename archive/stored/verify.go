@@ -46,7 +46,7 @@ type verifier struct {
 	recovered atomic.Int64 // publishes merged from other nodes
 }
 
-// awaitVerified waits until a node's copy of a partition is verified. A node of the previous release cannot tell, and is accepted.
+// awaitVerified waits until a node's copy of a partition is verified.
 func (vf *verifier) awaitVerified(ctx context.Context, at place, node string) error {
 	for deadline := time.Now().Add(verifyWait); ; {
 		verified, err := vf.isVerifiedOn(ctx, at, node)
@@ -72,7 +72,7 @@ func (vf *verifier) isVerifiedOn(ctx context.Context, at place, node string) (bo
 		return vf.catalog.verified(at), nil
 	}
 	a, err := vf.client.ask(ctx, node, question{at, forever})
-	return err == nil && (a.verified || !vf.Cluster.VerifiesMessages(node)), err
+	return a.verified, err
 }
 
 // Verify implements channel.Archive.

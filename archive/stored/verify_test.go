@@ -331,20 +331,6 @@ func TestVerifiedSourceRemovesUnacknowledged(t *testing.T) {
 	w.stop("a", "b", "c")
 }
 
-// A node of the previous release cannot report whether it is stale, so nothing is removed on its word.
-func TestOlderSourceIsUnverified(t *testing.T) {
-	w := newWorld(t)
-	w.start("level2")
-	w.start("a")
-	w.joins("level2", 0)
-	w.verifiedWith("[]", "level2")
-	w.publish(1, 1, "level2")
-	w.publish(2, 2, "a")
-	w.joins("a", 10, "level2")
-	w.verifiedWith("[1 2]", "a")
-	w.stop("a", "level2")
-}
-
 // A backup never silently lacks the messages that a stale owner has yet to recover.
 func TestBackupNeedsAVerifiedOwner(t *testing.T) {
 	w := replicated(t)

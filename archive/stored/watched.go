@@ -50,14 +50,8 @@ func (dd *deduplicator) describeWatched(request []byte) ([]byte, error) {
 
 // adoptWatched treats the publishes that another node watches in a range of channels as disputed here.
 func (fe *fetcher) adoptWatched(s *archive.Store, node string, hashes channel.Holders) error {
-	if !fe.Cluster.VerifiesMessages(node) {
-		return nil
-	}
 	request := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{askWatched}, hashes.First), hashes.Last)
 	b, err := fe.client.request(fe.life, node, request)
-	if err != nil && hasNoStore(err) {
-		return nil // earlier releases answer an unknown request in this way
-	}
 	var list []watchedPublish
 	if err == nil {
 		err = json.Unmarshal(b, &list)

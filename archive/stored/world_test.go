@@ -68,15 +68,9 @@ func (p peers) Table() ring.Table {
 	defer p.mu.Unlock()
 	return ring.Table{Slots: []ring.Slot{{Owner: p.owner}}, Began: 1}
 }
-func (peers) Joined() bool                   { return true }
-func (peers) IsLeaving(string) bool          { return false }
-func (peers) IsMember(string) bool           { return true }
-func (peers) KeepsMessages(node string) bool { return node != "old" }
-
-func (peers) CountsSelected(string) bool { return true }
-
-func (peers) VerifiesMessages(node string) bool { return node != "level2" }
-
+func (peers) Joined() bool          { return true }
+func (peers) IsLeaving(string) bool { return false }
+func (peers) IsMember(string) bool  { return true }
 func (p peers) Nodes() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,7 +10,6 @@ import (
 	"innkeeper/actor/std/sleep"
 	"innkeeper/archive/stored"
 	"innkeeper/channel"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/raftstore/workers"
 )
@@ -32,7 +31,7 @@ type JobErrorEraser struct {
 
 // pending implements stored.Config.Quoted.
 func (e *JobErrorEraser) pending(version uint64) (pending bool) {
-	if version > e.done.Load() && e.view.Log.Active(protocol.JobErrorErasure) {
+	if version > e.done.Load() {
 		e.view.Store.Workers().Read(func(state *workers.State) { pending = state.HasHadGroups() })
 	}
 	return pending
@@ -53,7 +52,7 @@ func (e *JobErrorEraser) Run(ctx context.Context) {
 
 // erase handles the deletions up to a version, and reports whether it has attempted a compaction.
 func (e *JobErrorEraser) erase(ctx context.Context, version uint64) bool {
-	if version <= e.done.Load() || !e.view.Log.Active(protocol.JobErrorErasure) {
+	if version <= e.done.Load() {
 		return false
 	}
 	needed, ready := e.assess(version)

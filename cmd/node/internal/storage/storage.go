@@ -71,10 +71,8 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
 		Forget:     s.forget, CountInMemory: s.countInMemory, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
-		IndexAppends:  func() bool { return view.Log.Active(protocol.AppendIndex) },
-		StoreCounts:   func() bool { return view.Log.Active(protocol.MessageCounts) },
-		StoreOverhead: func() bool { return view.Log.Active(protocol.AppendOverhead) },
-		Fail:          env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
+		Provisional: func() bool { return view.Store.View().Level < raftstore.LevelOldest },
+		Fail:        env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
 		c.Dir = MessagesDir(dir)
@@ -86,7 +84,7 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 	}
 	s.Disk = diskhealth.New(diskhealth.Config{
 		Node: env.NodeID, Cluster: diskControl{env, view, s.Replicas}, Tracker: &cfg.Record.Writes, History: &cfg.Record.History,
-		Ask:   view.Requester(protocol.KindDisk), // fails for an older node, which then does not count as healthy
+		Ask:   view.Requester(protocol.KindDisk),
 		Space: s.diskSpace, Probe: s.probeDisk, Logger: env.Logger,
 		Impairments: []func() diskhealth.Impairment{s.stalls, cfg.Memory},
 	})
@@ -192,16 +190,7 @@ func (h holders) Nodes() (nodes []string) {
 	return nodes
 }
 
-func (h holders) VerifiesMessages(node string) bool {
-	return protocol.VerifiedMessages.SupportedBy(h.Cluster.PeerLevel(node))
-}
-
-func (h holders) CountsSelected(node string) bool {
-	return protocol.DeletionCounts.SupportedBy(h.Cluster.PeerLevel(node))
-}
-func (h holders) IsLive(node string) bool        { return slices.Contains(h.Others(), node) }
-func (h holders) KeepsMessages(node string) bool { return !h.TooOld(node, protocol.KindStored) }
-
+func (h holders) IsLive(node string) bool { return slices.Contains(h.Others(), node) }
 func (h holders) Ask(ctx context.Context, node string, request []byte) ([]byte, error) {
 	return h.Cluster.Request(ctx, node, protocol.KindStored, request)
 }
