@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch/internal/runner"
 )
@@ -36,10 +35,7 @@ type Owner interface {
 
 // CountStoreConfig connects occupancy rules to the partition log. All fields are required.
 type CountStoreConfig struct {
-	Log interface {
-		tables.Log
-		protocol.Gate
-	}
+	Log   tables.Log
 	Owner func() Owner
 	// Settled returns when every rule that was created on any node before the call has been passed to Replace.
 	Settled func(context.Context) error

@@ -14,8 +14,6 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/dispatch"
@@ -39,10 +37,7 @@ func (w *countStoreWorld) restart(status int, rules ...dispatch.Rule) {
 	w.taps.Close()
 	w.status = status
 	w.taps = New(Config{Source: w, Client: &http.Client{Transport: w}, CountStore: &CountStoreConfig{
-		Log: struct {
-			tables.Log
-			protocol.Gate
-		}{w.log, new(protocoltest.Gate)},
+		Log:   w.log,
 		Owner: func() Owner { return w }, Settled: func(context.Context) error { return nil },
 		Keep: func(string) bool { return false },
 	}})

@@ -15,9 +15,6 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/channel/serial"
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
-	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/dispatchtest"
@@ -49,10 +46,7 @@ func newSimulatedOwner(t *testing.T, rule dispatch.Rule, random func() float64) 
 func startOwner(t *testing.T, rule dispatch.Rule, config Config, retention time.Duration) *simulatedOwner {
 	o := &simulatedOwner{t: t, rule: rule, retention: retention, publishes: map[string][]*frame.Delivery{}, delivered: map[string]string{}}
 	store := &CountStoreConfig{ // for the record of slow requests
-		Log: struct {
-			tables.Log
-			protocol.Gate
-		}{tablestest.New(), new(protocoltest.Gate)},
+		Log:   tablestest.New(),
 		Owner: func() Owner { return nil }, Settled: func(context.Context) error { return nil },
 		Keep: func(string) bool { return false },
 	}

@@ -15,7 +15,6 @@ import (
 
 	"innkeeper/channel"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/dispatch"
 )
@@ -103,17 +102,9 @@ func TestAFailingHandlerThatIgnoresGapsLosesNoMessage(t *testing.T) {
 	})
 }
 
-// newestLog is a partition log whose members support every feature.
-type newestLog struct {
-	*tablestest.Log
-	protocol.Gate
-}
-
-func (newestLog) Check(protocol.Feature) protocol.Support { return protocol.Support{} }
-
 func TestNewOwnerWaitsForASlowTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, log := newTapWorld(t), newestLog{Log: tablestest.New()}
+		w, log := newTapWorld(t), tablestest.New()
 		w.slow["/slow"] = 5 * time.Second
 		own := func() {
 			w.taps = New(Config{Source: w, Client: &http.Client{Transport: w}, CountStore: &CountStoreConfig{Log: log}})
