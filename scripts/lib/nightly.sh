@@ -9,13 +9,11 @@ step_new_seeds_stalls() { new_seeds --seeds 50 --nodes 3 --minutes 1.75 --node-f
 step_new_seeds_transfers() { new_seeds --seeds 300 --nodes 3 --minutes 1.75 --node-faults interrupted-transfer; }
 step_campaign() { scripts/chaos campaign -node-faults -overload -minutes 20 -seed "$seed"; }
 step_upgrades() {
-	local release
-	for release in $(scripts/releases | cut -d' ' -f1); do
-		scripts/chaos upgrade -quick -no-new-feature -from $release
-		scripts/chaos upgrade -quick -backlog -from $release
-		scripts/chaos upgrade -quick -usage -from $release
-	done
-	scripts/chaos upgrade -quick -stall 3.2s -from "$(scripts/releases previous)"
+	scripts/chaos upgrade -quick -stall 3.2s
+	scripts/chaos upgrade -quick -no-new-feature -level 3
+	scripts/chaos upgrade -quick -refusal
+	scripts/chaos upgrade -quick -data -level 3
+	scripts/chaos upgrade -quick -data -from older
 }
 step_overload() { scripts/chaos overload; }
 step_status() { scripts/chaos status; }

@@ -14,59 +14,53 @@ import (
 	"innkeeper/cmd/internal/testkit/checker"
 )
 
-// backlog upgrades a cluster whose backend is down, and then raises its feature level. The events that wait meanwhile must arrive in order
-// and with the IDs that the release gave them, and the cursors that the release issued must keep their meaning.
-func (u *upgrade) backlog(ctx context.Context, s *stage) error {
-	s.recv.answer(fails)
-	crowd := u.gather(s.ps.procs)
-	leave, err := crowd.listen(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	first, passing := s.ps.procs[0], []string(nil)
-	visit := func(p *proc) error { // channels that are occupied now, and vacated during the next step
-		var names []string
-		for range 20 {
-			names = append(names, fmt.Sprintf("passing:%d", len(passing)+len(names)))
-		}
-		h, err := hold(ctx, p.Client, names...)
-		if err == nil {
-			h.close()
-			passing = append(passing, names...)
-		}
-		return err
-	}
-	if err := visit(first); err != nil {
-		return err
-	}
-	released, err := awaitEvents(ctx, first, u.channels+2*len(passing))
-	if err != nil {
-		return err
-	}
-	marks, err := bookmarks(ctx, first, released)
-	if err != nil {
-		return err
-	}
+// backlog has the events that wait for a backend during an upgrade. They must arrive in order and with the IDs that the release gave them,
+// and the cursors that the release issued must keep their meaning.
+type backlog struct {
+	held     []string // channels that stay occupied
+	passing  []string // channels that were occupied briefly
+	released []checker.Event
+	marks    []bookmark
+}
 
-	s.ps.bin = u.newer
-	order, err := leaderLast(s)
-	if err != nil {
-		return err
+// recordBacklog adds events at a node of the release, and reads them with their cursors.
+func recordBacklog(ctx context.Context, p *proc, held []string) (b *backlog, err error) {
+	b = &backlog{held: held}
+	if err := b.visit(ctx, p); err != nil {
+		return nil, err
 	}
-	for _, p := range order {
-		if err := errors.Join(u.restart(ctx, s, crowd, p), visit(p), checkBookmarks(ctx, s.ps.procs, marks)); err != nil {
-			return fmt.Errorf("after the upgrade of %s: %w", p.Name, err)
-		}
+	if b.released, err = awaitEvents(ctx, p, b.size()); err != nil {
+		return nil, err
 	}
+	b.marks, err = bookmarks(ctx, p, b.released)
+	return b, err
+}
 
-	want := u.channels + 2*len(passing)
-	logged, err := awaitEvents(ctx, first, want)
+func (b *backlog) size() int { return len(b.held) + 2*len(b.passing) }
+
+// visit occupies new channels, which are vacated during the next step.
+func (b *backlog) visit(ctx context.Context, p *proc) error {
+	var names []string
+	for i := range 20 {
+		names = append(names, fmt.Sprintf("passing:%d", len(b.passing)+i))
+	}
+	h, err := hold(ctx, p.Client, names...)
 	if err != nil {
 		return err
 	}
-	if !slices.Equal(logged[:len(released)], released) {
-		return fmt.Errorf("the log no longer begins with the %d events of the release", len(released))
+	h.close()
+	b.passing = append(b.passing, names...)
+	return nil
+}
+
+// deliver lets the backend accept events, and checks what it receives.
+func (b *backlog) deliver(ctx context.Context, s *stage) error {
+	logged, err := awaitEvents(ctx, s.ps.procs[0], b.size())
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(logged[:len(b.released)], b.released) {
+		return fmt.Errorf("the log no longer begins with the %d events of the release", len(b.released))
 	}
 	s.recv.answer(takes)
 	missing := func(log []event) int {
@@ -76,11 +70,9 @@ func (u *upgrade) backlog(ctx context.Context, s *stage) error {
 	if !s.recv.wait(2*time.Minute, func(log []event) bool { return missing(log) == 0 }) {
 		return fmt.Errorf("%d of %d waiting events have not arrived", missing(s.recv.log()), len(logged))
 	}
-	if err := expect(s.recv.log(), append(u.names(), passing...), passing); err != nil {
+	if err := expect(s.recv.log(), slices.Concat(b.held, b.passing), b.passing); err != nil {
 		return fmt.Errorf("state events: %w", err)
 	}
-	fmt.Printf("ok    %d events waited through the upgrade, %d of them from the release, and arrived in order; its %d cursors work on all nodes\n",
-		len(logged), len(released), len(marks))
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"innkeeper/cmd/internal/testkit/process"
+	"innkeeper/cmd/internal/version"
 )
 
 const (
@@ -24,7 +25,8 @@ const (
 // compareCapacity fills a cluster of the baseline program and then one of r.bin, and compares how much a single app retains.
 func (r *memoryRun) compareCapacity(ctx context.Context, dir, baseline string) (findings []string, err error) {
 	if baseline == "" {
-		if baseline, err = (release{commit: commitOf(baselineVersion)}).binary(ctx); err != nil {
+		release, _ := version.Find(baselineVersion)
+		if baseline, err = releaseBinary(ctx, release); err != nil {
 			return nil, err
 		}
 	}

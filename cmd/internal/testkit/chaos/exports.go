@@ -5,80 +5,60 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
-
-	"innkeeper/cluster/protocol"
 )
 
-// exports lets the release measure a period, and upgrades the cluster. Every node must then export that period with the release's rows,
-// fields, columns and figures, also at the newest feature level.
-func (u *upgrade) exports(ctx context.Context, s *stage) error {
-	first, start := s.ps.procs[0], time.Now().Truncate(time.Minute)
-	if err := provision(ctx, first, s.recv.url); err != nil {
-		return err
-	}
-	crowd := u.gather(s.ps.procs)
-	leave, err := crowd.listen(ctx)
-	if err != nil {
-		return err
-	}
-	defer leave()
-	silence := crowd.talk(ctx)
-	defer silence()
-	period := exportedPeriod{start, time.Now().Add(5 * time.Second).Truncate(time.Minute).Add(time.Minute)}
-	if !poll(ctx, 2*time.Minute, func() bool { return (exportedPeriod{period.end, period.end.Add(time.Minute)}).begun(ctx, s.ps.procs) }) {
-		return errors.New("the release does not commit the end of a minute")
-	}
-	silence()
-	released, err := period.read(ctx, first)
-	if err != nil {
-		return err
-	}
-	counted, err := first.usage(ctx)
-	if err != nil || counted[publishedEntry] == 0 {
-		return errors.Join(err, errors.New("the release has counted no messages"))
-	}
+// measuredUsage is a period that the release has measured. After an upgrade, every node must export it with the release's rows, fields,
+// columns and figures.
+type measuredUsage struct {
+	period   exportedPeriod
+	exported settings
+	counted  usage
+}
 
-	s.ps.bin = u.newer
-	order, err := leaderLast(s)
-	if err != nil {
+// recordUsage waits until the release has committed the current minute, and reads its exports of the period from start.
+func recordUsage(ctx context.Context, procs []*proc, start time.Time) (m measuredUsage, err error) {
+	m.period = exportedPeriod{start.Truncate(time.Minute), time.Now().Add(5 * time.Second).Truncate(time.Minute).Add(time.Minute)}
+	next := exportedPeriod{m.period.end, m.period.end.Add(time.Minute)}
+	if !poll(ctx, 2*time.Minute, func() bool { return next.begun(ctx, procs) }) {
+		return m, errors.New("the release does not commit the end of a minute")
+	}
+	if m.exported, err = m.period.read(ctx, procs[0]); err != nil {
+		return m, err
+	}
+	if m.counted, err = procs[0].usage(ctx); err != nil || m.counted[publishedEntry] == 0 {
+		return m, errors.Join(err, errors.New("the release has counted no messages"))
+	}
+	return m, nil
+}
+
+// checkFinal compares the exports again when the period is final, and requires that no total has fallen.
+func (m measuredUsage) checkFinal(ctx context.Context, procs []*proc) error {
+	if err := awaitFinal(ctx, procs[0], m.period); err != nil {
 		return err
 	}
-	for _, p := range order {
-		if err := errors.Join(u.restart(ctx, s, crowd, p), period.compare(ctx, s.ps.procs, released)); err != nil {
-			return fmt.Errorf("after the upgrade of %s: %w", p.Name, err)
-		}
+	if err := m.period.compare(ctx, procs, m.exported); err != nil {
+		return fmt.Errorf("when the period is final: %w", err)
 	}
-	if err := awaitFinal(ctx, first, period); err != nil {
-		return err
-	}
-	if err := period.compare(ctx, s.ps.procs, released); err != nil {
-		return fmt.Errorf("at the new feature level: %w", err)
-	}
-	now, err := first.usage(ctx)
-	if lost := now.lostSince(counted); err != nil || len(lost) > 0 {
+	now, err := procs[0].usage(ctx)
+	if lost := now.lostSince(m.counted); err != nil || len(lost) > 0 {
 		return errors.Join(err, errors.New(strings.Join(lost, "; ")))
 	}
-	fmt.Printf("ok    all nodes export what the release measured, as it did itself: %s; %.0f messages\n",
-		strings.Join(slices.Sorted(maps.Keys(released)), ", "), counted[publishedEntry])
 	return nil
 }
 
-// awaitFinal raises the feature level by creating an account, and waits until a period is final.
+// awaitFinal waits until a period is final.
 func awaitFinal(ctx context.Context, p *proc, period exportedPeriod) (err error) {
-	if !poll(ctx, 30*time.Second, func() bool { // the nodes learn each other's versions shortly after the last restart
-		_, created := p.control(ctx, "POST", "/accounts", map[string]any{"id": "later"})
-		st, asked := p.status()
-		report, read := p.control(ctx, "GET", period.usagePath(), nil)
+	if !poll(ctx, 30*time.Second, func() bool {
+		var report any
+		report, err = p.control(ctx, "GET", period.usagePath(), nil)
 		fields, _ := report.(map[string]any)
-		err = errors.Join(created, asked, read)
-		return st.Level >= protocol.LevelOldest && fields["final"] == true
+		return fields["final"] == true
 	}) {
-		return errors.Join(err, errors.New("the release's period does not become final at the new feature level"))
+		return errors.Join(err, errors.New("the release's period does not become final"))
 	}
 	return nil
 }

@@ -61,16 +61,21 @@
 //
 // # Upgrade and rollback
 //
-// scripts/chaos upgrade -from VERSION replaces three nodes of a release one at a time under load, and then rolls them back. After each
+// scripts/chaos upgrade replaces three nodes of the previous release one at a time under load, and then rolls them back. After each
 // replacement, every node must show the same apps, keys, rules, limits and messages as before. Each version must also open the data
-// directories and backups of the other.
-//
-// With -backlog, the backend is down during the upgrade. The waiting events must then arrive in order, and the release's cursors must
-// return the same pages. With -usage, every node must export a period that the release has measured with the same rows, fields, columns
-// and figures.
+// directories and backups of the other. With -level, the cluster starts at a lower feature level, which the upgrade must raise to that
+// of the previous release.
 //
 // A second cluster is upgraded to a build with a feature that no release knows (build tag planted). It must stay inactive until the last
-// node has been replaced, and the release must be refused afterwards.
+// node has been replaced, and the release must refuse to start afterwards.
+//
+// With -data, the backend is down during the upgrade. The waiting events must then arrive in order, and the release's cursors must
+// return the same pages. Every node must export a period that the release has measured with the same rows, fields, columns and figures,
+// and show the same settings and stored messages. The previous release is upgraded node by node. With -from and an older release, all
+// nodes stop and then start with this version.
+//
+// With -refusal, one node of an older release is replaced while the others run. It must stay unready and name the remedy, the others
+// must keep serving, and the release must then open its data directory again.
 //
 // # Kubernetes pods
 //
@@ -224,8 +229,6 @@ func main() {
 		code = max(code, rollingMain(*bin, smallest))
 		fmt.Println("an upgrade, and back:")
 		code = max(code, upgradeMain(*bin, []string{"-quick"}))
-		fmt.Println("the same from the latest release, with stored messages:")
-		code = max(code, upgradeMain(*bin, []string{"-quick", "-no-new-feature", "-from", releases[len(releases)-1].commit}))
 		fmt.Println("another number of partitions, and back:")
 		code = max(code, recutMain(*bin, recutShortest))
 		fmt.Println("messages while nodes are killed:")

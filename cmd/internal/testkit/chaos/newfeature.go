@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"innkeeper/cluster/protocol"
@@ -16,20 +15,17 @@ import (
 
 // A new feature begins. This version is built once more with a command of the log and a frame between nodes that no release knows
 // (build tag planted), and replaces three released nodes one after the other under load. While one of them is left the feature
-// goes the old way; then the new one begins. A released node that returns afterwards is refused and stops nobody, itself included.
+// goes the old way; then the new one begins. A released node that returns afterwards refuses to start, and the others continue.
 
 // What nodes with the planted feature log.
 const (
 	oldWay  = "way=old"
 	newWay  = "way=new"
 	greeted = `msg="planted frame"`
-	refused = "refused a node whose version is below the cluster's feature level"
-
-	refusedRaft = "refused a Raft connection from a node whose version is below the cluster's feature level"
 )
 
-// refusesItself is what the second and the third release print when their log has a higher feature level.
-var refusesItself = []string{"the cluster uses what this version does not know", "but this version supports only level"}
+// refusesItself is what a release prints when its log has a higher feature level than it supports.
+const refusesItself = "but this version supports only level"
 
 // buildPlanted builds this version with the planted feature from the sources in dir.
 func buildPlanted(ctx context.Context, dir, into string) (string, error) {
@@ -57,10 +53,19 @@ func (u *upgrade) begin(ctx context.Context, s *stage) error {
 		return err
 	}
 	fmt.Println("      one of them back to the release, which is refused, and forth:")
-	if err := u.comeTooLate(ctx, s, crowd); err != nil {
+	if err := u.comeTooLate(ctx, s); err != nil {
 		return err
 	}
 	silence()
+	if err := u.checkUndisturbed(ctx, s, crowd); err != nil {
+		return err
+	}
+	fmt.Println("ok    a new command and a new frame begin when all nodes know them; no state event, no message lost")
+	return nil
+}
+
+// checkUndisturbed requires that no client has lost a message, and that no channel was vacated. The clients must have stopped publishing.
+func (u *upgrade) checkUndisturbed(ctx context.Context, s *stage, crowd talkers) error {
 	crowd.hush(ctx)
 	if broken := crowd.broken(); len(broken) > 0 {
 		return fmt.Errorf("%d faults, the first: %s", len(broken), broken[0])
@@ -69,7 +74,6 @@ func (u *upgrade) begin(ctx context.Context, s *stage) error {
 	if err := expect(s.recv.log(), u.names(), nil); err != nil {
 		return fmt.Errorf("state events: %w", err)
 	}
-	fmt.Println("ok    a new command and a new frame begin when all nodes know them; no state event, no message lost")
 	return nil
 }
 
@@ -116,56 +120,25 @@ func (u *upgrade) plant(ctx context.Context, s *stage, crowd talkers) error {
 	return nil
 }
 
-// comeTooLate puts a node that does not lead back to the released version, on its disk, and forth again.
-func (u *upgrade) comeTooLate(ctx context.Context, s *stage, crowd talkers) error {
-	lead, err := s.ps.leading()
+// comeTooLate puts a follower back to the released version, on its disk. That finds the higher level in its own log, names the remedy
+// and exits. The node then returns with the newer version.
+func (u *upgrade) comeTooLate(ctx context.Context, s *stage) error {
+	order, err := leaderLast(s)
 	if err != nil {
 		return err
 	}
-	at := slices.IndexFunc(s.ps.procs, func(p *proc) bool { return p != lead })
-	late := s.ps.procs[at]
-	if err := late.Signal(syscall.SIGTERM); err != nil {
+	late := order[0]
+	if err := terminate(late); err != nil {
 		return err
-	}
-	select {
-	case <-late.Gone():
-	case <-time.After(30 * time.Second):
-		return fmt.Errorf("%s does not stop", late.Name)
 	}
 	if err := late.Start(u.older); err != nil {
 		return err
 	}
-	if u.modern {
-		// A release that knows feature levels finds the higher level in its own log, names the remedy and exits.
-		if err := awaitLogged(ctx, late, refusesItself...); err != nil {
-			return err
-		}
-		s.ps.kill9(late)
-		return errors.Join(s.ps.start(late), s.ps.ready(ctx, late))
-	}
-	if err := awaitLogged(ctx, lead, refused); err != nil {
+	if err := awaitLogged(ctx, late, refusesItself); err != nil {
 		return err
 	}
-	// The released node refuses Raft of the others, which offer it entries that it would not know, and they refuse its own.
-	for _, text := range []string{"another protocol version", "connection of another version"} {
-		if err := awaitLogged(ctx, late, text); err != nil {
-			return err
-		}
-	}
-	if !poll(ctx, 30*time.Second, func() bool {
-		return slices.ContainsFunc(s.ps.procs, func(p *proc) bool { return logged(p, refusedRaft) })
-	}) {
-		return fmt.Errorf("no node logs %q in 30 s", refusedRaft)
-	}
-	select {
-	case <-late.Gone():
-		return fmt.Errorf("%s, of the released version, ended instead of waiting for its upgrade: %w", late.Name, late.Process().Alive())
-	default:
-	}
-	if late.IsReady() {
-		return fmt.Errorf("%s, of the released version, is ready in a cluster that uses what it does not know", late.Name)
-	}
-	return u.restart(ctx, s, crowd, late)
+	s.ps.kill9(late)
+	return errors.Join(s.ps.start(late), s.ps.ready(ctx, late))
 }
 
 // awaitLevel waits until a node shows a feature level, and a node that keeps it from rising; "" for none at all.
@@ -186,12 +159,10 @@ func logged(p *proc, text string) bool {
 	return strings.Contains(string(log), text)
 }
 
-// awaitLogged waits until a node's log has one of the texts.
-func awaitLogged(ctx context.Context, p *proc, texts ...string) error {
-	if !poll(ctx, 30*time.Second, func() bool {
-		return slices.ContainsFunc(texts, func(text string) bool { return logged(p, text) })
-	}) {
-		return fmt.Errorf("%s does not log %q in 30 s", p.Name, texts)
+// awaitLogged waits until a node's log has a text.
+func awaitLogged(ctx context.Context, p *proc, text string) error {
+	if !poll(ctx, 30*time.Second, func() bool { return logged(p, text) }) {
+		return fmt.Errorf("%s does not log %q in 30 s", p.Name, text)
 	}
 	return nil
 }

@@ -12,33 +12,9 @@ import (
 	"innkeeper/cmd/internal/version"
 )
 
-// released is the commit whose nodes, data directories and backups every later version works with.
-var released = version.Releases[0].Commit
-
-// release is a released version and its feature level.
-type release struct {
-	commit string
-	level  int
-}
-
-var releases = func() (all []release) {
-	for _, r := range version.Releases {
-		all = append(all, release{r.Commit, r.Level})
-	}
-	return all
-}()
-
-// commitOf returns the commit of a released version such as 0.6. Any other name is taken as a commit.
-func commitOf(name string) string {
-	if r, ok := version.Find(name); ok {
-		return r.Commit
-	}
-	return name
-}
-
-// binary returns the release's program. It is built on first use and kept in bin/.
-func (r release) binary(ctx context.Context) (string, error) {
-	path, err := filepath.Abs(filepath.Join("bin", "innkeeper-"+r.commit))
+// releaseBinary returns a release's program. It is built on first use and kept in bin/.
+func releaseBinary(ctx context.Context, r version.Release) (string, error) {
+	path, err := filepath.Abs(filepath.Join("bin", "innkeeper-"+r.Commit))
 	if err != nil {
 		return "", err
 	}
@@ -50,7 +26,7 @@ func (r release) binary(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(dir)
-	built, err := buildRelease(ctx, ".", r.commit, dir)
+	built, err := buildRelease(ctx, ".", r.Commit, dir)
 	if err != nil {
 		return "", err
 	}

@@ -40,20 +40,7 @@ func (u *upgrade) reopen(ctx context.Context, s *stage, before, after archive) e
 	if err != nil {
 		return err
 	}
-	for _, p := range s.ps.procs {
-		if err := p.Signal(syscall.SIGTERM); err != nil {
-			return err
-		}
-	}
-	for _, p := range s.ps.procs {
-		select {
-		case <-p.Gone():
-		case <-time.After(30 * time.Second):
-			return fmt.Errorf("%s does not stop", p.Name)
-		}
-	}
-	s.ps.bin = u.newer
-	if err := s.ps.startAll(ctx); err != nil {
+	if err := u.restartAll(ctx, s); err != nil {
 		return err
 	}
 	if err := u.checkStored(ctx, "after all nodes restarted as the newer version"); err != nil {
@@ -73,6 +60,32 @@ func (u *upgrade) reopen(ctx context.Context, s *stage, before, after archive) e
 		return fmt.Errorf("a backup of the newer version, restored by the older: %w", err)
 	}
 	fmt.Printf("ok    each version opens what the other wrote: 3 data directories, 2 backups, %d events\n", len(events))
+	return nil
+}
+
+// restartAll stops all nodes, and then starts them with the newer version.
+func (u *upgrade) restartAll(ctx context.Context, s *stage) error {
+	if err := terminate(s.ps.procs...); err != nil {
+		return err
+	}
+	s.ps.bin = u.newer
+	return s.ps.startAll(ctx)
+}
+
+// terminate stops nodes together with SIGTERM, and waits until they have exited.
+func terminate(procs ...*proc) error {
+	for _, p := range procs {
+		if err := p.Signal(syscall.SIGTERM); err != nil {
+			return err
+		}
+	}
+	for _, p := range procs {
+		select {
+		case <-p.Gone():
+		case <-time.After(30 * time.Second):
+			return fmt.Errorf("%s does not stop", p.Name)
+		}
+	}
 	return nil
 }
 

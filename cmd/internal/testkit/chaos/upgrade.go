@@ -1,26 +1,23 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
-	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"innkeeper/cluster/protocol"
+	"innkeeper/cmd/internal/version"
 )
 
-// A rolling upgrade: three nodes of a released version are replaced one after the other by this one, and back, under clients
+// A rolling upgrade: three nodes of the previous release are replaced one after the other by this one, and back, under clients
 // that subscribe, publish and are present. Meanwhile a channel comes and goes at each replaced node, and settings change
 // there, and commands of this version ask all nodes. The new nodes have a cluster secret, and let in those without one.
 // Afterwards each version opens what the other has written, and a feature begins that the release does not know: see
 // newfeature.go.
-
-// upgradeTimeout ends a run that hangs.
-const upgradeTimeout = 8 * time.Minute
 
 // upgrade is one run.
 type upgrade struct {
@@ -28,93 +25,14 @@ type upgrade struct {
 	older, newer string // binaries
 	planted      string // the newer one with a feature that no release has
 
-	// modern is set if the older version knows feature levels and stores messages, as all releases after the first do.
-	modern    bool
-	noFeature bool // skip the second cluster, in which a new feature begins
-	waiting   bool // play only the upgrade with waiting events
-	exporting bool // play only the upgrade with stored usage
+	from  version.Release // the older version
+	level int             // at which it starts the cluster; 0 for its newest
 
 	runs   map[*proc]string // the binary of each node
 	due    []string         // channels that came and went
 	party  *assembly
 	book   *book
-	stored *storedLoad // nil unless modern
-}
-
-// upgradeMain runs `chaos upgrade` and returns the exit code.
-func upgradeMain(bin string, args []string) int {
-	flags := flag.NewFlagSet("upgrade", flag.ExitOnError)
-	from := flags.String("from", "0.1", "the `version` or commit to upgrade from; it is built from git history")
-	quick := flags.Bool("quick", false, "60 clients instead of 2,000")
-	keep := flags.Bool("keep", false, "keep the directory with configurations and logs")
-	noFeature := flags.Bool("no-new-feature", false, "skip the second cluster, in which a feature begins that the release does not know")
-	waiting := flags.Bool("backlog", false, "instead, upgrade while events wait for a backend that is down, and check the release's cursors")
-	exporting := flags.Bool("usage", false, "instead, compare the exports of usage that the release has measured, before and after the upgrade")
-	stall := flags.Duration("stall", 0, "suspend each node for this long while it stops, and again when its replacement is ready")
-	flags.Parse(args)
-	if flags.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "chaos: unknown argument %q; upgrade takes flags only\n", flags.Arg(0))
-		return 2
-	}
-	u := &upgrade{rollout: rollout{clients: 2000, channels: 400, rate: 200, stall: *stall}, newer: bin, noFeature: *noFeature, waiting: *waiting, exporting: *exporting}
-	if *quick {
-		u.clients, u.channels, u.rate = 60, 20, 100
-	}
-	// A node must show the same messages before and after its restart. With the default retention of two minutes, the oldest would
-	// expire between the two readings on a busy machine. The nodes of every version inherit this variable.
-	os.Setenv("INNKEEPER_CHANNELS_RETENTION", upgradeTimeout.String())
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, upgradeTimeout)
-	defer cancel()
-	return u.verdict(u.build(ctx, commitOf(*from), *keep))
-}
-
-// verdict prints why an upgrade failed and returns the exit code. Without git history there is nothing to upgrade from: a clone
-// for work may do without, continuous integration may not.
-func (u *upgrade) verdict(err error) int {
-	missing, ok := errors.AsType[*missingHistory](err)
-	switch ci := os.Getenv("CI"); {
-	case err == nil:
-		return 0
-	case ok && (ci == "" || ci == "false"):
-		fmt.Println("skip  upgrade:", missing)
-		return 0
-	}
-	fmt.Println("FAIL  upgrade:", err)
-	return 1
-}
-
-// build makes the older binary and runs everything with it.
-func (u *upgrade) build(ctx context.Context, commit string, keep bool) error {
-	dir, err := os.MkdirTemp("", "innkeeper-release-")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	if u.older, err = buildRelease(ctx, ".", commit, dir); err != nil {
-		return err
-	}
-	stories := []func(context.Context, *stage) error{u.run}
-	if u.waiting {
-		stories[0] = u.backlog
-	} else if u.exporting {
-		stories[0] = u.exports
-	} else if !u.noFeature {
-		if u.planted, err = buildPlanted(ctx, ".", dir); err != nil {
-			return err
-		}
-		stories = append(stories, u.begin)
-	}
-	if u.newer, err = closing(dir, u.newer); err != nil {
-		return err
-	}
-	for _, story := range stories {
-		if _, err = play(ctx, u.older, 0, keep, rollingDelay, func(ctx context.Context, s *stage) (string, error) { return "", story(ctx, s) }); err != nil {
-			return err
-		}
-	}
-	return nil
+	stored *storedLoad // nil if the older version stores no messages
 }
 
 // run replaces nodes under load, and then checks what each version makes of the other's files.
@@ -130,16 +48,10 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	if u.book, err = newBook(ctx, s.ps.procs[0]); err != nil {
 		return err
 	}
-	st, err := s.ps.procs[0].status()
-	if err != nil {
+	if u.stored, err = startStoredLoad(ctx, s.ps); err != nil {
 		return err
 	}
-	if u.modern = st.Level > 0; u.modern {
-		if u.stored, err = startStoredLoad(ctx, s.ps); err != nil {
-			return err
-		}
-		defer u.stored.Stop()
-	}
+	defer u.stored.Stop()
 	crowd := u.gather(s.ps.procs)
 	leave, err := crowd.listen(ctx)
 	if err != nil {
@@ -156,9 +68,15 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	silence := crowd.talk(ctx)
 	defer silence()
 
-	fmt.Printf("      to this version, under %d clients on %d channels and %d messages/s:\n", u.clients, u.channels, u.rate)
+	if err := awaitLevelOnAll(ctx, s, u.foundingLevel()); err != nil {
+		return fmt.Errorf("before the upgrade: %w", err)
+	}
+	fmt.Printf("      from %s at level %d, under %d clients on %d channels and %d messages/s:\n", u.from.Series(), u.foundingLevel(), u.clients, u.channels, u.rate)
 	if err := u.replaceAll(ctx, s, crowd, u.newer); err != nil {
 		return err
+	}
+	if err := awaitLevelOnAll(ctx, s, protocol.LevelOldest); err != nil {
+		return fmt.Errorf("after the upgrade: %w", err)
 	}
 	if err := u.checkStored(ctx, "after the upgrade"); err != nil {
 		return err
@@ -200,6 +118,18 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	fmt.Printf("ok    rolling upgrade and back: only the %d state events due; %d messages acknowledged, each heard once and in order by all subscribers\n",
 		len(held)+2*len(u.due), acks)
 	return u.reopen(ctx, s, before, after)
+}
+
+func (u *upgrade) foundingLevel() int { return cmp.Or(u.level, u.from.Level) }
+
+// awaitLevelOnAll waits until every node shows a feature level.
+func awaitLevelOnAll(ctx context.Context, s *stage, level int) error {
+	for _, p := range s.ps.procs {
+		if err := awaitLevel(ctx, p, level, ""); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkStored requires every acknowledged message of the namespace with persist to be in history exactly once.

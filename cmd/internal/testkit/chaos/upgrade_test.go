@@ -2,18 +2,22 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"innkeeper/cmd/internal/version"
 )
 
 func TestMissingReleaseNamesTheRemedy(t *testing.T) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip(err)
 	}
-	dir := t.TempDir()
+	dir, released := t.TempDir(), version.Previous.Commit
 	git := func(args ...string) {
 		t.Helper()
 		cmd := exec.Command("git", append([]string{"-c", "user.name=a", "-c", "user.email=a@example.com"}, args...)...)
@@ -39,12 +43,36 @@ func TestMissingReleaseNamesTheRemedy(t *testing.T) {
 		_, err := buildRelease(t.Context(), c.dir, released, t.TempDir())
 		for ci, want := range map[string]int{"": 0, "false": 0, "true": 1, "1": 1} {
 			t.Setenv("CI", ci)
-			if got := (&upgrade{}).verdict(err); got != want {
+			if got := upgradeExitCode(err); got != want {
 				t.Errorf("%s with CI=%q: exit code %d, want %d", filepath.Base(c.dir), ci, got, want)
 			}
 		}
 		if err == nil || !strings.Contains(err.Error(), c.want) || c.dir == whole && strings.Contains(err.Error(), "unshallow") {
 			t.Errorf("%s: got %v, want %q", filepath.Base(c.dir), err, c.want)
+		}
+	}
+}
+
+func TestUpgradeSources(t *testing.T) {
+	previous, older := version.Previous.Series(), version.Releases[:len(version.Releases)-1]
+	older = slices.DeleteFunc(slices.Clone(older), func(r version.Release) bool { return r.Level == version.Previous.Level })
+	for _, c := range []struct {
+		from          string
+		data, refusal bool
+		want          []version.Release
+		problem       string
+	}{
+		{want: []version.Release{version.Previous}},
+		{refusal: true, want: older[len(older)-1:]},
+		{from: "older", data: true, want: older},
+		{from: "0.1", data: true, want: older[:1]},
+		{from: "0.1", problem: "add -data or -refusal"},
+		{from: previous, refusal: true, problem: "needs an older release"},
+		{from: "main", problem: "main is not a release"},
+	} {
+		got, err := upgradeSources(c.from, c.data, c.refusal)
+		if !slices.Equal(got, c.want) || !strings.Contains(fmt.Sprint(err), c.problem) {
+			t.Errorf("%+v: got %v, %v", c, got, err)
 		}
 	}
 }
