@@ -29,7 +29,6 @@ contents:
 - {src: docs/deploy/systemd.md, dst: /usr/share/doc/innkeeper/systemd.md, file_info: {mode: 0644}}
 - {src: docs/backend/workers.md, dst: /usr/share/doc/innkeeper/workers.md, file_info: {mode: 0644}}
 - {src: docs/operate/upgrading.md, dst: /usr/share/doc/innkeeper/upgrading.md, file_info: {mode: 0644}}
-- {src: docs/operate/upgrading-older.md, dst: /usr/share/doc/innkeeper/upgrading-older.md, file_info: {mode: 0644}}
 - {src: docs/reference/workers.md, dst: /usr/share/doc/innkeeper/reference/workers.md, file_info: {mode: 0644}}
 - {src: docs/reference/faults.md, dst: /usr/share/doc/innkeeper/reference/faults.md, file_info: {mode: 0644}}
 - {src: docs/reference/topology.md, dst: /usr/share/doc/innkeeper/reference/topology.md, file_info: {mode: 0644}}

@@ -2,9 +2,9 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { buildIndex } from './assets/search.js';
-import { apiReference, layout, redirect } from './layout.js';
+import { apiReference, layout } from './layout.js';
 import { brokenLinks, rewriteLinks } from './links.js';
-import { apis, llmsText, readManual, redirects, searchEntries, sourceOf, urlOf } from './manual.js';
+import { apis, llmsText, readManual, searchEntries, sourceOf, urlOf } from './manual.js';
 import { markdown } from './markdown.js';
 
 const output = 'bin/site';
@@ -34,7 +34,6 @@ export default function configure(eleventy) {
   eleventy.addPreprocessor('home', 'md', ({ page }, text) => (relative('docs', page.inputPath) === 'README.md' ? sourceOf('README.md') : text));
   eleventy.addTemplate('changelog.md', sourceOf('changelog.md'));
   for (const file of Object.values(apis)) addPage(file, layout(apiReference(file), pages.get(file), groups));
-  for (const [file, targets] of Object.entries(redirects(pages))) addPage(file, redirect(targets));
 
   eleventy.addPassthroughCopy('docs/images');
   eleventy.addPassthroughCopy('docs/innkeeper.yaml');

@@ -46,12 +46,3 @@ SwaggerUIBundle({ url: '${basename(file)}', dom_id: '#api', deepLinking: true, v
 // Swagger UI reads the anchor only when it starts.
 addEventListener('hashchange', () => { if (location.hash.length > 2) location.reload(); });
 </script>`;
-
-/** @param {Record<string, string>} targets new addresses, by former anchor */
-export const redirect = (targets) => `<!doctype html>
-<title>Moved</title>
-<a href="${targets['']}">This page has moved.</a>
-<script>
-const targets = ${JSON.stringify(targets)};
-location.replace(targets[location.hash.slice(1)] ?? targets[''].split('#')[0] + location.hash);
-</script>`;

@@ -1,4 +1,4 @@
-// Derives the sidebar, llms.txt, redirects and search entries from the manual's files. Paths are relative to docs/.
+// Derives the sidebar, llms.txt and search entries from the manual's files. Paths are relative to docs/.
 import { readFileSync, readdirSync } from 'node:fs';
 import { posix as path } from 'node:path';
 import yaml from 'js-yaml';
@@ -100,16 +100,6 @@ export function readManual() {
 
 /** @param {Page | undefined} page @param {string} heading */
 const rowsBelow = (page, heading) => page?.passages.filter((p) => p.name && p.headings.at(-1) === heading) ?? [];
-
-/** Maps each page that has moved to its new addresses, by former anchor. @param {Map<string, Page>} pages */
-export function redirects(pages) {
-  const moved = {};
-  for (const { name, links } of rowsBelow(pages.get('operate/upgrading-older.md'), 'Former paths')) {
-    const [file, anchor = ''] = name.split('#');
-    if (!pages.has(file)) moved[file] = { '': urlOf(links[0]), ...moved[file], [anchor]: urlOf(links[0]) };
-  }
-  return moved;
-}
 
 /** Adds the environment variable to the name of a setting that has one. @param {Page} page @param {string} name */
 function withVariable(page, name) {

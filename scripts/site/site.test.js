@@ -209,10 +209,9 @@ for (const [colorScheme, background] of [['dark', 'rgb(13, 17, 23)'], ['light', 
   });
 }
 
-test('a former path leads to the current section, which fits a phone', async () => {
+test('a page with tables fits a phone', async () => {
   await page.setViewportSize({ width: 390, height: 850 });
-  await page.goto('operations.html#the-majority-is-lost', { waitUntil: 'commit' });
-  await page.waitForURL('**/operate/operations.html#quorum-loss');
+  await page.goto('operate/operations.html#quorum-loss');
   assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
   await screenshot('phone');
 });
