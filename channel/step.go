@@ -207,7 +207,7 @@ func (x *stepper) settle() {
 	}
 	s.history.Release(x.deliver, x.count, x.send)
 	x.proposeLifecycle()
-	if t.Attached() || t.Watched() { // hidden subscribers, and the passive ones of older gateways, need the epoch too
+	if t.Attached() || t.Watched() { // hidden subscribers need the epoch too
 		x.renewStream()
 	}
 	x.flushPresence()

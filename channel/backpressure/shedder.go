@@ -19,7 +19,7 @@ import (
 type Config struct {
 	Gateways    host.Gateways
 	Multicaster host.Multicaster // optional
-	// Backlog describes the link to a node. It returns the zero value for a node below level 4.
+	// Backlog describes the link to a node.
 	Backlog func(node string) Backlog
 }
 

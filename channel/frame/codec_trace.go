@@ -3,7 +3,7 @@ package frame
 import "innkeeper/cluster/wire"
 
 // frameTraced stands before a frame of which something is traced: how many traces, and each behind the index of its Delivery (0 in a
-// frame with one place for a trace). Without it, nodes that do not know it read the frame all the same; see Untraced.
+// frame with one place for a trace).
 const frameTraced byte = 0xe0
 
 const traceSize = len(Trace{}.ID) + len(Trace{}.Span)
@@ -46,8 +46,8 @@ func (w *writer) tracedCopies(m *CopyPart) {
 	}
 }
 
-// Untraced is a frame without its traces, for nodes that know none. It shares its bytes.
-func Untraced(frame []byte) []byte {
+// untraced is a frame without its traces. It shares its bytes.
+func untraced(frame []byte) []byte {
 	if len(frame) == 0 || frame[0] != frameTraced {
 		return frame
 	}
@@ -84,7 +84,7 @@ func decodeTraced[T any](frame []byte, decode func([]byte) (T, error), place fun
 		r.fail(what)
 		return none, r.err
 	}
-	inner := Untraced(frame)
+	inner := untraced(frame)
 	if len(inner) == 0 || inner[0] == frameTraced || inner[0] == frameCounted {
 		return bad("traces without a frame")
 	}

@@ -38,13 +38,13 @@ type Register struct {
 	Version   uint64 // grows with every Register of this gateway boot, over all its channels
 	Counts    Counts // attachments by category; PresenceMembers is 0 here (the owner keeps the presence set)
 	Watchers  int32  // attachments that asked for occupancy events
-	Passive   bool   // passive clients are attached, which are not in Counts but keep the channel open; level 5
+	Passive   bool   // passive clients are attached, which are not in Counts but keep the channel open
 	Confirm   bool   // answer with Registered once the channel's state covers this version
 	Serial    string // the last channelSerial the gateway saw, "" if none; a new owner goes on above it
 	Holds     []Hold // connections with members: those of which something changed, in a Snapshot all
 
-	Departures *Departures // clients that were disconnected and are expected back, or nil; comes with Confirm; level 6
-	Endings    []Ending    // when and why clients have left; comes with Confirm; level 9
+	Departures *Departures // clients that were disconnected and are expected back, or nil; comes with Confirm
+	Endings    []Ending    // when and why clients have left; comes with Confirm
 }
 
 // Snapshot is everything a gateway holds in one partition. It opens a session: it replaces all the gateway registered
@@ -69,7 +69,7 @@ type Publish struct {
 	MaxBytes  int    // that a message may have after a change; 0 is no limit
 	Trace     *Trace // nil unless it is traced
 
-	// The remaining fields need level 3. Edits and annotations ignore them.
+	// Edits and annotations ignore the remaining fields.
 	Exclude        string // a connection that must not receive the messages
 	SkipHistory    bool   // the messages get no offset and are not added to the stream
 	IdempotencyKey string // a publish with the same key within five minutes is dropped, and answered with the first one's position
@@ -77,11 +77,11 @@ type Publish struct {
 	VersionEpoch   string // if not empty and not the stream's, Version is accepted whatever its value
 	RemoveHistory  bool   // instead of publishing, empty the stream; its epoch and top offset stay
 
-	// Fence is the fencing token of a worker's assignment, or 0. Assignments exist only when all nodes support level 4.
+	// Fence is the fencing token of a worker's assignment, or 0.
 	Fence uint64
-	// Receipt is set in the writes of jobs, which may have no messages. It needs level 7.
+	// Receipt is set in the writes of jobs, which may have no messages.
 	Receipt *Receipt
-	// Rollup is set in an append that joins several. It needs level 7.
+	// Rollup is set in an append that joins several.
 	Rollup *Rollup
 	// Counter asks the owner to count the publish as usage, unless it is a repetition.
 	Counter Counter
@@ -96,7 +96,7 @@ const NoSerial = -1
 type Query struct {
 	App, Name string
 	Req       uint64
-	Region    string // count only the attachments in this region; level 3
+	Region    string // count only the attachments in this region
 }
 
 // History asks for publishes that a channel keeps. It never opens the channel nor keeps it open. On one link the answer
@@ -113,13 +113,13 @@ type History struct {
 	Of        Of     // which publishes
 	Raw       bool   // as it was published: messages as they were created, and what changed them. Otherwise messages are as they are now
 
-	// ByOffset reads the channel's stream. Only App, Name and Req apply then. It needs level 3.
+	// ByOffset reads the channel's stream. Only App, Name and Req apply then.
 	ByOffset *OffsetQuery
 	// ReceiptOf asks only for the latest publish that has the position of this worker group, without its messages. Of the bounds, only
-	// After applies. It needs level 7.
+	// After applies.
 	ReceiptOf string
 	// Losses changes the meaning of HistoryResult.Complete on the last page of a query without After: the owner knows of no message
-	// that has expired or was removed to meet a limit. It needs level 8.
+	// that has expired or was removed to meet a limit.
 	Losses bool
 }
 
@@ -197,7 +197,7 @@ type Published struct {
 	Refusal Refusal
 	Offset  uint64 // of the last message; the top offset for RemoveHistory and a stale Version; 0 for SkipHistory
 	Epoch   string // empty for SkipHistory, and if the channel has no stream
-	Dropped bool   // accepted but not published, because of its IdempotencyKey or Version, or (since level 5) because it repeats an ID
+	Dropped bool   // accepted but not published, because of its IdempotencyKey or Version, or because it repeats an ID
 }
 
 // QueryResult answers a Query.
@@ -212,7 +212,7 @@ type QueryResult struct {
 type Listed struct {
 	App, Name string
 	Counts    Counts
-	Traffic   Traffic // zero if the owner or the gateway is below level 3
+	Traffic   Traffic
 }
 
 // ListResult answers a List. More is false when the partition has no open channel behind the last one listed.

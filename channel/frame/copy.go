@@ -66,7 +66,7 @@ type CopyHave struct {
 
 // Left is what an owner, at the end of its tenure, tells the next one of channels on which something was running out. It
 // answers a CopyFetch that does not take, ahead of CopyHave, or a PastAsk, ahead of PastHave. If it has no channels, the sender does not have
-// the timers. Nodes below level 7 ignore both an empty one and an answer to PastAsk.
+// the timers.
 type Left struct {
 	Stream   uint64
 	Channels []*Remains

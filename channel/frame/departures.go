@@ -6,7 +6,7 @@ import (
 )
 
 // Departures describes the clients of one channel whose connections have ended without a goodbye. The owner waits for their return
-// before it proposes vacated or member_removed. It needs level 6.
+// before it proposes vacated or member_removed.
 type Departures struct {
 	RemainMs    int64 // how long the clients may still take
 	Attachments int32
@@ -57,20 +57,6 @@ func countDepartures(m any) (n int) {
 	return n
 }
 
-// withoutDepartures returns a copy of a Register or a Snapshot.
-func withoutDepartures(m any) any {
-	if r, ok := m.(*Register); ok {
-		c := *r
-		c.Departures = nil
-		return &c
-	}
-	c := &Snapshot{Registers: append([]Register(nil), m.(*Snapshot).Registers...)}
-	for i := range c.Registers {
-		c.Registers[i].Departures = nil
-	}
-	return c
-}
-
 // departuresOf writes the prefix of a frame that is about to follow, if it needs one.
 func (w *writer) departuresOf(m ToOwner) {
 	count := countDepartures(m)
@@ -114,7 +100,7 @@ func decodeWithDepartures(frame []byte) (ToOwner, error) {
 	return decodePrefixed(frame, "departures", departuresSize, (*reader).departures, func(r *Register, d *Departures) { r.Departures = d })
 }
 
-// AddDepartures passes clients that are still expected back to the next owner. An owner below level 6 skips them.
+// AddDepartures passes clients that are still expected back to the next owner.
 func (r *Remains) AddDepartures(d *Departures) {
 	w := writer{sectionDepartures} // a reader starts after the first byte
 	w.departures(d)

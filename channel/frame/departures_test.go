@@ -7,30 +7,9 @@ import (
 
 var sampleDepartures = &Departures{RemainMs: 30_000, Attachments: 3, Subscribers: 2, Members: []DepartedMember{{"ann", "c1"}, {"bob", ""}}}
 
-func TestDeparturesReachOnlyOwnersOfLevel6(t *testing.T) {
-	for _, c := range []struct{ frame, older any }{
-		{&Register{App: "a", Name: "c", Confirm: true, Departures: sampleDepartures}, &Register{App: "a", Name: "c", Confirm: true}},
-		{
-			&Snapshot{Registers: []Register{{App: "a", Name: "b", Passive: true}, {App: "a", Name: "c", Departures: sampleDepartures}}},
-			&Snapshot{Registers: []Register{{App: "a", Name: "b", Passive: true}, {App: "a", Name: "c"}}},
-		},
-	} {
-		if got := Downgrade(c.frame, func() int { return Level5 }); !reflect.DeepEqual(got, c.older) {
-			t.Errorf("a node of level 5 receives %+v, want %+v", got, c.older)
-		}
-		if encoded, _ := encodeAny(Downgrade(c.frame, func() int { return Level4 })); Level(encoded) != levelReleased {
-			t.Errorf("a node of level 4 receives a frame of level %d", Level(encoded))
-		}
-		encoded, decode := encodeAny(Downgrade(c.frame, func() int { return Level6 }))
-		if got, err := decode(encoded); err != nil || !reflect.DeepEqual(got, c.frame) || Level(encoded) != Level6 {
-			t.Errorf("%+v has level %d and decodes to %+v, %v", c.frame, Level(encoded), got, err)
-		}
-		for n := range len(encoded) {
-			if _, err := decode(encoded[:n]); err == nil {
-				t.Errorf("%T cut to %d bytes decodes", c.frame, n)
-			}
-		}
-	}
+func TestDeparturesSurviveEncoding(t *testing.T) {
+	checkEncoding(t, &Register{App: "a", Name: "c", Confirm: true, Departures: sampleDepartures})
+	checkEncoding(t, &Snapshot{Registers: []Register{{App: "a", Name: "b", Passive: true}, {App: "a", Name: "c", Departures: sampleDepartures}}})
 }
 
 func FuzzDepartures(f *testing.F) {

@@ -10,7 +10,7 @@
 //  1. Assign a new type byte in channel/frame/codec*.go. Never change a released layout, because two versions share a cluster during an
 //     upgrade.
 //  2. Assign the current feature level in channel/frame/level.go, so that the frame is sent only to nodes that understand it. Keep the
-//     old behavior for older nodes, and test both.
+//     old behavior for the previous release, and test both.
 //  3. Write the golden file with go test ./channel/frame -run Golden -update, and fuzz the decoder with scripts/fuzz 60 channel.
 //
 // A component that exchanges its own requests needs a frame kind instead. Add its number, name and level to cluster/protocol/kinds.go. A

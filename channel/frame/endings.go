@@ -1,13 +1,9 @@
 package frame
 
-import (
-	"slices"
-
-	"innkeeper/channel/event"
-)
+import "innkeeper/channel/event"
 
 // Ending says when and why a client left a channel. Gateways omit it for an ordinary goodbye, which owners therefore assume whenever a
-// client leaves without one. Receiving an Ending twice does no harm. It needs level 9.
+// client leaves without one. Receiving an Ending twice does no harm.
 type Ending struct {
 	Left       event.Departure
 	Grace      Grace
@@ -49,20 +45,6 @@ func countEndings(m any) (n int) {
 		}
 	}
 	return n
-}
-
-// withoutEndings returns a copy of a Register or a Snapshot.
-func withoutEndings(m any) any {
-	if r, ok := m.(*Register); ok {
-		c := *r
-		c.Endings = nil
-		return &c
-	}
-	c := &Snapshot{Registers: slices.Clone(m.(*Snapshot).Registers)}
-	for i := range c.Registers {
-		c.Registers[i].Endings = nil
-	}
-	return c
 }
 
 // endingsOf writes the prefix of a frame that is about to follow, if it needs one.
@@ -113,7 +95,7 @@ func decodeWithEndings(frame []byte) (ToOwner, error) {
 	return decodePrefixed(frame, "endings", 1+endingSize, (*reader).endings, func(r *Register, list []Ending) { r.Endings = list }, frameDepartures)
 }
 
-// AddEndings passes departures to the next owner. An owner below level 9 skips them.
+// AddEndings passes departures to the next owner.
 func (r *Remains) AddEndings(list []Ending) {
 	w := writer{sectionEndings} // a reader starts after the first byte
 	w.endings(list)

@@ -1,6 +1,6 @@
 package frame
 
-// sectionHandover is the kind of Section that has a Handover. An owner below level 7 skips it.
+// sectionHandover is the kind of Section that has a Handover.
 const sectionHandover byte = 2
 
 // Handover completes the Departures of a channel that moves while it waits for clients.

@@ -2,14 +2,14 @@ package frame
 
 const frameSkipped byte = 0xe2
 
-// Congested refuses a read whose answer the path to the gateway cannot carry now. The gateway repeats the request. It needs level 4.
+// Congested refuses a read whose answer the path to the gateway cannot carry now. The gateway repeats the request.
 const Congested Refusal = 64
 
-// TooFewReplicas refuses a publish or presence change because the owner cannot reach the minimum number of replicas. It needs level 4.
+// TooFewReplicas refuses a publish or presence change because the owner cannot reach the minimum number of replicas.
 const TooFewReplicas Refusal = 65
 
 // Skipped tells a gateway that deliveries of a channel, up to Serial, were not sent because it could not keep up. The gateway fetches
-// them as it does for any other gap. It needs level 4.
+// them as it does for any other gap.
 type Skipped struct {
 	App, Name string
 	Serial    string

@@ -112,7 +112,7 @@ type PresenceQuery struct {
 	ClientID  string // only this client's; "" for all
 	ConnID    string // only this connection's; "" for all
 
-	// Count asks for the PresenceCounts of the whole set instead of members. An owner below level 5 answers with members.
+	// Count asks for the PresenceCounts of the whole set instead of members.
 	Count bool
 }
 

@@ -2,7 +2,7 @@ package frame
 
 // Receipt accompanies every write of a job. It holds the position of the job's worker group in the channel, so a reply and the
 // acknowledgment of its question are one publish (guarantee G15). The latest receipt with a position is the group's complete state. A
-// receipt is immutable, has no message data, and exists only at feature level 7.
+// receipt is immutable, and has no message data.
 type Receipt struct {
 	Group  string
 	Role   ReceiptRole

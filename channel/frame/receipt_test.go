@@ -9,7 +9,7 @@ import (
 
 var sampleReceipt = &Receipt{Group: "g", Role: RoleClose, After: "a", Question: "q", Attempts: 2, Draft: "d", Fence: 9, Origin: "o"}
 
-// receiptFrames join level3Frames in the tests of encoding, downgrading and fuzzing.
+// receiptFrames join level3Frames in the tests of encoding and fuzzing.
 func receiptFrames() []any {
 	edit := []Message{{Name: "n", Kind: StringData, Data: []byte("x"), Edit: &Edit{Action: MessageUpdate, Serial: "d"}}}
 	return []any{

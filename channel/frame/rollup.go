@@ -6,7 +6,7 @@ import "strconv"
 const Overlapping Refusal = 66
 
 // Rollup lists the appends of one connection that a gateway has joined into one. A client that reconnects sends its unanswered appends
-// again, and they are then grouped differently, so owners recognize each part separately. A Rollup is immutable, and needs level 7.
+// again, and they are then grouped differently, so owners recognize each part separately. A Rollup is immutable.
 type Rollup struct {
 	Parts    []Part // in the order of their data; the publish has the ID of the first
 	Replaced bool   // a hook has replaced the data, so the sizes of the parts do not apply

@@ -6,7 +6,7 @@ import (
 )
 
 // Split holds the fragments of characters at the ends of an appended text, so that its data is always valid UTF-8. A fragment is part of
-// a UTF-8 sequence, or the result of Surrogate. A character is delivered with the append that completes it. Fragments need level 7.
+// a UTF-8 sequence, or the result of Surrogate. A character is delivered with the append that completes it.
 type Split struct {
 	Head string // continues the Tail of the previous append
 	Tail string // begins a character

@@ -1,7 +1,6 @@
 package frame
 
 import (
-	"bytes"
 	"encoding/hex"
 	"reflect"
 	"strings"
@@ -63,21 +62,6 @@ func TestStoredLayoutOfAMark(t *testing.T) {
 	encoded, _ := encodeAny(level3Frames()[0])
 	if got := hex.EncodeToString(encoded); !strings.HasPrefix(got, want) {
 		t.Errorf("the frame is %s, want the prefix %s", got, want)
-	}
-}
-
-func TestDowngrade(t *testing.T) {
-	for _, m := range level3Frames() {
-		before, _ := encodeAny(m)
-		if Downgrade(m, func() int { return Level3 }) != m {
-			t.Errorf("%T is changed for a node of level 3", m)
-		}
-		if old, _ := encodeAny(Downgrade(m, func() int { return 2 })); bytes.IndexByte(old, frameExtended) >= 0 {
-			t.Errorf("%T for a node of level 2 has an extension: %x", m, old)
-		}
-		if after, _ := encodeAny(m); !bytes.Equal(before, after) {
-			t.Errorf("Downgrade modified its %T", m)
-		}
 	}
 }
 

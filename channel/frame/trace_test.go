@@ -15,7 +15,7 @@ func sampleTrace(n byte) *Trace {
 	return t
 }
 
-// TestTracesTravel: a trace comes back from a frame, and the same frame without it is what nodes of the first release read.
+// TestTracesTravel: a trace comes back from a frame, and the same frame without it has no header.
 func TestTracesTravel(t *testing.T) {
 	publish := func(trace *Trace) *Publish {
 		return &Publish{App: "demo", Name: "chat:a", Req: 1, ID: "x", Messages: sampleMessages(), Trace: trace}
@@ -65,11 +65,8 @@ func TestTracesTravel(t *testing.T) {
 			if got, err := c.decode(c.plain); err != nil || !reflect.DeepEqual(got, c.without) {
 				t.Errorf("without a trace: read %+v, %v, want %+v", got, err, c.without)
 			}
-			if plain := Untraced(c.traced); !bytes.Equal(plain, c.plain) {
-				t.Errorf("Untraced is %x, want %x", plain, c.plain)
-			}
-			if Level(c.traced) != levelNext || Level(c.plain) != levelReleased {
-				t.Errorf("levels are %d with a trace and %d without, want %d and %d", Level(c.traced), Level(c.plain), levelNext, levelReleased)
+			if plain := untraced(c.traced); !bytes.Equal(plain, c.plain) {
+				t.Errorf("untraced is %x, want %x", plain, c.plain)
 			}
 			for n := range len(c.traced) {
 				if m, err := c.decode(c.traced[:n]); err == nil {
@@ -83,7 +80,7 @@ func TestTracesTravel(t *testing.T) {
 // TestOldCopiesHaveNoTraces: what a replica is sent to catch up was traced when it was new.
 func TestOldCopiesHaveNoTraces(t *testing.T) {
 	old := &CopyPart{Old: true, Deliveries: []*Delivery{{Serial: "1", Trace: sampleTrace(1)}}}
-	if b := AppendToHost(nil, old); Level(b) != levelReleased {
+	if b := AppendToHost(nil, old); b[0] == frameTraced {
 		t.Errorf("the frame begins with %#x", b[0])
 	}
 }
@@ -91,12 +88,12 @@ func TestOldCopiesHaveNoTraces(t *testing.T) {
 // TestTracesWithoutAPlace are refused: they have frames that no node sends.
 func TestTracesWithoutAPlace(t *testing.T) {
 	one := AppendToOwner(nil, &Publish{Trace: sampleTrace(1)})
-	prefix := one[:len(one)-len(Untraced(one))]
+	prefix := one[:len(one)-len(untraced(one))]
 	second := bytes.Clone(prefix)
 	second[2] = 1 // its index
 	for name, b := range map[string][]byte{
 		"of a question":     append(bytes.Clone(prefix), AppendToOwner(nil, &Query{Req: 1})...),
-		"of a second place": append(second, Untraced(one)...),
+		"of a second place": append(second, untraced(one)...),
 		"twice":             append(bytes.Clone(prefix), one...),
 	} {
 		if m, err := DecodeToOwner(b); err == nil || m != nil {

@@ -33,12 +33,3 @@ func (r *reader) traffic(m *ListResult) {
 		m.Channels[i].Traffic = Traffic{Messages: r.uint(), Bytes: r.uint()}
 	}
 }
-
-func (m *ListResult) withoutTraffic() *ListResult {
-	c := *m
-	c.Channels = slices.Clone(m.Channels)
-	for i := range c.Channels {
-		c.Channels[i].Traffic = Traffic{}
-	}
-	return &c
-}

@@ -5,12 +5,12 @@ import "fmt"
 const (
 	// frameCounted precedes a Publish or a PresenceChange that has a Counter, and is followed by that. It comes before any other header.
 	frameCounted byte = 0xd9
-	// sectionUncounted is the kind of Section that has an Uncounted. An owner below level 8 skips it.
+	// sectionUncounted is the kind of Section that has an Uncounted.
 	sectionUncounted byte = 3
 )
 
 // Counter names the usage counter to which the channel's owner adds a publish or a presence change. Only the owner can tell a first
-// attempt from a repetition, so it counts everything that a client can repeat. All values but NoCounter need level 8.
+// attempt from a repetition, so it counts everything that a client can repeat.
 type Counter uint8
 
 // The counters. Their numbers are sent between nodes.
@@ -51,8 +51,8 @@ func PresenceSize(members []Member) (n int) {
 	return n
 }
 
-// CounterOf returns the field Counter of a frame, or nil if it has none.
-func CounterOf(m any) *Counter {
+// counterOf returns the field Counter of a frame, or nil if it has none.
+func counterOf(m any) *Counter {
 	switch m := m.(type) {
 	case *Publish:
 		return &m.Counter
@@ -60,20 +60,6 @@ func CounterOf(m any) *Counter {
 		return &m.Counter
 	}
 	return nil
-}
-
-func withoutCounter(m any) any {
-	switch m := m.(type) {
-	case *Publish:
-		c := *m
-		c.Counter = NoCounter
-		return &c
-	case *PresenceChange:
-		c := *m
-		c.Counter = NoCounter
-		return &c
-	}
-	return m
 }
 
 func (w *writer) counter(c Counter) {
@@ -92,7 +78,7 @@ func decodeCounted(frame []byte) (ToOwner, error) {
 	if err != nil {
 		return nil, err
 	}
-	field, c := CounterOf(m), Counter(frame[1])
+	field, c := counterOf(m), Counter(frame[1])
 	known := c != NoCounter && c <= PresenceCounter
 	if field == nil || *field != NoCounter || !known {
 		return nil, fmt.Errorf("%w: counter %d in a %T", ErrFrame, c, m)

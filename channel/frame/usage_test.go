@@ -6,18 +6,14 @@ import (
 	"testing"
 )
 
-func TestCounterReachesOnlyOwnersThatSupportIt(t *testing.T) {
+func TestCounterSurvivesEncoding(t *testing.T) {
 	for _, m := range []ToOwner{
 		&Publish{App: "a", Name: "n", ID: "i", IdempotencyKey: "k", Messages: []Message{{Kind: StringData, Data: []byte("x")}}, Counter: RESTCounter},
 		&PresenceChange{App: "a", Name: "n", ConnID: "c", Members: []Member{{Action: Enter, ClientID: "ann"}}, Counter: PresenceCounter},
 	} {
-		sent := *CounterOf(m)
-		for level, want := range map[int]Counter{Level7: NoCounter, Level8: sent} {
-			encoded := AppendToOwner(nil, Downgrade(m, func() int { return level }))
-			got, err := DecodeToOwner(encoded)
-			if err != nil || Level(encoded) > level || *CounterOf(got) != want || *CounterOf(m) != sent {
-				t.Errorf("at level %d, %+v arrives as %+v, %v", level, m, got, err)
-			}
+		got, err := DecodeToOwner(AppendToOwner(nil, m))
+		if err != nil || *counterOf(got) != *counterOf(m) {
+			t.Errorf("%+v arrives as %+v, %v", m, got, err)
 		}
 	}
 }

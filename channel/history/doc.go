@@ -45,8 +45,7 @@
 // mark on, and no two recent records have the same offset. A publish that only a former owner stored, and whose retry its successor
 // accepted, is skipped.
 //
-// The new fields travel in a header (0xe1) in front of the unchanged frame. frame.Downgrade removes them for nodes below feature level 3,
-// and from records on disk until that level is in effect.
+// The new fields travel in a header (0xe1) in front of the unchanged frame. Stored records may lack it.
 //
 // TestStreamMatchesModel in channel compares streams with a model. TestOffsetsSurviveFailoversAndMoves and
 // TestEpochChangesOnlyIfOffsetsMayBeLost in channel/host cover failures.

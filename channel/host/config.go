@@ -75,10 +75,8 @@ type Config struct {
 	MinReplicas int
 	// Archive stores the messages of persisted channels. Optional.
 	Archive channel.Archive
-	// Level returns the cluster's feature level. Below level 3, offsets and epochs are not written to disk. nil: the newest level.
-	Level func() int
-	Lease Lease
-	Clock *clock.Clock // source of serials and timestamps; nil: the local clock
+	Lease   Lease
+	Clock   *clock.Clock // source of serials and timestamps; nil: the local clock
 	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.
 	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
 	// WritesAsClient is Fences.WritesAsClient. If it is nil, no job does.

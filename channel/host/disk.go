@@ -355,7 +355,7 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 	late := int32(0)
 	for i := range effects {
 		if e := &effects[i]; e.Replicas&place != 0 {
-			one := a.term.partition.host.stored(e.Message.(*frame.Delivery))
+			one := history.Encode(e.Message.(*frame.Delivery))
 			if e.Backlog || e.Kind == channel.Erase {
 				late = 1
 			}
@@ -390,7 +390,7 @@ func (a *activation) saveRest() {
 	a.disk.over = true
 	var list []channel.Stored
 	for e := range a.state.History().Entries(a.disk.given) {
-		list = append(list, a.term.partition.host.stored(e.Delivery))
+		list = append(list, history.Encode(e.Delivery))
 	}
 	if a.progress != nil {
 		list = withSent(list, a.progress.delivered)
@@ -445,12 +445,4 @@ func (a *activation) read(e *channel.Effect) {
 		a.disk.reads--
 		refuse(frame.Busy)
 	}
-}
-
-// stored encodes a publish in a format that every node which may still join the cluster can read.
-func (h *Host) stored(d *frame.Delivery) channel.Stored {
-	if h.cfg.Level != nil {
-		d = frame.Downgrade(d, h.cfg.Level)
-	}
-	return history.Encode(d)
 }

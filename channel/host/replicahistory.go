@@ -41,12 +41,12 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	var list []channel.Stored
 	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
 		for e := range c.History().Entries(channel.Stamp{}) {
-			list = append(list, h.host.stored(e.Delivery))
+			list = append(list, history.Encode(e.Delivery))
 		}
 	} else {
 		for _, d := range m.Deliveries {
 			if d.Serial != "" && !history.IsRetained(d) {
-				list = append(list, h.host.stored(d))
+				list = append(list, history.Encode(d))
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *replicaChannel, aft
 		if now.Since-e.At > recent || now.UnixMs-e.Stamp.UnixMs() > recent.Milliseconds() {
 			break
 		}
-		removal := h.host.stored(e.Delivery)
+		removal := history.Encode(e.Delivery)
 		removal.Data = nil
 		list = append(list, removal)
 	}

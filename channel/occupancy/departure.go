@@ -90,7 +90,7 @@ func (t *Tracker) noteUnreported(env *Env, before, after frame.Counts, reported 
 
 // UnreportedReason returns the reason of the clients that leave with a registration, but have no frame.Ending in it.
 func UnreportedReason(m *frame.Register) event.Reason {
-	if olderGateway := m.Departures != nil && len(m.Endings) == 0; olderGateway {
+	if endingsDiscarded := m.Departures != nil && len(m.Endings) == 0; endingsDiscarded {
 		return event.ReasonUnknown
 	}
 	return event.ReasonGoodbye

@@ -104,7 +104,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 		Self: env.Self(), Series: env.BootID, Partitions: c.Cluster.Partitions, Replicas: *c.Channels.Replicas, MinReplicas: c.Channels.MinReplicas,
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
-		Lease: lease{view.Cluster}, Clock: view.Clock, Level: view.Level, RestartGraceUntil: view.RestartGraceEnd, RestartGrace: c.StateEvents.RestartGrace,
+		Lease: lease{view.Cluster}, Clock: view.Clock, RestartGraceUntil: view.RestartGraceEnd, RestartGrace: c.StateEvents.RestartGrace,
 		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 

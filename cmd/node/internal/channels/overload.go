@@ -5,7 +5,6 @@ import (
 
 	"innkeeper/channel/backpressure"
 	"innkeeper/cluster"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/limits/resources"
 )
@@ -14,11 +13,8 @@ import (
 func newShedder(cfg Config) *backpressure.Shedder {
 	c := cfg.View.Cluster
 	gateways, multicaster := cfg.Regional.ForHost()
-	return backpressure.New(backpressure.Config{Gateways: gateways, Multicaster: multicaster, Backlog: func(node string) (b backpressure.Backlog) {
-		if backlog := backpressure.Backlog(c.Congestion().Backlog(node)); backlog != b && protocol.SkippedFrames.SupportedBy(c.PeerLevel(node)) {
-			return backlog
-		}
-		return b
+	return backpressure.New(backpressure.Config{Gateways: gateways, Multicaster: multicaster, Backlog: func(node string) backpressure.Backlog {
+		return backpressure.Backlog(c.Congestion().Backlog(node))
 	}})
 }
 

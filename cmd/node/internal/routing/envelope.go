@@ -5,9 +5,6 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
-
-	"innkeeper/channel/frame"
-	"innkeeper/cluster/protocol"
 )
 
 // envelope precedes a channel frame on a link. boot is the hash of the boot ID of the gateway or replica, so that a frame for an earlier
@@ -34,14 +31,3 @@ func openEnvelope(b []byte) (e envelope, body []byte, err error) {
 }
 
 func bootHash(boot string) uint64 { return xxhash.Sum64String(boot) }
-
-// withoutTraces removes the traces from an enveloped frame, in place. ok is false if the rest still needs more than the given feature level.
-func withoutTraces(payload []byte, level int) (_ []byte, ok bool) {
-	plain := frame.Untraced(payload[envelopeBytes:])
-	if frame.Level(plain) > max(level, protocol.Level1) {
-		return payload, false
-	}
-	shorter := payload[len(payload)-len(plain)-envelopeBytes:]
-	copy(shorter, payload[:envelopeBytes])
-	return shorter, true
-}

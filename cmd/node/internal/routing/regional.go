@@ -9,7 +9,7 @@ import (
 )
 
 // Regional carries an owner's frames to gateways in other regions, and receives such frames. A stream is bound to the boot of its
-// receiver, so its envelopes name no boot. Only nodes of level 3 or higher have streams.
+// receiver, so its envelopes name no boot.
 //
 // The cluster needs Node before a Router can exist, so Bind must be called before the cluster starts.
 type Regional struct {

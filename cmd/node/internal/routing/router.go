@@ -35,14 +35,13 @@ type Router struct {
 	self     frame.GatewayID
 	selfHash uint64
 	log      *slog.Logger
-	view     *clusterview.View
 	cluster  *cluster.Cluster
 	local    Receivers
 }
 
 // New returns a Router and registers it for the channel frames of all links.
 func New(env *component.Env, view *clusterview.View) *Router {
-	r := &Router{self: env.Self(), selfHash: bootHash(env.BootID), log: env.Logger, view: view, cluster: view.Cluster}
+	r := &Router{self: env.Self(), selfHash: bootHash(env.BootID), log: env.Logger, cluster: view.Cluster}
 	// The decoders copy everything that they return.
 	r.cluster.HandleBorrowed(protocol.KindToOwner, r.receiveForOwner)
 	r.cluster.HandleBorrowed(protocol.KindToGateway, r.receiveForGateway)
@@ -58,7 +57,6 @@ func (r *Router) ToOwner(part uint32, to gateway.Route, m frame.ToOwner) bool {
 	if to.Node == r.self.Node {
 		return r.resetUnless(r.local.Owner.FromGateway(r.self, part, to.Epoch, m), r.self.Node)
 	}
-	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
 	b := newBuffer(envelope{part, to.Epoch, r.selfHash})
 	defer b.release()
 	b.bytes = frame.AppendToOwner(b.bytes, m)
@@ -70,40 +68,26 @@ func (r *Router) ToGateway(to frame.GatewayID, part uint32, epoch uint64, m fram
 	if to.Node == r.self.Node {
 		return to.Boot == r.self.Boot && r.resetUnless(r.local.Gateway.FromOwner(r.self.Node, part, epoch, m), r.self.Node)
 	}
-	m = frame.WithKnownRefusal(m, func() int { return r.cluster.PeerLevel(to.Node) })
-	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
 	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})
 	defer b.release()
 	b.bytes = frame.AppendToGateway(b.bytes, m)
 	return r.send(to.Node, 0, protocol.KindToGateway, b.bytes)
 }
 
-// ToHost implements host.Hosts. It does not log a frame that the peer does not support, because the host has a fallback.
+// ToHost implements host.Hosts.
 func (r *Router) ToHost(to frame.GatewayID, session uint64, part uint32, epoch uint64, m frame.ToHost) bool {
-	m = frame.Downgrade(m, func() int { return r.view.PeerLevel(to.Node) })
 	b := newBuffer(envelope{part, epoch, bootHash(to.Boot)})
 	defer b.release()
 	b.bytes = frame.AppendToHost(b.bytes, m)
-	payload, ok := r.adapt(to.Node, b.bytes)
-	return ok && r.cluster.Send(to.Node, session, protocol.KindToHost, payload)
+	return r.send(to.Node, session, protocol.KindToHost, b.bytes)
 }
 
+// send queues an enveloped frame, unless the node is unreachable or its feature level is too low for the frame.
 func (r *Router) send(node string, session uint64, kind byte, payload []byte) bool {
-	payload, ok := r.adapt(node, payload)
-	if !ok {
-		r.log.Error("frame dropped: the destination runs an older version that does not support it; upgrade that node", "peer", node,
-			"frame", payload[envelopeBytes])
+	if needed := frame.Level(payload[envelopeBytes:]); needed != 0 && r.cluster.PeerLevel(node) < needed {
 		return false
 	}
 	return r.cluster.Send(node, session, kind, payload)
-}
-
-// adapt returns an enveloped frame in a form that the node can read. ok is false if there is none.
-func (r *Router) adapt(node string, payload []byte) (_ []byte, ok bool) {
-	if level := frame.Level(payload[envelopeBytes:]); level <= protocol.Level1 || r.view.PeerLevel(node) >= level {
-		return payload, true
-	}
-	return withoutTraces(payload, r.cluster.PeerLevel(node))
 }
 
 // resetUnless resets the link to a node if its frame was not accepted. In the new session, both sides send their whole state again.
