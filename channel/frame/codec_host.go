@@ -21,7 +21,7 @@ const (
 	frameCopyHave
 	frameCopyWhole
 	frameCopyBehind
-	frameCopyKnown
+	_ // 0x96 confirmed a CopyBehind
 )
 
 const frameTapTold byte = 0xb8
@@ -75,9 +75,6 @@ func AppendToHost(dst []byte, m ToHost) []byte {
 		w.uint(m.Stream)
 	case *CopyBehind:
 		w.byte(frameCopyBehind)
-		w.uint(m.Stream)
-	case *CopyKnown:
-		w.byte(frameCopyKnown)
 		w.uint(m.Stream)
 	case *TapTold:
 		w.byte(frameTapTold)
@@ -143,8 +140,6 @@ func DecodeToHost(frame []byte) (ToHost, error) {
 		m = &CopyWhole{Stream: r.uint()}
 	case frameCopyBehind:
 		m = &CopyBehind{Stream: r.uint()}
-	case frameCopyKnown:
-		m = &CopyKnown{Stream: r.uint()}
 	case frameTapTold:
 		m = &TapTold{Stream: r.uint(), App: r.string(), Name: r.string(), Serial: r.string()}
 	case frameLeft:

@@ -1,6 +1,6 @@
 package frame
 
-// ToHost is what a host says to another: *CopyBegin, *CopyPart, *CopyEnd, *CopyWhole, *CopyBehind, *CopyKnown, *Copied,
+// ToHost is what a host says to another: *CopyBegin, *CopyPart, *CopyEnd, *CopyWhole, *CopyBehind, *Copied,
 // *CopyFetch, *CopyHave, *CopyResume, *CopyStands, *CopyCut, *Left, *TapTold, *PastAsk, *PastHave, *PastTake or *PastPage.
 type ToHost interface{ toHost() }
 
@@ -49,7 +49,7 @@ type CopyFetch struct {
 	Back   uint64 // tenures before the one asked for that never served
 }
 
-// CopyHave answers a CopyFetch that does not take.
+// CopyHave answers a CopyFetch that does not take. Only owners of 0.10 read the fields after Stream (remove in 0.12).
 type CopyHave struct {
 	Stream   uint64
 	Of       uint64 // number of the copy among those of its owner, the owner's own being the last; 0: none
@@ -112,19 +112,13 @@ func (*CopyHave) toHost() {}
 
 func (*Left) toHost() {}
 
-// CopyBehind says that the owner's copies up to that of Stream miss something that it acknowledged.
+// CopyBehind says that the owner's copies up to that of Stream miss something that it acknowledged. Only owners of 0.10 send it.
+// It is ignored, because the in-sync replica set says the same (remove in 0.12).
 type CopyBehind struct {
 	Stream uint64
 }
 
 func (*CopyBehind) toHost() {}
-
-// CopyKnown confirms a CopyBehind.
-type CopyKnown struct {
-	Stream uint64
-}
-
-func (*CopyKnown) toHost() {}
 
 // TapTold is a position that was told of a channel, for the copy of a stream.
 type TapTold struct {

@@ -20,7 +20,7 @@
 //   - [Partition] is the entry point. It routes frames and ticks to the components below.
 //   - [Sender] is the owner's side: it carries out the decisions of Owner, with one [Stream] per replica.
 //   - receiver is the replica's side. It holds up to two values of localReplica.
-//   - takeover prepares a new owner, in steps: legacySearch, timerFetch, historyFetch or layoutSearch, and reconciler.
+//   - takeover prepares a new owner, in steps: timerFetch, historyFetch or layoutSearch, and reconciler.
 //   - handoff and previousLayout answer the requests of those steps on other nodes.
 //   - [Host], [Term] and [History] are implemented by package channel. This package does not know what a channel does.
 //

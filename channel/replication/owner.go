@@ -112,16 +112,6 @@ func (o *Owner) Committed() {
 	o.tidy()
 }
 
-// Leaving lists copies of the committed set that are not in the proposed one.
-func (o *Owner) Leaving() (list []Copy) {
-	for _, c := range o.copies {
-		if o.proposing && slices.Contains(o.committed, c.Stream) && !slices.Contains(o.proposed, c.Stream) {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
 // Known says whether the log has a set of this term: before that nothing may be shown or acknowledged.
 func (o *Owner) Known() bool { return o.known }
 

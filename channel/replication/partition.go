@@ -21,7 +21,7 @@ type Partition struct {
 	takeover *takeover // set until that term serves
 
 	deferred     []deferredRequest
-	abortedEpoch uint64 // the last term of this node that never served
+	abortedEpoch uint64 // the last term of this node that never served; only for describeReplica (remove in 0.12)
 }
 
 type deferredRequest struct {
@@ -47,7 +47,7 @@ func (p *Partition) BeginTerm(epoch uint64, record Record, term Term) *Sender {
 
 // TakeOver advances the takeover and reports whether the term's in-sync replica set is committed, so that it may serve. registered is set
 // once all gateways have registered under the term's epoch.
-func (p *Partition) TakeOver(registered bool) bool { return p.takeover.step(p, registered) }
+func (p *Partition) TakeOver(registered bool) bool { return p.takeover.step(registered) }
 
 // Inherited returns what a completed takeover has found. The history is nil if no replica was left.
 func (p *Partition) Inherited() (History, []*frame.Remains) {
@@ -184,12 +184,9 @@ func (p *Partition) Handle(from frame.GatewayID, epoch uint64, m frame.ToHost) (
 			p.takeover.handle(from, m)
 			p.env.host.Wake()
 		}
-	case *frame.CopyBehind:
-		p.receiver.lagging.note(epoch, f.Stream)
-		return &frame.CopyKnown{Stream: f.Stream}
 	case *frame.PastAsk:
 		if f.Layout == p.env.layout.Began {
-			served := p.receiver.current != nil || p.sender != nil && p.sender.serving || p.env.host.LayoutSettled()
+			served := p.sender != nil && p.sender.serving || p.env.host.LayoutSettled()
 			replicas, timers := previousLayout{&p.env}.offer()
 			timers.send(&p.env, from, epoch, f.Stream)
 			return &frame.PastHave{Stream: f.Stream, Served: served, Copies: replicas}

@@ -14,7 +14,6 @@ type receiver struct {
 	env      *env
 	current  *localReplica // nil if this node has no replica
 	incoming *localReplica // replaces current when it is complete
-	lagging  laggingStreams
 
 	reportDue bool // a new owner is waiting for the offsets of current
 	expiring  bool // a Tick is scheduled to expire current

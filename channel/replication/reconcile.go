@@ -82,7 +82,7 @@ func (x *reconciliation) step(s *Sender, previousEpoch uint64, h History, regist
 		x.stream, x.offsets, x.retryAt = e.nextStream(), nil, now+requestRetry
 		if !e.Transport.ToHost(x.to, x.peer.Session, e.id, s.epoch, &frame.CopyResume{Stream: x.stream, Epoch: previousEpoch, Was: x.previous}) {
 			if x.unsent {
-				return true // a node of the first release does not know the frame
+				return true // the link has ended
 			}
 			x.unsent, x.retryAt = true, now+requestRetry/20 // a new session may have begun
 		}

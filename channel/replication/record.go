@@ -21,12 +21,12 @@ type Record struct {
 	InSync []Replica // have every message acknowledged until then
 
 	// While the owner is the only in-sync replica, Former names the nodes that left last. Their disks have what was acknowledged before
-	// FormerUntil. Releases below level 3 ignore both fields and do not write them.
+	// FormerUntil. Rows that were stored below level 3 have neither field.
 	Former      []string
 	FormerUntil Offset
 
 	// RepartitionedAt is set after a change of the partition count, until a second node is in sync. What was acknowledged before it is on
-	// the disks that the previous layout's rows name. Releases below level 10 ignore the field and do not write it.
+	// the disks that the previous layout's rows name. Rows that were stored below level 10 lack the field.
 	RepartitionedAt Offset
 }
 

@@ -137,7 +137,6 @@ func (s *Sender) committed() {
 	if s.closed {
 		return
 	}
-	announceLagging(s.env, s.epoch, s.isr.Leaving())
 	s.isr.Committed()
 	s.apply()
 	s.stalled = s.stalled && s.blocked()

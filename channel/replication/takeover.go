@@ -8,7 +8,7 @@ import (
 
 // takeover is what a new owner does before it serves a partition, while the gateways register with it:
 //
-//  1. Find the last term that served. The partition log names it, unless a node of the first release owned it (legacySearch).
+//  1. Read from the partition log which term served last. A term that it does not name has acknowledged nothing.
 //  2. Fetch the pending timers from the previous owner, if it is still alive (timerFetch). After a change of the layout, layoutSearch
 //     collects them.
 //  3. Get the history from an in-sync replica (historyFetch), or from the previous layout if there is none (layoutSearch).
@@ -23,7 +23,6 @@ type takeover struct {
 	local  *receiver
 	record Record // the last term that served, and its in-sync replicas
 
-	legacy     legacySearch
 	timers     timerFetch
 	fetch      historyFetch
 	layout     *layoutSearch // set while it runs
@@ -34,11 +33,8 @@ type takeover struct {
 }
 
 // step advances the takeover and reports whether it is complete.
-func (t *takeover) step(p *Partition, registered bool) bool {
+func (t *takeover) step(registered bool) bool {
 	s := t.sender
-	if !t.legacy.step(p, s.epoch, &t.record, registered) {
-		return false
-	}
 	haveTimers := t.timers.step(t.env, s.epoch, &t.record, registered)
 	if !t.findHistory(registered) {
 		return false
@@ -73,7 +69,7 @@ func (t *takeover) findHistory(registered bool) bool {
 		if t.layout == nil {
 			t.layout = newLayoutSearch(t.env, t.sender.epoch)
 		}
-		if t.history = t.layout.step(t.record.Epoch != 0 || t.local.current != nil, registered); t.history == nil {
+		if t.history = t.layout.step(t.record.Epoch != 0, registered); t.history == nil {
 			return false
 		}
 		outdated = t.layout.served
@@ -117,8 +113,6 @@ func (t *takeover) handle(from frame.GatewayID, m frame.ToHost) {
 			t.timers.finish()
 		case t.fetch.probe == m.Stream && t.fetch.to == from:
 			t.fetch.stalled, t.fetch.retryAt = true, t.env.Now()
-		default:
-			t.legacy.received(from, m)
 		}
 	case *frame.CopyStands:
 		t.reconciler.reported(from, m, t.env.Now())
@@ -133,7 +127,7 @@ func (t *takeover) handle(from frame.GatewayID, m frame.ToHost) {
 
 // next returns when a request must be repeated or given up, or 0.
 func (t *takeover) next() time.Duration {
-	next := Earliest(Earliest(t.timers.next(), t.fetch.next()), Earliest(t.reconciler.next(), t.legacy.next()))
+	next := Earliest(Earliest(t.timers.next(), t.fetch.next()), t.reconciler.next())
 	if t.layout != nil {
 		next = Earliest(next, t.layout.next())
 	}
