@@ -59,11 +59,7 @@ type Admission struct {
 	MaxMessageSize int // bytes of one publish as frame.Size counts them, unless the app has its own limit
 	// Hooks returns the hook of a channel, or nil. It is called for every publish, and may itself be nil.
 	Hooks func(app, channel string) PublishHook
-	// AppendRollup is Config.AppendRollup.
-	AppendRollup func() bool
 }
-
-func (a *Admission) rollupActive() bool { return a.AppendRollup != nil && a.AppendRollup() }
 
 // Admit authorizes and validates a publish. It completes d.Publish with what follows from the identity: the app, client IDs, user
 // claims and the restrictions on an edit. Hooks run last. Rate limits apply later, in Conn.Publish and Channels.Publish.
@@ -130,9 +126,6 @@ func (a *Admission) check(id *auth.Identity, d Draft) *errcode.Error {
 	}
 	if d.Invalid != nil {
 		return d.Invalid
-	}
-	if frame.HasSplit(p.Messages) && !a.rollupActive() {
-		p.Messages[0].ReplaceFragments()
 	}
 	maxSize := a.maxSize(id.App)
 	if size := frame.Size(p.Messages); exceeds(p.Messages, maxSize) {

@@ -96,7 +96,7 @@ func (c *Channels) startPublish(ctx context.Context, app, name string, p *frame.
 	// The answer releases the credit, so that a caller's next publish never waits for the caller itself.
 	sent.request = request{hash: hash, id: own.Req, message: own, credit: held}
 	if hasIdentity(p) {
-		sent.request.counting.counter = frame.RESTCounter
+		own.Counter = frame.RESTCounter
 	}
 	sent.start(c.hub, inline)
 	return sent, nil
@@ -142,7 +142,7 @@ func (c *publishCall) wait() (frame.Published, error) {
 		return answer, nil
 	}
 	c.channels.hub.counters.messagesIn.Add(uint64(messages))
-	if c.request.counting.gatewayCounts(&answer) {
+	if c.publish.Counter == frame.NoCounter {
 		c.meter.rest.add(messages, c.size)
 	}
 	reportPublished(c.channels, &c.publish)
@@ -152,7 +152,7 @@ func (c *publishCall) wait() (frame.Published, error) {
 type freeRepeats struct{}
 
 // WithFreeRepeats returns a context whose publishes do not count as usage if the owner drops them as repetitions. It is for publishes
-// that the node itself repeats, which the app must not pay for even if the owner is too old to count them.
+// that the node itself repeats, which the app must not pay for.
 func WithFreeRepeats(ctx context.Context) context.Context {
 	return context.WithValue(ctx, freeRepeats{}, true)
 }

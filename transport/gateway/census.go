@@ -34,7 +34,7 @@ func askForCount(ctx context.Context, nodes Nodes, boot uint64, app string) (int
 		n, err = strconv.ParseInt(string(answer), 10, 64)
 	}
 	if err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("a node is unreachable or runs an earlier release: %w", err)
+		err = fmt.Errorf("a node is unreachable: %w", err)
 	}
 	return n, err
 }

@@ -80,10 +80,6 @@ type Config struct {
 	MaxMembers func(app, channel string) int
 	// ChannelSettings returns the settings of a channel. It must not block. If it is nil, all channels have the zero value.
 	ChannelSettings func(app, channel string) ChannelSettings
-	// AppendRollup reports whether the feature of that name is active. It must not block. nil means that it is not.
-	AppendRollup func() bool
-	// OwnerCounts reports whether a node supports frame.Counter. It must not block. nil means that none does.
-	OwnerCounts func(node string) bool
 
 	Compression ws.Compression // for WebSocket clients; a CompressingDialect can replace it
 

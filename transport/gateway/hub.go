@@ -70,8 +70,7 @@ type hub struct {
 	shards   []*shard
 	flow     flowControl
 
-	sharedCounts sharedCounts
-	proxies      proxyTable
+	proxies proxyTable
 
 	fenced     atomic.Bool // the node has no lease; see Gateway.Fence
 	partitions atomic.Int64

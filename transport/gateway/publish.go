@@ -60,16 +60,15 @@ func (c *Conn) Publish(req Request, d Draft) {
 // publishRequest completes an admitted publish, and returns its request.
 func (c *Conn) publishRequest(p *frame.Publish, slot windowSlot, size int) *request {
 	p.Req = c.g.hub.nextRequestID()
-	var counts counting
 	if !c.noResume || hasIdentity(p) {
-		counts.counter = frame.RealtimeCounter
+		p.Counter = frame.RealtimeCounter
 	}
 	if p.ID == "" {
 		p.ID = c.messageIDBase(p.MsgSerial)
 	}
 	return &request{
 		id: p.Req, hash: ring.Hash(p.App, p.Name), message: p, span: c.g.cfg.Tracer.Publish(p),
-		conn: c, use: c.attachments.useOf(channelKey{p.App, p.Name}), slot: slot, messages: len(p.Messages), bytes: size, counting: counts,
+		conn: c, use: c.attachments.useOf(channelKey{p.App, p.Name}), slot: slot, messages: len(p.Messages), bytes: size,
 	}
 }
 
@@ -115,7 +114,7 @@ func (c *Conn) Presence(req Request, d PresenceDraft) {
 	}
 	r := &request{id: change.Req, hash: a.hash, message: change, conn: c, use: a.use, slot: slot}
 	if !c.noResume {
-		r.counting.counter = frame.PresenceCounter
+		change.Counter = frame.PresenceCounter
 	}
 	if size >= largePresence && cost.limited > 0 && !c.g.hub.awaitWindow(r, size) {
 		return

@@ -40,14 +40,14 @@ const (
 	opAbandon     = 6 // a session whose client has given up a poll
 	opSendStream  = 7 // a session, the SHA-256 of a Scope, then a message
 
-	opCountConnections = 18 // an app ID; the answer is a decimal number. Earlier releases take it for an unknown session.
+	opCountConnections = 18 // an app ID; the answer is a decimal number.
 )
 
 // The first byte of the answer to a request about a session.
 const (
 	sessionFound = 1
 	sessionGone  = 2
-	streamGone   = 3 // replaces sessionGone in the answer to opSendStream, which tells the sender that the node knows that request
+	streamGone   = 3 // replaces sessionGone in the answer to opSendStream, or 0.10 would retry without the scope (remove in 0.12)
 )
 
 // Relay is the mechanism behind the HTTP transports. Such a connection lives on the node that accepted it, but a load balancer may send
@@ -67,17 +67,11 @@ type Scope struct{ App, Dialect string }
 
 func (s Scope) digest() [sha256.Size]byte { return sha256.Sum256([]byte(s.Dialect + " " + s.App)) }
 
-// errNoScopes reports that the node which holds a session does not support opSendStream.
-var errNoScopes = errors.New("the node does not support scoped sessions")
-
 // SendToStream is Send for the Accepted.Session of a stream, which comes from the client. It returns ErrNoSession unless the stream has
 // that Handshake.Scope.
 func (r *Relay) SendToStream(ctx context.Context, scope Scope, session string, message []byte) error {
 	digest := scope.digest()
 	_, err := r.call(ctx, opSendStream, session, append(digest[:], message...))
-	if err == errNoScopes { // such a node fails the request for a polled session, so this can reach only a stream
-		return r.Send(ctx, session, message)
-	}
 	return err
 }
 
@@ -103,8 +97,6 @@ func (r *Relay) call(ctx context.Context, op byte, session string, payload []byt
 		return nil, ErrNoSession
 	case err != nil:
 		return nil, fmt.Errorf("forwarding to the node that holds the session: %w", err)
-	case len(answer) > 0 && answer[0] == sessionGone && op == opSendStream:
-		return nil, errNoScopes
 	case len(answer) == 0 || answer[0] != sessionFound:
 		return nil, ErrNoSession
 	}
@@ -146,12 +138,12 @@ func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error)
 		if !ok || !bytes.HasPrefix(payload, stream.scope[:]) || !c.receive(payload[sha256.Size:], false) {
 			return nil, ErrNoSession
 		}
-	case op == opSend: // older nodes also use it for streams
+	case !polled:
+		return nil, ErrNoSession
+	case op == opSend:
 		if !c.receive(payload, false) {
 			return nil, ErrNoSession
 		}
-	case !polled:
-		return nil, ErrNoSession
 	case op == opTake && len(payload) == 8:
 		return l.take(binary.BigEndian.Uint64(payload))
 	case op == opConfirm:

@@ -21,7 +21,6 @@ import (
 type otherNode struct {
 	g    *Gateway
 	down atomic.Bool
-	old  atomic.Bool // answers opSendStream as nodes did before it existed
 }
 
 func (n *otherNode) Others() []uint64 { return []uint64{auth.BootTag(n.g.cfg.Boot)} }
@@ -32,8 +31,6 @@ func (n *otherNode) Ask(ctx context.Context, boot uint64, request []byte) ([]byt
 		return nil, ErrNodeGone
 	case n.down.Load():
 		return nil, io.ErrClosedPipe
-	case n.old.Load() && request[0] == opSendStream:
-		return []byte{sessionGone}, nil
 	}
 	return n.g.Relay().Answer(ctx, request)
 }
@@ -102,9 +99,8 @@ func TestStreamTakesInputFromAnyNode(t *testing.T) {
 				}
 			}
 		}
-		aFromB.old.Store(true)
-		if err := b.Relay().SendToStream(ctx, scope, session, []byte("old")); err != nil {
-			t.Errorf("to an older node: %v", err)
+		if err := b.Relay().Send(ctx, session, []byte("unscoped")); err != ErrNoSession {
+			t.Errorf("without a scope: got %v", err)
 		}
 		for _, unknown := range []string{"", "short", strings.Repeat("!", sessionLength), SessionOf(1, "key"), SessionOf(auth.BootTag("a"), "key")} {
 			if err := b.Relay().Send(ctx, unknown, nil); err != ErrNoSession {
@@ -117,7 +113,7 @@ func TestStreamTakesInputFromAnyNode(t *testing.T) {
 		}
 		hangUp()
 		<-served
-		if got := w.Body.String(); got != "accepted 1echo localecho remoteecho old" {
+		if got := w.Body.String(); got != "accepted 1echo localecho remote" {
 			t.Errorf("got %q", got)
 		}
 		if err := a.Relay().Send(a.t.Context(), session, nil); err != ErrNoSession {

@@ -21,7 +21,6 @@ type request struct {
 	everSent   bool // on any session, so an owner may have executed it
 	deferred   bool // waits for an attach or for other reads; see sequencer and readLimiter
 	read       readSlot
-	counting   counting
 
 	call *call // for a request of a caller that waits
 

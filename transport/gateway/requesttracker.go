@@ -92,7 +92,6 @@ func (t *requestTracker) send(r *request) {
 		r.part.probing = true // each tick tries again
 		return
 	}
-	r.beforeSend(t.hub.cfg, r.part.route.Node)
 	r.everSent, r.sent = true, t.partitions.send(r.part, r.message)
 }
 
@@ -307,18 +306,17 @@ func (t *requestTracker) complete(r *request, m frame.ToGateway, failure *errcod
 		failure = nil // the members have left either way
 	}
 	result := Result{Err: failure}
-	published, ok := m.(*frame.Published)
-	if ok {
+	if published, ok := m.(*frame.Published); ok {
 		result.Serial, result.Messages = published.Serial, r.messages
 	}
 	if failure != nil { // counted even if the client is gone, because it may never repeat the publish
 		r.conn.meter.realtime.countFailure(failure, r.messages)
 	} else if r.messages > 0 {
 		t.hub.counters.messagesIn.Add(uint64(r.messages))
-		if r.counting.gatewayCounts(published) {
+		if r.message.(*frame.Publish).Counter == frame.NoCounter {
 			r.conn.meter.realtime.add(r.messages, r.bytes)
 		}
-	} else if change, ok := r.message.(*frame.PresenceChange); ok && r.counting.gatewayCounts(published) {
+	} else if change, ok := r.message.(*frame.PresenceChange); ok && change.Counter == frame.NoCounter {
 		r.conn.meter.presenceIn.addMembers(change.Members...)
 	}
 	reportOutcome(r, failure)

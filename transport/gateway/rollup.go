@@ -52,8 +52,7 @@ type growingMessage struct {
 // encoding, and owners deduplicate one with an ID by that ID.
 func (c *Conn) rollsUp(d *Draft) bool {
 	p := d.Publish
-	return frame.Appends(p.Messages) && d.Rollup != RollupWindow{} && p.ID == "" && p.Messages[0].Encoding == "" && d.Hook == nil &&
-		c.g.admission.rollupActive()
+	return frame.Appends(p.Messages) && d.Rollup != RollupWindow{} && p.ID == "" && p.Messages[0].Encoding == "" && d.Hook == nil
 }
 
 // rollup returns nil until the connection's first append.

@@ -16,8 +16,6 @@ const maxRequestsPerNode = 128
 type Nodes struct {
 	Directory *Directory
 	Request   Ask
-	// TooOld reports whether a node is known to run a version that cannot serve the requests. It has no connections that they concern.
-	TooOld func(node string) bool
 
 	slots sync.Map // a counting semaphore, chan struct{}, for each node
 }
@@ -29,8 +27,8 @@ func (n *Nodes) Others() (boots []uint64) {
 	d.mu.Lock()
 	live := d.live // replaced, never modified
 	d.mu.Unlock()
-	for boot, node := range live {
-		if boot != own && !n.TooOld(node) {
+	for boot := range live {
+		if boot != own {
 			boots = append(boots, boot)
 		}
 	}
@@ -43,7 +41,7 @@ func (n *Nodes) Ask(ctx context.Context, boot uint64, request []byte) ([]byte, e
 	d.mu.Lock()
 	node, live := d.live[boot]
 	d.mu.Unlock()
-	if !live || n.TooOld(node) {
+	if !live {
 		return nil, gateway.ErrNodeGone
 	}
 	entry, ok := n.slots.Load(node)

@@ -116,25 +116,18 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 
 func newGateway(env *component.Env, cfg Config, router *routing.Router, directory *peers.Directory) *gateway.Gateway {
 	view, c := cfg.View, env.Config
-	nodes := &peers.Nodes{
-		Directory: directory, Request: view.Requester(protocol.KindRelay),
-		TooOld: func(node string) bool { return view.TooOld(node, protocol.KindRelay) },
-	}
+	nodes := &peers.Nodes{Directory: directory, Request: view.Requester(protocol.KindRelay)}
 	return gateway.New(gateway.Config{
 		NodeID: env.NodeID, Boot: env.BootID, Partitions: c.Cluster.Partitions, Owners: router, Peers: directory, Nodes: nodes,
 		Auth: cfg.Keys, Limiters: cfg.Limits.Limiters, Quotas: cfg.Limits.Quotas, MaxChannels: c.Channels.PerConnection, Inflight: env.Resources.Inflight(),
 		Lifecycle: cfg.Lifecycle.Of, Hooks: cfg.Hooks.For, Brake: &cfg.Brake.Brake, Grace: cfg.Brake.Grace, AdmitClient: cfg.Budget.AdmitClient,
 		Standing: view.Standing, Watch: view.Lease.Watch, ChannelLimitReached: env.Findings.ChannelLimitReached,
 		ReconnectGrace: terms.ReconnectGrace(c.StateEvents), StreamLifetime: c.Node.StreamLifetime, TrustedProxies: c.Node.Proxies(), Now: view.Clock.Now,
-		VacateDelay:  func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).VacateDelay },
-		LossGrace:    func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
-		MaxMembers:   func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
-		AppendRollup: func() bool { return view.Log.Active(protocol.AppendRollup) },
+		VacateDelay: func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).VacateDelay },
+		LossGrace:   func(app, channel string) time.Duration { return cfg.Settings.Of(app, channel).LossGrace },
+		MaxMembers:  func(app, channel string) int { return cfg.Settings.Of(app, channel).MembersMax },
 		ChannelSettings: func(app, channel string) gateway.ChannelSettings {
 			return terms.GatewaySettings(cfg.AppOf(app), channel)
-		},
-		OwnerCounts: func(node string) bool {
-			return node == env.NodeID || protocol.OwnerCounts.SupportedBy(view.PeerLevel(node))
 		},
 		Compression: ws.Compression{Enabled: c.WebSocket.Compression, Level: c.WebSocket.CompressionLevel, MinSize: c.WebSocket.CompressionMinSize},
 		Logger:      env.Logger, Console: cfg.Console, Tracer: env.Tracer, Turns: env.Turns, QueueDelay: view.Cluster.Congestion().QueueDelay,
