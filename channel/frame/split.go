@@ -43,13 +43,5 @@ func joinFragments(s string) rune {
 	return r
 }
 
-// ReplaceFragments turns the fragments of an append into replacement characters.
-func (m *Message) ReplaceFragments() {
-	m.Continue("")
-	if s := &m.Edit.Split; s.Tail != "" {
-		m.Data, s.Tail = []byte(string(m.Data)+Replacement), ""
-	}
-}
-
 // HasSplit reports whether a publish has fragments of characters.
 func HasSplit(messages []Message) bool { return Edits(messages) && messages[0].Edit.Split != Split{} }

@@ -125,6 +125,7 @@ func (o *owner) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 		}
 		d := o.keep(m)
 		say(d)
+		o.g.CountPublished(m.App, m.Usage())
 		say(&frame.Published{Req: m.Req, Serial: d.Serial})
 	case *frame.PresenceChange:
 		if o.refuse != frame.Accepted {
@@ -133,6 +134,7 @@ func (o *owner) ToOwner(part uint32, r gateway.Route, m frame.ToOwner) bool {
 		}
 		d := o.change(m)
 		say(d)
+		o.g.CountPublished(m.App, m.Usage())
 		say(&frame.Published{Req: m.Req, Serial: d.Serial})
 	case *frame.PresenceQuery:
 		say(o.present(m))
