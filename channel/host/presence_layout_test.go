@@ -60,3 +60,32 @@ func TestPreviousLayoutDoesNotRestoreMembers(t *testing.T) {
 		expect("after the history was copied", 0)
 	})
 }
+
+// The first term of a layout assembles its history before the gateways have registered. If it ends then, the previous layout is still current.
+func TestTermThatNeverServedDoesNotOutdateThePreviousLayout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const room = "room"
+		h := newCutHouse(t, 8)
+		h.registerAll(h.epoch)
+		enter := []frame.Member{{Action: frame.Enter, ClientID: "ada"}}
+		h.FromGateway(boot1, h.part(room), h.epoch, &frame.PresenceChange{App: "app", Name: room, ConnID: "c1", ID: "c1:0", Members: enter})
+		synctest.Wait()
+
+		h.cut(16)
+		h.Layout(h.table)
+		h.own(h.table.Began)
+		synctest.Wait()
+		for part := range uint32(16) {
+			h.Release(part, h.epoch)
+		}
+		h.own(h.epoch + 1)
+		h.registerAll(h.epoch)
+
+		h.in.take(boot1)
+		h.FromGateway(boot1, h.part(room), h.epoch, &frame.PresenceQuery{App: "app", Name: room})
+		synctest.Wait()
+		if page := one[*frame.PresencePage](h.house, boot1); len(page.Members) != 1 {
+			t.Errorf("got %+v, want the member ada", page)
+		}
+	})
+}
