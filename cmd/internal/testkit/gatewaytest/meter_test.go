@@ -35,6 +35,7 @@ func TestPublishesCountWhenAccepted(t *testing.T) {
 		p, h := await1(t, w.owner, anyOf[*frame.Publish])
 		c.close()
 		synctest.Wait()
+		w.g.CountPublished(p.App, p.Usage())
 		w.g.FromOwner(h.route.Node, h.part, h.route.Epoch, &frame.Published{Req: p.Req, Serial: "01700000000000-009@test"})
 		synctest.Wait()
 		counted(3, 1)
