@@ -1,6 +1,6 @@
 package meter
 
-// testdata/releases/record.sh also compiles this file in every release. It therefore uses only what 0.1 had, and detects later methods.
+// testdata/releases/record.sh also compiles this file in the release that it records.
 
 import (
 	"crypto/sha256"
@@ -76,7 +76,6 @@ func (l scriptLog) digest(t *testing.T) string {
 type script struct {
 	t        *testing.T
 	random   *rand.Rand
-	level    int
 	log      scriptLog
 	meter    *Meter
 	term     uint64
@@ -84,8 +83,8 @@ type script struct {
 	counters [2][3]Counters // by boot and app
 }
 
-func playScript(t *testing.T, seed uint64, level int) scriptLog {
-	s := &script{t: t, random: rand.New(rand.NewPCG(seed, 0)), level: level, log: scriptLog{}, accounts: map[string]string{"x": "acme", "y": "acme", "z": "zeta"}}
+func playScript(t *testing.T, seed uint64) scriptLog {
+	s := &script{t: t, random: rand.New(rand.NewPCG(seed, 0)), log: scriptLog{}, accounts: map[string]string{"x": "acme", "y": "acme", "z": "zeta"}}
 	s.lead()
 	board, boots := NewBoard(), []string{"b0", "b1"}
 	const seconds = 140
@@ -111,9 +110,7 @@ func playScript(t *testing.T, seed uint64, level int) scriptLog {
 			s.lead()
 		}
 	}
-	if level >= 3 {
-		compactScript(t, s.log)
-	}
+	compactScript(t, s.log)
 	return s.log
 }
 
@@ -124,15 +121,11 @@ func (s *script) lead() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if m, ok := any(s.meter).(interface{ Pack(bool) }); ok {
-		m.Pack(s.level >= 2)
-	}
-	if m, ok := any(s.meter).(interface{ WriteChanges() }); ok && s.level >= 5 {
-		m.WriteChanges()
-	}
-	if m, ok := any(s.meter).(interface{ WriteQuarters(bool) }); ok {
-		m.WriteQuarters(s.level >= 6)
-	}
+	s.meter.Totals = true
+	s.meter.Pack(true)
+	s.meter.PackAll()
+	s.meter.WriteQuarters(true)
+	s.meter.WriteExplainedChanges()
 }
 
 func (s *script) report(boot int, n uint64) *Report {
@@ -142,13 +135,8 @@ func (s *script) report(boot int, n uint64) *Report {
 		counters[s.random.IntN(10)] += s.random.Uint64N(100)
 		r.Apps = append(r.Apps, App{ID: app, Connections: s.random.Int64N(20), Counters: *counters})
 		p.Open[app] = open
-		if explained, ok := any(&p).(interface {
-			AddApp(string, int64, int64, int)
-			AddPrefix(string, int64, int64)
-		}); ok && s.level >= 6 {
-			explained.AddApp(app, open, 1, 1)
-			explained.AddPrefix(fmt.Sprint("room", boot), open, 1)
-		}
+		p.AddApp(app, open, 1, 1)
+		p.AddPrefix(fmt.Sprint("room", boot), open, 1)
 	}
 	r.Partitions = []Partition{p}
 	return r
@@ -178,17 +166,15 @@ func (s *script) fail(b *Batch) {
 type recording struct {
 	Log     scriptLog // after the first script
 	Figures []string  // as the release read them from Log
-	// Digests has those of further scripts, for each feature level. Only the last release records them.
+	// Digests has those of further scripts, by feature level.
 	Digests map[int][]string `json:",omitempty"`
 }
 
 func recordScripts(t *testing.T, level int) []byte {
-	r := recording{Log: playScript(t, 0, level), Digests: map[int][]string{}}
+	r := recording{Log: playScript(t, 0), Digests: map[int][]string{}}
 	r.Figures = r.Log.figures(t, billedFigures)
-	for older := 1; older <= level && level >= 6; older++ {
-		for seed := range uint64(8) {
-			r.Digests[older] = append(r.Digests[older], playScript(t, seed, older).digest(t))
-		}
+	for seed := range uint64(32) {
+		r.Digests[level] = append(r.Digests[level], playScript(t, seed).digest(t))
 	}
 	text, _ := json.MarshalIndent(r, "", " ") // plain data
 	return append(text, '\n')

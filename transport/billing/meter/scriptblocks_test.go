@@ -2,7 +2,7 @@ package meter
 
 import "testing"
 
-// compactScript moves the windows that have ended into blocks. Releases before 0.3 had none.
+// compactScript moves the windows that have ended into blocks.
 func compactScript(t *testing.T, log scriptLog) {
 	windows, _ := ClosedWindows(log.Scan(TableRows, "", ""), log.Scan(TablePacks, "", ""), scriptMidnight+minuteMs)
 	var serial uint64

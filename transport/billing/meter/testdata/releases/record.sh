@@ -12,9 +12,6 @@ root=$(git -C "$here" rev-parse --show-toplevel)
 	cd "$(find "$work/$level/transport" -type d -name meter)"
 	rm ./*_test.go
 	cp "$here"/../../script{,blocks}_test.go .
-	if ((level < 3)); then
-		echo 'package meter; func compactScript(...any) {}' >scriptblocks_test.go
-	fi
 	cat >record_test.go <<-END
 		package meter
 		import ("os"; "testing")
