@@ -17,7 +17,6 @@ type testCluster struct {
 	leader  *Leader
 	nodes   []*testNode
 	now     time.Time
-	options ReportOptions
 	sparse  bool
 	delayed func() // delivers a report that its node has given up on
 }
@@ -36,7 +35,6 @@ var accountChannels = Key{AccountScope("acc"), Channels}
 
 func newTestCluster(t *rapid.T) *testCluster {
 	c := &testCluster{t: t, leader: NewLeader(), now: time.Unix(1_000_000, 0), sparse: rapid.Bool().Draw(t, "sparse")}
-	c.options.Incremental = rapid.Bool().Draw(t, "incremental")
 	for i := range rapid.IntRange(1, 4).Draw(t, "nodes") {
 		n := &testNode{name: fmt.Sprint("n", i), limiters: limited(nil), open: map[string]int64{}}
 		n.quotas = NewQuotas(n.limiters, func(_ Name, app string) int64 { return n.open[app] }, func() {})
@@ -105,8 +103,8 @@ const (
 )
 
 func (c *testCluster) report(n *testNode, urgent bool, fate int) *Report {
-	o := c.options
-	if o.Urgent = urgent; c.sparse {
+	o := ReportOptions{Urgent: urgent}
+	if c.sparse {
 		o.Active = slices.Values(slices.DeleteFunc([]string{"a", "b"}, func(app string) bool { return n.open[app] == 0 }))
 	}
 	r, _ := n.quotas.Begin(o)
@@ -124,9 +122,8 @@ func (c *testCluster) report(n *testNode, urgent bool, fate int) *Report {
 	case answerLost:
 		handle()
 	case reportDelayed:
-		if leader := c.leader; o.Incremental { // reports without a number rely on the order of their link
-			c.delayed = func() { _ = c.leader == leader && handle() != nil }
-		}
+		leader := c.leader
+		c.delayed = func() { _ = c.leader == leader && handle() != nil }
 	}
 	n.quotas.End(c.now, answer)
 	return r
@@ -193,7 +190,7 @@ func TestNeverMoreThanTheLimit(t *testing.T) {
 		c.settle(6)
 		free := rapid.Int64Range(1, 100).Draw(t, "free")
 		c.setLimit(c.total() + free)
-		if reported := c.settle(12); reported > 0 && c.options.Incremental {
+		if reported := c.settle(12); reported > 0 {
 			t.Fatalf("nothing changes, but the nodes still report %d usages", reported)
 		}
 		for range free {
@@ -219,7 +216,7 @@ func TestUrgentReportHasOnlyTheWaitingScope(t *testing.T) {
 	}, func() {})
 	leader, c := NewLeader(), Cluster{Live: []string{"n"}, Hard: func(Key) int64 { return 100 }, Open: func(Key) int64 { return 0 }}
 	report := func(urgent bool) *Report {
-		r, _ := q.Begin(ReportOptions{Active: slices.Values(active), Incremental: true, Urgent: urgent})
+		r, _ := q.Begin(ReportOptions{Active: slices.Values(active), Urgent: urgent})
 		q.End(time.Time{}, leader.Handle(time.Time{}, "n", r, c))
 		return r
 	}

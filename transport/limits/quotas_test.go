@@ -58,7 +58,7 @@ func TestWhatOpensCountsOnce(t *testing.T) {
 	go func() { defer close(done); asking.Wait() }()
 	for {
 		r, _ := p.Begin(ReportOptions{})
-		if len(r.Usage) != 1 || r.Usage[0].Used > hard {
+		if len(r.Usage) > 1 || len(r.Usage) == 1 && r.Usage[0].Used > hard { // an unchanged usage is omitted
 			t.Fatalf("with a limit of %d the node holds %+v", hard, r.Usage)
 		}
 		p.End(time.Now(), l.Handle(time.Now(), "x", r, c))

@@ -18,11 +18,9 @@ const repeatsMax = 1000
 // ReportOptions select the form of a Report.
 type ReportOptions struct {
 	// Active yields the apps that have connections or channels on this node. If it is nil, the report covers every scope, which keeps spare
-	// quota on every node. Otherwise the leader must understand Report.Sparse.
+	// quota on every node.
 	Active iter.Seq[string]
-	// Incremental omits what the leader already knows. It must understand Report.Seq.
-	Incremental bool
-	// Urgent lets an incremental report recount only the scopes that have waiting requests or changed limits.
+	// Urgent lets a report recount only the scopes that have waiting requests or changed limits.
 	Urgent bool
 }
 
@@ -59,16 +57,8 @@ func (q *Quotas) Begin(o ReportOptions) (r *Report, ok bool) {
 		return nil, false
 	}
 	version, changed, allChanged := q.limiters.takeChanges()
-	r = &Report{Sparse: o.Active != nil}
-	if r.Sparse || o.Incremental {
-		r.Version = version
-	}
-	if o.Incremental {
-		state.seq++
-		r.Seq, r.Base = state.seq, state.base
-	} else {
-		state.base = 0
-	}
+	state.seq++
+	r = &Report{Sparse: o.Active != nil, Version: version, Seq: state.seq, Base: state.base}
 	continues := r.Base > 0 && !allChanged
 	r.Partial = continues && o.Urgent
 	c := q.newRecount(r)

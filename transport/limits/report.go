@@ -11,11 +11,12 @@ type Report struct {
 	Declares bool `json:"declares,omitempty"`
 
 	// Sparse reports that Usage omits the limits under which the node has no quota. Version is that of the table of limits that the node
-	// had applied before it counted. Both require protocol.SparseLimits.
+	// had applied before it counted.
 	Sparse  bool   `json:"sparse,omitempty"`
 	Version uint64 `json:"version,omitempty"`
 
-	// The remaining fields require protocol.IncrementalLimits. Seq numbers the reports of a boot, and implies Sparse for Usage.
+	// Seq numbers the reports of a boot, and implies Sparse for Usage. A node of 0.10 may leave it 0 until it has applied feature
+	// level 6 (remove in 0.12).
 	Seq uint64 `json:"seq,omitempty"`
 	// Base is the last report that a leader has answered. Unless it is 0, this report has only the changes since then.
 	Base     uint64 `json:"base,omitempty"`
@@ -60,7 +61,7 @@ type Grant struct {
 	Exhausted bool  `json:"full,omitempty"`    // the limit is used up, so the requests that still wait are refused
 
 	// AgeMs is the age of the oldest report on which Exhausted depends. A request that is younger may come from a client that one of these
-	// reports still counts. Older leaders omit it, and older nodes ignore it.
+	// reports still counts.
 	AgeMs int64 `json:"ageMs,omitempty"`
 }
 

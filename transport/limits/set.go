@@ -115,11 +115,6 @@ const (
 	MaxMessageSize     = 2 << 20
 )
 
-// NeedsLevel4 reports whether a node below feature level 4 would reject the set, and thus ignore all of its limits.
-func (s *Set) NeedsLevel4() bool {
-	return s[MessageSize].Hard > DefaultMessageSize || slices.ContainsFunc(s[RetainedBytes:], func(l Limit) bool { return l != Limit{} })
-}
-
 // Bounds of what can be set.
 const (
 	limitMax   = 1_000_000_000

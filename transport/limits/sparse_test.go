@@ -78,14 +78,14 @@ func TestAReportWithoutAnswerIsRepeatedWithoutRecountingTheRest(t *testing.T) {
 	}, func() {})
 	c := Cluster{Live: []string{"a"}, Hard: func(Key) int64 { return 100 }, Open: func(Key) int64 { return 0 }, Since: g.Since}
 	for range 3 {
-		r, _ := q.Begin(ReportOptions{Incremental: true})
+		r, _ := q.Begin(ReportOptions{})
 		q.End(time.Time{}, leader.Handle(time.Time{}, "a", r, c))
 	}
 	used["app7"] = 4
 	g.UsageChanged("app7")
 	for attempt := range 3 {
 		counted = 0
-		r, _ := q.Begin(ReportOptions{Incremental: true, Urgent: attempt > 0, Active: slices.Values([]string{"app7"})})
+		r, _ := q.Begin(ReportOptions{Urgent: attempt > 0, Active: slices.Values([]string{"app7"})})
 		q.End(time.Time{}, nil)
 		if len(r.Usage) != 1 || r.Usage[0].Used != 5 || counted != 1 {
 			t.Errorf("attempt %d has %d limits after %d counts, want only that of app7", attempt, len(r.Usage), counted)
@@ -104,7 +104,7 @@ func TestLimitsWithoutGrantsAreRepeatedInPortions(t *testing.T) {
 		if round == 2 {
 			leader.Handle(time.Time{}, "b", &Report{Sparse: true, Version: 1}, c)
 		}
-		r, _ := q.Begin(ReportOptions{Incremental: true})
+		r, _ := q.Begin(ReportOptions{})
 		q.End(time.Time{}, leader.Handle(time.Time{}, "a", r, c))
 		sizes = append(sizes, len(r.Usage))
 	}

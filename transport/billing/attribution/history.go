@@ -41,7 +41,7 @@ type Entry struct {
 	Ended bool `json:"ended,omitempty"`
 	// Shared marks a move to another account from which the meter records shares.
 	Shared bool `json:"shared,omitempty"`
-	// Reading is the account's usage when its plan changed. It is nil in other entries, and below feature level 9.
+	// Reading is the account's usage when its plan changed. It is nil in other entries, and in those from below feature level 9.
 	Reading *meter.Reading `json:"reading,omitempty"`
 }
 

@@ -63,8 +63,6 @@ func (w *Writer) PlanPending(s Subject) bool {
 type Pass struct {
 	// AtMs is the time of the new entries. It must not precede the watermark.
 	AtMs int64
-	// Shares reports whether the meter records shares.
-	Shares bool
 	// Backdate starts a new history at the creation of its subject, for a cluster that has usage from before it had histories.
 	Backdate bool
 	// Redate repeats the last entry of a history that a wrong clock has dated after AtMs, which lowers its times.
@@ -139,7 +137,7 @@ func (w *Writer) plan(dirty map[Subject]bool, kind Kind, p Pass) (writes []write
 		if kind == Account && now.Ended && (len(r.history) > 0 || len(w.Book.AppsOf(s.ID)) == 0) {
 			known = false // an unused account ID gets no history
 		}
-		next, needed := r.history.Next(now, known, p.Shares)
+		next, needed := r.history.Next(now, known, true)
 		needed = needed || p.Redate && r.history.Last().AtMs > p.AtMs
 		if !needed && (!unsure || len(r.history) == 0) {
 			delete(dirty, s)

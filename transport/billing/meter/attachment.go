@@ -11,7 +11,7 @@ type attachment int
 
 const (
 	compositionAttachment attachment = iota // Row.composition
-	seriesAttachment                        // the fields of a series that released versions lack; in its row of the month
+	seriesAttachment                        // the fields of a series that the first format lacks; in its row of the month
 
 	numAttachments
 )

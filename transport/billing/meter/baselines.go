@@ -134,7 +134,7 @@ func (bl *baselines) sumBaselines() (sums map[string]*series, doubtful map[strin
 		if len(s.boots) == 0 {
 			continue
 		}
-		if s.account == "" { // a released version wrote it
+		if s.account == "" { // it was stored without a seriesAttachment
 			s.account = bl.assign(app).Account.Series()
 			s.rewrite(false)
 			doubtful[s.account] = true

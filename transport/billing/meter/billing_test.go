@@ -24,7 +24,7 @@ func (f *office) asReleased() {
 		for _, s := range all {
 			s.account, s.movedFrom, s.quarter = "", "", Row{}
 		}
-		f.log.put(Put{Table: TableState, Key: p.key(), Value: (&chunk{series: all}).appendCheckpoint(nil, onlyCheckpoints)})
+		f.log.put(Put{Table: TableState, Key: p.key(), Value: (&chunk{series: all}).appendCheckpoint(nil)})
 	}
 }
 
@@ -82,9 +82,13 @@ func TestOrphanedRowIsSuperseded(t *testing.T) {
 		for _, p := range b.Puts[:b.Rows] {
 			f.log.put(p)
 		}
+		if known { // an orphan can also be a row of its own
+			f.log.unpack(t)
+		}
 		f.lead()
+		packs, _ := f.log.Rows(TablePacks)
 		rows, _ := f.log.Rows(TableRows)
-		if err := f.meter.FindOrphans(rows, nil, Watermark{FinalMs: march.UnixMilli(), ExactFromMs: new(int64)}); err != nil || b.Rows == 0 {
+		if err := f.meter.FindOrphans(rows, packs, Watermark{FinalMs: march.UnixMilli(), ExactFromMs: new(int64)}); err != nil || b.Rows == 0 {
 			t.Fatal(b.Rows, err)
 		}
 		f.n, f.nowMs = 100, f.nowMs+2000
@@ -109,7 +113,6 @@ func TestDormancyChangesNoFigure(t *testing.T) {
 			if step == 0 || elections && rng.IntN(50) == 0 {
 				term++
 				m = log.resume(t, term)
-				m.WriteChanges()
 			}
 			nowMs += gapMax
 			r := &Report{N: step + 1}
@@ -146,7 +149,6 @@ func TestDormancyChangesNoFigure(t *testing.T) {
 func TestDepartedCustomersCostNothing(t *testing.T) {
 	cost := func(departed int) (bytes int, allocations float64) {
 		c := newCrowd(t, departed)
-		c.meter.WriteChanges()
 		c.pass(1000)
 		c.apps = 1
 		for range 3 {
@@ -159,7 +161,7 @@ func TestDepartedCustomersCostNothing(t *testing.T) {
 				}
 			}
 		})
-		if len(c.meter.accrual.awake) != 2 {
+		if len(c.meter.accrual.awake) != 3 { // the app, its account and the cluster
 			t.Errorf("%d series are awake beside %d departed customers", len(c.meter.accrual.awake), departed)
 		}
 		return bytes, allocations
@@ -192,7 +194,7 @@ func TestReadingOneSeriesAllocatesNothingForOthers(t *testing.T) {
 func TestFindAgreesWithDecode(t *testing.T) {
 	c, log := newBusyCluster(1, 20), newTableLog()
 	log.always = true
-	m := c.lead(t, log, 1, true)
+	m := c.lead(t, log, 1)
 	for second := range 70 {
 		if second%7 == 0 {
 			c.addApp(second % 3)
@@ -204,7 +206,7 @@ func TestFindAgreesWithDecode(t *testing.T) {
 		for _, rows := range state.rows {
 			all, _ := rows.decode()
 			for name, want := range all {
-				if got, err := rows.find(name); err != nil || !reflect.DeepEqual(got.append(nil, plainChanges), want.append(nil, plainChanges)) {
+				if got, err := rows.find(name); err != nil || !reflect.DeepEqual(got.append(nil), want.append(nil)) {
 					t.Fatalf("%s: got %+v, %v; want %+v", name, got, err, want)
 				}
 			}

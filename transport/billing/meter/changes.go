@@ -19,10 +19,6 @@ const (
 	peaksSuffix = "+peaks"
 )
 
-// largeState is the size of a state from which writing only its changes is worth raising the feature level. It is that of about 300
-// busy apps.
-const largeState = 256 << 10
-
 // rowKind is one of the three rows. A later kind includes what the earlier ones would have.
 type rowKind int
 
@@ -32,41 +28,15 @@ const (
 	checkpointRow
 )
 
-// stateFormat says which rows a leader writes for a chunk. Every release reads the formats of the earlier ones.
-type stateFormat int
-
-const (
-	onlyCheckpoints stateFormat = iota
-	// plainChanges have plainCounters counters. A new composition needs a delta with the whole series. They need feature level 5.
-	plainChanges
-	// explainedChanges begin with the complement of the hash, and their number of counters. Each series' differences are followed by the
-	// composition of its minute. Whole series share the names in their compositions. They need feature level 7.
-	explainedChanges
-)
-
-const plainCounters = 21
-
-func (f stateFormat) counters() int {
-	if f == explainedChanges {
-		return int(numCounters)
-	}
-	return plainCounters
+// appendHeader begins a row that extends the one with a hash. It has the complement of that hash, and the number of counters.
+func appendHeader(dst []byte, hash uint64) []byte {
+	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, ^hash), uint64(numCounters))
 }
 
-// appendHeader begins a row that extends the one with a hash.
-func (f stateFormat) appendHeader(dst []byte, hash uint64) []byte {
-	if f != explainedChanges {
-		return binary.LittleEndian.AppendUint64(dst, hash)
-	}
-	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, ^hash), uint64(f.counters()))
-}
-
-// appendComposition encodes 0 if the extended row has the same composition, and otherwise 1 and the new one.
-func (f stateFormat) appendComposition(dst []byte, composition, extended string) []byte {
-	switch {
-	case f != explainedChanges:
-		return dst
-	case composition == extended:
+// appendMinuteComposition follows the differences of a series. It encodes 0 if the extended row has the same composition, and otherwise
+// 1 and the new one.
+func appendMinuteComposition(dst []byte, composition, extended string) []byte {
+	if composition == extended {
 		return append(dst, 0)
 	}
 	return appendString(append(dst, 1), composition)
@@ -74,15 +44,14 @@ func (f stateFormat) appendComposition(dst []byte, composition, extended string)
 
 // chunkLog is what a Meter knows about the committed rows of a chunk.
 type chunkLog struct {
-	format     stateFormat // of the checkpoint, and so of the rows that extend it
-	checkpoint uint64      // hash of that row
-	head       uint64      // hash of the delta, or of the checkpoint if it is newer
-	order      []*series   // of the checkpoint, followed by those that were created since
-	needs      rowKind     // the least that the next write must be
-	unsure     bool        // a checkpoint or a delta may or may not be committed
-	extended   bool        // a delta or peaks may exist
-	closed     bool        // a series has closed a minute since the last delta or checkpoint
-	deltaBytes int         // of all deltas since the checkpoint
+	checkpoint uint64    // hash of that row
+	head       uint64    // hash of the delta, or of the checkpoint if it is newer
+	order      []*series // of the checkpoint, followed by those that were created since
+	needs      rowKind   // the least that the next write must be
+	unsure     bool      // a checkpoint or a delta may or may not be committed
+	extended   bool      // a delta or peaks may exist
+	closed     bool      // a series has closed a minute since the last delta or checkpoint
+	deltaBytes int       // of all deltas since the checkpoint
 }
 
 // seriesLog is what a Meter knows about a series in those rows.
@@ -94,20 +63,10 @@ type seriesLog struct {
 	baseComposition, headComposition string // of its minute, at the checkpoint and at the head
 }
 
-// WriteChanges makes the meter commit deltas and peaks. Call it once the cluster has feature level 5.
-func (m *Meter) WriteChanges() { m.state.format = max(m.state.format, plainChanges) }
-
-// WriteExplainedChanges is WriteChanges for a cluster at feature level 7.
-func (m *Meter) WriteExplainedChanges() { m.state.format = explainedChanges }
-
 // explain sets the composition of the running minute.
 func (s *series) explain(composition string) {
 	s.now[Minute].composition = composition
-	if s.chunk.log.format == explainedChanges {
-		s.touch(true, peaksRow)
-	} else {
-		s.rewrite(true)
-	}
+	s.touch(true, peaksRow)
 }
 
 // touch marks a series as changed. needs is the least row that can hold the change.
@@ -168,19 +127,16 @@ func (s *series) setNumbers(numbers []uint64, counters int) {
 	}
 }
 
-// appendCheckpoint encodes all series. Depending on the format, it also prepares the rows that extend it.
-func (c *chunk) appendCheckpoint(dst []byte, format stateFormat) []byte {
+// appendCheckpoint encodes all series, and prepares the rows that extend it.
+func (c *chunk) appendCheckpoint(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, chunkVersion)
 	dst = binary.AppendUvarint(dst, uint64(len(c.series)))
 	clear(c.log.order)
-	c.log.order, c.log.format = c.log.order[:0], format
+	c.log.order = c.log.order[:0]
 	var numbers []uint64
 	for name, s := range c.series {
-		dst = s.append(appendString(dst, name), format)
-		if format == onlyCheckpoints {
-			continue
-		}
-		c.log.order, numbers = append(c.log.order, s), s.numbers(numbers[:0], format.counters())
+		dst = s.append(appendString(dst, name))
+		c.log.order, numbers = append(c.log.order, s), s.numbers(numbers[:0], int(numCounters))
 		s.log = seriesLog{base: s.log.base[:0], baseComposition: s.now[Minute].composition, headComposition: s.now[Minute].composition}
 		for _, n := range numbers {
 			s.log.base = binary.AppendUvarint(s.log.base, n)
@@ -208,7 +164,7 @@ func (s *series) subtractBase(numbers []uint64) bool {
 // appendDelta encodes the series that have changed since the checkpoint. Each is its distance from the previous one and its
 // differences, or else 0, its name and the whole series.
 func (c *chunk) appendDelta(dst []byte) []byte {
-	dst = c.log.format.appendHeader(dst, c.log.checkpoint)
+	dst = appendHeader(dst, c.log.checkpoint)
 	var numbers []uint64
 	previous := -1
 	for i, s := range c.log.order {
@@ -216,12 +172,12 @@ func (c *chunk) appendDelta(dst []byte) []byte {
 			continue
 		}
 		s.log.headComposition = s.now[Minute].composition
-		numbers = s.numbers(numbers[:0], c.log.format.counters())
+		numbers = s.numbers(numbers[:0], int(numCounters))
 		if s.subtractBase(numbers) {
 			dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers), i
-			dst = c.log.format.appendComposition(dst, s.now[Minute].composition, s.log.baseComposition)
+			dst = appendMinuteComposition(dst, s.now[Minute].composition, s.log.baseComposition)
 		} else {
-			dst = s.append(appendString(append(dst, 0), s.name), c.log.format)
+			dst = s.append(appendString(append(dst, 0), s.name))
 		}
 	}
 	c.log.head = xxhash.Sum64(dst)
@@ -266,7 +222,7 @@ func (r *reader) addDifferences(numbers []uint64) {
 // appendPeaks encodes the gauge fields of the series with a new extreme, as differences from the checkpoint. It returns nil if one of
 // these series is not in the checkpoint.
 func (c *chunk) appendPeaks(dst []byte) []byte {
-	dst = c.log.format.appendHeader(dst, c.log.head)
+	dst = appendHeader(dst, c.log.head)
 	previous := -1
 	for i, s := range c.log.order {
 		if !s.log.peaked {
@@ -280,14 +236,14 @@ func (c *chunk) appendPeaks(dst []byte) []byte {
 			return nil
 		}
 		dst, previous = appendDifferences(binary.AppendUvarint(dst, uint64(i-previous)), numbers[:]), i
-		dst = c.log.format.appendComposition(dst, s.now[Minute].composition, s.log.headComposition)
+		dst = appendMinuteComposition(dst, s.now[Minute].composition, s.log.headComposition)
 	}
 	return dst
 }
 
 // encode returns the smallest row that holds at least what kind does.
-func (c *chunk) encode(kind rowKind, format stateFormat) (value []byte, _ rowKind) {
-	if kind = max(kind, c.log.needs); format != c.log.format || c.log.unsure || len(c.log.order) == 0 {
+func (c *chunk) encode(kind rowKind) (value []byte, _ rowKind) {
+	if kind = max(kind, c.log.needs); c.log.unsure || len(c.log.order) == 0 {
 		kind = checkpointRow
 	}
 	if kind == peaksRow {
@@ -308,7 +264,7 @@ func (c *chunk) encode(kind rowKind, format stateFormat) (value []byte, _ rowKin
 		}
 	}
 	c.log.deltaBytes = 0
-	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16), format)
+	value = c.appendCheckpoint(make([]byte, 0, c.bytes+c.bytes/16))
 	c.bytes = len(value)
 	return value, checkpointRow
 }

@@ -30,12 +30,9 @@ func (c *busyCluster) addApp(node int) {
 	r.Apps = append(r.Apps, App{ID: fmt.Sprintf("app-%05d", len(r.Apps)), Connections: 100})
 }
 
-func (c *busyCluster) lead(t *testing.T, log *tableLog, term uint64, changes bool) *Meter {
+func (c *busyCluster) lead(t *testing.T, log *tableLog, term uint64) *Meter {
 	m := log.resume(t, term)
 	m.account = func(app string) string { return "account-of-" + app }
-	if m.Pack(true); changes {
-		m.WriteChanges()
-	}
 	return m
 }
 
@@ -64,16 +61,19 @@ func (c *busyCluster) second(meters ...*Meter) {
 func TestChangesAreAFractionOfTheState(t *testing.T) {
 	c, log := newBusyCluster(1, 300), newTableLog()
 	log.always = true
-	meters := []*Meter{c.lead(t, log, 1, false), c.lead(t, log, 1, true)}
-	var bytes [2]int
+	m := c.lead(t, log, 1)
+	var bytes [2]int // if each write were a checkpoint, and as written
 	for second := range 121 {
-		c.second(meters...)
-		for i, m := range meters {
-			for _, p := range log.write(m, c.nowMs).Puts {
-				if second > 60 {
-					bytes[i] += len(p.Key) + len(p.Value)
-				}
-			}
+		c.second(m)
+		b := log.write(m, c.nowMs)
+		if second <= 60 {
+			continue
+		}
+		for i := range b.chunks {
+			bytes[0] += m.state.chunks[i].bytes
+		}
+		for _, p := range b.Puts {
+			bytes[1] += len(p.Key) + len(p.Value)
 		}
 	}
 	t.Logf("bytes per second: %d for the whole state, %d for its changes", bytes[0]/60, bytes[1]/60)
@@ -88,7 +88,7 @@ func TestCrashKeepsPeaksExact(t *testing.T) {
 	for seed := range uint64(4) {
 		c, log := newBusyCluster(seed, 20), newTableLog()
 		log.always = true
-		m := c.lead(t, log, 1, true)
+		m := c.lead(t, log, 1)
 		recent := map[string]map[int64]Row{} // by series and time, the running hour
 		for range 150 {
 			if c.random.IntN(5) == 0 {
@@ -102,7 +102,7 @@ func TestCrashKeepsPeaksExact(t *testing.T) {
 				}
 			}
 			log.write(m, c.nowMs)
-			next := c.lead(t, log, m.state.term+1, true)
+			next := c.lead(t, log, m.state.term+1)
 			for i := range m.state.chunks {
 				for name := range m.state.chunks[i].series {
 					if recent[name] == nil {

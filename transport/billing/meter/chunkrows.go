@@ -1,3 +1,5 @@
+// This file reads the state of a chunk in the formats of all releases.
+
 package meter
 
 import (
@@ -6,6 +8,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 )
+
+// plainCounters is the number of counters in the changes that were stored at feature levels 5 and 6. Those rows begin with the hash itself,
+// and have no compositions.
+const plainCounters = 21
 
 // chunkRows are the committed rows of a chunk. Those that do not exist are nil.
 type chunkRows struct{ checkpoint, delta, peaks []byte }
@@ -53,7 +59,7 @@ func (rows chunkRows) changes() (delta, peaks changeReader) {
 
 func (r *changeReader) more() bool { return len(r.Rest) > 0 && r.Err == nil }
 
-// composition is the inverse of stateFormat.appendComposition.
+// composition is the inverse of appendMinuteComposition.
 func (r *changeReader) composition() (encoded []byte, changed bool) {
 	if !r.explained || r.Uvarint() == 0 {
 		return nil, false

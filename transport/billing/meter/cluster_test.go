@@ -7,7 +7,6 @@ func TestClusterSeriesHasThePeakOfAllApps(t *testing.T) {
 	log, board := newTableLog(), NewBoard()
 	for i, open := range []map[string]int64{{"x": 5, "y": 1}, {"x": 2, "y": 6}, {}} {
 		m, nowMs := log.resume(t, uint64(i+1)), march.UnixMilli()+int64(i)*1000 // each sample has a new leader
-		m.Totals = true
 		apps := []App{{ID: "x", Connections: open["x"]}, {ID: "y", Connections: 1}}
 		board.Take("b1", &Report{N: uint64(i + 1), Apps: apps, Partitions: []Partition{{Open: open}}})
 		board.Live([]string{"b1"}, nowMs)

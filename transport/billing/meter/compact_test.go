@@ -49,8 +49,6 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 				term++
 				m = log.resume(t, term)
 			}
-			m.Pack(rapid.Bool().Draw(t, "packs"))
-			m.intervals.packer.all = rapid.Bool().Draw(t, "all")
 			board.Take("b", &Report{N: n + 1, Apps: []App{
 				{ID: "a", Connections: rapid.Int64Range(0, 9).Draw(t, "a"), Counters: Counters{InboundREST: n}}, {ID: "b", Connections: 1},
 			}})
@@ -63,6 +61,9 @@ func TestCompactionChangesNoAnswer(t *testing.T) {
 				log.put(p)
 			}
 			m.Wrote(b)
+			if rapid.Bool().Draw(t, "rows") {
+				log.unpack(t)
+			}
 		}
 		q := Query{FromMs: march.UnixMilli() + rapid.Int64Range(0, 100).Draw(t, "from")*minuteMs, ToMs: maxMs,
 			Limit: rapid.IntRange(1, 50).Draw(t, "limit"), Forwards: rapid.Bool().Draw(t, "forwards")}

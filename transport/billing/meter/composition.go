@@ -42,7 +42,7 @@ func (r *Row) Composition() (c Composition, ok bool) {
 	return c, d.Err == nil && len(c.Parts) > 0
 }
 
-// droppedComposition replaces a composition for which the state had no space. It has no parts, so older releases ignore it.
+// droppedComposition replaces a composition for which the state had no space. It has no parts.
 const droppedComposition = "\x02"
 
 // CompositionDropped reports whether the composition was recorded, but had to be discarded.
@@ -116,7 +116,7 @@ func explainPeaks(peaked []*series, b *Board) {
 			}
 			own[name], total = apps[l.name], total+apps[l.name].total.Channels
 		}
-		if total == s.now[Minute].Channels.Peak { // an older node reports no prefixes
+		if total == s.now[Minute].Channels.Peak { // a report may lack the prefixes
 			s.explain(compose(own).encode())
 		}
 	}

@@ -30,6 +30,9 @@ func TestPeaksRowsCarryCompositions(t *testing.T) {
 		}
 		next, archive := s.log.resume(t, 2), NewArchive(s.log)
 		for series := range s.meter.state.allSeries {
+			if series.name == ClusterSeries { // its peaks are not explained
+				continue
+			}
 			want := series.running(Hour)
 			for _, got := range []Entry{next.Running(series.name, Hour), archive.Running(series.name, Hour)} {
 				if got.Row.composition != want.composition || got.Row.Channels.Peak != want.Channels.Peak || want.composition == "" {
@@ -38,12 +41,13 @@ func TestPeaksRowsCarryCompositions(t *testing.T) {
 			}
 		}
 	}
-	if peaksRows < seconds*chunksReleased/3 {
+	if peaksRows < seconds*chunksInitial/3 {
 		t.Errorf("only %d peaks rows were written", peaksRows)
 	}
 }
 
-// With 10,000 customers, a chunk has about 40 apps and 40 accounts. This one has 70 of each, with the longest IDs.
+// With 10,000 customers, a chunk has about 40 apps and 40 accounts. This one has 70 of each, with the longest IDs. With twice as
+// many, the figures are kept without their explanations.
 func TestLongNamesKeepTheirExplanations(t *testing.T) {
 	var apps []string
 	accounts := map[string]string{}
@@ -55,13 +59,14 @@ func TestLongNamesKeepTheirExplanations(t *testing.T) {
 			}
 		}
 	}
-	for n := 0; len(apps) < 70; {
-		app := nextID(&n, AppSeries)
-		apps, accounts[app] = append(apps, app), nextID(&n, AccountSeries)
-	}
-	for _, format := range []stateFormat{plainChanges, explainedChanges} {
+	n := 0
+	for _, count := range []int{70, 140} {
+		for len(apps) < count {
+			app := nextID(&n, AppSeries)
+			apps, accounts[app] = append(apps, app), nextID(&n, AccountSeries)
+		}
 		s := newSite(t)
-		s.meter.Recorded, s.meter.account, s.meter.state.format = nil, func(app string) string { return accounts[app] }, format
+		s.meter.Recorded, s.meter.account = nil, func(app string) string { return accounts[app] }
 		s.meter.Split()
 		s.meter.Split()
 		for i, afterMs := range []int64{0, dayMs, hourMs, minuteMs} { // every running interval gets a composition
@@ -69,8 +74,8 @@ func TestLongNamesKeepTheirExplanations(t *testing.T) {
 		}
 		row := NewArchive(s.log).Running(AccountSeries(accounts[apps[0]]), Month).Row
 		c, _ := row.Composition()
-		if kept := len(c.Parts) == maxPrefixParts; kept != (format == explainedChanges) || kept == row.CompositionDropped() {
-			t.Errorf("format %d: %d parts are kept in %d bytes; dropped: %v", format, len(c.Parts), s.meter.state.chunks[0].bytes, row.CompositionDropped())
+		if kept := len(c.Parts) == maxPrefixParts; kept != (count == 70) || kept == row.CompositionDropped() {
+			t.Errorf("%d apps: %d parts are kept in %d bytes; dropped: %v", count, len(c.Parts), s.meter.state.chunks[0].bytes, row.CompositionDropped())
 		}
 	}
 }

@@ -34,7 +34,7 @@ const (
 	InboundRESTFailed
 	ConnectionsFailed // refused, but not because of a limit
 
-	// These are counted from feature level 7. They are not part of Messages and Bytes.
+	// Rows from below feature level 7 lack these. They are not part of Messages and Bytes.
 	PresencePublished
 	PresencePublishedBytes
 	PresenceDelivered

@@ -8,7 +8,7 @@
 //     once, also through moves and failovers (baselines.go).
 //  3. The accrual adds the sample to the running minute of the series. It merges closed minutes into hours, days and months, and skips idle
 //     series (accrual.go, series.go, dormant.go).
-//  4. The stateWriter commits the peak immediately, in a format that all nodes can read (statewriter.go, changes.go, chunkrows.go). The
+//  4. The stateWriter commits the peak immediately (statewriter.go, changes.go, chunkrows.go). The
 //     intervalWriter commits closed intervals (intervalwriter.go, pack.go). The [Watermark] then declares them final (final.go).
 //  5. Package usagefiles compacts them into blocks, and moves those to files (compact.go, block.go, frames.go).
 //  6. On any core node, the [Archive] reads one series through an index, or sums up many in one pass (scan.go, index.go, sums.go).

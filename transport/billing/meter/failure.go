@@ -54,7 +54,7 @@ func (b *Board) Finish(id string) {
 // Finished reports whether Finish was called for a boot that is still on the board.
 func (b *Board) Finished(id string) bool { return b.boots[id] != nil && b.boots[id].finished }
 
-// owesReport reports whether this board knows a boot as a member that would send a last report if it stopped. That needs feature level 7.
+// owesReport reports whether this board knows a boot as a member that would send a last report if it stopped.
 func (k *boot) owesReport() bool { return (k.joined || k.heardMs != 0 && k.tick != 0) && !k.finished }
 
 // unreported returns the time from a boot's last report until its death, or until a given time while it is a member.

@@ -23,19 +23,17 @@ type Watermark struct {
 	FinalMs int64 `json:"final_ms"`
 	// SinceMs is the first value of FinalMs.
 	SinceMs int64 `json:"since_ms,omitempty"`
-	// ExactFromMs is the time from which shares and quarter hours are recorded. It is nil until the cluster has feature level 6.
+	// ExactFromMs is the time from which shares and quarter hours are recorded. It is nil in a watermark from below feature level 6.
 	ExactFromMs *int64 `json:"exact_from_ms,omitempty"`
 	// Regions are all regions that have had connections since the month of SinceMs, in order.
 	Regions []string `json:"regions,omitempty"`
 	// Boots were members when FinalMs was reached.
 	Boots []string `json:"boots,omitempty"`
 	// Advances counts the ticks (see NextTick), and LastTicks has the last Tick at which each boot with baselines may have been a member.
-	// Both need feature level 7.
 	Advances  uint64            `json:"advances,omitempty"`
 	LastTicks map[string]uint64 `json:"last_ticks,omitempty"`
-	// Gateways needs feature level 7.
-	Gateways Gateways `json:"gateways,omitzero"`
-	// Corrections are ordered by term. They need feature level 7, because older leaders drop them.
+	Gateways  Gateways          `json:"gateways,omitzero"`
+	// Corrections are ordered by term.
 	Corrections []Correction `json:"corrections,omitempty"`
 	// Term makes the row change with each leader, which fails the compare-and-swap of the previous one.
 	Term uint64 `json:"term"`
@@ -80,7 +78,7 @@ func (m *Meter) Sampled() bool { return m.accrual.round > 0 }
 // Floor returns the start of the minute of the last sample.
 func (m *Meter) Floor() int64 { return m.accrual.floorMs }
 
-// SetWatermark passes on the committed Watermark.FinalMs, or 0 if the cluster maintains none.
+// SetWatermark passes on the committed Watermark.FinalMs, which is 0 until the first minute is final.
 func (m *Meter) SetWatermark(finalMs int64) {
 	if m.finalMs = finalMs; !m.Sampled() {
 		m.accrual.floorMs = finalMs
@@ -107,7 +105,7 @@ func (i interval) end() int64 {
 // failed to commit the state. This meter counts that usage again. It usually replaces the row, but the interval may be inactive in the
 // resumed state. It then writes an empty row instead.
 func (m *Meter) FindOrphans(rows, packs []Stored, w Watermark) error {
-	// Released versions drop a series as soon as its month has ended, so an absent series proves nothing about their rows.
+	// Below feature level 6, a series was dropped as soon as its month had ended, so its absence proves nothing about those rows.
 	absenceCounts := w.FinalMs > 0 && w.ExactFromMs != nil
 	m.intervals.orphans = map[interval]struct{}{}
 	examine := func(i interval, term uint64) {

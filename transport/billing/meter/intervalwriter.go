@@ -5,11 +5,10 @@ import (
 	"strings"
 )
 
-// intervalWriter turns closed intervals into rows and packs, and keeps them until they are committed.
+// intervalWriter turns closed intervals into packs, and keeps them until they are committed.
 type intervalWriter struct {
 	term      uint64
 	retention Retention
-	quarters  bool // see WriteQuarters
 	packer    packer
 
 	pending []Put
@@ -22,22 +21,16 @@ func (q *intervalWriter) ended(name string, d *closed) {
 	if d.unit == Minute && strings.HasPrefix(name, AppSeries("")) {
 		q.minutes = append(q.minutes, Entry{Series: name, Unit: Minute, StartMs: d.start, Row: d.row})
 	}
-	if !d.quarter {
-		q.queue(interval{name, packed{d.unit, d.start}}, &d.row)
-	} else if q.quarters {
-		q.queue(interval{quarterPrefix + name, packed{d.unit, d.start}}, &d.row)
+	if d.quarter {
+		name = quarterPrefix + name
 	}
+	q.queue(interval{name, packed{d.unit, d.start}}, &d.row)
 }
 
 // queue adds the row of an interval to the next batch.
 func (q *intervalWriter) queue(i interval, row *Row) {
 	delete(q.orphans, i)
-	if q.packer.take(i, row) {
-		return
-	}
-	q.pending = append(q.pending, Put{
-		Table: TableRows, Key: rowKey(i.unit, i.series, i.start, q.term), Value: row.append(nil), ExpireMs: q.expiry(i.unit, i.start),
-	})
+	q.packer.take(i, row)
 }
 
 func (q *intervalWriter) expiry(u Unit, start int64) int64 {

@@ -24,8 +24,8 @@ type Loss struct {
 	Documents bool `json:"documents,omitempty"`
 }
 
-// LossesOf describes the loss of some rows of TableBlocks. documents reports whether the cluster can have stored any.
-func LossesOf(blockKeys []string, documents bool, nowMs int64) (list []Loss, _ error) {
+// LossesOf describes the loss of some rows of TableBlocks.
+func LossesOf(blockKeys []string, nowMs int64) (list []Loss, _ error) {
 	groups := map[blockKey][]int{}
 	for _, key := range blockKeys {
 		k, ok := parseBlockKey(key)
@@ -38,7 +38,7 @@ func LossesOf(blockKeys []string, documents bool, nowMs int64) (list []Loss, _ e
 	for k, lost := range groups {
 		list = append(list, Loss{
 			Unit: k.unit, WindowMs: k.window, AcceptedMs: nowMs, Buckets: k.buckets, Lost: lost,
-			OnlyQuarters: k.serial == onlyQuarters, NoQuarters: k.serial == noQuarters, Documents: documents && k.unit == Month,
+			OnlyQuarters: k.serial == onlyQuarters, NoQuarters: k.serial == noQuarters, Documents: k.unit == Month,
 		})
 	}
 	return list, nil

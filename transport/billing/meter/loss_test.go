@@ -30,7 +30,7 @@ func TestPlanReplacesLostIntervals(t *testing.T) {
 		"a month that had not ended": {20, 0, []string{lose(Month, 0)}, Month},
 	} {
 		nowMs := first + c.ageDays*dayMs
-		losses, err := LossesOf(c.lost, true, nowMs)
+		losses, err := LossesOf(c.lost, nowMs)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -61,7 +61,7 @@ func TestLossAffectsExactlyTheSeriesOfItsBlock(t *testing.T) {
 		if err := new(Archive).walkBlock(block{row: Stored{Value: put.Value}}, func(r record) { want = append(want, string(r.series)) }); err != nil {
 			t.Fatal(err)
 		}
-		losses, _ := LossesOf([]string{put.Key}, true, nowMs)
+		losses, _ := LossesOf([]string{put.Key}, nowMs)
 		for _, g := range (Planner{Losses: losses, NowMs: nowMs}).Groups(Period{0, minuteMs}, all) {
 			if len(g.Missing) > 0 {
 				got = append(got, g.Series...)

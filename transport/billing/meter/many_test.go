@@ -3,7 +3,6 @@ package meter
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -27,7 +26,6 @@ func (c *crowd) name(app int) string { return fmt.Sprintf("%s%d", strings.Repeat
 func (c *crowd) resume() {
 	c.lead()
 	c.meter.account = func(app string) string { return app }
-	c.meter.Pack(true)
 }
 
 // pass lets some time go by in which each app sends one message.
@@ -89,15 +87,15 @@ func TestThousandsOfApps(t *testing.T) {
 	c.pass(1000)
 	c.pass(60_000)
 	c.check(3)
-	if rows, _ := c.log.Rows(TableState); len(rows) != 4*chunksReleased {
-		t.Errorf("the state has %d rows, want %d", len(rows), 4*chunksReleased)
+	if rows, _ := c.log.Rows(TableState); len(rows) != 4*chunksInitial {
+		t.Errorf("the state has %d rows, want %d", len(rows), 4*chunksInitial)
 	}
 	if rows, _ := c.log.Rows(TablePacks); len(rows) > 2*12_000/packSeries*2 {
 		t.Errorf("%d rows for two minutes", len(rows))
 	}
 }
 
-// TestStateThatDoesNotFit is what a cluster has that waits for an old node: minutes that are over are written all the same, once.
+// TestStateThatDoesNotFit: minutes that are over are written all the same, once.
 func TestStateThatDoesNotFit(t *testing.T) {
 	c := newCrowd(t, 6000)
 	c.pass(1000)
@@ -107,7 +105,7 @@ func TestStateThatDoesNotFit(t *testing.T) {
 	if b := c.pass(1000); b.Rows != 0 {
 		t.Errorf("%d rows are written again", b.Rows)
 	}
-	for n := chunksReleased; n < chunksMax; n *= 4 {
+	for n := chunksInitial; n < chunksMax; n *= 4 {
 		if !c.meter.Split() {
 			t.Fatalf("%d rows cannot be split", n)
 		}
@@ -117,36 +115,12 @@ func TestStateThatDoesNotFit(t *testing.T) {
 	}
 }
 
-// TestReleasedNodesReadOn looks at the keys of a small cluster in which some node is of the first release: that can lead next.
-func TestReleasedNodesReadOn(t *testing.T) {
-	f := newOffice(t, owners{})
-	f.log.always = true
-	for i := range uint64(130) {
-		f.second(map[string]uint64{"x": i})
-	}
-	known := map[string]*regexp.Regexp{
-		TableState: regexp.MustCompile(`^0[0-9a-f]/[0-9a-f]{16}$`),
-		TableRows:  regexp.MustCompile(`^m/[at]/(x|default)/\d{13}/[0-9a-f]{16}$`),
-	}
-	for table, rows := range f.log.tables {
-		for key := range rows {
-			if known[table] == nil || !known[table].MatchString(key) {
-				t.Errorf("a released node does not know the row %s of table %s", key, table)
-			}
-		}
-	}
-	f.want("default", 129)
-}
-
-// TestMinutesOfTheFirstRelease are rows of their own. They are found beside those in packs, which follow when all nodes know them.
+// TestMinutesOfTheFirstRelease are rows of their own. They are found beside those in packs.
 func TestMinutesOfTheFirstRelease(t *testing.T) {
 	c := newCrowd(t, 100)
-	c.meter.Pack(false)
 	c.pass(1000)
 	c.pass(60_000)
-	if rows, _ := c.log.Rows(TablePacks); len(rows) > 0 {
-		t.Fatalf("%d packs that a released node does not know", len(rows))
-	}
+	c.log.unpack(t)
 	c.resume()
 	c.pass(1000)
 	c.pass(60_000)
@@ -196,7 +170,7 @@ func TestTermOfRows(t *testing.T) {
 		table, key string
 		want       uint64
 	}{
-		{TableState, part{7, chunksReleased, 3}.key(), 7},
+		{TableState, part{7, chunksInitial, 3}.key(), 7},
 		{TableState, part{31, 64, 3}.key(), 31},
 		{TableRows, rowKey(Month, AppSeries("a/b"), start, 31), 31},
 		{TableRows, rowKey(Month, AppSeries("a/b"), start, fixtureTerm), 0},

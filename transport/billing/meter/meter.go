@@ -8,7 +8,7 @@ import (
 // The tables of the log that this package fills.
 const (
 	TableState = "meter" // what the next leader goes on with
-	TableRows  = "stats" // what was measured, a series and interval each
+	TableRows  = "stats" // one series and interval each: documents, fixtures, and intervals that were stored without packs
 	TablePacks = "usage" // what was measured, an interval of many series each
 	// TableBlocks holds compressed ranges of past intervals, or references to files that contain them.
 	TableBlocks = "usage-blocks"
@@ -19,11 +19,6 @@ const (
 	rowMax = 256 << 10
 	// writeEvery is the longest that what was measured waits for its commit, in ms. What is urgent does not wait.
 	writeEvery = 5_000
-	// stateRate bounds the bytes per ms that urgent writes of the state put into the log. A state that fits the rows of the first
-	// release, 4 MB, is written each second if need be.
-	stateRate = 5 << 10
-	// urgentBytes is the largest state that is written early for a new peak. It is that of about 6,000 busy apps.
-	urgentBytes = 1000 * stateRate
 )
 
 // Put is a row to be written to a table of the log.
@@ -59,8 +54,6 @@ type Meter struct {
 	// Incarnations and Recorded may be set before the first sample. If Recorded returns false, the app has its current account.
 	Incarnations Incarnations
 	Recorded     func(app string) (Assignment, bool)
-	// Totals makes the next sample include ClusterSeries.
-	Totals bool
 
 	account   func(app string) string
 	sampler   *sampler
@@ -125,7 +118,7 @@ func (m *Meter) count(nowMs int64, b *Board) {
 		m.baselines.confirmMoves()
 	}
 	m.accrual.closeDormant()
-	m.sampler.sample(b, m.Totals)
+	m.sampler.sample(b)
 	for i := range credits {
 		credits[i].series.add(&credits[i].missed)
 	}
@@ -148,11 +141,8 @@ func (m *Meter) Counted() []string { return m.sampler.counted }
 // Running returns the current interval of a series, including what is not committed yet.
 func (m *Meter) Running(name string, u Unit) Entry { return m.state.find(name).entry(name, u) }
 
-// Split spreads the state over four times as many rows, which nodes of the first release cannot read. It reports whether it did.
+// Split spreads the state over four times as many rows. It reports whether it did.
 func (m *Meter) Split() bool { return m.state.split() }
-
-// WriteQuarters sets whether the meter stores quarter hours.
-func (m *Meter) WriteQuarters(on bool) { m.intervals.quarters = on }
 
 // Batch is what is to be written. The rows of what is over come first, in any order, then those of the state, in any order, and
 // then deletes.
@@ -163,7 +153,6 @@ type Batch struct {
 	Minutes []Entry  // the apps' minutes that are among Puts
 	Crowded bool     // the state needs more rows soon: see Split
 	Left    int      // series whose state is not written, since it is too long for a row
-	Large   bool     // the state is large enough to call for WriteChanges
 	chunks  map[int]written
 	nowMs   int64
 }

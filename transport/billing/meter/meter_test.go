@@ -16,7 +16,7 @@ type tableLog struct {
 	tables  map[string]map[string]Put
 	version uint64
 	writes  int
-	always  bool // the meter stays as it is; else packs come and go, and the state is split now and then
+	always  bool // the meter stays as it is; else the state is split now and then
 }
 
 func newTableLog() *tableLog { return &tableLog{tables: map[string]map[string]Put{}} }
@@ -62,19 +62,27 @@ func (l *tableLog) write(m *Meter, nowMs int64) *Batch {
 		l.version++
 	}
 	m.Wrote(b)
-	if l.writes++; !l.always {
-		m.Pack(l.writes%150 < 100)
-		if l.writes%40 > 10 {
-			m.WriteChanges()
-		}
-		if l.writes%40 > 25 {
-			m.WriteExplainedChanges()
-		}
-		if l.writes%70 == 0 {
-			m.Split()
-		}
+	l.writes++
+	if !l.always && l.writes%70 == 0 {
+		m.Split()
 	}
 	return b
+}
+
+// unpack replaces the packs with one row for each series and interval, as releases up to 0.10 could store them.
+func (l *tableLog) unpack(t failer) {
+	packs, _ := l.Rows(TablePacks)
+	for _, pack := range packs {
+		u, p, _ := parsePackKey(pack.Key)
+		p.value = pack.Value
+		err := eachPacked(p, func(r record) {
+			l.put(Put{Table: TableRows, Key: rowKey(u, string(r.series), r.start, r.term), Value: r.value, ExpireMs: l.tables[TablePacks][pack.Key].ExpireMs})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	clear(l.tables[TablePacks])
 }
 
 // failer is a test, of either kind.

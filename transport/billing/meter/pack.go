@@ -9,8 +9,7 @@ import (
 )
 
 // A pack is a row of TablePacks: an interval of many series. In memory a row of the log costs several times what it says here of
-// one series, and an app in constant use has 12,000 minutes and hours. Days and months stay rows of their own: nodes of the first
-// release, which know no packs, have them when somebody goes back to it.
+// one series, and an app in constant use has 12,000 minutes and hours.
 //
 // A pack has the number of packs that the interval began with, which of them it is, and then names and rows of series.
 
@@ -19,8 +18,6 @@ const packSeries = 256
 
 // packer makes packs of what ends at the same time.
 type packer struct {
-	on   bool
-	all  bool                // days and months too
 	ends map[packed][]string // names and rows in turn
 	made uint64              // makes keys unique
 }
@@ -30,22 +27,12 @@ type packed struct {
 	start int64
 }
 
-// Pack says whether all nodes understand packs. Until then each minute and hour of a series is a row of its own.
-func (m *Meter) Pack(on bool) { m.intervals.packer.on = on }
-
-// PackAll packs days and months too. Call it once the cluster uses blocks, and so cannot return to the first release.
-func (m *Meter) PackAll() { m.intervals.packer.all = true }
-
-// take keeps an interval for pack, if it belongs into one.
-func (k *packer) take(i interval, row *Row) bool {
-	if !k.on || i.unit > Hour && !k.all {
-		return false
-	}
+// take keeps an interval for pack.
+func (k *packer) take(i interval, row *Row) {
 	if k.ends == nil {
 		k.ends = map[packed][]string{}
 	}
 	k.ends[i.packed] = append(k.ends[i.packed], i.series, string(row.append(make([]byte, 0, 256))))
-	return true
 }
 
 // pack makes rows of what has ended in this sample.

@@ -79,7 +79,7 @@ func TestRegionsChangeNoOtherSeries(t *testing.T) {
 	}
 	plainSeries, plain := measure(nil)
 	series, total := measure(map[string]string{"b1": "eu"})
-	if total != plain || !slices.Equal(plainSeries, []string{"a/x", "t/acme"}) || !slices.Equal(series, []string{"a/x", "r/eu/a/x", "r/eu/t/acme", "t/acme"}) {
+	if total != plain || !slices.Equal(plainSeries, []string{"a/x", "c/", "t/acme"}) || !slices.Equal(series, []string{"a/x", "c/", "r/eu/a/x", "r/eu/t/acme", "t/acme"}) {
 		t.Errorf("without regions: %q, %+v\nwith regions: %q, %+v", plainSeries, plain, series, total)
 	}
 }

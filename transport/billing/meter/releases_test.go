@@ -64,7 +64,6 @@ func TestUsageOfEveryReleaseExportsTheSameFigures(t *testing.T) {
 		check()
 		s := &script{t: t, log: r.Log, term: 100}
 		s.lead()
-		s.meter.WriteExplainedChanges()
 		s.commit(s.meter.Due(maxMs, true))
 		compactScript(t, r.Log)
 		check()

@@ -14,11 +14,11 @@ type Report struct {
 	Apps       []App
 	// OmittedIn and OmittedOut are the messages of the apps that Apps omits, so that the totals of the boot never decrease.
 	OmittedIn, OmittedOut uint64
-	// StartedMs is the time of the boot's first report, or 0 if a released version runs it.
+	// StartedMs is the time of the boot's first report, or 0 in the short format.
 	StartedMs int64
 	// Of is the dead boot whose counters another node relays with this report. It is "" in a node's own report.
 	Of string
-	// Tick is the last Watermark.Tick that the boot has seen as a member. It is 0 below feature level 7.
+	// Tick is the last Watermark.Tick that the boot has seen as a member. It is 0 until then, and in reports from below feature level 7.
 	Tick uint64
 	// TrafficMs is when Counters.Traffic of any app last grew, or 0. It is sent only with a Tick.
 	TrafficMs int64
@@ -46,8 +46,9 @@ type App struct {
 
 // The formats of a report. Version 1 did not name the layout.
 const (
-	releasedReportVersion = 2
-	reportVersion         = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and at level 7 Tick, SavedMs, TrafficMs and Failures
+	// A node of 0.10 sends the short format until it has applied feature level 6, if it does not know the receiver's level (remove in 0.12).
+	shortReportVersion = 2
+	reportVersion      = 3 // appends the omitted messages, the start, the relayed boot and the prefixes, and then Tick, SavedMs, TrafficMs and Failures
 )
 
 // typicalAppBytes is about the encoded size of an app with its counters.
@@ -60,7 +61,7 @@ func (r *Report) Append(dst []byte) []byte {
 		size += typicalAppBytes*len(p.Open)/2 + len(p.Prefixes)
 	}
 	dst = slices.Grow(dst, size)
-	dst = binary.AppendUvarint(binary.AppendUvarint(r.append(dst, reportVersion), r.OmittedIn), r.OmittedOut)
+	dst = binary.AppendUvarint(binary.AppendUvarint(r.appendCounts(binary.AppendUvarint(dst, reportVersion)), r.OmittedIn), r.OmittedOut)
 	dst = appendString(binary.AppendUvarint(dst, uint64(max(r.StartedMs, 0))), r.Of)
 	for _, p := range r.Partitions {
 		dst = append(binary.AppendUvarint(dst, uint64(len(p.Prefixes))), p.Prefixes...)
@@ -76,11 +77,8 @@ func (r *Report) Append(dst []byte) []byte {
 	return dst
 }
 
-// AppendReleased writes the report for a node below feature level 6.
-func (r *Report) AppendReleased(dst []byte) []byte { return r.append(dst, releasedReportVersion) }
-
-func (r *Report) append(dst []byte, version uint64) []byte {
-	dst = binary.AppendUvarint(dst, version)
+// appendCounts writes the partitions and the apps.
+func (r *Report) appendCounts(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, r.N)
 	dst = binary.AppendUvarint(dst, r.Layout)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Partitions)))
@@ -119,7 +117,7 @@ func (r *Report) Decode(b []byte) error {
 		return text[len(b)-len(d.Rest)-n:][:n]
 	}
 	version := d.Uvarint()
-	if version != reportVersion && version != releasedReportVersion {
+	if version != reportVersion && version != shortReportVersion {
 		return errBad
 	}
 	*r = Report{N: d.Uvarint(), Layout: d.Uvarint(), Apps: r.Apps[:0]}

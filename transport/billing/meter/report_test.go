@@ -12,7 +12,7 @@ func TestDecodeLeavesNothingOfThePreviousReport(t *testing.T) {
 		Apps:       []App{{"a", 1, Counters{InboundRealtime: 9}}, {"b", 2, Counters{InboundRealtime: 8}}},
 	}
 	small := &Report{N: 8, Apps: []App{{ID: "c", Connections: 3}}}
-	for name, encoded := range map[string][]byte{"current": small.Append(nil), "released": small.append(nil, releasedReportVersion)} {
+	for name, encoded := range map[string][]byte{"current": small.Append(nil), "short": small.appendCounts([]byte{shortReportVersion})} {
 		var reused Report
 		if err := reused.Decode(large.Append(nil)); err != nil {
 			t.Fatal(err)

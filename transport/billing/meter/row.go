@@ -9,8 +9,8 @@ type Row struct {
 	Channels    Gauge
 	Connections Gauge
 	Counters    Counters
-	// ChannelsPeakAt and ConnectionsPeakAt are when each peak was first reached, in Unix seconds. They are 0 if the peak is 0, or if a
-	// released version measured it.
+	// ChannelsPeakAt and ConnectionsPeakAt are when each peak was first reached, in Unix seconds. They are 0 if the peak is 0, or if the
+	// row was stored without them.
 	ChannelsPeakAt, ConnectionsPeakAt int64
 
 	composition string          // encoded; see Composition

@@ -49,16 +49,14 @@ type Assignment struct {
 	Ended bool
 }
 
-// sample adds one sample to every series that is awake. totals includes ClusterSeries.
-func (k *sampler) sample(b *Board, totals bool) {
+// sample adds one sample to every series that is awake.
+func (k *sampler) sample(b *Board) {
 	k.linked, k.deferred, k.cluster = k.linked[:0], nil, Now{}
 	k.boots = slices.AppendSeq(k.boots[:0], maps.Keys(b.boots))
 	k.linkApps(b)
 	b.ceiling.apply(k.linked)
 	k.collectRegions(b)
-	if totals {
-		k.collectCluster()
-	}
+	k.collectCluster()
 	late := b.Late(k.accrual.nowMs)
 	for _, l := range k.linked { // in the order of the reports, and so of memory
 		k.visit(l.own, late)

@@ -121,11 +121,6 @@ func (s *script) lead() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.meter.Totals = true
-	s.meter.Pack(true)
-	s.meter.PackAll()
-	s.meter.WriteQuarters(true)
-	s.meter.WriteExplainedChanges()
 }
 
 func (s *script) report(boot int, n uint64) *Report {

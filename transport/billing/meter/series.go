@@ -32,7 +32,7 @@ type series struct {
 	last  Now           // then
 	now   [numUnits]Row // of the running interval of each unit, without that of the finer units
 
-	// Released versions do not keep these.
+	// These are in the seriesAttachment, which states from before feature level 6 lack.
 	quarter   Row    // the closed minutes of the running quarter hour
 	account   string // the series whose baselines include this app's, or ownAccount
 	movedFrom string // the previous account of a move in which this series takes part, until that move is committed
@@ -192,10 +192,7 @@ func (s *series) rows() [numUnits + 1]*Row {
 	return [...]*Row{&s.now[Minute], &s.now[Hour], &s.now[Day], &s.now[Month], &s.quarter}
 }
 
-func (s *series) append(dst []byte, format stateFormat) []byte {
-	if format != explainedChanges {
-		return s.appendWith(dst, nil)
-	}
+func (s *series) append(dst []byte) []byte {
 	bare := *s
 	for _, row := range bare.rows() {
 		row.composition = ""
@@ -203,7 +200,7 @@ func (s *series) append(dst []byte, format stateFormat) []byte {
 	return bare.appendWith(dst, appendCompositions(make([]byte, 0, 256), s))
 }
 
-// appendWith encodes the series, and optionally the result of appendCompositions.
+// appendWith encodes the series with the result of appendCompositions.
 func (s *series) appendWith(dst, compositions []byte) []byte {
 	for _, v := range [...]int64{s.atMs, s.last.Channels, s.last.Connections} {
 		dst = binary.AppendUvarint(dst, uint64(v))
@@ -243,7 +240,7 @@ const (
 	flagQuarter
 )
 
-// appendAttached encodes the fields that released versions do not keep.
+// appendAttached encodes the fields of the seriesAttachment.
 func (s *series) appendAttached(dst []byte) []byte {
 	var flags byte
 	if s.shared {

@@ -70,7 +70,7 @@ func FuzzDecode(f *testing.F) {
 	s.count(1, "b", &Counters{7})
 	c := chunk{series: map[string]*series{"a/x": s}}
 	s.now[Hour].composition = Composition{Parts: []Part{{"x", "p:", 2, 1}}}.encode()
-	checkpoint := c.appendCheckpoint(nil, explainedChanges)
+	checkpoint := c.appendCheckpoint(nil)
 	f.Add(checkpoint)
 	s.sample(s.atMs+1000, Now{3, 4})
 	s.log.changed = true

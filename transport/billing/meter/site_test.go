@@ -36,9 +36,6 @@ func (s *site) lead() {
 		}
 		return Assignment{Incarnation: 1, Account: Account{app, 1}}, true
 	}
-	s.meter.Pack(true)
-	s.meter.WriteQuarters(true)
-	s.meter.WriteExplainedChanges()
 	if err := s.meter.Rewind(s.t.Context(), NewArchive(s.log)); err != nil {
 		s.t.Fatal(err)
 	}

@@ -13,8 +13,8 @@ import (
 
 // All series are kept in a number of rows of TableState, by the hash of their names. A row is what is replaced at once.
 const (
-	// chunksReleased is the number that nodes of the first release know, and that each cluster begins with.
-	chunksReleased = 16
+	// chunksInitial is the number that each cluster begins with.
+	chunksInitial = 16
 	// chunksMax is room for some 100,000 series.
 	chunksMax = 256
 )
@@ -29,7 +29,7 @@ type part struct {
 
 func (p part) key() string {
 	key := fmt.Sprintf("%02x/%016x", p.i, p.term)
-	if p.of != chunksReleased {
+	if p.of != chunksInitial {
 		key += fmt.Sprintf("/%x", p.of)
 	}
 	return key
@@ -40,7 +40,7 @@ func parsePart(key string) (part, error) {
 	index, rest, _ := strings.Cut(position, "/")
 	termText, chunks, split := strings.Cut(rest, "/")
 	if !split {
-		chunks = "10" // chunksReleased
+		chunks = "10" // chunksInitial
 	}
 	i, err := strconv.ParseUint(index, 16, 16)
 	term, err2 := strconv.ParseUint(termText, 16, 64)
@@ -91,7 +91,7 @@ func readStates(rows []Stored, upTo uint64) (*states, error) {
 // chunks is over how many rows the newest state is spread.
 func (s *states) chunks() int {
 	if len(s.eras) == 0 {
-		return chunksReleased
+		return chunksInitial
 	}
 	return s.eras[0].of
 }

@@ -2,10 +2,9 @@ package meter
 
 import "slices"
 
-// stateWriter holds the series in chunks, and decides when and in which format each chunk is written to TableState.
+// stateWriter holds the series in chunks, and decides when each chunk is written to TableState.
 type stateWriter struct {
 	term   uint64
-	format stateFormat
 	chunks []chunk  // by the hash of a series' name
 	old    []string // keys of the rows to delete once all chunks are written
 }
@@ -115,11 +114,6 @@ func (w *stateWriter) split() bool {
 
 // addDue adds the rows of the chunks that are due to a batch.
 func (w *stateWriter) addDue(b *Batch, all bool) {
-	bytes := 0
-	for i := range w.chunks {
-		bytes += w.chunks[i].bytes
-	}
-	b.Large = bytes > largeState && w.format == onlyCheckpoints
 	for i := range w.chunks {
 		c := &w.chunks[i]
 		waited, kind := b.nowMs-c.wroteMs, deltaRow
@@ -127,15 +121,15 @@ func (w *stateWriter) addDue(b *Batch, all bool) {
 		case !c.changed:
 			continue
 		case all || waited < 0 || waited >= writeEvery:
-		case c.urgent && (w.format != onlyCheckpoints || bytes <= urgentBytes && waited >= int64(bytes/stateRate)):
+		case c.urgent:
 			kind = peaksRow
 		default:
 			continue
 		}
-		value, kind := c.encode(kind, w.format)
+		value, kind := c.encode(kind)
 		if len(value) > rowMax && len(w.chunks) >= chunksMax {
 			c.dropCompositions()
-			value, kind = c.encode(checkpointRow, w.format)
+			value, kind = c.encode(checkpointRow)
 		}
 		b.Crowded = b.Crowded || c.bytes > rowMax*3/4
 		if len(value) > rowMax {

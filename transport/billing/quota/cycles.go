@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/limits"
@@ -46,9 +45,6 @@ func (cs *cycles) nowMs() int64 { return cs.c.Clock.Earliest().UnixMilli() }
 
 // start returns when a scope's current quota began. An app follows the account to which it belongs now.
 func (cs *cycles) start(scope limits.Scope, nowMs int64) int64 {
-	if !cs.c.Features.Active(protocol.Invoicing) {
-		return meter.Month.Start(nowMs)
-	}
 	account := scope.ID()
 	if app, ok := scope.App(); ok {
 		account = cs.c.AccountOf(app)

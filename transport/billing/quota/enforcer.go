@@ -15,7 +15,6 @@ import (
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/limits"
@@ -71,9 +70,8 @@ type Config struct {
 	// TakeCounted returns the apps whose counters have grown since the previous call, while this node leads.
 	TakeCounted func() []string
 	// Meter is a function, because the meter is created after the Enforcer.
-	Meter    func() Meter
-	Features protocol.Gate
-	Clock    *clock.Clock // nil: the local clock
+	Meter func() Meter
+	Clock *clock.Clock // nil: the local clock
 	// Declared returns what the configuration in effect declares. Update must receive all rows when that changes. It may be nil.
 	Declared func() Declared
 	// AccountOf returns the account of an app, and AppsOf the apps of an account. Call AccountsChanged when their results change.

@@ -17,7 +17,6 @@ import (
 	"pgregory.net/rapid"
 
 	"innkeeper/channel/frame"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/billing/meter"
@@ -74,8 +73,7 @@ func start(count int, newApps string) *nodes {
 		name := string(rune('a' + i))
 		n := &node{of: all, self: tables.Member{Node: name, Boot: name + "-boot"}}
 		n.Enforcer = quota.New(quota.Config{
-			Features: new(protocoltest.Gate),
-			Log:      all.log, Cluster: n,
+			Log: all.log, Cluster: n,
 			AskLeader: func(ctx context.Context, leader string, request []byte) ([]byte, error) {
 				select {
 				case <-time.After(time.Duration(len(request)) * all.perByte):

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/limits"
 )
 
@@ -44,9 +43,9 @@ func (e *Enforcer) report(ctx context.Context, kind reportKind) {
 
 // newReport returns false if the previous report has not ended.
 func (e *Enforcer) newReport(kind reportKind) (r *limits.Report, ok bool) {
-	o := limits.ReportOptions{Incremental: e.Features.Check(protocol.IncrementalLimits).Usable(), Urgent: kind == urgentReport}
+	o := limits.ReportOptions{Urgent: kind == urgentReport}
 	demands := e.Limiters.Demands
-	if e.Limiters.Count() > denseScopesMax && e.Features.Check(protocol.SparseLimits).Usable() {
+	if e.Limiters.Count() > denseScopesMax {
 		o.Active, demands = e.ActiveApps, e.Limiters.RecentDemands
 	}
 	if r, ok = e.Quotas.Begin(o); !ok {
@@ -56,7 +55,7 @@ func (e *Enforcer) newReport(kind reportKind) (r *limits.Report, ok bool) {
 	if kind == reportWithRates {
 		r.Demands = demands()
 	}
-	if r.Base == 0 { // a new leader needs a baseline, and an older one keeps only the last counts
+	if r.Base == 0 { // a new leader needs a baseline
 		r.Refused = e.Limiters.Refusals()
 	} else if kind == reportWithRates {
 		r.Refused = e.Limiters.RecentRefusals()

@@ -12,7 +12,6 @@ import (
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/limits"
@@ -30,15 +29,9 @@ type monthly struct {
 
 	mu         sync.Mutex
 	milestones tables.Copy[milestone]
-	enforced   moment                     // for which the limiters were last set
+	enforced   int64                      // the result of nextQuarter when the limiters were last set
 	due        map[limits.Scope]time.Time // scopes that each check examines, until a time
 	sweep      []limits.Scope             // those that the current sweep has not examined yet
-}
-
-// moment changes whenever the period of a quota can have ended.
-type moment struct {
-	nextQuarterMs int64 // every cycle ends at a quarter hour
-	byCycle       bool
 }
 
 type milestone struct {
@@ -127,9 +120,8 @@ func decodeMilestone(value []byte) limits.Milestone {
 	return limits.Milestone{Level: limits.Level(value[0]), MonthMs: about.MonthMs, Threshold: about.Threshold}
 }
 
-func (m *monthly) now() moment {
-	return moment{meter.NextQuarter(m.cycles.nowMs()), m.c.Features.Active(protocol.Invoicing)}
-}
+// nextQuarter changes whenever the period of a quota can have ended, because every cycle ends at a quarter hour.
+func (m *monthly) nextQuarter() int64 { return meter.NextQuarter(m.cycles.nowMs()) }
 
 // reached returns the committed milestone of a limit. m.mu is held.
 func (m *monthly) reached(k limits.Key) limits.Milestone {
@@ -151,7 +143,7 @@ func (m *monthly) enforce(scope limits.Scope) {
 
 // enforceAll is enforce for every scope that has reached a threshold. The milestones of past cycles have to be reset. m.mu is held.
 func (m *monthly) enforceAll() {
-	m.enforced = m.now()
+	m.enforced = m.nextQuarter()
 	for reached := range m.milestones.Values() {
 		if reached.Level == limits.Normal {
 			continue
@@ -205,7 +197,7 @@ func (m *monthly) check(ctx context.Context) error {
 func (m *monthly) nextScopes(leads bool) []limits.Scope {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.now() != m.enforced {
+	if m.nextQuarter() != m.enforced {
 		m.enforceAll()
 		m.cycles.forgetUnused()
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits"
 )
@@ -75,28 +74,10 @@ func (s *store) Plans() []limits.Scope {
 	return s.List(tables.Range{Prefix: string(limits.PlanScope(""))})
 }
 
-// Prepare must succeed before an entry is written. A released version would ignore all limits of a scope whose entry has a plan or a
-// monthly limit, so such nodes are ruled out first.
-func (s *store) Prepare(ctx context.Context, scope limits.Scope, entry limits.Entry) error {
-	if _, declared := s.InFile(limits.PlanScope(entry.Plan)); declared {
-		return s.c.Features.Require(ctx, protocol.DeclaredLimits)
-	}
-	if entry.Own.NeedsLevel4() {
-		return s.c.Features.Require(ctx, protocol.NewLimits)
-	}
-	if !scope.IsPlan() && entry.Plan == "" && !entry.Own.HasMonthly() {
-		return nil
-	}
-	return s.c.Features.Require(ctx, protocol.Plans)
-}
-
 // LimitNewApp sets the limits of an app that was just created. All nodes have applied them when it returns.
 func (s *store) LimitNewApp(ctx context.Context, app string) error {
 	entry, err := s.c.NewApps()
 	if err != nil || entry == (limits.Entry{}) {
-		return err
-	}
-	if err := s.Prepare(ctx, limits.AppScope(app), entry); err != nil {
 		return err
 	}
 	value, err := json.Marshal(entry)

@@ -1,10 +1,8 @@
 package recorder
 
 import (
-	"errors"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 )
@@ -81,13 +79,6 @@ func (t *term) commitCorrection(reachedMs int64) (corrected bool, err error) {
 	gap, explained := coverage.Read(t.c.Log).ExplainStep(t.watermark, reachedMs, nowMs, t.coverage.Witnessed(reachedMs))
 	if !explained {
 		return false, nil
-	}
-	if err := t.c.Features.Require(t.ctx, protocol.UsageRedating); err != nil {
-		if older, ok := errors.AsType[*protocol.UnsupportedError](err); ok && !older.Pending {
-			t.markMisdated(meter.Period{FromMs: gap.FromMs, ToMs: gap.ToMs})
-			return false, nil
-		}
-		return false, err
 	}
 	next := t.watermark.Corrected(t.number, nowMs)
 	gap.Term = next.MeterTerm(t.number)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/parallel"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/meter"
 )
 
@@ -88,9 +87,6 @@ func (f *Flusher) Answer(ctx context.Context, request []byte) ([]byte, error) {
 // node may never return.
 func (f *Flusher) Exchange(ctx context.Context) {
 	c := &f.r.c
-	if !c.Features.Active(protocol.SavedUsage) {
-		return
-	}
 	if c.isGateway(c.Cluster.Self().Node) {
 		f.leaveAsGateway(ctx)
 		return
@@ -152,9 +148,6 @@ func (f *Flusher) Save() error {
 // Abandon replaces Save for a boot that was declared dead. Call it before the components close, and call save afterwards, so that a
 // slow disk does not keep clients connected.
 func (f *Flusher) Abandon() (save func() error) {
-	if !f.r.c.Features.Active(protocol.SavedUsage) {
-		return func() error { return nil }
-	}
 	report := f.ownReport()
 	if f.r.c.DataDir == "" { // a gateway node has no baselines that show what is committed
 		report.Apps = f.r.local.withRecentTraffic(report.Apps)
@@ -164,9 +157,7 @@ func (f *Flusher) Abandon() (save func() error) {
 	return func() error { return f.saved.store(file) }
 }
 
-func (f *Flusher) saves() bool {
-	return f.r.c.DataDir != "" && f.r.c.Features.Active(protocol.SavedUsage)
-}
+func (f *Flusher) saves() bool { return f.r.c.DataDir != "" }
 
 // commit samples current reports of all members, and commits everything that has changed.
 func (f *Flusher) commit(ctx context.Context) error {

@@ -1,19 +1,12 @@
 package recorder
 
-import (
-	"context"
-
-	"innkeeper/cluster/protocol"
-)
+import "context"
 
 func (c *Config) isGateway(node string) bool { return c.IsGateway != nil && c.IsGateway(node) }
 
 // awaitGateways commits which gateway nodes have yet to deliver their last reports. Only the writing goroutine calls it.
 func (f *Flusher) awaitGateways(t *term) error {
 	r := f.r
-	if !r.c.Features.Active(protocol.SavedUsage) {
-		return nil
-	}
 	members := map[string]string{}
 	for _, m := range r.c.Cluster.Members() {
 		if r.c.isGateway(m.Node) {

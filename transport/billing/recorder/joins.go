@@ -4,7 +4,6 @@ import (
 	"slices"
 	"sync"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 )
 
@@ -32,14 +31,11 @@ func (j *Joins) OnMembers(live []tables.Member) {
 	j.live = slices.Clone(live)
 }
 
-// take returns the boots that have joined since the previous call, if they owe a last report.
+// take returns the boots that have joined since the previous call.
 func (j *Joins) take() []string {
 	j.mu.Lock()
+	defer j.mu.Unlock()
 	joined := j.joined
 	j.joined = nil
-	j.mu.Unlock()
-	if !j.c.Features.Active(protocol.SavedUsage) {
-		return nil
-	}
 	return joined
 }

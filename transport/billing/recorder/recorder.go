@@ -27,7 +27,6 @@ import (
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/channel/host"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/attribution"
@@ -62,9 +61,6 @@ type Gateway interface {
 
 // Config is what a Recorder is made of.
 type Config struct {
-	// Totals reports whether to record meter.ClusterSeries. It may be nil.
-	Totals func() bool
-
 	Log     tables.Log
 	Cluster Cluster
 	// ClusterID changes when the cluster is restored or recovered. It may be nil.
@@ -96,13 +92,10 @@ type Config struct {
 	Incarnations meter.Incarnations
 	// Attributions records who owns each app. If it is nil, usage belongs to the current account.
 	Attributions *attribution.Writer
-	// PeerLevel returns the feature level of a member. If it is nil, all have the newest.
-	PeerLevel func(node string) int
 	// Regions returns the region of each member that has one, by boot. It may be nil.
 	Regions func() map[string]string
 	// Spread returns when all nodes have a version of a table.
-	Spread   func(ctx context.Context, table string, version uint64) error
-	Features protocol.Gate
+	Spread func(ctx context.Context, table string, version uint64) error
 
 	// History holds past usage that has left the log. It may be nil.
 	History *usagefiles.Keeper
@@ -128,16 +121,15 @@ type Recorder struct {
 	reports    reportPool
 	marker     crashMarker
 
-	mu             sync.Mutex
-	n              uint64 // of the last report
-	startedMs      int64  // see meter.Report.StartedMs
-	board          *meter.Board
-	inbox          *meter.Board        // the saved reports that have arrived since the last sample
-	seen           map[string]struct{} // the apps that have been reported
-	counted        map[string]struct{} // see TakeCounted
-	term           *term               // nil unless this node leads
-	followsRecords bool                // samples use the recorded attributions
-	warned         time.Time           // that the state does not fit
+	mu        sync.Mutex
+	n         uint64 // of the last report
+	startedMs int64  // see meter.Report.StartedMs
+	board     *meter.Board
+	inbox     *meter.Board        // the saved reports that have arrived since the last sample
+	seen      map[string]struct{} // the apps that have been reported
+	counted   map[string]struct{} // see TakeCounted
+	term      *term               // nil unless this node leads
+	warned    time.Time           // that the state does not fit
 }
 
 // New makes a Recorder that has heard of nothing.
@@ -242,14 +234,10 @@ func (r *Recorder) Run(ctx context.Context) {
 func (r *Recorder) report() {
 	report := r.measure()
 	self := r.c.Cluster.Self()
-	current, released := sync.OnceValue(func() []byte { return report.Append(nil) }), sync.OnceValue(func() []byte { return report.AppendReleased(nil) })
+	encoded := sync.OnceValue(func() []byte { return report.Append(nil) })
 	for _, m := range r.c.Cluster.Members() {
-		switch {
-		case m.Node == self.Node:
-		case r.c.supports(m.Node, protocol.PeakPrefixes):
-			r.c.Cluster.SendReport(m.Node, current()) // the next one makes up for one that is lost
-		default:
-			r.c.Cluster.SendReport(m.Node, released())
+		if m.Node != self.Node {
+			r.c.Cluster.SendReport(m.Node, encoded()) // the next one makes up for one that is lost
 		}
 	}
 	r.mu.Lock()
@@ -276,14 +264,10 @@ func (p *reportPool) recycle(spare []meter.App) {
 	}
 }
 
-func (c *Config) supports(node string, f protocol.Feature) bool {
-	return c.PeerLevel == nil || f.SupportedBy(c.PeerLevel(node))
-}
-
 // relay sends the last reports of dead boots to the leader, which may have started after they were sent.
 func (r *Recorder) relay() {
 	leader := r.c.Cluster.Leader()
-	if leader == "" || leader == r.c.Cluster.Self().Node || !r.c.supports(leader, protocol.RelayedUsage) {
+	if leader == "" || leader == r.c.Cluster.Self().Node {
 		return
 	}
 	r.mu.Lock()
@@ -343,7 +327,6 @@ func (r *Recorder) sample(nowMs int64) {
 	if r.c.Regions != nil {
 		regions = r.c.Regions()
 	}
-	totals := r.c.Totals != nil && r.c.Totals()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, id := range joined {
@@ -366,14 +349,11 @@ func (r *Recorder) sample(nowMs int64) {
 	}
 	// A new leader that started just now waits until it has heard of every partition, but not forever.
 	if t := r.term; t != nil && t.checkClock(nowMs) && (r.board.Complete() || nowMs-t.sinceMs > hearingMax.Milliseconds()) {
-		t.meter.Totals = totals
 		t.takeSaved(r.inbox, r.board, nowMs)
 		r.inbox = meter.NewBoard()
 		t.meter.Sample(nowMs, r.board)
-		if r.followsRecords {
-			t.coverage.Sampled(max(nowMs, t.meter.Floor()))
-			t.coverage.NoteFailures(append(r.board.Failures(), r.board.EarlierFailures()...))
-		}
+		t.coverage.Sampled(max(nowMs, t.meter.Floor()))
+		t.coverage.NoteFailures(append(r.board.Failures(), r.board.EarlierFailures()...))
 		for _, app := range t.meter.Counted() {
 			r.counted[app] = struct{}{}
 		}

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -24,12 +22,11 @@ import (
 
 // nodes are those of a cluster with one partition each.
 type nodes struct {
-	log      *tablestest.Log
-	mu       sync.Mutex
-	leader   int
-	term     uint64
-	features protocoltest.Gate
-	list     []*node
+	log    *tablestest.Log
+	mu     sync.Mutex
+	leader int
+	term   uint64
+	list   []*node
 
 	others      int           // further apps with one connection on each node
 	publishTime time.Duration // of an event on a metachannel
@@ -127,7 +124,6 @@ func start(count int) *nodes {
 			},
 			RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {}, Account: func(string) string { return "acme" },
 			Spread:    func(context.Context, string, uint64) error { return nil },
-			Features:  &all.features,
 			Retention: meter.DefaultRetention, Logger: slog.New(slog.DiscardHandler),
 		})
 		all.list = append(all.list, n)
@@ -147,14 +143,8 @@ func (all *nodes) find(t *testing.T, app string) []meter.Entry {
 
 // What all nodes have open is counted once, through a change of the leader too.
 func TestMinutesOfTheCluster(t *testing.T) {
-	t.Run("upgraded", func(t *testing.T) { minutesOfTheCluster(t, 0, meter.TablePacks) })
-	t.Run("with an old node", func(t *testing.T) { minutesOfTheCluster(t, protocol.Level1, meter.TableRows) })
-}
-
-func minutesOfTheCluster(t *testing.T, olderLevel int, table string) {
 	synctest.Test(t, func(t *testing.T) {
 		all := start(2)
-		all.features.SetOlder(olderLevel)
 		ctx, end := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		for _, n := range all.list {
@@ -175,8 +165,8 @@ func minutesOfTheCluster(t *testing.T, olderLevel int, table string) {
 		}
 		end()
 		running.Wait()
-		if rows, _ := all.log.Rows(table); len(rows) == 0 {
-			t.Errorf("no minutes are in table %s", table)
+		if rows, _ := all.log.Rows(meter.TablePacks); len(rows) == 0 {
+			t.Error("no minutes are packed")
 		}
 		minutes := all.find(t, "shop")
 		if len(minutes) < 3 {

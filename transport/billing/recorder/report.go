@@ -7,9 +7,7 @@ import (
 
 	"innkeeper/actor/std/activeset"
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/meter"
-	"innkeeper/transport/gateway"
 )
 
 // countedAfterMs is how long a change of a counter may take to reach a sample.
@@ -59,19 +57,6 @@ type localApp struct {
 	reported  bool
 	changedMs int64
 	trafficMs int64
-	// uncounted is the presence and history from before the cluster could record them. They would be billed in the wrong period.
-	uncounted [6]uint64
-}
-
-// setDetails sets the counters from meter.PresencePublished on.
-func (a *localApp) setDetails(s *gateway.AppStats, recorded bool) {
-	totals := [...]uint64{s.PresenceIn, s.PresenceInBytes, s.PresenceOut, s.PresenceOutBytes, s.History, s.HistoryBytes}
-	if !recorded {
-		a.uncounted = totals
-	}
-	for i, total := range totals {
-		a.Counters[meter.PresencePublished+meter.Counter(i)] = total - a.uncounted[i]
-	}
 }
 
 // update applies a change to an app, and reports the app again if that has changed it.
@@ -128,7 +113,7 @@ func (r *Recorder) measure() *meter.Report {
 	if member && r.local.leased {
 		r.local.finalMs = w.FinalMs
 	}
-	if member && r.c.Features.Active(protocol.SavedUsage) {
+	if member {
 		r.local.tick = w.Tick()
 	}
 	report.Tick = r.local.tick
@@ -144,9 +129,8 @@ func (r *Recorder) measure() *meter.Report {
 	}
 	r.local.readCounters(&r.c, channels.Opened, nowMs)
 	report.TrafficMs = r.local.trafficMs
-	if r.c.Features.Active(protocol.SparseUsage) { // the watermark shows that a leader has committed the counters
-		r.local.omitIdle(min(r.local.finalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
-	}
+	// The watermark shows that a leader has committed the counters.
+	r.local.omitIdle(min(r.local.finalMs-countedAfterMs, nowMs-activeset.Linger.Milliseconds()))
 	report.Apps, report.OmittedIn, report.OmittedOut = slices.Grow(report.Apps, len(r.local.reported)), r.local.omitted.In, r.local.omitted.Out
 	for _, a := range r.local.reported {
 		report.Apps = append(report.Apps, a.App)
@@ -176,7 +160,6 @@ func (l *localApps) readCounters(from *Config, opened map[string]uint64, nowMs i
 	from.RefusedChannels(func(id string, n uint64) {
 		l.update(id, nowMs, func(a *localApp) { a.Counters[meter.ChannelsRefused] = n })
 	})
-	detailed := from.Features.Active(protocol.DetailedUsage)
 	for id, s := range from.Gateway().Metered {
 		l.update(id, nowMs, func(a *localApp) {
 			a.Connections = s.Connections
@@ -187,7 +170,9 @@ func (l *localApps) readCounters(from *Config, opened map[string]uint64, nowMs i
 			c[meter.InboundRealtime], c[meter.InboundRealtimeBytes] = s.Realtime, s.RealtimeBytes
 			c[meter.InboundREST], c[meter.InboundRESTBytes] = s.REST, s.RESTBytes
 			c[meter.OutboundRealtime], c[meter.OutboundRealtimeBytes] = s.Out, s.OutBytes
-			a.setDetails(&s, detailed)
+			c[meter.PresencePublished], c[meter.PresencePublishedBytes] = s.PresenceIn, s.PresenceInBytes
+			c[meter.PresenceDelivered], c[meter.PresenceDeliveredBytes] = s.PresenceOut, s.PresenceOutBytes
+			c[meter.HistoryRead], c[meter.HistoryReadBytes] = s.History, s.HistoryBytes
 		})
 	}
 	for id, s := range from.Requests() {

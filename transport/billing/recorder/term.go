@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/attribution"
 	"innkeeper/transport/billing/coverage"
@@ -18,12 +17,8 @@ import (
 // committed before. It has a table of its own, so that readers of the state do not meet it.
 const tableTaken, keyTaken = "meter-taken", "by"
 
-const (
-	// foundingTime is how long a new cluster may take to reach its feature level. Its usage then counts as exact from the start.
-	foundingTime = time.Minute
-	// watermarkLate is the delay at which the log warns that periods do not become final.
-	watermarkLate = 5 * time.Minute
-)
+// watermarkLate is the delay at which the log warns that periods do not become final.
+const watermarkLate = 5 * time.Minute
 
 // errDeposed ends the writes of a term.
 var errDeposed = errors.New("this node is no longer the leader")
@@ -46,13 +41,6 @@ type term struct {
 	watermarkUnsure  bool // the last write may have been committed
 	hadUsage         bool // when the term began
 	warned           time.Time
-}
-
-// Records reports whether leaders maintain the watermark and the attributions.
-func (r *Recorder) Records() bool { return r.c.usable(protocol.BillingRecords) }
-
-func (c *Config) usable(f protocol.Feature) bool {
-	return c.Features.Active(f) || c.Features.Check(f).Usable()
 }
 
 // leads reports whether a term is still that of the leader.
@@ -85,10 +73,13 @@ func (r *Recorder) takeOver(ctx context.Context, number uint64) error {
 	}
 	t.sinceMs, t.hadUsage = r.c.Clock.Earliest().UnixMilli(), r.c.Log.TableVersion(meter.TableState) > 0
 	// Writing the watermark fences the previous leader. If its last write came first, so did all that it declared final.
-	if t.readWatermark(); r.Records() {
-		if err := t.writeWatermark(t.withExactness(t.watermark, !t.hadUsage && r.c.Features.Active(protocol.UsageShares))); err != nil {
-			return err
-		}
+	t.readWatermark()
+	first := t.watermark
+	if first.ExactFromMs == nil && !t.hadUsage {
+		first.ExactFromMs = new(int64) // no usage was recorded without shares and quarter hours
+	}
+	if err := t.writeWatermark(first); err != nil {
+		return err
 	}
 	t.coverage = &coverage.Writer{Log: r.c.Log, Archive: r.Archive, Term: t.watermark.MeterTerm(number), Retention: r.c.Retention, FinalMs: t.watermark.FinalMs}
 	if r.c.ClusterID != nil {
@@ -124,41 +115,23 @@ func (r *Recorder) resume(t *term) (err error) {
 		r.c.Attributions.Book.Sync()
 		t.meter.Recorded = r.assignment
 	}
-	r.configure(t)
+	r.passWatermark(t)
 	t.meter.RecallBoots(t.watermark)
 	return t.meter.FindOrphans(read(meter.TableRows), read(meter.TablePacks), t.watermark)
 }
 
-// configure passes on to the meter what the cluster supports.
-func (r *Recorder) configure(t *term) {
-	packs, records := r.c.usable(protocol.PackedUsage), r.Records()
-	changes, blocks := r.c.Features.Active(protocol.UsageChanges), r.c.History != nil && r.c.History.Active()
+// passWatermark passes the committed watermark on to the meter.
+func (r *Recorder) passWatermark(t *term) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.followsRecords = records
-	t.meter.Pack(packs)
-	t.meter.WriteQuarters(records)
-	if changes {
-		t.meter.WriteChanges()
-	}
-	if r.c.Features.Active(protocol.DetailedUsage) {
-		t.meter.WriteExplainedChanges()
-	}
-	if r.c.Features.Active(protocol.SavedUsage) {
-		t.meter.HoldBaselines(t.watermark)
-	}
-	if blocks {
-		t.meter.PackAll()
-	}
-	if t.meter.SetWatermark(0); records {
-		t.meter.SetWatermark(t.watermark.FinalMs)
-	}
+	t.meter.HoldBaselines(t.watermark)
+	t.meter.SetWatermark(t.watermark.FinalMs)
 }
 
 // assignment implements meter.Meter.Recorded. r.mu is held.
 func (r *Recorder) assignment(app string) (meter.Assignment, bool) {
 	a, ok := r.c.Attributions.Book.Assignment(app)
-	if !ok || !r.followsRecords {
+	if !ok {
 		return a, false
 	}
 	if r.Incarnations.OfApp(app) > a.Incarnation { // the next app with the ID may not be recorded yet
@@ -172,7 +145,7 @@ func (r *Recorder) assignment(app string) (meter.Assignment, bool) {
 }
 
 // attribute records the changes of apps and accounts. It reports whether all that this node has applied are committed.
-func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
+func (r *Recorder) attribute(t *term) (done bool, err error) {
 	r.mu.Lock()
 	sampled, floorMs, clock := t.meter.Sampled(), t.meter.Floor(), t.clock
 	r.mu.Unlock()
@@ -185,7 +158,7 @@ func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
 		return false, errDeposed
 	}
 	return r.c.Attributions.Record(t.ctx, attribution.Pass{
-		AtMs: max(r.c.Clock.Earliest().UnixMilli(), floorMs), Shares: shares, Backdate: t.hadUsage && t.watermark.FinalMs == 0,
+		AtMs: max(r.c.Clock.Earliest().UnixMilli(), floorMs), Backdate: t.hadUsage && t.watermark.FinalMs == 0,
 		Redate: len(t.watermark.Corrections) > 0 && clock.reachedMs == 0,
 		Read:   func(account meter.Account, atMs int64) *meter.Reading { return r.readAccount(t, account, atMs) },
 	})
@@ -193,9 +166,6 @@ func (r *Recorder) attribute(t *term, shares bool) (done bool, err error) {
 
 // readAccount implements attribution.Pass.Read. It waits for a sample in progress, which has the last usage under the previous plan.
 func (r *Recorder) readAccount(t *term, account meter.Account, atMs int64) *meter.Reading {
-	if !r.c.Features.Active(protocol.PlanPeriods) {
-		return nil
-	}
 	if done := r.sampleDone.Load(); done != nil {
 		<-*done
 	}
@@ -218,17 +188,17 @@ func (r *Recorder) advanceWatermark(t *term) error {
 		finalMs = 0
 	}
 	r.mu.Unlock()
-	next, shares := t.watermark, r.c.Features.Active(protocol.UsageShares)
+	next := t.watermark
 	if late := time.Duration(floorMs-max(next.FinalMs, t.sinceMs)) * time.Millisecond; late > watermarkLate && time.Since(t.warned) > watermarkLate {
 		t.warned = time.Now()
 		r.c.Logger.Warn("usage does not become final because it cannot be committed; innkeeper usage --final waits until it is", "behind", late)
 	}
 	next.Regions = slices.Compact(slices.Sorted(slices.Values(append(regions, next.Regions...))))
-	if finalMs == 0 || finalMs == next.FinalMs && len(next.Regions) == len(t.watermark.Regions) && (!shares || next.ExactFromMs != nil) {
+	if finalMs == 0 || finalMs == next.FinalMs && len(next.Regions) == len(t.watermark.Regions) && next.ExactFromMs != nil {
 		return nil
 	}
 	r.c.CatchUp()
-	if done, err := r.attribute(t, shares); !done {
+	if done, err := r.attribute(t); !done {
 		return err
 	}
 	if err := t.coverage.Record(t.ctx); err != nil {
@@ -237,25 +207,14 @@ func (r *Recorder) advanceWatermark(t *term) error {
 	if next.FinalMs, next.Boots = finalMs, r.c.liveBoots(); next.SinceMs == 0 {
 		next.SinceMs = finalMs
 	}
-	if r.c.Features.Active(protocol.SavedUsage) {
-		absent := r.c.CoreNodeAbsent != nil && r.c.CoreNodeAbsent()
-		r.mu.Lock()
-		next = t.meter.NextTick(next, absent)
-		r.mu.Unlock()
+	absent := r.c.CoreNodeAbsent != nil && r.c.CoreNodeAbsent()
+	r.mu.Lock()
+	next = t.meter.NextTick(next, absent)
+	r.mu.Unlock()
+	if next.ExactFromMs == nil { // the usage so far was stored below feature level 6, without shares and quarter hours
+		next.ExactFromMs = new(meter.NextQuarter(max(r.c.Clock.Earliest().UnixMilli(), next.FinalMs)))
 	}
-	return t.writeWatermark(t.withExactness(next, shares))
-}
-
-// withExactness records from when usage is exact, if shares are being recorded.
-func (t *term) withExactness(w meter.Watermark, shares bool) meter.Watermark {
-	switch nowMs := t.c.Clock.Earliest().UnixMilli(); {
-	case !shares || w.ExactFromMs != nil:
-	case !t.hadUsage && nowMs-t.sinceMs < foundingTime.Milliseconds():
-		w.ExactFromMs = new(int64)
-	default:
-		w.ExactFromMs = new(meter.NextQuarter(max(nowMs, w.FinalMs)))
-	}
-	return w
+	return t.writeWatermark(next)
 }
 
 func (t *term) readWatermark() {

@@ -27,7 +27,7 @@ func TestUnrecordedAppIsNotBilledToItsPredecessor(t *testing.T) {
 		t.Fatal(err)
 	}
 	source := &oneApp{}
-	r := &Recorder{c: Config{Attributions: &attribution.Writer{Book: attribution.NewBook(log), Source: source}}, followsRecords: true}
+	r := &Recorder{c: Config{Attributions: &attribution.Writer{Book: attribution.NewBook(log), Source: source}}}
 	r.Archive = &meter.Archive{Incarnations: meter.Incarnations{App: func(string) int { return 2 }}}
 	r.c.Attributions.Book.Sync()
 	for _, want := range []meter.Assignment{

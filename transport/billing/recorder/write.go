@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/errcode"
@@ -25,8 +24,8 @@ func (r *Recorder) write(ctx context.Context) {
 		case work := <-r.Flusher.writing:
 			work(lasting)
 		case <-r.attributionsDue:
-			if t := r.currentTerm(); t != nil && r.Records() {
-				_, err = r.attribute(t, r.c.Features.Active(protocol.UsageShares))
+			if t := r.currentTerm(); t != nil {
+				_, err = r.attribute(t)
 			}
 		case <-ctx.Done():
 			return
@@ -51,12 +50,13 @@ func (r *Recorder) currentTerm() *term {
 func (r *Recorder) writeDue(ctx context.Context, all bool) error {
 	t := r.currentTerm()
 	if t == nil {
-		if number := r.c.Cluster.Term(); r.c.Cluster.IsLeader() {
+		// A node gets its lease only after the feature level that these records need is committed.
+		if number := r.c.Cluster.Term(); r.c.Cluster.Leads() {
 			return r.takeOver(ctx, number)
 		}
 		return nil
 	}
-	r.configure(t)
+	r.passWatermark(t)
 	r.mu.Lock()
 	clock := t.clock
 	batch := t.meter.Due(r.c.Clock.Earliest().UnixMilli(), all || clock.undecided)
@@ -72,18 +72,10 @@ func (r *Recorder) writeDue(ctx context.Context, all bool) error {
 	t.meter.Wrote(batch)
 	r.mu.Unlock()
 	if batch.Crowded {
-		r.split(t.ctx, t.meter, batch.Left)
-	}
-	if batch.Large {
-		if err := r.c.Features.Require(t.ctx, protocol.UsageChanges); err != nil {
-			r.c.Logger.Debug("the meter still writes its whole state", "err", err)
-		}
+		r.split(t.meter, batch.Left)
 	}
 	if handled, err := r.correctClock(t, clock); handled {
 		return err
-	}
-	if !r.Records() {
-		return nil
 	}
 	return r.advanceWatermark(t)
 }
@@ -132,20 +124,14 @@ func (t *term) put(rows []meter.Put) error {
 const warnAgain = time.Minute
 
 // split makes room for the state of more apps. left is how many series have none already.
-func (r *Recorder) split(ctx context.Context, leading *meter.Meter, left int) {
-	err := r.c.Features.Require(ctx, protocol.PackedUsage)
-	if err == nil {
-		r.mu.Lock()
-		done := leading.Split()
-		r.mu.Unlock()
-		if done {
-			return
-		}
-		err = errors.New("a cluster can meter about 100,000 apps and accounts; move some to another cluster")
-	}
-	if left > 0 && time.Since(r.warned) >= warnAgain {
+func (r *Recorder) split(leading *meter.Meter, left int) {
+	r.mu.Lock()
+	done := leading.Split()
+	r.mu.Unlock()
+	if !done && left > 0 && time.Since(r.warned) >= warnAgain {
 		r.warned = time.Now()
-		r.c.Logger.Error("too many apps to meter: when the leader changes, usage can be lost or counted twice", "apps_and_accounts", left, "err", err)
+		r.c.Logger.Error("too many apps to meter: when the leader changes, usage can be lost or counted twice", "apps_and_accounts", left,
+			"err", "a cluster can meter about 100,000 apps and accounts; move some to another cluster")
 	}
 }
 

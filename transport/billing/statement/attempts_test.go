@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/billing/attribution"
@@ -50,11 +49,11 @@ func TestInterruptedIssueMarksOnlyWrittenStatements(t *testing.T) {
 		}
 		s := store{&usage.Service{
 			Log: log, Archive: recorder.New(recorder.Config{Log: log}).Archive, Book: attribution.NewBook(log), Current: emptyAccounts{},
-			Retention: meter.DefaultRetention, Records: func() bool { return true },
-			Stored: func(context.Context, []string) (map[string]int64, bool) { return nil, true },
+			Retention: meter.DefaultRetention,
+			Stored:    func(context.Context, []string) (map[string]int64, bool) { return nil, true },
 		}}
 		issue := func(leads func() bool) error {
-			p := &pass{Issuer: &Issuer{Features: new(protocoltest.Gate), Usage: s.Service, Leads: leads}, store: s, covered: coverage.Read(log), finalMs: endMs}
+			p := &pass{Issuer: &Issuer{Usage: s.Service, Leads: leads}, store: s, covered: coverage.Read(log), finalMs: endMs}
 			return p.run(ctx, startMs)
 		}
 		documents := func() []tables.Row { return log.Scan(meter.TableRows, tables.Range{}) }

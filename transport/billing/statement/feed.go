@@ -9,7 +9,6 @@ import (
 	"math"
 	"slices"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/control"
@@ -86,10 +85,6 @@ func (s *Service) Feed(r *control.Request) (any, error) {
 	}
 	if page.After != "" { // ignoring it would deliver everything again
 		return nil, invalid("after", "is not a parameter of the feed; use cursor")
-	}
-	if !s.Features.Active(protocol.Invoicing) {
-		return nil, control.Conflict("the feed of statements is not available until the cluster's upgrade is finished; upgrade all nodes, and set cluster.feature_level: %d",
-			protocol.Invoicing.Level())
 	}
 	if err := s.Usage.Log.ReadIndex(r.Context()); err != nil { // the cursor may be from a node that is further ahead
 		return nil, err

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/sleep"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/attribution"
@@ -87,9 +86,8 @@ func (c cursor) rewound(covered coverage.Coverage) cursor {
 
 // Issuer stores the statements of the cycles that have become final, while its node leads.
 type Issuer struct {
-	Usage    *usage.Service
-	Features protocol.Gate
-	Leads    func() bool
+	Usage *usage.Service
+	Leads func() bool
 	// Limits returns the limits of an account with a plan, which need not be its current one, or nil if they are unknown.
 	Limits func(account meter.Account, plan string) *limits.Set
 	Logger *slog.Logger
@@ -131,7 +129,7 @@ func (is *Issuer) checkFinal() error {
 
 // Step issues the statements that are due. Calls must not overlap.
 func (is *Issuer) Step(ctx context.Context) error {
-	if !is.Leads() || !is.Features.Active(protocol.Statements) {
+	if !is.Leads() {
 		return nil
 	}
 	log := is.Usage.Log
@@ -305,7 +303,7 @@ func (p *pass) issue(ctx context.Context, period meter.Period, bills []bill) err
 			next := revisions[b.account]
 			r, own := ref{b.account, b.ToMs, next.number}, report.Only(rows[b.account])
 			if r.revision > 0 && len(own.Rows) > 0 && own.Rows[0].App == "" {
-				s := p.compose(r, b.billed(p.Features), own, late, next.reissued)
+				s := p.compose(r, b.billed(), own, late, next.reissued)
 				p.addPeriods(ctx, &s.Statement, period)
 				errs[i] = ctx.Err() // an interrupted split must not be stored
 				if errs[i] == nil {

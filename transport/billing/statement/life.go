@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/attribution"
 	"innkeeper/transport/billing/cycle"
@@ -63,11 +62,8 @@ func timeOf(ms int64) time.Time {
 }
 
 // billed returns the cycle as its statement shows it. It is never filed under a month that may already have been exported as final.
-func (b bill) billed(gate protocol.Gate) cycle.Cycle {
-	switch {
-	case !gate.Active(protocol.Invoicing):
-		return b.Cycle
-	case !b.life.Overlaps(b.Period): // usage was sampled just before the sign-up or after the deletion, so the cycle was never pending
+func (b bill) billed() cycle.Cycle {
+	if !b.life.Overlaps(b.Period) { // usage was sampled just before the sign-up or after the deletion, so the cycle was never pending
 		b.Month = meter.Month.ID(b.ToMs)
 		return b.Cycle
 	}
@@ -90,7 +86,7 @@ func (s *Service) running(id string) (current bill, err error) {
 // the minutes around the sign-up expire before the cycle ends.
 func (s *Service) runningReport(ctx context.Context, p meter.Period, selection usage.Selection) (*usage.Report, error) {
 	current, err := s.running(selection.Account)
-	isFirstCycle := p != current.Period && p == current.billed(s.Features).Period
+	isFirstCycle := p != current.Period && p == current.billed().Period
 	if err != nil || !isFirstCycle {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/usage"
 )
@@ -15,9 +14,6 @@ const maxPlanChanges = 100
 
 // addPeriods splits a new statement by plan. A split that fails does not hold back the statement, because the feed would wait for it.
 func (p *pass) addPeriods(ctx context.Context, s *Statement, cycle meter.Period) {
-	if !p.Features.Active(protocol.PlanPeriods) {
-		return
-	}
 	if len(s.Rows[0].PlanChanges) > maxPlanChanges {
 		s.PeriodsUnavailable = fmt.Sprintf("the plan changed more than %d times", maxPlanChanges)
 		return

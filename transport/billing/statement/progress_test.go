@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/billing/attribution"
@@ -50,7 +49,7 @@ func slowService(t *testing.T) *Service {
 		time.Sleep(slowRead)
 		return files[file], nil
 	}
-	return &Service{Usage: &usage.Service{Log: log, Archive: archive, Book: attribution.NewBook(log)}, Features: new(protocoltest.Gate)}
+	return &Service{Usage: &usage.Service{Log: log, Archive: archive, Book: attribution.NewBook(log)}}
 }
 
 // exportSlowly returns the distinct percentages of a response, and its statements.

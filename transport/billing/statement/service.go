@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/accounts"
 	"innkeeper/transport/billing/attribution"
 	"innkeeper/transport/billing/coverage"
@@ -25,8 +24,7 @@ import (
 
 // Service reads statements on any core node.
 type Service struct {
-	Usage    *usage.Service
-	Features protocol.Gate
+	Usage *usage.Service
 }
 
 // query selects statements.
@@ -138,7 +136,7 @@ func (s *Service) ListOwn(r *control.Request, account meter.Account) (any, error
 		return nil, err
 	}
 	current, err := s.running(account.ID)
-	c := current.billed(s.Features)
+	c := current.billed()
 	list.Current = &Running{timeOf(c.FromMs), timeOf(c.ToMs), c.Zone, timeOf(signUpOf(current.life))}
 	return answer(r, q, list, account.ID), err
 }
@@ -190,9 +188,6 @@ func (s *Service) list(ctx context.Context, ids []string, q query) (*List, error
 	corrections, present, statements := covered.Corrections(), s.newPresenter(covered), store{s.Usage}
 	list := &List{Statements: []Statement{}}
 	pending := s.pending(ids, q, covered) // first, so that a cycle is either pending or listed
-	if !s.Features.Active(protocol.Statements) && q.customer == 0 {
-		list.Warning = fmt.Sprintf("the cluster issues no statements until its upgrade is finished; upgrade all nodes, and set cluster.feature_level: %d", protocol.Statements.Level())
-	}
 	// Reading the files and decoding the statements each count as half of the work.
 	reading := meter.WithProgress(ctx, func(fraction float64) { q.setProgress(int(50 * fraction)) })
 	heads, err := statements.heads(reading, s.incarnations(ids, q), sinceFirstSignUp(s.Usage.Book, ids, q.ends))
@@ -283,7 +278,7 @@ func (s *Service) pending(ids []string, q query, covered coverage.Coverage) map[
 	s.Usage.Book.Sync()
 	for _, id := range ids {
 		for _, b := range billsOf(s.Usage, id, q.ends, 0) {
-			if b.billed(s.Features).Month == q.month && b.ToMs > issued.ThroughMs && q.shows(b.account.Incarnation) {
+			if b.billed().Month == q.month && b.ToMs > issued.ThroughMs && q.shows(b.account.Incarnation) {
 				cycles[ref{account: b.account, endMs: b.ToMs}] = true
 			}
 		}

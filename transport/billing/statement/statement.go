@@ -60,7 +60,7 @@ type stored struct {
 	Statement
 	// Corrected is the term of the last clock correction before the statement was issued.
 	Corrected uint64 `json:"corrected,omitempty"`
-	// Losses is the number of losses of documents before the statement was issued. Releases before 0.8 omit it.
+	// Losses is the number of losses of documents before the statement was issued. Statements that 0.7 has stored lack it.
 	Losses int `json:"losses,omitempty"`
 }
 
@@ -99,7 +99,7 @@ type List struct {
 	Pending int `json:"pending"`
 	// Final reports that the selected month has ended, and gains no further cycle. It is set only if a month is selected.
 	Final *bool `json:"final,omitempty"`
-	// Warning says why the cluster issues no statements.
+	// Warning is set only by a node of 0.10 whose feature level is too low for statements (remove in 0.12).
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -14,9 +14,6 @@ import (
 	"innkeeper/transport/control/paging"
 )
 
-// settlingMs is how long a period counts as in progress after its end, in a cluster without a watermark.
-const settlingMs = 15_000
-
 // builder builds one report. Unless all accounts are selected, it reads only the series and histories of the selected ones.
 type builder struct {
 	*Service
@@ -56,11 +53,10 @@ func (b *builder) setPlanner() {
 func (s *Service) Report(ctx context.Context, period meter.Period, selection Selection) (*Report, error) {
 	b := s.newBuilder(period, selection)
 	b.setPlanner()
-	records := s.Records()
 	report := &Report{Start: time.UnixMilli(period.FromMs).UTC(), End: time.UnixMilli(period.ToMs).UTC(), Assumed: !b.exact}
 	report.Final = period.ToMs <= min(b.watermark.FinalMs, b.nowMs)
-	report.InProgress = !report.Final && (records || b.nowMs < period.ToMs+settlingMs)
-	if err := b.findSeries(records); err != nil {
+	report.InProgress = !report.Final
+	if err := b.findSeries(); err != nil {
 		return nil, err
 	}
 	accounts, next := b.selectAccounts()
@@ -101,9 +97,9 @@ func (s *Service) Report(ctx context.Context, period meter.Period, selection Sel
 func (b *builder) filtered() bool { return b.Account != "" || b.App != "" }
 
 // findSeries determines the regions of the period. For a period before the recorded attributions, it has to list all series.
-func (b *builder) findSeries(records bool) (err error) {
+func (b *builder) findSeries() (err error) {
 	w := b.watermark
-	regionsKnown := records && (b.exact || w.FinalMs > 0 && b.period.FromMs >= meter.Month.Start(w.SinceMs))
+	regionsKnown := b.exact || w.FinalMs > 0 && b.period.FromMs >= meter.Month.Start(w.SinceMs)
 	if b.regions = w.Regions; regionsKnown && (b.exact || b.filtered()) {
 		return nil
 	}

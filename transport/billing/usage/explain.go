@@ -33,7 +33,7 @@ const (
 
 // The values of Gauge.Unexplained.
 const (
-	NotRecorded = "Its channels were not recorded, because it was not the peak of its hour, or a node ran an older release."
+	NotRecorded = "Its channels were not recorded, because it was not the peak of its hour, or the release of that time did not record them."
 	discarded   = "The record of its channels was discarded, because the cluster had too many apps and prefixes to keep all of them."
 )
 

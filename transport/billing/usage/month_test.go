@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"innkeeper/channel/host"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/ring"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
@@ -181,8 +180,7 @@ func (c *cluster) start(index int) {
 	n := &node{cluster: c, index: index, boot: c.boots, apps: map[string]gateway.AppStats{}, channels: map[string]int64{}}
 	silent, account := slog.New(slog.DiscardHandler), func(app string) string { return accounts[app] }
 	n.keeper = usagefiles.New(usagefiles.Config{
-		Features: new(protocoltest.Gate),
-		Log:      c, Cluster: n, Dir: filepath.Join(c.dir, fmt.Sprint(index)), Memory: 1, Retention: meter.DefaultRetention, Logger: silent,
+		Log: c, Cluster: n, Dir: filepath.Join(c.dir, fmt.Sprint(index)), Memory: 1, Retention: meter.DefaultRetention, Logger: silent,
 		Compacted: func() { n.recorder.Forget() },
 	})
 	n.recorder = recorder.New(recorder.Config{
@@ -190,11 +188,9 @@ func (c *cluster) start(index int) {
 		Attributions: &attribution.Writer{Book: attribution.NewBook(c), Source: customers{}},
 		Host:         func() recorder.Host { return n }, Gateway: func() recorder.Gateway { return n },
 		Requests: func() map[string]meter.RequestCounts { return nil }, RefusedChannels: func(func(string, uint64)) {}, CatchUp: func() {},
-		Features: new(protocoltest.Gate),
 	})
 	n.enforcer = quota.New(quota.Config{
-		Features: new(protocoltest.Gate),
-		Log:      c, Cluster: n, Logger: silent, Open: n.recorder.Open, TakeCounted: n.recorder.TakeCounted, Changed: func() {},
+		Log: c, Cluster: n, Logger: silent, Open: n.recorder.Open, TakeCounted: n.recorder.TakeCounted, Changed: func() {},
 		Meter:     func() quota.Meter { return recorder.Counters{Of: n.recorder} },
 		AskLeader: func(context.Context, string, []byte) ([]byte, error) { return []byte("{}"), nil },
 		AccountOf: account, AppsOf: func(id string) iter.Seq[string] {
@@ -399,7 +395,7 @@ func TestSimulatedMonth(t *testing.T) {
 		m.start(0)
 		defer m.kill(0)
 		service := &usage.Service{
-			Log: m, Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{}, Records: m.nodes[0].recorder.Records,
+			Log: m, Archive: m.nodes[0].recorder.Archive, Book: attribution.NewBook(m), Current: customers{},
 			Stored: func(context.Context, []string) (map[string]int64, bool) { return nil, true },
 		}
 		export := func(from, to time.Time) *usage.Report {

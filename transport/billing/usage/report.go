@@ -25,7 +25,7 @@ type Report struct {
 	End   time.Time `json:"end"` // excluded
 	// InProgress reports that the figures can still change.
 	InProgress bool `json:"inProgress"`
-	// Final reports that they never will. While a node runs an older release, a period can be neither in progress nor final.
+	// Final reports that they never will.
 	Final bool `json:"final"`
 	// Complete is false if usage may be missing from the figures, or belong to another period. Gaps then says when and why.
 	Complete bool  `json:"complete"`

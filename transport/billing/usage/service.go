@@ -23,8 +23,6 @@ type Service struct {
 	Retention meter.Retention
 	Book      *attribution.Book
 	Current   attribution.Source
-	// Records reports whether leaders maintain the watermark and the Book.
-	Records func() bool
 	// Stored returns the stored bytes of at least the given apps. complete is false if a node did not answer.
 	Stored func(ctx context.Context, apps []string) (byApp map[string]int64, complete bool)
 	// Statement returns the stored report of the selected account's billing cycle, or nil if the period is not one.

@@ -16,14 +16,13 @@ import (
 	"innkeeper/actor/std/parallel"
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 )
 
 const (
-	// DefaultMemory is how much memory past usage may take before it is compacted. Below it, a cluster can still be rolled back.
+	// DefaultMemory is how much memory past usage may take before it is compacted.
 	DefaultMemory = 32 << 20
 
 	stepEvery    = 5 * time.Second
@@ -45,7 +44,6 @@ type Cluster interface {
 type Config struct {
 	Log       tables.Log
 	Cluster   Cluster
-	Features  protocol.Gate
 	Dir       string // "" on a node without a disk; blocks then stay in the log
 	Memory    int    // 0: DefaultMemory
 	Retention meter.Retention
@@ -61,7 +59,6 @@ type Config struct {
 type Keeper struct {
 	c        Config
 	files    *Files
-	active   atomic.Bool
 	missing  atomic.Int64
 	lost     atomic.Value // []string
 	shortage atomic.Pointer[shortage]
@@ -91,9 +88,6 @@ func New(c Config) *Keeper {
 
 // Files returns this node's block files.
 func (k *Keeper) Files() *Files { return k.files }
-
-// Active reports whether the cluster has begun to use blocks.
-func (k *Keeper) Active() bool { return k.active.Load() }
 
 // Missing is the number of blocks that this node has yet to fetch.
 func (k *Keeper) Missing() int64 { return k.missing.Load() }
@@ -131,7 +125,7 @@ func (k *Keeper) Step(ctx context.Context, now time.Time) error {
 	if changed {
 		defer k.c.Compacted()
 	}
-	if err != nil || k.c.Dir == "" || !k.Active() {
+	if err != nil || k.c.Dir == "" || k.version == 0 {
 		return cmp.Or(compacting, err)
 	}
 	if changed && !k.keepExpired {
@@ -155,9 +149,6 @@ func (k *Keeper) compact(ctx context.Context, nowMs int64) error {
 	}
 	if len(windows) == 0 || memory < k.c.Memory && k.c.Log.TableVersion(meter.TableBlocks) == 0 {
 		return nil
-	}
-	if err := k.c.Features.Require(ctx, protocol.UsageFiles); err != nil {
-		return err
 	}
 	defer k.c.Compacted()
 	for i, w := range windows {
@@ -212,7 +203,6 @@ func (k *Keeper) readBlocks() (changed bool, err error) {
 		}
 	}
 	k.blocks, k.version = blocks, version
-	k.active.Store(true)
 	return true, nil
 }
 

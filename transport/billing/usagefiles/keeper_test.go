@@ -2,7 +2,6 @@ package usagefiles
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -12,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/billing/meter"
@@ -22,10 +19,9 @@ import (
 // world is a cluster of three voters in which node a leads. The test calls Step itself.
 type world struct {
 	*testing.T
-	log      *tablestest.Log
-	keepers  map[string]*Keeper
-	features protocoltest.Gate
-	now      time.Time
+	log     *tablestest.Log
+	keepers map[string]*Keeper
+	now     time.Time
 }
 
 type member struct {
@@ -64,7 +60,7 @@ func newWorld(t *testing.T, names ...string) *world {
 }
 
 func (w *world) start(name, dir string) {
-	w.keepers[name] = New(Config{Features: &w.features,
+	w.keepers[name] = New(Config{
 		Log: w.log, Cluster: member{w, name}, Dir: dir, Memory: 1, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 }
@@ -134,12 +130,6 @@ func TestNothingIsCompactedTooEarly(t *testing.T) {
 	w := newWorld(t, "a", "b")
 	w.keepers["a"].c.Memory = DefaultMemory
 	w.step("a")
-	w.where("row")
-	w.keepers["a"].c.Memory = 1
-	w.features.SetOlder(protocol.Level2)
-	if err := w.keepers["a"].Step(t.Context(), w.now.Add(time.Hour)); !errors.As(err, new(*protocol.UnsupportedError)) {
-		t.Errorf("got %v", err)
-	}
 	w.where("row")
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 )
@@ -18,18 +17,13 @@ func (k *Keeper) AcceptLoss(ctx context.Context, others []string) (described []s
 	if err != nil || len(lost) == 0 {
 		return nil, err
 	}
-	hasStatements := k.c.Features.Active(protocol.Statements)
-	// Releases without statements do not report gaps either, so they would present the remaining usage as complete.
-	if err := k.c.Features.Require(ctx, protocol.Statements); err != nil {
-		return nil, fmt.Errorf("cannot mark the affected reports as incomplete: %w", err)
-	}
 	var keys []string
 	for _, b := range lost {
 		keys, described = append(keys, b.key), append(described, meter.DescribeBlock(b.key, b.file))
 	}
 	// The clock may have been set back since the blocks were written.
 	watermark, _ := k.c.Log.Row(meter.TableWatermark, meter.WatermarkKey)
-	losses, err := meter.LossesOf(keys, hasStatements, max(k.c.Clock.Now().UnixMilli(), meter.DecodeWatermark(watermark.Value).FinalMs))
+	losses, err := meter.LossesOf(keys, max(k.c.Clock.Now().UnixMilli(), meter.DecodeWatermark(watermark.Value).FinalMs))
 	if err != nil {
 		return nil, err
 	}

@@ -38,7 +38,7 @@ const (
 	settleTime = time.Minute
 	shedEvery  = 2 * time.Second
 	// A node with a memory limit that holds more than largeTransfer sends no backlog to a new member before that has reported its size, or
-	// has been silent for reportWait, as nodes of older releases are.
+	// has been silent for reportWait.
 	largeTransfer = 4 << 20
 	reportWait    = 3 * time.Second
 )

@@ -87,7 +87,7 @@ func newPlan(nodes []node, peak, replicas int, moving bounds) *plan {
 			p.retained[u.App] += u.Owned
 		}
 	}
-	if silent > 0 && silent < len(nodes) { // nodes of an older release own their part too
+	if silent > 0 && silent < len(nodes) { // nodes that have not reported own their part too
 		for app := range p.retained {
 			p.retained[app] += p.retained[app] * int64(silent) / int64(len(nodes)-silent)
 		}

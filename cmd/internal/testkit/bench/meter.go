@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/transport/billing/meter"
@@ -164,18 +163,13 @@ type meterLeader struct {
 func newMeterLeader(load *meterLoad, dir string) (l *meterLeader, err error) {
 	l = &meterLeader{log: tablestest.New(), board: meter.NewBoard()}
 	l.keeper = usagefiles.New(usagefiles.Config{
-		Features: new(protocoltest.Gate),
-		Log:      l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
+		Log: l.log, Cluster: l, Dir: dir, Retention: meter.DefaultRetention, Compacted: func() {}, Logger: slog.New(slog.DiscardHandler),
 	})
 	accounts := map[string]string{}
 	for _, app := range load.reports[0].Apps {
 		accounts[app.ID] = "account-of-" + app.ID
 	}
-	if l.meter, err = meter.Resume(1, nil, meter.DefaultRetention, func(app string) string { return accounts[app] }); err == nil {
-		l.meter.Pack(true)
-		l.meter.WriteExplainedChanges()
-		l.meter.WriteQuarters(true)
-	}
+	l.meter, err = meter.Resume(1, nil, meter.DefaultRetention, func(app string) string { return accounts[app] })
 	return l, err
 }
 
@@ -196,9 +190,6 @@ func (l *meterLeader) second(ctx context.Context, at time.Time, reports [3][]byt
 			return 0, err
 		}
 		l.board.Take(boots[i], report)
-	}
-	if l.keeper.Active() {
-		l.meter.PackAll()
 	}
 	l.board.Live(boots, at.UnixMilli())
 	l.meter.Sample(at.UnixMilli(), l.board)

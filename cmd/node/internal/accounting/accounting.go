@@ -73,7 +73,7 @@ func New(env *component.Env, view *clusterview.View, disk archive.FS, saved *rec
 	a.newEnforcer(env, index)
 	customers.view, customers.limits, customers.logger = view, a.Limits, env.Logger
 	a.Customers, a.Attributions = customers, &attribution.Writer{Book: attribution.NewBook(view.Log), Source: customers}
-	customers.planPending = func(s attribution.Subject) bool { return a.Meter.Records() && a.Attributions.PlanPending(s) }
+	customers.attributions = a.Attributions
 	a.newMeter(env, disk, saved)
 	a.newBudget(env, index.Revision)
 	return a
@@ -109,7 +109,6 @@ func (a *Accounting) newEnforcer(env *component.Env, index *apps.Index) {
 		TakeCounted:   func() []string { return a.Meter.TakeCounted() },
 		Meter:         func() quota.Meter { return recorder.Counters{Of: a.Meter} },
 		ActiveApps:    a.activeApps, ChannelLimitsChanged: func(apps []string) { a.sources.Host.ReconfigureApps(apps) },
-		Features:   view.Log,
 		Workers:    func(n limits.Name, app string) int64 { return workers.Usage(view.Store.Workers(), n, app) },
 		WorkerApps: func() []string { return a.sources.WorkerApps() },
 		NewApps: func() (limits.Entry, error) {
@@ -137,7 +136,7 @@ func (a *Accounting) activeApps(yield func(app string) bool) {
 func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *recorder.Memory) {
 	view := a.view
 	c := usagefiles.Config{
-		Log: view.Log, Features: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
+		Log: view.Log, Cluster: usageHolders{view}, Retention: a.Retention, Memory: env.Config.Meter.MemoryBytes,
 		Compacted: func() { a.Meter.Forget() }, Clock: view.Clock, Logger: env.Logger,
 	}
 	if dir := env.Config.Node.DataDir; dir != "" {
@@ -148,18 +147,16 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *record
 	a.Meter = recorder.New(recorder.Config{
 		Log: view.Log, Cluster: reportSender{view}, Spread: view.Tables.Spread, CatchUp: view.Tables.Update, Clock: view.Clock, Logger: env.Logger,
 		Retention: a.Retention, History: a.PastUsage, Regions: a.regions, RefusedChannels: a.Limits.RefusedChannels, Account: a.Customers.Index.AccountOf,
-		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions, PeerLevel: view.PeerLevel,
+		Incarnations: a.Customers.incarnations(), Attributions: a.Attributions,
 		DataDir: env.Config.Node.DataDir, Ask: view.Requester(protocol.KindMeterFlush), OtherCoreNodes: view.OtherCoreNodes,
 		Memory: saved, LeaseHeld: view.Cluster.LeaseHeld, IsGateway: cluster.IsGateway,
 		ClusterID: func() string { return view.Store.View().ClusterID },
-		Totals:    func() bool { return view.Log.Active(protocol.ClusterUsage) },
 
 		CoreNodeAbsent: func() bool { return len(view.CoreMembers()) > len(view.LiveCoreNodes()) },
 
 		Host:     func() recorder.Host { return a.sources.Host },
 		Gateway:  func() recorder.Gateway { return a.sources.Gateway },
 		Requests: func() map[string]meter.RequestCounts { return a.sources.Requests() },
-		Features: view.Log,
 	})
 	view.Cluster.Handle(protocol.KindMeter, func(from cluster.Peer, report []byte) {
 		a.Meter.OnReport(tables.Member{Node: from.Node, Boot: from.Boot}, report)
@@ -168,13 +165,9 @@ func (a *Accounting) newMeter(env *component.Env, disk archive.FS, saved *record
 	view.Serve(protocol.KindUsageFiles, func(_ context.Context, request []byte) ([]byte, error) { return a.PastUsage.Files().Answer(request) })
 }
 
-// regions returns the region of each member by boot ID, once all nodes support usage by region.
+// regions returns the region of each member by boot ID.
 func (a *Accounting) regions() map[string]string {
-	regions := attributes.Regions(a.view.Membership.View(), func(m cluster.Member) string { return m.Boot })
-	if len(regions) > 0 && !a.view.Log.Check(protocol.UsageByRegion).Usable() {
-		return nil
-	}
-	return regions
+	return attributes.Regions(a.view.Membership.View(), func(m cluster.Member) string { return m.Boot })
 }
 
 // reportSender implements recorder.Cluster.

@@ -29,9 +29,6 @@ func (a *Accounting) newBudget(env *component.Env, appsRevision func() uint64) {
 			return members
 		},
 		Send: func(node string, report []byte) bool {
-			if view.TooOld(node, protocol.KindMemory) {
-				return true
-			}
 			return view.Cluster.PeerLevel(node) != 0 && view.Cluster.Send(node, 0, protocol.KindMemory, report)
 		},
 	})

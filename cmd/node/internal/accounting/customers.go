@@ -27,11 +27,10 @@ type Customers struct {
 	Incarnations *tenancy.Records
 	Records      *accounts.Records
 
-	view   *clusterview.View
-	limits *quota.Enforcer
-	logger *slog.Logger
-	// planPending reports whether a subject has a plan that the leader has yet to record.
-	planPending func(attribution.Subject) bool
+	view         *clusterview.View
+	limits       *quota.Enforcer
+	logger       *slog.Logger
+	attributions *attribution.Writer
 }
 
 func (c *Customers) incarnations() meter.Incarnations {
@@ -135,7 +134,7 @@ func (c *Customers) AwaitRecorded(ctx context.Context, scope limits.Scope) {
 	defer cancel()
 	poll := time.NewTicker(recordingPoll)
 	defer poll.Stop()
-	for c.CatchUp(); c.planPending(scopeSubject(string(scope))); {
+	for c.CatchUp(); c.attributions.PlanPending(scopeSubject(string(scope))); {
 		if !sleep.Until(ctx, poll.C) {
 			c.logger.Warn("the usage records do not have the latest plan yet, so exports can show the previous one after this deletion", "scope", scope)
 			return

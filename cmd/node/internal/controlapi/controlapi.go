@@ -52,7 +52,7 @@ type API struct {
 func New(env *component.Env, cfg Config) *API {
 	a := &API{env: env, cfg: cfg}
 	a.usage = a.newUsage()
-	a.statements = &statement.Service{Usage: a.usage, Features: cfg.View.Log}
+	a.statements = &statement.Service{Usage: a.usage}
 	a.usage.Statement = a.statements.Report
 	return a
 }

@@ -17,7 +17,7 @@ func (a *API) newUsage() *usage.Service {
 	view, accounting := a.cfg.View, a.cfg.Accounting
 	return &usage.Service{
 		Log: view.Log, Archive: accounting.Meter.Archive, Retention: accounting.Retention, Retained: accounting.Budget.Retained, Clock: view.Clock,
-		Book: accounting.Attributions.Book, Current: accounting.Customers, Records: accounting.Meter.Records,
+		Book: accounting.Attributions.Book, Current: accounting.Customers,
 		Stored: func(ctx context.Context, apps []string) (map[string]int64, bool) {
 			return a.cfg.Monitor.Relay.StoredBytes(ctx, view.OtherCoreNodes(), apps)
 		},
@@ -28,7 +28,7 @@ func (a *API) newUsage() *usage.Service {
 func (a *API) IssueStatements(ctx context.Context) {
 	view := a.cfg.View
 	issuer := &statement.Issuer{
-		Usage: a.usage, Features: view.Log, Leads: view.Leads, Limits: a.cfg.Accounting.Customers.LimitsWithPlan,
+		Usage: a.usage, Leads: view.Leads, Limits: a.cfg.Accounting.Customers.LimitsWithPlan,
 		Delay: &a.cfg.Accounting.StatementDelay, Logger: a.env.Logger,
 	}
 	issuer.Run(ctx)

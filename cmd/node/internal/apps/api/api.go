@@ -49,7 +49,6 @@ type Limits interface {
 	Entry(limits.Scope) (entry limits.Entry, version uint64, err error)
 	Stored(limits.Scope) (entry limits.Entry, version uint64, err error)
 	InFile(limits.Scope) (entry limits.Entry, ok bool)
-	Prepare(context.Context, limits.Scope, limits.Entry) error
 	Usage(limits.Key) quota.State
 	List(tables.Range) []limits.Scope
 	Raised() []limits.Key

@@ -88,8 +88,7 @@ func (l noLimits) UnlimitApp(ctx context.Context, app string) error {
 	return err
 }
 
-func (noLimits) Plans() []limits.Scope                                     { return nil }
-func (noLimits) Prepare(context.Context, limits.Scope, limits.Entry) error { return nil }
+func (noLimits) Plans() []limits.Scope { return nil }
 
 func (l noLimits) Entry(s limits.Scope) (limits.Entry, uint64, error) {
 	set, version, err := l.Read(s)

@@ -109,7 +109,7 @@ func (s limitOps) patchEntry(ctx context.Context, scope limits.Scope, change map
 		if err = cmp.Or(err, check(entry, was != 0)); err != nil {
 			return nil, 0, err
 		}
-		return entry, was, s.c.Limits.Prepare(ctx, scope, entry)
+		return entry, was, nil
 	})
 }
 
