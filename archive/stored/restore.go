@@ -16,8 +16,6 @@ import (
 
 // Selection decides which publishes of a backup belong with a restored partition log, and notes their apps.
 type Selection struct {
-	IndexAppends bool // has no effect: a restore always indexes appends
-
 	labels    Labels
 	deletions map[string][]channel.Forgotten // by app
 	readable  map[string]bool

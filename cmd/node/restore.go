@@ -80,9 +80,7 @@ type restorer struct {
 	level  int
 }
 
-func (r *restorer) setLevel(level int) {
-	r.level, r.selection.IndexAppends = level, true
-}
+func (r *restorer) setLevel(level int) { r.level = level }
 
 func (r *restorer) writeFiles(dir string) error {
 	if err := r.usage.Sync(dir); err != nil {
