@@ -67,6 +67,9 @@ func convertPeers[To, From ~struct{ Node, Boot string }](peers []From) (converte
 	return converted
 }
 
+// RefusedAsOlder lists the nodes that were refused because of their version and have no connection now.
+func (c *Cluster) RefusedAsOlder() []protocol.Node { return c.links.RefusedAsOlder() }
+
 // PeerLevel is what the running process of another node understands; 0 while there is no connection from it.
 func (c *Cluster) PeerLevel(node string) int { return c.links.PeerLevel(node) }
 

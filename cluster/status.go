@@ -27,6 +27,7 @@ type Status struct {
 	Replication *ReplicationStatus `json:"replication,omitempty"` // nil from gateway nodes and older versions
 
 	Bootstrap    string   `json:"bootstrap_obstacle,omitempty"` // why no cluster has been created yet
+	Upgrade      string   `json:"upgrade_obstacle,omitempty"`   // why this node's version cannot run beside the other nodes
 	ForeignSeeds []string `json:"foreign_seeds,omitempty"`      // addresses in node.join that belong to another cluster
 	RefusedBy    string   `json:"refused_by,omitempty"`         // the nodes that reject the cluster secret of this single-node cluster
 

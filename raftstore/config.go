@@ -29,12 +29,14 @@ type Config struct {
 
 	Boot    string // id of this start, as members have it; "": this node announces no level
 	Release string // version of this program, for people
-	Level   Level  // what this node understands; default LevelNewest. Less or more for tests
+	Level   Level  // what this node understands; default LevelNewest. Tests may set it, but not below LevelOldest
 	// FoundingLevel returns the highest level at which a cluster may start that this node bootstraps. It has to consider the founders that are
-	// not Raft servers yet. If it is nil, the cluster starts at the first level.
+	// not Raft servers yet. If it is nil, the cluster starts at LevelOldest.
 	FoundingLevel func() Level
 	// Linked is the level that a running process of another node said it understands, 0 while none is linked. Nil: nobody is.
 	Linked func(node string) Level
+	// Peers lists the linked core nodes. Nil: there are none.
+	Peers func() []string
 	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.
 	Advertise string
 
@@ -112,6 +114,8 @@ func (c *Config) complete() error {
 		return errors.New("config: listener and dial are needed")
 	case len(c.NodeID) > 127:
 		return fmt.Errorf("config: node id %q is too long", c.NodeID)
+	case c.Level != 0 && c.Level < LevelOldest:
+		return fmt.Errorf("config: feature level %d is below %d, the lowest at which this version runs", c.Level, LevelOldest)
 	case c.Retention < 0:
 		return fmt.Errorf("config: retention of %d events", c.Retention)
 	case c.RetentionMax < 0 || c.RetentionMaxBytes < 0 || c.RetentionAge < 0:
@@ -127,6 +131,9 @@ func (c *Config) complete() error {
 	setDefault(&c.RetentionMaxBytes, 512<<20)
 	c.RetentionMax = max(c.RetentionMax, c.Retention)
 	setDefault(&c.Level, LevelNewest)
+	if c.Peers == nil {
+		c.Peers = func() []string { return nil }
+	}
 	if c.Linked == nil {
 		c.Linked = func(string) Level { return 0 }
 	}

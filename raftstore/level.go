@@ -15,7 +15,7 @@ import (
 // Each release that adds a command, a frame of a snapshot or a frame between nodes is one level above the release before, and
 // declares them with that level: commands in sinceLevel of package fsm. Every node announces its level under its boot id. The level in force is
 // the highest that was needed so far: it rises with the first use of something newer, as soon as all that read the log
-// understand it, and never falls. Until then each node can go back to the release before.
+// understand it, and never falls. Until then each node can go back to the release before. It is never below LevelOldest; see leveloldest.go.
 type Level int
 
 const (

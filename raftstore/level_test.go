@@ -16,7 +16,7 @@ import (
 	"innkeeper/raftstore/internal/fsm"
 )
 
-// Nodes of level 1 know the forwarded requests 1 to 4. The sender of any other request must check the receiver's level first.
+// The previous release knows these forwarded requests. The sender of a new one must check the receiver's level first.
 func TestReleasedForwards(t *testing.T) {
 	var known []byte
 	for n := range 256 {
@@ -67,7 +67,7 @@ func until(t *testing.T, what string, ok func() bool) {
 	t.Fatalf("20 s pass without this: %s", what)
 }
 
-// TestPlantedCommandWaitsForAllNodes: one node of three is a released one. A command that it does not know is refused until it
+// TestPlantedCommandWaitsForAllNodes: one node of three runs the previous release. A command that it does not know is refused until it
 // is replaced, and so is that node once the command was used.
 func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 	plant(t)
@@ -80,12 +80,12 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 			id := c.Disk.NodeID()
 			c.Linked = func(node string) Level {
 				if node == "n2" && oldRuns.Load() {
-					return LevelReleased
+					return LevelOldest
 				}
 				return 0
 			}
 			if old[id] {
-				c.Level = LevelReleased
+				c.Level = LevelOldest
 				return
 			}
 			c.Boot, c.Release = boots[id], "0.2.0"
@@ -101,7 +101,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 			if older, ok := errors.AsType[*protocol.UnsupportedError](err); !ok || !strings.HasPrefix(older.Error(), "node n2 runs an older version, which does not support the command planted; upgrade it") {
 				t.Errorf("%s: got %v", id, err)
 			}
-			if got := c.stores[id].Levels().InForce(); got != LevelReleased {
+			if got := c.stores[id].Levels().InForce(); got != LevelOldest {
 				t.Errorf("%s: level %d is in force", id, got)
 			}
 		}
@@ -119,7 +119,7 @@ func TestPlantedCommandWaitsForAllNodes(t *testing.T) {
 		for id, s := range c.stores { // each of them checks its own copy of the log before it proposes
 			until(t, id+" sees that all understand the planted command", func() bool { return s.Levels().Check(protocol.AtLevel("it", protocol.LevelNewest)).Usable() })
 		}
-		if got := c.stores["n0"].Levels().InForce(); got != LevelReleased {
+		if got := c.stores["n0"].Levels().InForce(); got != LevelOldest {
 			t.Errorf("level %d is in force although nobody needs it", got)
 		}
 		for i, id := range slices.Sorted(maps.Keys(c.stores)) {
@@ -169,7 +169,7 @@ func TestOlderVersionSaysWhatItNeeds(t *testing.T) {
 		time.Sleep(time.Second) // until it is on the disk
 		c.kill("n0")
 		_, err := Open(Config{
-			Disk: c.disks["n0"], Listener: c.net.listen("n0:1"), Dial: c.net.dialer("n0"), Level: LevelReleased,
+			Disk: c.disks["n0"], Listener: c.net.listen("n0:1"), Dial: c.net.dialer("n0"), Level: LevelOldest,
 		})
 		if err == nil || !strings.Contains(err.Error(), "upgrade this node to innkeeper 0.2.0 or later") {
 			t.Errorf("got %v", err)

@@ -9,27 +9,31 @@ import (
 // This file keeps the row of the feature level from falling. The state machine cannot refuse a lower value, because nodes of earlier releases
 // would apply it and diverge. Every write is therefore a compare-and-swap, and both its proposer and the leader check the value that it replaces.
 
-// recorded returns the level in this node's copy of the row, and the row's version.
-func (l *Levels) recorded() (level int, version uint64) {
+// row returns the level in this node's copy of the row, and the row's version.
+func (l *Levels) row() (level int, version uint64) {
 	row, _ := l.store.tables.Row(fsm.TableVersions, fsm.KeyLevel)
 	return fsm.DecodeLevelRow(row.Value).Level, row.Version
 }
 
+// levelChange replaces one version of the row.
+func levelChange(to fsm.LevelRow, version uint64) *fsm.TableChange {
+	return &fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: to.Encode()}, Was: &version}
+}
+
 // record makes one attempt to raise the row to a level, and reports whether this node has changed it.
 func (l *Levels) record(ctx context.Context, to fsm.LevelRow) (changed bool, err error) {
-	level, version := l.recorded()
+	level, version := l.row()
 	if level >= to.Level {
 		return false, nil
 	}
-	change := &fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: fsm.KeyLevel, Value: to.Encode()}, Was: &version}
-	result, err := l.store.tables.write(ctx, change)
+	result, err := l.store.tables.write(ctx, levelChange(to, version))
 	// Several nodes may try concurrently, and only one changes the row. If an answer was lost, this node may have been that one.
-	level, _ = l.recorded()
+	level, _ = l.row()
 	return result.Version != 0 && !result.Exists || result.uncertain && level >= to.Level, err
 }
 
-// permits reports whether the leader may commit a change of any table. Nodes of 0.6 and earlier can propose a lower level. It also repeats the
-// check of Require, because the leader's list of members is authoritative.
+// permits reports whether the leader may commit a change of any table. It refuses a lower level, and repeats the check of Require,
+// because the leader's list of members is authoritative.
 func (l *Levels) permits(ctx context.Context, c *fsm.TableChange) (bool, error) {
 	if c.Table != fsm.TableVersions || c.Key != fsm.KeyLevel {
 		return true, nil
@@ -44,29 +48,15 @@ func (l *Levels) permits(ctx context.Context, c *fsm.TableChange) (bool, error) 
 		return false, err
 	}
 	proposed := fsm.DecodeLevelRow(c.Value).Level
-	if current, _ := l.recorded(); proposed <= current {
+	if current, _ := l.row(); proposed <= current {
 		return false, nil
+	}
+	if l.store.View().ClusterID == "" {
+		return false, ErrNoCluster
+	}
+	if Level(proposed) <= LevelOldest { // the quorum of this leader supports it, and an absent member must not block the start
+		return true, nil
 	}
 	err = l.assess(proposed)
 	return err == nil, err
-}
-
-// restore raises a row that an earlier release has lowered to the highest level that this node has seen, in the log or on its disk.
-func (l *Levels) restore(ctx context.Context, highest fsm.LevelRow) error {
-	for {
-		level, _ := l.recorded()
-		if level >= highest.Level || !l.isMember() { // until it is a member, a node may only be behind
-			return nil
-		}
-		if err := l.assess(highest.Level); err != nil {
-			return err
-		}
-		changed, err := l.record(ctx, highest)
-		if changed {
-			l.store.log.Warn("feature level restored after it had fallen", "from", level, "feature_level", highest.Level)
-		}
-		if err != nil {
-			return err
-		}
-	}
 }

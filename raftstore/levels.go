@@ -1,11 +1,13 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/actor/std/wakeup"
@@ -23,14 +25,26 @@ const requireWait = 5 * time.Second
 // Levels tracks the feature levels of all nodes, and raises the level in force. It implements protocol.Gate.
 type Levels struct {
 	store   *Store
-	stored  Level         // in force according to the disk; constant after the start
-	seen    Level         // in force at the last call of applied; owned by Raft's FSM goroutine
-	fallen  bool          // the row was below that level; owned by the same goroutine
-	changed wakeup.Signal // cap 1, for run: the members or the level in force changed
+	stored  fsm.LevelRow  // according to the disk; constant after the start
+	seen    Level         // recorded at the last call of applied; owned by Raft's FSM goroutine
+	changed wakeup.Signal // cap 1, for run: the members or the recorded level changed
+
+	// These hold the cluster's last answer to a proposal of LevelOldest.
+	accepted atomic.Bool
+	refusal  atomic.Pointer[protocol.UnsupportedError]
 }
 
-// InForce is the level in force, as far as this node knows.
-func (l *Levels) InForce() Level { return max(l.stored, l.store.View().Level) }
+// InForce is the level by which this node behaves, and which it requires of other nodes. It is never below LevelOldest.
+func (l *Levels) InForce() Level { return max(LevelOldest, l.Recorded()) }
+
+// Recorded is the level in the log, as far as this node knows.
+func (l *Levels) Recorded() Level { return max(Level(l.stored.Level), l.store.View().Level) }
+
+// Release names a version that supports the level in force.
+func (l *Levels) Release() string {
+	rows := []fsm.LevelRow{oldestRow, l.stored, l.store.View().levelRow()}
+	return slices.MaxFunc(rows, func(a, b fsm.LevelRow) int { return cmp.Compare(a.Level, b.Level) }).Release
+}
 
 // Active implements protocol.Gate.
 func (l *Levels) Active(f protocol.Feature) bool { return f.SupportedBy(int(l.InForce())) }
@@ -81,15 +95,18 @@ func commandFeature(b []byte) protocol.Feature {
 // admit lets a command pass that all nodes understand. With the first one of a level it raises the level in force, which only a
 // leader can.
 func (l *Levels) admit(ctx context.Context, b []byte) error {
-	if Level(fsm.CommandLevel(b)) <= l.InForce() {
+	if l.allows(b) {
 		return nil
 	}
-	return l.Require(ctx, commandFeature(b))
+	return l.raise(ctx, commandFeature(b), slog.LevelInfo)
 }
+
+// allows reports whether the recorded level includes an encoded command.
+func (l *Levels) allows(b []byte) bool { return Level(fsm.CommandLevel(b)) <= l.Recorded() }
 
 // checkCommand returns an error if some node, which may be the leader, does not know an encoded command.
 func (l *Levels) checkCommand(b []byte) error {
-	if Level(fsm.CommandLevel(b)) <= max(l.InForce(), LevelReleased) {
+	if Level(fsm.CommandLevel(b)) <= l.InForce() {
 		return nil
 	}
 	return l.Check(commandFeature(b)).Err()
@@ -112,20 +129,28 @@ func (l *Levels) raiseForNewCluster(ctx context.Context) error {
 
 // Require implements protocol.Gate. It can be called on any node.
 func (l *Levels) Require(ctx context.Context, f protocol.Feature) error {
+	if l.Active(f) {
+		return nil
+	}
 	return l.raise(ctx, f, slog.LevelInfo)
 }
 
+// raise records the level of a feature, and at least LevelOldest.
 func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Level) error {
-	for !l.Active(f) {
+	to := oldestRow
+	if f.Level() > to.Level {
+		to = fsm.LevelRow{Level: f.Level(), Release: l.store.config.Release}
+	}
+	for int(l.Recorded()) < to.Level {
 		if err := l.awaitSupport(ctx, f); err != nil {
 			return err
 		}
 		if l.store.View().ClusterID == "" { // the members are not known yet
 			return ErrNoCluster
 		}
-		raised, err := l.record(ctx, fsm.LevelRow{Level: f.Level(), Release: l.store.config.Release})
+		raised, err := l.record(ctx, to)
 		if raised {
-			l.store.log.Log(ctx, severity, "feature level raised; nodes of older releases are refused from now on", "feature_level", f.Level(), "feature", f.String())
+			l.store.log.Log(ctx, severity, "feature level raised; nodes of older releases are refused from now on", "feature_level", to.Level, "feature", f.String())
 		}
 		if err != nil {
 			return err
@@ -138,13 +163,6 @@ func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Le
 // reaches a process that does not understand it: what it makes possible is proposed later.
 func (l *Levels) applied() {
 	view := l.store.View()
-	recorded, _ := l.recorded()
-	fallen := recorded < int(view.Level)
-	if fallen && !l.fallen {
-		l.store.log.Warn("feature level was lowered in the partition log; this node keeps the higher one", "lowered_to", recorded, "feature_level", int(view.Level))
-		l.changed.Raise()
-	}
-	l.fallen = fallen
 	if view.Level <= l.seen {
 		return
 	}
@@ -157,8 +175,9 @@ func (l *Levels) applied() {
 	l.changed.Raise()
 }
 
-// run announces this node, keeps the level in force on its disk and in the log, and on the leader forgets nodes that are gone.
-func (l *Levels) run(saved fsm.LevelRow) {
+// run announces this node, keeps the recorded level on its disk, and on the leader forgets nodes that are gone.
+func (l *Levels) run() {
+	saved := l.stored
 	again := time.NewTimer(announceAgain)
 	defer again.Stop()
 	for {
@@ -174,10 +193,6 @@ func (l *Levels) run(saved fsm.LevelRow) {
 		}
 		if err := l.announce(); err != nil {
 			l.store.log.Debug("version not announced yet", "error", err)
-			again.Reset(announceAgain)
-		}
-		if err := l.restore(l.store.ctx, saved); err != nil {
-			l.store.log.Debug("feature level not restored yet", "error", err)
 			again.Reset(announceAgain)
 		}
 	}

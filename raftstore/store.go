@@ -143,7 +143,7 @@ func (s *Store) start() error {
 	if err := known.CheckSupported(int(s.config.Level)); err != nil {
 		return fmt.Errorf("%s: %w", s.disk.File(), err)
 	}
-	s.levels.stored = Level(known.Level)
+	s.levels.stored = known
 	note, err := s.disk.Get(keyObserver)
 	if err != nil {
 		return err
@@ -168,7 +168,8 @@ func (s *Store) start() error {
 	s.loops.Go(s.channels.proposer.closeWithStore)
 	s.loops.Go(func() { s.watch(string(id)) })
 	s.loops.Go(s.tryDisk)
-	s.loops.Go(func() { s.levels.run(known) })
+	s.loops.Go(s.levels.run)
+	s.loops.Go(s.levels.recordOldest)
 	if s.config.Standalone && s.config.LocalOnly {
 		s.node.CampaignIfAlone()
 	}

@@ -226,7 +226,15 @@ func (t *Tables) try(ctx context.Context, c *fsm.TableChange) (fsm.TableResult, 
 	switch {
 	case leader == t.store.config.NodeID:
 		return t.apply(ctx, c)
-	case leader == "" || t.store.config.Forward == nil:
+	case leader == "":
+		return fsm.TableResult{}, &NotLeaderError{}
+	}
+	return t.forward(ctx, leader, c)
+}
+
+// forward sends a change to the node that is presumed to lead.
+func (t *Tables) forward(ctx context.Context, leader string, c *fsm.TableChange) (fsm.TableResult, error) {
+	if t.store.config.Forward == nil {
 		return fsm.TableResult{}, &NotLeaderError{Leader: leader}
 	}
 	c.NowMs = t.store.config.Clock.Earliest().UnixMilli() // see logClock.witness; the leader stamps the change anew

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"innkeeper/channel/event"
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/fsm"
 )
@@ -21,8 +20,8 @@ func (e *Events) ensureTimeline(ctx context.Context) error {
 			return nil
 		}
 		err := s.raft.Barrier(s.config.ApplyTimeout).Error() // the view may still lack the level and the members
-		if err == nil && len(s.View().Members) > 0 && s.levels.Active(protocol.Timelines) {
-			cmd := fsm.EncodeTimeline(disk.NewClusterID()[:fsm.TimelineLength], s.config.Clock.Now().UnixMilli())
+		cmd := fsm.EncodeTimeline(disk.NewClusterID()[:fsm.TimelineLength], s.config.Clock.Now().UnixMilli())
+		if err == nil && len(s.View().Members) > 0 && s.levels.allows(cmd) { // an old data directory may not have recorded LevelOldest yet
 			_, err = s.priority.apply(ctx, s.raft, cmd, s.config.ApplyTimeout)
 		}
 		return err

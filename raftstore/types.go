@@ -17,7 +17,7 @@ type View struct {
 	ColdMs    int64      // unix ms of the last start of the whole cluster, 0 if none was noted
 	LastSeq   uint64     // seq of the newest event
 
-	Level        Level  // in force
+	Level        Level  // as recorded in the log; see Levels.InForce
 	LevelRelease string // of the node that raised it; "" while nobody has
 }
 

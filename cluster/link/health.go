@@ -77,7 +77,7 @@ func (l *Manager) Refusing(peers []Peer) int {
 // WhyDown is why there is no link with a peer; nil if that is not known, or if one end refuses it, which is logged already.
 func (l *Manager) WhyDown(peer Peer) error {
 	l.mu.Lock()
-	older := l.older[peer]
+	older := l.older[peer] != 0
 	l.mu.Unlock()
 	p := l.peer(peer.Node)
 	if p == nil || older {

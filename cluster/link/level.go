@@ -71,9 +71,9 @@ func (l *Manager) refuseOlder(from Peer, level int) (Requirement, bool) {
 		return need, false
 	}
 	l.mu.Lock()
-	first := !l.older[from] && len(l.older) < olderMax
+	first := l.older[from] == 0 && len(l.older) < olderMax
 	if first {
-		l.older[from] = true
+		l.older[from] = level
 	}
 	l.mu.Unlock()
 	if first {

@@ -68,7 +68,7 @@ type Manager struct {
 	mu     sync.Mutex // guards what follows, and replacing peers
 	open   bool       // between start and close
 	closed bool
-	older  map[Peer]bool // refused as too old, and told about
+	older  map[Peer]int // the levels of the processes that were refused as too old
 }
 
 // New returns a Manager without links. Register handlers, then call Listen and Start.
@@ -76,7 +76,7 @@ func New(cfg Config) *Manager {
 	l := &Manager{
 		me: cfg.Self, net: cfg.Net, log: cfg.Logger, count: new(counters), now: cfg.Boottime,
 		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore,
-		level: max(cfg.Level, levelReleased), older: map[Peer]bool{}, relay: cfg.Relay && protocol.Relays.SupportedBy(cfg.Level),
+		level: max(cfg.Level, levelReleased), older: map[Peer]int{}, relay: cfg.Relay && protocol.Relays.SupportedBy(cfg.Level),
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.Timeout, frameMax: cfg.FrameMax, queueBytes: cfg.QueueBytes,
 	}
 	l.hello = func(want string) hello {

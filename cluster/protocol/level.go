@@ -5,6 +5,8 @@
 // frame only to peers whose level includes it. See raftstore.Level for how the cluster agrees on the level in effect.
 package protocol
 
+import "strconv"
+
 // The feature levels. They are untyped, because links, frames and the partition log each have their own type for a level.
 const (
 	// Level1 is version 0.1. Its nodes announce no level.
@@ -34,3 +36,6 @@ const (
 	// LevelOldest is the level of the previous release, which is the oldest one that can be in a cluster with this version.
 	LevelOldest = Level10
 )
+
+// Series returns the version that introduced a level, without its patch number, such as 0.10.
+func Series(level int) string { return "0." + strconv.Itoa(level) }

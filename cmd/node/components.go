@@ -103,7 +103,7 @@ func (b *boot) openCluster(l *listeners) (err error) {
 	}
 	b.group.DeferErr(b.view.Store.Close)
 	n.copies.Bind(b.view.Store)
-	b.group.Go(b.view.Clock.Run, b.view.WatchLeadership, b.view.Tables.Run)
+	b.group.Go(b.view.Clock.Run, b.view.WatchLeadership, b.view.Tables.Run, b.view.ReportUpgradeObstacle)
 	return nil
 }
 

@@ -27,6 +27,8 @@ type Readiness struct {
 	Gateway string
 	// Bootstrap says why the nodes have not created a cluster yet.
 	Bootstrap string
+	// Upgrade says why this node's version cannot run beside the other nodes.
+	Upgrade string
 	// Awaited are nodes that have a vote and do not answer while no leader is known, as "id (address)". Sole says that it is the
 	// only node with a vote.
 	Awaited []string
@@ -59,6 +61,9 @@ func (r Readiness) Reasons() []string {
 	}
 	if r.Suspended {
 		return reasons // the node gave up its lease, so the reasons below would mislead
+	}
+	if r.Upgrade != "" {
+		return append(reasons, r.Upgrade) // the other nodes are running, so the reasons below would mislead
 	}
 	if r.Bootstrap != "" {
 		return append(reasons, "no cluster has been created yet: "+r.Bootstrap)

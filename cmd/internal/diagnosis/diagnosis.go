@@ -209,6 +209,9 @@ func Votes(s cluster.Status) (voters, unreachable int) {
 func (a *assessment) availability() {
 	voters, unreachable := Votes(a.Cluster)
 	switch missing := voters/2 + 1 - (voters - unreachable); {
+	case a.Cluster.Upgrade != "":
+		detail, remedy, _ := strings.Cut(a.Cluster.Upgrade, "; ")
+		a.add(noQuorum, admin.Problem{Summary: "this node's version cannot join the cluster", Detail: detail, Remedy: remedy})
 	case a.Cluster.Bootstrap != "":
 		detail, remedy, _ := strings.Cut(a.Cluster.Bootstrap, "; ")
 		a.add(noCluster, admin.Problem{Summary: "no cluster has been created yet", Detail: detail, Remedy: remedy})

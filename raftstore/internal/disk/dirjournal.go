@@ -18,7 +18,7 @@ import (
 )
 
 // journalFile has the newest entries while a node runs, and after a crash. A clean stop leaves it empty. A directory that has no such
-// file was made by an earlier release, which may still need to open it, so it gets one only when protocol.Journal is active.
+// file was made by an earlier release, which may still need to open it, so it gets one only when the log has recorded protocol.LevelOldest.
 const journalFile = "log.wal"
 
 // keyJournal of the meta bucket holds the encoded journal.Key.
@@ -53,9 +53,9 @@ func enableJournal(dir string) error {
 	return f.Close()
 }
 
-// allow lets the journal be used if the encoded level in force rules out a rollback.
+// allow lets the journal be used if the encoded level rules out a rollback to a release without one.
 func (j *dirJournal) allow(level []byte) {
-	if protocol.Journal.SupportedBy(fsm.DecodeLevelRow(level).Level) {
+	if fsm.DecodeLevelRow(level).Level >= protocol.LevelOldest {
 		j.allowed.Store(true)
 	}
 }

@@ -187,7 +187,7 @@ func playPowerCuts(t *testing.T, seed uint64, bug string) error {
 		p.cut()
 		switch step {
 		case migration:
-			must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level4}.Encode()))
+			must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.LevelOldest}.Encode()))
 		case crash:
 			s.Kill()
 			fallthrough
@@ -225,21 +225,21 @@ func formatOf(t *testing.T, s Session) (format byte) {
 	return format
 }
 
-// TestJournalWaitsForLevel4 checks that an earlier release can open its directory, even after a crash, until a rollback is ruled out.
-func TestJournalWaitsForLevel4(t *testing.T) {
+// TestJournalWaitsForTheOldestLevel checks that an earlier release can open its directory, even after a crash, until a rollback is ruled out.
+func TestJournalWaitsForTheOldestLevel(t *testing.T) {
 	d := &dir{path: t.TempDir(), newID: "upgraded"}
 	s := startSession(t, d)
-	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level3}.Encode()))
+	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.LevelOldest - 1}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 1}))
 	if format := formatOf(t, s); format != dirFormat || exists(filepath.Join(d.path, journalFile)) {
-		t.Fatalf("at level 3: format %d, or a journal", format)
+		t.Fatalf("below the oldest level: format %d, or a journal", format)
 	}
-	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.Level4}.Encode()))
+	must(t, s.Set(KeyLevel, fsm.LevelRow{Level: protocol.LevelOldest}.Encode()))
 	must(t, s.StoreLog(&raft.Log{Index: 2}))
 	syncs := s.Fsyncs()
 	must(t, s.StoreLog(&raft.Log{Index: 3}))
 	if format := formatOf(t, s); format != dirFormatJournal || s.Fsyncs() != syncs+1 {
-		t.Fatalf("at level 4: format %d, and %d syncs for a commit", format, s.Fsyncs()-syncs)
+		t.Fatalf("at the oldest level: format %d, and %d syncs for a commit", format, s.Fsyncs()-syncs)
 	}
 	must(t, s.Close())
 	s = startSession(t, d)

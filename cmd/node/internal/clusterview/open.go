@@ -71,14 +71,14 @@ func (v *View) foundingLevel() raftstore.Level {
 	for _, node := range v.Cluster.Linked() {
 		level = min(level, cmp.Or(v.Cluster.PeerLevel(node), level))
 	}
-	return raftstore.Level(level)
+	return max(raftstore.Level(level), raftstore.LevelOldest)
 }
 
 func (v *View) openLog(cfg Config) (err error) {
 	log := cfg.Log
 	log.Listener, log.DialNode, log.Forward, log.Clock = v.Cluster.RaftListener(), v.Cluster.DialRaft, forwarder{v.Cluster}, v.Clock
 	log.Linked = func(node string) raftstore.Level { return raftstore.Level(v.Cluster.PeerLevel(node)) }
-	log.FoundingLevel = v.foundingLevel
+	log.FoundingLevel, log.Peers = v.foundingLevel, v.Cluster.Linked
 	if cfg.AdjustLog != nil {
 		cfg.AdjustLog(&log)
 	}
@@ -110,7 +110,11 @@ type permissions struct {
 
 func (p permissions) Version() uint64 { return p.view.Store.Tables().CombinedVersion(p.tables) }
 
+// Wait also withholds the lease from a node that has joined in order to receive the log, until the log has recorded the oldest level.
 func (p permissions) Wait(ctx context.Context, version uint64) error {
+	if err := p.view.Store.Levels().WaitOldestRecorded(ctx); err != nil {
+		return err
+	}
 	return p.view.Store.Tables().WaitCombined(ctx, p.tables, version)
 }
 

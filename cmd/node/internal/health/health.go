@@ -93,7 +93,7 @@ func (c *Checker) Readiness() admin.Readiness {
 		Partitions: partitions.Rebuilding + partitions.Serving, Open: partitions.Serving,
 		Unanswered: links.Unanswered(), Unlinked: links.Unlinked(), Unreachable: links.UnreachableOwners(),
 		Ordered: c.firstInOrder(), Refused: c.secrets.Refused(), Disk: disk.Reason, Suspended: disk.Suspended,
-		Impaired: disk.Impaired,
+		Impaired: disk.Impaired, Upgrade: c.view.UpgradeObstacle(),
 	}
 	if c.env.Config.Node.IsGateway() {
 		r.Gateway = links.JoinObstacle()

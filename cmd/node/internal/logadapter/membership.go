@@ -113,7 +113,7 @@ func (m *Membership) View() *cluster.View {
 	}
 	view := &cluster.View{
 		ClusterID: v.ClusterID, Table: v.Table, ColdMs: v.ColdMs, Version: v.Table.Version,
-		Level: int(m.store.Levels().InForce()), LevelRelease: v.LevelRelease,
+		Level: int(m.store.Levels().InForce()), LevelRelease: m.store.Levels().Release(),
 	}
 	for _, x := range v.Members {
 		view.Members = append(view.Members, cluster.Member{

@@ -113,7 +113,8 @@ func (m *Monitor) Status() cluster.Status {
 	}
 	m.addDisks(&s)
 	s.AppsOutOfMemory = m.cfg.Accounting.Budget.AppsAtShare()
-	s.Level, s.Differ = int(m.cfg.View.Store.Levels().InForce()), m.cfg.Catalog.DifferingFiles()
+	s.Level, s.Differ = int(m.cfg.View.Store.Levels().Recorded()), m.cfg.Catalog.DifferingFiles()
+	s.Upgrade = m.cfg.View.UpgradeObstacle()
 	readers, newest := map[string]protocol.Node{}, 0
 	for _, r := range m.cfg.View.Store.Levels().Readers() {
 		readers[r.ID] = r

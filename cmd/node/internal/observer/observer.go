@@ -66,7 +66,9 @@ func (o *Observer) InSync(part uint32) []string {
 func (o *Observer) Needed(ctx context.Context) error { return o.to.Overview.Whole(ctx) }
 
 // MayJoin implements cluster.Config.MayJoin.
-func (o *Observer) MayJoin() bool { return o.to.View.Clock.Settled() && o.to.Storage.Disk.MayJoin() }
+func (o *Observer) MayJoin() bool {
+	return o.to.View.Store.Levels().MayJoin() && o.to.View.Clock.Settled() && o.to.Storage.Disk.MayJoin()
+}
 
 func (o *Observer) Members(live []cluster.Peer) {
 	// This is the first call with a known partition log. No lease was granted yet, so nothing was served under a wrong configuration.
