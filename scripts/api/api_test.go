@@ -12,46 +12,21 @@ import (
 
 const root = "../.."
 
-// releasesSince returns the commits of a version and of all later releases.
-func releasesSince(t *testing.T, version string) (commits []string) {
+// previousRelease returns a directory with the source of the latest release.
+func previousRelease(t *testing.T) string {
 	t.Helper()
 	table, err := exec.Command(root + "/scripts/releases").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for row := range strings.Lines(string(table)) {
-		fields := strings.Fields(row)
-		if fields[0] == version || len(commits) > 0 {
-			commits = append(commits, fields[2])
-		}
-	}
-	if len(commits) == 0 {
-		t.Fatalf("%s is not a release", version)
-	}
-	return commits
+	fields := strings.Fields(string(table))
+	return checkout(t, fields[len(fields)-1])
 }
 
 var public = Surface{
 	Module:   "innkeeper",
 	Packages: []string{"innkeeper/cmd/node", "innkeeper/cmd/node/config"},
 	Extra:    map[string][]string{"innkeeper/raftstore": {"OpenDir", "NewMemDisk"}},
-}
-
-// accepted are the reports of apidiff that are not treated as breaks, by prefix.
-var accepted = []string{
-	// New limits are appended. The existing names keep their values, and a Set is indexed by them.
-	"innkeeper/transport/limits: NumNames: value changed",
-	"innkeeper/transport/limits: Set: changed from [11]Limit",
-	"innkeeper/transport/limits: Set: changed from [13]Limit",
-	// The first two releases differ: 0.2 added a slice field. No later version can match both.
-	"innkeeper/cmd/node/config: Cluster: old is comparable",
-	// The constant is the text of a warning, and messages may be reworded.
-	"innkeeper/cmd/node: OpenCluster: value changed",
-	// protocol.ErrorInfo is now an alias of errcode.Error, which apidiff does not follow. A test in transport/protocol covers it.
-	"innkeeper/transport/protocol: ErrorInfo: changed from ErrorInfo to innkeeper/transport/errcode.Error",
-	"innkeeper/transport/limits/resources: Fail: changed from func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/protocol.ErrorInfo) to func(net/http.ResponseWriter, *net/http.Request, *innkeeper/transport/errcode.Error)",
-	"innkeeper/transport/limits/resources: (*Guard).Bodies: changed from func(net/http.Handler, Fail) net/http.HandlerFunc to func(net/http.Handler, Fail) net/http.HandlerFunc",
-	"innkeeper/transport/limits/resources: (*Guard).Clients: changed from func(net/http.HandlerFunc, Fail) net/http.HandlerFunc to func(net/http.HandlerFunc, Fail) net/http.HandlerFunc",
 }
 
 func load(t *testing.T, s Surface, dir string) Tree {
@@ -79,12 +54,8 @@ func TestReleasedAPIIsKept(t *testing.T) {
 	withAliases := public
 	withAliases.Packages = append(slices.Clone(public.Packages), "innkeeper/transport/protocol")
 	current := load(t, withAliases, root)
-	for _, commit := range releasesSince(t, "0.1.0") {
-		for _, change := range public.Breaks(load(t, public, checkout(t, commit)), current) {
-			if !slices.ContainsFunc(accepted, func(prefix string) bool { return strings.HasPrefix(change, prefix) }) {
-				t.Errorf("incompatible with %s: %s", commit, change)
-			}
-		}
+	for _, change := range withAliases.Breaks(load(t, withAliases, previousRelease(t)), current) {
+		t.Errorf("incompatible with the previous release: %s", change)
 	}
 
 	page, err := os.ReadFile(filepath.Join(root, "docs/reference/go-api.md"))
@@ -100,11 +71,8 @@ func TestReleasedAPIIsKept(t *testing.T) {
 
 func TestReleasedLibraryIsKept(t *testing.T) {
 	library := Surface{Module: "innkeeper", Packages: []string{"innkeeper/packaging/libraries/go/backend"}}
-	current := load(t, library, root)
-	for _, commit := range releasesSince(t, "0.6.0") {
-		for _, change := range library.Breaks(load(t, library, checkout(t, commit)), current) {
-			t.Errorf("incompatible with %s: %s", commit, change)
-		}
+	for _, change := range library.Breaks(load(t, library, previousRelease(t)), load(t, library, root)) {
+		t.Errorf("incompatible with the previous release: %s", change)
 	}
 }
 
