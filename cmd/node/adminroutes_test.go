@@ -24,8 +24,8 @@ import (
 var recordAccess = flag.String("record-access", "", "write "+accessRecord+" from the answers of this program")
 
 const (
-	accessRecord = "testdata/admin-access-0.7.txt"
-	accessHeader = `# How version 0.7.0 answers requests on the admin listener. To record it again:
+	accessRecord = "testdata/admin-access-0.10.txt"
+	accessHeader = `# How version 0.10.0 answers requests on the admin listener. To record it again:
 #   go test ./cmd/node -run TestAdminRoutesMatchRelease -record-access PROGRAM
 # The columns are the method, the path, the least role that is admitted, and the outcome for each of these callers:
 #   admin.anonymous: none     no token, viewer, operator, admin
@@ -37,12 +37,8 @@ const (
 	operatorToken = "a-token-to-operate-with"
 )
 
-// addedRoutes has the role of each route that version 0.7 does not have, such as "GET /things": "viewer".
-var addedRoutes = map[string]string{
-	"POST /console/token":            "admin",
-	"GET /v1/statements/feed":        "viewer",
-	"GET /v1/apps/{app}/revocations": "viewer", "POST /v1/apps/{app}/revocations": "admin", "DELETE /v1/apps/{app}/revocations/{revocation}": "admin",
-}
+// addedRoutes has the role of each route that version 0.10 does not have, such as "GET /things": "viewer".
+var addedRoutes = map[string]string{}
 
 var routeParameter = regexp.MustCompile(`\{\w+\}`)
 
@@ -62,7 +58,7 @@ func roleName(role control.Role) string {
 	return role.String()
 }
 
-// TestAdminRoutesMatchRelease compares the role of every admin route, and the answers to each role, with those of version 0.7.
+// TestAdminRoutesMatchRelease compares the role of every admin route, and the answers to each role, with those of version 0.10.
 func TestAdminRoutesMatchRelease(t *testing.T) {
 	t.Parallel()
 	routes := run(t, settings(t.TempDir())).ready().adminTable().Routes
@@ -93,7 +89,7 @@ func TestAdminRoutesMatchRelease(t *testing.T) {
 	}
 	for i, line := range probeAccess(t, requests, startHere) {
 		if line != released[i] {
-			t.Errorf("access differs from 0.7:\n got %s\nwant %s", line, released[i])
+			t.Errorf("access differs from 0.10:\n got %s\nwant %s", line, released[i])
 		}
 	}
 }

@@ -5,7 +5,7 @@
   new: 'route.Traits = area.Traits'
   run: TestAdminRoutesMatchRelease
   in: ./cmd/node
-  says: access differs from 0.7
+  says: access differs from 0.10
 - name: a cookie without its proof has the role of the token
   file: session.go
   old: 'if who.proven {'
