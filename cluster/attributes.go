@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 
 	"innkeeper/cluster/topology"
 	"innkeeper/cluster/wire"
@@ -18,7 +17,7 @@ const (
 )
 
 // Attributes are what a node's configuration declares about it. The node sends them with every lease renewal, and the leader commits
-// them with its membership. A leader without protocol.MemberAttributes does not receive them; the next newer leader catches up.
+// them with its membership.
 type Attributes struct {
 	Role   Role   `json:"role,omitempty"`
 	Region string `json:"region,omitempty"`
@@ -42,7 +41,7 @@ func (a Attributes) validate() error {
 	return nil
 }
 
-// appendAttributes appends nothing for the zero value, so that older leaders can read the renewal.
+// appendAttributes appends nothing for the zero value.
 func appendAttributes(dst []byte, a Attributes) []byte {
 	if a == (Attributes{}) {
 		return dst
@@ -66,16 +65,6 @@ func (r *wireReader) attributes() Attributes {
 		r.Fail(errWire)
 	}
 	return a
-}
-
-// withoutTopology returns the view without failure domains and goals.
-func (v *View) withoutTopology() *View {
-	plain := *v
-	plain.Members = slices.Clone(v.Members)
-	for i := range plain.Members {
-		plain.Members[i].Attributes = Attributes{Role: plain.Members[i].Attributes.Role}
-	}
-	return &plain
 }
 
 // topologyOf derives the topology from the attributes of the members that are not gateway nodes.

@@ -130,9 +130,6 @@ func (b *bootstrapper) try(others []gossip.Node) {
 		err = errors.New("cluster: the other nodes confirmed the bootstrap too late")
 	}
 	if err == nil {
-		err = b.recordLevel(p)
-	}
-	if err == nil {
 		err = b.create(founders(p.nodes))
 	}
 	if err != nil {
@@ -161,23 +158,6 @@ func (b *bootstrapper) gatherPromises(p proposal) error {
 	}
 	return all
 }
-
-// recordLevel stores the lowest feature level of the nodes that have just confirmed a proposal. Their links can be down later, when the
-// new cluster chooses its level.
-func (b *bootstrapper) recordLevel(p proposal) error {
-	lowest := b.links.Level()
-	for _, s := range p.nodes[1:] {
-		if lowest = min(lowest, b.links.PeerLevel(s.ID)); lowest == 0 {
-			return fmt.Errorf("%s: the link has ended", s.ID)
-		}
-	}
-	b.foundersLevel.Store(int64(lowest))
-	return nil
-}
-
-// FoundersLevel returns the highest feature level that all nodes support with which this node has bootstrapped the cluster. It is 0 if
-// this process has not done so, or has done so alone.
-func (c *Cluster) FoundersLevel() int { return int(c.foundersLevel.Load()) }
 
 // Founder reports whether this process has proposed a bootstrap with other nodes, or has agreed to one.
 func (c *Cluster) Founder() bool { return c.founder.Load() }

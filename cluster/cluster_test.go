@@ -649,7 +649,7 @@ func TestLateMessageOfADeadBootChangesNothing(t *testing.T) {
 		leader := w.raft.leaderID()
 		victim := w.others(leader)[0]
 		old := w.nodes[victim]
-		late := appendRenewal(nil, renewal{member: old.renew.memberFor(old.me.Node), version: w.raft.committed().Version})
+		late := appendRenewal(nil, renewal{member: old.renew.member(), version: w.raft.committed().Version})
 		old.kill()
 		n := w.start(victim, 3)
 		w.await(5*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3") })

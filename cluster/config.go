@@ -62,7 +62,7 @@ type Config struct {
 	BootstrapExpect int      // nodes that found the cluster together; 0: only ever join one
 	Partitions      int      // of a cluster that this node founds; default 128
 
-	Level int          // what this node understands; default 1, as nodes that tell no level
+	Level int          // what this node understands; default protocol.LevelNewest
 	Kinds map[byte]int // the level that brought each kind of frame; nil: each is known everywhere
 
 	// TrustRefused takes a refused connection after a broken link for proof that a process is gone, if a majority sees it.
@@ -90,7 +90,7 @@ type Config struct {
 	PingEvery        time.Duration // keepalive of links; default 1 s
 	LinkTimeout      time.Duration // a link that was silent for so long is broken; default 5 s
 	LinkQueueBytes   int           // what may wait for one peer, but for frames above FrameMax; more resets the link; default 64 MB
-	FrameMax         int           // largest payload to a node of the first release; others take three times that; default 16 MB
+	FrameMax         int           // size of a chunk; a request or a response may have three times that; default 16 MB
 	HandshakeTimeout time.Duration // default 5 s
 	RejoinEvery      time.Duration // how often gossip seeks the missing; default 10 s
 	LeaveTimeout     time.Duration // how long a graceful stop waits for the leader; default 2 s

@@ -9,7 +9,6 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/link"
-	"innkeeper/cluster/protocol"
 )
 
 // env is what all components of one boot share. It does not change after New.
@@ -26,8 +25,7 @@ type env struct {
 	ctx   context.Context // ends with Stop
 	tasks sync.WaitGroup  // Stop waits for them
 
-	foundersLevel atomic.Int64 // see Cluster.FoundersLevel
-	founder       atomic.Bool  // see Cluster.Founder
+	founder atomic.Bool // see Cluster.Founder
 }
 
 func newEnv(ctx context.Context, cfg Config) *env {
@@ -58,11 +56,6 @@ func (e *env) server() Server { return Server{ID: e.me.Node, Addr: e.cfg.Cluster
 
 // gonePeers lists the peers whose addresses have refused connections for long enough to count as evidence of their death.
 func (e *env) gonePeers() []Peer { return convertPeers[Peer](e.links.Gone(e.cfg.RefusedFor)) }
-
-// supports reports whether this node and another one, which may be this node, both support a feature.
-func (e *env) supports(node string, f protocol.Feature) bool {
-	return f.SupportedBy(e.links.Level()) && (node == e.me.Node || f.SupportedBy(e.links.PeerLevel(node)))
-}
 
 // linkedCore lists the other core nodes to which a link is up, in order.
 func (e *env) linkedCore() (nodes []string) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"innkeeper/cluster/gossip"
 	"innkeeper/cluster/link"
@@ -34,22 +33,4 @@ func TestBootstrapObstacle(t *testing.T) {
 			t.Errorf("expecting %d among %v: got %q, want %q", c.expect, c.others, got, c.want)
 		}
 	}
-}
-
-// The last of four founders gets no vote, so the log does not know its level.
-func TestLevelOfAFounderCountsAfterItsLinkHasEnded(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		levels := map[string]int{"n1": 4, "n2": 4, "n3": 3, "n4": 2}
-		w.tweak = func(cfg *Config) { cfg.Level = levels[cfg.NodeID] }
-		for _, id := range []string{"n1", "n2", "n3", "n4"} {
-			w.start(id, len(levels))
-		}
-		proposer := w.nodes["n1"]
-		w.await(time.Minute, "the bootstrap", proposer.logs.HasState)
-		w.nodes["n4"].kill()
-		w.await(time.Minute, "the end of the link", func() bool { return proposer.PeerLevel("n4") == 0 })
-		if got := proposer.FoundersLevel(); got != 2 {
-			t.Errorf("the founders' level is %d, want 2", got)
-		}
-	})
 }

@@ -10,7 +10,6 @@ import (
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cluster/gossip"
-	"innkeeper/cluster/protocol"
 )
 
 // kindMirror is the request with which a gateway node updates its mirror.
@@ -101,9 +100,6 @@ func (g *gatewayNode) poll(ctx context.Context, source string) error {
 	if source == "" {
 		return errors.New("no link with a core node")
 	}
-	if level := g.links.PeerLevel(source); level != 0 && !protocol.GatewayNodes.SupportedBy(level) {
-		return fmt.Errorf("node %s runs an older version, which does not support gateway nodes; upgrade all core nodes first", source)
-	}
 	return g.cfg.Mirror.UpdateMirror(ctx, true, func(ctx context.Context, request []byte) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(ctx, mirrorTimeout)
 		defer cancel()
@@ -120,7 +116,7 @@ func (g *gatewayNode) confirmGrant(ctx context.Context, _ answer, request reques
 
 // obstacle says why this node must not ask for a lease, or "" if it may.
 func (g *gatewayNode) obstacle(view *View) string {
-	if !protocol.GatewayNodes.SupportedBy(view.Level) { // an older leader would add this node to the Raft group
+	if len(view.Members) == 0 { // the mirror is still empty
 		if failure := g.failure.Load(); failure != nil {
 			return *failure
 		}

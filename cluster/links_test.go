@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// TestReleasedKinds: version 0.1 knows the reserved kinds up to 0xf4. A later kind needs a feature level.
+// TestReleasedKinds: a node of the previous release without a mirror answers these reserved kinds of requests. Any other kind needs a feature level.
 func TestReleasedKinds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		c := w.start("n1", 1)
 		for kind := kindReserved; kind < 256; kind++ {
-			old, ungated := kind <= 0xf4, c.Understands("unknown", byte(kind))
+			old, ungated := kind <= 0xf5 || kind == 0xf9 || kind == 0xfd, c.Understands("unknown", byte(kind))
 			if known := c.links.RequestHandler(byte(kind)) != nil; known != old && ungated {
 				t.Errorf("kind %#x is handled: %v; by released nodes: %v. A new kind needs a level", kind, known, old)
 			}

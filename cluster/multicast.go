@@ -7,7 +7,6 @@ import (
 
 	"innkeeper/cluster/link"
 	"innkeeper/cluster/multicast"
-	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -44,7 +43,7 @@ func (n multicastNetwork) Members() (members []multicast.Member) {
 // Session implements multicast.Network.
 func (n multicastNetwork) Session(peer multicast.Peer) uint64 {
 	s := n.links.Status(peer.Node)
-	if s.Boot != peer.Boot || !protocol.Multicast.SupportedBy(min(n.links.Level(), s.Level)) {
+	if s.Boot != peer.Boot {
 		return 0
 	}
 	return s.Session

@@ -23,7 +23,7 @@ func (e *env) permissionsVersion() uint64 {
 	return e.cfg.Permissions.Version()
 }
 
-// awaitPermissions returns when this node has applied the version that came with a grant. Leaders below level 5 send none.
+// awaitPermissions returns when this node has applied the version that came with a grant.
 func (e *env) awaitPermissions(ctx context.Context, version uint64) error {
 	if e.cfg.Permissions == nil {
 		return nil

@@ -16,7 +16,7 @@ func relayWorld(t *testing.T, n int, f func(w *world, a, b *testNode)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
-		w.tweak = func(c *Config) { c.Level, c.Relay = 3, true }
+		w.tweak = func(c *Config) { c.Relay = true }
 		w.cluster(n)
 		followers := w.others(w.raft.leaderID())
 		f(w, w.nodes[followers[0]], w.nodes[followers[1]])
@@ -108,27 +108,12 @@ func TestRelayedRejectionStillCounts(t *testing.T) {
 	})
 }
 
-func TestOlderNodesAreNotProbed(t *testing.T) {
-	relayWorld(t, 3, func(w *world, a, _ *testNode) {
-		w.tweak = nil
-		old := w.start("n4", 0)
-		w.await(30*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3", "n4") })
-		w.cutPair(a, old, true)
-		w.await(20*time.Second, "the owner is reported", func() bool { return slices.Equal(a.UnreachableOwners(), []string{"n4"}) })
-		if via := a.viaTo(old); len(via) > 0 {
-			t.Errorf("an older node is reached through %v", via)
-		}
-		w.cutPair(a, old, false)
-		w.await(10*time.Second, "the report ends", func() bool { return len(a.UnreachableOwners()) == 0 })
-	})
-}
-
 func TestLeadMovesToThePreferredRegionOnlyOverADirectLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		w.tweak = func(c *Config) {
-			c.Level, c.Relay = 3, true
+			c.Relay = true
 			c.Attributes = Attributes{Region: "region-" + c.NodeID, PreferredRegion: "region-n1"}
 		}
 		preferred, other, _ := w.start("n1", 3), w.start("n2", 3), w.start("n3", 3)

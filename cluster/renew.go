@@ -8,7 +8,6 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/link"
-	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -189,7 +188,7 @@ func (r *renewer) ask(now time.Time) {
 	r.last = now
 	r.said, r.live = r.gonePeers(), view.core().live()
 	r.asking[node]++
-	r.send(renewed{node: node}, r.renewal(r.memberFor(node), view), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+	r.send(renewed{node: node}, r.renewal(r.member(), view), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 		return r.links.Request(ctx, node, kind, payload)
 	})
 }
@@ -229,16 +228,12 @@ func (r *renewer) exchange(ctx context.Context, renewal []byte, request requestF
 	return a, err
 }
 
-// memberFor is this boot as it should be committed, in a form that the given node can read. A gateway node never omits its role.
-func (r *renewer) memberFor(node string) Member {
-	m := Member{
-		Node: r.me.Node, Boot: r.me.Boot, State: Alive,
+// member is this boot as it should be committed.
+func (r *renewer) member() Member {
+	return Member{
+		Node: r.me.Node, Boot: r.me.Boot, State: Alive, Attributes: r.cfg.Attributes,
 		Cluster: r.cfg.ClusterAdvertise, Gossip: r.policy.gossipAddr(), Client: r.cfg.ClientAddr, Admin: r.cfg.AdminAddr,
 	}
-	if r.cfg.Attributes.Role != RoleCore || r.supports(node, protocol.MemberAttributes) {
-		m.Attributes = r.cfg.Attributes
-	}
-	return m
 }
 
 // untilNext is how long it takes until the clock is at a multiple of every, and every at most. Members whose clocks agree

@@ -86,7 +86,7 @@ type answer struct {
 	// Granted: the cluster is coming back from a full stop, and the last one was coldMs.
 	recovering bool
 	coldMs     int64
-	// permissions is the leader's Permissions.Version. A grant carries it in decimal in the field of boot, which older nodes ignore there.
+	// permissions is the leader's Permissions.Version. A grant carries it in decimal in the field of boot.
 	permissions uint64
 }
 

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 	"time"
-
-	"innkeeper/cluster/protocol"
 )
 
 // Between regions, a relay to the leader can take longer to set up than the rest of a lease. A member whose renewal is overdue therefore
@@ -29,7 +27,7 @@ type indirectRenewals struct {
 // renewIndirectly sends a renewal through the neighbors if that is due. It returns when to check again, or the zero time.
 func (r *renewer) renewIndirectly(now time.Time) time.Time {
 	s, boottime := &r.indirect, r.cfg.Boottime()
-	if !r.cfg.Relay || !protocol.IndirectRenewals.SupportedBy(r.links.Level()) || s.lastDirect == 0 || boottime-s.lastDirect > indirectFor ||
+	if !r.cfg.Relay || s.lastDirect == 0 || boottime-s.lastDirect > indirectFor ||
 		r.outcast || r.self.dead.Load() || r.self.stopping.Load() {
 		return time.Time{}
 	}
@@ -48,10 +46,8 @@ func (r *renewer) renewIndirectly(now time.Time) time.Time {
 		if node == "" || node == r.me.Node || s.running >= 2*asksMax {
 			continue
 		}
-		member := r.memberFor(node)
-		member.Attributes = r.cfg.Attributes // only nodes that know attributes can be reached this way
 		s.running++
-		r.send(renewed{node: node, indirect: true}, r.renewal(member, view), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+		r.send(renewed{node: node, indirect: true}, r.renewal(r.member(), view), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 			return r.links.RequestIndirectly(ctx, node, kind, payload)
 		})
 	}

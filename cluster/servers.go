@@ -109,7 +109,7 @@ func (r *raftConfigurator) serverSteps() (steps []serverStep, stuck []string) {
 }
 
 // lostStrangers are new nodes that were added as servers, ended before they became members and stayed away for awayFor. As long as they
-// are servers, the cluster takes them for nodes of the first release and refuses what those do not know.
+// are servers, their feature level is unknown, so the cluster cannot raise its own.
 func (r *raftConfigurator) lostStrangers(view *View, servers []Server, now time.Duration) (nodes []string) {
 	strangers := map[string]time.Duration{}
 	for _, s := range servers {

@@ -7,7 +7,6 @@ import (
 
 	"innkeeper/actor/std/plural"
 	"innkeeper/cluster/link"
-	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -52,9 +51,6 @@ func (c *Cluster) unsettled(ctx context.Context) string {
 	leader, seats := c.cfg.Log.Leader(), seatsToCome(view, c.cfg.Log.Servers())
 	for i := range seats {
 		seats[i].leads = seats[i].ID == leader
-	}
-	if !c.supports(leader, protocol.MemberAttributes) {
-		view = view.withoutTopology() // do not wait for changes that an older leader never makes
 	}
 	if step, ok := nextVoteStep(seats, topologyOf(view.Members), awayFor); ok {
 		return fmt.Sprintf("the Raft configuration is changing to the running nodes (next: %v)", step)

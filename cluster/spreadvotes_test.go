@@ -10,7 +10,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/topology"
 )
 
@@ -106,7 +105,7 @@ func TestZonesAreAdoptedNodeByNode(t *testing.T) {
 		w := newWorld(t)
 		defer w.end()
 		zones := map[string]string{}
-		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = protocol.MemberAttributes.Level(), zones[c.NodeID] }
+		w.tweak = func(c *Config) { c.Attributes.Zone = zones[c.NodeID] }
 		w.cluster(6)
 		ids := w.others("")
 		for i, zone := range strings.Fields("a a a b c b") {
@@ -121,19 +120,5 @@ func TestZonesAreAdoptedNodeByNode(t *testing.T) {
 				!slices.ContainsFunc(s.Table, func(p SlotStatus) bool { return zones[p.Owner] == zones[p.Follower] })
 		})
 		w.check()
-	})
-}
-
-func TestOlderLeaderGetsNoAttributes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		defer w.end()
-		w.cluster(3)
-		w.tweak = func(c *Config) { c.Level, c.Attributes.Zone = protocol.MemberAttributes.Level(), "a" }
-		n := w.start("n4", 0)
-		w.await(30*time.Second, "all serve", func() bool { return w.serving("n1", "n2", "n3", "n4") })
-		if m, _ := w.raft.committed().Member("n4"); m.Attributes != (Attributes{}) || n.renew.memberFor("n4").Attributes.Zone != "a" {
-			t.Errorf("committed %+v", m)
-		}
 	})
 }

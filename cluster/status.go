@@ -24,7 +24,7 @@ type Status struct {
 	Servers   []ServerStatus `json:"servers"`
 	Table     []SlotStatus   `json:"partitions"`
 
-	Replication *ReplicationStatus `json:"replication,omitempty"` // nil from gateway nodes and older versions
+	Replication *ReplicationStatus `json:"replication,omitempty"` // nil from gateway nodes
 
 	Bootstrap    string   `json:"bootstrap_obstacle,omitempty"` // why no cluster has been created yet
 	Upgrade      string   `json:"upgrade_obstacle,omitempty"`   // why this node's version cannot run beside the other nodes

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-
-	"innkeeper/cluster/protocol"
 )
 
 func TestOversizedMessagesArriveInOrder(t *testing.T) {
@@ -18,7 +16,7 @@ func TestOversizedMessagesArriveInOrder(t *testing.T) {
 			p := newPair(t)
 			defer p.close()
 			tweak := func(c *Config) {
-				c.Level, c.FrameMax, c.QueueBytes = protocol.LargeFrames.Level(), frameMax, queueBytes
+				c.FrameMax, c.QueueBytes = frameMax, queueBytes
 			}
 			a, b := p.open("n1", "b1", "c", tweak), p.open("n2", "b1", "c", tweak)
 			var sent, received [][]byte

@@ -47,7 +47,7 @@ type Config struct {
 	// OnTwin is called when another process with this node's ID connects, and reports whether this process gives way. Optional.
 	OnTwin func(Twin) (yielded bool)
 
-	Level    int                // this node's feature level
+	Level    int                // this node's feature level; default protocol.LevelNewest
 	Kinds    map[byte]int       // the level that introduced each kind of frame; optional
 	Required func() Requirement // the cluster's feature level; called only after Start; optional
 

@@ -11,13 +11,12 @@ import (
 
 	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/wakeup"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 )
 
 // Leases and placement must not wait behind messages. Priority within the data connection would not be enough, because the kernel's
 // buffers are already full when it matters. Their requests therefore use a control connection, which the caller dials when it first
-// needs one in a session. Until it is established, and with older peers, they use the data connection.
+// needs one in a session. Until it is established, they use the data connection.
 
 const (
 	serviceControl = 'C' // followed by the boot IDs of both ends and the dialer's node ID; accepted with pongByte
@@ -56,12 +55,12 @@ type controlService struct {
 func (s controlService) connFor(node string, kind byte) *controlConn {
 	l := s.links
 	p := l.peer(node)
-	if p == nil || !protocol.ControlLinks.SupportedBy(l.level) || kind != kindReach && kind != kindQueueDelay && !s.isControl(kind) {
+	if p == nil || kind != kindReach && kind != kindQueueDelay && !s.isControl(kind) {
 		return nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.session != 0 && protocol.ControlLinks.SupportedBy(p.in.level) && p.controlled != p.session {
+	if p.session != 0 && p.controlled != p.session {
 		p.controlled = p.session
 		session, boot := p.lasts, p.out.boot
 		l.wg.Go(func() { p.keepControl(session, boot) }) // the session keeps run, and thereby wg, alive

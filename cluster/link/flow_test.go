@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"innkeeper/cluster/protocol"
 )
 
 // narrowNet limits each connection that it dials to a rate, and can silently break the control connections that exist.
@@ -51,14 +49,14 @@ func (c *narrowConn) Write(b []byte) (written int, err error) {
 	return written, err
 }
 
-// narrowPair links n1 with n2, which has the given level. n1 sends 1 MiB per second, and n2 echoes requests of the kinds 1 and KindReserved.
-func narrowPair(t *testing.T, level int, f func(t *testing.T, a, b *end, network *narrowNet)) {
+// narrowPair links n1 with n2. n1 sends 1 MiB per second, and n2 echoes requests of the kinds 1 and KindReserved.
+func narrowPair(t *testing.T, f func(t *testing.T, a, b *end, network *narrowNet)) {
 	synctest.Test(t, func(t *testing.T) {
 		p, network := newPair(t), &narrowNet{rate: 1 << 20}
 		defer time.Sleep(time.Second) // for writes that are under way
 		defer p.close()
-		a := p.open("n1", "b1", "c", func(c *Config) { c.Level, network.Net, c.Net = protocol.ControlLinks.Level(), c.Net, network })
-		b := p.open("n2", "b1", "c", func(c *Config) { c.Level = level })
+		a := p.open("n1", "b1", "c", func(c *Config) { network.Net, c.Net = c.Net, network })
+		b := p.open("n2", "b1", "c", nil)
 		for _, kind := range []byte{1, KindReserved} {
 			b.HandleRequest(kind, func(_ context.Context, _ Peer, m []byte) ([]byte, error) { return m, nil })
 		}
@@ -86,7 +84,7 @@ func timeRequest(t *testing.T, from *end, node string, kind byte) time.Duration 
 }
 
 func TestControlRequestsBypassTheBacklog(t *testing.T) {
-	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, _ *end, _ *narrowNet) {
+	narrowPair(t, func(t *testing.T, a, _ *end, _ *narrowNet) {
 		session := a.Session("n2")
 		a.flood("n2", 10<<20)
 		if took := timeRequest(t, a, "n2", KindReserved); took > 10*time.Millisecond {
@@ -98,21 +96,8 @@ func TestControlRequestsBypassTheBacklog(t *testing.T) {
 	})
 }
 
-func TestOlderPeersKeepOneConnection(t *testing.T) {
-	narrowPair(t, protocol.ControlLinks.Level()-1, func(t *testing.T, a, _ *end, network *narrowNet) {
-		a.flood("n2", 2<<20)
-		time.Sleep(time.Second)
-		if delay := a.Congestion.QueueDelay(t.Context(), "n2"); delay < 900*time.Millisecond {
-			t.Errorf("the delay is %v with 1 MiB left", delay)
-		}
-		if timeRequest(t, a, "n2", KindReserved); network.controls.Load() != 0 {
-			t.Error("a control connection was dialed")
-		}
-	})
-}
-
 func TestSilentControlConnectionIsReplaced(t *testing.T) {
-	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, _ *end, network *narrowNet) {
+	narrowPair(t, func(t *testing.T, a, _ *end, network *narrowNet) {
 		session, began := a.Session("n2"), time.Now()
 		network.severed.Store(1)
 		if _, err := a.Request(t.Context(), "n2", KindReserved, nil); err != ErrDown || time.Since(began) > 2*time.Second {
@@ -127,7 +112,7 @@ func TestSilentControlConnectionIsReplaced(t *testing.T) {
 }
 
 func TestBacklogIsMeasured(t *testing.T) {
-	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, b *end, _ *narrowNet) {
+	narrowPair(t, func(t *testing.T, a, b *end, _ *narrowNet) {
 		a.flood("n2", 4<<20)
 		time.Sleep(2 * time.Second)
 		got := a.Congestion.Backlog("n2")
@@ -178,7 +163,7 @@ func TestPagesPauseAfterWaitingForOtherSenders(t *testing.T) {
 }
 
 func TestLargeResponsesArePaced(t *testing.T) {
-	narrowPair(t, protocol.ControlLinks.Level(), func(t *testing.T, a, b *end, _ *narrowNet) {
+	narrowPair(t, func(t *testing.T, a, b *end, _ *narrowNet) {
 		var readers sync.WaitGroup
 		for range 50 { // 10 MB
 			readers.Go(func() { timeRequest(t, b, "n1", 1) })

@@ -18,7 +18,7 @@ const (
 	frameMessage                       // for the handler of its kind
 	frameRequest                       // an id and a timeout before the payload
 	frameResponse                      // an id before the payload; the kind is a status
-	frameChunk                         // part of a large message; see protocol.LargeFrames
+	frameChunk                         // part of a large message
 )
 
 // A frame is the length of its payload (4 bytes, little-endian), its type, its kind, the payload.

@@ -3,6 +3,8 @@ package link
 import (
 	"cmp"
 	"fmt"
+
+	"innkeeper/cluster/protocol"
 )
 
 // A level says how much of what nodes write and send a node understands. The partition log keeps which is in force and raises it
@@ -46,7 +48,7 @@ func (p *peerLink) level() int {
 // checkKind refuses frames that a peer does not know.
 func (l *Manager) checkKind(node string, kind byte) error {
 	since := l.kinds[kind]
-	if since <= levelReleased || node == l.me.Node {
+	if since <= protocol.LevelOldest || node == l.me.Node {
 		return nil
 	}
 	if p := l.peer(node); p != nil && p.level() >= since {
@@ -94,9 +96,6 @@ func (l *Manager) CloseOlder(level int) {
 		}
 	}
 }
-
-// Level returns this node's feature level.
-func (l *Manager) Level() int { return l.level }
 
 // PeerLevel returns the feature level of another node, or 0 while there is no connection from it.
 func (l *Manager) PeerLevel(node string) int {

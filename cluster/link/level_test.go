@@ -9,9 +9,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"innkeeper/cluster/protocol"
 )
 
-// TestReleasedFrames: the links of version 0.1 know these frames and requests, and no others ever. What a peer does not know
+// TestReleasedFrames: the links of the previous release know these frames and requests, and no others ever. What a peer does not know
 // ends its link, or is lost.
 func TestReleasedFrames(t *testing.T) {
 	var types []byte
@@ -26,17 +28,19 @@ func TestReleasedFrames(t *testing.T) {
 	}
 }
 
-// TestNewKindsGoToNewPeersOnly has a kind of frame that came with level 2.
+// TestNewKindsGoToNewPeersOnly has a kind of frame that came with the newest level.
 func TestNewKindsGoToNewPeersOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
 		at := func(level int) func(*Config) {
-			return func(c *Config) { c.Level, c.Kinds = level, map[byte]int{1: 1, 2: 1, 9: 2} }
+			return func(c *Config) {
+				c.Level, c.Kinds = level, map[byte]int{1: protocol.LevelOldest, 9: protocol.LevelNewest}
+			}
 		}
-		a := p.open("n1", "b1", "c", at(2))
-		p.open("n2", "b1", "c", at(2))
-		p.open("n3", "b1", "c", nil) // a released node
+		a := p.open("n1", "b1", "c", at(protocol.LevelNewest))
+		p.open("n2", "b1", "c", at(protocol.LevelNewest))
+		p.open("n3", "b1", "c", at(protocol.LevelOldest))
 		p.meet("n1", "n2")
 		p.meet("n1", "n3")
 		for _, c := range []struct {
@@ -54,37 +58,6 @@ func TestNewKindsGoToNewPeersOnly(t *testing.T) {
 		}
 		if n := p.ends["n3"].count.framesUnhandled.Load(); n != 0 {
 			t.Errorf("a released node got %d frames that it does not know", n)
-		}
-	})
-}
-
-// TestLargeFramesGoToNewPeersOnly: a node of the first release would end the link.
-func TestLargeFramesGoToNewPeersOnly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
-		defer p.close()
-		const most = 1000
-		level2 := func(c *Config) { c.Level, c.FrameMax = 2, most }
-		a := p.open("n1", "b1", "c", level2)
-		got := make(chan int, 1)
-		for node, tweak := range map[string]func(*Config){"n2": level2, "n3": func(c *Config) { c.FrameMax = most }} {
-			p.open(node, "b1", "c", tweak).handlers[7] = func(_ Peer, m []byte) { got <- len(m) }
-			p.meet("n1", node)
-		}
-		for _, c := range []struct {
-			node string
-			size int
-			ok   bool
-		}{{"n2", most + 1, true}, {"n2", largeFrames * most, true}, {"n2", largeFrames*most + 1, false}, {"n3", most, true}, {"n3", most + 1, false}} {
-			if sent := a.send(c.node, 0, frameMessage, 7, nil, make([]byte, c.size)); sent != c.ok {
-				t.Errorf("%d bytes to %s: sent %v", c.size, c.node, sent)
-			}
-			if !c.ok {
-				continue
-			}
-			if n := <-got; n != c.size {
-				t.Errorf("%s got %d bytes, want %d", c.node, n, c.size)
-			}
 		}
 	})
 }
@@ -130,7 +103,7 @@ func TestRisenLevelEndsOlderLinks(t *testing.T) {
 		defer p.close()
 		a := p.open("n1", "b1", "c", func(c *Config) { c.Level = 2 })
 		p.open("n2", "b1", "c", func(c *Config) { c.Level = 2 })
-		p.open("n3", "b1", "c", nil)
+		p.open("n3", "b1", "c", func(c *Config) { c.Level = 1 })
 		stays, _ := p.meet("n1", "n2")
 		p.meet("n1", "n3")
 		a.needs = func() Requirement { return Requirement{2, "0.2.0"} }

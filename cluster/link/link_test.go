@@ -192,9 +192,9 @@ func TestLargeFramesHaveRoomOfTheirOwn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
-		const most = 1 << 20
+		const most = 1 << 18
 		tweak := func(c *Config) {
-			c.Level, c.FrameMax, c.QueueBytes, c.Timeout = 2, most, 4*most, time.Minute
+			c.FrameMax, c.QueueBytes, c.Timeout = most, 4*most, time.Minute
 		}
 		a, b := p.open("n1", "b1", "c", tweak), p.open("n2", "b1", "c", tweak)
 		hold, got := make(chan struct{}), 0
@@ -203,11 +203,12 @@ func TestLargeFramesHaveRoomOfTheirOwn(t *testing.T) {
 			got += len(m)
 		}
 		session, _ := p.meet("n1", "n2")
+		const half = (chunkedRoom*4 - 2) * most / 2 // two of these leave no room for 3 * most
 		want := 0
 		for i, f := range []struct {
 			size int
 			ok   bool
-		}{{1, true}, {3 * most, true}, {3 * most, true}, {most, true}, {most, true}, {most, true}, {3 * most, false}, {1, true}} {
+		}{{1, true}, {half, true}, {half, true}, {most, true}, {most, true}, {most, true}, {3 * most, false}, {1, true}} {
 			if sent := a.send("n2", session, frameMessage, 7, nil, make([]byte, f.size)); sent != f.ok {
 				t.Errorf("frame %d of %d bytes: sent %v", i, f.size, sent)
 			}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -76,7 +77,7 @@ func New(cfg Config) *Manager {
 	l := &Manager{
 		me: cfg.Self, net: cfg.Net, log: cfg.Logger, count: new(counters), now: cfg.Boottime,
 		changed: cfg.Changed, needs: cfg.Required, twin: cfg.OnTwin, canRelay: cfg.CanRelay, isCore: cfg.IsCore,
-		level: max(cfg.Level, levelReleased), older: map[Peer]int{}, relay: cfg.Relay && protocol.Relays.SupportedBy(cfg.Level),
+		level: cmp.Or(cfg.Level, protocol.LevelNewest), older: map[Peer]int{}, relay: cfg.Relay,
 		turns: cfg.Turns, pingEvery: cfg.PingEvery, timeout: cfg.Timeout, frameMax: cfg.FrameMax, queueBytes: cfg.QueueBytes,
 	}
 	l.hello = func(want string) hello {
@@ -88,7 +89,7 @@ func New(cfg Config) *Manager {
 	}
 	l.othersRunnable = new(runQueue).isBusy
 	l.Congestion = Congestion{l}
-	l.servers[kindQueueDelay], l.kinds[kindQueueDelay] = l.Congestion.serveQueueDelay, protocol.ControlLinks.Level()
+	l.servers[kindQueueDelay] = l.Congestion.serveQueueDelay
 	l.relaying = tunnels{l}.services()
 	l.requests = newRequests(l, cfg.IsControl)
 	l.local = newSelfLink(l)
@@ -445,16 +446,15 @@ func (l *Manager) send(node string, session uint64, typ frameType, kind byte, pr
 	if p == nil {
 		return false
 	}
-	if len(payload) > l.frameMax && len(payload) > l.limitOf(p, typ) {
+	if len(payload) > l.frameMax && len(payload) > l.limitOf(typ) {
 		l.log.Error("a frame is too large to be sent. If it was a full sync, its partition is unavailable until a retry is small enough, every 30 s. Move some of this node's clients to other nodes",
-			"peer", node, "kind", kind, "bytes", len(payload), "limit", l.limitOf(p, typ))
+			"peer", node, "kind", kind, "bytes", len(payload), "limit", l.limitOf(typ))
 		return false
 	}
 	return p.send(session, typ, kind, prefix, payload)
 }
 
-// largeFrames is how many times Config.FrameMax a frame may have. Nodes of the first release take FrameMax and end the link otherwise.
-// Larger messages are sent in chunks to peers that understand them.
+// largeFrames is how many times Config.FrameMax a request or a response may have. Large messages are sent in chunks.
 const largeFrames = 3
 
 // largeRoom is how many times Config.QueueBytes may wait for a peer in frames above Config.FrameMax. They do not count as part of
@@ -463,12 +463,9 @@ const largeFrames = 3
 const largeRoom = 2
 
 // limitOf is the largest payload that a peer takes.
-func (l *Manager) limitOf(p *peerLink, typ frameType) int {
-	switch level := p.level(); {
-	case protocol.LargeFrames.SupportedBy(level) && typ == frameMessage:
+func (l *Manager) limitOf(typ frameType) int {
+	if typ == frameMessage {
 		return chunkedRoom * l.queueBytes
-	case level > levelReleased:
-		return largeFrames * l.frameMax
 	}
-	return l.frameMax
+	return largeFrames * l.frameMax
 }

@@ -17,7 +17,6 @@ type path struct {
 	rejected bool     // via is in use, and the latest direct attempt was refused
 	changes  uint64
 	conns    *sync.Map // of *pathConn: open connections that must be closed or moved when the path changes; may be nil
-	movable  bool      // the peer supports movable connections, as of the latest probe
 	movedTo  string    // the address to which the link's connections have moved, or ""
 
 	current context.Context // ends when the path changes; nil until the first dial
@@ -81,7 +80,7 @@ func (p *peerLink) setPath(via []string, rejected bool) {
 	p.mu.Lock()
 	out, conns := p.out, p.path.open()
 	p.path.cancelDials()
-	p.path = path{via: via, rejected: rejected && len(via) > 0, movable: p.path.movable, changes: p.path.changes + 1}
+	p.path = path{via: via, rejected: rejected && len(via) > 0, changes: p.path.changes + 1}
 	p.rethink()
 	p.mu.Unlock()
 	if out != nil {
@@ -115,10 +114,10 @@ func (p *peerLink) noteRejected(rejected bool) {
 func (p *peerLink) returnDirect() {
 	p.mu.Lock()
 	conns, addrs := p.path.open(), p.places()
-	seamless := p.path.movable && p.session != 0
+	seamless := p.session != 0
 	if seamless {
 		p.path.cancelDials()
-		p.path = path{movable: true, changes: p.path.changes + 1}
+		p.path = path{changes: p.path.changes + 1}
 	}
 	p.mu.Unlock()
 	if !seamless {
@@ -146,7 +145,7 @@ func (p *peerLink) returnDirect() {
 // connect opens a connection on the current path. addrs are used on the direct path, and at is the one that answered.
 func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte) (conn net.Conn, at string, err error) {
 	p.mu.Lock()
-	via, movable, changes, lifetime := p.path.via, p.path.movable, p.path.changes, p.path.lifetime()
+	via, changes, lifetime := p.path.via, p.path.changes, p.path.lifetime()
 	p.mu.Unlock()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -158,7 +157,7 @@ func (p *peerLink) connect(ctx context.Context, addrs []string, preamble ...byte
 		if conn, at, err = dialService(ctx, p.links.net, addrs, preamble...); !pooled {
 			return conn, at, err
 		}
-	case pooled || !movable:
+	case pooled:
 		conn, err = tunnels{p.links}.dialVia(ctx, via, p.node, preamble...)
 	default:
 		token, wrapped := movablePreamble(preamble)

@@ -15,7 +15,6 @@ import (
 
 	"innkeeper/actor/std/backoff"
 	"innkeeper/actor/std/wakeup"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 )
 
@@ -135,7 +134,7 @@ func (p *peerLink) send(session uint64, typ frameType, kind byte, prefix, payloa
 	large := out.large + out.carried
 	waits, room := out.waiting(), p.links.queueBytes
 	isLarge := len(payload) > p.links.frameMax
-	chunked := isLarge && typ == frameMessage && p.in != nil && protocol.LargeFrames.SupportedBy(p.in.level)
+	chunked := isLarge && typ == frameMessage
 	switch {
 	case chunked:
 		waits, room = large, chunkedRoom*room

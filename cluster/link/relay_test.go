@@ -10,19 +10,15 @@ import (
 	"time"
 
 	"innkeeper/cluster/memnet"
-	"innkeeper/cluster/protocol"
 )
 
 // mesh runs f on n linked nodes, n1 to nN, that relay for each other.
-func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) { meshAt(t, protocol.Relays.Level(), n, f) }
-
-// meshAt is mesh with a feature level.
-func meshAt(t *testing.T, level, n int, f func(p *pair, a, b *end)) {
+func mesh(t *testing.T, n int, f func(p *pair, a, b *end)) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		defer p.close()
 		for i := 1; i <= n; i++ {
-			p.open(fmt.Sprint("n", i), "b1", "c", func(c *Config) { c.Level, c.Relay = level, true })
+			p.open(fmt.Sprint("n", i), "b1", "c", func(c *Config) { c.Relay = true })
 			for j := 1; j < i; j++ {
 				p.meet(fmt.Sprint("n", i), fmt.Sprint("n", j))
 			}
@@ -88,7 +84,7 @@ func TestStaleOfferDoesNotDelayTheSearch(t *testing.T) {
 
 // The link closes its outbound connection while it holds its mutex, so closing a relayed connection must not need that mutex.
 func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
-	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, _ *end) {
+	mesh(t, 3, func(p *pair, a, _ *end) {
 		p.cut("n1", "n2")
 		time.Sleep(3 * time.Second)
 		link := a.peer("n2")
@@ -111,7 +107,7 @@ func TestPeerRestartsWhileTheLinkIsRelayed(t *testing.T) {
 
 // A peer that loses its membership behind a partial partition returns with a new boot ID. It must not wait for two searches in a row.
 func TestRelayedLinkOutlivesItsPeersMembership(t *testing.T) {
-	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, b *end) {
+	mesh(t, 3, func(p *pair, a, b *end) {
 		p.cut("n1", "n2")
 		time.Sleep(3 * time.Second)
 		link := a.peer("n2")
@@ -130,7 +126,7 @@ func TestRelayedLinkOutlivesItsPeersMembership(t *testing.T) {
 }
 
 func TestChangeOfPathEndsPendingDials(t *testing.T) {
-	meshAt(t, protocol.ControlLinks.Level(), 3, func(p *pair, a, _ *end) {
+	mesh(t, 3, func(p *pair, a, _ *end) {
 		p.cut("n1", "n2")
 		ctx, cancel := context.WithTimeout(a.ctx, dialTimeout)
 		defer cancel()

@@ -14,7 +14,6 @@ import (
 	"innkeeper/actor/std/backoff"
 	"innkeeper/actor/std/sleep"
 	"innkeeper/actor/std/tick"
-	"innkeeper/cluster/protocol"
 )
 
 const (
@@ -188,7 +187,7 @@ func (f *relaySelector) findPath(node string) []string {
 func (f *relaySelector) candidates(node string) (paths [][]string) {
 	for id, p := range *f.links.peers.Load() {
 		p.mu.Lock()
-		usable, via := p.responsive() && protocol.Relays.SupportedBy(p.in.level), p.path.via
+		usable, via := p.responsive(), p.path.via
 		p.mu.Unlock()
 		if usable && id != node && f.links.canRelay(id) && len(via) < hopsMax && !slices.Contains(via, node) {
 			paths = append(paths, append(slices.Clone(via), id))

@@ -6,8 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-
-	"innkeeper/cluster/protocol"
 )
 
 // A tunnel takes seconds to set up between regions, because each hop has its own handshakes. A routed request needs none: nodes pass it
@@ -85,7 +83,7 @@ func (l *Manager) RequestIndirectly(ctx context.Context, node string, kind byte,
 // send starts a routed request, and returns the relays through which the first answer came.
 func (r router) send(ctx context.Context, target string, kind byte, payload []byte) (via []string, answer []byte, err error) {
 	l := r.links
-	if !l.relay || !protocol.RoutedLinks.SupportedBy(l.level) {
+	if !l.relay {
 		return nil, nil, errNoRoute
 	}
 	body, err := r.spread(ctx, routedRequest{origin: l.me, target: target, kind: kind, relays: hopsMax, reached: []string{l.me.Node}, payload: payload})
@@ -126,9 +124,9 @@ func (r router) serve(ctx context.Context, _ Peer, body []byte) (answer []byte, 
 	return append(appendNodeIDs(nil, append([]string{l.me.Node}, via...)), answer...), err
 }
 
-// isNeighbor reports whether this node has a working direct link with a node that understands routed requests.
+// isNeighbor reports whether this node has a working direct link with a node.
 func (r router) isNeighbor(node string) bool {
-	return protocol.RoutedLinks.SupportedBy(r.links.PeerLevel(node)) && tunnels(r).directAddr(node) != ""
+	return tunnels(r).directAddr(node) != ""
 }
 
 // spread passes a request to the neighbors that have not received it, and returns the first answer.

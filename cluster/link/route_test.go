@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"innkeeper/cluster/protocol"
 )
 
 // chain cuts all connections except those between nodes with consecutive numbers.
@@ -23,7 +21,7 @@ func (p *pair) chain() {
 }
 
 func TestRoutedRequestsFollowAChain(t *testing.T) {
-	meshAt(t, protocol.Level4, 6, func(p *pair, a, _ *end) {
+	mesh(t, 6, func(p *pair, a, _ *end) {
 		for _, e := range p.ends {
 			e.servers[KindReserved] = func(_ context.Context, from Peer, b []byte) ([]byte, error) { return append(b, from.Node...), nil }
 			e.servers[7] = e.servers[KindReserved]
@@ -45,7 +43,7 @@ func TestRoutedRequestsFollowAChain(t *testing.T) {
 
 // A request for a node that has failed must not multiply.
 func TestFloodEndsAfterOneHopInAFullMesh(t *testing.T) {
-	meshAt(t, protocol.Level4, 6, func(p *pair, a, _ *end) {
+	mesh(t, 6, func(p *pair, a, _ *end) {
 		var served atomic.Int64
 		for _, e := range p.ends {
 			e.servers[kindRouted] = func(ctx context.Context, from Peer, b []byte) ([]byte, error) {
@@ -59,43 +57,41 @@ func TestFloodEndsAfterOneHopInAFullMesh(t *testing.T) {
 	})
 }
 
-// The return from a relay keeps the session and every message. With an older peer, it begins a new session.
+// The return from a relay keeps the session and every message.
 func TestReturnFromARelay(t *testing.T) {
-	for _, level := range []int{protocol.Relays.Level(), protocol.Level4} {
-		meshAt(t, level, 3, func(p *pair, a, b *end) {
-			var received [2]atomic.Uint64
-			ends := [2]*end{a, b}
-			for i, e := range ends {
-				e.handlers[7] = func(_ Peer, m []byte) {
-					received[i].CompareAndSwap(binary.BigEndian.Uint64(m), binary.BigEndian.Uint64(m)+1)
-				}
+	mesh(t, 3, func(p *pair, a, b *end) {
+		var received [2]atomic.Uint64
+		ends := [2]*end{a, b}
+		for i, e := range ends {
+			e.handlers[7] = func(_ Peer, m []byte) {
+				received[i].CompareAndSwap(binary.BigEndian.Uint64(m), binary.BigEndian.Uint64(m)+1)
 			}
-			p.cut("n1", "n2")
-			time.Sleep(4 * time.Second)
-			before := [2]uint64{a.Session("n2"), b.Session("n1")}
-			if len(a.Status("n2").Via) == 0 || before[0] == 0 {
-				t.Fatalf("the link is not relayed: %+v", a.Status("n2"))
-			}
-			p.net.HealAll()
-			const messages = 300
-			for n := range uint64(messages) {
-				m := binary.BigEndian.AppendUint64(nil, n)
-				a.Send("n2", before[0], 7, m, make([]byte, n%2*(recordMax+1)))
-				b.Send("n1", before[1], 7, nil, m)
-				time.Sleep(50 * time.Millisecond)
-			}
-			relay := p.ends["n3"]
-			if via := a.Status("n2").Via; len(via) > 0 || relay.Stats().Tunnels > 0 || (tunnels{a.Manager}).directAddr("n2") == "" {
-				t.Fatalf("level %d: the path is %v, and %d tunnels are open", level, via, relay.Stats().Tunnels)
-			}
-			relay.close()
-			time.Sleep(2 * a.timeout)
-			kept := before == [2]uint64{a.Session("n2"), b.Session("n1")}
-			if want := level >= protocol.Level4; kept != want || want && (received[0].Load() != messages || received[1].Load() != messages) {
-				t.Errorf("level %d: session kept: %v; %d and %d messages arrived in order", level, kept, received[0].Load(), received[1].Load())
-			}
-		})
-	}
+		}
+		p.cut("n1", "n2")
+		time.Sleep(4 * time.Second)
+		before := [2]uint64{a.Session("n2"), b.Session("n1")}
+		if len(a.Status("n2").Via) == 0 || before[0] == 0 {
+			t.Fatalf("the link is not relayed: %+v", a.Status("n2"))
+		}
+		p.net.HealAll()
+		const messages = 300
+		for n := range uint64(messages) {
+			m := binary.BigEndian.AppendUint64(nil, n)
+			a.Send("n2", before[0], 7, m, make([]byte, n%2*(recordMax+1)))
+			b.Send("n1", before[1], 7, nil, m)
+			time.Sleep(50 * time.Millisecond)
+		}
+		relay := p.ends["n3"]
+		if via := a.Status("n2").Via; len(via) > 0 || relay.Stats().Tunnels > 0 || (tunnels{a.Manager}).directAddr("n2") == "" {
+			t.Fatalf("the path is %v, and %d tunnels are open", via, relay.Stats().Tunnels)
+		}
+		relay.close()
+		time.Sleep(2 * a.timeout)
+		kept := before == [2]uint64{a.Session("n2"), b.Session("n1")}
+		if !kept || received[0].Load() != messages || received[1].Load() != messages {
+			t.Errorf("session kept: %v; %d and %d messages arrived in order", kept, received[0].Load(), received[1].Load())
+		}
+	})
 }
 
 func FuzzRoutedRequest(f *testing.F) {

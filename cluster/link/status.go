@@ -6,7 +6,6 @@ import "sync/atomic"
 type Status struct {
 	Session uint64   // 0 while the link is down
 	Boot    string   // of the peer, while the link is up
-	Level   int      // the peer's feature level, while the link is up
 	Refused bool     // the peer's address refuses connections
 	Via     []string // the relays, nearest first; must not be modified
 }
@@ -21,7 +20,7 @@ func (l *Manager) Status(node string) Status {
 	defer p.mu.Unlock()
 	s := Status{Session: p.session, Refused: p.health.refused, Via: p.path.via}
 	if p.session != 0 {
-		s.Boot, s.Level = p.out.boot, p.in.level
+		s.Boot = p.out.boot
 	}
 	return s
 }

@@ -8,8 +8,6 @@ import (
 	"net"
 	"sync"
 	"time"
-
-	"innkeeper/cluster/protocol"
 )
 
 // A node that cannot reach a peer directly connects through other nodes (source routing). The connection begins with one tunnel header
@@ -20,7 +18,7 @@ const (
 	kindReach = 0xf5 // request: node ID → whether the peer would relay to that node
 
 	serviceTunnel = 'T' // followed by the ID of the next node
-	serviceProbe  = 'P' // answered with the ID of this node and, from level 4 on, its level
+	serviceProbe  = 'P' // answered with the ID of this node and its level
 
 	// tunnelsMax bounds the connections that a node relays. Further ones are closed.
 	tunnelsMax = 1024
@@ -33,7 +31,6 @@ type tunnels struct{ links *Manager }
 func (t tunnels) services() []Service {
 	l, moves := t.links, &moveAcceptor{links: t.links}
 	l.servers[kindReach], l.servers[kindRouted] = t.serveReach, router{l}.serve
-	l.kinds[kindReach], l.kinds[kindRouted] = protocol.Relays.Level(), protocol.RoutedLinks.Level()
 	return []Service{
 		{serviceTunnel, t.serveTunnel}, {serviceProbe, t.serveProbe}, {serviceMovable, moves.serveMovable}, {serviceMove, moves.serveMove},
 	}
@@ -75,7 +72,7 @@ func (p *peerLink) knownAddrs() []string {
 	return p.places()
 }
 
-// directAddr returns the address at which this node has a direct connection to a peer that answers pings and supports relaying, or "".
+// directAddr returns the address at which this node has a direct connection to a peer that answers pings, or "".
 func (t tunnels) directAddr(node string) string {
 	l := t.links
 	p := l.peer(node)
@@ -84,7 +81,7 @@ func (t tunnels) directAddr(node string) string {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.responsive() || !protocol.Relays.SupportedBy(p.in.level) {
+	if !p.responsive() {
 		return ""
 	}
 	return cmp.Or(p.out.addr, p.path.movedTo)
@@ -143,11 +140,8 @@ func (t tunnels) serveProbe(conn net.Conn) {
 	l := t.links
 	defer conn.Close()
 	conn.SetWriteDeadline(time.Now().Add(pongTimeout))
-	answer := appendNodeID(nil, l.me.Node)
-	if protocol.RoutedLinks.SupportedBy(l.level) {
-		answer = append(answer, byte(l.level))
-	}
-	conn.Write(answer)
+	// Without the level, 0.10 would not use movable connections (remove in 0.12).
+	conn.Write(append(appendNodeID(nil, l.me.Node), byte(l.level)))
 }
 
 // probe tests a path to the peer with a new connection, which no backlog of the link can delay. An empty via is the direct path.
@@ -166,13 +160,6 @@ func (p *peerLink) probe(ctx context.Context, via []string) (err error) {
 	node, err := readNodeID(conn)
 	if err == nil && node != p.node {
 		err = fmt.Errorf("cluster: node %q answered a probe for %s", node, p.node)
-	}
-	if err == nil {
-		var level [1]byte
-		conn.Read(level[:]) // an older node closes the connection instead
-		p.mu.Lock()
-		p.path.movable = protocol.RoutedLinks.SupportedBy(min(int(level[0]), p.links.level))
-		p.mu.Unlock()
 	}
 	return err
 }

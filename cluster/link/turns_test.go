@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"innkeeper/actor/turn"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/rawsocket"
 	"innkeeper/cluster/secure"
 )
@@ -129,7 +128,7 @@ func TestControlRequestsSurviveAFullSocket(t *testing.T) {
 	}
 	for name, keys := range map[string]*secure.Keys{"plain": nil, "encrypted": keys} {
 		t.Run(name, func(t *testing.T) {
-			ends := overLoopback(t, tightNet{}, keys, func(c *Config) { c.Level = protocol.ControlLinks.Level() })
+			ends := overLoopback(t, tightNet{}, keys, func(*Config) {})
 			ends[1].HandleRequest(KindReserved, func(_ context.Context, _ Peer, m []byte) ([]byte, error) { return m, nil })
 			link(t, ends)
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)

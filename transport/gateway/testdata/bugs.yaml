@@ -88,9 +88,9 @@
   in: ./cmd/node/wholenode
   says: vacated on presence:early0 came after
 - name: the gateway counts the publishes that clients can repeat
-  file: counting.go
-  old: 'c.ownerCounts && !r.everSent'
-  new: 'false'
+  file: publish.go
+  old: 'p.Counter = frame.RealtimeCounter'
+  new: 'p.Counter = frame.NoCounter'
   run: TestPublishThroughAFailedNodeIsBilledOnce
   in: ./cmd/node/wholenode
   says: 'G8: before the repetitions'

@@ -67,7 +67,6 @@ func Open(env *component.Env, cfg Config) (*View, error) {
 // including those that get no vote at first, and the nodes that are about to join.
 func (v *View) foundingLevel() raftstore.Level {
 	level := cmp.Or(v.env.Config.Cluster.FeatureLevel, protocol.LevelNewest)
-	level = min(level, cmp.Or(v.Cluster.FoundersLevel(), level))
 	for _, node := range v.Cluster.Linked() {
 		level = min(level, cmp.Or(v.Cluster.PeerLevel(node), level))
 	}
