@@ -160,7 +160,7 @@ func readHello(r io.Reader) (refusal, hello, error) {
 	return refusal(head[0]), h, err
 }
 
-// RefusePlain answers a node that has no secret on the cluster port: as a link refuses one, so that released versions log it, too.
+// RefusePlain answers a node that has no secret on the cluster port: as a link refuses one, so that the node logs the reason.
 // Nothing about this node is in it. Raft has no way to say anything; it only connects to nodes that have links.
 func RefusePlain(service byte) []byte {
 	if service != serviceLink {

@@ -32,7 +32,7 @@ type appendNeed uint8
 const (
 	needDelivery appendNeed = iota // the delivery as it is
 	needWhole                      // the whole message instead of the append
-	needNothing                    // it already has the text: owners of the first release report each missed append with the latest text
+	needNothing                    // it already has the text
 )
 
 func (t *appendTracker) mayLack(serial string, filtered bool) bool {

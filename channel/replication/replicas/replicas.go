@@ -16,7 +16,7 @@ import (
 	"innkeeper/cluster/tables"
 )
 
-// Name is that of the table. Released nodes keep it like any other one.
+// Name is that of the table.
 const Name = "replicas"
 
 const (
