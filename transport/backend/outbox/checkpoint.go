@@ -1,3 +1,5 @@
+// This file has the checkpoints. It also reads the marks that were stored at feature level 5.
+
 package outbox
 
 import (
@@ -30,7 +32,7 @@ const (
 // recognize. The checkpoint covers what they cannot: repetitions after they have forgotten a message, and commands that publish nothing.
 type checkpoint map[string]mark
 
-// mark is the state of one row. It has either traits or, below feature level 6, a fingerprint.
+// mark is the state of one row. It has either traits or, if it was stored at feature level 5, a fingerprint.
 type mark struct {
 	traits
 	Fingerprint string `json:"f,omitempty"`
@@ -39,12 +41,8 @@ type mark struct {
 }
 
 // of returns the mark with the current identity of a row.
-func (m mark) of(r *row, scheme keyScheme) mark {
-	if scheme == stableKeys {
-		m.traits, m.Fingerprint = r.traits(), ""
-	} else {
-		m.traits, m.Fingerprint = traits{}, r.fingerprint()
-	}
+func (m mark) of(r *row) mark {
+	m.traits, m.Fingerprint = r.traits(), ""
 	return m
 }
 
@@ -70,15 +68,15 @@ func (c checkpoint) done() (ids []string) {
 	return ids
 }
 
-func (c checkpoint) markDone(r *row, scheme keyScheme) {
-	c[r.id] = mark{Discarded: r.discarded}.of(r, scheme)
+func (c checkpoint) markDone(r *row) {
+	c[r.id] = mark{Discarded: r.discarded}.of(r)
 }
 
-func (c checkpoint) recordProgress(r *row, scheme keyScheme) {
+func (c checkpoint) recordProgress(r *row) {
 	if r.done {
 		delete(c, r.id)
 	} else if command, ok := r.command.(Resumable); ok && command.Progress() != "" {
-		c[r.id] = mark{Progress: command.Progress()}.of(r, scheme)
+		c[r.id] = mark{Progress: command.Progress()}.of(r)
 	}
 }
 
@@ -133,9 +131,7 @@ func (s *checkpointStore) save(ctx context.Context, c checkpoint) (err error) {
 	if s.unsaved = nil; maps.Equal(c, s.stored.Marks) && (len(c) == 0 || now.Sub(time.UnixMilli(s.stored.WrittenMs)) < checkpointRenewal) {
 		return nil
 	}
-	if s.unsaved = maps.Clone(c); s.host.hasOlderNode() {
-		return nil
-	}
+	s.unsaved = maps.Clone(c)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkpointTimeout) // A consumer that is stopping still saves its work.
 	defer cancel()
 	if len(c) == 0 {

@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables/tablestest"
 )
 
@@ -36,9 +35,8 @@ type table struct {
 	sent      int                  // bytes of payloads
 	bandwidth int                  // bytes per second, or 0
 
-	log      *tablestest.Log
-	memory   *memory
-	features protocoltest.Gate
+	log    *tablestest.Log
+	memory *memory
 }
 
 func newTable() *table {
@@ -282,7 +280,7 @@ func (t *table) start(cfg Config, m *monitor, prepare func(_, _, _ string, _ []b
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	host := Host{
-		Prepare: prepare, Ready: func() bool { return true }, Features: &t.features, Log: t.log, Now: time.Now,
+		Prepare: prepare, Ready: func() bool { return true }, Log: t.log, Now: time.Now,
 		Logger: slog.New(slog.DiscardHandler),
 	}
 	running.Go(func() { newConsumer(cfg.withDefaults(), host, t, m, t.memory).run(ctx) })

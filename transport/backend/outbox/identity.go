@@ -4,48 +4,22 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"strconv"
-
-	"innkeeper/cluster/protocol"
 )
 
 // An ID does not identify a row, because a promoted standby, a restored backup or a reset sequence reuses it. A row's version (xmin) does
 // not either, because every UPDATE changes it. This file has the two answers to whether a row was seen before: its key, which the owners
 // of channels compare, and its traits, which a checkpoint compares.
 
-// keyScheme is how all nodes of the cluster derive keys.
-type keyScheme int
-
-const (
-	originKeys      keyScheme = iota // feature level 4
-	fingerprintKeys                  // feature level 5
-	stableKeys
-)
-
-func (h *Host) keyScheme() keyScheme {
-	switch {
-	case h.hasOlderNode():
-		return originKeys
-	case len(h.Features.Check(protocol.StableOutboxRows).Older) > 0:
-		return fingerprintKeys
-	}
-	return stableKeys
-}
-
 // key returns the key for Host.Prepare. A view without timestamps has none: after its table is truncated, a new row could be mistaken
 // for an earlier one.
-func (r *row) key(scheme keyScheme) string {
-	switch {
-	case r.origin == "" && (scheme == originKeys || r.times == ""):
+func (r *row) key() string {
+	if r.origin == "" && r.times == "" {
 		return ""
-	case scheme == originKeys:
-		return shortHash([]byte(r.origin))
-	case scheme == fingerprintKeys:
-		return r.fingerprint()
 	}
 	return r.hashWithContent(r.id, r.storage, r.created)
 }
 
-// fingerprint identifies one version of a row.
+// fingerprint identifies one version of a row, in the marks that were stored at feature level 5.
 func (r *row) fingerprint() string { return r.hashWithContent(r.id, r.origin, r.times) }
 
 func (r *row) hashWithContent(parts ...string) string {

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/wakeup"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits/inflight"
 )
@@ -46,13 +45,12 @@ type Host struct {
 	// Prepare decodes a row. key is the same whenever the row is read, and differs from that of every other row. It may be empty.
 	Prepare func(app, key, method string, payload []byte) Command
 	// Ready reports whether the node should take on rows.
-	Ready    func() bool
-	Features protocol.Gate
-	Log      tables.Log
-	Now      func() time.Time // cluster time
-	Memory   *inflight.Pool   // may be nil
-	Dial     func(ctx context.Context, address string) (net.Conn, error)
-	Logger   *slog.Logger
+	Ready  func() bool
+	Log    tables.Log
+	Now    func() time.Time // cluster time
+	Memory *inflight.Pool   // may be nil
+	Dial   func(ctx context.Context, address string) (net.Conn, error)
+	Logger *slog.Logger
 }
 
 type name struct{ app, id string }
@@ -137,10 +135,4 @@ func consumeTable(ctx context.Context, cfg Config, host Host, m *monitor, memory
 	c := newConsumer(cfg, host, db, m, memory)
 	c.log.Info("consuming an outbox", "table", cfg.Table, "database", Describe(cfg.DSN), "partitions", cfg.Partitions)
 	c.run(ctx)
-}
-
-// hasOlderNode reports whether a member is known to lack checkpoints. Rows then keep the keys that such a node gives them, and checkpoints
-// stay in this node's memory. A member that has not announced its level does not count, because the keys must not change when a node joins.
-func (h *Host) hasOlderNode() bool {
-	return len(h.Features.Check(protocol.OutboxCheckpoints).Older) > 0
 }

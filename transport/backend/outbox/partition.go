@@ -43,7 +43,6 @@ type partition struct {
 	large       largeRow
 	checkpoints checkpointStore
 	unreadable  unreadableRows
-	scheme      keyScheme // of the current round
 
 	stalled   string    // the ID of the row that was last retried; it runs alone, so that later rows do not keep overtaking it
 	swept     time.Time // see sweepInterval
@@ -104,7 +103,7 @@ func (p *partition) round(ctx context.Context) (outcome, error) {
 		p.examineHolder(ctx)
 		return unavailable, nil
 	}
-	p.examineAt, p.scheme = time.Time{}, p.host.keyScheme()
+	p.examineAt = time.Time{}
 	p.monitor.clear(p.number, notReady, lockedElsewhere)
 
 	marks := p.checkpoints.load()
@@ -157,7 +156,7 @@ func (p *partition) sweep(ctx context.Context, tx transaction, marks checkpoint)
 	p.swept = time.Now()
 	for id, m := range marks {
 		if r := current.rows[id]; r != nil && m.appliesTo(r) {
-			marks[id] = m.of(r, p.scheme) // so that successive changes do not add up
+			marks[id] = m.of(r) // so that successive changes do not add up
 		} else if current.faults[id] == nil {
 			delete(marks, id)
 		}
@@ -209,11 +208,11 @@ func (p *partition) finish(ctx context.Context, tx transaction, marks checkpoint
 	} else {
 		for i := range done {
 			if kept[done[i].id] {
-				marks.markDone(&done[i], p.scheme)
+				marks.markDone(&done[i])
 			}
 		}
 		for id, r := range skipped {
-			marks[id] = marks[id].of(r, p.scheme)
+			marks[id] = marks[id].of(r)
 		}
 		p.save(ctx, marks) // before the next holder of the lock reads it
 		err = tx.commit()
@@ -223,7 +222,7 @@ func (p *partition) finish(ctx context.Context, tx transaction, marks checkpoint
 			marks = p.checkpoints.load()
 		}
 		for i := range done {
-			marks.markDone(&done[i], p.scheme)
+			marks.markDone(&done[i])
 		}
 		p.save(ctx, marks)
 		return err

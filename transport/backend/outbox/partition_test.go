@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -80,44 +80,24 @@ func TestCheckpointIsBounded(t *testing.T) {
 	})
 }
 
-func TestOlderNodesShareKeysAndSeeNoCheckpoints(t *testing.T) {
-	r := decodeRow("7001", "start", bytes.Fields([]byte("12 16384 733 time file created publish 2")))
-	for scheme, text := range map[keyScheme]string{
-		originKeys: "7001 16384 733 12", fingerprintKeys: "2 1217 7001 16384 733 124 time7 publish" + string(r.digest[:]),
-	} {
-		if want := shortHash([]byte(text)); r.key(scheme) != want {
-			t.Errorf("the key is %s, and older nodes use %s", r.key(scheme), want)
-		}
-	}
-	synctest.Test(t, func(t *testing.T) {
-		table := newTable()
-		table.insert(0, "1", "a")
-		table.features.SetOlder(protocol.Level4)
-		table.protected = func(string) bool { return true }
-		stop := table.start(Config{}, new(monitor), table.prepare)
-		time.Sleep(time.Minute)
-		stop()
-		if stored, _ := table.log.Rows(CheckpointTable); table.starts != 1 || !table.executed[shortHash([]byte("1"))] || len(stored) > 0 {
-			t.Errorf("%d starts with the keys %v; checkpoints %v", table.starts, table.executed, stored)
-		}
-	})
-}
-
 func TestKeysCoverTheRowButNotItsVersion(t *testing.T) {
-	keyWith := func(changed int, scheme keyScheme) string {
+	keyWith := func(changed int, identify func(*row) string) string {
 		columns := slices.Repeat([][]byte{[]byte("1")}, bodyColumn+2)
 		columns[changed] = []byte("2")
 		r := decodeRow("server", strconv.Itoa(changed), columns)
 		r.setPayload(columns[bodyColumn], true)
-		return r.key(scheme)
+		return identify(&r)
 	}
-	for scheme, covered := range map[keyScheme][]int{
-		fingerprintKeys: {idColumn, tableColumn, xminColumn, timesColumn, methodColumn, bodyColumn},
-		stableKeys:      {idColumn, fileColumn, createdColumn, methodColumn, bodyColumn},
+	for name, c := range map[string]struct {
+		identify func(*row) string
+		covered  []int
+	}{
+		"fingerprint": {(*row).fingerprint, []int{idColumn, tableColumn, xminColumn, timesColumn, methodColumn, bodyColumn}},
+		"key":         {(*row).key, []int{idColumn, fileColumn, createdColumn, methodColumn, bodyColumn}},
 	} {
 		for column := range bodyColumn + 1 {
-			if changes := keyWith(column, scheme) != keyWith(bodyColumn+1, scheme); changes != slices.Contains(covered, column) {
-				t.Errorf("scheme %d: that column %d changes the key is %t", scheme, column, changes)
+			if changes := keyWith(column, c.identify) != keyWith(bodyColumn+1, c.identify); changes != slices.Contains(c.covered, column) {
+				t.Errorf("that column %d changes the %s is %t", column, name, changes)
 			}
 		}
 	}
@@ -145,7 +125,7 @@ func TestMarksFollowTheirRow(t *testing.T) {
 		"an equal command in an empty table": {"1", []func(*row){truncate, redate}, false},
 	} {
 		r := &row{id: "1", created: c.created}
-		m := mark{}.of(r, stableKeys)
+		m := mark{}.of(r)
 		for _, change := range c.changes {
 			change(r)
 		}
@@ -156,16 +136,20 @@ func TestMarksFollowTheirRow(t *testing.T) {
 }
 
 func TestMarksOfLevel5AreConverted(t *testing.T) {
+	r := decodeRow("7001", "start", bytes.Fields([]byte("12 16384 733 time file created publish 2")))
+	if want := shortHash([]byte("2 1217 7001 16384 733 124 time7 publish" + string(r.digest[:]))); r.fingerprint() != want {
+		t.Errorf("the fingerprint is %s, and stored marks have %s", r.fingerprint(), want)
+	}
 	synctest.Test(t, func(t *testing.T) {
 		table, m := newTable(), new(monitor)
 		table.insert(0, "1", "a")
-		table.features.SetOlder(protocol.Level5)
 		table.protected = func(string) bool { return true }
 		table.replaceNodes(1, m, table.prepare)
-		if stored, _ := table.log.Rows(CheckpointTable); !bytes.Contains(stored[0].Value, []byte(`"1":{"f":"`+table.rows[0][0].fingerprint()+`"}`)) {
-			t.Errorf("an older node cannot use the checkpoint %s", stored[0].Value)
+		stored, _ := table.log.Rows(CheckpointTable)
+		old := []byte(`{"marks":{"1":{"f":"` + table.rows[0][0].fingerprint() + `"}}}`)
+		if _, err := table.log.Put(t.Context(), tables.Put{Table: CheckpointTable, Key: stored[0].Key, Value: old}); err != nil {
+			t.Fatal(err)
 		}
-		table.features.SetOlder(0)
 		table.replaceNodes(1, m, table.prepare)
 		table.rows[0][0].origin = "updated"
 		if table.replaceNodes(1, m, table.prepare); table.starts != 1 {

@@ -46,7 +46,7 @@ func (p *partition) execute(life context.Context, rows []row, c checkpoint, lock
 		}
 	}
 	for i := range rows {
-		c.recordProgress(&rows[i], p.scheme)
+		c.recordProgress(&rows[i])
 	}
 	return slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !r.done })
 }
@@ -91,7 +91,7 @@ func (l *pipeline) prepare(r *row) {
 	case r.misencoded:
 		r.command = invalid{errors.New("the payload is not valid UTF-8; check the encoding of the client that inserted it")}
 	default:
-		r.command = l.host.Prepare(l.cfg.App, r.key(l.scheme), r.method, r.payload)
+		r.command = l.host.Prepare(l.cfg.App, r.key(), r.method, r.payload)
 		l.checkpoint.resume(r)
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// A partition has two advisory locks. The first is exclusive and belongs to the table. The second is the one that Centrifugo and
-	// releases before feature level 5 take exclusively. It is shared here, because its key does not include the table.
+	// A partition has two advisory locks. The first is exclusive and belongs to the table. The second is the one that Centrifugo
+	// takes exclusively. It is shared here, because its key does not include the table.
 	lockPrefix           = "innkeeper_outbox_"
 	centrifugoLockPrefix = "centrifugo_partition_lock_"
 

@@ -133,7 +133,7 @@ func errBadID(kind, id string) error {
 func (c *call) apply(command workers.Command) (err error) {
 	command.App, command.Group, command.Worker = c.id.App, c.group, c.worker
 	command.Receipts, command.FinishMs, command.Reads = c.declared.receipts, c.declared.finishMs, c.declared.reads
-	command.WakeOnly = c.declared.wakeOnly
+	command.WakeOnly = c.declared.answers
 	var preview workers.Preview
 	c.cfg.Log.Read(func(s *workers.State) { preview, err = s.Prepare(&command) })
 	if err != nil || !preview.Changes {
@@ -226,10 +226,10 @@ func (c *call) putGroup() (any, error) {
 	if body.Prefix == nil {
 		return nil, errcode.Errorf(errcode.BadBody, `the body has no prefix; send one like {"prefix": "feed:"}`)
 	}
-	if err := c.checkWake(body.Wake); err != nil {
+	if err := checkWake(body.Wake); err != nil {
 		return nil, err
 	}
-	c.declared.receipts = c.cfg.Features.Check(protocol.JobReceipts).Usable() // its first worker may start only when a question is waiting
+	c.declared.receipts = true // its first worker may start only when a question is waiting
 	if err := c.ensureGroup(*body.Prefix); err != nil {
 		return nil, err
 	}

@@ -1,13 +1,11 @@
 package workers
 
 import (
-	"context"
 	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
@@ -16,18 +14,15 @@ import (
 // maxFinish bounds the parameter finish_ms.
 const maxFinish = 24 * time.Hour
 
-// declaration is what a worker says about its jobs, as far as the cluster supports that. It is sent in the query, because older nodes
-// refuse unknown fields in the body.
+// declaration is what a worker says about its jobs, in the query of its requests.
 type declaration struct {
 	receipts bool  // they record their positions
 	finishMs int64 // for how long they finish their messages after a channel is vacated
 	reads    bool  // its handler has begun to read messages
 	answers  bool  // it only answers questions
-	wakeOnly bool  // it does, and the cluster can leave other channels without a job
 }
 
-// readDeclaration waits for nodes that are starting only if the worker joins, because a renewal must not be delayed.
-func readDeclaration(ctx context.Context, query url.Values, features protocol.Gate, joining bool) (d declaration, err error) {
+func readDeclaration(query url.Values) (d declaration, err error) {
 	var finishMs int64
 	if text := query.Get("finish_ms"); text != "" {
 		finishMs, err = strconv.ParseInt(text, 10, 64)
@@ -35,19 +30,11 @@ func readDeclaration(ctx context.Context, query url.Values, features protocol.Ga
 			return d, errcode.Errorf(errcode.BadParamValue, "parameter finish_ms is %.40q; it must be a whole number of milliseconds", text)
 		}
 	}
-	usable := func(f protocol.Feature) bool {
-		if features.Active(f) {
-			return true
-		}
-		support := features.Check(f)
-		return support.Usable() || joining && support.Pending() && features.Require(ctx, f) == nil
-	}
-	d.receipts = query.Get("receipts") == "true" && usable(protocol.JobReceipts)
-	if d.receipts && finishMs > 0 && usable(protocol.JobFollowUps) {
+	d.receipts = query.Get("receipts") == "true"
+	if d.receipts && finishMs > 0 {
 		d.finishMs, d.reads = min(finishMs, maxFinish.Milliseconds()), query.Get("reads") == "true"
 	}
 	d.answers = query.Get("answers") == "true"
-	d.wakeOnly = d.answers && features.Active(protocol.FairAssignment)
 	return d, nil
 }
 
@@ -57,20 +44,17 @@ const (
 	maxWakeBytes = 1024
 )
 
-// checkWake refuses wake names that are too many, or that a node would ignore.
-func (c *call) checkWake(names []string) error {
-	if len(names) == 0 {
-		return nil
-	}
+// checkWake refuses wake names that are too many or too long.
+func checkWake(names []string) error {
 	if size := len(strings.Join(names, "")); len(names) > maxWakeNames || size > maxWakeBytes {
 		return errcode.Errorf(errcode.BadParamValue, "wake has %d names in %d bytes; use at most %d names and %d bytes", len(names), size, maxWakeNames, maxWakeBytes)
 	}
-	return c.cfg.Features.Check(protocol.JobWakes).Err()
+	return nil
 }
 
 // isRecorded reports whether the log already has the declaration.
 func (d declaration) isRecorded(w workers.Worker) bool {
-	lacksWakeOnly := d.wakeOnly && len(w.Wake) > 0 && !w.WakeOnly
+	lacksWakeOnly := d.answers && len(w.Wake) > 0 && !w.WakeOnly
 	return !lacksWakeOnly && d.receipts == w.Receipts && d.finishMs == w.FinishMs && (w.GroupReads || !d.reads)
 }
 

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"innkeeper/channel/history"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore/workers"
 )
@@ -67,8 +66,8 @@ func (d *deletions) after(app string, version uint64) (e workers.Erasure) {
 	return e
 }
 
-// dueErasure returns the erasure that a group has yet to apply. It waits for the feature level, because a deletion must not rule out a rollback.
+// dueErasure returns the erasure that a group has yet to apply.
 func (s *Service) dueErasure(g *workers.Group) (e workers.Erasure, due bool) {
 	e = s.deletions.after(g.App, g.ErasedVersion)
-	return e, e.Version != 0 && s.cfg.Features.Active(protocol.JobErrorErasure)
+	return e, e.Version != 0
 }

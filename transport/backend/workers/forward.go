@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/limits/exchange"
 )
@@ -38,10 +37,6 @@ func newTransport(dial func(ctx context.Context, node string) (net.Conn, error))
 
 // ServeHTTP serves the requests for which Serves is true.
 func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if err := s.cfg.Features.Check(protocol.WorkerGroups).Err(); err != nil {
-		s.cfg.Fail(w, r, s.unavailable(err))
-		return
-	}
 	leader := s.cfg.Log.Leader()
 	if s.cfg.Log.IsLeader() || leader == "" {
 		s.serve(w, r)

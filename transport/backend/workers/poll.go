@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
@@ -67,7 +66,7 @@ type Assignment struct {
 	Channel      string `json:"channel"`
 	FencingToken uint64 `json:"fencing_token"`
 	SinceMs      int64  `json:"since_ms,omitempty"` // when the channel became occupied, or the oldest occupancy that was not saved began
-	After        string `json:"after,omitempty"`    // the channel parameter that starts shortly before SinceMs; empty unless all nodes support it
+	After        string `json:"after,omitempty"`    // the channel parameter that starts shortly before SinceMs; empty in a stop
 	Token        string `json:"token,omitempty"`
 	FinalRun     bool   `json:"final_run,omitempty"`  // the channel is vacant, so the job must save its work and end
 	Receipts     bool   `json:"receipts,omitempty"`   // the token is valid for the API of package jobs
@@ -121,12 +120,12 @@ func (c *call) poll() (any, error) {
 	if err := p.validate(); err != nil {
 		return nil, err
 	}
-	if err := c.checkWake(p.Wake); err != nil {
+	if err := checkWake(p.Wake); err != nil {
 		return nil, err
 	}
 	p.Wake = workers.NameSet(p.Wake)
 	demoted := p.demoteFinished()
-	declared, err := readDeclaration(c.ctx, c.r.URL.Query(), c.cfg.Features, p.Cursor == 0)
+	declared, err := readDeclaration(c.r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
@@ -259,12 +258,8 @@ func (c *call) update(changes workers.Changes, w workers.Worker) (*Update, error
 		u.Start = append(u.Start, Assignment{
 			Channel: ch.Name, FencingToken: ch.Token, SinceMs: ch.SinceMs, Token: auth.AssignmentToken(&key, claims, now), FinalRun: ch.FinalRun,
 			Receipts: claims.Group != "", Failures: ch.Failures, Vacated: ch.FollowUp, KeySeed: c.keySeed(ch.Name),
+			After: strconv.FormatInt(ch.AfterMs, 10),
 		})
-	}
-	if len(u.Start) > 0 && c.cfg.Features.Check(protocol.CatchUp).Usable() {
-		for i := range u.Start {
-			u.Start[i].After = strconv.FormatInt(changes.Start[i].AfterMs, 10)
-		}
 	}
 	for _, ch := range changes.Stop {
 		u.Stop = append(u.Stop, Assignment{Channel: ch.Name, FencingToken: ch.Token, Reoccupied: ch.Reoccupied && u.Finishing})

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"innkeeper/actor/std/tick"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
@@ -50,7 +49,6 @@ type Log interface {
 
 // Config is what a Service needs.
 type Config struct {
-	Features protocol.Gate
 	Log      Log
 	Keys     *auth.Keys
 	Limiters *limits.Limiters

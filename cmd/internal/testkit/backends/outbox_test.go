@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables/tablestest"
 	"innkeeper/cmd/internal/client"
 	"innkeeper/cmd/internal/testkit/process"
@@ -229,7 +228,7 @@ func record(t *testing.T, cfg outbox.Config, options ...func(*outbox.Host)) *rec
 		t.Fatal(err)
 	}
 	host := outbox.Host{
-		Features: new(protocoltest.Gate), Log: tablestest.New(), Now: time.Now,
+		Log: tablestest.New(), Now: time.Now,
 		Ready: func() bool { return true }, Logger: slog.New(slog.NewTextHandler(log, nil)),
 		Dial: func(ctx context.Context, address string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address)

@@ -14,8 +14,7 @@ func newOutboxes(c *Centrifugo) *outbox.Set {
 		Prepare: func(app, key, method string, payload []byte) outbox.Command {
 			return c.server.PrepareCommand(app, key, method, payload)
 		},
-		Features: c.cfg.View.Log,
-		Log:      c.cfg.View.Log, Now: c.cfg.View.Clock.Now, Memory: c.env.Resources.Inflight(),
+		Log: c.cfg.View.Log, Now: c.cfg.View.Clock.Now, Memory: c.env.Resources.Inflight(),
 		Dial: c.env.Dial, Logger: c.env.Logger,
 		Ready: func() bool { return c.cfg.View.Standing().Known() == nil && c.cfg.Health.Unavailable() == "" },
 	})

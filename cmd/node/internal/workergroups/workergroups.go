@@ -44,11 +44,11 @@ type Config struct {
 func New(env *component.Env, cfg Config) *workerapi.Service {
 	view := cfg.View
 	jobAPI := &jobs.API{
-		Features: view.Log, Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
+		Gateway: cfg.Gateway, Keys: cfg.Keys, Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail,
 	}
 	s := workerapi.New(workerapi.Config{
-		Features: view.Log, Histories: jobAPI,
-		Log: view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
+		Histories: jobAPI,
+		Log:       view.Store.Workers(), Keys: cfg.Keys, Limiters: cfg.Gateway.Admission().Limiters, Mirror: env.Config.Node.IsGateway(),
 		Authorize: cfg.REST.Authorize, Fail: cfg.REST.Fail, Dial: view.Cluster.DialForward, CloseEnded: cfg.Gateway.CloseEndedAssignments,
 		ClientAddresses: func() []string { return clientAddresses(view.Store.View().Members) }, Reserved: cfg.Reserved, Logger: env.Logger,
 		Exchange:  cfg.Server.Exchange,

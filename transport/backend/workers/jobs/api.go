@@ -44,9 +44,8 @@ func Serves(path string) bool {
 
 // API serves the requests for which Serves is true.
 type API struct {
-	Features protocol.Gate
-	Gateway  *gateway.Gateway
-	Keys     *auth.Keys
+	Gateway *gateway.Gateway
+	Keys    *auth.Keys
 	// Authorize authenticates a request, and Fail writes an error, as the REST API does.
 	Authorize func(*http.Request, func(auth.Identity) *errcode.Error) (auth.Identity, *errcode.Error)
 	Fail      func(http.ResponseWriter, *http.Request, *errcode.Error)

@@ -9,7 +9,6 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/serial"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
@@ -55,11 +54,6 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, worker auth.Identity
 	}
 	if err := inflight.Charge(ctx, len(batch.Writes)*writeBytes); err != nil {
 		return err
-	}
-	if !a.Features.Active(protocol.JobReceipts) {
-		if err := a.Features.Require(ctx, protocol.JobReceipts); err != nil {
-			return unavailable(err)
-		}
 	}
 	exchange.Acknowledge(ctx)
 	results := make(chan result, len(batch.Writes))

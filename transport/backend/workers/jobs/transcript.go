@@ -27,7 +27,7 @@ type conversation struct {
 	Turns   []turn `json:"turns"`
 	More    bool   `json:"more"`
 	Expired bool   `json:"expired"`
-	// Published belongs to the current question. If it was requested, it is never omitted, so that workers can recognize an older node.
+	// Published belongs to the current question. If it was requested, it is never omitted.
 	Published []*event `json:"published,omitzero"`
 }
 

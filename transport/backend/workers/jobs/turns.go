@@ -8,7 +8,6 @@ import (
 
 	"innkeeper/channel/frame"
 	"innkeeper/channel/serial"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/limits"
@@ -81,7 +80,7 @@ func (a *API) turns(w http.ResponseWriter, r *http.Request, worker auth.Identity
 func (a *API) readTranscript(ctx context.Context, id *auth.Identity, q turnsRequest) (*transcript, *errcode.Error) {
 	job := id.Assignment()
 	t := newTranscript(job.Group, q)
-	query := frame.History{Backwards: true, Of: frame.OnlyMessages, Limit: 2*q.Limit + firstPageSpare, Losses: a.Features.Active(protocol.HistoryLosses)}
+	query := frame.History{Backwards: true, Of: frame.OnlyMessages, Limit: 2*q.Limit + firstPageSpare, Losses: true}
 	for range maxTurnPages {
 		page, err := a.Gateway.Channels().History(ctx, id.App, job.Channel, query)
 		if err != nil {
