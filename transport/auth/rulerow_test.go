@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A rule with a long timeout is kept whole, and nodes of the first release find one that they can serve.
+// A rule is stored with its real timeout, which is also read from the rows of releases up to 0.10.
 func TestRowsOfRulesWithLongTimeouts(t *testing.T) {
 	for _, c := range []struct{ config, row string }{
 		{`{"target":{"timeout":"30s","url":"http://a/"}}`, `{"id":"r","created":1,"after":7,"config":{"target":{"timeout":"3.9s","url":"http://a/"}},"timeout":"30s"}`},
@@ -16,12 +16,12 @@ func TestRowsOfRulesWithLongTimeouts(t *testing.T) {
 	} {
 		app := App{Rules: []Rule{{ID: "r", CreatedMs: 1, After: 7, Config: json.RawMessage(c.config)}}}
 		row, err := json.Marshal(app)
-		if err != nil || !strings.Contains(string(row), c.row) {
-			t.Errorf("row %s, %v, want in it %s", row, err, c.row)
+		if err != nil || !strings.Contains(string(row), `"config":`+c.config+"}") {
+			t.Errorf("row %s, %v, want in it %s", row, err, c.config)
 		}
-		var back App
-		if err := json.Unmarshal(row, &back); err != nil || string(back.Rules[0].Config) != c.config || back.Rules[0].After != 7 {
-			t.Errorf("read %+v, %v, want %s", back.Rules, err, c.config)
+		var back Rule
+		if err := json.Unmarshal([]byte(c.row), &back); err != nil || string(back.Config) != c.config || back.After != 7 {
+			t.Errorf("read %+v, %v, want %s", back, err, c.config)
 		}
 	}
 }
