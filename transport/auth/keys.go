@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/errcode"
 )
 
@@ -90,8 +89,6 @@ func ParseKey(text string) (app, id, secret string, err error) {
 type Keys struct {
 	// Clock is the time by which tokens are issued, revoked and expired; nil is the local clock. Set it before the first use.
 	Clock *clock.Clock
-	// Features decides which forms of tokens are issued; nil allows all. Set it before the first use.
-	Features protocol.Gate
 	// Warn receives probable mistakes in tokens. It must not block, and may be nil.
 	Warn atomic.Pointer[func(Warning)]
 	// AssignmentEnded reports whether the assignment with a fencing token is known to have ended, or belongs to another app. It may be nil.

@@ -53,8 +53,8 @@ const (
 	tokenPurpose = "innkeeper token 1"
 	tokenNonce   = 12
 
-	// compressedResources precedes the compressed form of the count and the resources. As a count, it means no resources, so older
-	// releases grant nothing, and refuse the token for its trailing bytes.
+	// compressedResources precedes the compressed form of the count and the resources. As a count, it would mean no resources, which no
+	// bytes follow.
 	compressedResources = 1
 )
 

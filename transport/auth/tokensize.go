@@ -2,9 +2,7 @@ package auth
 
 import (
 	"fmt"
-	"slices"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/transport/errcode"
 )
 
@@ -14,7 +12,7 @@ const (
 	proxiedTokenBytes = 6100     // fits into a header line of 8 KiB, which is nginx's default limit
 )
 
-// compressAbove is the size of encoded resources up to which a token keeps the form that all releases read.
+// compressAbove is the size of encoded resources up to which a token is not compressed.
 // Larger ones are compressed inside the encryption, so only a key's holder can make a node decompress anything. The length reveals
 // nothing, because the response to a token request includes the capability. Random names do not compress, but storing capabilities in
 // the partition log instead would replicate each user's list to every node for up to a day.
@@ -22,18 +20,13 @@ const compressAbove = 1024
 
 const shorterCapability = "name fewer channels, or match them with a wildcard such as team-7:*"
 
-// seal returns the text of a token, unless some node would refuse it.
+// seal returns the text of a token, unless it is too long.
 func (k *Keys) seal(t *Token, key *Key) (string, *errcode.Error) {
-	if slices.ContainsFunc(t.Capability.rules, func(r rule) bool { return r.kind == kindChat }) {
-		if err := k.supports(protocol.ChatResources); err != nil {
-			return "", errcode.Errorf(errcode.BadRequest, "%v", err)
-		}
-	}
 	resources := t.resources()
 	if len(resources) > maxResourceBytes {
 		return "", k.refuseSize(t, key, "its capability", len(resources), maxResourceBytes)
 	}
-	if len(resources) > compressAbove && k.supports(protocol.CompressedTokens) == nil {
+	if len(resources) > compressAbove {
 		resources = append([]byte{compressedResources}, compress(resources)...)
 	}
 	text := t.text(key, resources)
@@ -73,12 +66,4 @@ func (c Capability) memory() (size int64) {
 		size += int64(ruleBytes + len(r.resource) + segmentBytes*len(r.segments))
 	}
 	return size
-}
-
-// supports does not raise the feature level. A node that is rolled back answers a newer token with 40145, and SDKs then request another.
-func (k *Keys) supports(f protocol.Feature) error {
-	if k.Features == nil {
-		return nil
-	}
-	return k.Features.Check(f).Err()
 }

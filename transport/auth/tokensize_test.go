@@ -10,8 +10,6 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/wire"
 	"innkeeper/transport/errcode"
 )
@@ -25,18 +23,12 @@ func uuidRooms(n int) string {
 	return "{" + strings.Join(rooms, ",") + "}"
 }
 
-func TestLongTokensAreCompressedOnceAllNodesReadThem(t *testing.T) {
-	k, gate := tokenKeys(t), protocoltest.WithOlder(protocol.Level8)
-	k.Features = gate
+func TestLongTokensAreCompressed(t *testing.T) {
+	k := tokenKeys(t)
 	capability := uuidRooms(275)
-	plain := issue(t, k, "demo.root", "capability", capability)
-	for refused, want := range map[string]string{`{"[chat]*":["*"]}`: protocoltest.OlderNode, uuidRooms(1000): "too long"} {
-		_, err := k.Issue("demo.root", request("demo.root", "capability", refused), nil, time.Now())
-		if err == nil || !strings.Contains(err.Message, want) {
-			t.Errorf("beside an older node: %v, want %q", err, want)
-		}
-	}
-	gate.SetOlder(0)
+	key, _ := k.LookupName("demo.root")
+	token := &Token{Capability: parse(t, capability), IssuedMs: time.Now().UnixMilli(), ExpiresMs: time.Now().Add(time.Hour).UnixMilli()}
+	plain := &TokenDetails{Token: token.text(&key, token.resources())} // as issued below feature level 9
 	compressed := issue(t, k, "demo.root", "capability", capability)
 	if len(compressed.Token) > proxiedTokenBytes || len(plain.Token) < 2*proxiedTokenBytes {
 		t.Errorf("the tokens have %d and %d bytes", len(plain.Token), len(compressed.Token))

@@ -51,7 +51,7 @@ func New(c Config) *Authority { return &Authority{c: c} }
 
 // ClaimNonce implements rest.Authority.
 func (a *Authority) ClaimNonce(ctx context.Context, keyName, nonce, timestamp string, until time.Time) (bool, error) {
-	// Earlier releases claim the nonce alone. During an upgrade, their claims count for every timestamp.
+	// A claim that was stored with the nonce alone counts for every timestamp until it expires.
 	if _, claimed := a.c.Log.Row(TableNonces, nonceKey(keyName, nonce)); claimed {
 		return false, nil
 	}

@@ -11,7 +11,6 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/clock"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 )
 
@@ -38,14 +37,13 @@ const (
 // Config is what an Orderer is made of.
 type Config struct {
 	Settings
-	Log      tables.Log
-	Node     string                 // this node, as its leases name it
-	Members  func() []tables.Member // of the cluster
-	Spread   func(ctx context.Context, table string, version uint64) error
-	Dial     func(ctx context.Context, addr string) (net.Conn, error)
-	Logger   *slog.Logger
-	Clock    *clock.Clock // by which leases expire and certificates are due; nil: the local clock
-	Features protocol.Gate
+	Log     tables.Log
+	Node    string                 // this node, as its leases name it
+	Members func() []tables.Member // of the cluster
+	Spread  func(ctx context.Context, table string, version uint64) error
+	Dial    func(ctx context.Context, addr string) (net.Conn, error)
+	Logger  *slog.Logger
+	Clock   *clock.Clock // by which leases expire and certificates are due; nil: the local clock
 }
 
 // Orderer orders certificates that are missing or due for renewal, one after the other.
@@ -100,8 +98,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	if err != nil {
 		o.Logger.Warn("taking over the lease of a certificate order", "domain", domain, "err", err)
 	}
-	recordsSettings := o.Features.Check(protocol.FailedOrderSettings).Usable()
-	settingsChanged := recordsSettings && was.admits(o.Fingerprint)
+	settingsChanged := was.admits(o.Fingerprint)
 	ownLease := was.Node == o.Node // of an earlier boot
 	if until := time.UnixMilli(was.UntilMs); until.After(now) && !ownLease && !settingsChanged {
 		o.logPause(domain, was)
@@ -110,10 +107,7 @@ func (o *Orderer) tend(ctx context.Context, domain string) time.Time {
 	if !o.rested(now) {
 		return now.Add(time.Second)
 	}
-	var tried []string
-	if recordsSettings {
-		tried = was.triedWith(o.Fingerprint)
-	}
+	tried := was.triedWith(o.Fingerprint)
 	version, err := o.take(ctx, domain, lease{Node: o.Node, UntilMs: now.Add(leaseFor).UnixMilli(), Failures: was.Failures, Tried: tried}, row.Version)
 	if err != nil {
 		return now.Add(again) // another node was faster, or there is no leader

@@ -12,8 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -50,7 +48,6 @@ func (u *unreachable) during(t *testing.T, log *tablestest.Log, d time.Duration)
 		o := New(Config{
 			Settings: Settings{Domains: []string{"innkeeper.test"}, CA: "https://ca.test/" + t.Name(), Fingerprint: u.fingerprints[i]}, Log: log, Node: node, Dial: u.dial,
 			Members: func() []tables.Member { return nil }, Logger: slog.New(slog.NewTextHandler(&u.logs[i], nil)),
-			Features: protocoltest.WithOlder(protocol.Level8),
 		})
 		running.Go(func() { o.Run(ctx) })
 	}

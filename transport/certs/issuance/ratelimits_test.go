@@ -13,8 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"innkeeper/cluster/protocol"
-	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/cluster/tables/tablestest"
 )
@@ -43,7 +41,7 @@ func TestRetryAfterPausesAllNodes(t *testing.T) {
 			for _, node := range []string{"a", "b"} {
 				o := New(Config{
 					Settings: Settings{Domains: []string{"innkeeper.test"}, CA: "http://ca.test/" + name}, Log: log, Node: node, Dial: dial,
-					Members: func() []tables.Member { return nil }, Logger: slog.New(slog.DiscardHandler), Features: protocoltest.WithOlder(protocol.Level8),
+					Members: func() []tables.Member { return nil }, Logger: slog.New(slog.DiscardHandler),
 				})
 				running.Go(func() { o.Run(ctx) })
 			}

@@ -47,7 +47,7 @@ const triedMax = 16
 // admits reports whether a node with a fingerprint may end the pause after a failure early.
 func (l lease) admits(fingerprint string) bool {
 	paused := l.Node == ""
-	known := len(l.Tried) > 0 // older versions record no settings
+	known := len(l.Tried) > 0 // a lease from below feature level 8 has no settings
 	return paused && known && len(l.Tried) < triedMax && !slices.Contains(l.Tried, fingerprint)
 }
 

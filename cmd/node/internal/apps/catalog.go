@@ -62,7 +62,6 @@ func NewCatalog(env *component.Env, cfg CatalogConfig) (*Catalog, error) {
 	c := &Catalog{Keys: auth.NewKeys(nil), Incarnations: &tenancy.Records{}, Accounts: &accounts.Records{}, env: env, cfg: cfg, initial: initial}
 	c.withheld.Store(new(map[string]tenancy.Claim))
 	c.Keys.Clock = view.Clock
-	c.Keys.Features = view.Log
 	c.loadIssuers(configured)
 	c.Authority = authority.New(authority.Config{Log: view.Log, Keys: c.Keys, Spread: view.Tables.Spread, Logger: env.Logger})
 	c.Apps = newIndex(c.Keys, c.Incarnations, env.Logger)

@@ -243,7 +243,7 @@ func (c Set) StartACME(env *component.Env, view *clusterview.View, group *compon
 	}
 	orderer := issuance.New(issuance.Config{
 		Settings: c.issuance, Log: view.Log, Node: env.NodeID, Members: view.LiveCore, Spread: view.Tables.Spread,
-		Dial: egress.Trusted(env.Dial), Clock: view.Clock, Logger: env.Logger, Features: view.Log,
+		Dial: egress.Trusted(env.Dial), Clock: view.Clock, Logger: env.Logger,
 	})
 	var rows tables.Copy[tables.Row]
 	view.Follow(tables.Handler{Table: issuance.Table, Update: func(changes tables.Changes) {
