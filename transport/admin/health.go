@@ -73,7 +73,7 @@ func (p Problem) String() string {
 	return p.Summary + ": " + p.Detail + "; " + p.Remedy
 }
 
-// Conditions are facts about a node that only the node itself knows. Older versions report none.
+// Conditions are facts about a node that only the node itself knows.
 type Conditions struct {
 	NoLease      bool              `json:"no_lease,omitempty"`
 	Unlinked     []string          `json:"unlinked,omitempty"`   // live members to which it has no link
@@ -105,7 +105,7 @@ type Conditions struct {
 	RestartFor   []string  `json:"restart_for,omitempty"` // changed settings that wait for a restart
 	Erasures     []Erasure `json:"erasures,omitempty"`    // the earliest ones
 
-	// Returned has the first objects of the control API that are in effect again, because an older node removed them only from the file.
+	// Returned has the first objects of the control API that are in effect again, because they were removed only from the file.
 	Returned []AppObject `json:"returned_objects,omitempty"`
 }
 

@@ -45,8 +45,6 @@ type LiveConfig struct {
 	AppEvents func(app, name string, limit int) []LiveEvent
 	// Meter returns the newest intervals of a unit (minute, hour, day, month), oldest first, up to limit of them.
 	Meter func(of MeterScope, unit string, limit int) ([]MeterRow, error)
-	// MetersCluster reports whether the usage of the whole cluster is recorded. Nil means that it is.
-	MetersCluster func() bool
 	// Recent are samples of the last minutes, oldest first. Nil: there are none.
 	Recent func() []Sample
 	// App returns the state of an app without its problems, and with the samples after a time. It may be nil.
@@ -124,13 +122,13 @@ type Member struct {
 	Admin      string   `json:"admin_addr"`
 	Owned      int      `json:"partitions_owned"`
 	Voter      bool     `json:"voter"`
-	Version    string   `json:"version"`                // of its program; "": an older one, which announces none
+	Version    string   `json:"version"`                // of its program; "" until it has announced one
 	LeaseAgeMs *int64   `json:"lease_age_ms,omitempty"` // since it last asked the leader; absent when the leader did not say
 	Figures    *Figures `json:"figures,omitempty"`      // absent when it did not answer
 	// Findings are not for every reader of a summary; see Health.
 	Findings []Finding `json:"-"`
 
-	Security *Security `json:"security,omitempty"` // absent when it did not answer, or runs an older version
+	Security *Security `json:"security,omitempty"` // absent when it did not answer
 
 	Region string `json:"region,omitempty"`
 	Zone   string `json:"zone,omitempty"`
@@ -141,7 +139,7 @@ type Security struct {
 	Secret  string `json:"secret"`                         // who can join the cluster through it: nodes with the secret (closed), other nodes as well for now (closing), everybody (open)
 	Private bool   `json:"private"`                        // only its own machine reaches its cluster and gossip addresses
 	TLS     bool   `json:"tls"`                            // it serves clients over TLS. If not, a proxy may do so
-	FromMs  int64  `json:"certificate_from_ms,omitempty"`  // when that of UntilMs began; older nodes do not say
+	FromMs  int64  `json:"certificate_from_ms,omitempty"`  // when that of UntilMs began
 	UntilMs int64  `json:"certificate_until_ms,omitempty"` // when the first certificate for clients ends; absent while the authority has not issued all of them
 }
 

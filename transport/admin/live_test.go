@@ -218,24 +218,6 @@ func TestLiveReadersShareSummaries(t *testing.T) {
 	})
 }
 
-func TestMeterNamesTheAccountUntilTheClusterIsRecorded(t *testing.T) {
-	for recorded, want := range map[bool]MeterScope{true: {Cluster: true}, false: {Account: "default"}} {
-		var got MeterScope
-		h := newLive(LiveConfig{
-			MetersCluster: func() bool { return recorded },
-			Meter: func(of MeterScope, _ string, _ int) ([]MeterRow, error) {
-				got = of
-				return nil, nil
-			},
-		})
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/meter?unit=day&scope=cluster", nil))
-		if got != want || strings.Contains(w.Body.String(), `"default"`) == recorded {
-			t.Errorf("recorded=%v: read %+v and answered %s", recorded, got, w.Body)
-		}
-	}
-}
-
 func TestMeter(t *testing.T) {
 	h := newLive(LiveConfig{Meter: func(of MeterScope, unit string, limit int) ([]MeterRow, error) {
 		switch app := of.App; {

@@ -63,9 +63,6 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	case late != nil:
 		stale = late.Message
 	}
-	if of.Cluster && h.MetersCluster != nil && !h.MetersCluster() {
-		of = MeterScope{Account: "default"}
-	}
 	rows, err := h.Meter(of, unit, limit)
 	if err != nil {
 		h.Logger.Error("cannot read the meter", "err", err)

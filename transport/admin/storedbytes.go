@@ -31,16 +31,14 @@ func (rl *Relay) EachStoredSum(ctx context.Context, others, apps []string, visit
 		apps = []string{""}
 	}
 	var mu sync.Mutex
-	add := func(app string, answer []byte, err error) {
+	add := func(answer []byte, err error) {
 		var page StoredPage
 		ok := err == nil && len(answer) >= 2 && binary.BigEndian.Uint16(answer) == http.StatusOK && json.Unmarshal(answer[2:], &page) == nil
 		mu.Lock()
 		defer mu.Unlock()
 		complete = complete && ok
 		for _, sum := range page.Messages {
-			if app == "" || sum.App == app { // an older node ignores the parameter
-				visit(sum)
-			}
+			visit(sum)
 		}
 	}
 	var asking sync.WaitGroup
@@ -49,11 +47,11 @@ func (rl *Relay) EachStoredSum(ctx context.Context, others, apps []string, visit
 		for _, node := range others {
 			asking.Go(func() {
 				answer, err := rl.Ask(ctx, node, request)
-				add(app, answer, err)
+				add(answer, err)
 			})
 		}
 		answer, err := rl.Answer(ctx, request)
-		add(app, answer, err)
+		add(answer, err)
 	}
 	asking.Wait()
 	return complete

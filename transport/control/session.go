@@ -165,7 +165,7 @@ func WithoutSessions(r *http.Request) *http.Request {
 }
 
 // startSession returns the cookie of a new session. Cookies differ only in their second of expiry, so it ends earlier if the same cookie
-// was just signed out. Nodes of earlier versions would reject a cookie with a nonce.
+// was just signed out.
 func (a *Access) startSession(key, person string) string {
 	end := a.Clock.Now().Add(sessionLength)
 	for a.signedOut(newSession(key, person, end)) {

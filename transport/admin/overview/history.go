@@ -41,7 +41,7 @@ func ofSource(source string) func(event.Kind) bool {
 	return func(k event.Kind) bool { return slices.Contains(kinds[:], k) }
 }
 
-// askDeliveries asks the leader. If that fails, or the leader is older than 0.9, this node lists the rules with unknown states.
+// askDeliveries asks the leader. If that fails, this node lists the rules with unknown states.
 func (s *Service) askDeliveries(ctx context.Context, app, name string) []dispatch.Delivery {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -22,18 +22,18 @@ import (
 type attachmentsAsked struct {
 	App, Channel string
 	Limit        int
-	After        *gateway.AttachmentPlace `json:",omitempty"` // only those behind this one; older nodes disregard it
+	After        *gateway.AttachmentPlace `json:",omitempty"` // only those behind this one
 
-	Events       bool `json:",omitempty"` // also the channel's latest events; older nodes disregard it
+	Events       bool `json:",omitempty"` // also the channel's latest events
 	MemberEvents bool `json:",omitempty"` // including those that name users
-	Deliveries   bool `json:",omitempty"` // also what the rules have done with them; older nodes disregard it
-	Jobs         bool `json:",omitempty"` // also the channel's jobs; older nodes disregard it
+	Deliveries   bool `json:",omitempty"` // also what the rules have done with them
+	Jobs         bool `json:",omitempty"` // also the channel's jobs
 }
 
 type attachmentsTold struct {
 	List  []gateway.AttachmentInfo
 	Total int
-	Paged bool `json:",omitempty"` // After was regarded
+	Paged bool `json:",omitempty"` // a node of 0.10 asks again without After unless it is set (remove in 0.12)
 
 	OccupiedMs int64             `json:",omitempty"` // for a gateway node, which has no copy of the occupied set
 	Vacated    *admin.DueVacated `json:",omitempty"` // from the channel's owner
@@ -74,15 +74,6 @@ func (s *Service) attachments(q attachmentsAsked) (list attachmentsTold) {
 	return list
 }
 
-// behind cuts off what is not behind a place.
-func behind(list []gateway.AttachmentInfo, after gateway.AttachmentPlace) []gateway.AttachmentInfo {
-	i := slices.IndexFunc(list, func(a gateway.AttachmentInfo) bool { return a.Place().Compare(after) > 0 })
-	if i < 0 {
-		return nil
-	}
-	return list[i:]
-}
-
 // askAttachments has a node, or this one, tell its attachments. nil: it did not answer.
 func (s *Service) askAttachments(ctx context.Context, m tables.Member, q attachmentsAsked) *attachmentsTold {
 	if m.Boot == s.c.Cluster.Self().Boot {
@@ -94,15 +85,6 @@ func (s *Service) askAttachments(ctx context.Context, m tables.Member, q attachm
 	var list attachmentsTold
 	if err != nil || json.Unmarshal(answer, &list) != nil {
 		return nil
-	}
-	if q.After != nil && !list.Paged { // an older node tells its first ones, as many as it is asked for
-		all := q
-		all.After, all.Limit = nil, attachmentsMax
-		first := s.askAttachments(ctx, m, all)
-		if first != nil {
-			first.List = behind(first.List, *q.After)
-		}
-		return first
 	}
 	return &list
 }

@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"sync"
 	"time"
 
@@ -177,17 +176,16 @@ type figures struct {
 	Counts    admin.Figures    `json:"counts"`
 	LeaseAges map[string]int64 `json:"lease_ages"` // by boot, milliseconds; of the leader only
 	Rules     *dispatch.Status `json:"rules"`      // of the node that sends only
-	Security  *admin.Security  `json:"security"`   // absent from older versions
+	Security  *admin.Security  `json:"security"`
 
-	Taps []dispatch.RuleStatus `json:"taps,omitempty"` // of the channels that the node owns; absent from older versions
+	Taps []dispatch.RuleStatus `json:"taps,omitempty"` // of the channels that the node owns
 
-	Fetching int `json:"fetching,omitempty"` // see Config; absent from older versions
+	Fetching int `json:"fetching,omitempty"` // see Config
 
-	Findings []admin.Finding `json:"findings,omitempty"` // absent from older versions
+	Findings []admin.Finding `json:"findings,omitempty"`
 }
 
-// question is what one node asks another. An older node sends none and expects all rules. It also ignores the question, so the
-// asking node applies the selection again.
+// question is what one node asks another.
 type question struct {
 	Rules     dispatch.Selection `json:"rules"`
 	RulesOnly bool               `json:"rules_only,omitempty"`
@@ -242,9 +240,7 @@ func (s *Service) figures() figures {
 // Figures answers another node.
 func (s *Service) Figures(payload []byte) ([]byte, error) {
 	var q question
-	if len(payload) == 0 {
-		q.Rules.All = true
-	} else if err := json.Unmarshal(payload, &q); err != nil {
+	if err := json.Unmarshal(payload, &q); err != nil {
 		return nil, err
 	}
 	if s.c.Stopping() {
@@ -361,10 +357,6 @@ func (s *Service) askNode(ctx context.Context, node string, q question) *figures
 	var f figures
 	if answer, err := s.c.Cluster.AskFigures(ctx, node, payload); err != nil || json.Unmarshal(answer, &f) != nil {
 		return nil
-	}
-	unselected := func(r dispatch.RuleStatus) bool { return !q.Rules.Includes(&r) }
-	if f.Taps = slices.DeleteFunc(f.Taps, unselected); f.Rules != nil {
-		f.Rules.Rules = slices.DeleteFunc(f.Rules.Rules, unselected)
 	}
 	return &f
 }

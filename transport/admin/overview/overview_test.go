@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
-	"regexp"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -41,12 +40,9 @@ type node struct {
 	of      *nodes
 	name    string
 	silent  bool
-	older   bool // it knows no pages, and tells nothing of rules that all nodes serve
 	stopped bool
-	// unselective makes it report all rules, as version 0.5 does.
-	unselective bool
-	again       string // ends the id of its boot
-	lacks       int    // partitions of which others have messages that it has not
+	again   string // ends the id of its boot
+	lacks   int    // partitions of which others have messages that it has not
 }
 
 func (n *node) Self() tables.Member {
@@ -97,23 +93,13 @@ func (n *node) AskFigures(ctx context.Context, name string, question []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	if x.older || x.unselective {
-		question = nil
-	}
-	answer, err := x.Figures(question)
-	if x.older {
-		answer = regexp.MustCompile(`,"taps":\[.*?\}\]`).ReplaceAll(answer, nil)
-	}
-	return answer, err
+	return x.Figures(question)
 }
 
 func (n *node) AskAttachments(ctx context.Context, name string, question []byte) ([]byte, error) {
 	x, err := n.other(ctx, name)
 	if err != nil {
 		return nil, err
-	}
-	if x.older {
-		question = regexp.MustCompile(`,"After":{.*?}`).ReplaceAll(question, nil)
 	}
 	return x.Service.Attachments(question)
 }
@@ -407,11 +393,11 @@ func TestHoldersOnAllNodes(t *testing.T) {
 	})
 }
 
-// Rules that all nodes serve are summed up, whichever node is asked. A node of an older version tells nothing of them.
+// Rules that all nodes serve are summed up, whichever node is asked.
 func TestRulesOfChannelOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := start("a", "b", "c", "d")
-		all.list[3].older, all.former = true, "b"
+		all := start("a", "b", "c")
+		all.former = "b"
 		type told struct {
 			Leading bool
 			Rules   []struct {
@@ -419,7 +405,7 @@ func TestRulesOfChannelOwners(t *testing.T) {
 				Owners int
 			}
 		}
-		for _, n := range all.list[:3] {
+		for _, n := range all.list {
 			var got told
 			if err := json.Unmarshal(n.Summary(t.Context()).Rules, &got); err != nil || !got.Leading || len(got.Rules) != 1 {
 				t.Fatalf("%s tells %+v, %v", n.name, got, err)
@@ -439,34 +425,30 @@ func TestRulesOfChannelOwners(t *testing.T) {
 }
 
 func TestPagesOfRules(t *testing.T) {
-	for _, unselective := range []bool{false, true} {
-		all := start("a", "b", "c")
-		all.rules = []dispatch.RuleStatus{{App: "demo", Rule: "z", Paused: true}, {App: "demo", Rule: "fine", Sent: 7}, {App: "demo", Rule: "busy", LagSeconds: 1}}
-		all.list[0].unselective = unselective
-		for q, want := range map[admin.RulesQuery]string{
-			{Query: paging.Query{Limit: 2}}:                     "busy 0, fine 7, next demo/fine",
-			{Query: paging.Query{Limit: 2, After: "demo/fine"}}: "messages 6, z 0, next ",
-			{Query: paging.Query{Search: "demo/f"}}:             "fine 7, next ",
-			{App: "other"}:                                      "next ",
-			{Unhealthy: true}:                                   "messages 6, z 0, next ", // it includes the node on which messages does not fail
-			{Unhealthy: true, Query: paging.Query{Limit: 1}}:    "messages 6, next demo/messages",
-		} {
-			rules, got := all.list[1].Rules(t.Context(), q), ""
-			for _, r := range rules.Rules {
-				got += fmt.Sprintf("%s %d, ", r.Rule, r.Sent)
-			}
-			if got += "next " + rules.Next; got != want || !rules.Leading {
-				t.Errorf("%+v: got %q, leading %v; want %q", q, got, rules.Leading, want)
-			}
+	all := start("a", "b", "c")
+	all.rules = []dispatch.RuleStatus{{App: "demo", Rule: "z", Paused: true}, {App: "demo", Rule: "fine", Sent: 7}, {App: "demo", Rule: "busy", LagSeconds: 1}}
+	for q, want := range map[admin.RulesQuery]string{
+		{Query: paging.Query{Limit: 2}}:                     "busy 0, fine 7, next demo/fine",
+		{Query: paging.Query{Limit: 2, After: "demo/fine"}}: "messages 6, z 0, next ",
+		{Query: paging.Query{Search: "demo/f"}}:             "fine 7, next ",
+		{App: "other"}:                                      "next ",
+		{Unhealthy: true}:                                   "messages 6, z 0, next ", // it includes the node on which messages does not fail
+		{Unhealthy: true, Query: paging.Query{Limit: 1}}:    "messages 6, next demo/messages",
+	} {
+		rules, got := all.list[1].Rules(t.Context(), q), ""
+		for _, r := range rules.Rules {
+			got += fmt.Sprintf("%s %d, ", r.Rule, r.Sent)
+		}
+		if got += "next " + rules.Next; got != want || !rules.Leading {
+			t.Errorf("%+v: got %q, leading %v; want %q", q, got, rules.Leading, want)
 		}
 	}
 }
 
-// Pages have every attachment once, those of a node that knows no pages too.
+// Pages have every attachment once.
 func TestHoldersInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := start("a", "b", "c")
-		all.list[1].older = true
 		seen, pages, q := map[string]bool{}, 0, admin.HoldersQuery{Limit: 50}
 		for {
 			h := all.list[0].Holders(t.Context(), "demo", "busy", q)

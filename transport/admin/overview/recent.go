@@ -115,7 +115,7 @@ func (s *Service) unmet(now time.Time) (list []tables.Member) {
 	return list
 }
 
-// named remembers the name of a node; "" is that of an older version.
+// named remembers the name of a node, if it has one.
 func (s *Service) named(node, name string) {
 	if name == "" {
 		return

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"innkeeper/cluster"
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/admin"
@@ -99,8 +98,7 @@ func (s *Server) liveRoutes(settings config.Admin) []control.Route {
 	data := s.cfg.Monitor.Overview
 	return admin.LiveRoutes(admin.LiveConfig{
 		Summary: data.Summary, Events: data.Events, Holders: data.Holders, Meter: data.MeterRows, Recent: data.Recent, App: data.App, Query: data.Query,
-		MetersCluster: func() bool { return s.cfg.View.Log.Active(protocol.ClusterUsage) },
-		Standing:      s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs, History: data.History, AppEvents: data.AppEvents,
+		Standing: s.cfg.View.Standing, Logger: s.env.Logger, Jobs: s.cfg.View.Store.Workers().Jobs, History: data.History, AppEvents: data.AppEvents,
 		// A stream ends when the admin settings change, because its reader may have lost access.
 		Ended: func() bool { return s.cfg.Health.Stopping() || !reflect.DeepEqual(s.env.Live.Load().Admin, settings) },
 	})
