@@ -42,6 +42,7 @@ type node struct {
 	requests atomic.Uint64
 	dead     atomic.Bool
 	unheard  atomic.Bool // by node a
+	unleased atomic.Bool
 	isolated atomic.Bool // it does not learn of deaths
 }
 
@@ -72,7 +73,7 @@ func (n *node) Leader() string {
 }
 
 func (n *node) IsLeader() bool { is, _ := n.lead(); return is }
-func (n *node) Leads() bool    { return n.IsLeader() }
+func (n *node) Leads() bool    { return n.IsLeader() && !n.unleased.Load() }
 func (n *node) Term() uint64   { _, term := n.lead(); return term }
 
 func (n *node) Table() (t ring.Table) {
@@ -232,6 +233,42 @@ func TestLastReportOfADeadBootIsRelayed(t *testing.T) {
 		}
 		if requests != 109 {
 			t.Errorf("%d requests are counted, want 109", requests)
+		}
+	})
+}
+
+// The feature level may still be below 10 until a node has its lease. Earlier usage has no shares, so it must not count as exact.
+func TestUsageFromBeforeTheWatermarkIsContinued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := start(1)
+		n, board := all.list[0], meter.NewBoard()
+		old, err := meter.Resume(0, nil, meter.DefaultRetention, func(string) string { return "acme" })
+		if err != nil {
+			t.Fatal(err)
+		}
+		board.Take(n.Self().Boot, &meter.Report{N: 1, Apps: []meter.App{{ID: "shop", Counters: meter.Counters{meter.APIRequests: 2}}}})
+		old.Sample(time.Now().UnixMilli(), board)
+		for _, p := range old.Due(time.Now().UnixMilli(), true).Puts {
+			if _, err := all.log.Put(t.Context(), tables.Put{Table: p.Table, Key: p.Key, Value: p.Value}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		n.unleased.Store(true)
+		ctx, end := context.WithTimeout(t.Context(), 3*time.Minute)
+		defer end()
+		var running sync.WaitGroup
+		running.Go(func() { n.Run(ctx) })
+		if err := n.Flusher.Flush(ctx); err == nil || all.log.TableVersion(meter.TableWatermark) != 0 {
+			t.Errorf("a leader without a lease has written the watermark %+v, and its flush returns %v", n.Watermark(), err)
+		}
+		n.unleased.Store(false)
+		exactFromMs := meter.NextQuarter(time.Now().UnixMilli())
+		running.Wait()
+		if w := n.Watermark(); w.ExactFromMs == nil || *w.ExactFromMs != exactFromMs {
+			t.Errorf("the watermark is %+v, want exact usage from %d", w, exactFromMs)
+		}
+		if minutes := all.find(t, "shop"); len(minutes) == 0 || minutes[0].Row.Counters[meter.APIRequests] != 3 {
+			t.Errorf("the minutes are %+v, want 3 requests in the first", minutes)
 		}
 	})
 }
