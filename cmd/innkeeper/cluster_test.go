@@ -10,6 +10,7 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/terminal"
+	"innkeeper/cmd/internal/diagnosis"
 	"innkeeper/cmd/node"
 	"innkeeper/transport/dispatch"
 )
@@ -18,7 +19,11 @@ import (
 func fakeAdmin(t *testing.T, s cluster.Status, rules dispatch.Status) *httptest.Server {
 	t.Helper()
 	mux := http.NewServeMux()
-	for path, v := range map[string]any{"/cluster": &s, "/rules": &rules} {
+	status := struct {
+		cluster.Status
+		Health any `json:"health"`
+	}{s, diagnosis.Assess(diagnosis.Facts{Cluster: s}, diagnosis.AllProblems)}
+	for path, v := range map[string]any{"/cluster": &status, "/rules": &rules} {
 		mux.HandleFunc(path, func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(v) })
 	}
 	server := httptest.NewServer(mux)
@@ -28,10 +33,10 @@ func fakeAdmin(t *testing.T, s cluster.Status, rules dispatch.Status) *httptest.
 
 func someStatus(leadersAdmin string) cluster.Status {
 	return cluster.Status{
-		Node: "n1", Boot: "b1", ClusterID: "c0ffee", Leader: "n2", Term: 7, LeaseMs: 3500, Version: 12, Level: 1, Secret: "open", Older: []string{"n2"},
+		Node: "n1", Boot: "b1", ClusterID: "c0ffee", Leader: "n2", Term: 7, LeaseMs: 3500, Version: 12, Level: 10, Secret: "open", Older: []string{"n2"},
 		Members: []cluster.MemberStatus{
-			{Node: "n1", Name: "fra-1", State: "alive", Owned: 2, Link: "self", Gossips: true, Client: "10.0.0.1:8080", Admin: "10.0.0.1:8180", Cluster: "10.0.0.1:7900", Version: "0.2.0", Level: 2},
-			{Node: "n2", State: "alive", Owned: 1, Link: "up", Gossips: true, Admin: leadersAdmin, Cluster: "127.0.0.1:7900", Level: 1},
+			{Node: "n1", Name: "fra-1", State: "alive", Owned: 2, Link: "self", Gossips: true, Client: "10.0.0.1:8080", Admin: "10.0.0.1:8180", Cluster: "10.0.0.1:7900", Version: "0.11.0", Level: 11},
+			{Node: "n2", State: "alive", Owned: 1, Link: "up", Gossips: true, Admin: leadersAdmin, Cluster: "127.0.0.1:7900", Version: "0.10.0", Level: 10},
 			{Node: "n3", State: "dead", Link: "down"},
 		},
 		Servers: []cluster.ServerStatus{{Node: "n1", Voter: true}, {Node: "n2", Voter: true}, {Node: "n3", Voter: true}, {Node: "n4"}},
@@ -78,12 +83,13 @@ func TestClusterTables(t *testing.T) {
 		"problem info: an upgrade is unfinished: node n2 runs an older version; upgrade the remaining nodes; innkeeper cluster members shows the versions",
 		"cluster c0ffee", "seen by fra-1 (n1, boot b1)", "leader n2 (term 7)", "lease of this node held, 3.5s left", "members 2 alive, 1 dead",
 		"log 4 servers, 3 voters, 1 of them unreachable, 0 may fail",
-		"versions 0.2.0 on 1, an older version on 1; new features wait until n2 is upgraded (feature level 1)", "secret NONE: "+node.OpenCluster, "links from this node down 0",
+		"versions 0.10.0 on 1, 0.11.0 on 1; new features wait until n2 is upgraded (feature level 10)", "secret NONE: "+node.OpenCluster,
+		"clients of this node PLAIN TEXT: set node.tls, unless a proxy serves TLS", "links from this node down 0",
 		"partitions 4, 1 without an owner, 2 without a replica (table version 12)")
 	expectLines(t, show("members"),
 		"NODE STATE LOG PARTITIONS LINK GOSSIP CLIENTS ADMIN CLUSTER VERSION NAME",
-		"n1 alive votes 2 self seen 10.0.0.1:8080 10.0.0.1:8180 10.0.0.1:7900 0.2.0 fra-1",
-		"n2 alive leads 1 up seen - 10.0.0.2:8180 127.0.0.1:7900 an older version -",
+		"n1 alive votes 2 self seen 10.0.0.1:8080 10.0.0.1:8180 10.0.0.1:7900 0.11.0 fra-1",
+		"n2 alive leads 1 up seen - 10.0.0.2:8180 127.0.0.1:7900 0.10.0 -",
 		"n3 dead votes 0 down silent - - - - -")
 	expectLines(t, show("partitions"), "PARTITION OWNER COPY EPOCH", "0 n1 n2 3", "1 n2 n1 1", "2 n1 - 9", "3 - - 0")
 	expectLines(t, show("partitions", "--node", "n2"), "PARTITION OWNER COPY EPOCH", "0 n1 n2 3", "1 n2 n1 1")

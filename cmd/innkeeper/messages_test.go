@@ -26,7 +26,7 @@ func TestNodesThatLackMessages(t *testing.T) {
 		{"n2", "alive", `{"node":"n2","partitions_lacking":7,"fetched_bytes":12000000}`},
 		{"n3", "leaving", `{"node":"n3","refusing":true,"partitions_copying":5}`},
 		{"n4", "alive", `{"node":"n1"}`}, // announces an address of its own host
-		{"n5", "alive", ""},              // of the first release
+		{"gw-n5", "alive", ""},           // a gateway node
 		{"n6", "dead", `{"node":"n6","partitions_lacking":8}`},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

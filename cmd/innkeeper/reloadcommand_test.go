@@ -124,16 +124,16 @@ func TestApplyNamesOnlySettingsThatTheFileChanges(t *testing.T) {
 	p.stops()
 }
 
-func TestCommandsThatAnOlderNodeLacks(t *testing.T) {
+func TestRouteThatTheNodeLacks(t *testing.T) {
 	t.Parallel()
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotFound)
-		fmt.Fprintf(w, `{"error":{"message":"%s was not found; /openapi.json describes the routes","code":40400}}`, r.URL.Path) // as 0.6 does
+		fmt.Fprintf(w, `{"error":{"message":"%s was not found; /openapi.json describes the routes","code":40400}}`, r.URL.Path)
 	}))
-	defer older.Close()
-	for command, remedy := range map[string]string{"reload": "SIGHUP", "config show": "innkeeper config check", "config show demo": "0.7", "accounts list": "upgrade"} {
-		code, said := asOperator("", append(strings.Fields(command), "--admin", older.URL)...)
-		if code != terminal.ExitRefused || !strings.Contains(said, "older version") || !strings.Contains(said, remedy) {
+	defer server.Close()
+	for _, command := range []string{"reload", "config show", "config show demo", "accounts list"} {
+		code, said := asOperator("", append(strings.Fields(command), "--admin", server.URL)...)
+		if code != terminal.ExitRefused || !strings.Contains(said, "does not support this request") || !strings.Contains(said, "upgrade the node") {
 			t.Errorf("%s: code %d: %s", command, code, said)
 		}
 	}

@@ -149,7 +149,7 @@ func TestTokenGoesToTheLeader(t *testing.T) {
 	})
 	t.Run("to a node without TLS", func(t *testing.T) {
 		code, said := asOperator(variable, "cluster", "leader", "transfer", "--admin", secured.URL, "--ca-file", ca)
-		if code != terminal.ExitRefused || !strings.Contains(said, "upgrade that node first, or ask it with --admin http://"+host) {
+		if code != terminal.ExitRefused || !strings.Contains(said, "set node.admin_tls on that node, or ask it with --admin http://"+host) {
 			t.Errorf("code %d, %s", code, said)
 		}
 	})

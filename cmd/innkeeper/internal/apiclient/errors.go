@@ -22,8 +22,6 @@ import (
 type Refusal struct {
 	Status int
 	Text   string
-
-	unknownRoute bool
 }
 
 func (e *Refusal) Error() string { return e.Text }
@@ -40,12 +38,11 @@ func ReadRefusal(resp *http.Response, body []byte) error {
 	if resp.StatusCode == http.StatusUnauthorized && strings.Contains(text, "admin.tokens") {
 		text = explainAdminToken(resp.Request)
 	}
-	unknown := resp.StatusCode == http.StatusNotFound && strings.Contains(text, unknownRouteHint)
-	if unknown {
-		text = fmt.Sprintf("the node at %s does not support this request, probably because it runs an older version than this command; "+
-			"upgrade it, or choose another node with --admin", resp.Request.URL.Host)
+	if resp.StatusCode == http.StatusNotFound && strings.Contains(text, unknownRouteHint) {
+		text = fmt.Sprintf("the node at %s does not support this request, probably because this command is of a later version; "+
+			"upgrade the node, or choose another node with --admin", resp.Request.URL.Host)
 	}
-	return &Refusal{resp.StatusCode, text, unknown}
+	return &Refusal{resp.StatusCode, text}
 }
 
 // explainAdminToken replaces the node's advice, which is written for HTTP clients, with that for a command.
@@ -59,14 +56,6 @@ func explainAdminToken(refused *http.Request) string {
 
 // unknownRouteHint distinguishes a route that the control API lacks from a missing object, which has the same code.
 const unknownRouteHint = "; /openapi.json describes "
-
-// ExplainVersion replaces the error of a node that lacks a route. It names the version that added the route, and what to do until the upgrade.
-func ExplainVersion(err error, version, alternative string) error {
-	if said, ok := errors.AsType[*Refusal](err); ok && said.unknownRoute {
-		return &Refusal{Status: said.Status, Text: "the node runs an older version, and this command needs " + version + " or later; upgrade the node, or " + alternative}
-	}
-	return err
-}
 
 // UnexpectedResponse reports a response that cannot be decoded. which is "client" or "admin", the kind of address that was expected.
 func UnexpectedResponse(at, which string, err error) error {

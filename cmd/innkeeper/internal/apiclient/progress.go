@@ -10,7 +10,7 @@ import (
 
 // Export reads a response of the control API whose duration and size have no bound. It calls progress for each line of a control.Slow answer.
 func (s Client) Export(ctx context.Context, query url.Values, progress func(percent int), path ...string) ([]byte, error) {
-	resp, err := s.resource(query, append([]string{"v1"}, path...)).Stream(ctx, BackupSilence) // older nodes report no progress
+	resp, err := s.resource(query, append([]string{"v1"}, path...)).Stream(ctx, BackupSilence)
 	if err != nil {
 		return nil, err
 	}

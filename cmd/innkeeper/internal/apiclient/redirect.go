@@ -66,5 +66,5 @@ const plainServer = "server gave HTTP response to HTTPS client"
 type PlainNode struct{ host string }
 
 func (e *PlainNode) Error() string {
-	return fmt.Sprintf("the leader serves its admin API at %s without TLS, as versions without node.admin_tls do\nupgrade that node first, or ask it with --admin http://%[1]s, which sends the token unencrypted", e.host)
+	return fmt.Sprintf("the leader serves its admin API at %s without TLS\nset node.admin_tls on that node, or ask it with --admin http://%[1]s, which sends the token unencrypted", e.host)
 }

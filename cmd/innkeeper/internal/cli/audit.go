@@ -3,10 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -39,7 +37,7 @@ func (c AuditCmd) Run(env terminal.Env) error {
 			fmt.Fprintf(env.Stderr, "newer changes may be missing: %s\n", page.Stale)
 		}
 		var status cluster.Status
-		if slices.ContainsFunc(page.Entries, func(e audit.Entry) bool { return e.NodeName == "" }) { // older versions record no name
+		if slices.ContainsFunc(page.Entries, func(e audit.Entry) bool { return e.NodeName == "" }) { // a stored entry can lack the name
 			status, _ = apiclient.Get[cluster.Status](ctx, base, "/cluster") // without it, the table has the IDs
 		}
 		fmt.Fprintln(out, "TIME\tBY\tFROM\tCHANGE\tMADE\tOUTCOME\tNODE")
@@ -55,8 +53,5 @@ func (c AuditCmd) Run(env terminal.Env) error {
 		return nil
 	})
 	noteNextPage(env, next)
-	if r, ok := errors.AsType[*apiclient.Refusal](err); ok && r.Status == http.StatusNotFound {
-		return &apiclient.Refusal{Status: r.Status, Text: "this node runs " + older + ", which keeps no audit log; ask another node"}
-	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 	"innkeeper/transport/admin"
 )
 
-// backupClient downloads and verifies backups. It assembles archives itself, so they can also be taken from older nodes.
+// backupClient downloads and verifies backups. It assembles an archive from two responses.
 type backupClient struct {
 	env        terminal.Env
 	base       apiclient.Client
@@ -58,7 +58,7 @@ func (c backupClient) writeState(ctx context.Context, to io.Writer) error {
 
 func (c backupClient) writeMessages(ctx context.Context, to io.Writer) error {
 	resp, err := c.base.At("backup", "messages").Stream(ctx, apiclient.BackupSilence)
-	if refusal, ok := errors.AsType[*apiclient.Refusal](err); ok && strings.HasPrefix(refusal.Text, "no messages are stored:") { // in all releases
+	if refusal, ok := errors.AsType[*apiclient.Refusal](err); ok && strings.HasPrefix(refusal.Text, "no messages are stored:") {
 		return stored.ErrNoneStored
 	}
 	if err != nil {

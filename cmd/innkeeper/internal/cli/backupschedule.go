@@ -118,9 +118,6 @@ func (c scheduledCluster) Report(ctx context.Context, every time.Duration, age *
 		request := base.At("backup", "schedule")
 		request.RawQuery = query.Encode()
 		_, err := request.Call(ctx, http.MethodPost)
-		if refusal, ok := errors.AsType[*apiclient.Refusal](err); ok && refusal.Status == http.StatusNotFound {
-			return fmt.Errorf("%s does not record backup schedules; use a core node of version 0.7 or later", base.Host)
-		}
 		return err
 	})
 }

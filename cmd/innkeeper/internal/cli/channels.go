@@ -78,7 +78,7 @@ type channelDetails struct {
 		IsActive  bool
 		Occupancy struct{ Metrics occupancyMetrics }
 	}
-	Explanation *admin.Explanation // nil unless it was requested with a key, from version 0.7 on
+	Explanation *admin.Explanation // nil unless it was requested with a key
 
 	app   string        // only from the admin API
 	rates *channelRates // likewise
@@ -269,7 +269,7 @@ func (c channelsListCmd) listAsOperator(ctx context.Context, base apiclient.Clie
 			Channels []struct {
 				App, Channel string
 				Occupancy    occupancyMetrics
-				Rates        *channelRates
+				Rates        channelRates
 			}
 			Next  string
 			Total int
@@ -278,10 +278,7 @@ func (c channelsListCmd) listAsOperator(ctx context.Context, base apiclient.Clie
 			return nil, 0, err
 		}
 		for _, item := range page.Channels {
-			if item.Rates == nil && apiclient.SortsByRate(c.Sort) {
-				return nil, 0, fmt.Errorf("the node at %s does not measure the rates of channels; upgrade it", base.Host)
-			}
-			ch := channelDetails{Name: item.Channel, app: item.App, rates: item.Rates}
+			ch := channelDetails{Name: item.Channel, app: item.App, rates: &item.Rates}
 			ch.Status.Occupancy.Metrics = item.Occupancy
 			list = append(list, ch)
 		}
@@ -290,12 +287,6 @@ func (c channelsListCmd) listAsOperator(ctx context.Context, base apiclient.Clie
 			break
 		}
 		query.Set("cursor", page.Next)
-	}
-	if len(list) == 0 && c.App != "" { // older nodes answer the same for an app that does not exist
-		_, err := base.At("v1", "apps", apiclient.Segment(c.App)).Call(ctx, http.MethodGet)
-		if said, ok := errors.AsType[*apiclient.Refusal](err); ok && said.Status == http.StatusNotFound {
-			return nil, 0, err
-		}
 	}
 	return list, total, nil
 }

@@ -11,7 +11,7 @@ import (
 	"innkeeper/cluster/clock"
 )
 
-// describeClocks summarizes the clock offsets that a node has measured. It returns "" if there are none, as on an older version.
+// describeClocks summarizes the clock offsets that a node has measured. It returns "" if there are none.
 func describeClocks(s cluster.Status) string {
 	var wrong []string
 	var largest time.Duration

@@ -126,7 +126,7 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		if s.Replication != nil {
 			alone = s.Replication.Unreplicated
 		}
-		health := s.health()
+		health := s.Health
 		fmt.Fprintf(out, "status\t%s\n", terminal.Escape(health.Status))
 		for _, p := range health.Problems {
 			fmt.Fprintf(out, "problem\t%s\n", terminal.Escape(fmt.Sprintf("%s: %s", p.Severity, p)))
@@ -159,12 +159,8 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		} else if len(s.Differ) > 0 {
 			fmt.Fprintf(out, "configuration\tDIFFERENT APPS in the files of %s; apply one file to all nodes with: innkeeper config apply FILE\n", nodeLabels(s.Status, s.Differ))
 		}
-		if s.Secret != "" { // released nodes say nothing
-			fmt.Fprintf(out, "secret\t%s\n", secret(s.Status))
-		}
-		if s.Security != nil {
-			fmt.Fprintf(out, "clients of this node\t%s\n", served(s, time.Now()))
-		}
+		fmt.Fprintf(out, "secret\t%s\n", secret(s.Status))
+		fmt.Fprintf(out, "clients of this node\t%s\n", served(s, time.Now()))
 		fmt.Fprintf(out, "links from this node down\t%d\n", linksDown)
 		fmt.Fprintf(out, "partitions\t%d, %d without an owner, %d without a replica (table version %d)\n", len(s.Table), unowned, alone, s.Version)
 		if s.ColdMs > 0 {
@@ -172,7 +168,7 @@ func (c ClusterStatusCmd) Run(env terminal.Env) error {
 		}
 		return nil
 	}, func(s guardedStatus) error {
-		h := s.health()
+		h := s.Health
 		for _, p := range h.Problems {
 			if h.Status == admin.Unavailable || p.Kind == diagnosis.SplitCluster {
 				return errors.New(terminal.Escape(p.String()))
@@ -197,16 +193,8 @@ func (c ClusterStatusCmd) printCustomers(out io.Writer, groups []admin.CustomerP
 // guardedStatus is what a node answers.
 type guardedStatus struct {
 	cluster.Status
-	Security *admin.Security // nil: an older version
-	Health   *admin.Health   // likewise
-}
-
-// health returns the node's assessment. For an older version, it assesses what the status shows.
-func (s guardedStatus) health() admin.Health {
-	if s.Health != nil {
-		return *s.Health
-	}
-	return diagnosis.Assess(diagnosis.Facts{Cluster: s.Status}, diagnosis.AllProblems)
+	Security admin.Security
+	Health   admin.Health
 }
 
 // served says whether clients reach the node that was asked over TLS, and until when.
@@ -248,15 +236,12 @@ func secret(s cluster.Status) string {
 
 // versions says what runs, and which nodes keep the others from using what is newer.
 func versions(s cluster.Status) string {
-	if s.Level == 0 { // released nodes say nothing
-		return "not known to this node, which runs " + older + "; ask another one"
-	}
 	n := map[string]int{}
 	var levels []int
 	for _, m := range s.Members {
 		if m.Level > 0 {
 			levels = append(levels, m.Level)
-			n[cmp.Or(m.Version, older)]++
+			n[cmp.Or(m.Version, "unknown")]++
 		}
 	}
 	var list []string
@@ -273,9 +258,6 @@ func versions(s cluster.Status) string {
 	}
 	return text
 }
-
-// older stands for the version of a node that announces none.
-const older = "an older version"
 
 // margin says how many of the voters may fail from now on.
 func margin(s cluster.Status) string {
@@ -319,12 +301,8 @@ func (c clusterMembersCmd) Run(env terminal.Env) error {
 			case m.Gossips:
 				seen = "seen"
 			}
-			version := m.Version
-			if version == "" && m.Level > 0 {
-				version = older
-			}
 			fmt.Fprintf(out, "%s\t%s\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Node, m.State, terminal.OrDash(role[m.Node]), m.Owned,
-				terminal.OrDash(m.Link), seen, terminal.OrDash(m.Client), terminal.OrDash(m.Admin), terminal.OrDash(m.Cluster), terminal.OrDash(version), terminal.OrDash(m.Name))
+				terminal.OrDash(m.Link), seen, terminal.OrDash(m.Client), terminal.OrDash(m.Admin), terminal.OrDash(m.Cluster), terminal.OrDash(m.Version), terminal.OrDash(m.Name))
 		}
 		return nil
 	})

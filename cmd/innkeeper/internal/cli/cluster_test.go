@@ -79,7 +79,7 @@ func TestSecretInStatus(t *testing.T) {
 		{"10.0.0.1:8080", admin.Security{TLS: true, UntilMs: until.UnixMilli()}, until.Add(time.Hour), "TLS, CERTIFICATE EXPIRED on 2027-01-02T03:04:05Z"},
 		{"10.0.0.1:8080", admin.Security{TLS: true}, until, "TLS, NO CERTIFICATE from the authority yet; see its log for the reason"},
 	} {
-		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, &c.security, nil}
+		s := guardedStatus{cluster.Status{Node: "n1", Members: []cluster.MemberStatus{{Node: "n1", Client: c.client}}}, c.security, admin.Health{}}
 		if got := served(s, c.now); got != c.want {
 			t.Errorf("%+v: got %q, want %q", c.security, got, c.want)
 		}

@@ -69,8 +69,7 @@ func (c configApplyCmd) load(env terminal.Env) (map[string]any, error) {
 	case partial != nil && len(partial.NodeFiles) == 0:
 		return map[string]any{"apps": config.AppRecords(partial.Apps), "settings": settings}, nil
 	case partial != nil:
-		fmt.Fprintf(env.Stderr, "note: the node reads the files that cannot be read here, which needs version 0.5 or later: %s\n", terminal.Printable(strings.Join(partial.NodeFiles, ", ")))
-		// An older node does not know this field. In the field apps, it would take the placeholders for secrets.
+		fmt.Fprintf(env.Stderr, "note: the node reads the files that cannot be read here: %s\n", terminal.Printable(strings.Join(partial.NodeFiles, ", ")))
 		return map[string]any{"appsWithNodeFiles": config.AppRecords(partial.Apps), "settings": settings}, nil
 	}
 	if c.DryRun {

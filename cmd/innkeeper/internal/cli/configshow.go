@@ -90,7 +90,7 @@ func (c configShowCmd) fetch(env terminal.Env) (all effectiveConfig, err error) 
 func (c configShowCmd) page(env terminal.Env, query url.Values) (page effectiveConfig, err error) {
 	body, err := c.request(env, http.MethodGet, query, nil, "configuration", "effective")
 	if err != nil {
-		return page, apiclient.ExplainVersion(err, "0.7", "use innkeeper config check FILE for its file and innkeeper apps list for its apps")
+		return page, err
 	}
 	if err := json.Unmarshal(body, &page); err != nil {
 		return page, apiclient.UnexpectedResponse(c.Admin, "admin", err)

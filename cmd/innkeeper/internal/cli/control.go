@@ -76,9 +76,6 @@ func (f controlFlags) table(env terminal.Env, body []byte, columns []column) err
 			if c.head == definedIn && text == "log" {
 				text = "api"
 			}
-			if c.path == "target.url" { // older nodes send the password
-				text = redact.URL(text)
-			}
 			fmt.Fprint(out, map[bool]string{true: "\t"}[i > 0], text)
 		}
 		fmt.Fprintln(out)

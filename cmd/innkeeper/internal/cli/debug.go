@@ -79,8 +79,6 @@ func (c DebugCmd) Run(env terminal.Env) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case isRefusal && strings.Contains(refused.Text, "/console was not found"):
-			return &apiclient.Refusal{Status: refused.Status, Text: "this node runs " + older + ", which has no debug console; ask another node"}
 		case !p.started, p.failed != nil, isRefusal && refused.Status < http.StatusInternalServerError:
 			return err
 		case p.live:

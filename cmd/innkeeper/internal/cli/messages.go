@@ -125,14 +125,12 @@ func (c messagesDeleteCmd) Run(env terminal.Env) error {
 
 // deletionResult is the answer to POST /messages/delete.
 type deletionResult struct {
-	Deleted map[string]string    `json:"deleted"`
-	Found   *admin.FoundMessages `json:"found,omitempty"` // nodes before 0.9 omit it
+	Deleted map[string]string   `json:"deleted"`
+	Found   admin.FoundMessages `json:"found"`
 }
 
 func (r deletionResult) describe(erased string) string {
 	switch f := r.Found; {
-	case f == nil:
-		return "deleted" + erased + "; this node is too old to count the messages"
 	case !f.Complete:
 		return fmt.Sprintf("deleted%s (messages: at least %d; the count did not finish, but the deletion applies to all)", erased, f.Messages)
 	case f.Messages == 0:

@@ -3,10 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strconv"
 	"text/tabwriter"
@@ -86,16 +84,14 @@ func (c messagesUsageCmd) Run(env terminal.Env) error {
 
 // storedOn asks one node for its stored messages and its largest channels.
 func storedOn(ctx context.Context, at apiclient.Client, node string, channels int) (admin.StoredPage, error) {
+	if cluster.IsGateway(node) { // it has no store
+		return admin.StoredPage{Node: node, Messages: []admin.StoredSum{}}, nil
+	}
 	query := at.At()
 	if channels != 0 {
 		query.RawQuery = "channels=" + strconv.Itoa(channels)
 	}
 	page, err := apiclient.Get[admin.StoredPage](ctx, query, "/messages")
-	if said, ok := errors.AsType[*apiclient.Refusal](err); ok && said.Status == http.StatusNotFound { // the first release stores none
-		var s cluster.Status
-		s, err = apiclient.Get[cluster.Status](ctx, at, "/cluster")
-		page = admin.StoredPage{Node: s.Node, Messages: []admin.StoredSum{}}
-	}
 	if err == nil && page.Node != node {
 		err = anotherAt(at)
 	}

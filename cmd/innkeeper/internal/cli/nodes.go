@@ -88,7 +88,7 @@ func askOther(ctx context.Context, base apiclient.Client, m cluster.MemberStatus
 	return err
 }
 
-// reaches reports whether a node answers the requests of a client. A version that does not relay requests answers them itself.
+// reaches reports whether a node answers the requests of a client.
 func reaches(ctx context.Context, at apiclient.Client, node string) bool {
 	at = at.At()
 	at.RawQuery = "limit=1"

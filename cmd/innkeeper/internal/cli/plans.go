@@ -33,11 +33,9 @@ func (f controlFlags) drawPlans(env terminal.Env, body []byte) error {
 		return err
 	}
 	plans, err := decodeList[struct {
-		ID     string
-		Limits map[string]limits.Limit
-		UsedBy []string
-
-		UsedByCount int // older nodes omit it
+		ID          string
+		Limits      map[string]limits.Limit
+		UsedByCount int
 	}](f, body)
 	if err != nil {
 		return err
@@ -49,7 +47,7 @@ func (f controlFlags) drawPlans(env terminal.Env, body []byte) error {
 			plan.Limits = map[string]limits.Limit{"-": {}}
 		}
 		for _, name := range slices.Sorted(maps.Keys(plan.Limits)) {
-			fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", plan.ID, max(plan.UsedByCount, len(plan.UsedBy)), name, thresholds(name, plan.Limits[name]))
+			fmt.Fprintf(out, "%s\t%d\t%s\t%s\n", plan.ID, plan.UsedByCount, name, thresholds(name, plan.Limits[name]))
 		}
 	}
 	return out.Flush()

@@ -36,7 +36,7 @@ func previewRecovery(dir string, keep []string) (found raftstore.Recovered, loss
 		lost = append(lost, "unless a kept node has it, "+joinFirst(periods, 3, ", "))
 	}
 	advice := ""
-	if _, err := os.Stat(filepath.Join(dir, "messages")); err == nil || len(rows(stored.TableInUse)) > 0 { // older versions lack the table
+	if _, err := os.Stat(filepath.Join(dir, "messages")); err == nil || len(rows(stored.TableInUse)) > 0 { // a stored log can lack the table
 		var records []tables.Row
 		for _, row := range rows(replicas.Name) {
 			records = append(records, tables.Row{Key: row.Key, Value: row.Value})

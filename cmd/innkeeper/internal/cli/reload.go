@@ -32,7 +32,7 @@ Example:
 func (c ReloadCmd) Run(env terminal.Env) error {
 	result, err := c.reload(env)
 	switch {
-	case c.PID > 0 && errors.Is(err, os.ErrNotExist): // after a package upgrade, the previous version may still be running
+	case c.PID > 0 && errors.Is(err, os.ErrNotExist): // the node has no socket
 		return c.signal(env)
 	case err != nil:
 		return err
@@ -58,7 +58,7 @@ func (c ReloadCmd) reload(env terminal.Env) (result reloadsocket.Result, err err
 	}
 	body, err := c.steer(env, http.MethodPost, nil, "configuration", "reload")
 	if err != nil {
-		return result, apiclient.ExplainVersion(err, "0.7", "send SIGHUP to its process and see its log for the result")
+		return result, err
 	}
 	if err := json.Unmarshal(body, &result); err != nil {
 		return result, apiclient.UnexpectedResponse(c.Admin, "admin", err)

@@ -112,7 +112,7 @@ func (f controlFlags) awaitRemoval(env terminal.Env, app string) error {
 			return nil
 		}
 		if list[i].State != "removing" {
-			return fmt.Errorf("app %s is deleted, but its data is kept; upgrade or remove any older nodes, and then run: innkeeper apps purge %[1]s", terminal.Printable(app))
+			return fmt.Errorf("app %s is deleted, but its data is kept; to remove it, run: innkeeper apps purge %[1]s", terminal.Printable(app))
 		}
 		if list[i].Progress != reported {
 			reported = list[i].Progress

@@ -57,21 +57,13 @@ func (c keysRevokeCmd) Run(env terminal.Env) error {
 		return err
 	}
 	if isKey {
-		return explainOlderNode(c.show(env, keyColumns, http.MethodPost, map[string]any{}, "apps", c.App, "keys", c.Key, "revoke"))
+		return c.show(env, keyColumns, http.MethodPost, map[string]any{}, "apps", c.App, "keys", c.Key, "revoke")
 	}
 	answer, err := c.steer(env, http.MethodPost, body, "apps", c.App, "revocations")
 	if err != nil {
 		return err
 	}
 	return drawRevocations(env, c.controlFlags, answer)
-}
-
-// explainOlderNode adds the cause to the refusal that only a node before 0.10 sends.
-func explainOlderNode(err error) error {
-	if err != nil && strings.Contains(err.Error(), "is read-only here") {
-		return fmt.Errorf("nothing was revoked, because revoking a key from a file needs version 0.10 on all nodes; this older node says: %w", err)
-	}
-	return err
 }
 
 type revocation struct {

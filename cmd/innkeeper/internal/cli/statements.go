@@ -103,7 +103,7 @@ func (c UsageCmd) awaitStatements(env terminal.Env) ([]byte, *statement.List, er
 			return nil, nil, apiclient.UnexpectedResponse(c.Admin, "admin", errors.New("it is not a list of statements"))
 		case list.Warning != "":
 			return nil, nil, errors.New(list.Warning)
-		case !c.Final || *cmp.Or(list.Final, new(list.Pending == 0)): // a node before 0.8 omits final
+		case !c.Final || *cmp.Or(list.Final, new(list.Pending == 0)): // only a month has final
 			return body, list, nil
 		case list.Pending == 0 && time.Now().After(deadline):
 			return nil, nil, fmt.Errorf("the month %s is still not final after %v, so a new account could add a statement; repeat the command when it has ended in UTC, or omit --final", c.Month, c.Wait)

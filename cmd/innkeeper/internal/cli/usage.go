@@ -108,14 +108,13 @@ func (c UsageCmd) await(env terminal.Env) (body []byte, report usage.Report, err
 		if body, err = c.export(env, query, "usage"); err != nil {
 			return nil, report, err
 		}
-		if report = (usage.Report{Complete: true}); json.Unmarshal(body, &report) != nil { // an older node knows of no gaps
+		report = usage.Report{}
+		if json.Unmarshal(body, &report) != nil {
 			return nil, report, apiclient.UnexpectedResponse(c.Admin, "admin", errors.New("it is not a usage report"))
 		}
 		switch end := report.End.Format(time.RFC3339); {
 		case !c.Final || report.Final:
 			return body, report, nil
-		case !report.InProgress:
-			return nil, report, errors.New("the period cannot become final while a node runs an older release; upgrade all nodes, or omit --final")
 		case report.End.After(deadline):
 			return nil, report, fmt.Errorf("the period ends at %s, so it cannot become final within --wait; select an earlier period, such as last month", end)
 		case time.Now().After(deadline):

@@ -25,9 +25,9 @@ func TestStatusNamesTheRemedyForALowLevel(t *testing.T) {
 
 func TestStatusListsVersionsByNumber(t *testing.T) {
 	members := []cluster.MemberStatus{
-		{Level: 10, Version: "0.10.10"}, {Level: 10, Version: "0.10.0-dev"}, {Level: 10, Version: "v0.10.2"}, {Level: 9, Version: "0.9.0"}, {Level: 1},
+		{Level: 10, Version: "0.10.10"}, {Level: 10, Version: "0.10.0-dev"}, {Level: 10, Version: "v0.10.2"}, {Level: 9, Version: "0.9.0"},
 	}
-	const want = "0.9.0 on 1, 0.10.0-dev on 1, v0.10.2 on 1, 0.10.10 on 1, an older version on 1 "
+	const want = "0.9.0 on 1, 0.10.0-dev on 1, v0.10.2 on 1, 0.10.10 on 1 "
 	if got := versions(cluster.Status{Level: 1, Members: members}); !strings.HasPrefix(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

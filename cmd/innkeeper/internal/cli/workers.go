@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -202,15 +201,12 @@ func (c workersCreateCmd) Run(env terminal.Env) error {
 		return errors.New("--wake is empty; give it a name, or a single comma for messages that have none")
 	}
 	fields := map[string]any{"prefix": c.Prefix}
-	if len(c.Wake) > 0 { // older nodes refuse the field
+	if len(c.Wake) > 0 {
 		fields["wake"] = c.Wake
 	}
 	body, _ := json.Marshal(fields)
 	var g workers.Group
 	if err := askGroups(env, c.ClientFlags, http.MethodPut, body, nil, &g, c.Group); err != nil {
-		if strings.Contains(err.Error(), `unknown field "wake"`) {
-			return errors.New("this cluster does not support --wake; upgrade all its nodes to 0.9 or later, or omit the flag")
-		}
 		return err
 	}
 	table := tabwriter.NewWriter(env.Stdout, 0, 0, 2, ' ', 0)

@@ -40,7 +40,7 @@ func (e events) next() (event probe.Event, err error) {
 		return event, context.DeadlineExceeded
 	}
 	if err == nil && isAblyError(message) {
-		return event, errOldNode
+		return event, errIgnoredProbe
 	}
 	if err == nil {
 		err = json.Unmarshal(message, &event)

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -30,12 +29,9 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	}
 
 	seen, err := d.echo(d.traced(ctx), request{target: probeTarget(entry.path, probe.KindEcho)})
-	if errors.Is(err, errOldNode) && d.losesQuery(ctx, entry.path) {
-		err = errLostQuery
-	}
 	own := d.protocols[0]
 	seen.App = limitTo(own, seen.App)
-	d.entry, d.seen, d.old = entry.path, seen, errors.Is(err, errOldNode)
+	d.entry, d.seen = entry.path, seen
 	key := report(passed, "belongs to the app %s", d.seen.App.ID)
 	if own != ably {
 		key.Detail += "; only the protocol " + own + " is checked, and an API key checks all"
@@ -56,19 +52,11 @@ func (d *deployment) contact(ctx context.Context) ([]result, []check) {
 	return results, append(d.appChecks(), exposure)
 }
 
-// losesQuery tells a node without probes from a proxy that drops the query. Nodes of all versions let the query select the format.
-func (d *deployment) losesQuery(ctx context.Context, path string) bool {
-	res, _, err := d.fetch(ctx, d.anonymous, request{target: path + "?format=msgpack"})
-	return err == nil && fromNode(res) && strings.Contains(res.Header.Get("Content-Type"), "json")
-}
-
 // appChecks returns the checks that apply to the app's protocols and to the paths that reach a node.
 func (d *deployment) appChecks() []check {
 	checks := append(d.protocolChecks(), d.sample)
 	probing := func(name string, applies bool, run func(context.Context) result) {
-		if d.old {
-			checks = append(checks, named(name, func(context.Context) result { return failure(errOldNode, "") }))
-		} else if applies {
+		if applies {
 			checks = append(checks, named(name, run))
 		}
 	}

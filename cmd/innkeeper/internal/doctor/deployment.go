@@ -34,7 +34,6 @@ type deployment struct {
 	entry     string           // the path on which the key was checked
 	served    appRoutes
 
-	old  bool       // the node has no probes
 	seen probe.Echo // the first response
 	ends            // of the connection of that response
 }
@@ -79,15 +78,6 @@ func (m marking) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set(probe.Header, "1")
 	}
 	return m.next.RoundTrip(r)
-}
-
-// app returns the ID of the key's app, or "" if that is unknown.
-func (d *deployment) app() string {
-	name, _, _ := strings.Cut(d.base.Key, ":")
-	if app, _, isAPIKey := strings.Cut(name, "."); d.old && isAPIKey {
-		return app
-	}
-	return d.seen.App.ID
 }
 
 // prefix returns the escaped path of the address, without a final slash. Users of Centrifugo know their address with the path of its
@@ -153,6 +143,9 @@ func (d *deployment) echo(ctx context.Context, q request) (seen probe.Echo, err 
 	}
 	if err == nil {
 		err = json.Unmarshal(body, &seen)
+	}
+	if err == nil && seen.Node.TimeMs == 0 {
+		err = errors.New("the response lacks the node's time; use the command of the same version as the node")
 	}
 	if err == nil {
 		d.census.add(seen.Node, sent, time.Now())

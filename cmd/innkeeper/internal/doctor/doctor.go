@@ -119,7 +119,7 @@ func (c Cmd) Run(env terminal.Env) error {
 	d.origin = strings.TrimSuffix(c.Origin, "/")
 	d.quick = c.Quick
 	results, checks := d.contact(ctx)
-	checks = append(checks, operator.checks(d.app(), c.TestRules)...)
+	checks = append(checks, operator.checks(d.seen.App.ID, c.TestRules)...)
 	lists, _ := parallel.Map(checks, func(run check) ([]result, error) { return run(ctx), nil })
 	if running.Err() != nil {
 		return errors.New("interrupted")

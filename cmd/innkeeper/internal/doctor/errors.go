@@ -15,9 +15,9 @@ import (
 )
 
 var (
-	// errOldNode is the result of a probe that has reached a node without probes.
-	errOldNode   = errors.New("needs version 0.9 or later on all nodes")
 	errLostQuery = errors.New("a proxy drops the query of requests, which carries credentials, signatures and options")
+	// errIgnoredProbe means that a node has served a probe as an ordinary request.
+	errIgnoredProbe = fmt.Errorf("the node is of a version that this command does not support, or %w", errLostQuery)
 )
 
 func fromNode(res *http.Response) bool {
@@ -31,7 +31,7 @@ func refusalOf(res *http.Response, body []byte) error {
 	case probed && res.StatusCode == http.StatusOK:
 		return nil
 	case !probed && !overloaded && fromNode(res):
-		return errOldNode
+		return errIgnoredProbe
 	}
 	return statusError(res.StatusCode, body)
 }
@@ -82,9 +82,6 @@ func causeRemedy(err error) string {
 
 // failure describes an error. The check's own remedy applies only if the error does not reveal its cause.
 func failure(err error, remedy string) result {
-	if errors.Is(err, errOldNode) {
-		return report(skipped, "%v", err)
-	}
 	if cause := causeRemedy(err); cause != "" {
 		if withURL, ok := errors.AsType[*url.Error](err); ok {
 			err = withURL.Err // the URL can contain a token of 60 KB

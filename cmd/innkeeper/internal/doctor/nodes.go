@@ -3,10 +3,8 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -25,7 +23,7 @@ const (
 	notableSkew = 30 * time.Second
 )
 
-// sighting is what one response has revealed about its node. Nodes before version 0.10 reveal at most their time.
+// sighting is what one response has revealed about its node.
 type sighting struct {
 	probe.Node
 	ahead time.Duration // of this machine's clock
@@ -39,11 +37,8 @@ type census struct {
 
 // add counts only the part of a clock's difference that the duration of the request cannot explain.
 func (c *census) add(node probe.Node, sent, received time.Time) {
-	s := sighting{Node: node}
-	if node.TimeMs != 0 {
-		at := time.UnixMilli(node.TimeMs)
-		s.ahead = max(at.Sub(received), 0) + min(at.Sub(sent), 0)
-	}
+	at := time.UnixMilli(node.TimeMs)
+	s := sighting{Node: node, ahead: max(at.Sub(received), 0) + min(at.Sub(sent), 0)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen = append(c.seen, s)
@@ -51,12 +46,6 @@ func (c *census) add(node probe.Node, sent, received time.Time) {
 
 // sample sends probes one after the other, so that a load balancer spreads them. It reports only a node that refuses what the first accepted.
 func (d *deployment) sample(ctx context.Context) []result {
-	if d.seen.Node.TimeMs == 0 {
-		d.askTime(ctx)
-	}
-	if d.old {
-		return nil
-	}
 	for range samples {
 		_, err := d.echo(ctx, request{target: probeTarget(d.entry, probe.KindEcho)})
 		if outOfTime := ctx.Err() != nil; outOfTime {
@@ -69,22 +58,9 @@ func (d *deployment) sample(ctx context.Context) []result {
 	return nil
 }
 
-// askTime reads the clock of a node whose probes do not report it.
-func (d *deployment) askTime(ctx context.Context) {
-	if !d.served.clients[ably].forwarded() {
-		return
-	}
-	sent := time.Now()
-	_, body, err := d.fetch(ctx, d.anonymous, request{target: usualPaths[ably], header: http.Header{"Accept": {"application/json"}}})
-	var times []int64
-	if err == nil && json.Unmarshal(body, &times) == nil && len(times) == 1 {
-		d.census.add(probe.Node{TimeMs: times[0]}, sent, time.Now())
-	}
-}
-
 // comparisons must be called after all requests. adminCluster is the cluster of --admin, or "".
 func (d *deployment) comparisons(adminCluster string) []result {
-	if keyRefused := !d.old && d.seen.App.ID == ""; keyRefused {
+	if keyRefused := d.seen.App.ID == ""; keyRefused {
 		return nil
 	}
 	return []result{judgeNodes(d.census.seen, adminCluster).of("nodes"), judgeClocks(d.census.seen, d.protocols[0]).of("clock")}
@@ -93,9 +69,7 @@ func (d *deployment) comparisons(adminCluster string) []result {
 func judgeNodes(seen []sighting, adminCluster string) result {
 	nodes, versions, nodeOf := map[string]bool{}, map[string]bool{}, map[string]string{}
 	for _, s := range seen {
-		if s.Cluster != "" {
-			nodes[s.ID], versions[s.Version], nodeOf[s.Cluster] = true, true, s.ID
-		}
+		nodes[s.ID], versions[s.Version], nodeOf[s.Cluster] = true, true, s.ID
 	}
 	var clusters []string
 	for _, id := range slices.Sorted(maps.Keys(nodeOf)) {
@@ -103,8 +77,6 @@ func judgeNodes(seen []sighting, adminCluster string) result {
 	}
 	const join = "run one instance, or let the others join its cluster with node.join and empty data directories"
 	switch {
-	case len(clusters) == 0:
-		return report(skipped, "needs version 0.10 or later, to tell whether all nodes belong to one cluster")
 	case len(clusters) > 1:
 		return report(failed, "this address leads to %d clusters, whose clients cannot reach each other: %s", len(clusters), strings.Join(clusters, ", ")).remedy(join)
 	case adminCluster != "" && nodeOf[adminCluster] == "":
@@ -115,21 +87,12 @@ func judgeNodes(seen []sighting, adminCluster string) result {
 	if len(versions) > 1 {
 		r.Status = info // normal during an upgrade
 	}
-	reachedOlder := slices.ContainsFunc(seen, func(s sighting) bool { return s.Cluster == "" })
-	if reachedOlder {
-		r.Status = info
-		r.Detail += "; a node before version 0.10 also responded, and its cluster is unknown"
-	}
 	return r
 }
 
 // judgeClocks fails if the difference exceeds what the key's protocol tolerates in a backend's signed requests.
 func judgeClocks(seen []sighting, protocol string) result {
-	timed := slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool { return s.TimeMs == 0 })
-	if len(timed) == 0 {
-		return report(skipped, "needs version 0.10 or later, or the path /time")
-	}
-	worst := slices.MaxFunc(timed, func(a, b sighting) int { return cmp.Compare(a.ahead.Abs(), b.ahead.Abs()) })
+	worst := slices.MaxFunc(seen, func(a, b sighting) int { return cmp.Compare(a.ahead.Abs(), b.ahead.Abs()) })
 	skew, direction := worst.ahead.Abs().Round(time.Second), "ahead of"
 	if worst.ahead < 0 {
 		direction = "behind"

@@ -42,15 +42,10 @@ func TestSlowResponseIsNoClockDifference(t *testing.T) {
 }
 
 func TestNodesDuringAnUpgrade(t *testing.T) {
-	seen := []sighting{{}, {Node: probe.Node{ID: "a", Cluster: "c", Version: "0.10.0"}}, {Node: probe.Node{ID: "b", Cluster: "c", Version: "0.11.0"}}}
-	for count, want := range map[int]string{1: skipped, 2: info, 3: info} {
+	seen := []sighting{{Node: probe.Node{ID: "a", Cluster: "c", Version: "0.10.0"}}, {Node: probe.Node{ID: "b", Cluster: "c", Version: "0.11.0"}}}
+	for count, want := range map[int]string{1: passed, 2: info} {
 		if r := judgeNodes(seen[:count], "c"); r.Status != want {
 			t.Errorf("%d responses: %+v, want %s", count, r, want)
-		}
-	}
-	for count, want := range map[int]string{1: passed, 2: info} {
-		if r := judgeNodes(seen[1:1+count], "c"); r.Status != want {
-			t.Errorf("%d responses without an old node: %+v, want %s", count, r, want)
 		}
 	}
 }

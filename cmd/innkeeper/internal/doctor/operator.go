@@ -75,16 +75,13 @@ func (o *operator) status(ctx context.Context) []result {
 	api.RawQuery = "health=true"
 	status, err := apiclient.Get[struct {
 		ClusterID string `json:"cluster_id"`
-		Health    *admin.Health
+		Health    admin.Health
 	}](ctx, api, "")
 	if err != nil {
 		return adminFailure("cluster", err)
 	}
 	o.cluster = status.ClusterID
 	health := status.Health
-	if health == nil {
-		return []result{failure(errOldNode, "").of("cluster")}
-	}
 	results := []result{report(passed, "%s", health.Status).of("cluster")}
 	if health.Status != admin.Healthy {
 		results[0].Status = info // its problems follow, with their own severities

@@ -19,19 +19,15 @@ const unusedRemedy = "; if your clients use only another protocol, pass PUSHER_K
 // and count as usage.
 func (d *deployment) protocolChecks() (checks []check) {
 	app := d.seen.App
-	if app.Ably || d.old {
+	if app.Ably {
 		checks = append(checks, d.protocol(ably, "/?v=6&format=json", "", func(frame []byte, _ error) bool { return isAblyError(frame) }))
 	}
-	if app.Pusher || d.old {
+	if app.Pusher {
 		checks = append(checks, d.protocol(pusher, usualPaths[pusher]+"?protocol=7", "", func(frame []byte, _ error) bool {
 			return bytes.Contains(frame, []byte(`"pusher:error"`)) && !bytes.Contains(frame, []byte("Pusher is not enabled"))
 		}))
 	}
-	path := d.served.clients[centrifugo].path
-	if d.old {
-		path = usualPaths[centrifugo]
-	}
-	if path != "" {
+	if path := d.served.clients[centrifugo].path; path != "" {
 		const badRequest = 3501 // the response to a command before the login
 		checks = append(checks, d.protocol(centrifugo, path, `{"id":1,"rpc":{}}`, func(_ []byte, err error) bool { return client.CloseCode(err) == badRequest }))
 	} else if app.Centrifugo {
@@ -72,9 +68,7 @@ func (d *deployment) missingProtocol(name string, r route) result {
 // protocol opens a WebSocket, sends greeting unless that is empty, and passes the outcome of the first read to recognize.
 func (d *deployment) protocol(name, target, greeting string, recognize func(frame []byte, err error) bool) check {
 	return named(name, func(ctx context.Context) result {
-		// An older node does not tell which protocols are enabled. Ably's always is, so that check reveals a faulty proxy.
-		mayBeDisabled := d.old && name != ably
-		if r := d.served.clients[name]; !r.forwarded() && !mayBeDisabled {
+		if r := d.served.clients[name]; !r.forwarded() {
 			return d.missingProtocol(name, r)
 		}
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
@@ -92,8 +86,6 @@ func (d *deployment) protocol(name, target, greeting string, recognize func(fram
 		switch {
 		case recognize(frame, err):
 			return report(passed, "a WebSocket at %s reaches this protocol", path)
-		case mayBeDisabled:
-			return report(skipped, "no response in this protocol at %s; the node is too old to tell whether it is enabled", path)
 		case err == nil:
 			return report(failed, "a WebSocket at %s reaches another protocol", path).remedy("forward the path and the Host header unchanged, except for a prefix")
 		case errors.Is(err, context.DeadlineExceeded):

@@ -105,7 +105,7 @@ func (d *deployment) findAppRoutes(ctx context.Context) appRoutes {
 	d.tryPaths(ctx, socket, stream, publish, app.PusherPublish)
 	clients := map[string]route{centrifugo: d.routes[socket]}
 	for name, enabled := range map[string]bool{ably: app.Ably, pusher: app.Pusher} {
-		if enabled || d.old {
+		if enabled {
 			clients[name] = d.routes[usualPaths[name]]
 		}
 	}

@@ -192,9 +192,6 @@ func (c Cmd) Run(env terminal.Env) error {
 		if said.StatusCode == http.StatusNotFound && c.Prefix == nil {
 			said.Message += " with --prefix"
 		}
-		if strings.Contains(said.Message, "does not support final runs") {
-			said.Message = "this cluster does not support --final-run; upgrade all its nodes first, or omit the flag"
-		}
 		return apiclient.ExplainKey(said.StatusCode, errors.New(said.Message), cfg.Key)
 	}
 	return err
