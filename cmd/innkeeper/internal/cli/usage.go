@@ -17,8 +17,8 @@ import (
 type UsageCmd struct {
 	controlFlags
 	Month    string        `placeholder:"YYYY-MM" help:"Calendar month. Default: the current month."`
-	Start    string        `placeholder:"TIME" aliases:"from" help:"Start of another period: a month, a day, or a time such as 2026-01-15T12:00Z."`
-	End      string        `placeholder:"TIME" aliases:"to" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
+	Start    string        `placeholder:"TIME" help:"Start of another period: a month, a day, or a time such as 2026-01-15T12:00Z."`
+	End      string        `placeholder:"TIME" help:"End of that period. A month or a day is included; a time is excluded. Default: now."`
 	Timezone string        `placeholder:"ZONE" help:"Time zone of the period, such as Asia/Kolkata or +05:30. Default: UTC."`
 	Account  string        `placeholder:"ID" help:"Show only this account and its apps."`
 	App      string        `placeholder:"ID" help:"Show only this app."`
