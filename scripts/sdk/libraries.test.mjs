@@ -4,7 +4,6 @@
 //   LIBRARIES=long       also fails each node in turn under 1,000 jobs, plants bugs, and measures 10,000 idle jobs
 //   REWINDS=long         restores, recovers and reverts clusters of one and three nodes with 10,000 channels, and restarts one 20 times
 //   LANGUAGES=node,go    tests only those libraries
-//   PREVIOUS_RELEASE=1   says that INNKEEPER names a build of 0.5, so the libraries must refuse to catch up
 import assert from 'node:assert/strict';
 import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -71,7 +70,6 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('catchup', 'a job receives the earlier and the live messages once', work.catchUp);
   scenario('manual', "the manual's examples run", work.manualExamples);
   scenario('many', 'one worker runs 1,000 jobs', work.manyJobs);
-  if (work.previousRelease) return;
   scenario('edits', 'a job receives what a page has published while its connection was opening', work.earlyEdits);
   scenario('answer', 'answer() ends a question that is cancelled before its first token, and skips imported ones', answers.conversation);
   scenario('hasty', 'a question fails at its time limit', answers.timeLimit);
@@ -89,7 +87,6 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
   scenario('sleep', 'idle jobs end, and questions start new ones', sleeping.libraries);
   scenario('wake', 'so do those of innkeeper work --wake', sleeping.command);
   scenario('busy', 'each question on a vacant channel extends the limit of its job', sleeping.busyVacantChannel);
-  scenario('older', 'without follow-up jobs, an error on a vacant channel fails the question', conversations.withoutFollowUps);
   scenario('abort', 'an error that follows an abort is no failure', conversations.errorAfterAbort);
   scenario('room', 'a cancel ends only the question that it names, or those of its sender', conversations.sharedRoom);
   scenario('turns', 'failures have reasons, publishes stay in order, and a handler reads the earlier turns', conversations.failuresAndTurns);
@@ -101,7 +98,7 @@ describe('on a healthy cluster', { concurrency: 3 }, () => {
 });
 
 describe('on a failing cluster', () => {
-  if (!work.previousRelease) scenario('replies', "the manual's workers answer users of all protocols once", replies.oneAnswerEach);
+  scenario('replies', "the manual's workers answer users of all protocols once", replies.oneAnswerEach);
   for (const node of long ? [0, 1, 2] : [0]) {
     scenario(`dead${node}`, 'a dead node restarts no job', faults.deadNode(node, jobs));
     if (long) scenario(`frozen${node}`, 'a frozen node restarts no job', faults.frozenNode(node, jobs));
@@ -113,7 +110,7 @@ describe('on a failing cluster', () => {
 });
 
 const longRewinds = process.env.REWINDS === 'long';
-describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 : 3, skip: work.previousRelease && 'only with the current server' }, () => {
+describe('on a cluster that goes back in time', { concurrency: longRewinds ? 1 : 3 }, () => {
   const all = ['revert', 'restore', 'recover'], channels = longRewinds ? 10_000 : 50;
   scenario('rewind1', 'receivers, watchers and workers converge with one node', rewinds(1, longRewinds ? all : ['revert', 'restore'], channels));
   scenario('rewind3', 'they converge with three nodes', rewinds(3, longRewinds ? all : ['revert', 'recover'], channels));

@@ -397,11 +397,10 @@ var Draft = class {
   async #flush(end) {
     if (this.#closed || this.#sent >= end) return;
     const op = this.#sent > 0 ? "append" : "begin";
-    const { deferred, lost, position } = await this.#write(op, this.#text.slice(this.#sent, end));
+    const { deferred, lost } = await this.#write(op, this.#text.slice(this.#sent, end));
     if (deferred) return;
-    const draftIsGone = op === "append" && (lost || !position.draft);
-    this.#sent = draftIsGone ? 0 : end;
-    if (draftIsGone) await this.#flush(end);
+    this.#sent = lost ? 0 : end;
+    if (lost) await this.#flush(end);
   }
 };
 
@@ -558,25 +557,17 @@ var historyOf = ({ turns, more = false, expired = false, published = [] }) => ({
   published: published.map(messageOf)
 });
 async function fetchTurns(client, body, signal) {
-  const began = performance.now(), elapsed = () => performance.now() - began, outdated = /* @__PURE__ */ new Set();
+  const began = performance.now(), elapsed = () => performance.now() - began;
   for (let node = client.urls.indexOf(client.url); ; node++) {
     const url = client.urls[node % client.urls.length];
     try {
       const timeout = MAX_SILENCE + elapsed();
-      const response = (
+      return (
         /** @type {TurnsResponse} */
         await client.request("POST", url, "/jobs/turns", { body, timeout, signal })
       );
-      if (body.published && !response.published) throw new InnkeeperError("the node does not list published messages", 40400, 404);
-      return response;
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof InnkeeperError && error.status === 404) {
-        const need = body.published ? "reading published messages needs Innkeeper 0.9" : "m.history() needs Innkeeper 0.8";
-        if (outdated.has(url)) throw new Error(`${need} or later; upgrade the nodes`, { cause: error });
-        outdated.add(url);
-        continue;
-      }
       if (isPermanent(error) || elapsed() > RETRY_TIME) throw error;
       client.reportRetry(error);
       await (0, import_promises2.setTimeout)(Math.max(RETRY_PAUSE, elapsed() / RETRY_SLOWDOWN), void 0, { signal });
@@ -696,16 +687,6 @@ function checkMessageOptions(names, { cancel, maxAttempts = 1, timeout = 0 }) {
   if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
   if (!(timeout >= 0 && timeout <= MAX_TIMEOUT)) throw new RangeError(`the option timeout is ${timeout}; it must be from 0 to ${MAX_TIMEOUT} ms`);
 }
-var withKey = (message, seed) => (
-  /** @type {Message} */
-  Object.defineProperty(message, "idempotencyKey", {
-    enumerable: Boolean(seed),
-    get() {
-      if (!seed) throw new Error("m.idempotencyKey needs Innkeeper 0.10 or later; upgrade the nodes");
-      return (0, import_node_crypto2.createHash)("sha256").update(seed + message.serial).digest("hex").slice(0, 32);
-    }
-  })
-);
 var Conversation = class {
   /** The handler is working on a message. */
   busy = false;
@@ -853,17 +834,18 @@ var Conversation = class {
     const timer = this.#timeout > 0 ? setTimeout(() => this.#timeOut(turn), this.#timeout).unref() : void 0;
     const { channel, key_seed: seed } = this.#run.assignment;
     try {
-      yield withKey({
+      yield {
         ...messageOf(item),
         channel,
         attempt,
         repeat: turn.repeat,
         signal: turn.controller.signal,
+        idempotencyKey: (0, import_node_crypto2.createHash)("sha256").update(`${seed}${item.serial}`).digest("hex").slice(0, 32),
         publish: (name, data) => this.publish(name, data),
         reply: (name, data) => this.#reply(turn, name, data),
         history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
         published: async () => (await this.#history(turn, 1, true)).published
-      }, seed);
+      };
       await turn.replying;
       this.aborted = false;
       if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, "quota") : this.#acknowledge(turn));
@@ -1296,9 +1278,6 @@ var Run = class {
     await this.#settle(result);
   }
   converse() {
-    if (!this.assignment.receipts) {
-      throw new Error("job.messages() and job.publish() need Innkeeper 0.7 or later on every node; upgrade them, or use an SDK with job.params()");
-    }
     this.conversation ??= new Conversation(this);
     return this.conversation;
   }
@@ -1431,12 +1410,9 @@ var JobView = class {
   }
   /** @param {string} [serial] */
   params(serial) {
-    const { after } = this.#run.assignment;
-    if (!after) {
-      throw new Error('job.params() needs the channel parameter "after", which this cluster lacks; upgrade all nodes to 0.6 or later, or read the history');
-    }
     this.#run.environment.reads ??= "sdk";
-    return { after: serial || after };
+    return { after: serial || /** @type {string} */
+    this.#run.assignment.after };
   }
   /**
    * @param {string | readonly string[]} [names]
@@ -1795,11 +1771,6 @@ var Worker = class {
   get #reads() {
     return this.#environment.reads === "messages" && this.#environment.vacatedTimeout > 0;
   }
-  /** Returns the pending releases, without the field that an older cluster would refuse. */
-  #pendingReleases() {
-    const releases = [...this.#releases.values()];
-    return this.#environment.followUps ? releases : releases.map((release) => ({ ...release, settled: void 0 }));
-  }
   async run() {
     const running = new AbortController();
     const probing = this.#probePinnedNodes(running.signal);
@@ -1836,7 +1807,7 @@ var Worker = class {
     if (!this.#lanes.has("polling")) this.#start("polling", []);
     const announce = this.#draining && !this.#drainAnnounced || this.#reads && !this.#readsAnnounced;
     if (!this.#lanes.has("releasing") && this.#cursor !== 0 && (this.#releases.size > 0 || announce)) {
-      this.#start("releasing", this.#pendingReleases().slice(0, MAX_RELEASES));
+      this.#start("releasing", [...this.#releases.values()].slice(0, MAX_RELEASES));
     }
   }
   /**
@@ -1931,7 +1902,6 @@ var Worker = class {
     } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
       this.#reset("the cluster has ended the session");
     } else if (this.#cursor === 0 && endsWorker(error)) {
-      if (error instanceof Error && error.message.includes('unknown field "wake"')) error.message += "; upgrade all nodes to 0.9 or later";
       this.#refusal = error;
     } else if (!late || error instanceof InnkeeperError) {
       this.#answeredAt = performance.now();
@@ -2068,7 +2038,7 @@ var Worker = class {
   /** Reports the last outcomes and ends the session, so that the channels move immediately. If that fails, they move when the lease ends. */
   async #leave() {
     const deadline = performance.now() + this.#lease / 2;
-    const releases = this.#cursor === 0 ? [] : this.#pendingReleases().filter((release) => release.outcome !== "released" || release.settled);
+    const releases = this.#cursor === 0 ? [] : [...this.#releases.values()].filter((release) => release.outcome !== "released" || release.settled);
     while (releases.length > 0) {
       const body = { cursor: this.#cursor, draining: true, release: releases.splice(0, MAX_RELEASES) };
       if (!await this.#hedged("POST", body, deadline)) break;
@@ -2222,16 +2192,6 @@ var POSTPONEMENT = 1e4;
 var OWED = "owed";
 var RefusedKeyError = class extends Error {
 };
-var OlderNodeError = class extends Error {
-  /**
-   * @param {string} url
-   * @param {string} cluster
-   */
-  constructor(url, cluster = "") {
-    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option reconcileKey`);
-    this.cluster = cluster;
-  }
-};
 var runs = /* @__PURE__ */ new WeakMap();
 async function reconcile(receiver, event) {
   const timeline2 = isState(event) ? placeOf(event.id)?.origin : /^([0-9A-Za-z]{1,8})-gap-\d+-\d+$/.exec(event.id)?.[1];
@@ -2243,18 +2203,15 @@ async function reconcile(receiver, event) {
   if (!run || performance.now() >= run.repeatAt) {
     if (known.size >= MAX_RUNS) known.clear();
     const result = new Run2(receiver, timeline2, !isState(event)).once(cause).then(() => false, (error) => {
-      const refused = error instanceof RefusedKeyError;
-      if (refused && !isState(event)) {
+      if (!(error instanceof RefusedKeyError)) throw error;
+      if (!isState(event)) {
         for (const other of known.keys()) {
           if (other.startsWith(`${receiver.app}/${receiver.rule}/`)) known.delete(other);
         }
         return false;
       }
-      if (refused || error instanceof OlderNodeError && isState(event)) {
-        run.repeatAt = performance.now() + POSTPONEMENT;
-        return error instanceof OlderNodeError ? error.cluster.startsWith(timeline2) : true;
-      }
-      throw error;
+      run.repeatAt = performance.now() + POSTPONEMENT;
+      return true;
     });
     run = { result, repeatAt: Infinity };
     known.set(name, run);
@@ -2406,17 +2363,15 @@ var Run2 = class {
     const client = this.#client, path = `/occupied?${new URLSearchParams({ ...parameters, rule: this.#receiver.rule })}`;
     for (let left = client.urls.length; ; left--) {
       try {
-        const page = (
+        return (
           /** @type {Page} */
           await client.request("GET", client.url, path, { timeout: REQUEST_TIMEOUT })
         );
-        if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
-        return page;
       } catch (error) {
         if (error instanceof InnkeeperError && [401, 403].includes(error.status)) {
           throw new RefusedKeyError(`the events of ${this.#prefix.slice(0, -1)} are handled without corrections, because the cluster refuses the key: ${error.message}`);
         }
-        if (left === 1 || isPermanent(error) || error instanceof OlderNodeError && !this.#isGap) throw error;
+        if (left === 1 || isPermanent(error)) throw error;
         client.avoid(client.url);
       }
     }
@@ -2583,7 +2538,7 @@ function fakeJob({ channel = "test", messages = [], alreadyPublished, rounds = 1
   const publishes = (alreadyPublished ?? []).map(({ name, data }) => ({ question: "1", serial: "", name, ...encode(data) }));
   let attached = false;
   const checkSize = sizeCheck(messageSize);
-  const run = new Run({ channel, fencing_token: 1, receipts: true, key_seed: channel }, {
+  const run = new Run({ channel, fencing_token: 1, after: "0", key_seed: channel }, {
     client: new Client({ urls: "http://fake.invalid", key: "fake.key:secret", onError() {
     } }),
     stopTimeout: STOP_TIMEOUT,
@@ -2659,12 +2614,12 @@ var Watcher = class {
   #occupied = /* @__PURE__ */ new Map();
   #position = 0;
   /**
-   * Identifies the cluster that the position belongs to. Nodes before 0.6 do not report it.
+   * Identifies the cluster that the position belongs to.
    * @type {string | undefined}
    */
   #cluster;
   /**
-   * Lets a node detect that its log has lost the position. Nodes before 0.7 do not report it.
+   * Lets a node detect that its log has lost the position.
    * @type {string | undefined}
    */
   #timeline;
@@ -2763,8 +2718,6 @@ var Watcher = class {
         if (isPermanent(error)) throw error;
         this.#client.reportRetry(error);
         this.#client.avoid(url);
-        const throttled = error instanceof InnkeeperError && error.status === 429;
-        if (!this.#cluster && !throttled && (parameters.after || parameters.cursor)) throw new OutOfSync("the cluster may have been restored during the outage");
       }
       await (0, import_promises7.setTimeout)(backoff, void 0, { signal }).catch(() => signal?.throwIfAborted());
     }

@@ -44,7 +44,6 @@ export interface WorkOptions extends ConnectionOptions {
   vacatedTimeout?: number | undefined;
   /**
    * The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with job.messages().
-   * It needs Innkeeper 0.9 or later on every node.
    */
   wake?: string | readonly string[] | undefined;
   /** Stops a job when its loop has waited this long for a message, or sooner if a question needs its place. It needs wake. By default, jobs keep waiting. */
@@ -102,7 +101,7 @@ export interface AnswerOptions
 
 /**
  * Calls the handler for each question on the group's channels, one at a time in each channel. Its result is the reply: text, bytes, a value
- * for JSON, or an async iterable of text to stream. It ends like `work`, and needs Innkeeper 0.9 or later on every node.
+ * for JSON, or an async iterable of text to stream. It ends like `work`.
  */
 export function answer<Data = any>(options: AnswerOptions, handler: (m: Message<Data>) => unknown): Promise<void>;
 
@@ -116,7 +115,7 @@ export interface Message<Data = any> {
   readonly serial: string;
   /**
    * 32 hexadecimal digits for your own side effects. They are the same in every repeat, and differ between messages, channels, groups, apps
-   * and clusters. Throws if the cluster is older than 0.10.
+   * and clusters.
    */
   readonly idempotencyKey: string;
   readonly clientId: string | undefined;
@@ -135,9 +134,9 @@ export interface Message<Data = any> {
   reply(name: string, data?: unknown): Promise<'complete' | 'cancelled'>;
   /** The same as `job.publish`. */
   publish(name: string, data?: unknown): Promise<void>;
-  /** Returns the latest turns before this message: 20 by default, and at most 1,000. Rejects if all nodes are older than 0.8. */
+  /** Returns the latest turns before this message: 20 by default, and at most 1,000. */
   history(options?: { limit?: number | undefined; published?: boolean | undefined }): Promise<History<Data>>;
-  /** Returns what `job.publish` has published for this message, also in earlier jobs, oldest first. Rejects if all nodes are older than 0.9. */
+  /** Returns what `job.publish` has published for this message, also in earlier jobs, oldest first. */
   published(): Promise<PastMessage[]>;
 }
 
@@ -167,7 +166,7 @@ export interface History<Data = any> {
 export interface Job {
   /**
    * Yields the messages with these names, or all, that the group has not acknowledged, until the job must stop. Requesting the next message
-   * acknowledges the previous one. A job has one such loop. Throws if the cluster has a node older than 0.7.
+   * acknowledges the previous one. A job has one such loop.
    */
   messages<Data = any>(names?: string | readonly string[], options?: MessageOptions): AsyncIterableIterator<Message<Data>>;
   /**
@@ -202,7 +201,6 @@ export interface Job {
   readonly reason: StopReason | undefined;
   /**
    * Returns channel parameters with which a subscriber receives the messages from shortly before `sinceMs`, or after a message's serial, and then the live ones.
-   * Throws if the cluster has a node older than 0.6.
    */
   params(serial?: string): { after: string };
   /** Declares that the work is complete, so that the handler may return before a stop. The channel gets no job until it is next occupied. */

@@ -8,18 +8,10 @@ const print = (event, fields) => console.log(JSON.stringify({ event, ...fields }
 const options = { ...config, onError: ({ message }) => print('error', { message }) };
 const behaviorOf = (channel = '') => channel.split(':').at(-2);
 
-function paramsOf(job) {
-  try {
-    return job.params();
-  } catch {
-    return null;
-  }
-}
-
 async function handleJob(job) {
   const { channel, fencingToken, sinceMs, finalRun, token, url } = job;
   const behavior = behaviorOf(channel);
-  print('start', { channel, fencingToken, sinceMs, finalRun, token, url, params: paramsOf(job), ...(behavior === 'sdk' && { port: job.clientOptions.port }) });
+  print('start', { channel, fencingToken, sinceMs, finalRun, token, url, params: job.params(), ...(behavior === 'sdk' && { port: job.clientOptions.port }) });
   try {
     if ((finalRun && behavior !== 'linger') || behavior === 'early') return;
     if (behavior === 'finish') return job.finish();

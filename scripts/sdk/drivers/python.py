@@ -43,9 +43,7 @@ async def behave(job: Job, behavior: str) -> None:
 async def handle_job(job: Job) -> None:
     behavior = behavior_of(job.channel)
     identity = {"channel": job.channel, "fencingToken": job.fencing_token}
-    params = None
-    with contextlib.suppress(RuntimeError):
-        params = job.params()
+    params = job.params()
     sdk = {"port": job.client_options["port"]} if behavior == "sdk" else {}
     emit("start", **identity, sinceMs=job.since_ms, finalRun=job.final_run, token=job.token, url=job.url, params=params, **sdk)
     try:

@@ -1,7 +1,6 @@
 // Scenarios for what users do in a conversation: they leave, return, share a room and cancel. Each receives a Scene.
 import assert from 'node:assert/strict';
 import { serve } from '../faults.mjs';
-import { intercept } from './replies.mjs';
 import { withAgents } from './room.mjs';
 import { Scene } from './scene.mjs';
 
@@ -79,25 +78,6 @@ export const errorAfterAbort = (scene) => withAgents(scene, { VACATED_MS: '0' },
   (await agent.called('why', 2)).end('because');
   await room.expect('why complete because');
 });
-
-/**
- * A proxy hides the parameters that a node of 0.7 ignores, so no follow-up job starts.
- * @param {Scene} scene
- */
-export async function withoutFollowUps(scene) {
-  const bodies = [];
-  const proxy = await intercept(scene, (_, body) => void bodies.push(String(body)), (url) => url.replace(/&finish_ms=.*/, ''));
-  await withAgents(scene, { INNKEEPER_URL: proxy.url }, async (agent) => {
-    const room = await agent.enter('room');
-    for (const question of ['first', 'flaky']) await room.ask(question);
-    const first = await agent.called('first');
-    await room.leave();
-    first.end('a');
-    (await agent.called('flaky')).end('error');
-    await room.expect('first complete a', 'flaky failed error');
-  });
-  assert.ok(!bodies.some((body) => body.includes('"settled"')), 'such a node refuses unknown fields');
-}
 
 /** @param {Scene} scene */
 export const sharedRoom = (scene) => withAgents(scene, { CANCEL_OWN: '1' }, async (agent) => {

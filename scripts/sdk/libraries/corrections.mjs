@@ -28,9 +28,7 @@ const steps = [
   { what: 'an event that is newer than the next listing', send: 'dd-10-a', calls: '-a' },
   { what: 'a gap with that listing', send: 'dd-gap-7-9', calls: 'gap' },
   { what: 'a gap of another rule', log: { ends: { ee: 1 }, occupied: {} }, rule: 'other', send: 'ee-gap-2-1', calls: 'gap' },
-  { what: 'a rollback to an older release and its backup', log: { cluster: 'ff', ends: {}, occupied: {} }, send: 'gg-4+b ff-2-d ff-3+e', calls: '-d +e' },
-  { what: 'a gap that an older node cannot correct', send: 'ff-gap-4-5', status: 500 },
-  { what: 'that gap after the upgrade', log: { ends: { dd: 10, ff: 11 }, occupied: { [flaky]: 9 } }, send: 'ff-gap-4-5', calls: 'gap -e' },
+  { what: 'a gap on a new timeline', log: { ends: { dd: 10, ff: 11 }, occupied: { [flaky]: 9 } }, send: 'ff-gap-4-5', calls: 'gap -d' },
   { what: 'a gap while the account is suspended', log: { refusal: 40120, ends: {}, occupied: {} }, send: 'ff-gap-12-13', calls: 'gap' },
   { what: 'the comparison that it has left', log: { ends: { dd: 10, ff: 15 }, occupied: { [flaky]: 9, f: 12, g: 15 } }, send: 'ff-15+g', calls: '+f +g' },
   { what: 'a restore while the key is revoked', log: { refusal: 40131, ends: {}, occupied: {} }, send: 'hh-13-f', calls: '-f' },
@@ -41,7 +39,7 @@ const steps = [
 
 /**
  * Serves GET /occupied in pages of two channels.
- * @param {() => { cluster?: string, refusal?: number, ends: Record<string, number>, occupied: Record<string, number> }} current
+ * @param {() => { refusal?: number, ends: Record<string, number>, occupied: Record<string, number> }} current
  */
 export const scriptedCluster = (current) => listen((request, _, response) => {
   const { refusal } = current();
@@ -53,7 +51,7 @@ export const scriptedCluster = (current) => listen((request, _, response) => {
   const ended = Object.entries(current().ends).map(([id, last]) => ({ id, last })), { id, last } = ended.pop() ?? {};
   const all = Object.entries(current().occupied).map(([channel, seq]) => ({ channel, seq, since_ms: 1 }));
   const from = Number(new URLSearchParams(request.url.split('?')[1]).get('cursor')), next = from + 2 < all.length ? String(from + 2) : undefined;
-  response.end(JSON.stringify({ cluster: current().cluster, as_of: last, timeline: id, ended_timelines: from ? undefined : ended, channels: all.slice(from, from + 2), next }));
+  response.end(JSON.stringify({ as_of: last, timeline: id, ended_timelines: from ? undefined : ended, channels: all.slice(from, from + 2), next }));
 });
 
 /** @param {Scene} scene */

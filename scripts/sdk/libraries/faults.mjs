@@ -1,6 +1,6 @@
 // Scenarios for work() and watch() while the cluster fails. Each receives a Scene, and leaves three running nodes.
 import assert from 'node:assert/strict';
-import { joined, previousRelease, reasons, runExample } from './work.mjs';
+import { joined, reasons, runExample } from './work.mjs';
 
 /** Starts workers and watchers on the node that will fail, and subscribers on another. The result vacates and occupies some channels. */
 async function begin(scene, node, config, count) {
@@ -49,7 +49,7 @@ export const frozenNode = (node, count) => async (scene) => {
 export async function unreachableSdk(scene) {
   scene.libraries = scene.libraries.filter(({ name }) => name !== 'go');
   const workers = scene.workers({ lease: 8000 });
-  const agents = previousRelease ? [] : await runExample(scene, 'node', 'README.md', 'answer(');
+  const agents = await runExample(scene, 'node', 'README.md', 'answer(');
   await joined(scene, agents);
   const { channels: [name] } = scene.occupy('sdk');
   await scene.served();

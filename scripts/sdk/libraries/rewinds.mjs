@@ -161,7 +161,7 @@ export async function disabledApp(scene) {
 }
 
 /**
- * Receivers without a key, such as those of 0.6, handle events that reuse a seq, and get the marker.
+ * Receivers without a key handle events that reuse a seq, and get the marker.
  * @param {Scene} scene
  */
 export async function withoutKey(scene) {

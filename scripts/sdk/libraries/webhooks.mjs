@@ -67,10 +67,8 @@ export const repeatedWebhooks = (target) => async (scene) => {
   const expected = byChannel([...inOrder(), last]), flaky = expected.filter((event) => event.includes(':flaky:'));
   await scene.each(drivers, (driver) => assert.deepEqual([byChannel(driver.all('handled')), driver.all('refused').length], [expected, flaky.length]));
   const departures = (events) => events.filter(({ type }) => type === 'vacated').map(({ id, left_ms, reason }) => `${id} ${left_ms} ${reason}`).sort();
-  if (!process.env.PREVIOUS_RELEASE) {
-    for (const departure of departures(inOrder())) assert.match(departure, / \d{13} [a-z_]+$/);
-    await scene.each(drivers, (driver) => assert.deepEqual(departures(driver.all('handled')), departures(inOrder())));
-  }
+  for (const departure of departures(inOrder())) assert.match(departure, / \d{13} [a-z_]+$/);
+  await scene.each(drivers, (driver) => assert.deepEqual(departures(driver.all('handled')), departures(inOrder())));
 };
 
 /** Requests that a healthy cluster does not send, signed with the reference library. */

@@ -7,8 +7,6 @@ import { listen } from './scene.mjs';
 
 /** The page whose first worker loops over its messages. */
 const loopPage = 'docs/reference/replies.md';
-/** The cluster runs 0.5, which has no catch-up. */
-export const previousRelease = Boolean(process.env.PREVIOUS_RELEASE);
 
 /** Why a worker has stopped jobs on its own. On a stalled machine, the cluster can also vacate channels whose subscribers have to reconnect. */
 export const reasons = (worker) => [...new Set(worker.all('end').map(({ reason }) => reason))].filter((reason) => reason !== 'vacated');
@@ -134,7 +132,6 @@ export async function catchUp(scene) {
   const publish = (count) => user.publish(Array.from({ length: count }, () => ({ data: String(sent.push(String(sent.length + 1))) })));
   for (let i = 0; i < 15; i++) await publish(100);
   const jobs = await scene.each(scene.workers(), (worker) => worker.channels.get(name) ?? assert.fail('no job'));
-  if (previousRelease) return assert.deepEqual(jobs.map(({ params }) => params), jobs.map(() => null));
   let attaching = true;
   const received = jobs.map(() => []);
   const subscribe = ({ token, params }, i) => scene.client({ key: undefined, token }).channels.get(name, { params }).subscribe(({ data }) => received[i].push(data));
@@ -181,7 +178,7 @@ export const joined = (scene, workers) => scene.each(workers, async ({ group }) 
 
 export async function manualExamples(scene) {
   const [agents, tests, watchers] = await Promise.all([
-    previousRelease ? runExample(scene, 'node', loopPage, 'work(') : runExample(scene, 'node', 'README.md', 'answer('),
+    runExample(scene, 'node', 'README.md', 'answer('),
     runExample(scene, 'node', 'docs/backend/testing.md', 'job.messages('),
     runExample(scene, 'node', 'docs/backend/pulling.md', 'watch('),
   ]);
@@ -191,7 +188,7 @@ export async function manualExamples(scene) {
   const client = scene.client(), answers = [];
   await client.channels.get(name).subscribe('answer', ({ data }) => answers.push(data));
   await client.channels.get(name).publish('question', 'why');
-  await scene.each(agents, (agent) => (previousRelease ? assert.match(agent.stderr, /upgrade them/) : assert.equal(answers[0], 'You asked: why')));
+  await scene.each(agents, () => assert.equal(answers[0], 'You asked: why'));
   const printed = (...lines) => (program) => assert.deepEqual(program.lines.slice(-lines.length), lines.map((line) => `${line} ${name}`));
   await scene.each(watchers, printed('occupied'));
   client.close();

@@ -42,7 +42,7 @@ type AnswerConfig struct {
 type AnswerHandler func(m *Message) (reply any, err error)
 
 // Answer joins a worker group, and calls handler for each question on the group's channels, one at a time in each channel. It ends like
-// [Work], and needs Innkeeper 0.9 or later on every node.
+// [Work].
 func Answer(ctx context.Context, cfg AnswerConfig, handler AnswerHandler) error {
 	if handler == nil {
 		return errors.New("the handler is nil")

@@ -28,7 +28,7 @@ func scopeOf(e Event) string { return positionKey(Event{App: e.App, Rule: e.Rule
 
 func isStateEvent(e Event) bool { return e.Type == "occupied" || e.Type == "vacated" }
 
-// parseState trusts the state only in the first word. Version 0.6 puts the IDs of later events before it.
+// parseState trusts the state only in the first word. A position that version 0.6 has stored can have later event IDs before it.
 func parseState(text string) (s channelState) {
 	words := strings.Fields(text)
 	if strings.HasPrefix(text, "=") {

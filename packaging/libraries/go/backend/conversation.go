@@ -493,8 +493,7 @@ func (c *conversation) write(op string, p payload) error {
 		c.report(errGap)
 	}
 	c.position, c.unsaved, c.saveAt = result.Position, false, time.Now().Add(saveInterval)
-	draftIsGone := result.Lost || result.Position.Draft == "" // older nodes do not set Lost
-	if op == "append" && draftIsGone {
+	if result.Lost {
 		return errLost
 	}
 	return nil
@@ -502,9 +501,6 @@ func (c *conversation) write(op string, p payload) error {
 
 // send orders the job's writes.
 func (c *conversation) send(w *write) (written, error) {
-	if !c.assignment.Receipts {
-		return written{}, fmt.Errorf("%w: reading and publishing in a job need Innkeeper 0.7 or later on every node; upgrade them", errors.ErrUnsupported)
-	}
 	c.writing <- struct{}{}
 	defer func() { <-c.writing }()
 	// A publish records no position, so after a crash, the next job would not know that the handler has begun.

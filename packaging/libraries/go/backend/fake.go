@@ -49,7 +49,7 @@ type FakeJob struct {
 func NewFakeJob(channel string, messages ...FakeMessage) *FakeJob {
 	f := &FakeJob{Job: &Job{Channel: channel, FencingToken: 1, Since: time.Now()}, messages: messages, replies: map[string]payload{}}
 	cluster := &messaging{attach: f.attach, detach: func(*reader) {}, write: f.write, turns: f.turns, report: func(error) {}}
-	f.conversation = newConversation(context.Background(), cluster, assignment{Channel: channel, Receipts: true, FinalRun: true, KeySeed: channel})
+	f.conversation = newConversation(context.Background(), cluster, assignment{Channel: channel, After: "0", FinalRun: true, KeySeed: channel})
 	f.conversation.view = f.Job
 	f.fake, f.published = f, map[string][]streamLine{}
 	return f

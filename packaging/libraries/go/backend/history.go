@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -53,14 +52,12 @@ type PastMessage struct {
 func (m *PastMessage) Text() string { return textOf(m.Data, m.Encoding) }
 
 // History returns the latest turns before this message, up to a limit of at most 1,000. A limit of 0 means 20.
-//
-// The error wraps [errors.ErrUnsupported] if all nodes are older than 0.8.
 func (m *Message) History(limit int) (History, error) { return m.history(limit, false) }
 
-// HistoryWithPublished is like [Message.History], and includes the messages of [Job.Publish]. It needs a node of version 0.9.
+// HistoryWithPublished is like [Message.History], and includes the messages of [Job.Publish].
 func (m *Message) HistoryWithPublished(limit int) (History, error) { return m.history(limit, true) }
 
-// Published returns what [Job.Publish] has published for this message, also in earlier jobs, oldest first. It needs a node of version 0.9.
+// Published returns what [Job.Publish] has published for this message, also in earlier jobs, oldest first.
 func (m *Message) Published() ([]PastMessage, error) {
 	history, err := m.history(1, true)
 	return history.Published, err
@@ -128,27 +125,16 @@ type turnLines struct {
 // turns tries one node after the other, for as long as a write is retried.
 func (l *link) turns(ctx context.Context, request turnsRequest) (turnsResponse, error) {
 	body, _ := json.Marshal(request)
-	urls, outdated := l.rotation(), map[string]bool{}
+	urls := l.rotation()
 	for try, began := 0, time.Now(); ; try++ {
 		url := urls[try%len(urls)]
 		var found turnsResponse
 		limited, cancel := context.WithTimeout(ctx, maxLineSilence+time.Since(began)) // a long history may need more time
 		err := l.client.call(limited, http.MethodPost, url+"/jobs/turns", body, &found)
 		cancel()
-		refusal, _ := errors.AsType[*Error](err)
-		lacksRoute := refusal != nil && refusal.StatusCode == http.StatusNotFound
-		lacksPublished := err == nil && request.Published && found.Published == nil
 		switch {
-		case lacksPublished && outdated[url]:
-			return found, fmt.Errorf("%w: reading published messages needs Innkeeper 0.9 or later; upgrade the nodes", errors.ErrUnsupported)
-		case lacksPublished:
-			outdated[url] = true
 		case err == nil, ctx.Err() != nil:
 			return found, ctx.Err()
-		case lacksRoute && outdated[url]:
-			return found, fmt.Errorf("%w: the history of a message needs Innkeeper 0.8 or later; upgrade the nodes", errors.ErrUnsupported)
-		case lacksRoute:
-			outdated[url] = true
 		case isRefusal(err), time.Since(began) > retryTime:
 			return found, err
 		default:

@@ -96,11 +96,8 @@ func (j *Job) Finish() { j.finished.Store(true) }
 // given serial, and then the live ones, with no gap or repeat. If serial is empty, it starts up to a minute before Since, because
 // users publish before their subscription is confirmed.
 //
-// The error wraps [errors.ErrUnsupported] if a node of the cluster is too old for that parameter.
+// The error is always nil.
 func (j *Job) After(serial string) (string, error) {
-	if j.after == "" {
-		return "", fmt.Errorf("%w: the channel parameter after needs Innkeeper 0.6 or later on every node; upgrade them, or read the history from Job.Since", errors.ErrUnsupported)
-	}
 	if j.conversation != nil {
 		j.conversation.cluster.usesSDK.Store(true)
 	}

@@ -1,10 +1,8 @@
 package backend
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -21,13 +19,6 @@ type page struct {
 	} `json:"ended_timelines"`
 	Next     string      `json:"next"`
 	Channels []occupancy `json:"channels"`
-}
-
-// olderNodeError means that a node cannot list the channels of a rule.
-type olderNodeError struct{ url, cluster string }
-
-func (e *olderNodeError) Error() string {
-	return fmt.Sprintf("the node at %s is older than version 0.7; upgrade it, or remove the receiver's Key", e.url)
 }
 
 // refusedKeyError means that the key or its app has lost access. The app's rules continue, and deliver its last vacated events.
@@ -48,8 +39,6 @@ type lister struct {
 	client *client
 	urls   []string
 	node   int // index in urls
-
-	stopsAtOlderNode bool
 }
 
 // readAll joins all pages. They describe one position, even if different nodes serve them.
@@ -61,12 +50,12 @@ func (l *lister) readAll(ctx context.Context, query url.Values) (page, error) {
 		setOrigin(query, all.Cluster, all.Timeline)
 		var p page
 		p, err = l.readPageFromAny(ctx, query)
-		all.Channels, all.Next, all.Cluster = append(all.Channels, p.Channels...), p.Next, cmp.Or(all.Cluster, p.Cluster)
+		all.Channels, all.Next = append(all.Channels, p.Channels...), p.Next
 	}
 	return all, err
 }
 
-// setOrigin makes a node refuse a position that its log does not include. Older nodes do not report these values.
+// setOrigin makes a node refuse a position that its log does not include. A saved set can lack these values.
 func setOrigin(query url.Values, cluster, timeline string) {
 	if cluster != "" {
 		query.Set("cluster", cluster)
@@ -83,9 +72,6 @@ func (l *lister) readPageFromAny(ctx context.Context, query url.Values) (p page,
 		if refusal, ok := errors.AsType[*Error](err); err == nil || ctx.Err() != nil || ok && refusal.permanent() {
 			break
 		}
-		if _, older := errors.AsType[*olderNodeError](err); older && l.stopsAtOlderNode {
-			break
-		}
 		l.node = (l.node + 1) % len(l.urls)
 	}
 	return p, err
@@ -97,9 +83,6 @@ func (l *lister) readPage(ctx context.Context, query url.Values) (p page, err er
 	err = l.client.call(ctx, http.MethodGet, l.urls[l.node]+"/occupied?"+query.Encode(), nil, &p)
 	if err == nil && p.Channels == nil {
 		err = errUnexpected(l.urls[l.node], http.StatusOK)
-	}
-	if err == nil && p.Timeline == "" && query.Has("rule") {
-		err = &olderNodeError{l.urls[l.node], p.Cluster}
 	}
 	return p, err
 }

@@ -71,7 +71,7 @@ func (e *MessageError) Unwrap() error { return e.Err }
 // Messages yields the messages that the group has not acknowledged, until the job is stopped or ctx ends. Continuing the loop acknowledges
 // the previous message. If the handler fails instead, the next job receives that message again. A job has one such loop.
 //
-// An error ends the loop, and the handler should return it. It wraps [errors.ErrUnsupported] if the cluster has a node older than 0.7.
+// An error ends the loop, and the handler should return it.
 func (j *Job) Messages(ctx context.Context, options MessageOptions) iter.Seq2[*Message, error] {
 	return func(yield func(*Message, error) bool) {
 		more, err := true, errNoCluster
@@ -110,13 +110,9 @@ func (j *Job) Publish(name string, data any) error {
 func (m *Message) Context() context.Context { return m.item.ctx }
 
 // IdempotencyKey returns 32 hexadecimal digits for your own side effects. They are the same in every repeat of the message, and differ between
-// messages, channels, groups, apps and clusters. The error wraps [errors.ErrUnsupported] if the cluster is older than 0.10.
+// messages, channels, groups, apps and clusters. The error is always nil.
 func (m *Message) IdempotencyKey() (string, error) {
-	seed := m.conversation.assignment.KeySeed
-	if seed == "" {
-		return "", fmt.Errorf("%w: idempotency keys need Innkeeper 0.10 or later; upgrade the nodes", errors.ErrUnsupported)
-	}
-	sum := sha256.Sum256([]byte(seed + m.item.Serial))
+	sum := sha256.Sum256([]byte(m.conversation.assignment.KeySeed + m.item.Serial))
 	return hex.EncodeToString(sum[:16]), nil
 }
 

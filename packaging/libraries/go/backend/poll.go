@@ -9,7 +9,7 @@ const (
 	maxErrorBytes = 256
 )
 
-// poll is a worker's only request. Older nodes refuse unknown fields, so unused ones are omitted.
+// poll is a worker's only request.
 type poll struct {
 	Cursor   uint64    `json:"cursor"`
 	Prefix   *string   `json:"prefix,omitempty"`
@@ -30,7 +30,7 @@ type update struct {
 	Stop    []assignment `json:"stop"`
 	Nodes   []string     `json:"nodes"`
 	Notice  string       `json:"notice"`
-	// Finishing means that the cluster accepts release.Settled, and starts a follow-up job for a vacant channel with unanswered messages.
+	// Finishing means that the cluster starts a follow-up job for a vacant channel with unanswered messages.
 	Finishing bool `json:"finishing"`
 	// Crowded means that a question waits for a place.
 	Crowded bool `json:"crowded"`
@@ -43,7 +43,6 @@ type assignment struct {
 	After        string `json:"after"`
 	Token        string `json:"token"`
 	FinalRun     bool   `json:"final_run"`
-	Receipts     bool   `json:"receipts"`
 	Failures     int    `json:"failures"`
 	Vacated      bool   `json:"vacated"`    // it is a follow-up job
 	Reoccupied   bool   `json:"reoccupied"` // in a stop

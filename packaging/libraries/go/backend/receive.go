@@ -32,7 +32,7 @@ type Event struct {
 	Ends   uint64 `json:"ends"`
 	TimeMs int64  `json:"time_ms"`
 	// LeftMs is when the last subscriber of a "vacated" event, or the user of a "member_removed" event, left. TimeMs is later by the time
-	// for which the cluster waited. LeftMs is 0 in reconciled events, and until the cluster has feature level 9.
+	// for which the cluster waited. LeftMs is 0 in reconciled events.
 	LeftMs int64 `json:"left_ms,omitempty"`
 	// Reason accompanies LeftMs. It is "goodbye", "connection_lost", "disconnected", "proxy_restart", "node_shutdown", "node_failure",
 	// "cluster_outage" or "unknown", and later versions may add others. A gap can have a reason too, such as "restore".

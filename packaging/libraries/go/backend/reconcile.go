@@ -21,8 +21,7 @@ const (
 	// maxCauses is how many finished comparisons the store remembers for each rule, and maxRuns how many the process does in total.
 	maxCauses = 4
 	maxRuns   = 10_000
-	// postponement is how long events are handled without a comparison after the cluster has refused the key, or after a node older than
-	// version 0.7 has answered.
+	// postponement is how long events are handled without a comparison after the cluster has refused the key.
 	postponement = 10 * time.Second
 	// owed is stored among the finished causes while the comparison for a gap is postponed.
 	owed = "owed"
@@ -73,7 +72,6 @@ func (r *reconciler) before(ctx context.Context, e Event) (dropFloor bool, err e
 			clear(r.runs)
 		}
 		c = &comparison{reconciler: r, lister: r.nodes, app: e.App, rule: e.Rule, scope: scopeOf(e), everything: !isStateEvent(e), done: make(chan struct{})}
-		c.stopsAtOlderNode = !c.everything
 		r.runs[name] = c
 	}
 	r.mu.Unlock()
@@ -131,14 +129,9 @@ func (c *comparison) once(ctx context.Context, timeline, cause string) error {
 	if err == nil && (c.everything || len(suspects) > 0) {
 		err = c.compare(ctx, suspects)
 	}
-	if older, ok := errors.AsType[*olderNodeError](err); ok && !isGap {
-		// On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
-		c.postpone(strings.HasPrefix(older.cluster, timeline))
-		return nil
-	}
 	if _, refused := errors.AsType[*refusedKeyError](err); refused {
 		c.receiver.Logger.Warn("innkeeper events are handled without corrections", "app", c.app, "rule", c.rule, "err", err)
-		c.postpone(true) // the timeline may be that of a restore
+		c.postpone()
 		if isGap {
 			return c.owe(ctx)
 		}
@@ -151,10 +144,10 @@ func (c *comparison) once(ctx context.Context, timeline, cause string) error {
 }
 
 // postpone lets events pass until the comparison is repeated.
-func (c *comparison) postpone(dropFloor bool) {
+func (c *comparison) postpone() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.repeatAt, c.dropFloor = time.Now().Add(postponement), dropFloor
+	c.repeatAt, c.dropFloor = time.Now().Add(postponement), true // the timeline may be that of a restore
 }
 
 // owe makes a later event of the rule compare all channels, because the gap will not be delivered again.

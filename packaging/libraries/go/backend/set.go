@@ -17,9 +17,9 @@ type Set struct {
 	Seq uint64 `json:"seq"`
 	// Stale is set from the moment that events were missed until all differences to a new listing have been reported.
 	Stale bool `json:"stale,omitempty"`
-	// Cluster identifies the event log. It changes when a backup is restored, and is empty for clusters older than 0.6.
+	// Cluster identifies the event log. It changes when a backup is restored.
 	Cluster string `json:"cluster,omitempty"`
-	// Timeline lets a node detect that its log has lost Seq, as after a return to an old disk. It is empty for clusters older than 0.7.
+	// Timeline lets a node detect that its log has lost Seq, as after a return to an old disk.
 	Timeline string `json:"timeline,omitempty"`
 	// Prefix is the WatchConfig.Prefix with which the set was loaded.
 	Prefix string `json:"prefix,omitempty"`

@@ -72,7 +72,7 @@ func Watch(ctx context.Context, cfg WatchConfig, onChange func(Change)) (err err
 		w.OnError = errorLogger(cmp.Or(cfg.Logger, slog.Default()))
 	}
 	w.Set = cmp.Or(cfg.Set, &Set{})
-	w.Set.Stale = w.Set.Stale || w.Set.Channels == nil || w.Set.Prefix != cfg.Prefix
+	w.Set.Stale = w.Set.Stale || w.Set.Channels == nil || w.Set.Cluster == "" || w.Set.Prefix != cfg.Prefix
 	return w.run(ctx)
 }
 
@@ -81,7 +81,6 @@ type watcher struct {
 	WatchConfig
 	lister
 	onChange func(Change)
-	origin   string // the cluster prefix of the latest event
 }
 
 func (w *watcher) run(ctx context.Context) error {
@@ -118,14 +117,7 @@ func (w *watcher) advance(ctx context.Context) error {
 			w.OnSync()
 		}
 	}
-	err := w.follow(ctx)
-	// A node before 0.6 waits for a position that a restored cluster has not reached. A listing shows whether the log has gone back.
-	if refusal, ok := errors.AsType[*Error](err); ok && refusal.StatusCode == http.StatusServiceUnavailable && w.Set.Cluster == "" {
-		if p, err := w.readPage(ctx, url.Values{"limit": {"1"}}); err == nil && p.AsOf < w.Set.Seq {
-			return fmt.Errorf("%w: the event log has gone back from seq %d to %d", errStale, w.Set.Seq, p.AsOf)
-		}
-	}
-	return err
+	return w.follow(ctx)
 }
 
 func (w *watcher) list(ctx context.Context) (Set, error) {
@@ -174,10 +166,6 @@ func (w *watcher) receive(m streamMessage) error {
 		var e Event
 		if err := json.Unmarshal(m.data, &e); err != nil {
 			return fmt.Errorf("invalid event %.100q: %w", m.data, err)
-		}
-		previous := w.origin
-		if w.origin = positionOf(e.ID).origin; w.Set.Cluster == "" && previous != "" && previous != w.origin {
-			return fmt.Errorf("%w: the cluster was restored or replaced", errStale)
 		}
 		if err := w.Set.apply(&e, w.onChange); err != nil {
 			return err

@@ -76,7 +76,7 @@ type WorkConfig struct {
 	// message starts that time again.
 	VacatedTimeout time.Duration
 	// Wake has the names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them with
-	// Job.Messages. It needs Innkeeper 0.9 or later on every node.
+	// Job.Messages.
 	Wake []string
 	// IdleTimeout stops a job with ErrIdle when its loop has waited this long for a message, or sooner if a question needs its place. It
 	// needs Wake. By default, jobs keep waiting.
@@ -132,14 +132,7 @@ func Work(ctx context.Context, cfg WorkConfig, handler Handler) error {
 		return err
 	}
 	defer c.close()
-	err = newWorker(cfg, c, handler).run(ctx)
-	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "final_run"`) {
-		refusal.Message = "this cluster does not support final runs; upgrade all its nodes first, or disable final runs"
-	}
-	if refusal, ok := errors.AsType[*Error](err); ok && strings.Contains(refusal.Message, `unknown field "wake"`) {
-		refusal.Message = "this cluster does not support the option wake; upgrade all its nodes to 0.9 or later, or omit the option"
-	}
-	return err
+	return newWorker(cfg, c, handler).run(ctx)
 }
 
 // complete applies the defaults, and validates the result.

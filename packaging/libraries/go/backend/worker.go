@@ -176,21 +176,12 @@ func (w *worker) send(ctx context.Context) {
 	}
 	hasNews := len(w.releases) > 0 || w.announce || w.reads() && !w.readsSent
 	if w.releasing.request == nil && w.cursor != 0 && hasNews {
-		w.releasing = w.start(ctx, poll{Release: w.forCluster(w.releases[:min(len(w.releases), maxReleases)])})
+		w.releasing = w.start(ctx, poll{Release: slices.Clone(w.releases[:min(len(w.releases), maxReleases)])})
 	}
 }
 
 // reads reports whether the worker asks for follow-up jobs.
 func (w *worker) reads() bool { return w.finishMs() > 0 && w.messaging.usesLoop.Load() }
-
-// forCluster copies releases, without the field that an older cluster would refuse.
-func (w *worker) forCluster(releases []release) []release {
-	releases = slices.Clone(releases)
-	for i := range releases {
-		releases[i].Settled = releases[i].Settled && w.messaging.followUps.Load()
-	}
-	return releases
-}
 
 // start sends a poll in the background.
 func (w *worker) start(ctx context.Context, p poll) lane {
@@ -370,7 +361,7 @@ func (w *worker) vacate(job *running, stop assignment, cursor uint64) {
 	if job.stopListed && cursor <= w.cursor {
 		return
 	}
-	endsFinalRun := job.conversation.assignment.FinalRun && !job.stopListed // older nodes do not set Reoccupied
+	endsFinalRun := job.conversation.assignment.FinalRun && !job.stopListed // only a worker that finishes its messages receives Reoccupied
 	job.stopListed = true
 	if job.finalRunTimer != nil {
 		job.finalRunTimer.Stop()
@@ -462,7 +453,7 @@ func (w *worker) reset() {
 func (w *worker) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, w.Lease/2)
 	defer cancel()
-	w.releases = slices.DeleteFunc(w.forCluster(w.releases), func(r release) bool { return r.Outcome == released && !r.Blocked && !r.Settled })
+	w.releases = slices.DeleteFunc(slices.Clone(w.releases), func(r release) bool { return r.Outcome == released && !r.Blocked && !r.Settled })
 	for releases := range slices.Chunk(w.releases, maxReleases) {
 		body, _ := json.Marshal(poll{Cursor: w.cursor, Draining: true, Release: releases})
 		if w.cursor == 0 || !w.callAny(ctx, http.MethodPost, body) {

@@ -229,9 +229,6 @@ func TestJobDescribesItsNodeAndItsStart(t *testing.T) {
 		if got, err := job.After(serial); got != want || err != nil {
 			t.Errorf("After(%q) returned %q, %v", serial, got, err)
 		}
-		if _, err := new(Job).After(serial); !errors.Is(err, errors.ErrUnsupported) {
-			t.Errorf("on an old cluster, After(%q) returned %v", serial, err)
-		}
 	}
 }
 

@@ -111,10 +111,9 @@ export class Draft {
   async #flush(end) {
     if (this.#closed || this.#sent >= end) return;
     const op = this.#sent > 0 ? 'append' : 'begin';
-    const { deferred, lost, position } = await this.#write(op, this.#text.slice(this.#sent, end));
+    const { deferred, lost } = await this.#write(op, this.#text.slice(this.#sent, end));
     if (deferred) return;
-    const draftIsGone = op === 'append' && (lost || !position.draft); // older nodes do not set lost
-    this.#sent = draftIsGone ? 0 : end;
-    if (draftIsGone) await this.#flush(end);
+    this.#sent = lost ? 0 : end;
+    if (lost) await this.#flush(end);
   }
 }

@@ -92,7 +92,7 @@ export function fakeJob({ channel = 'test', messages = [], alreadyPublished, rou
   const publishes = (alreadyPublished ?? []).map(({ name, data }) => ({ question: '1', serial: '', name, ...encode(data) }));
   let attached = false;
   const checkSize = sizeCheck(messageSize);
-  const run = new Run({ channel, fencing_token: 1, receipts: true, key_seed: channel }, {
+  const run = new Run({ channel, fencing_token: 1, after: '0', key_seed: channel }, {
     client: new Client({ urls: 'http://fake.invalid', key: 'fake.key:secret', onError() {} }),
     stopTimeout: STOP_TIMEOUT, finishTimeout: 0, finalRunTimeout: 0, vacatedTimeout: 0, onEnd() {}, onIdle: () => run.signalStop('vacated'),
     async turns({ before, names, cancel, limit, published }) {

@@ -1,6 +1,6 @@
 // The turns of a conversation before a message.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { InnkeeperError, MAX_SILENCE, RETRY_PAUSE, isPermanent } from './client.js';
+import { MAX_SILENCE, RETRY_PAUSE, isPermanent } from './client.js';
 import { decode } from './payload.js';
 import { RETRY_SLOWDOWN, RETRY_TIME } from './writer.js';
 
@@ -45,22 +45,14 @@ export const historyOf = ({ turns, more = false, expired = false, published = []
  * @returns {Promise<TurnsResponse>}
  */
 export async function fetchTurns(client, body, signal) {
-  const began = performance.now(), elapsed = () => performance.now() - began, outdated = new Set();
+  const began = performance.now(), elapsed = () => performance.now() - began;
   for (let node = client.urls.indexOf(client.url); ; node++) {
     const url = client.urls[node % client.urls.length];
     try {
       const timeout = MAX_SILENCE + elapsed(); // a long history may need more time
-      const response = /** @type {TurnsResponse} */ (await client.request('POST', url, '/jobs/turns', { body, timeout, signal }));
-      if (body.published && !response.published) throw new InnkeeperError('the node does not list published messages', 40400, 404);
-      return response;
+      return /** @type {TurnsResponse} */ (await client.request('POST', url, '/jobs/turns', { body, timeout, signal }));
     } catch (error) {
       signal.throwIfAborted();
-      if (error instanceof InnkeeperError && error.status === 404) {
-        const need = body.published ? 'reading published messages needs Innkeeper 0.9' : 'm.history() needs Innkeeper 0.8';
-        if (outdated.has(url)) throw new Error(`${need} or later; upgrade the nodes`, { cause: error });
-        outdated.add(url);
-        continue;
-      }
       if (isPermanent(error) || elapsed() > RETRY_TIME) throw error;
       client.reportRetry(error);
       await sleep(Math.max(RETRY_PAUSE, elapsed() / RETRY_SLOWDOWN), undefined, { signal });

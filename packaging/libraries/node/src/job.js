@@ -11,7 +11,7 @@ import { Vacancy } from './vacancy.js';
 /** @import { Writer } from './writer.js' */
 
 /**
- * @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string, receipts?: boolean,
+ * @typedef {{ channel: string, fencing_token: number, since_ms?: number, token?: string, final_run?: boolean, after?: string,
  *   failures?: number, vacated?: boolean, reoccupied?: boolean, key_seed?: string }} Assignment
  */
 /** @typedef {{ outcome: 'finished' | 'released' } | { outcome: 'failed', error: unknown }} Result */
@@ -108,16 +108,13 @@ export class Run {
   }
 
   converse() {
-    if (!this.assignment.receipts) {
-      throw new Error('job.messages() and job.publish() need Innkeeper 0.7 or later on every node; upgrade them, or use an SDK with job.params()');
-    }
     this.conversation ??= new Conversation(this);
     return this.conversation;
   }
 
   /** @param {Assignment} stop */
   vacate(stop) {
-    const endsFinalRun = Boolean(this.assignment.final_run) && !this.stopListed; // older nodes do not set reoccupied
+    const endsFinalRun = Boolean(this.assignment.final_run) && !this.stopListed; // only a worker that finishes its messages receives reoccupied
     this.stopListed = true;
     if (endsFinalRun && !this.reason && !this.finishing) clearTimeout(this.#deadline);
     this.vacancy.report(stop.reoccupied || endsFinalRun);
@@ -267,12 +264,8 @@ export class JobView {
 
   /** @param {string} [serial] */
   params(serial) {
-    const { after } = this.#run.assignment;
-    if (!after) {
-      throw new Error('job.params() needs the channel parameter "after", which this cluster lacks; upgrade all nodes to 0.6 or later, or read the history');
-    }
     this.#run.environment.reads ??= 'sdk';
-    return { after: serial || after };
+    return { after: serial || /** @type {string} */ (this.#run.assignment.after) };
   }
 
   /**

@@ -84,7 +84,7 @@ export function parse(text) {
 }
 
 /**
- * Returns the text to store. Version 0.6 ignores its first word.
+ * Returns the text to store.
  * @param {Position} position
  */
 export function format({ ids, floor, occupancy }) {

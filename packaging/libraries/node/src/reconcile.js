@@ -21,24 +21,13 @@ const REQUEST_TIMEOUT = 10_000;
 const CONCURRENCY = 16;
 const MAX_CAUSES = 4;
 const MAX_RUNS = 10_000;
-/** How long events are handled without a comparison after the cluster has refused the key, or a node older than version 0.7 has answered. */
+/** How long events are handled without a comparison after the cluster has refused the key. */
 const POSTPONEMENT = 10_000;
 /** Stored among the finished causes while the comparison for a gap is postponed. */
 const OWED = 'owed';
 
 /** The key or its app has lost access. The app's rules continue, and deliver its last vacated events. */
 class RefusedKeyError extends Error {}
-
-class OlderNodeError extends Error {
-  /**
-   * @param {string} url
-   * @param {string} cluster
-   */
-  constructor(url, cluster = '') {
-    super(`the node at ${url} is older than version 0.7; upgrade it, or remove the option reconcileKey`);
-    this.cluster = cluster;
-  }
-}
 
 /**
  * The runs of each store that are in progress or have succeeded. A run can outlast the webhook's timeout, so retries wait for it.
@@ -63,20 +52,15 @@ export async function reconcile(receiver, event) {
   if (!run || performance.now() >= run.repeatAt) {
     if (known.size >= MAX_RUNS) known.clear();
     const result = new Run(receiver, timeline, !isState(event)).once(cause).then(() => false, (error) => {
-      const refused = error instanceof RefusedKeyError;
-      if (refused && !isState(event)) { // the next event must find that a comparison is owed
+      if (!(error instanceof RefusedKeyError)) throw error;
+      if (!isState(event)) { // the next event must find that a comparison is owed
         for (const other of known.keys()) {
           if (other.startsWith(`${receiver.app}/${receiver.rule}/`)) known.delete(other);
         }
         return false;
       }
-      if (refused || (error instanceof OlderNodeError && isState(event))) {
-        run.repeatAt = performance.now() + POSTPONEMENT;
-        // On the current timeline, the stored IDs are enough to skip the events that a listing has replaced. After a refusal, the
-        // timeline may be that of a restore.
-        return error instanceof OlderNodeError ? error.cluster.startsWith(timeline) : true;
-      }
-      throw error;
+      run.repeatAt = performance.now() + POSTPONEMENT;
+      return true; // the timeline may be that of a restore
     });
     run = { result, repeatAt: Infinity };
     known.set(name, run);
@@ -256,14 +240,12 @@ class Run {
     const client = this.#client, path = `/occupied?${new URLSearchParams({ ...parameters, rule: this.#receiver.rule })}`;
     for (let left = client.urls.length; ; left--) {
       try {
-        const page = /** @type {Page} */ (await client.request('GET', client.url, path, { timeout: REQUEST_TIMEOUT }));
-        if (!page.timeline) throw new OlderNodeError(client.url, page.cluster);
-        return page;
+        return /** @type {Page} */ (await client.request('GET', client.url, path, { timeout: REQUEST_TIMEOUT }));
       } catch (error) {
         if (error instanceof InnkeeperError && [401, 403].includes(error.status)) {
           throw new RefusedKeyError(`the events of ${this.#prefix.slice(0, -1)} are handled without corrections, because the cluster refuses the key: ${error.message}`);
         }
-        if (left === 1 || isPermanent(error) || (error instanceof OlderNodeError && !this.#isGap)) throw error;
+        if (left === 1 || isPermanent(error)) throw error;
         client.avoid(client.url);
       }
     }

@@ -35,12 +35,12 @@ class Watcher {
   #occupied = new Map();
   #position = 0;
   /**
-   * Identifies the cluster that the position belongs to. Nodes before 0.6 do not report it.
+   * Identifies the cluster that the position belongs to.
    * @type {string | undefined}
    */
   #cluster;
   /**
-   * Lets a node detect that its log has lost the position. Nodes before 0.7 do not report it.
+   * Lets a node detect that its log has lost the position.
    * @type {string | undefined}
    */
   #timeline;
@@ -141,8 +141,6 @@ class Watcher {
         if (isPermanent(error)) throw error;
         this.#client.reportRetry(error);
         this.#client.avoid(url);
-        const throttled = error instanceof InnkeeperError && error.status === 429;
-        if (!this.#cluster && !throttled && (parameters.after || parameters.cursor)) throw new OutOfSync('the cluster may have been restored during the outage');
       }
       await sleep(backoff, undefined, { signal }).catch(() => signal?.throwIfAborted());
     }

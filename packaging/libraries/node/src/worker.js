@@ -211,12 +211,6 @@ class Worker {
     return this.#environment.reads === 'messages' && this.#environment.vacatedTimeout > 0;
   }
 
-  /** Returns the pending releases, without the field that an older cluster would refuse. */
-  #pendingReleases() {
-    const releases = [...this.#releases.values()];
-    return this.#environment.followUps ? releases : releases.map((release) => ({ ...release, settled: undefined }));
-  }
-
   async run() {
     const running = new AbortController();
     const probing = this.#probePinnedNodes(running.signal);
@@ -255,7 +249,7 @@ class Worker {
     if (!this.#lanes.has('polling')) this.#start('polling', []);
     const announce = (this.#draining && !this.#drainAnnounced) || (this.#reads && !this.#readsAnnounced);
     if (!this.#lanes.has('releasing') && this.#cursor !== 0 && (this.#releases.size > 0 || announce)) {
-      this.#start('releasing', this.#pendingReleases().slice(0, MAX_RELEASES));
+      this.#start('releasing', [...this.#releases.values()].slice(0, MAX_RELEASES));
     }
   }
 
@@ -348,7 +342,6 @@ class Worker {
     } else if (error instanceof InnkeeperError && error.code === WORKER_GONE) {
       this.#reset('the cluster has ended the session');
     } else if (this.#cursor === 0 && endsWorker(error)) {
-      if (error instanceof Error && error.message.includes('unknown field "wake"')) error.message += '; upgrade all nodes to 0.9 or later';
       this.#refusal = error;
     } else if (!late || error instanceof InnkeeperError) {
       this.#answeredAt = performance.now();
@@ -496,7 +489,7 @@ class Worker {
   /** Reports the last outcomes and ends the session, so that the channels move immediately. If that fails, they move when the lease ends. */
   async #leave() {
     const deadline = performance.now() + this.#lease / 2;
-    const releases = this.#cursor === 0 ? [] : this.#pendingReleases().filter((release) => release.outcome !== 'released' || release.settled);
+    const releases = this.#cursor === 0 ? [] : [...this.#releases.values()].filter((release) => release.outcome !== 'released' || release.settled);
     while (releases.length > 0) {
       const body = { cursor: this.#cursor, draining: true, release: releases.splice(0, MAX_RELEASES) };
       if (!await this.#hedged('POST', body, deadline)) break;

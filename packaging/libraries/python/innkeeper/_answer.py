@@ -43,7 +43,7 @@ async def answer(
     """Call the handler for each question on the group's channels, one at a time in each channel.
 
     The handler is an async generator of text, or an async function that returns text, bytes, a value for JSON or an async iterable of
-    text. That is the reply. This ends like work(), which describes the other arguments, and needs Innkeeper 0.9 or later on every node.
+    text. That is the reply. This ends like work(), which describes the other arguments.
 
     Args:
         question: The names of the messages to answer.

@@ -85,6 +85,6 @@ class Draft:
             raise
         if result.get("deferred"):
             self._sent = start
-        elif op == "append" and (result.get("lost") or not result["position"].get("draft")):  # older nodes do not set lost
+        elif result.get("lost"):
             self._sent = 0
             await self._flush(end)

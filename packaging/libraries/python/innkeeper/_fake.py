@@ -46,7 +46,7 @@ class FakeJob(Job):
         self._source = ListSource(messages, client_id)
         self._replies: dict[str, Line] = {}  # by the serial of their question
         environment = Environment(client, self._source, self._write, self._turns, STOP_TIMEOUT, 0, 0, 0, lambda *_: None)
-        super().__init__(FakeRun({"channel": channel, "token": "", "fencing_token": 1, "receipts": True, "key_seed": channel}, environment))
+        super().__init__(FakeRun({"channel": channel, "token": "", "fencing_token": 1, "after": "0", "key_seed": channel}, environment))
 
     def stop(self) -> None:
         """Vacate the channel. That also happens when the loop has handled all messages."""

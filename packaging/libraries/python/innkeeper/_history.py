@@ -4,7 +4,6 @@ import asyncio
 import itertools
 import time
 from dataclasses import dataclass, field
-from http import HTTPStatus
 from typing import Any, Literal
 
 from ._client import MAX_SILENCE, RETRY_PAUSE, Client, InnkeeperError, Line, is_permanent
@@ -68,23 +67,13 @@ def history_of(response: Line) -> History:
 async def fetch_turns(client: Client, body: Line) -> Line:
     """Try one node after the other, for as long as a write is retried."""
     began = time.monotonic()
-    outdated: set[str] = set()
     nodes = itertools.count(client.urls.index(client.url))
     while True:
         url = client.urls[next(nodes) % len(client.urls)]
         try:
             timeout = MAX_SILENCE + time.monotonic() - began  # a long history may need more time
-            response = dict(await client.request("POST", url, "/jobs/turns", timeout, body=body))
-            if body["published"] and "published" not in response:
-                raise InnkeeperError("the node does not list published messages", 40400, HTTPStatus.NOT_FOUND)
-            return response
+            return dict(await client.request("POST", url, "/jobs/turns", timeout, body=body))
         except (InnkeeperError, ConnectionError) as error:
-            if isinstance(error, InnkeeperError) and error.status == HTTPStatus.NOT_FOUND:
-                if url in outdated:
-                    need = "reading published messages needs Innkeeper 0.9" if body["published"] else "history() needs Innkeeper 0.8"
-                    raise RuntimeError(f"{need} or later; upgrade the nodes") from error
-                outdated.add(url)
-                continue
             elapsed = time.monotonic() - began
             if is_permanent(error) or elapsed > RETRY_TIME:
                 raise

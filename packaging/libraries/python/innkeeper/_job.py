@@ -135,10 +135,6 @@ class Run:
                 break
 
     def converse(self) -> Conversation:
-        if not self.assignment.get("receipts"):
-            raise RuntimeError(
-                "job.messages() and job.publish() need Innkeeper 0.7 or later on every node; upgrade them, or use an SDK with job.params()"
-            )
         self.conversation = self.conversation or Conversation(self)
         return self.conversation
 
@@ -147,10 +143,11 @@ class Run:
         return bool(self.assignment.get("final_run")) or self._failing
 
     def vacate(self, stop: Mapping[str, Any]) -> None:
-        ends_final_run = bool(self.assignment.get("final_run")) and not self.stop_listed  # older nodes do not set reoccupied
+        ends_final_run = bool(self.assignment.get("final_run")) and not self.stop_listed
         self.stop_listed = True
         if ends_final_run and self._deadline and not self.reason and not self.finishing:
             self._deadline.cancel()
+        # Only a worker that finishes its messages receives reoccupied.
         self.vacancy.report(stop.get("reoccupied", False) or ends_final_run)
 
     @property
@@ -321,18 +318,9 @@ class Job:
         )
 
     def params(self, serial: str | None = None) -> dict[str, str]:
-        """Return channel parameters for the messages from shortly before `since_ms`, or after a serial, followed by the live ones.
-
-        Raise RuntimeError if the cluster has a node older than 0.6.
-        """
-        after = self._run.assignment.get("after")
-        if not after:
-            raise RuntimeError(
-                'job.params() needs the channel parameter "after", which this cluster lacks; '
-                "upgrade all nodes to 0.6 or later, or read the history"
-            )
+        """Return channel parameters for the messages from shortly before `since_ms`, or after a serial, followed by the live ones."""
         self._run.environment.reads = self._run.environment.reads or "sdk"
-        return {"after": serial or after}
+        return {"after": serial or self._run.assignment["after"]}
 
     def messages(
         self,
@@ -345,8 +333,7 @@ class Job:
     ) -> AsyncIterator[Message]:
         """Yield the messages with these names, or all, that the group has not acknowledged, until the job must stop.
 
-        Requesting the next message acknowledges the previous one. A job has one such loop. Raise RuntimeError if the cluster has a node
-        older than 0.7.
+        Requesting the next message acknowledges the previous one. A job has one such loop.
 
         Args:
             cancel: The name of the message with which a user cancels earlier ones. If its data or its extras.headers have a field

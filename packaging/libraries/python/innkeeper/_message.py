@@ -36,12 +36,10 @@ class Message(PastMessage):
 
     @property
     def idempotency_key(self) -> str:
-        """32 hexadecimal digits for your own side effects. Raise RuntimeError if the cluster is older than 0.10.
+        """32 hexadecimal digits for your own side effects.
 
         They are the same in every repeat, and differ between messages, channels, groups, apps and clusters.
         """
-        if not self._key_seed:
-            raise RuntimeError("idempotency_key needs Innkeeper 0.10 or later; upgrade the nodes")
         return hashlib.sha256((self._key_seed + self.serial).encode()).hexdigest()[:32]
 
     async def publish(self, name: str, data: object = None) -> None:
@@ -58,9 +56,9 @@ class Message(PastMessage):
         return await self._reply(self, name, data)
 
     async def history(self, *, limit: int = 20, published: bool = False) -> History:
-        """Return the latest turns before this message, up to 1,000. Raise RuntimeError if all nodes are older than 0.8.
+        """Return the latest turns before this message, up to 1,000.
 
-        With `published`, the result includes the messages of job.publish(). That needs version 0.9.
+        With `published`, the result includes the messages of job.publish().
         """
         if not 1 <= limit <= MAX_TURNS:
             raise ValueError(f"the argument limit is {limit}; it must be from 1 to {MAX_TURNS}")

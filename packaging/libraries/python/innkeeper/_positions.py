@@ -33,7 +33,7 @@ class Event:
     def left_ms(self) -> int | None:
         """When the last subscriber of a vacated event, or the user of a member_removed event, left, in Unix milliseconds.
 
-        It is None in reconciled events, and until the cluster has feature level 9.
+        It is None in reconciled events.
         """
         return self.fields.get("left_ms")
 
@@ -125,7 +125,7 @@ class Position:
         return Position(ids, int(floor), Occupancy(base64.b64decode(name).decode(), int(seq), int(since_ms)) if name else None)
 
     def __str__(self) -> str:
-        """Return the text to store. Version 0.6 ignores its first word."""
+        """Return the text to store."""
         if self.floor is None:
             return " ".join(self.ids)
         state = f"={self.floor}"

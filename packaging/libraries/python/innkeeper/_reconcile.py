@@ -24,18 +24,12 @@ CONCURRENCY = 16
 MAX_CAUSES = 4
 MAX_RUNS = 1000
 POSTPONEMENT = 10.0
-"""How long events are handled without a comparison after the cluster has refused the key, or a node older than version 0.7 has answered."""
+"""How long events are handled without a comparison after the cluster has refused the key."""
 OWED = "owed"
 """Stored among the finished causes while the comparison for a gap is postponed."""
 
 Step = tuple[Position, dict[str, Any] | None]
 """The next position of a channel, and the fields of the event that leads there."""
-
-
-class OlderNodeError(ConnectionError):
-    def __init__(self, url: str, cluster: str) -> None:
-        super().__init__(f"the node at {url} is older than version 0.7; upgrade it, or remove the argument key")
-        self.cluster = cluster
 
 
 class RefusedKeyError(Exception):
@@ -164,12 +158,6 @@ class Run:
             self.drops_floor = True  # the timeline may be that of a restore
             if self._is_gap:
                 await self._owe()
-        except OlderNodeError as error:
-            if self._is_gap:
-                raise
-            self.repeat_at = time.monotonic() + POSTPONEMENT
-            # On the current timeline, the stored IDs are enough to skip the events that a listing has replaced.
-            self.drops_floor = error.cluster.startswith(self._timeline)
         else:
             await self._record(cause)
 
@@ -268,16 +256,13 @@ class Run:
         while True:
             left -= 1
             try:
-                page = await client.request("GET", client.url, "/occupied", REQUEST_TIMEOUT, query=query)
-                if "timeline" not in page:
-                    raise OlderNodeError(client.url, page.get("cluster", ""))
-                return page
+                return await client.request("GET", client.url, "/occupied", REQUEST_TIMEOUT, query=query)
             except (InnkeeperError, ConnectionError) as error:
                 if isinstance(error, InnkeeperError) and error.status in (401, 403):
                     rule = self._prefix.removesuffix("/")
                     raise RefusedKeyError(
                         f"the events of {rule} are handled without corrections, because the cluster refuses the key: {error}"
                     ) from None
-                if left == 0 or is_permanent(error) or (isinstance(error, OlderNodeError) and not self._is_gap):
+                if left == 0 or is_permanent(error):
                     raise
                 client.avoid(client.url)

@@ -67,8 +67,8 @@ class Watcher:
         self._on_sync = on_sync
         self._occupied: dict[str, int] = {}
         self._position = 0
-        self._cluster = ""  # identifies the cluster that the position belongs to; nodes before 0.6 do not report it
-        self._timeline = ""  # lets a node detect that its log has lost the position; nodes before 0.7 do not report it
+        self._cluster = ""  # identifies the cluster that the position belongs to
+        self._timeline = ""  # lets a node detect that its log has lost the position
 
     async def run(self) -> NoReturn:
         while True:
@@ -140,8 +140,5 @@ class Watcher:
                     raise
                 self._client.report_retry(error)
                 self._client.avoid(self._client.url)
-                throttled = isinstance(error, InnkeeperError) and error.status == 429
-                if not self._cluster and not throttled and ("after" in query or "cursor" in query):
-                    raise OutOfSyncError("the cluster may have been restored during the outage") from None
             await asyncio.sleep(backoff)
             backoff = min(2 * backoff, MAX_BACKOFF)

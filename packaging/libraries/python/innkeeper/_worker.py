@@ -78,7 +78,7 @@ async def work(
         vacated_timeout: How long a job may keep handling messages after its channel was vacated. The remaining ones then fail. With 0,
             the job stops immediately, and its messages stay unanswered. With wake, each new message starts that time again.
         wake: The names of the messages that start a job on any channel that has none, even a vacant one. The handler must read them
-            with job.messages(). It needs Innkeeper 0.9 or later on every node.
+            with job.messages().
         idle_timeout: Stop a job when its loop has waited this long for a message, or sooner if a question needs its place. It needs wake.
             With 0, jobs keep waiting.
         stop_timeout: How long a handler may take to return after its job was stopped.
@@ -209,10 +209,6 @@ class Worker:
         """The worker asks for follow-up jobs."""
         return self._environment.reads == "messages" and self._settings.vacated_timeout > 0
 
-    def _for_cluster(self, release: Release) -> Release:
-        """Omit the field that an older cluster would refuse."""
-        return release if self._environment.follow_ups else {name: value for name, value in release.items() if name != "settled"}
-
     async def run(self) -> None:
         cancellation: asyncio.CancelledError | None = None
         background = [
@@ -288,7 +284,7 @@ class Worker:
             self._start("polling", [])
         announce = (self._draining and not self._drain_announced) or (self._reads and not self._reads_announced)
         if "releasing" not in self._lanes and self._cursor != 0 and (self._releases or announce):
-            self._start("releasing", [self._for_cluster(release) for release in itertools.islice(self._releases.values(), MAX_RELEASES)])
+            self._start("releasing", list(itertools.islice(self._releases.values(), MAX_RELEASES)))
 
     def _start(self, lane: Lane, releases: list[Release]) -> None:
         if len(self._open) == MAX_OPEN_REQUESTS:
@@ -342,8 +338,6 @@ class Worker:
         elif isinstance(result, InnkeeperError) and result.code == WORKER_GONE:
             self._reset("the cluster has ended the session")
         elif self._cursor == 0 and ends_worker(result):
-            if 'unknown field "wake"' in str(result):
-                result.args = (f"{result}; upgrade all nodes to 0.9 or later",)
             self._refusal = result
         elif not late or isinstance(result, InnkeeperError):
             self._answered_at = time.monotonic()
@@ -445,7 +439,7 @@ class Worker:
     async def _leave(self) -> None:
         """Report the last outcomes and end the session, so that the channels move immediately instead of when the lease ends."""
         deadline = time.monotonic() + self._lease / 2
-        pending = map(self._for_cluster, self._releases.values()) if self._cursor != 0 else ()
+        pending = self._releases.values() if self._cursor != 0 else ()
         releases = [release for release in pending if release["outcome"] != "released" or "settled" in release]
         for start in range(0, len(releases), MAX_RELEASES):
             body = {"cursor": self._cursor, "draining": True, "release": releases[start : start + MAX_RELEASES]}
