@@ -114,13 +114,11 @@ test('the chosen app’s problems come first, and the others fold into one line'
   await page.locator('#customer-status').getByText('8 rules are failing in 8 accounts').waitFor();
 });
 
-test('a rule has one page, whose errors are readable, and former addresses lead to it', async () => {
+test('a rule has one page, whose errors are readable', async () => {
   const error = 'error.message: the "orders" table is <b>locked';
-  for (const view of ['deliveries?app=zeta&rule=state', 'targets?app=zeta&rule=state', 'rule?app=zeta&rule=state']) {
-    await open('nowhere');
-    await open(view);
-    await text(`answered 503: ${error}`).waitFor();
-  }
+  await open('nowhere');
+  await open('rule?app=zeta&rule=state');
+  await text(`answered 503: ${error}`).waitFor();
   await page.getByLabel('Show only failures').check();
   await page.locator('#attempts').getByText(error).first().waitFor();
   await press('Send test event');
@@ -128,7 +126,7 @@ test('a rule has one page, whose errors are readable, and former addresses lead 
   await text('target.url').waitFor();
   assert.doesNotMatch(await page.locator('main').innerText(), /\\/);
   await checkLayout('app-rule');
-  await open('app?id=zeta&part=rules');
+  await open('targets?app=zeta');
   await page.locator('#rules tr', { hasText: 'failing' }).getByRole('link', { name: 'state' }).waitFor();
   await open('rule?app=zeta&rule=none');
   await text('This rule is disabled, or does not exist.').waitFor();

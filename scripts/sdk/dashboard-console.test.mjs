@@ -194,7 +194,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   await row('private:orders').waitFor();
   await screenshots('channels');
 
-  await open('rules');
+  await open('targets');
   await page.getByText(/^http:\/\/hooks:xxxxx@127\.0\.0\.1:\d+\/events$/).waitFor();
   await screenshots('rules');
   await page.getByRole('link', { name: 'state', exact: true }).click();

@@ -119,7 +119,7 @@ test('limits show the default soft threshold, and searches find what a page lack
   await page.getByLabel('Find an app or account').fill('of-shop-109');
   await page.locator('#limits-table tr', { hasText: 'of-shop-109' }).getByText('800 (default)').waitFor();
   await shot('limits');
-  await open('targets?app=shop-109&rule=state');
+  await open('rule?app=shop-109&rule=state');
   await region('Health').getByText('account of-shop-109').waitFor();
   await shot('rules');
 });
@@ -197,7 +197,7 @@ test('byte limits are shown and entered with units, and saving rounds none', asy
 test('no table is clipped on a phone', async () => {
   await page.setViewportSize({ width: 360, height: 740 });
   const clipped = [];
-  for (const view of ['', 'apps', 'customers', 'nodes', 'channels', 'events', 'limits', 'app?id=shop-000&part=rules']) {
+  for (const view of ['', 'apps', 'customers', 'nodes', 'channels', 'events', 'limits', 'targets?app=shop-000']) {
     await page.goto('about:blank');
     await open(view);
     await page.locator('#connection[data-state=live]').waitFor();

@@ -152,10 +152,8 @@ test('empty: every view says so', async () => {
   await page.getByRole('heading', { name: 'Overview', level: 1 }).waitFor();
 });
 
-test('addresses of the page before it had views lead to the same', async () => {
-  await page.goto(`${nodes[0].admin}/dashboard/#deliveries`);
-  await page.getByRole('heading', { name: 'Rules', level: 1 }).waitFor();
-  await page.goto(`${nodes[0].admin}/dashboard/#channel?app=demo&channel=none`);
+test('the page of a closed channel says so', async () => {
+  await open('channel?app=demo&channel=none');
   await page.getByText('App demo: not open').waitFor();
 });
 

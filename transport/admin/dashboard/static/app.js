@@ -89,7 +89,7 @@ function summary(s) {
 // catchUp fills the charts with what the cluster sampled before this page was opened, and while it was hidden.
 async function catchUp() {
   missed = false;
-  const recent = await read('../recent').catch(() => null); // an older node has none
+  const recent = await read('../recent').catch(() => null); // the banner reports a lost node
   if (!recent) return;
   world.past.fill(recent.samples);
   view.summary(world.summary, world.sums);

@@ -26,5 +26,5 @@ export async function startSession(token) {
     const body = await answer.json().catch(() => null);
     throw new Error(body?.error?.message ?? `the node returned status ${answer.status}`);
   }
-  localStorage.setItem(place, answer.headers.get(header) ?? ''); // an older node sends none
+  localStorage.setItem(place, answer.headers.get(header) ?? '');
 }

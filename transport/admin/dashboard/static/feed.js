@@ -52,7 +52,7 @@ export function followEvents(shared, app, changed) {
     const recent = await read(`../recent?${new URLSearchParams({ app })}`, signal).catch(() => null); // the banner reports a lost node
     if (!recent || signal.aborted) return false;
     skippedAtRead = skipped;
-    add(recent.events ?? []); // an older node has none
+    add(recent.events ?? []);
     return true;
   }, rereadPause);
   return { all: () => all, end() { off(); polling.end(); } };

@@ -8,19 +8,9 @@ export const link = (view, params = {}) => {
 
 export const channelLink = (app, channel, text = channel) => el('a', { class: 'name', href: link('channel', { app, channel }) }, visible(text));
 
-// Addresses of the page before it had views.
-const former = { '#history': '#/', '#cluster': '#/nodes', '#traffic': '#/nodes', '#channels': '#/channels', '#events': '#/events', '#deliveries': '#/targets', '#limits': '#/limits', '#/rules': '#/targets' };
-
 export function place() {
-  let hash = former[location.hash] ?? location.hash;
-  if (hash.startsWith('#channel?')) hash = `#/${hash.slice(1)}`;
-  const [view, ask] = hash.replace(/^#\/?/, '').split(/\?(.*)/s);
-  const params = Object.fromEntries(new URLSearchParams(ask ?? ''));
-  // Up to version 0.9, a rule was spread over three pages.
-  const ofOneRule = view === 'deliveries' || (view === 'targets' && params.rule);
-  if (ofOneRule) return { view: params.app && params.rule ? 'rule' : 'targets', params };
-  if (view === 'app' && params.part === 'rules') return { view: 'targets', params: { app: params.id ?? '' } };
-  return { view, params };
+  const [view, ask] = location.hash.replace(/^#\/?/, '').split(/\?(.*)/s);
+  return { view, params: Object.fromEntries(new URLSearchParams(ask ?? '')) };
 }
 
 let shownHash; // the address of the view that is shown

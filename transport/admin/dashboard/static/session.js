@@ -15,7 +15,7 @@ const plainName = (name) => name.replace(/^admin\.tokens\[\d+\]$/, 'Administrato
 export async function session(signedInHere = false) {
   const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the banner reports that
   if (!answer?.ok) return;
-  const { name, reads, role = 'admin', tokens = false } = await answer.json(); // an older node names no role, so all pages are listed
+  const { name, reads, role, tokens } = await answer.json();
   const before = !signedInHere && sessionStorage.getItem(place);
   if (!reads || (before && before !== name)) {
     sessionStorage.clear();

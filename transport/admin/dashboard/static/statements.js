@@ -82,7 +82,7 @@ export function withinCycle(stats, parts, total, region) {
 }
 
 /**
- * Reads a page of statements without the rows of apps. An older node, and an account that has never had an app, have none.
+ * Reads a page of statements without the rows of apps. An account that has never had an app has none.
  * @param {(path: string) => Promise<any>} read
  * @param {string} path
  * @returns {Promise<Billing>}

@@ -59,10 +59,10 @@ export function timeline() {
   /** @type {{events: ChannelEvent[], timeline?: ChannelEvent[], vacated_delay_ms?: number}} */
   let latest = { events: [] };
 
-  /** @param {typeof latest} channel has no timeline if a node of version 0.8 has responded */
+  /** @param {typeof latest} channel */
   function show(channel) {
     latest = channel;
-    const events = all.checked ? channel.events : channel.timeline ?? channel.events;
+    const events = all.checked ? channel.events : channel.timeline ?? [];
     rows(list.body, events, 'The cluster retains no such events of this channel.', (/** @type {ChannelEvent} */ e) => e.seq,
       (/** @type {ChannelEvent} */ e) => eventRow(e, channel.vacated_delay_ms ?? Infinity));
   }
@@ -86,7 +86,7 @@ const states = {
   disabled: ['disabled', 'warn', 'The rule sends nothing until it is enabled.'],
   invalid: ['cannot run', 'bad', 'The rule has invalid settings. Open it to see the error.'],
   not_tracked: ['not tracked', '', 'Deliveries of messages, presence and occupancy are not recorded by channel. Open the rule to see its health.'],
-  unknown: ['unknown', 'warn', 'The node that delivers events did not respond, or runs an older version.'],
+  unknown: ['unknown', 'warn', 'The node that delivers events did not respond.'],
 };
 
 /**

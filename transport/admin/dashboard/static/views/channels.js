@@ -20,8 +20,8 @@ async function findUnlisted(app, channel, listed, signal) {
   const isListed = (/** @type {string} */ wanted) => listed.some((c) => c.channel === wanted);
   if (!channel || isListed(channel)) return [];
   if (!app) return ['To find a closed channel, choose its app and enter its full name.'];
-  const { events = [] } = await read(`../recent?${new URLSearchParams({ app, channel })}`, signal); // an older node has none
-  if (!events.length) return ['No closed channel with exactly this name has retained events.'];
+  const { events } = await read(`../recent?${new URLSearchParams({ app, channel })}`, signal);
+  if (!events?.length) return ['No closed channel with exactly this name has retained events.'];
   return isListed(events[0].channel) ? [] : ['See the earlier events of ', channelLink(app, events[0].channel), '.'];
 }
 

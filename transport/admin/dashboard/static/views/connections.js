@@ -17,7 +17,7 @@ import { protocols } from './console.js';
  * @property {string} [client_id]
  * @property {string} [protocol]
  * @property {string} [sdk]
- * @property {string[]} [channels] some of them; absent while the connection is busy, and on older nodes
+ * @property {string[]} [channels] some of them; absent while the connection is busy
  * @property {Record<string, string>} [native_channels] the Innkeeper names that differ; "" if one is too long to list
  * @property {string} remote
  * @property {string} since

@@ -70,7 +70,7 @@ function membersTable(chosen) {
           say(link.firstChild, dead ? none : m.link, dead ? '' : `state ${links[m.link] ?? ''}`);
           say(client, m.client_addr || none);
           say(access, guard(m));
-          say(version, m.version || (s.older_nodes?.includes(m.node) ? 'older' : none));
+          say(version, m.version || none);
         });
     },
   };
