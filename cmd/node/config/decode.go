@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -139,7 +138,7 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		return
 	case doubtful:
 		const why = "uses unsupported syntax in ${…}, such as ${NAME:-default}; write ${NAME}, or $${ for a literal ${"
-		if !tookLiterally(path, text[0]) {
+		if !keepsLiteral(path) {
 			d.add(path, why)
 			return
 		}
@@ -252,14 +251,8 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 	}
 }
 
-// tookLiterally says whether the first release, which replaced no references, can have worked with one in the text at a path. Then it
-// stays as it is.
-func tookLiterally(path string, v any) bool {
-	if path == "node.data_dir" {
-		dir, _ := v.(filled)
-		_, err := os.Lstat(string(dir))
-		return err == nil
-	}
+// keepsLiteral reports whether unsupported syntax at a path is taken as text, as the manual of 0.10 promises (remove in 0.12).
+func keepsLiteral(path string) bool {
 	return strings.HasPrefix(path, "apps[") || strings.HasPrefix(path, "admin.tokens[")
 }
 

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"strings"
 )
@@ -29,7 +30,7 @@ func Variable(environ []string, name string) string {
 func lookup(environ []string, name string) (value string, ok bool) {
 	for _, entry := range environ {
 		if n, v, isSet := strings.Cut(entry, "="); isSet && n == name {
-			if name == TokenEnv { // may have to equal a token of a node that has its quotes, see meant
+			if name == TokenEnv { // a token in a configuration file can contain quotes
 				return strings.TrimSuffix(v, "\r"), true
 			}
 			return bare(v), true
@@ -38,22 +39,18 @@ func lookup(environ []string, name string) (value string, ok bool) {
 	return "", false
 }
 
-// meant is the value of a variable for a setting. What the first release took with its quotes keeps them: tokens, which clients may send
-// so, and a data directory that exists.
-func (o overrides) meant(s Setting, from, text string) string {
-	plain := bare(text)
-	switch {
-	case plain == text:
-	case s.Path == "node.data_dir":
-		if _, err := os.Lstat(text); err == nil {
-			return text
+// ambiguity explains why the quotes or the carriage return of a variable cannot be removed, or returns "". Guessing could change who
+// is admitted, or start a node without its data.
+func ambiguity(s Setting, text string) string {
+	switch s.Path {
+	case "node.data_dir":
+		if _, err := os.Lstat(text); err == nil && bare(text) != text {
+			return fmt.Sprintf("%q exists with the quotes or the carriage return in its name; rename it to %q to keep its data", text, bare(text))
 		}
-	case s.Path == "admin.tokens":
-		if text = strings.TrimSuffix(text, "\r"); plain != text {
-			o.from[s.Path] = from
-			o.warn(s.Path, "is in quotes, which are part of the token; remove them where the variable is set, and where the token is used")
+	case "admin.tokens":
+		if bare(text) != strings.TrimSuffix(text, "\r") {
+			return "is in quotes, which could be part of the token; remove them where the variable is set, and where the token is used"
 		}
-		return text
 	}
-	return plain
+	return ""
 }

@@ -45,30 +45,22 @@ func TestListsInVariables(t *testing.T) {
 	}
 }
 
-// TestFirstReleaseTookBrackets: clients may send them with a token.
-func TestFirstReleaseTookBrackets(t *testing.T) {
-	cfg, warnings, err := LoadWarned(write(t, app), []string{`INNKEEPER_ADMIN_TOKENS=["a-token-that-is-long"]`}, nil)
-	if err != nil || !reflect.DeepEqual(cfg.Admin.Tokens, []string{`["a-token-that-is-long"]`}) {
-		t.Errorf("got %q, %v", cfg.Admin.Tokens, err)
-	}
-	if len(warnings) != 1 || !strings.Contains(warnings[0].String(), "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is in brackets") {
-		t.Errorf("warnings: %v", warnings)
-	}
-}
-
-// TestFirstReleaseTookQuotes: a node finds the data directory again that the first release made, and lets in who has its token.
-func TestFirstReleaseTookQuotes(t *testing.T) {
+func TestAmbiguousVariablesAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"node\r", `"node"`} {
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		cfg, warnings, err := LoadWarned(write(t, app), []string{"INNKEEPER_NODE_DATA_DIR=" + dir, `INNKEEPER_ADMIN_TOKENS="a-token-that-is-long"`}, nil)
-		if err != nil || cfg.Node.DataDir != dir || cfg.Admin.Tokens[0] != `"a-token-that-is-long"` {
-			t.Errorf("got %q, %q, %v", cfg.Node.DataDir, cfg.Admin.Tokens, err)
-		}
-		if len(warnings) != 1 || !strings.Contains(warnings[0].String(), "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is in quotes") {
-			t.Errorf("warnings: %v", warnings)
+	}
+	for variable, want := range map[string]string{
+		`INNKEEPER_ADMIN_TOKENS=["a-token-that-is-long"]`: "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is in brackets",
+		`INNKEEPER_ADMIN_TOKENS="a-token-that-is-long"`:   "admin.tokens (variable INNKEEPER_ADMIN_TOKENS): is in quotes",
+		`INNKEEPER_NODE_DATA_DIR="node"`:                  `rename it to "node"`,
+		"INNKEEPER_NODE_DATA_DIR=node\r":                  `rename it to "node"`,
+	} {
+		_, err := Load(write(t, app), []string{variable}, nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "a-token") {
+			t.Errorf("%q: got %v, want %q", variable, err, want)
 		}
 	}
 }

@@ -237,13 +237,13 @@ func readFile(path string) ([]byte, error) {
 }
 
 // ExpandHome replaces ~ at the beginning of a path by the user's home directory, as shells do, which see neither files of
-// settings nor the variables of a service. A directory that is called ~ keeps its meaning: earlier versions made it.
+// settings nor the variables of a service. It refuses a path that also exists below a directory called ~.
 func ExpandHome(path string) (string, error) {
 	if path != "~" && !strings.HasPrefix(path, "~/") {
 		return path, nil
 	}
 	if _, err := os.Lstat(path); err == nil {
-		return path, nil
+		return "", fmt.Errorf("%q is ambiguous, because it also exists in the working directory; write ./%[1]s to use that, or the whole path in the home directory", path)
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {

@@ -123,15 +123,17 @@ func TestReferencesThatFail(t *testing.T) {
 	}
 }
 
-// TestFirstReleaseTookReferences: it replaced none, so a text that looks like one of another program may be what is meant.
-func TestFirstReleaseTookReferences(t *testing.T) {
+// remove in 0.12
+func TestUnsupportedReferencesInAppsAndTokens(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const dir, token, header = "${DATA_DIR:-data}", "${ADMIN_TOKEN:-}", "Bearer ${env:TOKEN}"
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
+	if _, err := Load(write(t, `node: {data_dir: "`+dir+`"}`+app), nil, nil); err == nil || !strings.Contains(err.Error(), "unsupported syntax") {
+		t.Errorf("with a directory of that name: %v", err)
+	}
 	cfg, warnings, err := LoadWarned(write(t, `
-node: {data_dir: "`+dir+`"}
 apps:
 - id: demo
   keys: [{key: "demo.root:$${NAME-x}", capability: {"${TENANT:-acme}:*": [subscribe]}}]
@@ -142,15 +144,15 @@ admin: {tokens: ["`+token+`"]}
 		t.Fatal(err)
 	}
 	app := cfg.Apps[0]
-	got := []string{cfg.Node.DataDir, app.Keys[0].Key, app.Rules[0].Target.Headers["Authorization"], cfg.Admin.Tokens[0]}
-	if want := []string{dir, "demo.root:${NAME-x}", header, token}; !reflect.DeepEqual(got, want) {
+	got := []string{app.Keys[0].Key, app.Rules[0].Target.Headers["Authorization"], cfg.Admin.Tokens[0]}
+	if want := []string{"demo.root:${NAME-x}", header, token}; !reflect.DeepEqual(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	var keys []string
 	for _, w := range warnings {
 		keys = append(keys, w.Key)
 	}
-	want := []string{"node.data_dir", "apps[0].keys[0].capability[${TENANT:-acme}:*]", "apps[0].rules[0].target.headers[Authorization]", "admin.tokens[0]"}
+	want := []string{"apps[0].keys[0].capability[${TENANT:-acme}:*]", "apps[0].rules[0].target.headers[Authorization]", "admin.tokens[0]"}
 	if !reflect.DeepEqual(keys, want) {
 		t.Errorf("warnings: %q, want one for each of %q", warnings, want)
 	}
@@ -200,8 +202,11 @@ func TestHomeDirectory(t *testing.T) {
 	if err := os.MkdirAll("~/data", 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if cfg := load(t, text); cfg.Node.DataDir != "~/data" {
-		t.Errorf("a directory that an earlier version made is not used any more, but %s", cfg.Node.DataDir)
+	if _, err := Load(write(t, text), nil, nil); err == nil || !strings.Contains(err.Error(), "write ./~/data") {
+		t.Errorf("with a directory called ~: %v", err)
+	}
+	if cfg := load(t, "node: {data_dir: ./~/data}"+app); cfg.Node.DataDir != "./~/data" {
+		t.Errorf("the remedy leads to %s", cfg.Node.DataDir)
 	}
 }
 

@@ -169,13 +169,13 @@ func merge(k *koanf.Koanf, base Config, path string, environ []string, flags map
 	return cfg, ps.odd, nil
 }
 
-// complete sets what code that was written for the first release leaves out.
+// complete sets the defaults that a program may omit from a Config.
 func (cfg *Config) complete() {
 	cfg.Channels.PerConnection = cmp.Or(cfg.Channels.PerConnection, Default().Channels.PerConnection)
 	cfg.Channels.Replicas = cmp.Or(cfg.Channels.Replicas, Default().Channels.Replicas)
 }
 
-// Completed has defaults for settings that code for the first release leaves out.
+// Completed returns cfg with the defaults that a program may omit.
 func (cfg Config) Completed() Config {
 	cfg.complete()
 	cfg.Node.withoutCoreSettings()
@@ -249,7 +249,12 @@ func (o overrides) env(k *koanf.Koanf, environ []string) error {
 		EnvironFunc: func() []string { return slices.Sorted(slices.Values(environ)) },
 		TransformFunc: func(name, text string) (string, any) {
 			if s, ok := byName[name]; ok {
-				return o.replace(k, s, "variable "+name, o.meant(s, "variable "+name, text))
+				if why := ambiguity(s, text); why != "" {
+					o.from[s.Path] = "variable " + name
+					o.add(s.Path, "%s", why)
+					return "", nil
+				}
+				return o.replace(k, s, "variable "+name, bare(text))
 			}
 			if s, ok := byName[strings.TrimSuffix(name, FileSuffix)]; ok {
 				return o.fromFile(s, name, bare(text), environ)
@@ -277,10 +282,10 @@ func (o overrides) flags(k *koanf.Koanf, flags map[string]string) error {
 
 // replace is take for a text that replaces what k holds.
 func (o overrides) replace(k *koanf.Koanf, s Setting, from, text string) (string, any) {
-	if s.Path == "admin.tokens" && len(bracketed(text)) > 0 { // the first release took the brackets, see meant
+	if s.Path == "admin.tokens" && len(bracketed(text)) > 0 {
 		o.from[s.Path] = from
-		o.warn(s.Path, "is in brackets, which are part of the tokens, and so are quotes; remove them in the %s, and where the tokens are used", from)
-		return s.Path, separated(text)
+		o.add(s.Path, "is in brackets, which could be part of the tokens; remove them and any quotes in the %s, and where the tokens are used", from)
+		return "", nil
 	}
 	if s.Path == "admin.tokens" && !o.tokensBelow(k) {
 		if v, err := parseText(s.Path, s.typ, text); err == nil && blank(s.Path, v) != "" {
