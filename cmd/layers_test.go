@@ -34,6 +34,7 @@ var layers = []layer{
 	{path: "channel/event", shared: true, reason: "every package may import it"},
 	{path: "actor/std/activeset", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "actor/std/backoff", shared: true, reason: "every package may import it"},
+	{path: "actor/std/bom", shared: true, reason: "commands and components both read text"},
 	{path: "actor/std/durable", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "actor/std/parallel", shared: true, standardOnly: true, reason: "every package may import it"},
 	{path: "actor/std/sleep", shared: true, standardOnly: true, reason: "every package may import it"},

@@ -3,6 +3,8 @@ package dispatch
 import (
 	"regexp"
 	"time"
+
+	"innkeeper/actor/std/bom"
 )
 
 // A webhook's URL can hit a catch-all route, such as that of a single-page app, which answers every request with 200 and a page. The
@@ -21,9 +23,11 @@ const (
 )
 
 // pageStart ignores Content-Type, because many frameworks label a plain "ok" as HTML.
-var pageStart = regexp.MustCompile(`(?is)^\x{FEFF}?(\s|<!--.*?-->|<\?xml.*?\?>)*<(!doctype\s+html|html)[\s>]`)
+var pageStart = regexp.MustCompile(`(?is)^(\s|<!--.*?-->|<\?xml.*?\?>)*<(!doctype\s+html|html)[\s>]`)
 
-func isWebPage(body []byte) bool { return pageStart.Match(body[:min(len(body), pageStartBytes)]) }
+func isWebPage(body []byte) bool {
+	return pageStart.Match(bom.Strip(body[:min(len(body), pageStartBytes)]))
+}
 
 // WebPage reports whether the target has recently answered with a page, and has not accepted a request without one since.
 func (l *AttemptLog) WebPage(now time.Time) bool {

@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/channel/frame"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/auth"
@@ -455,7 +455,7 @@ func (c *call) body(limit int64) ([]byte, *errcode.Error) {
 		return nil, errcode.Errorf(errcode.BadBody, "the request body cannot be read: %v", err)
 	}
 	if media, _ := mediaType(c.r.Header.Get("Content-Type")); isJSON(media) {
-		b = bytes.TrimPrefix(b, []byte("\ufeff")) // a byte order mark, with which some programs begin their JSON
+		b = bom.Strip(b)
 	}
 	return b, nil
 }

@@ -1,10 +1,10 @@
 package wire
 
 import (
-	"bytes"
 	"fmt"
 	"unicode/utf8"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/transport/errcode"
 )
 
@@ -78,7 +78,7 @@ func newDecoder(f Format, b []byte) (*decoder, *errcode.Error) {
 		return nil, errcode.Errorf(errcode.ProtocolError, "invalid JSON: not valid UTF-8")
 	}
 	if f == JSON {
-		b = bytes.TrimPrefix(b, []byte("\ufeff")) // the byte order mark, which some programs put before JSON
+		b = bom.Strip(b)
 	}
 	return &decoder{src: newSource(f, b)}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/channel/frame"
 )
 
@@ -34,7 +35,7 @@ func marshal(v any) []byte {
 
 // decodeAction parses what the verdicts of all protocols have in common. detailKey names the field with details for the client.
 func decodeAction(response []byte, detailKey string) (v verdict, fields object, err error) {
-	response = bytes.ToValidUTF8(bytes.TrimPrefix(response, []byte("\uFEFF")), []byte("\uFFFD"))
+	response = bytes.ToValidUTF8(bom.Strip(response), []byte("\uFFFD"))
 	if fields = objectOf(response); fields == nil {
 		return v, nil, errors.New(`the response must be a JSON object such as {"action":"accept"}`)
 	}

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/workers"
 	"innkeeper/transport/auth"
@@ -307,7 +308,7 @@ func (c *call) decode(v any) error {
 	if _, values := jsonscan.Count(body); values > maxBodyValues {
 		return errcode.Errorf(errcode.BadParamValue, "the body has %d values; send at most %d releases per request", values, MaxChanges)
 	}
-	if body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff"))); len(body) > 0 {
+	if body = bytes.TrimSpace(bom.Strip(body)); len(body) > 0 {
 		d := json.NewDecoder(bytes.NewReader(body))
 		d.DisallowUnknownFields()
 		if err = d.Decode(v); err == nil && d.InputOffset() < int64(len(body)) {

@@ -15,8 +15,8 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"innkeeper/actor/std/bom"
 )
 
 const maxFileSize = 4 << 20
@@ -31,9 +31,7 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 	if len(text) > maxFileSize {
 		return nil, fmt.Errorf("the file has %d bytes, and the limit is %d", len(text), maxFileSize)
 	}
-	if text, err = toUTF8(text); err != nil {
-		return nil, err
-	}
+	text = bom.Strip(text)
 	switch formatOf(name, text) {
 	case "json":
 		err = parseJSON(text, &doc)
@@ -57,12 +55,7 @@ func parseFile(name string, text []byte) (doc map[string]any, err error) {
 	return doc, lowerKeys(doc)
 }
 
-// toUTF8 removes a byte order mark, and converts from UTF-16 if the mark asks for it.
-func toUTF8(text []byte) ([]byte, error) {
-	text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	return text, err
-}
-
+// formatOf looks at the text only if the name has no known extension, as with standard input or a mounted secret.
 func formatOf(name string, text []byte) string {
 	switch extension := strings.ToLower(filepath.Ext(name)); {
 	case extension == ".json", extension == ".toml", extension == ".yaml", extension == ".yml":

@@ -13,6 +13,7 @@ import (
 
 	"github.com/joho/godotenv"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/transport/centrifugo/settings"
 )
 
@@ -29,8 +30,9 @@ var serviceLink = regexp.MustCompile(`(^|_)(SERVICE_(HOST|PORT\w*)|PORT_\d+_(TCP
 
 // parseDotEnv returns the variables of a .env file. It skips a file without CENTRIFUGO_ variables, which belongs to another program.
 func parseDotEnv(text []byte) (environ []string, err error) {
-	if text, err = toUTF8(text); err != nil || !bytes.Contains(text, []byte(variablePrefix)) {
-		return nil, err
+	text = bom.Strip(text)
+	if !bytes.Contains(text, []byte(variablePrefix)) {
+		return nil, nil
 	}
 	values, err := godotenv.UnmarshalBytes(text)
 	if err != nil { // It quotes the rest of the file, including secrets.

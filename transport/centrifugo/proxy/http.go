@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/web/httpclient"
 )
@@ -74,5 +75,5 @@ func (b *httpBackend) call(ctx context.Context, _ string, h Headers, request, re
 	case len(data) > maxResponseSize:
 		return fmt.Errorf("response is larger than %d bytes", maxResponseSize)
 	}
-	return json.Unmarshal(bytes.TrimPrefix(data, []byte("\ufeff")), response)
+	return json.Unmarshal(bom.Strip(data), response)
 }

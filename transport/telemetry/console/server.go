@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -13,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/actor/std/sleep"
 	"innkeeper/transport/errcode"
 )
@@ -131,7 +131,7 @@ func (s *Server) sendTestEvent(w http.ResponseWriter, r *http.Request) error {
 		return errcode.Errorf(errcode.TooLarge, "the body exceeds %d bytes; send less data", maxTestEvent)
 	}
 	if err == nil {
-		err = json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &e)
+		err = json.Unmarshal(bom.Strip(body), &e)
 	}
 	if err != nil {
 		return errcode.Errorf(errcode.BadBody, "the body must be a JSON object with the strings protocol, name and data: %v", err)

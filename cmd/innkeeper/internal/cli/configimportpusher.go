@@ -4,9 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
+	"innkeeper/actor/std/bom"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node/config"
 	pusherimport "innkeeper/transport/pusher/importer"
@@ -68,10 +66,7 @@ func importPusher(env terminal.Env, path string, convert func(pusherimport.Sourc
 	return printImported(env, imported.Document, imported.Notes)
 }
 
-// decodeText converts the result of reading a file to UTF-8. Editors on Windows write a BOM, or UTF-16.
+// decodeText converts the result of reading a file to UTF-8.
 func decodeText(data []byte, err error) (string, error) {
-	if err == nil {
-		data, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), data)
-	}
-	return string(data), err
+	return string(bom.Strip(data)), err
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/actor/std/sleep"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -142,8 +143,8 @@ func (p *publisher) publish(ctx context.Context, data []byte) error {
 	switch {
 	case !utf8.Valid(data):
 		message["data"], message["encoding"] = base64.StdEncoding.EncodeToString(data), "base64"
-	case !p.cmd.Text && isObject(terminal.TrimBOM(data)):
-		message["data"], message["encoding"] = string(bytes.TrimSpace(terminal.TrimBOM(data))), "json"
+	case !p.cmd.Text && isObject(bom.Strip(data)):
+		message["data"], message["encoding"] = string(bytes.TrimSpace(bom.Strip(data))), "json"
 	default:
 		message["data"] = string(data)
 	}

@@ -9,6 +9,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"innkeeper/actor/std/bom"
 )
 
 // A read from a terminal or pipe cannot be told to return. Commands read their standard input beside themselves, so that a signal ends
@@ -64,11 +66,8 @@ func (env Env) Input(ctx context.Context, path string) ([]byte, error) {
 	return b, err
 }
 
-// TrimBOM removes a leading byte order mark.
-func TrimBOM(text []byte) []byte { return bytes.TrimPrefix(text, []byte("\ufeff")) }
-
 // SecretIn returns the key or token in a file's content.
-func SecretIn(text []byte) string { return string(bytes.TrimSpace(TrimBOM(text))) }
+func SecretIn(text []byte) string { return string(bytes.TrimSpace(bom.Strip(text))) }
 
 // ReadAll reads until the end or until ctx ends. It fails after MaxInput bytes.
 func ReadAll(ctx context.Context, r io.Reader) ([]byte, error) {
@@ -90,7 +89,7 @@ func ReadAll(ctx context.Context, r io.Reader) ([]byte, error) {
 }
 
 // EachLine calls fn with each line of the standard input as it comes, until the end, an error or the end of ctx. A line has most bytes at
-// most. A byte order mark belongs to none.
+// most. A byte order mark is removed.
 func (env Env) EachLine(ctx context.Context, most int, fn func(line []byte) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -101,7 +100,12 @@ func (env Env) EachLine(ctx context.Context, most int, fn func(line []byte) erro
 		for first := true; scan.Scan(); first = false {
 			line := bytes.Clone(scan.Bytes())
 			if first {
-				line = TrimBOM(line)
+				text := bom.Strip(line)
+				if isUTF16 := !bytes.Equal(text, line) && line[0] >= 0xFE; isUTF16 {
+					ended <- errors.New("the standard input is in UTF-16, which cannot be read line by line; convert it to UTF-8")
+					return
+				}
+				line = text
 			}
 			select {
 			case lines <- line:
