@@ -38,7 +38,7 @@ func (c batchAPI) batch() *errcode.Error {
 	if err != nil {
 		return err
 	}
-	format, err := bodyFormat(c.r.Header.Get("Content-Type"), body)
+	format, err := bodyFormat(c.r.Header.Get("Content-Type"))
 	if err != nil {
 		return err
 	}

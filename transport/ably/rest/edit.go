@@ -250,6 +250,6 @@ func (c messageAPI) toPublish(name channelname.Name, ops auth.OpSet) (id auth.Id
 	if body, err = c.publishBody(id.App, c.cfg.MaxBodyBytes); err != nil {
 		return
 	}
-	format, err = bodyFormat(c.r.Header.Get("Content-Type"), body)
+	format, err = bodyFormat(c.r.Header.Get("Content-Type"))
 	return
 }

@@ -1,11 +1,13 @@
 package rest
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/url"
 	"strings"
 	"unicode/utf8"
 
+	"innkeeper/actor/std/bom"
 	"innkeeper/transport/ably/wire"
 	"innkeeper/transport/errcode"
 )
@@ -82,14 +84,14 @@ func isText(media string) bool {
 
 const mediaForm = "application/x-www-form-urlencoded"
 
-// isForm says whether a body is a form, and not JSON that a tool such as curl has sent as one.
+// isForm reports whether a publish is a form. curl -d declares the same type for JSON, so only the first character tells them apart.
 func isForm(contentType string, body []byte) bool {
 	media, _ := mediaType(contentType)
 	if media != mediaForm {
 		return false
 	}
-	_, err := bodyFormat(contentType, body)
-	return err != nil
+	text := bytes.TrimSpace(bom.Strip(body))
+	return len(text) == 0 || text[0] != '{' && text[0] != '['
 }
 
 // fromForm is a message whose fields are those of a form.

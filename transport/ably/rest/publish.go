@@ -83,7 +83,7 @@ func (c publishAPI) messages(app string) (in []wire.Message, tooMany bool, err *
 		m, err := fromForm(body)
 		return []wire.Message{m}, false, err
 	}
-	format, err := bodyFormat(contentType, body)
+	format, err := bodyFormat(contentType)
 	if err != nil {
 		return nil, false, err
 	}

@@ -62,9 +62,9 @@ func mediaFormat(media string) (f wire.Format, ok bool) {
 	return wire.JSON, false
 }
 
-// bodyFormat tells the format of a request's body. A form or text with JSON in it counts as JSON: that is what curl sends, and
-// what Ably documents for token requests.
-func bodyFormat(contentType string, body []byte) (wire.Format, *errcode.Error) {
+// bodyFormat returns the format that a request declares. A form or plain text counts as JSON, because curl and fetch send those types by
+// default, and Ably documents them for token requests.
+func bodyFormat(contentType string) (wire.Format, *errcode.Error) {
 	if contentType == "" {
 		return wire.JSON, nil
 	}
@@ -72,8 +72,7 @@ func bodyFormat(contentType string, body []byte) (wire.Format, *errcode.Error) {
 	if f, ok := mediaFormat(media); ok && err == nil {
 		return f, nil
 	}
-	text := strings.TrimLeft(strings.TrimPrefix(string(body[:min(len(body), 64)]), "\ufeff"), " \t\r\n") // without a byte order mark
-	if (media == mediaForm || media == "text/plain") && (strings.HasPrefix(text, "{") || strings.HasPrefix(text, "[")) {
+	if media == mediaForm || media == "text/plain" {
 		return wire.JSON, nil
 	}
 	return 0, errcode.Errorf(errcode.BadHeader, "Content-Type %q is not supported: use application/json or application/x-msgpack", contentType)

@@ -310,7 +310,7 @@ func TestErrors(t *testing.T) {
 		{"JSON said to be msgpack", "POST", publish, `{}`, []string{"Content-Type: application/x-msgpack"}, 400, 40001, ""},
 		{"content type", "POST", publish, `x`, []string{"Content-Type: text/xml"}, 400, 40004, "text/xml"},
 		{"form that is no message", "POST", publish, `some=x`, []string{"Content-Type: application/x-www-form-urlencoded"}, 400, 40001, ""},
-		{"form for several channels", "POST", "/messages", `name=x`, []string{"Content-Type: application/x-www-form-urlencoded"}, 400, 40004, ""},
+		{"form for several channels", "POST", "/messages", `name=x`, []string{"Content-Type: application/x-www-form-urlencoded"}, 400, 40001, ""},
 		{"content encoding", "POST", publish, `x`, []string{"Content-Encoding: gzip"}, 400, 40004, "gzip"},
 		{"bad name of a message", "POST", publish, `{"name":5}`, nil, 400, 40016, ""},
 		{"bad data", "POST", publish, `{"data":5}`, nil, 400, 40013, ""},

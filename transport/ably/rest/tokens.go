@@ -57,7 +57,7 @@ func (c *call) asDocument(body []byte, err *errcode.Error) ([]byte, *errcode.Err
 	if err != nil || len(body) == 0 {
 		return nil, err
 	}
-	format, err := bodyFormat(c.r.Header.Get("Content-Type"), body)
+	format, err := bodyFormat(c.r.Header.Get("Content-Type"))
 	if err != nil {
 		return nil, err
 	}
