@@ -17,7 +17,7 @@ func TestWrongYAML(t *testing.T) {
 	}{
 		"empty":            {"", []string{"the file is empty", "run without a file"}},
 		"string not ended": {"node:\n  listen: \"127.0.0.1:1\napps: []\n", []string{"not valid YAML", "line 2"}},
-		"tab":              {"node:\n\tlisten: x\n", []string{"line 2 is indented with a tab"}},
+		"tab":              {"node:\n\tlisten: x\n", []string{"line 2: ", "look for tabs"}},
 		"no map":           {"hello\n", []string{"map of sections"}},
 		"list":             {"- a\n", []string{"map of sections"}},
 		"key twice":        {"node: {}\nnode: {}\n", []string{`"node"`, "line 1"}},

@@ -9,9 +9,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"innkeeper/actor/std/bom"
 )
 
 // Files name what a listener uses for TLS. All are in PEM form.
@@ -85,10 +88,19 @@ func (f Files) Load() (*Set, error) {
 	return s, nil
 }
 
-// PEM returns the text of a file as the parsers of PEM want it: without the mark that some editors put at the beginning, and with a line
-// break between parts. Files that were joined with cat lack it where one does not end with a line break, and parsers skip both parts then.
-func PEM(text []byte) []byte {
-	return bytes.ReplaceAll(bytes.TrimPrefix(text, []byte("\ufeff")), []byte("----------BEGIN "), []byte("-----\n-----BEGIN "))
+var pemStart = regexp.MustCompile(`(?m)^-----BEGIN `)
+
+// CheckPEM reports the first malformed block of a file. The standard library skips such a block, which would silently shorten a chain
+// or a list of authorities.
+func CheckPEM(path string, text []byte) error {
+	starts := append(pemStart.FindAllIndex(text, -1), []int{len(text)})
+	for i, start := range starts[:len(starts)-1] {
+		if block, _ := pem.Decode(text[start[0]:starts[i+1][0]]); block == nil {
+			line := bytes.Count(text[:start[0]], []byte("\n")) + 1
+			return fmt.Errorf("%s: line %d begins a malformed PEM block; check that it is complete, and that its END line has a line break", path, line)
+		}
+	}
+	return nil
 }
 
 // read returns the text of a file.
@@ -104,10 +116,12 @@ func read(setting, path string) ([]byte, error) {
 		return nil, wrong(setting, "%s is not readable by this user; check its owner and mode, and those of its directories", path)
 	case err != nil:
 		return nil, wrong(setting, "%w", err)
-	case bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff")):
-		return nil, wrong(setting, "%s is in UTF-16, as some Windows programs write; save it as UTF-8", path)
 	}
-	return PEM(b), nil
+	b = bom.Strip(b)
+	if err := CheckPEM(path, b); err != nil {
+		return nil, wrong(setting, "%w", err)
+	}
+	return b, nil
 }
 
 // pair joins certificate and key.

@@ -1,55 +1,51 @@
 package config
 
 import (
-	"strings"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"unicode/utf8"
 
-	"github.com/knadh/koanf/parsers/yaml"
+	"go.yaml.in/yaml/v3"
 )
 
-// oneDocument parses YAML, and refuses what yaml.Parser leaves out in silence: documents behind the first.
-type oneDocument struct{ *yaml.YAML }
-
-// Unmarshal implements koanf.Parser.
-func (p oneDocument) Unmarshal(b []byte) (map[string]any, error) {
-	out, err := p.YAML.Unmarshal(b)
-	if err != nil {
-		if e := remedy(string(b), strings.TrimPrefix(err.Error(), "yaml: ")); e != nil {
-			return nil, e
-		}
-		return nil, err
-	}
-	if line := beginOfSecond(string(b)); line > 0 {
-		return nil, &lineError{line, "begins a second YAML document, which would be ignored; remove the --- or ... line between the settings"}
-	}
-	return out, nil
+// lineError is an error at a line of a file, with a remedy.
+type lineError struct {
+	line int
+	text string
 }
 
-// beginOfSecond is the line in which a second document begins that holds anything, 0 if there is none. A line that begins
-// with --- or ... divides documents wherever it stands; YAML 1.2 forbids it within texts (9.1.3, c-forbidden).
-func beginOfSecond(text string) int {
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
-	begun, ended := false, 0 // ended: the line in which the first one did
-	for i, line := range strings.Split(text, "\n") {
-		head, rest, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " ")
-		switch {
-		case head == "---" && !begun:
-			begun = true
-			continue
-		case head == "---" || head == "...":
-			if begun && ended == 0 {
-				ended = i + 1
-			}
-			line = rest
-		}
-		line = strings.TrimSpace(line)
-		switch {
-		case line == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "%") && (!begun || ended > 0):
-			// says nothing
-		case ended > 0:
-			return ended
-		default:
-			begun = true
+func (e *lineError) Error() string { return fmt.Sprintf("line %d %s", e.line, e.text) }
+
+// parseDocument parses YAML in UTF-8. It refuses settings in a further document, which would otherwise be ignored.
+func parseDocument(text []byte) (settings map[string]any, err error) {
+	if err := requireUTF8(text); err != nil {
+		return nil, err
+	}
+	documents := yaml.NewDecoder(bytes.NewReader(text))
+	err = documents.Decode(&settings)
+	for err == nil {
+		var next yaml.Node
+		err = documents.Decode(&next)
+		if err == nil && next.Content[0].Tag != "!!null" {
+			return nil, &lineError{next.Line, "begins a second YAML document, which would be ignored; remove the --- or ... line between the settings"}
 		}
 	}
-	return 0
+	if !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	return settings, nil
+}
+
+// requireUTF8 exists because the parser's errors about encodings have no line.
+func requireUTF8(text []byte) error {
+	number := 0
+	for line := range bytes.Lines(text) {
+		number++
+		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
+			return &lineError{number, "is not UTF-8 text; save the file as UTF-8"}
+		}
+	}
+	return nil
 }

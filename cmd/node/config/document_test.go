@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -13,11 +14,11 @@ func TestOneDocument(t *testing.T) {
 	}{
 		"one":                         {"a: 1\n", 0},
 		"begun with a line":           {"---\na: 1\n", 0},
-		"begun behind a directive":    {"%YAML 1.2\n# words\n--- # words\na: 1\n", 0},
+		"begun behind a directive":    {"%YAML 1.1\n# words\n--- # words\na: 1\n", 0},
 		"begun in the same line":      {"--- {a: 1}\n", 0},
 		"ended with a line":           {"a: 1\n---\n", 0},
 		"ended with dots and words":   {"a: 1\n...\n# words\n\n", 0},
-		"dashes in a list":            {"- - - a\n-\n  - ---\n", 0},
+		"dashes in a list":            {"a:\n- - - a\n-\n  - ---\n", 0},
 		"dashes in a text":            {"a: |\n  ---\n  b: 2\n", 0},
 		"dashes of a name":            {"---a: 1\n----: 2\n", 0},
 		"a second one":                {"a: 1\n---\nb: 2\n", 2},
@@ -26,12 +27,13 @@ func TestOneDocument(t *testing.T) {
 		"in the line that divides":    {"a: 1\n--- {b: 2}\n", 2},
 		"behind a tab":                {"a: 1\n---\t{b: 2}\n", 2},
 		"behind dots":                 {"a: 1\n...\nb: 2\n", 2},
-		"behind dots and a directive": {"a: 1\n...\n%YAML 1.2\n---\nb: 2\n", 2},
+		"behind dots and a directive": {"a: 1\n...\n%YAML 1.1\n---\nb: 2\n", 3},
 		"behind an empty one":         {"---\n---\nb: 2\n", 2},
-		"the third":                   {"a: 1\n---\n---\nb: 2\n", 2},
+		"the third":                   {"a: 1\n---\n---\nb: 2\n", 3},
 	} {
-		if got := beginOfSecond(test.text); got != test.line {
-			t.Errorf("%s: line %d, want %d", name, got, test.line)
+		_, err := parseDocument([]byte(test.text))
+		if (err == nil) != (test.line == 0) || err != nil && !strings.Contains(err.Error(), fmt.Sprint("line ", test.line)) {
+			t.Errorf("%s: got %v, want line %d", name, err, test.line)
 		}
 	}
 	_, err := Load(write(t, strings.TrimSpace(app)+"\n---\nnode: {data_dir: zzz, foo: 1}\n"), nil, nil)

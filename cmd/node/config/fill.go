@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"innkeeper/actor/std/bom"
 )
 
 // reference matches what is replaced in the texts of a file: ${NAME}, ${file:PATH} and ${generated:PATH}, where PATH may hold
@@ -39,7 +41,6 @@ type doubtful []any
 // filling replaces the references in the first YAML document of a file. It works on parsed values, so that a secret may hold
 // any character and still adds no settings.
 type filling struct {
-	oneDocument
 	environ []string
 	missing func(path string) (string, error) // the text of a file that ${generated:PATH} names and that does not exist
 	read    func(path string) (string, error) // replaces the reading and generating of files; may be nil
@@ -53,17 +54,17 @@ type filling struct {
 
 // Unmarshal implements koanf.Parser.
 func (f *filling) Unmarshal(b []byte) (map[string]any, error) {
-	b, err := readable(b)
-	if err != nil {
-		return nil, err
-	}
-	out, err := f.oneDocument.Unmarshal(b)
+	b = bom.Strip(b)
+	out, err := parseDocument(b)
 	if err != nil {
 		return nil, err
 	}
 	f.text = b
 	return f.mapping(nil, out), nil
 }
+
+// Marshal implements koanf.Parser.
+func (*filling) Marshal(map[string]any) ([]byte, error) { return nil, errors.ErrUnsupported }
 
 func (f *filling) value(at []any, v any) any {
 	switch v := v.(type) {
@@ -233,7 +234,7 @@ func readFile(path string) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	}
-	return unmarked(b)
+	return bom.Strip(b), nil
 }
 
 // ExpandHome replaces ~ at the beginning of a path by the user's home directory, as shells do, which see neither files of

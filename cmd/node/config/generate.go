@@ -8,8 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/knadh/koanf/parsers/yaml"
-
 	"innkeeper/cmd/internal/datadir"
 )
 
@@ -30,7 +28,7 @@ func Generate(path string, environ []string) ([]Generated, error) {
 func generate(text []byte, environ []string) ([]Generated, error) {
 	var made []Generated
 	var errs []error
-	fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: func(path string) (string, error) {
+	fill := &filling{environ: environ, missing: func(path string) (string, error) {
 		secret, err := create(path)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("configuration: cannot generate the secret %s: %w; make its directory writable, or write a secret into that file", path, err))

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"innkeeper/transport/auth/jwks"
-	"innkeeper/transport/certs"
 	"innkeeper/transport/web/redact"
 )
 
@@ -17,11 +16,11 @@ func (i *Issuer) Keys() (*jwks.Set, error) {
 	if i.KeysFile == "" {
 		return nil, nil
 	}
-	text, err := readFile(i.KeysFile)
+	text, err := readPEMFile(i.KeysFile)
 	if err != nil {
 		return nil, err
 	}
-	set, err := jwks.Parse(certs.PEM(text))
+	set, err := jwks.Parse(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", i.KeysFile, err)
 	}

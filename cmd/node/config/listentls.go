@@ -35,12 +35,12 @@ func (a ACME) Settings() (s issuance.Settings, err error) {
 	if a.CAFile == "" {
 		return s, nil
 	}
-	text, err := readFile(a.CAFile)
+	text, err := readPEMFile(a.CAFile)
 	if err != nil {
 		return s, err
 	}
 	s.Roots = x509.NewCertPool()
-	if !s.Roots.AppendCertsFromPEM(certs.PEM(text)) {
+	if !s.Roots.AppendCertsFromPEM(text) {
 		return s, fmt.Errorf("%s holds no certificate in PEM form, with a line BEGIN CERTIFICATE", a.CAFile)
 	}
 	return s, nil

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/knadh/koanf/parsers/yaml"
 	"github.com/knadh/koanf/providers/confmap"
 	"github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/v2"
@@ -112,7 +111,7 @@ func parse(base map[string]any, path string, text []byte, environ []string, flag
 // parseLayers combines base, a file and the app of the variables. consumed names the variables that k reflects.
 func parseLayers(base map[string]any, path string, text []byte, environ []string, ps *problems) (k *koanf.Koanf, consumed []string, err error) {
 	k = koanf.New(".")
-	fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: invent}
+	fill := &filling{environ: environ, missing: invent}
 	if path != "" {
 		if err := k.Load(textOf(text), fill); err != nil {
 			return nil, nil, fileError(path, text, err)
@@ -210,11 +209,17 @@ func fileError(path string, content []byte, err error) error {
 			text = fmt.Sprintf("line %d: %s", line, text)
 		}
 	}
+	if m := syntaxError.FindStringSubmatch(text); m != nil {
+		text = cmp.Or(m[1], "line 1: ") + m[2] + "; look for tabs, no-break spaces and Markdown fences"
+	}
 	if strings.Contains(text, "cannot unmarshal") && strings.Contains(text, "into map") {
 		text = "the file must be a map of sections such as node: and apps:"
 	}
 	return fmt.Errorf("configuration %s: not valid YAML: %s", path, repeated.ReplaceAllString(text, "…"))
 }
+
+// syntaxError matches the YAML library's errors about syntax. It omits the number of the first line.
+var syntaxError = regexp.MustCompile(`^(line \d+: )?((?:found|mapping values|did not find|could not find) .*)`)
 
 // What the YAML library repeats of a file in its errors, which can be a secret: the name of an anchor, and other values.
 var (

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/knadh/koanf/parsers/yaml"
 	"github.com/knadh/koanf/v2"
 )
 
@@ -577,7 +576,7 @@ func TestExample(t *testing.T) {
 		}
 	}
 	shown := koanf.New(".")
-	if err := shown.Load(rawbytes(text), yaml.Parser()); err != nil {
+	if err := shown.Load(rawbytes(text), &filling{}); err != nil {
 		t.Fatal(err)
 	}
 	settings := map[string]bool{"apps": true, "admin.access": true, "limits.new_apps": true, "limits.plans": true, "tracing.headers": true} // but for which, the file says

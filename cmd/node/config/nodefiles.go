@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/knadh/koanf/parsers/yaml"
 )
 
 // A command that applies a configuration may lack the files that it refers to. It then sends placeholders, which a node replaces.
@@ -42,7 +40,6 @@ func fillWith(path string, fill *filling) (map[string]any, error) {
 	if err != nil {
 		return nil, err
 	}
-	fill.oneDocument = oneDocument{yaml.Parser()}
 	return fill.Unmarshal(text)
 }
 
@@ -93,7 +90,7 @@ func LoadPartialApps(base map[string]any, path string, environ []string) (*Parti
 // referencedVariables returns the names of the variables that a configuration file refers to.
 func referencedVariables(path string, environ []string) []string {
 	text, _ := readConfig(path) // the caller has just read it
-	fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: invent}
+	fill := &filling{environ: environ, missing: invent}
 	_, _ = fill.Unmarshal(text)
 	return fill.referenced
 }
@@ -102,7 +99,7 @@ func referencedVariables(path string, environ []string) []string {
 func notGenerated(path string, environ []string) func(file string) bool {
 	var generated []string
 	text, _ := readConfig(path) // the caller has just read it
-	fill := &filling{oneDocument: oneDocument{yaml.Parser()}, environ: environ, missing: func(file string) (string, error) {
+	fill := &filling{environ: environ, missing: func(file string) (string, error) {
 		generated = append(generated, file)
 		return "", nil
 	}}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/knadh/koanf/parsers/yaml"
 	"golang.org/x/text/encoding/unicode"
 )
 
@@ -90,18 +89,18 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"UTF-8 with a byte order mark": "\ufeff" + text,
 		"UTF-16":                       utf16,
 		"Windows line ends":            strings.ReplaceAll(text, "\n", "\r\n"),
-		"a code fence around it":       "\n```yaml\n" + text + "```\n\n",
 	} {
 		if got := load(t, text).Node.Listen; got != "127.0.0.1:81" {
 			t.Errorf("%s: listens on %s", name, got)
 		}
 	}
 	for name, c := range map[string]struct{ text, want string }{
-		"Windows-1252":                      {"a: b\n# caf\xe9\n", "line 2 is not UTF-8: it holds the byte 0xE9 ('é' in Windows-1252); save the file as UTF-8"},
-		"UTF-16 without a mark":             {"a\x00:\x00 \x00b\x00", "line 1 holds a NUL character"},
-		"a code fence within":               {"node:\n  listen: 'a:1'\n```\nand more\n", "line 3 is a code fence"},
-		"a tab":                             {"node:\n  listen: 'a:1'\n\tadmin_listen: 'a:2'\n", "line 3 is indented with a tab; use spaces"},
-		"a no-break space":                  {"node:\n  listen:\u00a0 'a:1'\n  admin_listen: 'a:2'\n", "line 2 holds a no-break space"},
+		"Windows-1252":                      {"a: b\n# caf\xe9\n", "line 2 is not UTF-8 text; save the file as UTF-8"},
+		"UTF-16 without a mark":             {"a\x00:\x00 \x00b\x00", "line 1 is not UTF-8 text"},
+		"a code fence around it":            {"```yaml\n" + text + "```\n", "not valid YAML: line 1: found character that cannot start any token; look for tabs, no-break spaces and Markdown fences"},
+		"a code fence within":               {"node:\n  listen: 'a:1'\n```\nand more\n", "not valid YAML: line 3: found character"},
+		"a tab":                             {"node:\n  listen: 'a:1'\n\tadmin_listen: 'a:2'\n", "not valid YAML: line 3: found character"},
+		"a no-break space":                  {"node:\n  listen:\u00a0 'a:1'\n  admin_listen: 'a:2'\n", "not valid YAML: line 3: mapping values"},
 		"a second document in another code": {"\ufeff---\na: 1\n---\nb: 2\n", "line 3 begins a second YAML document"},
 	} {
 		if _, err := Load(write(t, c.text), nil, nil); err == nil || !strings.Contains(err.Error(), "n1.yaml: "+c.want) {
@@ -157,7 +156,7 @@ func TestGlobs(t *testing.T) {
 // ruleDocument is a rule for channels, as the control API reads it.
 func ruleDocument(t *testing.T, channels string) map[string]any {
 	t.Helper()
-	out, err := oneDocument{yaml.Parser()}.Unmarshal([]byte(`{id: r, source: channel.state, target: {url: "http://a/"}, channels: ` + channels + `}`))
+	out, err := parseDocument([]byte(`{id: r, source: channel.state, target: {url: "http://a/"}, channels: ` + channels + `}`))
 	if err != nil {
 		t.Fatal(err)
 	}

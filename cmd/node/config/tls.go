@@ -92,11 +92,19 @@ func (t TLS) supersedes(next, current *tls.Certificate) bool {
 }
 
 func readPEM(key, file string) ([]byte, error) {
-	b, err := readFile(file)
+	b, err := readPEMFile(file)
 	if err != nil {
 		return nil, &fileKeyError{key, err}
 	}
-	return certs.PEM(b), nil
+	return b, nil
+}
+
+func readPEMFile(path string) ([]byte, error) {
+	text, err := readFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return text, certs.CheckPEM(path, text)
 }
 
 func (c checker) tls(at string, target *Target) {

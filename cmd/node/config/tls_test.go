@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"innkeeper/transport/certs/certstest"
@@ -15,7 +16,15 @@ import (
 // TestJoinedAuthorities: cat joins files without a line break between them if the first one does not end with one.
 func TestJoinedAuthorities(t *testing.T) {
 	one, two := certstest.Root(t, "one"), certstest.Root(t, "two")
-	file := certstest.File(t, t.TempDir(), "ca.crt", slices.Concat(bytes.TrimSpace(one.PEM()), two.PEM()))
+	joined := certstest.File(t, t.TempDir(), "ca.crt", slices.Concat(bytes.TrimSpace(one.PEM()), two.PEM()))
+	_, targetErr := TLS{CAFile: joined}.Config()
+	_, acmeErr := ACME{Domains: []string{"a.test"}, CAFile: joined}.Settings()
+	for _, err := range []error{targetErr, acmeErr} {
+		if err == nil || !strings.Contains(err.Error(), "ca.crt: line 1 begins a malformed PEM block") {
+			t.Errorf("without the line break: %v", err)
+		}
+	}
+	file := certstest.File(t, t.TempDir(), "ca.crt", slices.Concat(one.PEM(), two.PEM()))
 	want := x509.NewCertPool()
 	want.AddCert(one.Certificate)
 	want.AddCert(two.Certificate)
