@@ -14,6 +14,9 @@ import (
 // Go's resolver hides that. It returns the addresses of one family if the other one fails, continues with the next search domain, and
 // can report "no such host" after a failure. Its StrictErrors option misses some failures, such as REFUSED, and makes a name unusable if
 // a server never answers AAAA queries. The system resolvers of macOS, Windows and cgo builds are not observed.
+//
+// The messages are parsed by x/net/dnsmessage; a separate DNS client is not used, because it would have to reproduce the resolver's
+// handling of /etc/hosts, search domains and resolv.conf.
 func Observed(r *net.Resolver) *net.Resolver {
 	dial := r.Dial
 	if dial == nil {

@@ -51,6 +51,8 @@ func (r *Report) XLSX() []byte { return TableOf(r).XLSX() }
 
 // XLSX encodes the table as an Office Open XML workbook with the columns of the CSV. Its cells have types, so a spreadsheet never
 // turns a name into a number, a date or a formula.
+//
+// It uses archive/zip and encoding/xml, because Excelize would add over 60,000 lines and several modules to every build for one fixed sheet.
 func (t Table) XLSX() []byte {
 	var out bytes.Buffer
 	archive := zip.NewWriter(&out)

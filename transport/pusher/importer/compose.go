@@ -25,6 +25,8 @@ type service struct {
 }
 
 // compose resolves the services of one Compose file.
+//
+// It reads six fields itself, because compose-go would add over 15,000 lines, a second YAML parser and seven other modules to the server.
 type compose struct {
 	Source
 	services map[string]*service

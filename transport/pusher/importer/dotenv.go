@@ -16,7 +16,7 @@ var (
 )
 
 // parseEnv reads a .env file the way Laravel does: only ${NAME} is a reference, and a dollar sign is otherwise literal. Errors never
-// repeat a line, because it may hold a secret.
+// repeat a line, because it may hold a secret. It does not use godotenv, which also expands $NAME and would change such a secret.
 func parseEnv(text string) (map[string]string, error) {
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	vars := map[string]string{}
