@@ -1,6 +1,6 @@
 // Real clients judge innkeeper doctor, on generated set-ups of real proxies. The nightly step "doctor" runs this file.
 // DOCTOR_SEED and DOCTOR_SETUPS select the set-ups, and DOCTOR_ONLY=3,7 repeats some of them.
-// If RELEASE_0_9 names that program, its doctor is counted beside this one.
+// If PREVIOUS_RELEASE names that release's program, its doctor is counted beside this one.
 import { test } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -23,7 +23,7 @@ process.env.NODE_TLS_REJECT_UNAUTHORIZED = '0'; // the SDKs have no common optio
 const seed = Number(process.env.DOCTOR_SEED ?? 1), count = Number(process.env.DOCTOR_SETUPS ?? 60);
 const only = process.env.DOCTOR_ONLY?.split(',').map(Number);
 const concurrency = 10; // a set-up mostly waits, but a node limits the open probes of an app
-const programs = [['current', binary], ['0.9', process.env.RELEASE_0_9]].filter(([, path]) => path);
+const programs = [['current', binary], ['previous', process.env.PREVIOUS_RELEASE]].filter(([, path]) => path);
 const manual = await readFile(join(import.meta.dirname, '..', '..', 'docs', 'deploy', 'doctor.md'), 'utf8');
 const listedCases = manual.match(/^## Failures while clients work\n.*?^## /ms)[0];
 const timed = ['stream-buffering', 'websocket-close', 'stream-close']; // a busy machine causes their warnings, so those do not count as a report

@@ -1,5 +1,5 @@
 // innkeeper doctor behind the proxies of docs/deploy/proxies.md, as printed there and with one line broken at a time.
-// DOCTOR=long runs the whole matrix. It needs Traefik, Varnish, and the programs of two releases in RELEASE_0_8 and RELEASE_0_9.
+// DOCTOR=long runs the whole matrix. It needs Traefik, Varnish, and the program of the previous release in PREVIOUS_RELEASE.
 import { test, before, after, describe } from 'node:test';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -314,17 +314,16 @@ describe('doctor', { concurrency: 3 }, () => {
     assert.match(`${status} ${detail} ${remedy}`, /^failed a silent \w+ is closed after.*proxy_read_timeout/);
   });
 
-  test('works with nodes of version 0.9, whose command works with this version', nightly, async (t) => {
-    const old = await serveOne({ node: { trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] }, process.env.RELEASE_0_9);
+  test('works with nodes of the previous release, whose command works with this version', nightly, async (t) => {
+    const old = await serveOne({ node: { trusted_proxies: ['127.0.0.1'] }, apps: [{ id: 'demo', keys: [{ key }] }] }, process.env.PREVIOUS_RELEASE);
     t.after(() => old.stop());
     const report = await doctor(`https://127.0.0.1:${await behind(t, 'nginx', [], [old.port(0)])}`);
-    assertSound(report, everyCheck.filter((name) => !/pusher|centrifugo|nodes/.test(name)));
-    assert.match(report.of('nodes').detail, /version 0\.10/);
+    assertSound(report, everyCheck.filter((name) => !/pusher|centrifugo/.test(name)));
     const dropping = await behind(t, 'nginx', [['proxy_pass http://innkeeper;        #', 'proxy_pass http://innkeeper$uri; #']], [old.port(0)]);
     assert.deepEqual((await doctor(`https://127.0.0.1:${dropping}`, '--key', 'demo.root:wrong')).names('failed'), ['query']);
 
     const args = ['--url', `https://127.0.0.1:${await behind(t, 'nginx')}`, '--key', key, '--ca-file', join(dir, 'site.crt'), '--source-ip', '127.0.0.2'];
-    const { stdout } = await promisify(execFile)(process.env.RELEASE_0_9, ['doctor', ...args]);
+    const { stdout } = await promisify(execFile)(process.env.PREVIOUS_RELEASE, ['doctor', ...args]);
     assert.match(stdout, /ok +key .*0 failed/s);
   });
 
@@ -353,19 +352,5 @@ describe('doctor', { concurrency: 3 }, () => {
     const unset = await run('');
     assert.match(unset.of('client-address').detail, /names no client in Fly-Client-IP/);
     assert.match(unset.of('address-forgery').detail, /can choose its address with Fly-Client-IP/);
-  });
-
-  test('says which checks version 0.8 lacks', nightly, async (t) => {
-    const port = await freeBase([0, 100]);
-    const old = spawn(process.env.RELEASE_0_8, ['dev', '--listen', `127.0.0.1:${port}`, '--data-dir', join(dir, 'old')], { stdio: 'ignore' });
-    const exited = once(old, 'exit');
-    t.after(() => (old.kill('SIGTERM'), exited));
-    const report = await doctor(`https://127.0.0.1:${await behind(t, 'haproxy', [], [port])}`, '--admin', `http://127.0.0.1:${port + 100}`);
-    assert.equal(report.code, 0, report.stdout);
-    assert.deepEqual(report.names('ok'), ['address', 'tls', 'ably', 'pusher', 'centrifugo', 'cors', 'admin-routes', 'cluster', 'clock'], report.stdout);
-    assert.equal((await doctor(`http://127.0.0.1:${port}`, '--strict')).code, 1);
-    assert.deepEqual(report.names('skipped').filter((name) => name !== 'idle-timeout'), everyCheck.filter((name) => !report.names('ok').includes(name)));
-    assert.match(report.of('stream-close').detail, /version 0\.9/);
-    await assertNoConnections(port);
   });
 });

@@ -1,7 +1,7 @@
-// The backend libraries of each release keep working. The release's own scenarios run its libraries against this server, and its public names
+// The backend libraries of the previous release keep working. The release's own scenarios run its libraries against this server, and its public names
 // must still exist.
 //
-//   LIBRARIES=long   runs the scenarios of every release, adds those with failing nodes, and runs the release's programs on the current libraries
+//   LIBRARIES=long   runs all scenarios, including those with failing nodes, and runs the release's programs on the current libraries
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
@@ -15,14 +15,12 @@ import { Scene } from './libraries/scene.mjs';
 import { releases } from './releases.mjs';
 import { binary } from './server.mjs';
 
-const withLibraries = releases.filter(({ level }) => level >= 6);
+const { version, commit } = releases.at(-1);
 const long = process.env.LIBRARIES === 'long';
-// The short form runs the oldest libraries and the latest two, so that it does not get slower with each release.
-const withScenarios = long ? withLibraries : [withLibraries[0], ...withLibraries.slice(-2)];
 Object.assign(process.env, { INSTALLED_PYTHON: await run(root, 'scripts/python-tools'), SOURCE_DATE_EPOCH: '1700000000' }); // for a checkout's scripts
 
 /** Returns a directory with a release's libraries, scenarios and manual. It uses the tools that this checkout has installed. */
-async function checkout(t, commit) {
+async function checkout(t) {
   const tree = await mkdtemp(join(tmpdir(), 'innkeeper-released-'));
   t.after(() => rm(tree, { recursive: true, force: true }));
   await run(root, 'git', 'archive', '-o', join(tree, 'source.tar'), commit, 'LICENSE', 'README.md', 'go.mod', 'docs', 'packaging/libraries', 'scripts');
@@ -32,14 +30,7 @@ async function checkout(t, commit) {
   return tree;
 }
 
-/** Up to 0.9, the scenario "each" expects no ending for a question that is cancelled before its first token. It runs the current command, which sends one. */
-async function expectEarlyCancelOfCommand(tree) {
-  const path = join(tree, 'scripts/sdk/libraries/replies.mjs'), source = await readFile(path, 'utf8').catch(() => '');
-  if (source) await writeFile(path, source.replace(/(\['WHY \$\(NOT\)', 'failed', (?:'1', )?)'done'/, "$1'cancelled', 'done'"));
-}
-
 async function runScenarios(tree) {
-  await expectEarlyCancelOfCommand(tree);
   const env = { ...process.env, INNKEEPER: binary, LIBRARIES: '' };
   delete env.NODE_TEST_CONTEXT;
   const selection = long ? [] : ['--test-name-pattern=^(outcomes|final|shutdown|webhooks|signatures|refusals|catchup|manual|loops):'];
@@ -50,56 +41,36 @@ async function runScenarios(tree) {
   assert.ok(!error && Number(output.match(/^# pass (\d+)/m)?.[1]) >= 8, output);
 }
 
-/** The scenario "loops" of 0.7 expects that vacating a channel interrupts an endless answer. That now needs an option. */
-async function stopAtVacated(tree) {
-  for (const [file, before, option] of [['loop.mjs', 'finalRuns:', 'vacatedTimeout: 0'], ['loop.py', 'final_runs=', 'vacated_timeout=0']]) {
-    const path = join(tree, 'scripts/sdk/drivers', file), source = await readFile(path, 'utf8').catch(() => '');
-    if (source && !source.includes(option)) await writeFile(path, source.replace(before, `${option}, $&`));
-  }
-}
-
-/** Up to 0.9, the scenario "loops" expects no ending for a question that is cancelled before its first token. */
-async function expectEarlyCancel(tree) {
-  const path = join(tree, 'scripts/sdk/libraries/replies.mjs'), source = await readFile(path, 'utf8').catch(() => '');
-  if (source) await writeFile(path, source.replace("expect('cancelled', 'sorry'", "expect('cancelled', 'cancelled', 'sorry'"));
-}
-
 async function missingNames(released, current) {
   const kept = new Set(await publicNames(current));
   return (await publicNames(released)).filter((name) => !kept.has(name));
 }
 
-for (const { version, commit } of withLibraries) {
-  test(`the public names of ${version} still exist`, async (t) => assert.deepEqual(await missingNames(await checkout(t, commit), root), []));
-}
+test(`the public names of ${version} still exist`, async (t) => assert.deepEqual(await missingNames(await checkout(t), root), []));
 
-for (const { version, commit } of withScenarios) {
-  test(`the libraries of ${version} work with this server`, async (t) => runScenarios(await checkout(t, commit)));
+test(`the libraries of ${version} work with this server`, async (t) => runScenarios(await checkout(t)));
 
-  test(`the receivers of ${version} continue after a reverted disk and a restore`, async (t) => {
-    const tree = await checkout(t, commit), { install } = await import(join(tree, 'scripts/sdk/libraries/install.mjs'));
-    const dir = await mkdtemp(join(tmpdir(), 'innkeeper-released-'));
-    t.after(() => rm(dir, { recursive: true, force: true }));
-    const scene = new Scene('released', { libraries: await install(dir), patience: 90_000 });
-    await withoutKey(scene).finally(() => scene.close());
+test(`the receivers of ${version} continue after a reverted disk and a restore`, async (t) => {
+  const tree = await checkout(t), { install } = await import(join(tree, 'scripts/sdk/libraries/install.mjs'));
+  const dir = await mkdtemp(join(tmpdir(), 'innkeeper-released-'));
+  t.after(() => rm(dir, { recursive: true, force: true }));
+  const scene = new Scene('released', { libraries: await install(dir), patience: 90_000 });
+  await withoutKey(scene).finally(() => scene.close());
+});
+
+if (long) {
+  test(`the programs of ${version} work with the current libraries`, async (t) => {
+    const tree = await checkout(t);
+    for (const path of ['packaging/libraries', 'scripts/libraries', 'scripts/lib']) {
+      await rm(join(tree, path), { recursive: true });
+      await cp(join(root, path), join(tree, path), { recursive: true });
+    }
+    await runScenarios(tree);
   });
-
-  if (long) {
-    test(`the programs of ${version} work with the current libraries`, async (t) => {
-      const tree = await checkout(t, commit);
-      for (const path of ['packaging/libraries', 'scripts/libraries', 'scripts/lib']) {
-        await rm(join(tree, path), { recursive: true });
-        await cp(join(root, path), join(tree, path), { recursive: true });
-      }
-      await stopAtVacated(tree);
-      await expectEarlyCancel(tree);
-      await runScenarios(tree);
-    });
-  }
 }
 
 test('planted: renamed exports, options and attributes are found', async (t) => {
-  const changed = await checkout(t, withLibraries[0].commit);
+  const changed = await checkout(t);
   for (const [file, from, to] of [
     ['node/index.js', '{ watch }', '{ watch as observe }'],
     ['node/index.d.ts', 'capacity?', 'capacity'],
@@ -110,7 +81,7 @@ test('planted: renamed exports, options and attributes are found', async (t) => 
     const path = join(changed, 'packaging/libraries', file);
     await writeFile(path, (await readFile(path, 'utf8')).replaceAll(from, to));
   }
-  assert.deepEqual(await missingNames(await checkout(t, withLibraries[0].commit), changed), [
+  assert.deepEqual(await missingNames(await checkout(t), changed), [
     'node: export watch', 'node: WorkOptions.capacity is optional', 'node: Job.sinceMs',
     'python: Job.fencing_token', 'python: watch(on_sync)', 'python: watch(on_sync) is optional',
   ]);

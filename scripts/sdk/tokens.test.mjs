@@ -1,5 +1,5 @@
 // Tokens as deployed backends create them, and the mistakes that the operator must see.
-// With RELEASE_0_8, which names that release's program, tokens are also exchanged with it.
+// With PREVIOUS_RELEASE, which names that release's program, tokens are also exchanged with it.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHmac, randomUUID } from 'node:crypto';
@@ -95,8 +95,8 @@ test('a token for 275 rooms passes a stock nginx, and one that no node would acc
   await loggedOnce(/a requested token is too long/);
 });
 
-test('tokens of 0.8 stay valid, and 0.8 asks for a new token if it cannot read one', { ...limited, skip: !process.env.RELEASE_0_8 && 'needs the program of 0.8; run scripts/test doctor' }, async (t) => {
-  const old = await serve({ apps }, process.env.RELEASE_0_8);
+test('this version and the previous release accept each other\'s tokens', { ...limited, skip: !process.env.PREVIOUS_RELEASE && 'needs the program of that release; run scripts/test doctor' }, async (t) => {
+  const old = await serve({ apps }, process.env.PREVIOUS_RELEASE);
   t.after(() => old.stop());
   const publish = async (issuer, reader, capability) => {
     const { token } = await issuer.rest(0).auth.requestToken({ capability: { ...capability, a: ['publish'] } });
@@ -106,8 +106,8 @@ test('tokens of 0.8 stay valid, and 0.8 asks for a new token if it cannot read o
   };
   assert.equal(await publish(old, node, rooms(100)), 201);
   assert.equal(await publish(node, old, rooms(10)), 201);
-  assert.equal(await publish(node, old, rooms(100)), 40145);
-  assert.equal(await publish(node, old, { '[chat]*': ['*'] }), 40145);
+  assert.equal(await publish(node, old, rooms(100)), 201);
+  assert.equal(await publish(node, old, { '[chat]*': ['*'] }), 201);
 });
 
 test('the log and the debug console warn about a misspelled claim', limited, async () => {
