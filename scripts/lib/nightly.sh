@@ -67,16 +67,13 @@ step_doctor() {
 	install_traefik
 	[ -x /usr/sbin/varnishd ] || install_servers varnish
 	browser
-	local release commit old
-	for release in 0.8 0.9; do
-		commit=$(scripts/releases commit $release)
-		old=$PWD/bin/innkeeper-$commit # where scripts/chaos keeps it too
-		if [ ! -x "$old" ]; then
-			git archive --prefix=release-$release/ "$commit" | tar -x -C "$results"
-			go build -C "$results/release-$release" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$old" ./cmd/innkeeper
-		fi
-		local -x "RELEASE_${release/./_}=$old"
-	done
+	local commit
+	commit=$(scripts/releases commit "$(scripts/releases previous)")
+	local -x PREVIOUS_RELEASE=$PWD/bin/innkeeper-$commit # where scripts/chaos keeps it too
+	if [ ! -x "$PREVIOUS_RELEASE" ]; then
+		git archive --prefix=previous-release/ "$commit" | tar -x -C "$results"
+		go build -C "$results/previous-release" -trimpath -buildvcs=false -gcflags='work=-dwarf=false -l' -o "$PREVIOUS_RELEASE" ./cmd/innkeeper
+	fi
 	(cd scripts/sdk && npm ci --no-progress &&
 		DOCTOR=long DOCTOR_SEED=${DOCTOR_SEED:-$seed} node --test --test-concurrency=1 --test-reporter=spec doctor.test.mjs doctor-setups.mjs tokens.test.mjs)
 }
