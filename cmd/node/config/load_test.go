@@ -576,7 +576,7 @@ func TestExample(t *testing.T) {
 		}
 	}
 	shown := koanf.New(".")
-	if err := shown.Load(rawbytes(text), &filling{}); err != nil {
+	if err := shown.Load(rawbytes(text), &filling{skipGenerated: true}); err != nil {
 		t.Fatal(err)
 	}
 	settings := map[string]bool{"apps": true, "admin.access": true, "limits.new_apps": true, "limits.plans": true, "tracing.headers": true} // but for which, the file says
