@@ -14,26 +14,24 @@ import (
 //
 //	records   records one after the other
 //	init      the init command of a bootstrapped cluster, as it will stand in the log
-//	newest    nothing more; sent by nodes below Level3
-//	index     nothing more; for leaders of Level3. The answer has the status newest, with the applied Raft index in place of a seq
+//	index     nothing more. The answer has the status newest
 //	table     a table command, as it stands in the log but for the time
-//	report    the id of the node that asks. Any server of Level3 answers it, not only the leader
-//	wake      a workers.Command with OpWake; only at Level9. It is answered like index
+//	report    the id of the node that asks. Any server answers it, not only the leader
+//	wake      a workers.Command with OpWake. It is answered like index
 //
 // An answer is a status byte and
 //
 //	answered    uvarint count, then outcome and uvarint n per record (count 0 for init)
 //	not leader  the leader's node id, "" when unknown
 //	unknown     a text: what was asked may or may not take place
-//	newest      uvarint seq of an event that is no older than any committed before the question
+//	newest      uvarint Raft index that covers everything committed before the question
 //	table       uvarint version of the table, whether the row was there and is another
-//	older       a text: some node would not understand what was asked, which was not done. Only for commands above LevelReleased
+//	older       a text: some node would not understand what was asked, which was not done
 //	report      see votes.Report.Append
 const (
 	forwardRecords byte = 1
 	forwardInit    byte = 2
-	forwardNewest  byte = 3
-	forwardTable   byte = 4
+	forwardTable   byte = 4 // 3 is no longer used
 	forwardReport  byte = 5
 	forwardIndex   byte = 6
 	forwardWake    byte = 7
@@ -52,7 +50,8 @@ func splitForward(b []byte) (kind byte, body []byte, err error) {
 	if len(b) < 2 {
 		return 0, nil, wire.ErrShort
 	}
-	if b[1] != forwardVersion || b[0] < forwardRecords || b[0] > forwardWake {
+	known := b[0] == forwardRecords || b[0] == forwardInit || b[0] >= forwardTable && b[0] <= forwardWake
+	if b[1] != forwardVersion || !known {
 		return 0, nil, fmt.Errorf("unknown kind %d version %d", b[0], b[1])
 	}
 	return b[0], b[2:], nil

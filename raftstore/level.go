@@ -19,26 +19,6 @@ import (
 type Level int
 
 const (
-	// LevelReleased is what nodes understand that announce no level: all up to version 0.1.
-	LevelReleased Level = protocol.Level1
-	// Level2 is the level of version 0.2.
-	Level2 Level = protocol.Level2
-	// Level3 is the level of version 0.3.
-	Level3 Level = protocol.Level3
-	// Level4 is the level of version 0.4.
-	Level4 Level = protocol.Level4
-	// Level5 is the level of version 0.5.
-	Level5 Level = protocol.Level5
-	// Level6 is the level of version 0.6.
-	Level6 Level = protocol.Level6
-	// Level7 is the level of version 0.7.
-	Level7 Level = protocol.Level7
-	// Level8 is the level of version 0.8.
-	Level8 Level = protocol.Level8
-	// Level9 is the level of version 0.9.
-	Level9 Level = protocol.Level9
-	// Level10 is the level of version 0.10.
-	Level10 Level = protocol.Level10
 	// Level11 is the level of version 0.11.
 	Level11 Level = protocol.Level11
 	// LevelOldest is the lowest level at which this version runs.
@@ -65,7 +45,7 @@ func (a announcement) encode() []byte {
 func decodeAnnouncement(b []byte) announcement {
 	d := wire.Reader{Rest: b}
 	a := announcement{boot: d.String(fsm.MaxStringBytes), level: Level(d.Uvarint())}
-	if d.Err != nil || a.level < LevelReleased {
+	if d.Err != nil || a.level < 1 {
 		return announcement{}
 	}
 	a.release = string(d.Rest)

@@ -24,7 +24,7 @@ func TestReleasedForwards(t *testing.T) {
 			known = append(known, byte(n))
 		}
 	}
-	if want := []byte{1, 2, 3, 4, forwardReport, forwardIndex, forwardWake}; !slices.Equal(known, want) {
+	if want := []byte{1, 2, 4, forwardReport, forwardIndex, forwardWake}; !slices.Equal(known, want) {
 		t.Errorf("this version knows the forwarded requests %v, want %v", known, want)
 	}
 }

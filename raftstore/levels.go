@@ -219,19 +219,13 @@ func (l *Levels) announce() error {
 	return l.removeObsolete()
 }
 
-// removeObsolete removes the rows of former members, and of nodes that were rolled back to the first release, which cannot replace them.
+// removeObsolete removes the rows of former members.
 func (l *Levels) removeObsolete() error {
-	readers, members := l.Readers(), l.store.View().Members
+	readers := l.Readers()
 	rows, _ := l.store.tables.Rows(fsm.TableVersions)
 	for _, row := range rows {
 		node, ok := strings.CutPrefix(row.Key, keyReader)
-		if !ok {
-			continue
-		}
-		boot := decodeAnnouncement(row.Value).boot
-		reads := slices.ContainsFunc(readers, func(n protocol.Node) bool { return n.ID == node })
-		current := slices.ContainsFunc(members, func(m Member) bool { return m.Node == node && m.Boot == boot })
-		if reads && (current || l.store.config.Linked(node) != LevelReleased) {
+		if !ok || slices.ContainsFunc(readers, func(n protocol.Node) bool { return n.ID == node }) {
 			continue
 		}
 		if _, err := l.store.tables.Swap(l.store.ctx, Put{Table: fsm.TableVersions, Key: row.Key}, row.Version, true); err != nil {

@@ -168,8 +168,10 @@ func TestNoticesKeepRows(t *testing.T) {
 		c := newTestCluster(t, 1, nil)
 		defer c.close()
 		ctx := context.Background()
+		right := time.Now() // what time it really is
 		_, s := c.leader()
-		right := time.Now().Add(-2 * time.Hour) // what time it really is
+		must(t, s.Levels().WaitOldestRecorded(ctx))
+		time.Sleep(2 * time.Hour) // the leader's clock runs ahead
 		row := fsm.TableChange{Put: Put{Table: "t", Key: "revoked", ExpireMs: right.Add(time.Hour).UnixMilli()}, NowMs: right.UnixMilli()}
 		_, err := s.apply(ctx, fsm.EncodeTableChange(row))
 		must(t, err)

@@ -30,7 +30,7 @@ type machine struct {
 
 	mu      sync.Mutex
 	state   *fsm.State   // guarded by mu
-	highest fsm.LevelRow // guarded by mu; the highest level that state has had, which an earlier release may have lowered
+	highest fsm.LevelRow // guarded by mu; the highest level that state has had, which a log of 0.6 or earlier can lower again
 }
 
 // notes describe what a batch of entries has changed.

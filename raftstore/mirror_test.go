@@ -19,7 +19,7 @@ func TestMirrorIgnoresAnOlderSource(t *testing.T) {
 	}
 	answer := func(value string, l fsm.Leadership) []byte {
 		apply(fsm.EncodeTableChange(fsm.TableChange{Put: Put{Table: "t", Key: "k", Value: []byte(value)}}))
-		return source.AnswerMirror(fsm.MirrorRequest{}, l, func(string) bool { return true }, true).Encode()
+		return source.AnswerMirror(fsm.MirrorRequest{}, l, func(string) bool { return true }).Encode()
 	}
 	apply(fsm.EncodeInit("c", 2))
 	older := answer("old", fsm.Leadership{Term: 1, Leader: "z"})

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -32,24 +31,19 @@ func (m *Mirroring) wake() {
 	}
 }
 
-// Serve answers a request of another store's Update. The first request raises the feature level, and fails with an
-// OlderError while a member does not support it.
+// Serve answers a request of another store's Update.
 func (m *Mirroring) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	r, err := fsm.DecodeMirrorRequest(request)
 	if err != nil {
 		return nil, fmt.Errorf("mirror request: %w: %w", ErrInvalid, err)
-	}
-	if err := m.store.levels.Require(ctx, protocol.GatewayNodes); err != nil {
-		return nil, err
 	}
 	timeout := time.NewTimer(mirrorWait)
 	defer timeout.Stop()
 	for current := false; ; {
 		changed := m.changed.wait()
 		leadership := fsm.Leadership{Term: m.store.Term(), Leader: m.store.Leader(), Servers: m.store.membership.Servers()}
-		removals := m.store.levels.Active(protocol.MirroredRemovals)
 		answer := locked(m.store, func(s *fsm.State) fsm.MirrorAnswer {
-			return s.AnswerMirror(r, leadership, m.store.config.mirrored, removals)
+			return s.AnswerMirror(r, leadership, m.store.config.mirrored)
 		})
 		switch {
 		case answer.Diverged && current:

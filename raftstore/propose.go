@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"innkeeper/channel/event"
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/internal/proposal"
 )
@@ -17,17 +16,10 @@ import (
 //
 //   - nil: a quorum has stored t, and the leader has applied it. A follower's own reads may not show it yet.
 //   - ErrEpochOver or ErrClosed: the epoch has ended or the store has stopped first. t may or may not have been applied.
-//   - ErrInvalid: t is malformed, or the cluster's feature level is too low for it.
+//   - ErrInvalid: t is malformed.
 //
 // The queue has no limit of its own, because each channel has only a few transitions in progress.
 func (c *Channels) Propose(part uint32, epoch uint64, t event.Transition, done func(error)) {
-	if t.Kind.HasUser() && !c.store.levels.Active(protocol.MemberEvents) { // an older leader would reject the whole batch
-		c.proposer.refuse(done, fmt.Errorf("%w: member and region events require feature level %d", ErrInvalid, protocol.MemberEvents.Level()))
-		return
-	}
-	if !c.store.levels.Active(protocol.EventDepartures) { // raising the level for this would rule out a rollback with the first vacated
-		t.Left = event.Departure{}
-	}
 	c.proposer.propose(part, epoch, t, done)
 }
 
@@ -43,13 +35,10 @@ func (s *Store) HandleForward(ctx context.Context, payload []byte) ([]byte, erro
 		return nil, fmt.Errorf("forwarded request: %w: %w", ErrInvalid, err)
 	}
 	switch kind {
-	case forwardNewest, forwardIndex:
+	case forwardIndex:
 		view, err := s.confirmedView(ctx)
 		if err != nil {
 			return appendRefusal(nil, err), nil
-		}
-		if kind == forwardNewest {
-			return appendNewest(nil, view.LastSeq), nil
 		}
 		return appendNewest(nil, view.Index), nil
 	case forwardReport:

@@ -6,16 +6,10 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"innkeeper/cluster/protocol"
-	"innkeeper/raftstore/internal/fsm"
 )
 
 // readAgain is the wait before a leader that did not answer, or is not known, is asked again.
 const readAgain = 50 * time.Millisecond
-
-// keyReadBarrier is the row of the versions table that serves as a barrier while the leader is below Level3.
-const keyReadBarrier = "read-barrier"
 
 // reads shares questions for the leader's applied index among those who ask at the same time. An answer counts for everybody who
 // asked before the question was sent, so at most one question of a node is under way, however many readers there are.
@@ -136,11 +130,6 @@ func (q *reads) ask(ctx context.Context) (uint64, error) {
 	}
 	if leader == "" || q.store.config.Forward == nil {
 		return 0, &NotLeaderError{Leader: leader}
-	}
-	if level := q.store.config.Linked(leader); level != 0 && !protocol.ReadIndex.SupportedBy(int(level)) {
-		// An older leader reports only its newest event. A write returns when it is applied here, and so is everything before it.
-		_, err := q.store.tables.Put(ctx, Put{Table: fsm.TableVersions, Key: keyReadBarrier})
-		return q.store.View().Index, err
 	}
 	answer, err := q.store.config.Forward.Forward(ctx, leader, []byte{forwardIndex, forwardVersion})
 	if err != nil {

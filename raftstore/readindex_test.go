@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"innkeeper/channel/event"
-	"innkeeper/raftstore/internal/fsm"
 )
 
 // TestReadIndexSeesWhatWasCommitted reads from every node what was committed a moment before.
@@ -113,27 +112,22 @@ func TestReadIndexAfterClose(t *testing.T) {
 }
 
 func TestReadIndexCoversTableRows(t *testing.T) {
-	for _, leaderLevel := range []Level{Level2, Level3} {
-		synctest.Test(t, func(t *testing.T) {
-			c := newTestCluster(t, 3, func(c *Config) { c.Linked = func(string) Level { return leaderLevel } })
-			defer c.close()
-			_, leader := c.leader()
-			for id, s := range c.stores {
-				if _, err := leader.Tables().Put(t.Context(), Put{Table: "t", Key: id}); err != nil {
-					t.Fatal(err)
-				}
-				if err := s.ReadIndex(t.Context()); err != nil {
-					t.Fatal(err)
-				}
-				if _, ok := s.Tables().Row("t", id); !ok {
-					t.Errorf("%s lacks a committed row with a leader of level %d", id, leaderLevel)
-				}
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, nil)
+		defer c.close()
+		_, leader := c.leader()
+		for id, s := range c.stores {
+			if _, err := leader.Tables().Put(t.Context(), Put{Table: "t", Key: id}); err != nil {
+				t.Fatal(err)
 			}
-			if _, wrote := leader.Tables().Row(fsm.TableVersions, keyReadBarrier); wrote != (leaderLevel < Level3) {
-				t.Errorf("a barrier row was written: %v, with a leader of level %d", wrote, leaderLevel)
+			if err := s.ReadIndex(t.Context()); err != nil {
+				t.Fatal(err)
 			}
-		})
-	}
+			if _, ok := s.Tables().Row("t", id); !ok {
+				t.Errorf("%s lacks a committed row", id)
+			}
+		}
+	})
 }
 
 func TestCatchUpCostsAnEntryOnlyInAnEmptyTerm(t *testing.T) {

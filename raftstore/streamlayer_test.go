@@ -20,8 +20,8 @@ func testTransport(c *testCluster, l net.Listener, node string) *raft.NetworkTra
 	dial := c.net.dialer(node)
 	line := raftnet.NewStream(raftnet.Config{
 		NodeID: node, Listener: l, AddrOf: func(to string) string { return to + ":1" },
-		Dial:    func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
-		InForce: func() int { return int(LevelReleased) }, Linked: func(string) int { return 0 },
+		Dial:  func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
+		Level: int(LevelNewest), InForce: func() int { return int(LevelOldest) }, Linked: func(string) int { return 0 },
 	})
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: line, ServerAddressProvider: raftnet.ByNodeID{}, MaxPool: 1, Timeout: time.Second, Logger: raftnet.NewLogger(c.stores["n0"].log),

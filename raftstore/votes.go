@@ -1,12 +1,10 @@
 package raftstore
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strconv"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 	"innkeeper/raftstore/internal/disk"
 	"innkeeper/raftstore/internal/votes"
@@ -67,10 +65,10 @@ type surveyNode struct{ *Store }
 func (n surveyNode) Servers() []ServerInfo { return n.membership.Servers() }
 func (n surveyNode) LastIndex() uint64     { return n.raft.LastIndex() }
 
-// Ask returns an empty report for a running node of an older release, so that an upgrade does not delay elections.
+// Ask returns an empty report if this store has no Forwarder.
 func (n surveyNode) Ask(ctx context.Context, node string) (votes.Report, error) {
 	c := &n.config
-	if c.Forward == nil || !protocol.RaftReports.SupportedBy(int(min(c.Level, cmp.Or(c.Linked(node), c.Level)))) {
+	if c.Forward == nil {
 		return votes.Report{}, nil
 	}
 	answer, err := c.Forward.Forward(ctx, node, append([]byte{forwardReport, forwardVersion}, c.NodeID...))

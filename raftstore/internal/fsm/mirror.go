@@ -149,8 +149,8 @@ type changedTable struct {
 	changes TableChanges
 }
 
-// AnswerMirror returns what the state has beyond a request. removals reports whether the mirror can read a list of removed keys.
-func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table string) bool, removals bool) MirrorAnswer {
+// AnswerMirror returns what the state has beyond a request.
+func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table string) bool) MirrorAnswer {
 	a := MirrorAnswer{Diverged: !s.continues(r), request: r, head: mirrorPage{index: s.index, Leadership: l}}
 	if s.version > r.version {
 		a.head.placement = new(s.placement)
@@ -163,7 +163,6 @@ func (s *State) AnswerMirror(r MirrorRequest, l Leadership, mirrored func(table 
 		t := changedTable{TableView: s.tables.View(name)}
 		if after > 0 && !tb.mirrored {
 			t.changes = s.tables.ChangesAfter(name, after)
-			t.changes.Known = t.changes.Known && (removals || len(t.changes.Removed) == 0)
 		}
 		a.changed = append(a.changed, t)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // pageFor is what a source with these tables answers, after a trip over the wire.
-func pageFor(t *testing.T, source *Tables, have *Image, room int, removals bool) *mirrorPage {
+func pageFor(t *testing.T, source *Tables, have *Image, room int) *mirrorPage {
 	t.Helper()
 	request, err := DecodeMirrorRequest(have.request(false).append(nil))
 	if err != nil {
@@ -19,7 +19,7 @@ func pageFor(t *testing.T, source *Tables, have *Image, room int, removals bool)
 	}
 	state := New()
 	state.tables = *source
-	page, err := decodeMirrorPage(state.AnswerMirror(request, Leadership{}, func(string) bool { return true }, removals).encode(room))
+	page, err := decodeMirrorPage(state.AnswerMirror(request, Leadership{}, func(string) bool { return true }).encode(room))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +44,7 @@ func TestMirrorEqualsItsSource(t *testing.T) {
 		for range 40 {
 			mutate(rng.IntN(1 + rng.IntN(60)))
 			for more := true; more; {
-				page := pageFor(t, &source, copied, 40+rng.IntN(2)*200, seed%2 == 0)
+				page := pageFor(t, &source, copied, 40+rng.IntN(2)*200)
 				if copied, more = copied.with(page), page.more; more {
 					mutate(rng.IntN(3))
 				}
@@ -66,15 +66,12 @@ func TestMirrorReceivesOnlyWhatHasChanged(t *testing.T) {
 	for i := range 1000 {
 		source.change(&TableChange{Put: Put{Table: "t", Key: fmt.Sprint(i), Value: []byte("v")}, NowMs: 1})
 	}
-	copied := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes, true))
+	copied := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes))
 	source.change(&TableChange{Put: Put{Table: "t", Key: "1"}, Remove: true, NowMs: 1})
 	source.change(&TableChange{Put: Put{Table: "t", Key: "2", Value: []byte("w")}, NowMs: 1})
-	got := pageFor(t, &source, copied, mirrorPageBytes, true).tables[0]
+	got := pageFor(t, &source, copied, mirrorPageBytes).tables[0]
 	if got.pruned || len(got.written) != 1 || !reflect.DeepEqual(got.removed, []string{"1"}) {
 		t.Errorf("the mirror receives %+v", got)
-	}
-	if older := pageFor(t, &source, copied, mirrorPageBytes, false).tables[0]; len(older.kept) != 998 || older.removed != nil {
-		t.Errorf("an older mirror receives %d kept versions, and the keys %q", len(older.kept), older.removed)
 	}
 }
 
@@ -86,11 +83,11 @@ func TestUpdatesOfOneImageMayOverlap(t *testing.T) {
 	}
 	valueIn := func(m *Image) string { return string(m.tables["t"].freeze("t").Rows()[0].Value) }
 	put("old")
-	shared := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes, true))
+	shared := NewImage().with(pageFor(t, &source, NewImage(), mirrorPageBytes))
 	var updates sync.WaitGroup
 	for _, value := range []string{"a", "b", "c"} {
 		put(value)
-		page := pageFor(t, &source, shared, mirrorPageBytes, true)
+		page := pageFor(t, &source, shared, mirrorPageBytes)
 		updates.Go(func() {
 			if got, kept := valueIn(shared.with(page)), valueIn(shared); got != value || kept != "old" {
 				t.Errorf("the new image has %q and the shared one %q, want %q and the old value", got, kept, value)

@@ -29,7 +29,7 @@ type tableDelta struct {
 	// If pruned is set, kept lists the versions of the older rows that still exist, in ascending order.
 	pruned bool
 	kept   []uint64
-	// removed lists keys instead, from feature level 6.
+	// removed lists keys instead.
 	removed []string
 }
 

@@ -6,14 +6,8 @@ import (
 	"log/slog"
 	"sync"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/wire"
 )
-
-// streamVersionLevels begins the greeting of a node that announces levels, to a node that surely understands it: behind the id
-// come, a byte each, the level that the dialer understands and the one in force. Where the level in force is above protocol.Level1
-// every connection begins so. A released node refuses it, and so receives no entry that would stop it.
-const streamVersionLevels = 2
 
 // streamLevels keeps Raft of nodes apart that do not understand each other.
 type streamLevels struct {
@@ -28,23 +22,17 @@ type streamLevels struct {
 // greeting begins a connection to a node that understands at least level.
 func (l *streamLevels) greeting(node string) (b []byte, level int) {
 	force := l.inForce()
-	if force == protocol.Level1 && (l.linked(node) <= protocol.Level1) {
-		return wire.AppendBytes([]byte{streamVersion}, node), protocol.Level1
-	}
-	return append(wire.AppendBytes([]byte{streamVersionLevels}, node), byte(l.mine), byte(force)), force
+	return append(wire.AppendBytes([]byte{streamVersion}, node), byte(l.mine), byte(force)), force
 }
 
 // checkLevel reads the levels of a greeting and refuses a connection over which nodes would not understand each other.
-func (c *streamConn) checkLevel(version byte) error {
+func (c *streamConn) checkLevel() error {
 	l := &c.stream.levels
-	theirs, force := protocol.Level1, protocol.Level1
-	if version == streamVersionLevels {
-		var b [2]byte
-		if _, err := io.ReadFull(c.Conn, b[:]); err != nil {
-			return err
-		}
-		theirs, force = int(b[0]), int(b[1])
+	var b [2]byte
+	if _, err := io.ReadFull(c.Conn, b[:]); err != nil {
+		return err
 	}
+	theirs, force := int(b[0]), int(b[1])
 	c.stream.mu.Lock()
 	c.level = theirs
 	c.stream.mu.Unlock()

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"innkeeper/cluster/protocol"
 )
 
 // Stream implements raft.StreamLayer. It tracks every connection, so that Close can disconnect a node immediately; Raft's own transport
@@ -72,8 +70,6 @@ func NewStream(c Config) *Stream {
 //   - Connections are pooled by ID, so a connection always serves the node that it was made for.
 //   - Requests name their sender by ID, and followers record their vote under that name. With addresses, two nodes that have exchanged
 //     them could win the same term.
-//
-// Nodes of level 1 name themselves by address. That is compatible, because the names are only compared.
 type ByNodeID struct{}
 
 // ServerAddr implements raft.ServerAddressProvider.
@@ -158,10 +154,11 @@ func (s *Stream) Close() error {
 // Done returns a channel that Close closes.
 func (s *Stream) Done() <-chan struct{} { return s.ctx.Done() }
 
-// streamVersion begins what a connection begins with: this byte, uvarint length, id of the node that is meant. Raft itself
-// takes whoever answers for that node. A new node at the address of a dead one would answer in its place, and has forgotten
-// all that the other had agreed to: with its vote, one could lead who lacks what was committed.
-const streamVersion = 1
+// streamVersion begins what a connection begins with: this byte, uvarint length, id of the node that is meant, and a byte each
+// for the level that the dialer supports and the level in force. Raft itself takes whoever answers for that node. A new node at the
+// address of a dead one would answer in its place, and has forgotten all that the other had agreed to: with its vote, one could lead
+// who lacks what was committed.
+const streamVersion = 2
 
 type streamConn struct {
 	net.Conn
@@ -225,8 +222,7 @@ func (c *streamConn) greeted() error {
 	if _, err := io.ReadFull(c.Conn, head[:]); err != nil {
 		return err
 	}
-	levels := head[0] == streamVersionLevels && c.stream.levels.mine > protocol.Level1
-	if head[0] != streamVersion && !levels || head[1] > 127 {
+	if head[0] != streamVersion || head[1] > 127 {
 		return fmt.Errorf("connection of another version: it begins with %x", head)
 	}
 	node := make([]byte, head[1])
@@ -236,7 +232,7 @@ func (c *streamConn) greeted() error {
 	if string(node) != c.stream.self {
 		return fmt.Errorf("connection is for node %q, which is not here", node)
 	}
-	return c.checkLevel(head[0])
+	return c.checkLevel()
 }
 
 func (c *streamConn) Close() error {

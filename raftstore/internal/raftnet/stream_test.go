@@ -16,10 +16,10 @@ import (
 )
 
 func TestRaisingTheLevelKeepsConnectionsToCurrentNodes(t *testing.T) {
-	levels := map[string]int{"current": protocol.Level4, "older": protocol.Level3, "unlinked": 0}
+	levels := map[string]int{"current": protocol.LevelNewest, "older": protocol.LevelOldest, "unlinked": 0}
 	s := NewStream(Config{
-		Level: protocol.Level4, Linked: func(node string) int { return levels[node] },
-		InForce: func() int { return protocol.Level1 },
+		Level: protocol.LevelNewest, Linked: func(node string) int { return levels[node] },
+		InForce: func() int { return protocol.LevelOldest },
 		Dial: func(context.Context, string, string) (net.Conn, error) {
 			conn, peer := net.Pipe()
 			t.Cleanup(func() { peer.Close() })
@@ -33,8 +33,8 @@ func TestRaisingTheLevelKeepsConnectionsToCurrentNodes(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.CloseOlder(protocol.Level4)
-		if open := conn.SetDeadline(time.Time{}) == nil; open != (level == protocol.Level4) {
+		s.CloseOlder(protocol.LevelNewest)
+		if open := conn.SetDeadline(time.Time{}) == nil; open != (level == protocol.LevelNewest) {
 			t.Errorf("connection to the %s node: open is %v", node, open)
 		}
 		conn.Close()
