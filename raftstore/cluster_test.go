@@ -573,15 +573,15 @@ func TestTrimKeepsWhatCursorsNeed(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		add(0, 500)
-		if first, _, _, _ := s.Events().ReadShared(499, 1); first != 1 {
-			t.Fatalf("first event is %d before the cursor moved", first)
+		if floor, _, events := s.Events().Read(AllApps, 0, 1000); floor != 0 || len(events) != 500 {
+			t.Fatalf("%d events after seq %d before the cursor moved", len(events), floor)
 		}
 		if err := s.Events().SetCursor(ctx, "slow", 300); err != nil {
 			t.Fatal(err)
 		}
 		add(500, 1)
-		if first, _, _, _ := s.Events().ReadShared(499, 1); first != 301 {
-			t.Fatalf("first event is %d, want 301", first)
+		if floor, _, events := s.Events().Read(AllApps, 300, 1000); floor != 300 || len(events) != 201 {
+			t.Fatalf("%d events after seq %d, want 201 after 300", len(events), floor)
 		}
 		if err := s.Events().DropCursor(ctx, "slow"); err != nil {
 			t.Fatal(err)

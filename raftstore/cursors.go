@@ -3,7 +3,6 @@ package raftstore
 import (
 	"context"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 )
 
@@ -52,26 +51,7 @@ func (e *Events) DropCursor(ctx context.Context, name string) error {
 }
 
 // SweepBelow returns the seq below which the cursors of idle rules should be advanced. It is 0 once events are retained per app. Before,
-// such a cursor would block a trim and then get a false gap, and a leader of an older release would reread all events after it.
+// a cursor below the shared log of an old state would get a false gap.
 func (e *Events) SweepBelow() uint64 {
-	s := e.store
-	s.machine.mu.Lock()
-	shared, active := s.machine.state.SharedEvents(), s.machine.state.Events().PerApp()
-	s.machine.mu.Unlock()
-	first, last := shared.Range()
-	switch {
-	case active:
-		return 0
-	case s.levels.Active(protocol.PerAppRetention):
-		return first - 1
-	}
-	lag := uint64(s.config.Retention / 2)
-	if !s.levels.Check(protocol.PerAppRetention).Usable() {
-		lag = min(lag, CursorReach)
-	}
-	below := max(last-min(lag, last), first-1)
-	if age := s.config.RetentionAge; age > 0 {
-		below = max(below, shared.LastBefore(s.config.Clock.Earliest().Add(-age/2).UnixMilli()))
-	}
-	return below
+	return locked(e.store, func(s *fsm.State) uint64 { return s.Events().SweepBelow() })
 }

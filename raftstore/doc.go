@@ -47,7 +47,7 @@
 // # Retention
 //
 // Events are kept beyond Config.Retention while a cursor needs them, up to Config.RetentionMax. Beyond that they are compacted into a
-// fold (see package fsm). From feature level 5, each app has its own backlog, and the largest is folded first. A fold covers a sixteenth
+// fold (see package fsm). Each app has its own backlog, and the largest is folded first. A fold covers a sixteenth
 // of RetentionMax at a time, and takes about 0.5 µs per event. The leader decides what to discard and appends that decision to the log,
 // because nodes may be configured differently.
 //

@@ -16,7 +16,7 @@ func (s *Store) Stats() Stats {
 		Commits: s.stats.commits.read(), Fsyncs: s.disk.Fsyncs(), Snapshots: s.disk.Snapshots(),
 		Proposed: s.stats.proposed.Load(), Refused: s.stats.refused.Load(), Retries: s.stats.retries.Load(),
 		Pending:       int(s.stats.pending.Load()),
-		StaleDetected: s.witness.Losses(), DamageDiscarded: s.stats.discarded.Load(), SharedFolds: s.stats.sharedFolds.Load(),
+		StaleDetected: s.witness.Losses(), DamageDiscarded: s.stats.discarded.Load(),
 	}
 	size := locked(s, (*fsm.State).Stats)
 	st.Occupied, st.Open, st.ChannelMembers, st.OccupiedBytes = size.Occupied, size.Open, size.ChannelMembers, size.SetBytes

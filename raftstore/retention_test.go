@@ -17,6 +17,12 @@ func foldedEvents(s *Store, after uint64, limit int) (Gap, []Event) {
 	return s.Events().Gap(after+1, floor), slices.DeleteFunc(events, func(e Event) bool { return e.Seq > floor })
 }
 
+// keptAfter returns the seq after which the log has every event, in a backlog or in the shared log.
+func keptAfter(s *Store) uint64 {
+	floor, _, _ := s.Events().Read(AllApps, 0, 1)
+	return floor
+}
+
 // TestRetentionMax: a leader gives events up when there are more than are kept at most, and not before.
 func TestRetentionMax(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -38,8 +44,8 @@ func TestRetentionMax(t *testing.T) {
 			synctest.Wait()
 		}
 		churn(0, 200)
-		if st := s.Stats(); st.FirstEvent != 1 || st.LastEvent != 400 || st.Folded != 0 {
-			t.Errorf("while not too many: events %d to %d, %d folded", st.FirstEvent, st.LastEvent, st.Folded)
+		if st := s.Stats(); keptAfter(s) != 0 || st.LastEvent != 400 || st.Folded != 0 {
+			t.Errorf("while not too many: events %d to %d, %d folded", keptAfter(s)+1, st.LastEvent, st.Folded)
 		}
 		churn(200, 600)
 		for id, other := range c.stores {
@@ -47,12 +53,12 @@ func TestRetentionMax(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 			st := other.Stats()
-			if kept := st.LastEvent + 1 - st.FirstEvent; st.LastEvent != 1200 || kept > 400 || kept < 375 || st.Folded == 0 {
-				t.Errorf("%s: events %d to %d, %d folded", id, st.FirstEvent, st.LastEvent, st.Folded)
+			if kept := st.LastEvent - keptAfter(other); st.LastEvent != 1200 || kept > 400 || kept < 375 || st.Folded == 0 {
+				t.Errorf("%s: events %d to %d, %d folded", id, keptAfter(other)+1, st.LastEvent, st.Folded)
 			}
 		}
 		gap, events := foldedEvents(s, 0, 10)
-		if gap.From != 1 || gap.To != s.Stats().FirstEvent-1 || len(events) != 10 || events[9].Seq != 10 {
+		if gap.From != 1 || gap.To != keptAfter(s) || len(events) != 10 || events[9].Seq != 10 {
 			t.Errorf("gap %+v, %d events", gap, len(events))
 		}
 		if err := s.Events().SetCursor(ctx, "hook", gap.To); err != nil {

@@ -38,8 +38,6 @@ type Stats struct {
 	Retries                 uint64    // batches sent again
 	Pending                 int       // transitions proposed here that wait for their outcome
 
-	SharedFolds uint64 // times that this node, as leader, folded the events of all apps because a member is below Level5
-
 	StaleDetected   uint64 // times that this node, or a follower while this node led, was found to have lost committed entries
 	DamageDiscarded uint64 // 1 if this Store started on state that had been discarded
 }
@@ -75,5 +73,4 @@ type counters struct {
 	proposed, refused, retries atomic.Uint64
 	pending                    atomic.Int64
 	discarded                  atomic.Uint64
-	sharedFolds                atomic.Uint64
 }

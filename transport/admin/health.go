@@ -89,8 +89,6 @@ type Conditions struct {
 	Unavailable   int      `json:"unavailable_partitions,omitempty"`
 	UnavailableOn []string `json:"unavailable_on,omitempty"`
 
-	EventsDropped bool `json:"events_dropped,omitempty"` // it has recently dropped the oldest events of all apps
-
 	// UsageGrowth is how many more bytes its usage files will take in 30 days. It is set, with DiskFree, only if the disk has no space for them.
 	UsageGrowth  uint64 `json:"usage_growth,omitempty"`
 	DiskFree     uint64 `json:"disk_free,omitempty"`

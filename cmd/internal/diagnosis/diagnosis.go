@@ -81,7 +81,6 @@ var (
 	certificateExpiring = kind{"certificate_expiring", admin.Warning, "certificates expire soon"}
 	noSecret            = kind{"no_secret", admin.Warning, ""}
 	appOutOfMemory      = kind{"app_out_of_memory", admin.Warning, "apps have used up their share of memory"}
-	eventLogFull        = kind{"event_log_full", admin.Warning, "nodes found the event log full"}
 	removalLate         = kind{"removal_late", admin.Warning, "deleted apps still have data"}
 	planMissing         = kind{"plan_missing", admin.Warning, "apps or accounts have a plan that does not exist"}
 	appConflict         = kind{"app_conflict", admin.Warning, "parts of apps are not served as defined"}

@@ -184,12 +184,6 @@ func (a *assessment) figures(id string, f *admin.Figures, links *linkFindings) {
 			Node: id, Summary: node + " is overloaded", Detail: "it rejects publishes, or delays deliveries or reads", Remedy: "limit the busiest app, or add bandwidth or nodes",
 		})
 	}
-	if f.EventsDropped {
-		a.add(eventLogFull, admin.Problem{
-			Node: id, Summary: node + " dropped the oldest undelivered events of all apps in the last hour",
-			Detail: "the event log is full, and older nodes cannot retain events per app", Remedy: "upgrade all nodes, or raise state_events.retention_max",
-		})
-	}
 	if f.Repaired {
 		a.add(dataRepaired, admin.Problem{
 			Node: id, Summary: node + " found damaged or outdated data in the last hour", Detail: "it is repaired from other nodes", Remedy: "see its log for the disk to check",

@@ -13,7 +13,7 @@ type appView struct {
 // floor returns the last seq that an app has lost.
 func (l *EventLog) floor(app string) uint64 {
 	switch {
-	case l.backlogs.active:
+	case !l.sharesFold():
 		return l.backlogs.floor(app)
 	case app == AllApps:
 		return l.shared.first - 1

@@ -98,35 +98,10 @@ func (l *EventLog) slowestOf(app string) uint64 {
 	return slowest
 }
 
-// splitFold activates the backlogs, and gives each app the folded events that its cursors still need.
-func (l *EventLog) splitFold() {
-	l.backlogs.activate(l.shared.first-1, l.cursors)
-	type share struct {
-		foldWriter
-		after uint64
-	}
-	shares := map[string]*share{}
-	for app := range l.backlogs.cursors {
-		shares[app] = &share{after: l.slowestOf(app)}
-	}
-	l.fold.walk(0, func(e *rawEvent, raw []byte) bool {
-		for _, w := range [...]*share{shares[text(e.app)], shares[AllApps]} {
-			if w != nil && e.seq > w.after && e.seq > w.last {
-				w.add(e.seq, raw)
-			}
-		}
-		return true
-	})
-	for app, w := range shares {
-		l.backlogs.set(app, backlog{folded: w.finish()})
-	}
-	l.fold = fold{}
-}
-
 // spill removes the events up to seq from the shared log, and moves those that a cursor needs to the backlog of their app. Apps do not
 // affect each other, so the order of the map does not matter.
 func (l *EventLog) spill(seq uint64) {
-	if !l.backlogs.active {
+	if l.sharesFold() {
 		l.splitFold()
 	}
 	if seq = min(seq, l.shared.last); seq < l.shared.first {

@@ -371,7 +371,7 @@ func TestRetentionPerApp(t *testing.T) {
 		for i := range 20_000 {
 			applyTransition(s, event.Kind(1+i%2), "big", "room")
 			for commands := 0; i%500 == 499; commands++ {
-				cmd := s.Events().PlanTrim(limits, 1_700_000_000_000, true, limits.AgeMs > 0).Command(s.Events().Backlogs())
+				cmd := s.Events().PlanTrim(limits, 1_700_000_000_000, limits.AgeMs > 0).Command(s.Events().Backlogs())
 				if cmd == nil {
 					break
 				}

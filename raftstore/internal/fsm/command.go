@@ -264,16 +264,6 @@ func decodeCursor(b []byte) (cursorChange, error) {
 	return c, nil
 }
 
-// appendTrim encodes the command that removes the events up to seq that no cursor needs.
-func appendTrim(dst []byte, seq uint64) []byte {
-	return binary.AppendUvarint(cmdTrim.head(dst), seq)
-}
-
-// appendFold encodes the command that removes the events up to seq, and folds them for the cursors that need them.
-func appendFold(dst []byte, seq uint64) []byte {
-	return binary.AppendUvarint(cmdFold.head(dst), seq)
-}
-
 func decodeTrim(b []byte) (uint64, error) {
 	d := wire.Reader{Rest: b}
 	seq := d.Uvarint()

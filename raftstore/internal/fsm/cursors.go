@@ -55,18 +55,3 @@ func (c cursors) slowest(otherwise uint64) uint64 {
 
 // names lists the cursors in order.
 func (c cursors) names() []string { return slices.Sorted(maps.Keys(c)) }
-
-// hasCursorBelow reports whether a cursor is below seq. It checks the previous answer first, so a rule that stays behind does not
-// cause a scan of all cursors for each command.
-func (l *EventLog) hasCursorBelow(seq uint64) bool {
-	if cursor, ok := l.cursors[l.laggard]; ok && cursor < seq {
-		return true
-	}
-	for name, cursor := range l.cursors {
-		if cursor < seq {
-			l.laggard = name
-			return true
-		}
-	}
-	return false
-}

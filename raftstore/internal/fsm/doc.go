@@ -24,7 +24,7 @@
 // # Retention
 //
 // Limits may differ between nodes, so Apply never evaluates them. The leader calls [EventLog.PlanTrim] and commits the resulting command.
-// Events that a cursor still needs are compacted into a fold (fold.go). From feature level 5, they first move to their app's backlog
+// Events that a cursor still needs are compacted into a fold (fold.go). They first move to their app's backlog
 // (backlog.go), and the largest backlogs are folded first (retention.go).
 //
 // # Concurrent reads

@@ -20,9 +20,6 @@ func newEventLog() EventLog {
 // LastSeq returns the seq of the newest event.
 func (l *EventLog) LastSeq() uint64 { return l.shared.last }
 
-// PerApp reports whether events are retained per app.
-func (l *EventLog) PerApp() bool { return l.backlogs.active }
-
 // Cursor returns the cursor with a name.
 func (l *EventLog) Cursor(name string) (seq uint64, ok bool) {
 	seq, ok = l.cursors[name]
@@ -31,28 +28,6 @@ func (l *EventLog) Cursor(name string) (seq uint64, ok bool) {
 
 // Cursors returns a copy of all cursors.
 func (l *EventLog) Cursors() map[string]uint64 { return maps.Clone(l.cursors) }
-
-// RewindTarget returns the seq that a command must name to move a cursor back to seq. Until events are retained per app, the replicated
-// state does not record that an app had no events in a trimmed range, so the command has to skip that range.
-func (l *EventLog) RewindTarget(name string, seq uint64) uint64 {
-	if !l.backlogs.active && seq >= l.floor(appOfCursor(name)) {
-		return max(seq, l.shared.first-1)
-	}
-	return seq
-}
-
-// trim removes the events up to seq from the shared log. A new leader may propose an older command before it has applied the first
-// cmdSpill, so those spill too once backlogs are active.
-func (l *EventLog) trim(cmd command, seq uint64) {
-	switch {
-	case cmd == cmdSpill || l.backlogs.active:
-		l.spill(seq)
-	case cmd == cmdFold:
-		l.foldUpTo(seq)
-	default:
-		l.shared.trim(min(seq, l.cursors.slowest(l.shared.last)))
-	}
-}
 
 func (l *EventLog) cursor(cmd command, c cursorChange) any {
 	switch cmd {
@@ -70,7 +45,7 @@ func (l *EventLog) cursor(cmd command, c cursorChange) any {
 		l.release(appOfCursor(c.name))
 	case cmdCursorRewind:
 		before, first := l.cursors[c.name], l.shared.first
-		if l.backlogs.active {
+		if !l.sharesFold() {
 			first = l.backlogs.floor(appOfCursor(c.name)) + 1
 		}
 		if err := l.cursors.rewind(c.name, c.seq, first); err != nil {

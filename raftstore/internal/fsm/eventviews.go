@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"sort"
 
 	"innkeeper/channel/event"
 )
@@ -42,17 +41,6 @@ func (e SharedEvents) Read(after uint64, limit int) (events []Event, err error) 
 		})
 	}
 	return events, nil
-}
-
-// LastBefore returns the seq of the last event before a Unix time in milliseconds. It assumes that events are ordered by time, which
-// is only approximately true.
-func (e SharedEvents) LastBefore(ms int64) uint64 {
-	v := e.view
-	older := sort.Search(int(v.last+1-v.first), func(i int) bool {
-		raw, _ := v.at(v.first + uint64(i))
-		return raw.timeMs >= ms
-	})
-	return v.first - 1 + uint64(older)
 }
 
 // AppEvents is an immutable view of the events of one app, or those of AllApps. A read costs what that app's own events cost.

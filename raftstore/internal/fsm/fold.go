@@ -185,23 +185,6 @@ func (l *EventLog) readersBehind(readers []string, seq uint64) []readerRange {
 	return behind
 }
 
-// foldUpTo removes the events up to seq from the shared log, and folds them for the readers that are behind.
-func (l *EventLog) foldUpTo(seq uint64) {
-	seq = min(seq, l.shared.last)
-	if seq < l.shared.first {
-		return
-	}
-	if readers := l.readersBehind(l.cursors.names(), seq); len(readers) > 0 {
-		l.fold = cancelPairs(readers, func(yield func(e *rawEvent, raw []byte) bool) {
-			l.fold.walk(0, yield)
-			v := l.shared.view()
-			v.walkRaw(v.first, func(e *rawEvent, raw []byte) bool { return e.seq <= seq && yield(e, raw) })
-		})
-	}
-	l.shared.trim(seq)
-	l.pruneFold()
-}
-
 // cancelPairs returns the fold of all events for the readers that have not passed them.
 func cancelPairs(readers []readerRange, all iter.Seq2[*rawEvent, []byte]) fold {
 	// A pair can be omitted if each reader has delivered its end, or cannot have delivered its beginning.
@@ -236,19 +219,6 @@ func cancelPairs(readers []readerRange, all iter.Seq2[*rawEvent, []byte]) fold {
 		return true
 	})
 	return w.finish()
-}
-
-// pruneFold drops the chunks that all cursors have passed, and the whole fold once all cursors have reached the shared log.
-func (l *EventLog) pruneFold() {
-	if l.fold.count == 0 || l.hasCursorBelow(min(l.fold.chunks[0].last, l.shared.first-1)) {
-		return
-	}
-	slowest := l.cursors.slowest(l.shared.last)
-	if slowest+1 >= l.shared.first {
-		l.fold = fold{}
-		return
-	}
-	l.fold = l.fold.dropChunks(slowest)
 }
 
 // write writes one frame per chunk: prefix, uvarint seq of the first event, uvarint number of events, and the data.

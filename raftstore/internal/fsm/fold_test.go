@@ -340,7 +340,7 @@ func TestGoldenFold(t *testing.T) {
 }
 
 func TestExcess(t *testing.T) {
-	limits := Limits{MaxEvents: 1 << 30, MaxBytes: 1 << 30}
+	limits := Limits{Events: 1 << 29, MaxEvents: 1 << 30, MaxBytes: 1 << 30}
 	l := sharedLog{first: 1}
 	for i := range 10 * chunkEvents {
 		l.append(&rawTransition{event.Occupied, []byte("app"), []byte("channel"), int64(i), event.Departure{}}, 0, 0)
@@ -352,16 +352,16 @@ func TestExcess(t *testing.T) {
 	if l.bytes() != bytes {
 		t.Fatalf("counted %d bytes, there are %d", l.bytes(), bytes)
 	}
-	if got := limits.foldTo(l.view(), l.bytes(), 0); got != 0 {
+	if got := limits.spillTo(logUsage{shared: l.view(), sharedBytes: l.bytes()}); got != 0 {
 		t.Errorf("nothing is too much, got %d", got)
 	}
 	limits.MaxBytes = bytes / 2
-	upTo := limits.foldTo(l.view(), l.bytes(), 0)
+	upTo := limits.spillTo(logUsage{shared: l.view(), sharedBytes: l.bytes()})
 	l.trim(upTo)
 	if upTo%chunkEvents != chunkEvents-1 || l.bytes() > bytes/2 || l.bytes() < bytes/4 {
 		t.Errorf("trimmed to %d: %d bytes of %d", upTo, l.bytes(), bytes)
 	}
-	if got := limits.foldTo(l.view(), l.bytes(), 0); got != 0 {
+	if got := limits.spillTo(logUsage{shared: l.view(), sharedBytes: l.bytes()}); got != 0 {
 		t.Errorf("after the trim there is nothing to do, got %d", got)
 	}
 	t.Run("age", func(t *testing.T) {
@@ -371,12 +371,12 @@ func TestExcess(t *testing.T) {
 		for i := range 3000 {
 			l.append(&rawTransition{event.Occupied, []byte("app"), []byte("channel"), now - 3000 + int64(i), event.Departure{}}, 0, 0)
 		}
-		upTo := limits.foldTo(l.view(), 0, now)
+		upTo := limits.expiredTo(l.view(), now)
 		if upTo != 1400 {
 			t.Errorf("events up to %d are too old, want 1400", upTo)
 		}
 		l.trim(upTo)
-		if got := limits.foldTo(l.view(), 0, now); got != 0 {
+		if got := limits.expiredTo(l.view(), now); got != 0 {
 			t.Errorf("after the trim there is nothing to do, got %d", got)
 		}
 	})

@@ -124,37 +124,6 @@ func evictExpired(list []waitingOf, nowMs, ageMs int64) (evictions []appSeq) {
 	return evictions
 }
 
-// foldHurtsSmallerApp reports whether a fold up to seq would cause a gap for an app other than the one that fills the log.
-func (l *EventLog) foldHurtsSmallerApp(seq uint64) bool {
-	largest := 0
-	for _, index := range l.shared.index.apps {
-		largest = max(largest, len(index.seqs))
-	}
-	for name, cursor := range l.cursors {
-		if app := appOfCursor(name); cursor < seq && app != AllApps && len(l.shared.index.seqs(app)) < largest {
-			return true
-		}
-	}
-	return false
-}
-
-// foldTo returns the last event that must leave the shared log regardless of cursors, or 0. It is used before backlogs are active.
-func (l Limits) foldTo(v eventView, bytes int, nowMs int64) (upTo uint64) {
-	if kept, most := v.last+1-v.first, uint64(l.MaxEvents); kept > most {
-		upTo = v.last - (most - most/16)
-	}
-	if most := l.MaxBytes; bytes > most {
-		for i, c := range v.chunks[:len(v.chunks)-1] { // the last chunk is still being written
-			if bytes <= most-most/16 {
-				break
-			}
-			bytes -= c.bytes()
-			upTo = max(upTo, (v.first/chunkEvents+uint64(i)+1)*chunkEvents-1)
-		}
-	}
-	return min(max(upTo, l.expiredTo(v, nowMs)), v.last)
-}
-
 // expiredTo is lastExpired for the shared log.
 func (l Limits) expiredTo(v eventView, nowMs int64) uint64 {
 	if l.AgeMs == 0 {

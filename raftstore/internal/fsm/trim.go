@@ -3,14 +3,12 @@ package fsm
 // TrimAction is a way to remove events.
 type TrimAction uint8
 
-// TrimDelivered and TrimFold apply until events are retained per app, and the others from then on.
+// The ways to remove events.
 const (
-	TrimNone      TrimAction = iota
-	TrimDelivered            // remove events that every cursor has passed
-	TrimFold                 // remove events from the shared log, and fold those that a cursor needs
-	TrimSpill                // move events from the shared log to the backlogs of their apps
-	TrimEvict                // fold the largest backlogs
-	TrimExpire               // fold the expired events of all backlogs, if there are any
+	TrimNone   TrimAction = iota
+	TrimSpill             // move events from the shared log to the backlogs of their apps
+	TrimEvict             // fold the largest backlogs
+	TrimExpire            // fold the expired events of all backlogs, if there are any
 )
 
 // Trim is a decision to remove events.
@@ -18,37 +16,17 @@ type Trim struct {
 	Action TrimAction
 	UpTo   uint64 // the last seq that leaves the shared log
 
-	first        uint64 // of the shared log
-	full         bool   // the shared log exceeds a limit other than the age
-	budget       int    // for TrimEvict, as is measure
+	budget       int // for TrimEvict, as is measure
 	measure      measure
 	nowMs, ageMs int64 // for TrimExpire
 }
 
 // PlanTrim decides how events should be removed now. It runs after each batch of events, so it leaves all expensive work to the methods
-// of Trim. perApp allows the commands of feature level 5, and expire asks for a check of the age of the backlogs.
-func (l *EventLog) PlanTrim(limits Limits, nowMs int64, perApp, expire bool) Trim {
+// of Trim. expire asks for a check of the age of the backlogs. The shared log is trimmed first, because that loses nothing that a cursor needs.
+func (l *EventLog) PlanTrim(limits Limits, nowMs int64, expire bool) Trim {
 	u := l.logUsage()
-	if perApp || l.backlogs.active {
-		return planPerApp(limits, u, nowMs, expire)
-	}
-	v := u.shared
-	if upTo := limits.foldTo(v, u.sharedBytes, nowMs); upTo >= v.first {
-		full := v.last+1-v.first > uint64(limits.MaxEvents) || u.sharedBytes > limits.MaxBytes
-		return Trim{Action: TrimFold, UpTo: upTo, first: v.first, full: full}
-	}
-	keep := uint64(limits.Events)
-	least := v.first + keep/16 // the slack keeps commands rare
-	if v.last < least+keep || l.hasCursorBelow(least) {
-		return Trim{}
-	}
-	return Trim{Action: TrimDelivered, UpTo: l.cursors.slowest(v.last - keep)}
-}
-
-// planPerApp trims the shared log first, because that loses nothing that a cursor needs.
-func planPerApp(limits Limits, u logUsage, nowMs int64, expire bool) Trim {
 	if upTo := max(limits.spillTo(u), limits.expiredTo(u.shared, nowMs)); upTo >= u.shared.first {
-		return Trim{UpTo: upTo, first: u.shared.first}.AsSpill()
+		return Trim{Action: TrimSpill, UpTo: min(upTo, u.shared.first+maxSpill)}
 	}
 	if budget, m := limits.backlogBudget(u); m != nil {
 		return Trim{Action: TrimEvict, budget: budget, measure: m}
@@ -58,12 +36,6 @@ func planPerApp(limits Limits, u logUsage, nowMs int64, expire bool) Trim {
 	}
 	return Trim{}
 }
-
-// Unfair reports whether a TrimFold would make an app lose events because another app has filled the log.
-func (l *EventLog) Unfair(t Trim) bool { return t.full && l.foldHurtsSmallerApp(t.UpTo) }
-
-// AsSpill converts a TrimFold to a TrimSpill, which requires feature level 5.
-func (t Trim) AsSpill() Trim { return Trim{Action: TrimSpill, UpTo: min(t.UpTo, t.first+maxSpill)} }
 
 // Backlogs is an immutable view of the events that can be evicted.
 type Backlogs struct{ waiting []waitingOf }
@@ -75,10 +47,6 @@ func (l *EventLog) Backlogs() Backlogs { return Backlogs{l.backlogs.allWaiting()
 func (t Trim) Command(b Backlogs) []byte {
 	var evictions []appSeq
 	switch t.Action {
-	case TrimDelivered:
-		return appendTrim(nil, t.UpTo)
-	case TrimFold:
-		return appendFold(nil, t.UpTo)
 	case TrimSpill:
 		return appendSpill(nil, t.UpTo)
 	case TrimEvict:

@@ -74,7 +74,6 @@ func (m *Monitor) Run(ctx context.Context) {
 		corruptions, _ := m.cfg.Storage.Messages.Damage()
 		m.shed.observe(overload.PublishesRejected + overload.DeliveriesSkipped)
 		m.deferred.observe(overload.ReadsDeferred)
-		m.sharedFolds.observe(log.SharedFolds)
 		m.repairs.observe(corruptions + log.StaleDetected + log.DamageDiscarded)
 	}
 }
@@ -94,7 +93,6 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.UsageGrowth, c.DiskFree = m.cfg.Accounting.PastUsage.Shortage()
 	c.UsageAheadMs = m.cfg.Accounting.Meter.AheadMs()
 	c.StatementsDelayed = m.cfg.Accounting.StatementDelay.Cause()
-	c.EventsDropped = m.sharedFolds.within(repairShown)
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
 	c.Unavailable, c.UnavailableOn = m.cfg.Storage.Messages.Unavailable()
