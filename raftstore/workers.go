@@ -3,7 +3,6 @@ package raftstore
 import (
 	"context"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/raftstore/internal/fsm"
 	"innkeeper/raftstore/workers"
 )
@@ -33,25 +32,8 @@ func (l *WorkerLog) Changed(session uint64) <-chan struct{} { return l.assigned.
 // Apply commits a command with the current time, and returns when it is applied. Only the leader can.
 func (l *WorkerLog) Apply(ctx context.Context, c workers.Command) error {
 	c.TimeMs = l.store.config.Clock.Now().UnixMilli()
-	level5, err := l.usesLevel5(&c)
-	if err == nil {
-		c.Level5, c.Level7 = level5, c.Receipts || c.Op == workers.OpErase || l.store.levels.Active(protocol.JobReceipts)
-		c.Level10 = l.store.levels.Active(protocol.FairAssignment) // raising the level for it would rule out a rollback
-		_, err = l.store.apply(ctx, fsm.EncodeWorkers(c))
-	}
+	_, err := l.store.apply(ctx, fsm.EncodeWorkers(c))
 	return err
-}
-
-// usesLevel5 raises the feature level only for a command that gains from it, so a cluster with healthy workers can still be rolled back.
-func (l *WorkerLog) usesLevel5(c *workers.Command) (bool, error) {
-	if !l.store.levels.Active(protocol.FinalRuns) && !c.WantsLevel5() {
-		return false, nil
-	}
-	err := l.store.levels.Check(protocol.FinalRuns).Err()
-	if err != nil && !c.FinalRun {
-		return false, nil
-	}
-	return true, err
 }
 
 // Jobs describes a channel in each of its groups, as far as this node has applied the log.

@@ -74,7 +74,7 @@ func (g *group) choose(t *task, nowMs int64) (best *worker) {
 
 // triesFailingWorkers reports whether a channel goes to a failing worker when no healthy one is promising. Where the handler reads
 // messages, each failure uses one of a question's few attempts, so its channel waits for a healthy worker or a trial instead.
-func (g *group) triesFailingWorkers() bool { return g.Level10 && !g.Reads }
+func (g *group) triesFailingWorkers() bool { return g.assignsFairly() && !g.Reads }
 
 // rankSeeking is the rank of a channel that has failed, but may work on a worker that it has not tried.
 const rankSeeking = 1

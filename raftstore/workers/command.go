@@ -33,9 +33,9 @@ const (
 	OpExpire Op = "expire" // Sessions
 	OpLimit  Op = "limit"  // Quotas
 	OpRetry  Op = "retry"  // ends the backoffs and pauses that are due
-	OpErase  Op = "erase"  // Erasure; needs Level7
+	OpErase  Op = "erase"  // Erasure
 
-	// These are commands of feature level 9, as is an OpJoin with Wake.
+	// These let messages start jobs.
 	OpDeclare Op = "declare" // Wake, for a group without workers
 	OpWake    Op = "wake"    // Channels
 	OpChecked Op = "checked" // Results
@@ -57,9 +57,9 @@ type Release struct {
 	Token   uint64  `json:"fencing_token"`
 	Outcome Outcome `json:"outcome,omitempty"`
 	Error   string  `json:"error,omitempty"`
-	// Progress says that the job has acknowledged a message, so its earlier failures no longer count. It needs Level7.
+	// Progress says that the job has acknowledged a message, so its earlier failures no longer count.
 	Progress bool `json:"progress,omitempty"`
-	// Blocked says that the cluster did not confirm the job's last write, so the attempt that it had recorded does not count. It needs Level7.
+	// Blocked says that the cluster did not confirm the job's last write, so the attempt that it had recorded does not count.
 	Blocked bool `json:"blocked,omitempty"`
 	// Settled says that the job leaves no message unanswered, so its channel needs no follow-up job. It needs Command.FinishMs.
 	Settled bool `json:"settled,omitempty"`
@@ -80,11 +80,11 @@ type Command struct {
 	Releases []Release `json:"releases,omitempty"`
 	Sessions []uint64  `json:"sessions,omitempty"`
 	Quotas   []Quota   `json:"quotas,omitempty"`
-	FinalRun bool      `json:"final_run,omitempty"` // needs Level5
-	Receipts bool      `json:"receipts,omitempty"`  // the worker's jobs record their positions; needs Level7
+	FinalRun bool      `json:"final_run,omitempty"`
+	Receipts bool      `json:"receipts,omitempty"` // the worker's jobs record their positions
 	Erasure  Erasure   `json:"erasure,omitzero"`
 
-	// FinishMs is how long the worker's jobs may answer messages after their channels are vacated. It makes this a command of feature level 8.
+	// FinishMs is how long the worker's jobs may answer messages after their channels are vacated.
 	FinishMs int64 `json:"finish_ms,omitempty"`
 	// Reads says that the worker's handler reads messages. It needs FinishMs.
 	Reads bool `json:"reads,omitempty"`
@@ -93,25 +93,11 @@ type Command struct {
 	Channels [][]byte      `json:"channels,omitempty"`
 	Results  []CheckResult `json:"results,omitempty"`
 
-	// WakeOnly says that the worker needs no job for a channel without a question. It needs Level10.
+	// WakeOnly says that the worker needs no job for a channel without a question.
 	WakeOnly bool `json:"wake_only,omitempty"`
 
-	// Level5 is stored as the number of the log command. It switches the group to the rules of feature level 5 permanently.
-	Level5 bool `json:"-"`
-	// Level7 is stored likewise, and gives the group floors.
-	Level7 bool `json:"-"`
-	// Level10 is stored likewise, and switches the group to the assignment rules of feature level 10 permanently.
-	Level10 bool `json:"-"`
-}
-
-// WantsLevel5 reports whether the rules of feature level 5 would treat the command differently.
-func (c *Command) WantsLevel5() bool {
-	return c.FinalRun || slices.ContainsFunc(c.Releases, func(r Release) bool { return r.Outcome == OutcomeFailed })
-}
-
-// ConcernsWakes reports whether the command needs feature level 9.
-func (c *Command) ConcernsWakes() bool {
-	return len(c.Wake) > 0 || c.Op == OpDeclare || c.Op == OpWake || c.Op == OpChecked
+	// Omits is stored as the number of the log command. It is the zero value for every new command.
+	Omits Omitted `json:"-"`
 }
 
 // Append appends the command's stored form to dst.
@@ -158,6 +144,7 @@ type Occupied func(app string) iter.Seq2[[]byte, int64]
 
 // Apply applies a command, or refuses it and changes nothing.
 func (s *State) Apply(c *Command, occupied Occupied) error {
+	c = c.withoutOmitted()
 	g := s.group(c.App, c.Group)
 	switch {
 	case c.Op == OpCreate && g == nil:
@@ -167,10 +154,7 @@ func (s *State) Apply(c *Command, occupied Occupied) error {
 	case g == nil:
 		return NoGroup(c.Group)
 	}
-	g.Level5, g.Level10 = g.Level5 || c.Level5, g.Level10 || c.Level10
-	if c.Level7 && !g.hasFloors() {
-		g.resetFloors(c.TimeMs)
-	}
+	g.adoptRules(c)
 	var err error
 	peers := g.peers()
 	switch c.Op {
@@ -224,12 +208,10 @@ func (s *State) create(c *Command, occupied Occupied) error {
 	if err := s.checkCreate(c); err != nil {
 		return err
 	}
-	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas, Level5: c.Level5}, tasks: map[string]*task{}}
+	g := &group{groupRecord: groupRecord{App: c.App, ID: c.Group, Prefix: c.Prefix, Quotas: c.Quotas}, tasks: map[string]*task{}}
 	s.advance(c.TimeMs)
 	s.insert(g)
-	if c.Level7 {
-		g.resetFloors(c.TimeMs)
-	}
+	g.adoptInitialRules(c)
 	for name, timeMs := range occupied(c.App) {
 		if hasPrefix(name, g.Prefix) {
 			g.add(string(name), timeMs)
@@ -310,8 +292,8 @@ func (s *State) join(g *group, c *Command) error {
 	}
 	s.advance(c.TimeMs)
 	record := workerRecord{
-		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun && c.Level5,
-		Receipts: c.Receipts && c.Level7, FinishMs: c.FinishMs, Wake: c.Wake, WakeOnly: c.WakeOnly && c.Level10 && len(c.Wake) > 0,
+		ID: c.Worker, Session: s.next(), Capacity: c.Capacity, LeaseMs: c.LeaseMs, JoinedMs: c.TimeMs, Draining: c.Draining, FinalRun: c.FinalRun,
+		Receipts: c.Receipts, FinishMs: c.FinishMs, Wake: c.Wake, WakeOnly: c.WakeOnly && len(c.Wake) > 0,
 	}
 	g.workers = slices.Insert(g.workers, i, &worker{workerRecord: record, app: g.App})
 	s.followWakeNames(g, c.TimeMs)
@@ -329,8 +311,8 @@ func (s *State) update(g *group, c *Command) error {
 		return ErrNoSession
 	}
 	w.Capacity, w.Draining = c.Capacity, w.Draining || c.Draining // a delayed request must not undo a drain
-	w.Receipts, w.FinishMs = c.Receipts && c.Level7, c.FinishMs
-	if c.Level10 { // the worker may have joined at a lower level
+	w.Receipts, w.FinishMs = c.Receipts, c.FinishMs
+	if !c.Omits.FairAssignment { // the worker may have joined under the earlier rules
 		w.WakeOnly = c.WakeOnly && len(w.Wake) > 0
 		g.followWorkers()
 	}
@@ -338,10 +320,10 @@ func (s *State) update(g *group, c *Command) error {
 	g.noteReads(c)
 	for _, r := range c.Releases {
 		if t := s.held[r.Token]; t != nil && t.worker == w {
-			if r.Progress && c.Level7 {
+			if r.Progress && !c.Omits.Floors {
 				t.forgetFailures()
 			}
-			if r.Blocked && c.Level7 {
+			if r.Blocked && !c.Omits.Floors {
 				t.Blocked = r.Token
 			}
 			r.Outcome, r.Error, r.Settled = cmp.Or(r.Outcome, OutcomeReleased), g.redact(t, r.Error), c.settles(r) && w.finishes()

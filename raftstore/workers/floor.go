@@ -15,8 +15,6 @@ type Start struct {
 	Blocked    uint64 `json:"blocked,omitempty"` // the fencing token of the latest job that has ended with Release.Blocked
 }
 
-func (g *group) hasFloors() bool { return g.FloorMs != 0 }
-
 // resetFloors excludes all earlier messages, in every channel of the group.
 func (g *group) resetFloors(nowMs int64) {
 	g.FloorMs = max(nowMs, 1)

@@ -6,7 +6,7 @@ import "slices"
 // the state machine only has to report each change of the occupancy to its worker, and to replace a job that has ended too early. That
 // replacement is a follow-up job. It uses the phases of a final run, but has its own queue, because other workers accept it.
 //
-// All of this begins with a command of feature level 8, which is one that has a FinishMs.
+// All of this begins with a command that has a FinishMs.
 
 // finishes reports whether the worker's jobs finish their messages on vacated channels. Such a worker accepts follow-up jobs.
 func (w *workerRecord) finishes() bool { return w.FinishMs > 0 }

@@ -12,12 +12,12 @@ const (
 	Backoff                 // its work has failed, and is retried later
 	Finished                // its work has succeeded, and is not repeated until the channel is next occupied or woken
 
-	// These correspond to Waiting, Running and Backoff for the final run of a vacant channel. They need feature level 5.
+	// These correspond to Waiting, Running and Backoff for the final run of a vacant channel.
 	FinalWaiting
 	FinalRunning
 	FinalBackoff
 
-	// The last job of an occupied or a vacant channel has ended, and may have missed a question. They need feature level 9.
+	// The last job of an occupied or a vacant channel has ended, and may have missed a question.
 	Checking
 	FinalChecking
 	phases

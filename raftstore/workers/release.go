@@ -17,10 +17,10 @@ func (s *State) release(g *group, t *task, r Release, nowMs int64) {
 	w.tasks.Remove(t.element)
 	delete(s.held, t.Token)
 	g.leavePhase(t)
-	if outcome == OutcomeFailed && (g.Level5 || t.Phase == Running) {
+	if outcome == OutcomeFailed && (g.judgesFailures() || t.Phase == Running) {
 		g.recordFailure(t.reportedFailure(r, nowMs))
 	}
-	if g.Level5 {
+	if g.judgesFailures() {
 		w.judge(t, outcome, nowMs)
 	}
 	t.settle(r)
@@ -28,7 +28,7 @@ func (s *State) release(g *group, t *task, r Release, nowMs int64) {
 	if t.Phase.stopping() || !final && nowMs-t.AssignedMs >= stableAfter.Milliseconds() {
 		t.forgetFailures()
 	}
-	if outcome == OutcomeFailed && g.Level5 {
+	if outcome == OutcomeFailed && g.judgesFailures() {
 		t.rememberFailure(w.Session, r.Error)
 	}
 	t.worker, t.element, t.Token, t.Changed, t.AssignedMs = nil, nil, 0, 0, 0
@@ -56,7 +56,7 @@ func (s *State) fail(g *group, t *task, workerFails bool, outcome Outcome, nowMs
 	if outcome == outcomeLost {
 		counted, t.Tried = counted-freeLosses, nil
 	}
-	if g.Level10 && outcome == OutcomeFailed && !t.Asked { // a question has few attempts, and keeps its place
+	if g.assignsFairly() && outcome == OutcomeFailed && !t.Asked { // a question has few attempts, and keeps its place
 		t.Rank = g.rankAfterFailure(t)
 	}
 	switch {

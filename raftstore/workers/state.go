@@ -7,10 +7,8 @@
 // One counter numbers sessions, assignments and their ends. The number of an assignment is its fencing token, and a worker's cursor is
 // the last number that it has seen.
 //
-// A group follows the rules of feature level 4 until it receives a command of level 5, so older logs replay unchanged. Level 5 adds
-// final runs (final.go), a circuit breaker for each worker (health.go), and the counting of jobs that fail while they stop. Level 7 adds
-// floors (floor.go) and erasure (erase.go), and level 8 adds follow-up jobs (followup.go). Level 9 lets messages start jobs (wake.go).
-// Level 10 keeps failing channels from blocking the others (assign.go), and adds groups in which only messages start jobs.
+// Other files add final runs (final.go), a circuit breaker for each worker (health.go), floors (floor.go), erasure (erase.go), follow-up
+// jobs (followup.go) and jobs that messages start (wake.go). Stored commands that predate one of these replay without it (replay.go).
 package workers
 
 import (

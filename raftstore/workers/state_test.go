@@ -36,7 +36,7 @@ func (w *world) try(c Command) error {
 	if err != nil {
 		w.Fatal(err)
 	}
-	decoded.Level5, decoded.Level7, decoded.Level10 = w.level5, w.level7, w.level10
+	decoded.Omits = Omitted{FinalRuns: !w.level5, Floors: !w.level7, FairAssignment: !w.level10}
 	return w.Apply(decoded, func(string) iter.Seq2[[]byte, int64] {
 		return func(yield func([]byte, int64) bool) {
 			for name, ms := range w.occupied {

@@ -9,8 +9,6 @@ import (
 //
 //   - A channel's owner accepts a question only while the channel is awake in its copy of this state. Otherwise it commits OpWake first.
 //   - That copy can be behind, so a channel whose last job has ended is checked for unread questions (check.go).
-//
-// All of this needs feature level 9.
 
 // WakeRule selects the questions of one group.
 type WakeRule struct {

@@ -57,22 +57,8 @@ func EncodeNotice(n Notice) []byte { return n.append(nil) }
 // EncodeTableChange returns the command that writes or removes a row. Its result is a TableResult.
 func EncodeTableChange(c TableChange) []byte { return c.append(nil) }
 
-// EncodeWorkers returns a command for a worker group. Its number stores c.Level5, c.Level7 and c.Level10.
-func EncodeWorkers(c workers.Command) []byte {
-	switch {
-	case c.Level10:
-		return c.Append(cmdWorkers10.head(nil))
-	case c.ConcernsWakes():
-		return c.Append(cmdWorkers9.head(nil))
-	case c.FinishMs > 0:
-		return c.Append(cmdWorkers8.head(nil))
-	case c.Level7:
-		return c.Append(cmdWorkers7.head(nil))
-	case c.Level5:
-		return c.Append(cmdWorkers5.head(nil))
-	}
-	return c.Append(cmdWorkers.head(nil))
-}
+// EncodeWorkers returns a command for a worker group.
+func EncodeWorkers(c workers.Command) []byte { return c.Append(cmdWorkers10.head(nil)) }
 
 // CommandName returns the name of an encoded command, for messages.
 func CommandName(cmd []byte) string { return command(cmd[0]).String() }

@@ -1,5 +1,7 @@
 package fsm
 
+import "innkeeper/raftstore/workers"
+
 // This file reads stored data. It applies the commands that only earlier releases wrote, and keeps the state that they left behind.
 // Every replica must reach the same state from the same log, so these rules never change, and loading a snapshot never converts it.
 
@@ -104,4 +106,9 @@ func (l *EventLog) splitFold() {
 		l.backlogs.set(app, backlog{folded: w.finish()})
 	}
 	l.fold = fold{}
+}
+
+// omittedRules returns the rules that did not exist when a number of the worker command was in use.
+func omittedRules(cmd command) workers.Omitted {
+	return workers.Omitted{FinalRuns: cmd == cmdWorkers, Floors: cmd < cmdWorkers7, FairAssignment: cmd < cmdWorkers10}
 }

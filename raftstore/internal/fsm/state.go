@@ -117,7 +117,7 @@ func (s *State) Apply(b []byte) (result any, placed bool, err error) {
 		if err != nil {
 			return nil, false, fmt.Errorf("%v: %w", cmd, err)
 		}
-		c.Level5, c.Level7, c.Level10 = cmd != cmdWorkers, cmd >= cmdWorkers7, cmd >= cmdWorkers10
+		c.Omits = omittedRules(cmd)
 		return s.workers.Apply(c, s.sets.occupiedOf), false, nil
 	}
 	return nil, false, fmt.Errorf("%v is not handled", cmd)

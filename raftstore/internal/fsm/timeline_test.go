@@ -23,7 +23,7 @@ func TestGoldenTimelines(t *testing.T) {
 		t.Error("a restore has made the snapshot unreadable below level 7")
 	}
 	occupyAnother(t, s)
-	mustApply(t, s, EncodeWorkers(workers.Command{Op: workers.OpCreate, App: "app", Group: "g", TimeMs: 1_700_000_000_000}))
+	mustApply(t, s, appendWorkers(cmdWorkers, workers.Command{Op: workers.OpCreate, App: "app", Group: "g", TimeMs: 1_700_000_000_000}))
 	mustApply(t, s, golden(t, filepath.Join("commands", "timeline"), EncodeTimeline("aaaaaaaa", 1_700_000_001_000)))
 	occupyAnother(t, s)
 	s.StartNewCluster("bbbbbbbbbb", "node", nil, 1_700_000_002_000)

@@ -81,8 +81,8 @@ func TestGoldenFloors(t *testing.T) {
 	s := New()
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "chat:"}, {Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000, Receipts: true}} {
-		c.App, c.Group, c.TimeMs, c.Level7 = "app", "g", 1_700_000_000_000, true
-		mustApply(t, s, golden(t, filepath.Join("commands", "workers7-"+string(c.Op)), EncodeWorkers(c)))
+		c.App, c.Group, c.TimeMs = "app", "g", 1_700_000_000_000
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers7-"+string(c.Op)), appendWorkers(cmdWorkers7, c)))
 	}
 	mustApply(t, s, memberEntry(s, event.Transition{Kind: event.Occupied, App: "app", Name: "chat:a", TimeMs: 1_700_000_090_000}))
 	golden(t, "snapshot-workers7", snapshotBytes(t, s))
@@ -96,7 +96,7 @@ func TestGoldenFollowUps(t *testing.T) {
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	apply := func(c workers.Command) {
 		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs, c.Reads = "app", "g", 1_700_000_000_000, true, 300_000, true
-		mustApply(t, s, golden(t, filepath.Join("commands", "workers8-"+string(c.Op)), EncodeWorkers(c)))
+		mustApply(t, s, golden(t, filepath.Join("commands", "workers8-"+string(c.Op)), appendWorkers(cmdWorkers8, c)))
 	}
 	apply(workers.Command{Op: workers.OpCreate, Prefix: "chat:"})
 	apply(workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000})
@@ -121,9 +121,9 @@ func TestGoldenWakes(t *testing.T) {
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	apply := func(c workers.Command) {
 		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs = "app", "g", 1_700_000_000_000, true, 300_000
-		encoded := EncodeWorkers(c)
-		if c.ConcernsWakes() {
-			encoded = golden(t, filepath.Join("commands", "workers9-"+string(c.Op)), encoded)
+		encoded := appendWorkers(cmdWorkers8, c)
+		if len(c.Wake) > 0 || c.Op == workers.OpWake || c.Op == workers.OpChecked {
+			encoded = golden(t, filepath.Join("commands", "workers9-"+string(c.Op)), appendWorkers(cmdWorkers9, c))
 		}
 		mustApply(t, s, encoded)
 		s = reloaded(t, s)
@@ -153,7 +153,7 @@ func TestGoldenWakeOnly(t *testing.T) {
 	mustApply(t, s, clusterInit{"0123456789", 1}.append(nil))
 	join := workers.Command{Op: workers.OpJoin, Worker: "w", Capacity: 2, LeaseMs: 8000, Wake: []string{"question"}, WakeOnly: true}
 	for _, c := range []workers.Command{{Op: workers.OpCreate, Prefix: "chat:"}, join} {
-		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs, c.Level10 = "app", "g", 1_700_000_000_000, true, 300_000, true
+		c.App, c.Group, c.TimeMs, c.Receipts, c.FinishMs = "app", "g", 1_700_000_000_000, true, 300_000
 		mustApply(t, s, golden(t, filepath.Join("commands", "workers10-"+string(c.Op)), EncodeWorkers(c)))
 	}
 	golden(t, "snapshot-workers10", snapshotBytes(t, s))
