@@ -11,7 +11,6 @@ package clock
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -19,9 +18,6 @@ import (
 
 // Tolerance is the largest offset from cluster time at which a node uses its own wall clock uncorrected.
 const Tolerance = 500 * time.Millisecond
-
-// ErrUnsupported is returned by Config.Ask for a peer whose version does not report its clock.
-var ErrUnsupported = errors.New("the peer does not report its clock")
 
 // Config connects a Clock to the cluster.
 type Config struct {

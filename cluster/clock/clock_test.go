@@ -26,7 +26,6 @@ type testNode struct {
 	skew   atomic.Int64
 	asleep atomic.Int64 // time spent suspended
 	delay  atomic.Int64 // of its answers
-	older  atomic.Bool
 	stop   func()
 
 	mu  sync.Mutex
@@ -94,9 +93,6 @@ func (c *testCluster) ask(ctx context.Context, id string) ([]byte, error) {
 	clock := n.clock.Load()
 	if clock == nil {
 		return nil, errors.New("down")
-	}
-	if n.older.Load() {
-		return nil, ErrUnsupported
 	}
 	answer := clock.Answer()
 	select {
@@ -251,18 +247,6 @@ func TestSlowAnswersAreNoOffset(t *testing.T) {
 		c.wantTrueTime("abc")
 		if offset, ok := c.clock("a").Offset("b"); !ok || offset != 0 {
 			t.Errorf("offset of a slow peer is %v (%v), want 0", offset, ok)
-		}
-	})
-}
-
-func TestOlderPeersLeaveTheLocalClockInCharge(t *testing.T) {
-	runCluster(t, "abc", func(c *testCluster) {
-		c.nodes["b"].older.Store(true)
-		c.start("ba")
-		time.Sleep(100 * time.Millisecond)
-		c.wantTrueTime("a")
-		if _, ok := c.clock("a").Offset("b"); ok {
-			t.Error("an offset is reported for a peer that cannot be measured")
 		}
 	})
 }

@@ -3,7 +3,6 @@ package clock
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"time"
 
@@ -55,20 +54,15 @@ func (c *Clock) measure(ctx context.Context) {
 
 	previous := c.rebase(start)
 	samples := []sample{{node: c.cfg.Node}}
-	var older []sample
 	for range peers {
-		switch r := <-replies; {
-		case r.err == nil:
+		if r := <-replies; r.err == nil {
 			samples = append(samples, r.sample)
 			if e := previous.next(electors, samples); e.synchronized && !previous.synchronized {
 				c.publish(e, start)
 			}
-		case errors.Is(r.err, ErrUnsupported):
-			// During an upgrade, a peer that cannot be measured counts as agreeing with the local clock.
-			older = append(older, sample{node: r.node, cluster: &interval{}})
 		}
 	}
-	e := previous.next(electors, append(older, samples...))
+	e := previous.next(electors, samples)
 	c.publish(e, start)
 
 	if len(samples) == 1 {

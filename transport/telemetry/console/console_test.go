@@ -158,7 +158,7 @@ func TestNothingIsAllocatedWithoutAViewer(t *testing.T) {
 	}
 }
 
-// testCluster has this node, a peer, an older node and an unresponsive one.
+// testCluster has this node, a peer and an unresponsive node.
 func testCluster(t *testing.T) (s *Server, peer *Hub) {
 	peer = NewHub("peer", time.Now)
 	s = &Server{
@@ -166,12 +166,9 @@ func testCluster(t *testing.T) (s *Server, peer *Hub) {
 		Spell:  func(text string) string { return strings.ReplaceAll(text, "-", ":") },
 		Permit: func() func() bool { return func() bool { return true } },
 		Cluster: Cluster{
-			Others: func() []string { return []string{"peer", "old", "hung"} }, TooOld: func(node string) bool { return node == "old" },
+			Others: func() []string { return []string{"peer", "hung"} },
 			Ask: func(ctx context.Context, node string, request []byte) ([]byte, error) {
-				switch node {
-				case "old":
-					t.Error("an older node was asked")
-				case "hung":
+				if node == "hung" {
 					<-ctx.Done()
 					return nil, ctx.Err()
 				}
@@ -218,7 +215,7 @@ func TestStreamMergesTheNodes(t *testing.T) {
 			if err := json.Unmarshal(lines.Bytes(), &b); err != nil {
 				t.Fatal(err)
 			}
-			if want := []Missing{{"hung", "it did not answer in time"}, {"old", errOlderNode.Error()}}; b.Nodes != 2 || b.Skipped != 0 || !slices.Equal(b.Missing, want) {
+			if want := []Missing{{"hung", "it did not answer in time"}}; b.Nodes != 2 || b.Skipped != 0 || !slices.Equal(b.Missing, want) {
 				t.Errorf("got %+v", b)
 			}
 			for _, e := range b.Entries {

@@ -20,12 +20,9 @@ const (
 	pollTimeout  = 2 * time.Second
 )
 
-var errOlderNode = errors.New("it runs an older version; upgrade it")
-
 // Cluster is how a viewer reaches the other nodes and the partition log.
 type Cluster struct {
 	Others func() []string // including gateway nodes
-	TooOld func(node string) bool
 	Ask    func(ctx context.Context, node string, request []byte) ([]byte, error)
 	// LastSeq returns the newest event of the partition log. StateEvents returns some of an app's events after a seq, and where to continue.
 	LastSeq     func() uint64
@@ -110,9 +107,6 @@ func (v *viewer) ask(ctx context.Context, nodes []string) ([]sample, []error) {
 	defer cancel()
 	request, _ := json.Marshal(v.request) // plain data
 	return parallel.Map(nodes, func(node string) (s sample, err error) {
-		if v.cluster.TooOld(node) {
-			return s, errOlderNode
-		}
 		answer, err := v.cluster.Ask(ctx, node, request)
 		if err == nil {
 			err = json.Unmarshal(answer, &s)

@@ -137,9 +137,6 @@ func (v *View) clockElectors() []string {
 }
 
 func (v *View) askClock(ctx context.Context, node string) ([]byte, error) {
-	if v.TooOld(node, protocol.KindClock) {
-		return nil, clock.ErrUnsupported
-	}
 	return v.Cluster.Request(ctx, node, protocol.KindClock, nil)
 }
 

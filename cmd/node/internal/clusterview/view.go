@@ -114,23 +114,6 @@ func (v *View) RestartGraceEnd() time.Time {
 	return end
 }
 
-// Level returns the feature level in effect.
-func (v *View) Level() int { return int(v.Store.Levels().InForce()) }
-
-// PeerLevel returns the feature level that a node is known to support. Without a link to it, that is the level in effect.
-func (v *View) PeerLevel(node string) int {
-	if level := v.Cluster.PeerLevel(node); level != 0 {
-		return level
-	}
-	return v.Level()
-}
-
-// TooOld reports whether a linked node runs a version that does not support a kind of frame.
-func (v *View) TooOld(node string, kind byte) bool {
-	level := v.Cluster.PeerLevel(node)
-	return level != 0 && level < protocol.KindOf(kind).Level
-}
-
 // Requester returns a function that sends requests of one kind to other nodes.
 func (v *View) Requester(kind byte) func(ctx context.Context, node string, request []byte) ([]byte, error) {
 	return func(ctx context.Context, node string, request []byte) ([]byte, error) {

@@ -47,7 +47,6 @@ func Register(env *component.Env, cfg Config) {
 		Hub: cfg.Hub, HasApp: cfg.HasApp, Spell: names.SearchText, Publish: cfg.publish,
 		Cluster: console.Cluster{
 			Others: view.Others, Ask: view.Requester(protocol.KindConsole),
-			TooOld:  func(node string) bool { return view.TooOld(node, protocol.KindConsole) },
 			LastSeq: cfg.lastSeq, StateEvents: cfg.stateEvents,
 		},
 		// A stream ends when the admin settings change, because its reader may have lost access.
