@@ -13,19 +13,19 @@ import (
 	"innkeeper/raftstore/internal/fsm"
 )
 
-// oldCluster returns three stopped nodes whose logs are at level 3. Node n2 has announced that level.
-func oldCluster(t *testing.T, config func(*Config)) *testCluster {
+// stoppedCluster returns three stopped nodes whose logs have recorded a level, which node n2 has also announced.
+func stoppedCluster(t *testing.T, recorded Level, config func(*Config)) *testCluster {
 	c := &testCluster{t: t, net: newTestNet(), disks: map[string]*MemDisk{}, stores: map[string]*Store{}, config: config, fatal: make(chan error, 16)}
 	var servers raft.Configuration
 	for _, id := range []string{"n0", "n1", "n2"} {
 		servers.Servers = append(servers.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(id + ":1")})
 	}
-	level := fsm.LevelRow{Level: 3, Release: "0.3.0"}
+	level := fsm.LevelRow{Level: int(recorded), Release: protocol.Series(int(recorded))}
 	entries := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)}}
 	for _, command := range [][]byte{
 		fsm.EncodeInit("0123456789abcdef", testPartitions),
 		fsm.EncodeTableChange(*levelChange(level, 0)),
-		fsm.EncodeTableChange(fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: keyReader + "n2", Value: announcement{"old", 3, "0.3.0"}.encode()}}),
+		fsm.EncodeTableChange(fsm.TableChange{Put: Put{Table: fsm.TableVersions, Key: keyReader + "n2", Value: announcement{"old", recorded, level.Release}.encode()}}),
 	} {
 		entries = append(entries, &raft.Log{Index: uint64(len(entries) + 1), Term: 1, Data: command})
 	}
@@ -52,7 +52,7 @@ func (f forwardFunc) Forward(ctx context.Context, node string, request []byte) (
 
 func TestOldLogRecordsTheOldestLevelWithoutAnAbsentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := oldCluster(t, func(c *Config) { c.Boot, c.Release = "new", "1.2.3" })
+		c := stoppedCluster(t, 3, func(c *Config) { c.Boot, c.Release = "new", "1.2.3" })
 		defer c.close()
 		levels := c.open("n0").Levels()
 		synctest.Wait()
@@ -73,7 +73,7 @@ func TestOldLogRecordsTheOldestLevelWithoutAnAbsentNode(t *testing.T) {
 
 func TestNodeWithoutAQuorumLeavesAnOldDirectoryAtItsLevel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := oldCluster(t, nil)
+		c := stoppedCluster(t, 3, nil)
 		defer c.close()
 		s := c.open("n0")
 		last := s.raft.LastIndex()
@@ -93,7 +93,7 @@ func TestNodeThatIsNotAServerMayJoinOnceTheLevelIsAccepted(t *testing.T) {
 		const reason = "node n9 runs 0.9.0, which does not support the level"
 		upgraded := make(chan struct{})
 		var c *testCluster
-		c = oldCluster(t, func(config *Config) {
+		c = stoppedCluster(t, 3, func(config *Config) {
 			if config.Disk.NodeID() != "n2" {
 				return
 			}

@@ -165,13 +165,13 @@ func TestRowsLastThoughTheLogIsAhead(t *testing.T) {
 // TestNoticesKeepRows: a leader whose clock is ahead notes that a limit is reached.
 func TestNoticesKeepRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 1, nil)
+		c := stoppedCluster(t, LevelOldest, nil) // recording the level would set the log's clock
 		defer c.close()
 		ctx := context.Background()
-		right := time.Now() // what time it really is
+		c.open("n0")
+		c.open("n1")
 		_, s := c.leader()
-		must(t, s.Levels().WaitOldestRecorded(ctx))
-		time.Sleep(2 * time.Hour) // the leader's clock runs ahead
+		right := time.Now().Add(-2 * time.Hour) // what time it really is
 		row := fsm.TableChange{Put: Put{Table: "t", Key: "revoked", ExpireMs: right.Add(time.Hour).UnixMilli()}, NowMs: right.UnixMilli()}
 		_, err := s.apply(ctx, fsm.EncodeTableChange(row))
 		must(t, err)

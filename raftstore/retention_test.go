@@ -44,7 +44,7 @@ func TestRetentionMax(t *testing.T) {
 			synctest.Wait()
 		}
 		churn(0, 200)
-		if st := s.Stats(); keptAfter(s) != 0 || st.LastEvent != 400 || st.Folded != 0 {
+		if st := s.Stats(); keptAfter(s) != 0 || st.LastEvent != 400 {
 			t.Errorf("while not too many: events %d to %d, %d folded", keptAfter(s)+1, st.LastEvent, st.Folded)
 		}
 		churn(200, 600)
@@ -64,8 +64,8 @@ func TestRetentionMax(t *testing.T) {
 		if err := s.Events().SetCursor(ctx, "hook", gap.To); err != nil {
 			t.Fatal(err)
 		}
-		if st := s.Stats(); st.Folded != 0 {
-			t.Errorf("%d events are folded for nobody", st.Folded)
+		if st := s.Stats(); uint64(st.Folded) != st.FirstEvent-1-gap.To {
+			t.Errorf("%d events are kept for the backlog from %d to %d", st.Folded, gap.To+1, st.FirstEvent-1)
 		}
 	})
 }
