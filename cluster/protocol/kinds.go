@@ -26,52 +26,44 @@ const (
 	KindMeterFlush  = 89 // request: a current report, or a commit of all usage (recorder.Flusher)
 )
 
-// Kind describes one kind of frame.
-type Kind struct {
+// kind describes one kind of frame.
+type kind struct {
 	Name  string
-	Level int // the feature level that introduced it
+	Level int // the feature level that introduced it; 0 if every member knows it
 }
 
 // kinds is indexed by number, so a duplicate number does not compile.
-var kinds = [0xe0]Kind{
-	KindToOwner:     {"to-owner", Level1},
-	KindToGateway:   {"to-gateway", Level1},
-	KindForward:     {"forward", Level1},
-	KindToHost:      {"to-host", Level1},
-	KindDrain:       {"drain", Level1},
-	KindTable:       {"table", Level1},
-	KindFigures:     {"figures", Level1},
-	KindMeter:       {"meter", Level1},
-	KindLimits:      {"limits", Level1},
-	KindWhereabouts: {"whereabouts", Level1},
-	KindAttachments: {"attachments", Level1},
-	KindStored:      {"stored", Level2},
-	KindClock:       {"clock", Level3},
-	KindDisk:        {"disk", Level3},
-	KindRelay:       {"relay", Level3},
-	KindDelivery:    {"delivery", Level3},
-	KindUsageFiles:  {"usage-files", Level3},
-	KindAdminRelay:  {"admin-relay", Level3},
-	KindMemory:      {"memory", Level4},
-	KindConsole:     {"console", Level4},
-	KindAppActivity: {"app-activity", Level5},
-	KindMeterFlush:  {"meter-flush", Level7},
+var kinds = [0xe0]kind{
+	KindToOwner:     {Name: "to-owner"},
+	KindToGateway:   {Name: "to-gateway"},
+	KindForward:     {Name: "forward"},
+	KindToHost:      {Name: "to-host"},
+	KindDrain:       {Name: "drain"},
+	KindTable:       {Name: "table"},
+	KindFigures:     {Name: "figures"},
+	KindMeter:       {Name: "meter"},
+	KindLimits:      {Name: "limits"},
+	KindWhereabouts: {Name: "whereabouts"},
+	KindAttachments: {Name: "attachments"},
+	KindStored:      {Name: "stored"},
+	KindClock:       {Name: "clock"},
+	KindDisk:        {Name: "disk"},
+	KindRelay:       {Name: "relay"},
+	KindDelivery:    {Name: "delivery"},
+	KindUsageFiles:  {Name: "usage-files"},
+	KindAdminRelay:  {Name: "admin-relay"},
+	KindMemory:      {Name: "memory"},
+	KindConsole:     {Name: "console"},
+	KindAppActivity: {Name: "app-activity"},
+	KindMeterFlush:  {Name: "meter-flush"},
 }
 
-// KindOf describes the kind with a number. It returns the zero Kind if the number is unassigned.
-func KindOf(number byte) Kind {
-	if int(number) >= len(kinds) {
-		return Kind{}
-	}
-	return kinds[number]
-}
-
-// KindLevels returns a new map from the number of each kind to its level, for cluster.Config.Kinds.
+// KindLevels returns a new map from the number of each kind to its level, which is at least LevelOldest, for cluster.Config.Kinds.
 func KindLevels() map[byte]int {
 	levels := map[byte]int{}
-	for number, kind := range kinds {
-		if kind.Level != 0 {
-			levels[byte(number)] = kind.Level
+	for number, k := range kinds {
+		if k.Name != "" {
+			levels[byte(number)] = max(k.Level, LevelOldest)
 		}
 	}
 	return levels
