@@ -57,7 +57,7 @@ func (l *Levels) recordOldest() {
 			return
 		}
 		if s.Leader() != "" && s.View().ClusterID != "" {
-			err := l.raise(s.ctx, protocol.AtLevel("this version", protocol.LevelOldest), l.severityOfOldest())
+			err := l.raise(s.ctx, oldestFeature, l.severityOfOldest())
 			l.noteAnswer(err)
 			if err != nil && !sleep.For(s.ctx, oldestRetry) {
 				return

@@ -22,6 +22,9 @@ const announceAgain = time.Second
 // requireWait is how long Require waits for the announcements of nodes that have just started.
 const requireWait = 5 * time.Second
 
+// oldestFeature stands for everything that this version uses without asking.
+var oldestFeature = protocol.AtLevel("the previous release's features", protocol.LevelOldest)
+
 // Levels tracks the feature levels of all nodes, and raises the level in force. It implements protocol.Gate.
 type Levels struct {
 	store   *Store

@@ -21,7 +21,7 @@ func (c *Command) withoutOmitted() *Command {
 
 // adoptInitialRules applies to the command that creates a group. In every release, fair assignment begins only with the next command.
 func (g *group) adoptInitialRules(c *Command) {
-	g.Level5 = g.Level5 || !c.Omits.FinalRuns
+	g.FailureRules = g.FailureRules || !c.Omits.FinalRuns
 	if !c.Omits.Floors && !g.hasFloors() {
 		g.resetFloors(c.TimeMs)
 	}
@@ -30,14 +30,14 @@ func (g *group) adoptInitialRules(c *Command) {
 // adoptRules applies to every later command.
 func (g *group) adoptRules(c *Command) {
 	g.adoptInitialRules(c)
-	g.Level10 = g.Level10 || !c.Omits.FairAssignment
+	g.FairRules = g.FairRules || !c.Omits.FairAssignment
 }
 
 // judgesFailures reports whether failures count against workers, and also count while a job stops.
-func (g *group) judgesFailures() bool { return g.Level5 }
+func (g *group) judgesFailures() bool { return g.FailureRules }
 
 // hasFloors reports whether tasks have a Start.
 func (g *group) hasFloors() bool { return g.FloorMs != 0 }
 
 // assignsFairly reports whether failing channels queue behind the others.
-func (g *group) assignsFairly() bool { return g.Level10 }
+func (g *group) assignsFairly() bool { return g.FairRules }

@@ -68,9 +68,9 @@ type groupRecord struct {
 	Failed   uint64    `json:"failed,omitempty"`   // number of failures so far
 	Failures []Failure `json:"failures,omitempty"` // newest first; replaced, never modified
 
-	Level5      bool   `json:"level5,omitempty"`
-	FinalRuns   bool   `json:"final_runs,omitempty"`   // vacated channels owe a final run
-	FailedSaves uint64 `json:"failed_saves,omitempty"` // the part of Failed that has a During
+	FailureRules bool   `json:"level5,omitempty"`
+	FinalRuns    bool   `json:"final_runs,omitempty"`   // vacated channels owe a final run
+	FailedSaves  uint64 `json:"failed_saves,omitempty"` // the part of Failed that has a During
 
 	FloorMs int64 `json:"floor_ms,omitempty"` // the lowest floor of a new task; 0 below level 7
 
@@ -78,8 +78,8 @@ type groupRecord struct {
 
 	Wake []string `json:"wake,omitempty"` // the names of the messages that start a job; replaced, never modified
 
-	Level10  bool `json:"level10,omitempty"`
-	WakeOnly bool `json:"wake_only,omitempty"` // a newly occupied channel sleeps until its first question
+	FairRules bool `json:"level10,omitempty"`
+	WakeOnly  bool `json:"wake_only,omitempty"` // a newly occupied channel sleeps until its first question
 
 	ErasedVersion uint64 `json:"erased_version,omitempty"` // the latest Erasure.Version
 	ErasedMs      int64  `json:"erased_ms,omitempty"`      // the latest Erasure.UntilMs for all channels

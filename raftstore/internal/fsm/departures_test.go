@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"innkeeper/channel/event"
-	"innkeeper/cluster/protocol"
 )
 
 func TestDeparturesAreStored(t *testing.T) {
@@ -38,7 +37,7 @@ func TestDeparturesAreStored(t *testing.T) {
 		want = append(want, event.Departure{}, event.Departure{TimeMs: c.storedMs, Reason: c.reason})
 	}
 	cmd := golden(t, filepath.Join("commands", "departure-records"), EncodeRecords([][]byte{w.AppendRecord(nil, 0, 1, 1)}))
-	if err := CheckCommand(cmd); err != nil || CommandLevel(cmd) != protocol.Level9 {
+	if err := CheckCommand(cmd); err != nil || CommandLevel(cmd) != 9 {
 		t.Fatalf("the command has level %d: %v", CommandLevel(cmd), err)
 	}
 	mustApply(t, s, cmd)

@@ -4,47 +4,50 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
-
-	"innkeeper/cluster/protocol"
 )
+
+// This file describes stored data: a log can have the commands and the level of any release.
+
+// firstLevel is the level of a log that has never recorded one.
+const firstLevel = 1
 
 // sinceLevel has the feature level that introduced each command, and 0 for unknown numbers. Released layouts never change, so a new
 // layout or a new kind of transition needs a new number.
 var sinceLevel = [256]int{
-	cmdNoop:         protocol.Level1,
-	cmdInit:         protocol.Level1,
-	cmdMembership:   protocol.Level1,
-	cmdRecords:      protocol.Level1,
-	cmdCursorEnsure: protocol.Level1,
-	cmdCursorSet:    protocol.Level1,
-	cmdCursorDrop:   protocol.Level1,
-	cmdTrim:         protocol.Level1,
-	cmdCursorRewind: protocol.Level1,
-	cmdTablePut:     protocol.Level1,
-	cmdTableDelete:  protocol.Level1,
-	cmdFold:         protocol.Level1,
-	cmdRepartition:  protocol.Level1,
-	cmdNotice:       protocol.Level1,
-	cmdTableSwap:    protocol.Level1,
+	cmdNoop:         1,
+	cmdInit:         1,
+	cmdMembership:   1,
+	cmdRecords:      1,
+	cmdCursorEnsure: 1,
+	cmdCursorSet:    1,
+	cmdCursorDrop:   1,
+	cmdTrim:         1,
+	cmdCursorRewind: 1,
+	cmdTablePut:     1,
+	cmdTableDelete:  1,
+	cmdFold:         1,
+	cmdRepartition:  1,
+	cmdNotice:       1,
+	cmdTableSwap:    1,
 
-	cmdSpill: protocol.Level5,
-	cmdEvict: protocol.Level5,
+	cmdSpill: 5,
+	cmdEvict: 5,
 
-	cmdMemberRecords: protocol.Level3,
-	cmdWorkers:       protocol.Level4,
-	cmdEraseEvents:   protocol.Level5,
-	cmdWorkers5:      protocol.Level5,
-	cmdWorkers7:      protocol.Level7,
-	cmdTimeline:      protocol.Level7,
-	cmdWorkers8:      protocol.Level8,
+	cmdMemberRecords: 3,
+	cmdWorkers:       4,
+	cmdEraseEvents:   5,
+	cmdWorkers5:      5,
+	cmdWorkers7:      7,
+	cmdTimeline:      7,
+	cmdWorkers8:      8,
 
-	cmdDepartureRecords: protocol.Level9,
-	cmdWorkers9:         protocol.Level9,
+	cmdDepartureRecords: 9,
+	cmdWorkers9:         9,
 
-	cmdWorkers10: protocol.Level10,
+	cmdWorkers10: 10,
 }
 
-// The table of versions has a row for each node, and one for the feature level in effect. Nodes of level 1 treat it like any other table.
+// The table of versions has a row for each node, and one for the feature level in effect.
 const (
 	TableVersions = "versions"
 	KeyLevel      = "cluster"
@@ -65,9 +68,9 @@ func (r LevelRow) Encode() []byte {
 func DecodeLevelRow(b []byte) LevelRow {
 	level, n := binary.Uvarint(b)
 	if n <= 0 || level > 1<<16 {
-		return LevelRow{Level: protocol.Level1}
+		return LevelRow{Level: firstLevel}
 	}
-	return LevelRow{max(int(level), protocol.Level1), string(b[n:])}
+	return LevelRow{max(int(level), firstLevel), string(b[n:])}
 }
 
 // Level returns the feature level in effect.

@@ -40,9 +40,9 @@ func TestReleasedLanguage(t *testing.T) {
 			cmd, _, err := splitCommand([]byte{b, byte(version)})
 			name, old := released.commands[command(b)]
 			switch known := err == nil; {
-			case old && version == 1 && (!known || cmd.String() != name || sinceLevel[cmd] != protocol.Level1):
-				t.Errorf("command %d must stay %s of level %d", n, name, protocol.Level1)
-			case known && (!old || version != 1) && (sinceLevel[cmd] <= protocol.Level4 && cmd != cmdMemberRecords && cmd != cmdWorkers || sinceLevel[cmd] > protocol.LevelNewest): // levels 2 to 4 added no other command
+			case old && version == 1 && (!known || cmd.String() != name || sinceLevel[cmd] != firstLevel):
+				t.Errorf("command %d must stay %s of level %d", n, name, firstLevel)
+			case known && (!old || version != 1) && (sinceLevel[cmd] <= 4 && cmd != cmdMemberRecords && cmd != cmdWorkers || sinceLevel[cmd] > protocol.LevelNewest): // levels 2 to 4 added no other command
 				t.Errorf("command %d version %d has level %d: %s", n, version, sinceLevel[cmd], remedy)
 			case known && old && version != 1:
 				t.Errorf("%v has a new version %d; it needs a number of its own: %s", cmd, version, remedy)

@@ -10,7 +10,7 @@ import (
 )
 
 // A gateway node can outlive the return of all core nodes to old disks. Its versions then belong to a lost history, and no difference can
-// repair its mirror. So each request names the mirror's timeline and Raft index, in the form of a table that older sources ignore.
+// repair its mirror. So each request names the mirror's timeline and Raft index, in the form of a table.
 
 const (
 	// keyFork is the row of TableVersions that describes the last cmdTimeline.

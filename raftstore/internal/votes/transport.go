@@ -66,7 +66,7 @@ func (t *Transport) receive(rpc raft.RPC) {
 		}
 	case *raft.AppendEntriesRequest:
 		t.witness.Saw(string(r.ID), r.LeaderCommitIndex)
-		r.LeaderCommitIndex = provenCommitIndex(r) // a leader of an earlier release has not limited it
+		r.LeaderCommitIndex = provenCommitIndex(r) // as the Raft paper requires of a follower
 		catchesUp := !t.votes.current.Load() && endsLeadersLog(r)
 		if t.resends.rejectOldEntries(rpc, r) {
 			return
@@ -147,7 +147,7 @@ func (t *Transport) RequestVote(id raft.ServerID, target raft.ServerAddress, r *
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.votes.caughtUp(r.Term)                                          // only a leader sends entries
 	had := t.witness.Index(string(id))                                // read first: another request may raise it before this answer arrives
-	if proven := provenCommitIndex(r); proven < r.LeaderCommitIndex { // a follower of an earlier release does not limit it
+	if proven := provenCommitIndex(r); proven < r.LeaderCommitIndex { // the witness may record only what this request proves
 		limited := *r
 		limited.LeaderCommitIndex = proven
 		r = &limited
