@@ -27,22 +27,12 @@ func (a billedApp) changePlan(plan string) {
 }
 
 // One customer changes its plan in every month. The minutes of each change have expired when its statement is issued.
+// In the recorded directory, it sent one message and changed to free in January, and sent two and changed to pro in February.
 func TestPlanPeriodsOfTheInvoicingExample(t *testing.T) {
-	nodetest.Run(t, nodetest.Options{Manual: true, Configure: func(cfg *config.Config) {
-		cfg.Apps, cfg.Meter.Months = nil, 100*365*24*time.Hour
-	}}, func(c *nodetest.Cluster) {
-		a := billedApp{c.App()}
-		a.restartAt("2025-01-10 12:00:00")
-		a.control("POST", "/plans", `{"id":"free"}`)
-		a.control("POST", "/plans", `{"id":"pro"}`)
-		a.signUp(`"plan":"pro"`, "shop")
-		a.restartAt("2025-01-11 12:00:00")
-		a.send("room", 1)
-		a.changePlan("free")
-		a.restartAt("2025-02-10 12:00:00")
-		a.send("room", 2)
-		a.changePlan("pro")
-
+	configure := func(cfg *config.Config) { cfg.Apps, cfg.Meter.Months = nil, 100*365*24*time.Hour }
+	runOnDirectory(t, "plan-changes-level-8", "2025-02-11 12:00:00", configure, nil, func(c *nodetest.Cluster) {
+		a := billedApp{recordedShop(c)}
+		a.Key = a.CreateKey(`{"*":["*"]}`)
 		a.restartAt("2025-03-05 12:00:00")
 		a.send("room", 20)
 		a.restartAt("2025-03-10 12:07:00")
@@ -71,7 +61,7 @@ func TestPlanPeriodsOfTheInvoicingExample(t *testing.T) {
 			"20250601T0000Z-1-1=8 20250501T0000Z-1-1=22 20250401T0000Z-1-1=25 20250301T0000Z-1-1=2 20250201T0000Z-1-1=1")
 		for i, want := range []string{
 			"free=8/8", "free=4/4 pro=5/5 free=6/6 pro=7/7 free=0/7", "pro=22/20 free=3/3",
-			"free=2/2 pro=0/2", "pro=1/1 free=0/1",
+			"the usage up to the change was not recorded", "the statement was issued before the cluster recorded usage by plan",
 		} {
 			if s := list.Statements[i]; describePeriods(s) != want {
 				c.T.Errorf("%s has %q, want %q", s.Month, describePeriods(s), want)
