@@ -6,20 +6,20 @@ import (
 )
 
 func TestAssess(t *testing.T) {
-	current, older := Node{ID: "a", Level: LevelNewest}, Node{ID: "b", Level: Level4, Release: "0.4.0"}
+	current, older := Node{ID: "a", Level: LevelNewest}, Node{ID: "b", Level: LevelOldest, Release: "0.10.0"}
 	starting, lost := Node{ID: "c"}, Node{ID: "d", Down: true}
 	for name, c := range map[string]struct {
 		members []Node
 		pending bool
 		message string
 	}{
-		"all support it":            {[]Node{current, {ID: "e", Level: Level5, Down: true}}, false, ""},
-		"an older node":             {[]Node{current, older}, false, "node b runs 0.4.0, which does not support final runs; upgrade it"},
-		"a node that is starting":   {[]Node{current, starting}, true, "node c has not announced its version, so the cluster cannot use final runs yet"},
+		"all support it":            {[]Node{current, {ID: "e", Level: LevelNewest, Down: true}}, false, ""},
+		"an older node":             {[]Node{current, older}, false, "node b runs 0.10.0, which does not support a new feature; upgrade it"},
+		"a node that is starting":   {[]Node{current, starting}, true, "node c has not announced its version, so the cluster cannot use a new feature yet"},
 		"a node that never started": {[]Node{starting, lost}, false, "node c, d has not announced"},
-		"older and starting":        {[]Node{starting, older}, false, "node b runs 0.4.0, which"},
+		"older and starting":        {[]Node{starting, older}, false, "node b runs 0.10.0, which"},
 	} {
-		s := Assess(FinalRuns, c.members)
+		s := Assess(AtLevel("a new feature", LevelNewest), c.members)
 		message := ""
 		if err := s.Err(); err != nil {
 			message = err.Error()
