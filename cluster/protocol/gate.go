@@ -22,20 +22,17 @@ func (f Feature) String() string { return f.name }
 // Level returns the level that introduced the feature.
 func (f Feature) Level() int { return f.level }
 
-// Named returns the feature with a more specific name for errors.
-func (f Feature) Named(name string) Feature { return Feature{name, f.level} }
-
 // SupportedBy reports whether a node with a level supports the feature. Level 0 means unknown, and supports nothing.
 func (f Feature) SupportedBy(level int) bool { return level >= f.level }
 
 // Gate decides whether the cluster may use a feature. It is safe for concurrent use.
 type Gate interface {
-	// Active reports whether the level in effect includes the feature, so that older nodes are refused. It takes no lock.
+	// Active reports whether the level in effect includes the feature, so that the previous release is refused. It takes no lock.
 	Active(Feature) bool
 	// Check reports which members do not support the feature. It never blocks, and does not raise the level.
 	Check(Feature) Support
-	// Require makes the feature active. Call it before writing anything that an older node would mishandle. It waits briefly for nodes
-	// that are starting, and returns an *UnsupportedError unless all members support the feature.
+	// Require makes the feature active. Call it before writing anything that the previous release would mishandle. It waits briefly for
+	// nodes that are starting, and returns an *UnsupportedError unless all members support the feature.
 	Require(context.Context, Feature) error
 }
 

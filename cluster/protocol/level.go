@@ -9,24 +9,6 @@ import "strconv"
 
 // The feature levels. They are untyped, because links, frames and the partition log each have their own type for a level.
 const (
-	// Level1 is version 0.1. Its nodes announce no level.
-	Level1 = 1
-	// Level2 is version 0.2.
-	Level2 = 2
-	// Level3 is version 0.3.
-	Level3 = 3
-	// Level4 is version 0.4.
-	Level4 = 4
-	// Level5 is version 0.5.
-	Level5 = 5
-	// Level6 is version 0.6.
-	Level6 = 6
-	// Level7 is version 0.7.
-	Level7 = 7
-	// Level8 is version 0.8.
-	Level8 = 8
-	// Level9 is version 0.9.
-	Level9 = 9
 	// Level10 is version 0.10.
 	Level10 = 10
 	// Level11 is version 0.11.

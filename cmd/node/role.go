@@ -32,7 +32,7 @@ func addCoreComponents(b *boot) error {
 	if !b.view.Store.Membership().HasState() {
 		b.group.Go(b.health.TrackJoin())
 	}
-	b.group.Go(b.storage.WatchDisk, b.catalog.Applied.Run, b.catalog.AwaitOldDisks, b.monitor.Overview.Run, b.monitor.Run)
+	b.group.Go(b.storage.WatchDisk, b.catalog.RunApplied, b.monitor.Overview.Run, b.monitor.Run)
 	b.group.Go(b.server.Task(b.view.Cluster.ForwardListener(), b.workers.Forwarded(gatewaynode.Forwarded(http.HandlerFunc(b.server.ServeNative)))))
 	b.group.Go(b.dialects.Outboxes.Run, b.storage.JobErrors.Run)
 	b.monitor.Outboxes.Store(b.dialects.Outboxes)

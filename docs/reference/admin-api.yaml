@@ -771,7 +771,7 @@ paths:
           - month
         example: minute
       - {name: account, in: query, description: "Account ID. Without app, account and scope, it is default.", schema: {type: string}}
-      - {name: scope, in: query, description: "cluster selects all accounts together. Below feature level 6 it selects the account default, which the answer names in account.", schema: {type: string, enum: [cluster]}}
+      - {name: scope, in: query, description: "cluster selects all accounts together.", schema: {type: string, enum: [cluster]}}
       - name: app
         in: query
         description: App ID.

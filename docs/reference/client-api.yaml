@@ -1673,7 +1673,7 @@ paths:
               properties:
                 cursor: {type: integer, description: 'The cursor of the last response, or 0 if the worker runs nothing.'}
                 prefix: {type: string, description: 'With cursor 0, creates the group or checks its prefix.'}
-                wake: {type: array, maxItems: 30, items: {type: string}, description: 'With cursor 0, the names of the messages that start a job on a channel without one. It needs receipts, finish_ms, and version 0.9 on all nodes.'}
+                wake: {type: array, maxItems: 30, items: {type: string}, description: 'With cursor 0, the names of the messages that start a job on a channel without one. It needs receipts and finish_ms.'}
                 capacity: {type: integer, default: 100, minimum: 1, maximum: 100000, description: 'With cursor 0, omitting it causes a notice.'}
                 lease_ms: {type: integer, default: 8000, minimum: 2000, maximum: 240000, description: Applies when the worker joins.}
                 draining: {type: boolean, description: Take no new assignments from now on.}
@@ -1681,7 +1681,6 @@ paths:
                   type: boolean
                   description: >-
                     Take final runs. A vacated channel then gets one unless its job is released as finished. Applies when the worker joins.
-                    Returns 503 while a node runs a version before 0.5.
                 wait: {type: boolean, description: 'Wait for a change, for up to an eighth of the lease.'}
                 release:
                   type: array
@@ -1716,7 +1715,7 @@ paths:
                   lease_ms: {type: integer, description: Counts from when the request was sent.}
                   start: {type: array, items: {$ref: '#/components/schemas/Assignment'}}
                   stop: {type: array, items: {$ref: '#/components/schemas/Assignment'}, description: Their tokens stay valid until they are released.}
-                  finishing: {type: boolean, description: 'The cluster has accepted finish_ms, which needs version 0.8 on all nodes.'}
+                  finishing: {type: boolean, description: 'The cluster has accepted finish_ms.'}
                   crowded: {type: boolean, description: 'A question waits for a place, so idle jobs should end.'}
                   notice: {type: string, description: 'A warning to show to the operator, in the response to cursor 0.'}
                   nodes: {type: array, items: {type: string}, description: 'The client addresses of all nodes, if the request was sent directly to one of them.'}
@@ -1855,7 +1854,7 @@ paths:
       summary: Read the questions before a message, with their final replies
       description: >-
         Requires the API key that has received the assignment, with subscribe on its channel. The request counts toward apiRequestRate with
-        priority, and the returned messages count as history. Nodes before version 0.8 return 404.
+        priority, and the returned messages count as history.
       requestBody:
         content:
           application/json:
@@ -1868,7 +1867,7 @@ paths:
                 names: {type: array, maxItems: 32, items: {type: string}, description: The names of questions. The default is all names.}
                 cancel: {type: string, description: A name that is never a question.}
                 limit: {type: integer, default: 20, minimum: 1, maximum: 1000, description: The newest turns are returned.}
-                published: {type: boolean, description: Also return the messages of the write publish. Nodes before version 0.9 ignore it.}
+                published: {type: boolean, description: Also return the messages of the write publish.}
             example: {token: from-the-assignment, before: '01797610919000-000@abcdefghij:000', names: [question], limit: 20}
       responses:
         '200':
@@ -2035,7 +2034,7 @@ components:
         final_run: {type: boolean, description: 'The channel is vacant. The job must save its work and then exit, because no stop follows unless the channel is occupied again.'}
         fencing_token: {type: integer}
         since_ms: {type: integer, description: 'When the channel became occupied. For a worker with final_run, the start of the oldest occupancy that was not saved. Only in start.'}
-        after: {type: string, description: 'The value of the channel parameter after that starts up to a minute before since_ms. Only in start, and only if all nodes run version 0.6 or later.'}
+        after: {type: string, description: 'The value of the channel parameter after that starts up to a minute before since_ms. Only in start.'}
         token: {type: string, description: 'A passive token for the channel, valid until the assignment ends. Only in start.'}
         receipts: {type: boolean, description: The token is valid for /jobs/write.}
         key_seed: {type: string, description: 'Identifies the cluster, app, group and channel in idempotency keys. Only in start.'}

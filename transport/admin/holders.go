@@ -36,8 +36,7 @@ type DueVacated struct {
 	Clients int32  `json:"clients,omitempty"` // that are expected back, if their number is known
 	Text    string `json:"text"`              // the reason, for people
 
-	// These are empty if the owner is older than 0.9.
-	Setting string `json:"setting,omitempty"` // that determines the wait; also empty if the clients' node is that old
+	Setting string `json:"setting,omitempty"` // that determines the wait
 	Cause   string `json:"cause,omitempty"`   // why the channel waits; an event.Reason
 	LeftMs  int64  `json:"left_ms,omitempty"` // as the event will report it
 }

@@ -61,7 +61,7 @@ func (w *PusherWebhook) RulePrefix() string {
 }
 
 // WebhookRulePrefix starts the IDs of the rules that serve Webhooks[i] if it is new. The first webhook with a URL has that URL's
-// RulePrefix. Further ones are distinguished by their filters. Nodes before version 0.8 always use these IDs.
+// RulePrefix. Further ones are distinguished by their filters. Stored cursors of webhooks without a recorded identity have these IDs.
 func (p *Pusher) WebhookRulePrefix(i int) string {
 	w := &p.Webhooks[i]
 	if !slices.ContainsFunc(p.Webhooks[:i], func(earlier PusherWebhook) bool { return earlier.URL == w.URL }) {

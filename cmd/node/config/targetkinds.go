@@ -140,6 +140,3 @@ func (c ruleChecker) unusedSettings(at string, t *Target, kind *target.Kind) {
 		}
 	}
 }
-
-// releasedSources are the sources that nodes below feature level 3 know.
-var releasedSources = []string{"channel.state", "channel.lifecycle", "channel.message", "channel.presence", "channel.occupancy", "limits"}

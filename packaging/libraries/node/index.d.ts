@@ -286,7 +286,7 @@ export interface WebhookEvent {
   ends?: number;
   /**
    * When the last subscriber of a vacated event, or the user of a member_removed event, left, in Unix milliseconds. It is absent from
-   * reconciled events, and until the cluster has feature level 9.
+   * reconciled events, and from those that were stored below feature level 9.
    */
   left_ms?: number;
   /**

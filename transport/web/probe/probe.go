@@ -1,8 +1,8 @@
 // Package probe answers the requests of innkeeper doctor, which measures what lies between a client and a node.
 //
 // A query parameter selects a probe on any path, so a proxy applies the same rules to it as to real requests on that path. A probe uses
-// no channel and is not a connection of its app, so it causes no event and no usage. Its key has its own authorization scheme, so a
-// node of an older version does not mistake it for a client.
+// no channel and is not a connection of its app, so it causes no event and no usage. Its key has its own authorization scheme, so no
+// other route mistakes it for a client.
 package probe
 
 import (
@@ -67,7 +67,7 @@ type Client struct {
 	VendorAddress string `json:"vendor_address,omitempty"`
 }
 
-// Node describes the node that has responded. Version 0.9 leaves it out.
+// Node describes the node that has responded.
 type Node struct {
 	ID      string `json:"id"`
 	Cluster string `json:"cluster"`

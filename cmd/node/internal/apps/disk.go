@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"innkeeper/cluster/protocol"
 	"innkeeper/cmd/node/internal/apps/applied"
 	"innkeeper/cmd/node/internal/component"
 )
@@ -29,10 +28,10 @@ func diskOf(env *component.Env) applied.Disk {
 	return diskFile{filepath.Join(node.DataDir, "apps-digest"), env.Logger}
 }
 
-// AwaitOldDisks wakes Applied when the feature level makes the record reliable. A new cluster sets its level only after its nodes have started.
-func (c *Catalog) AwaitOldDisks(ctx context.Context) {
-	if c.cfg.View.Log.Levels().Wait(ctx, protocol.OldDisks) == nil {
-		c.Applied.Look()
+// RunApplied runs Applied until ctx ends. It begins once no release that ignores the record on the disk can use the data directory.
+func (c *Catalog) RunApplied(ctx context.Context) {
+	if c.cfg.View.Log.Levels().WaitOldestRecorded(ctx) == nil {
+		c.Applied.Run(ctx)
 	}
 }
 

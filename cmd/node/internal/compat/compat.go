@@ -1,8 +1,8 @@
-// Package compat raises the cluster's feature level when a setting comes into use that an older release would mishandle. From then on
-// the cluster refuses nodes of that release.
+// Package compat raises the cluster's feature level when a setting comes into use that the previous release would mishandle. From then
+// on the cluster refuses nodes of that release.
 //
-// Log commands and frames carry their own level. This package covers features that an older node would not notice, because they are
-// only settings or table rows. audit_test.go records the decision for every such feature.
+// Log commands and frames carry their own level. This package covers features that the previous release would not notice, because they
+// are only settings or table rows. audit_test.go records the decision for every such feature.
 package compat
 
 import (
@@ -40,8 +40,7 @@ const (
 	warnInterval  = 10 * time.Minute
 )
 
-// KeepLevel keeps the feature level at or above what usage requires, until ctx ends. changed signals that the usage may differ. It looks at
-// the current state and not at changes, so it also covers features that an earlier release began to use without raising the level.
+// KeepLevel keeps the feature level at or above what usage requires, until ctx ends. changed signals that the usage may differ.
 func KeepLevel(ctx context.Context, log protocol.Gate, usage func() Usage, changed <-chan struct{}, logger *slog.Logger) {
 	for newest := protocol.AtLevel("", protocol.LevelNewest); !log.Active(newest) && ctx.Err() == nil; {
 		if f, ok := Required(usage(), log); ok {

@@ -12,8 +12,8 @@
 // # Rows
 //
 // The table [Table] has a row with the apps that were applied last, and one for each node with a digest of the apps in its file, by which a
-// changed file is told from one that is only different. Until a file changes or a node joins with other apps, each node goes by its own file, as all nodes of the
-// first release do; they keep the table and do not read it. One more row holds the history, and each node records in a row of its
+// changed file is told from one that is only different. Until a file changes or a node joins with other apps, each node goes by its own file.
+// One more row holds the history, and each node records in a row of its
 // own when it got its file. A record in the data directory (ondisk.go) tells an old disk from a rollback.
 //
 // # Goroutines, failure

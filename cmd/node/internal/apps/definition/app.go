@@ -71,7 +71,7 @@ type Key struct {
 // Revoked reports whether the key remains only so that its clients get a specific error.
 func (k Key) Revoked() bool { return k.refused || k.flagged() }
 
-// flagged reports whether the key's own row says that it is revoked. Versions before 0.10 know no other revocation.
+// flagged reports whether the key's own row says that it is revoked.
 func (k Key) flagged() bool { return k.Row != nil && k.Row.Revoked }
 
 // Secret returns the part of the key after its colon.

@@ -20,7 +20,7 @@ type Sources struct {
 	Row  *auth.App   // nil if the partition log has none
 	// Revocations apply to the secrets of both.
 	Revocations Revocations
-	// Adopts is set once a file applies to the whole cluster. Until then, nodes must agree with those of version 0.1: a file's app excludes
+	// Adopts is set once a file applies to the whole cluster. Until then, stored apps keep the precedence that they had: a file's app excludes
 	// one that the control API has created under its ID, and a stored key or rule takes precedence over the file's.
 	Adopts bool
 	// Suspended reports whether an account is suspended. It may be nil.

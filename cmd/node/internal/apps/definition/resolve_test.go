@@ -77,14 +77,13 @@ func TestUnreadableObjectsDoNotAffectOthers(t *testing.T) {
 func TestOnlyNewProblemsAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		target string
-		older  int
 		field  string
 	}{
-		{webhook + `,"timeout":"4s"`, protocol.Level1, "target.timeout"}, {webhook + `,"timeout":"3s"`, protocol.Level1, ""}, {webhook + `,"timeout":"10s"`, 0, ""},
-		{`"url":"kafka://127.0.0.1:1/t"`, protocol.Level2, "target"}, {webhook, protocol.Level2, ""},
-		{webhook + `,"format":"ably","signing_key":"lost"`, 0, "target.signing_key"},
+		{webhook + `,"timeout":"10s"`, ""},
+		{`"url":"kafka://127.0.0.1:1/t"`, ""},
+		{webhook + `,"format":"ably","signing_key":"lost"`, "target.signing_key"},
 	} {
-		app, cluster := Resolve(Sources{ID: "shop", Row: &auth.App{Rules: storedRule(c.target)}}), protocoltest.WithOlder(c.older)
+		app, cluster := Resolve(Sources{ID: "shop", Row: &auth.App{Rules: storedRule(c.target)}}), protocoltest.WithOlder(protocol.LevelOldest)
 		var fields []string
 		for _, p := range Validate(Change{&App{}, app}, nil, cluster) {
 			fields = append(fields, p.Field)
