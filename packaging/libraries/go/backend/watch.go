@@ -72,7 +72,7 @@ func Watch(ctx context.Context, cfg WatchConfig, onChange func(Change)) (err err
 		w.OnError = errorLogger(cmp.Or(cfg.Logger, slog.Default()))
 	}
 	w.Set = cmp.Or(cfg.Set, &Set{})
-	w.Set.Stale = w.Set.Stale || w.Set.Channels == nil || w.Set.Cluster == "" || w.Set.Prefix != cfg.Prefix
+	w.Set.Stale = w.Set.Stale || w.Set.Channels == nil || w.Set.Prefix != cfg.Prefix
 	return w.run(ctx)
 }
 

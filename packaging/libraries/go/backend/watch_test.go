@@ -57,9 +57,9 @@ func TestWatchReportsDifferences(t *testing.T) {
 		"restore": {Set{Seq: 9, Cluster: "aa", Prefix: "p:", Channels: map[string]uint64{"p:a": 9}}, []exchange{
 			refusal("cluster=aa 9", 400, codeExpired), listing("bb", 3, "p:b=3"), {"cluster=bb 3", 200, ""},
 		}, "-p:a +p:b sync"},
-		"a saved set names no cluster": {Set{Seq: 9, Prefix: "p:", Channels: map[string]uint64{"p:a": 9, "p:b": 2}}, []exchange{
-			listing("aa", 12, "p:b=2"), {"cluster=aa 12", 200, ""},
-		}, "-p:a sync"},
+		"a saved set names no cluster": {Set{Seq: 9, Prefix: "p:", Channels: map[string]uint64{"p:a": 9}}, []exchange{
+			{"/events 9", 200, streamed("aa", 10, "vacated", "p:a", 9)},
+		}, "-p:a"},
 		"a page moves to another node, and an expired listing starts again": {Set{}, []exchange{
 			{"//a/occupied", 200, `{"as_of":5,"cluster":"aa","next":"n","channels":[{"channel":"p:a","seq":1}]}`},
 			{"//a/occupied?cluster=aa&cursor=n", 502, "bad gateway"}, refusal("//b/occupied?cluster=aa&cursor=n", 400, codeExpired), listing("aa", 7, "p:b=7"),

@@ -236,7 +236,7 @@ func TestWorkExplainsRefusals(t *testing.T) {
 	t.Setenv("INNKEEPER_KEY", "")
 	t.Setenv("INNKEEPER_URL", "")
 	refuse := &http.Client{Transport: roundTripper(func(*http.Request) *http.Response {
-		return respond(400, `{"error":{"code":40001,"message":"unknown field \"final_run\""}}`)
+		return respond(400, `{"error":{"code":40001,"message":"the cluster's own reason"}}`)
 	})}
 	for want, cfg := range map[string]WorkConfig{
 		"set Group":                   {Key: testKey},
@@ -244,7 +244,7 @@ func TestWorkExplainsRefusals(t *testing.T) {
 		"the lease is 8ns":            {Group: "g", Key: testKey, Lease: 8},
 		"the capacity is -1":          {Group: "g", Key: testKey, Capacity: -1},
 		`"ws://a" is not the address`: {Group: "g", Key: testKey, URLs: []string{"ws://a"}},
-		"does not support final runs": {Group: "g", Key: testKey, FinalRuns: true},
+		"the cluster's own reason":    {Group: "g", Key: testKey},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg.HTTPClient = refuse
