@@ -18,7 +18,7 @@ func TestPathsFromServerKeepTheHost(t *testing.T) {
 		app := probe.App{ID: "shop", Pusher: true, Centrifugo: true, CentrifugoPath: path, CentrifugoStream: path, CentrifugoPublish: path, PusherPublish: path}
 		out, _ := run(Cmd{}, listen(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set(probe.Header, "1")
-			json.NewEncoder(w).Encode(probe.Echo{App: app, Path: prefix + r.URL.Path})
+			json.NewEncoder(w).Encode(probe.Echo{Node: probe.Node{TimeMs: 1}, App: app, Path: prefix + r.URL.Path})
 		}))
 		wantIn(t, out, "does not start with a slash")
 	}
