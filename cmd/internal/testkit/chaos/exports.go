@@ -101,6 +101,7 @@ func (e exportedPeriod) read(ctx context.Context, p *proc) (settings, error) {
 	for _, row := range rows {
 		if row, ok := row.(map[string]any); ok {
 			delete(row, "retainedBytes")
+			delete(row, "storedBytes")
 		}
 	}
 	all["usage as JSON"], all["usage as CSV"] = report, table
@@ -128,7 +129,7 @@ func (e exportedPeriod) readCSV(ctx context.Context, p *proc) (rows []any, err e
 	for _, line := range lines[1:] {
 		row := map[string]any{}
 		for i, column := range lines[0] {
-			if column != "retained_bytes" {
+			if column != "retained_bytes" && column != "stored_bytes" {
 				row[fmt.Sprint(i, " ", column)] = line[i]
 			}
 		}
