@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/wire"
+	"innkeeper/cmd/internal/testkit/aged"
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
+	"innkeeper/raftstore"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/billing/meter"
 )
@@ -17,8 +20,28 @@ import (
 // loseMonth loses one month of one series, as if a large cluster had stored it in another file than the other series.
 func (a billedApp) loseMonth(series string, month time.Month) {
 	time.Sleep(usageCommitted)
-	a.addMissingFile(a.removeRow(fmt.Sprintf("y/%s/%013d/", series, time.Date(2000, month, 1, 0, 0, 0, 0, time.UTC).UnixMilli())))
+	a.addMissingFile(a.removeFromPack(series, time.Date(2000, month, 1, 0, 0, 0, 0, time.UTC).UnixMilli()))
 	a.acceptLoss(meter.Month)
+}
+
+// removeFromPack removes a month of a series from its pack, and returns it as a row of meter.TableRows.
+func (a billedApp) removeFromPack(series string, startMs int64) meter.Stored {
+	for _, pack := range a.backedUpRows(meter.TablePacks) {
+		rest, ofMonth := strings.CutPrefix(pack.Key, fmt.Sprintf("y/%013d/", startMs))
+		term, _, _ := strings.Cut(rest, "/")
+		r := wire.Reader{Rest: pack.Value}
+		_, _ = r.Uvarint(), r.Uvarint() // the hash bucket
+		for ofMonth && len(r.Rest) > 0 && r.Err == nil {
+			before := pack.Value[:len(pack.Value)-len(r.Rest)]
+			name, row := r.Text(), r.Text()
+			if name == series {
+				a.restartWithRow(raftstore.Put{Table: meter.TablePacks, Key: pack.Key, Value: slices.Concat(before, r.Rest)}, aged.Term)
+				return meter.Stored{Key: fmt.Sprintf("y/%s/%013d/%s", series, startMs, term), Value: []byte(row)}
+			}
+		}
+	}
+	a.Fatalf("no pack has the month of %s that starts at %d", series, startMs)
+	return meter.Stored{}
 }
 
 func TestLostShareIsNotBilledToThePreviousAccount(t *testing.T) {
