@@ -41,6 +41,13 @@ async function runScenarios(tree) {
   assert.ok(!error && Number(output.match(/^# pass (\d+)/m)?.[1]) >= 8, output);
 }
 
+/** Two scenarios of 0.10 imitate nodes that the current libraries do not support (remove in 0.12). */
+async function omitUnsupportedNodes(tree) {
+  const corrections = 'scripts/sdk/libraries/corrections.mjs', list = join(tree, 'scripts/sdk/libraries.test.mjs');
+  await cp(join(root, corrections), join(tree, corrections));
+  await writeFile(list, (await readFile(list, 'utf8')).replace(/^ *scenario\('older'.*\n/m, ''));
+}
+
 async function missingNames(released, current) {
   const kept = new Set(await publicNames(current));
   return (await publicNames(released)).filter((name) => !kept.has(name));
@@ -65,6 +72,7 @@ if (long) {
       await rm(join(tree, path), { recursive: true });
       await cp(join(root, path), join(tree, path), { recursive: true });
     }
+    await omitUnsupportedNodes(tree);
     await runScenarios(tree);
   });
 }
@@ -83,6 +91,6 @@ test('planted: renamed exports, options and attributes are found', async (t) => 
   }
   assert.deepEqual(await missingNames(await checkout(t), changed), [
     'node: export watch', 'node: WorkOptions.capacity is optional', 'node: Job.sinceMs',
-    'python: Job.fencing_token', 'python: watch(on_sync)', 'python: watch(on_sync) is optional',
+    'python: FakeJob.fencing_token', 'python: Job.fencing_token', 'python: watch(on_sync)', 'python: watch(on_sync) is optional',
   ]);
 });
