@@ -136,15 +136,6 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 	case unfilled:
 		d.add(path, "%s", string(text))
 		return
-	case doubtful:
-		const why = "uses unsupported syntax in ${…}, such as ${NAME:-default}; write ${NAME}, or $${ for a literal ${"
-		if !keepsLiteral(path) {
-			d.add(path, why)
-			return
-		}
-		d.warn(path, why)
-		d.value(path, text[0], out)
-		return
 	case filled:
 		plain, err := parseText(path, out.Type(), string(text))
 		switch {
@@ -249,11 +240,6 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 	default:
 		panic("config: no decoding for " + out.Type().String())
 	}
-}
-
-// keepsLiteral reports whether unsupported syntax at a path is taken as text, as the manual of 0.10 promises (remove in 0.12).
-func keepsLiteral(path string) bool {
-	return strings.HasPrefix(path, "apps[") || strings.HasPrefix(path, "admin.tokens[")
 }
 
 // caseless are texts that mean the same in upper and lower case, and have the latter in a Config: words from a list, and host names.

@@ -35,8 +35,8 @@ type filled string
 // unfilled says why the references of a text could not be replaced. It is reported only if no flag or variable overrides it.
 type unfilled string
 
-// doubtful holds one value, which has a foreign reference in it or in its key.
-type doubtful []any
+// foreignReference replaces a value that has the syntax of a shell in it or in its key. Taking that as text could make it a guessable secret.
+const foreignReference unfilled = "uses unsupported syntax in ${…}, such as ${NAME:-default}; write ${NAME}, or $${ for a literal ${"
 
 // filling replaces the references in the first YAML document of a file. It works on parsed values, so that a secret may hold
 // any character and still adds no settings.
@@ -77,7 +77,7 @@ func (f *filling) value(at []any, v any) any {
 			return unfilled(fmt.Sprintf("line %d: %v", f.line(at), err))
 		}
 		if hasForeign(v) {
-			return doubtful{filled(text)}
+			return foreignReference
 		}
 		return filled(text)
 	case int, int64, uint64, float64, time.Time:
@@ -115,7 +115,7 @@ func (f *filling) mapping(at []any, in map[string]any) map[string]any {
 		case twice:
 			out[name] = unfilled(fmt.Sprintf("line %d: %q is a duplicate key; remove one", f.line(at), key))
 		case hasForeign(key):
-			out[name] = doubtful{f.value(at, in[key])}
+			out[name] = foreignReference
 		default:
 			out[name] = f.value(at, in[key])
 		}

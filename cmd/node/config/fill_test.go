@@ -123,38 +123,19 @@ func TestReferencesThatFail(t *testing.T) {
 	}
 }
 
-// remove in 0.12
 func TestUnsupportedReferencesInAppsAndTokens(t *testing.T) {
-	t.Chdir(t.TempDir())
-	const dir, token, header = "${DATA_DIR:-data}", "${ADMIN_TOKEN:-}", "Bearer ${env:TOKEN}"
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Load(write(t, `node: {data_dir: "`+dir+`"}`+app), nil, nil); err == nil || !strings.Contains(err.Error(), "unsupported syntax") {
-		t.Errorf("with a directory of that name: %v", err)
-	}
-	cfg, warnings, err := LoadWarned(write(t, `
+	_, err := Load(write(t, `
 apps:
 - id: demo
   keys: [{key: "demo.root:$${NAME-x}", capability: {"${TENANT:-acme}:*": [subscribe]}}]
-  rules: [{id: r, source: channel.state, target: {url: "http://a/", headers: {Authorization: "`+header+`"}}}]
-admin: {tokens: ["`+token+`"]}
+  rules: [{id: r, source: channel.state, target: {url: "http://a/", headers: {Authorization: "Bearer ${env:TOKEN}"}}}]
+admin: {tokens: ["${ADMIN_TOKEN:-}"]}
 `), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	app := cfg.Apps[0]
-	got := []string{app.Keys[0].Key, app.Rules[0].Target.Headers["Authorization"], cfg.Admin.Tokens[0]}
-	if want := []string{"demo.root:${NAME-x}", header, token}; !reflect.DeepEqual(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-	var keys []string
-	for _, w := range warnings {
-		keys = append(keys, w.Key)
-	}
-	want := []string{"apps[0].keys[0].capability[${TENANT:-acme}:*]", "apps[0].rules[0].target.headers[Authorization]", "admin.tokens[0]"}
-	if !reflect.DeepEqual(keys, want) {
-		t.Errorf("warnings: %q, want one for each of %q", warnings, want)
+	refused := []string{"apps[0].keys[0].capability[${TENANT:-acme}:*]", "apps[0].rules[0].target.headers[Authorization]", "admin.tokens[0]"}
+	for _, path := range refused {
+		if err == nil || !strings.Contains(err.Error(), path) || strings.Count(err.Error(), "unsupported syntax") != len(refused) {
+			t.Errorf("got %v, want a refusal of %s", err, path)
+		}
 	}
 }
 
