@@ -20,9 +20,12 @@ import (
 // A release runs beside the previous one only. These tests fail when a row is added to releases.txt, until the code for the release before
 // the previous one is gone.
 
+// previousLevel is the level of the previous minor release. A patch release keeps its level, and so makes nothing due.
+const previousLevel = protocol.LevelNewest - 1
+
 func TestOldestLevelIsThatOfThePreviousRelease(t *testing.T) {
-	if protocol.LevelOldest != version.Previous.Level {
-		t.Errorf("protocol.LevelOldest is %d, but the previous release %s has level %d", protocol.LevelOldest, version.Previous.Version, version.Previous.Level)
+	if protocol.LevelOldest != previousLevel {
+		t.Errorf("protocol.LevelOldest is %d, but version %s runs only beside level %d", protocol.LevelOldest, version.Current, previousLevel)
 	}
 }
 
@@ -107,7 +110,7 @@ func TestNothingRemainsForEarlierReleases(t *testing.T) {
 		if path.Ext(name) != ".go" {
 			continue
 		}
-		lines, err := dueLevels(files[name], version.Previous.Level)
+		lines, err := dueLevels(files[name], previousLevel)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -9,12 +9,8 @@ import (
 	"innkeeper/transport/billing/meter"
 )
 
-const (
-	// LastDay is the highest billing day. A month that lacks a billing day uses its last day.
-	LastDay = 31
-	// LastCommonDay is the last day that every month has.
-	LastCommonDay = 28
-)
+// LastDay is the highest billing day. A month that lacks a billing day uses its last day.
+const LastDay = 31
 
 // shortestMs is the least length of the first cycle after a change. Without it, moving to a zone further west would add a bill for a few hours.
 const shortestMs = 48 * 60 * 60 * 1000

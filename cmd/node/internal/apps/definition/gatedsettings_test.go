@@ -1,6 +1,7 @@
 package definition
 
 import (
+	"cmp"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -73,6 +74,9 @@ func TestAppSettingsAreGated(t *testing.T) {
 		if !setAt(reflect.ValueOf(&app).Elem(), s.Path) {
 			t.Errorf("protocol.AppSettings has %s, which is not a setting of an app", s.Path)
 			continue
+		}
+		for i := range app.Keys {
+			app.Keys[i].Key = cmp.Or(app.Keys[i].Key, "shop.web:secret")
 		}
 		origins := map[string]Sources{"file": {File: &app}}
 		if len(app.Namespaces)+len(app.Rules) > 0 {
