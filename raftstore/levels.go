@@ -30,6 +30,7 @@ type Levels struct {
 	store   *Store
 	stored  fsm.LevelRow  // according to the disk; constant after the start
 	seen    Level         // recorded at the last call of applied; owned by Raft's FSM goroutine
+	fallen  bool          // the row was below that level; owned by the same goroutine
 	changed wakeup.Signal // cap 1, for run: the members or the recorded level changed
 
 	// These hold the cluster's last answer to a proposal of LevelOldest.
@@ -166,6 +167,12 @@ func (l *Levels) raise(ctx context.Context, f protocol.Feature, severity slog.Le
 // reaches a process that does not understand it: what it makes possible is proposed later.
 func (l *Levels) applied() {
 	view := l.store.View()
+	inRow, _ := l.row()
+	fallen := view.Level >= LevelOldest && Level(inRow) < view.Level // the logs of 0.6 and earlier contain harmless falls
+	if fallen && !l.fallen {
+		l.store.log.Warn("feature level was lowered in the partition log; this node keeps the higher one", "lowered_to", inRow, "feature_level", int(view.Level))
+	}
+	l.fallen = fallen
 	if view.Level <= l.seen {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 const levelLowered = "feature level was lowered"
 
 // levelCheck passes a node's log on, and reports a violation if the feature level falls. Polling the status would miss that, because nodes keep
-// the higher level and restore it immediately.
+// the higher level.
 type levelCheck struct {
 	sim *Sim
 	log io.Writer
