@@ -77,13 +77,23 @@ var (
 // markerReach is the number of lines around a marker that it covers.
 const markerReach = 3
 
-// dueText describes the markers that are due in a version, and the text about old releases that has no marker.
-func dueText(text, current string) (found []string) {
+// markerExamples explain the markers, and have nothing to delete.
+var markerExamples = []string{"cmd/debt_test.go", "docs/internals/development.md"}
+
+// dueText describes the markers of a file that are due in a version. For the product, it adds the text about old releases that has no marker.
+func dueText(name, text, current string) (found []string) {
+	if slices.Contains(markerExamples, name) {
+		return nil
+	}
+	needsMarkers := isProduct(name) && !slices.Contains(storedFormatReaders, name)
 	lines := strings.Split(text, "\n")
 	for i, line := range lines {
 		marker := removalMarker.FindStringSubmatch(line)
 		if marker != nil && version.Compare(marker[1]+".0", current) <= 0 {
 			found = append(found, fmt.Sprintf("%d: the code with the marker %q is due; delete it", i+1, marker[0]))
+		}
+		if !needsMarkers {
+			continue
 		}
 		nearby := lines[max(0, i-markerReach):min(len(lines), i+markerReach+1)]
 		if phrase := oldRelease.FindString(line); phrase != "" && !slices.ContainsFunc(nearby, removalMarker.MatchString) {
@@ -101,13 +111,10 @@ func TestNothingRemainsForEarlierReleases(t *testing.T) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		if !isProduct(name) || slices.Contains(storedFormatReaders, name) {
-			continue
-		}
-		for _, finding := range dueText(files[name], version.Current) {
+		for _, finding := range dueText(name, files[name], version.Current) {
 			t.Errorf("%s:%s", name, finding)
 		}
-		if path.Ext(name) != ".go" {
+		if path.Ext(name) != ".go" || !isProduct(name) || slices.Contains(storedFormatReaders, name) {
 			continue
 		}
 		lines, err := dueLevels(files[name], previousLevel)
@@ -145,8 +152,17 @@ func TestPlantedDebtIsFound(t *testing.T) {
 		{"// remove in 0.9", "0.11.0", 1},
 		{"The older messages expire.", "0.11.0-dev", 0},
 	} {
-		if found := dueText(c.text, c.current); len(found) != c.want {
+		if found := dueText("channel/step.go", c.text, c.current); len(found) != c.want {
 			t.Errorf("%q in %s: found %q, want %d", c.text, c.current, found, c.want)
+		}
+	}
+}
+
+func TestMarkersAreDueInEveryFile(t *testing.T) {
+	const text = "remove in 0.12\n\n\n\nAn older node omits the field."
+	for _, name := range []string{"scripts/sdk/tokens.test.mjs", "scripts/chaos", "cmd/node/node_test.go", "packaging/helm/innkeeper/templates/_helpers.tpl", storedFormatReaders[0]} {
+		if found := dueText(name, text, "0.12.0-dev"); len(found) != 1 || !strings.Contains(found[0], "is due") {
+			t.Errorf("%s: found %q, want only the marker", name, found)
 		}
 	}
 }
