@@ -117,6 +117,9 @@ const AllProblems = 1<<31 - 1
 func Assess(f Facts, perKind int) admin.Health {
 	a := &assessment{Facts: f, perKind: perKind, counts: map[kind]int{}, customers: map[kind][]admin.Problem{}, labels: labels(f.Cluster.Members)}
 	a.availability()
+	if f.Cluster.Upgrade != "" { // this node's view of the others is stale, so further remedies would mislead
+		return admin.Health{Status: admin.Unavailable, Problems: a.problems}
+	}
 	status := admin.Healthy
 	if len(a.problems) > 0 {
 		status = admin.Unavailable

@@ -46,6 +46,10 @@ func TestAssess(t *testing.T) {
 		{"all well", func(*Facts) {}, "healthy", ""},
 		{"two nodes", func(f *Facts) { f.Cluster.Servers = f.Cluster.Servers[:2] }, "healthy two_nodes", "add a third"},
 		{"an older node", func(f *Facts) { f.Cluster.Older = []string{"b"} }, "healthy upgrade_unfinished", "node fra-b runs an older version"},
+		{"a node that waits among old ones", func(f *Facts) {
+			f.Cluster.Upgrade, f.Cluster.Older = "node b runs 0.9; upgrade the cluster to 0.10 first", []string{"b"}
+			f.Cluster.Members[0].State, f.Cluster.Members[1].Link = "dead", "down"
+		}, "unavailable no_quorum", "to 0.10 first"},
 		{"a stale file", func(f *Facts) { f.Cluster.Differ, f.Cluster.StaleFiles = []string{"b"}, []string{"b"} }, "healthy config_stale", "node fra-b"},
 		{"only stale files", func(f *Facts) {
 			f.Cluster.Differ, f.Cluster.StaleFiles, f.Cluster.FilesIgnored = []string{"b"}, []string{"b"}, true
