@@ -687,6 +687,16 @@ function checkMessageOptions(names, { cancel, maxAttempts = 1, timeout = 0 }) {
   if (!(maxAttempts >= 1)) throw new RangeError(`the option maxAttempts is ${maxAttempts}; it must be at least 1`);
   if (!(timeout >= 0 && timeout <= MAX_TIMEOUT)) throw new RangeError(`the option timeout is ${timeout}; it must be from 0 to ${MAX_TIMEOUT} ms`);
 }
+var withKey = (message, seed) => (
+  /** @type {Message} */
+  Object.defineProperty(message, "idempotencyKey", {
+    enumerable: Boolean(seed),
+    get() {
+      if (!seed) throw new Error("the node has sent no key_seed, so idempotency keys would collide between channels; upgrade the nodes");
+      return (0, import_node_crypto2.createHash)("sha256").update(seed + message.serial).digest("hex").slice(0, 32);
+    }
+  })
+);
 var Conversation = class {
   /** The handler is working on a message. */
   busy = false;
@@ -834,18 +844,17 @@ var Conversation = class {
     const timer = this.#timeout > 0 ? setTimeout(() => this.#timeOut(turn), this.#timeout).unref() : void 0;
     const { channel, key_seed: seed } = this.#run.assignment;
     try {
-      yield {
+      yield withKey({
         ...messageOf(item),
         channel,
         attempt,
         repeat: turn.repeat,
         signal: turn.controller.signal,
-        idempotencyKey: (0, import_node_crypto2.createHash)("sha256").update(`${seed}${item.serial}`).digest("hex").slice(0, 32),
         publish: (name, data) => this.publish(name, data),
         reply: (name, data) => this.#reply(turn, name, data),
         history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
         published: async () => (await this.#history(turn, 1, true)).published
-      };
+      }, seed);
       await turn.replying;
       this.aborted = false;
       if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, "quota") : this.#acknowledge(turn));

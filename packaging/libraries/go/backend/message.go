@@ -110,9 +110,13 @@ func (j *Job) Publish(name string, data any) error {
 func (m *Message) Context() context.Context { return m.item.ctx }
 
 // IdempotencyKey returns 32 hexadecimal digits for your own side effects. They are the same in every repeat of the message, and differ between
-// messages, channels, groups, apps and clusters. The error is always nil.
+// messages, channels, groups, apps and clusters. The error wraps [errors.ErrUnsupported] if the node has sent no seed for them.
 func (m *Message) IdempotencyKey() (string, error) {
-	sum := sha256.Sum256([]byte(m.conversation.assignment.KeySeed + m.item.Serial))
+	seed := m.conversation.assignment.KeySeed
+	if seed == "" {
+		return "", fmt.Errorf("%w: the node has sent no key_seed, so idempotency keys would collide between channels; upgrade the nodes", errors.ErrUnsupported)
+	}
+	sum := sha256.Sum256([]byte(seed + m.item.Serial))
 	return hex.EncodeToString(sum[:16]), nil
 }
 

@@ -41,6 +41,19 @@ export function checkMessageOptions(names, { cancel, maxAttempts = 1, timeout = 
   if (!(timeout >= 0 && timeout <= MAX_TIMEOUT)) throw new RangeError(`the option timeout is ${timeout}; it must be from 0 to ${MAX_TIMEOUT} ms`);
 }
 
+/**
+ * Adds the property idempotencyKey. Without a seed, it is not enumerable, so that only reading it by name throws.
+ * @param {Omit<Message, 'idempotencyKey'>} message
+ * @param {string | undefined} seed
+ */
+const withKey = (message, seed) => /** @type {Message} */ (Object.defineProperty(message, 'idempotencyKey', {
+  enumerable: Boolean(seed),
+  get() {
+    if (!seed) throw new Error('the node has sent no key_seed, so idempotency keys would collide between channels; upgrade the nodes');
+    return createHash('sha256').update(seed + message.serial).digest('hex').slice(0, 32);
+  },
+}));
+
 export class Conversation {
   /** The handler is working on a message. */
   busy = false;
@@ -198,14 +211,13 @@ export class Conversation {
     const timer = this.#timeout > 0 ? setTimeout(() => this.#timeOut(turn), this.#timeout).unref() : undefined;
     const { channel, key_seed: seed } = this.#run.assignment;
     try {
-      yield {
+      yield withKey({
         ...messageOf(item), channel, attempt, repeat: turn.repeat, signal: turn.controller.signal,
-        idempotencyKey: createHash('sha256').update(`${seed}${item.serial}`).digest('hex').slice(0, 32),
         publish: (name, data) => this.publish(name, data),
         reply: (name, data) => this.#reply(turn, name, data),
         history: ({ limit = 20, published = false } = {}) => this.#history(turn, limit, published),
         published: async () => (await this.#history(turn, 1, true)).published,
-      };
+      }, seed);
       await turn.replying; // in case the handler has not awaited it
       this.aborted = false;
       if (!this.#stopped) await (failsAtQuota(turn) ? this.#giveUp(turn, 'quota') : this.#acknowledge(turn));

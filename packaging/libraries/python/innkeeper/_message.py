@@ -40,6 +40,8 @@ class Message(PastMessage):
 
         They are the same in every repeat, and differ between messages, channels, groups, apps and clusters.
         """
+        if not self._key_seed:
+            raise RuntimeError("the node has sent no key_seed, so idempotency keys would collide between channels; upgrade the nodes")
         return hashlib.sha256((self._key_seed + self.serial).encode()).hexdigest()[:32]
 
     async def publish(self, name: str, data: object = None) -> None:
