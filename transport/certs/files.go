@@ -88,7 +88,7 @@ func (f Files) Load() (*Set, error) {
 	return s, nil
 }
 
-var pemStart = regexp.MustCompile(`(?m)^-----BEGIN `)
+var pemStart = regexp.MustCompile(`(?m)^[ \t\x{FEFF}]*-----BEGIN `)
 
 // CheckPEM reports the first malformed block of a file. The standard library skips such a block, which would silently shorten a chain
 // or a list of authorities.
@@ -97,7 +97,7 @@ func CheckPEM(path string, text []byte) error {
 	for i, start := range starts[:len(starts)-1] {
 		if block, _ := pem.Decode(text[start[0]:starts[i+1][0]]); block == nil {
 			line := bytes.Count(text[:start[0]], []byte("\n")) + 1
-			return fmt.Errorf("%s: line %d begins a malformed PEM block; check that it is complete, and that its END line has a line break", path, line)
+			return fmt.Errorf("%s: line %d begins a malformed PEM block; check that it is complete, that nothing precedes BEGIN on its line, and that its END line has a line break", path, line)
 		}
 	}
 	return nil
