@@ -53,11 +53,6 @@ func (l *Levels) Release() string {
 // Active implements protocol.Gate.
 func (l *Levels) Active(f protocol.Feature) bool { return f.SupportedBy(int(l.InForce())) }
 
-// Wait returns nil once a feature is active.
-func (l *Levels) Wait(ctx context.Context, f protocol.Feature) error {
-	return l.store.tables.await(ctx, func() bool { return l.Active(f) })
-}
-
 // Readers lists the nodes that read the log, with their last known versions.
 func (l *Levels) Readers() []protocol.Node {
 	config := &l.store.config

@@ -87,9 +87,6 @@ func (l *Manager) refuseOlder(from Peer, level int) (Requirement, bool) {
 
 // CloseOlder ends the links with nodes that do not understand a level: they are refused when they come again.
 func (l *Manager) CloseOlder(level int) {
-	if level <= levelReleased {
-		return
-	}
 	for _, p := range *l.peers.Load() {
 		if theirs := p.level(); theirs != 0 && theirs < level {
 			p.reset()

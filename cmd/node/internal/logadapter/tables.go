@@ -88,11 +88,6 @@ func (t Tables) Require(ctx context.Context, f protocol.Feature) error {
 	return t.Levels().Require(ctx, f)
 }
 
-// WaitActive returns when a feature is active.
-func (t Tables) WaitActive(ctx context.Context, f protocol.Feature) error {
-	return t.Levels().Wait(ctx, f)
-}
-
 // MemberPage implements memberevents.Log.
 func (t Tables) MemberPage(q raftstore.MemberQuery) ([]raftstore.ChannelMember, bool, error) {
 	return t.Channels().MemberPage(q)
