@@ -111,7 +111,7 @@ test('this version and the previous release accept each other\'s tokens', { ...l
 });
 
 test('the log and the debug console warn about a misspelled claim', limited, async () => {
-  const token = jwt(key, { 'x-ably-capabilities': '{"a":["subscribe"]}' }), warning = /all rights of its key.*x-ably-capabilities/;
+  const token = jwt(key, { 'x-ably-clientid': 'ann' }), warning = /unknown claims.*x-ably-clientid/;
   const feed = await fetch(`${node.admin(0)}/console?app=demo`);
   let shown = '';
   for await (const text of feed.body.pipeThrough(new TextDecoderStream())) {

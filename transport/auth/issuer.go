@@ -75,8 +75,10 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	if why := issuer.capability(claims, t); why != "" {
 		return nil, Key{}, badJWT(why)
 	}
+	if why := ineffectiveCapability(t, header, claims, issuer.ClientIDClaim); why != "" {
+		return nil, Key{}, badJWT(why)
+	}
 	k.checkSpelling(&key, t, claims, issuer.ClientIDClaim, issuer.CapabilityClaim)
-	k.checkCapabilityClaim(&key, t, header, claims)
 	return t, key, nil
 }
 

@@ -96,11 +96,13 @@ func (k *Keys) readJWT(text string, now time.Time, inner bool) (*Token, Key, *er
 		return nil, Key{}, err
 	}
 	t, why := tokenOfClaims(claims, &key, now)
+	if why == "" {
+		why = ineffectiveCapability(t, header, claims)
+	}
 	if why != "" { // the signature is valid, so the key is not the problem
 		return nil, Key{}, badJWT(why + "; correct the code that creates the token")
 	}
 	k.checkSpelling(&key, t, claims)
-	k.checkCapabilityClaim(&key, t, header, claims)
 	return t, key, nil
 }
 
@@ -220,6 +222,9 @@ func (t *Token) readClaims(claims jwt.MapClaims, now time.Time) (why string) {
 	t.inSeconds = t.IssuedMs%1000 == 0
 	if t.ExpiresMs, ok = millis(claims["exp"]); !ok {
 		return "the claim exp is missing or not a number of seconds"
+	}
+	if t.ExpiresMs/1000 >= jwks.TimeInMilliseconds {
+		return fmt.Sprintf("the claim exp is %v, which is a time in milliseconds, but it must be in seconds", claims["exp"])
 	}
 	if t.IssuedMs > now.Add(issuedLeeway).UnixMilli() {
 		return "the claim iat is in the future"

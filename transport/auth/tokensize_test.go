@@ -86,7 +86,7 @@ func TestMisspelledClaimsAreReported(t *testing.T) {
 	var got Warning
 	k.Warn.Store(new(func(w Warning) { got = w }))
 	for claim, want := range map[string]bool{
-		"x-ably-capabilities": true, "X-Ably-Capability": true, "x_ably_capability": true, "capability": true, "x-ably-clientid": true,
+		"x_ably_revocation_key": true, "x-ably-clientid": true,
 		"x-innkeeper-pasive": true, claimCapability: false, claimClientID: false, "ably.room.*": false, "sub": false,
 	} {
 		got = Warning{}

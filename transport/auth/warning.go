@@ -24,50 +24,57 @@ var knownClaims = []string{
 	claimChannel, claimFence, claimGroup, claimFloor, claimUnserved, claimBlocked,
 }
 
-// checkSpelling warns about the claims of a verified JWT that seem to be meant for this server, but have no effect.
-// It does not refuse such tokens, because released versions accept them. configured has the claims that an issuer's settings name.
+// checkSpelling warns about the claims of a verified JWT that seem to be meant for this server, but have no effect. None of them would
+// have limited the token's rights; see ineffectiveCapability. configured has the claims that an issuer's settings name.
 func (k *Keys) checkSpelling(key *Key, t *Token, claims map[string]any, configured ...string) {
-	var ignored []string
-	for name := range claims {
-		isUserClaim := strings.HasPrefix(name, claimUser) || strings.HasPrefix(name, claimRoomUser)
-		known := isUserClaim || slices.Contains(knownClaims, name) || slices.Contains(configured, name)
-		if !known && looksMisspelled(name, t.Whole) {
-			ignored = append(ignored, name)
-		}
-	}
+	ignored := slices.DeleteFunc(unknownClaims(claims, configured), func(name string) bool { return !hasOurPrefix(name) })
 	if len(ignored) == 0 {
 		return
 	}
 	const maxListed = 3
-	slices.Sort(ignored)
-	event := "a JWT has unknown claims"
-	if t.Whole {
-		event += " and no capability, so it has all rights of its key"
-	}
-	k.warn(key, t, event, fmt.Sprintf("ignored %.60q; the exact names are %s, %s, %s and %s",
+	k.warn(key, t, "a JWT has unknown claims", fmt.Sprintf("ignored %.60q; the exact names are %s, %s, %s and %s",
 		ignored[:min(len(ignored), maxListed)], claimCapability, claimClientID, claimRevocation, ClaimPassive))
 }
 
-// checkCapabilityClaim warns if a verified JWT has all rights of its key although it names the claim for a capability.
-func (k *Keys) checkCapabilityClaim(key *Key, t *Token, header, claims map[string]any) {
+// ineffectiveCapability says why a JWT is refused that tries to limit its rights, but would get all those of its key.
+func ineffectiveCapability(t *Token, header, claims map[string]any, configured ...string) (why string) {
 	if !t.Whole {
-		return
+		return ""
 	}
-	const event = "a JWT has no valid capability, so it has all rights of its key"
-	_, inHeader := header[claimCapability]
-	_, inClaims := claims[claimCapability]
-	switch {
-	case inHeader:
-		k.warn(key, t, event, claimCapability+" is in the header; move it to the payload")
-	case inClaims:
-		k.warn(key, t, event, claimCapability+" is null; give it a value, or omit it if the token needs all rights")
+	if _, there := claims[claimCapability]; there {
+		return "the claim " + claimCapability + " is null; give it a value, or omit it if the token needs all rights of its key"
 	}
+	for name := range header {
+		if meansCapability(name) {
+			return fmt.Sprintf("%.60q is in the header, where it limits nothing; put %s into the payload", name, claimCapability)
+		}
+	}
+	for _, name := range unknownClaims(claims, configured) {
+		if meansCapability(name) {
+			return fmt.Sprintf("the claim %.60q limits nothing; rename it to %s, or add that claim if this one has another purpose", name, claimCapability)
+		}
+	}
+	return ""
 }
 
-func looksMisspelled(name string, lacksCapability bool) bool {
+// unknownClaims returns the sorted names of the claims that this server does not read.
+func unknownClaims(claims map[string]any, configured []string) (names []string) {
+	for name := range claims {
+		isUserClaim := strings.HasPrefix(name, claimUser) || strings.HasPrefix(name, claimRoomUser)
+		if !isUserClaim && !slices.Contains(knownClaims, name) && !slices.Contains(configured, name) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func hasOurPrefix(name string) bool {
+	vendor := strings.TrimLeft(strings.ToLower(name), "x-_ ")
+	return strings.HasPrefix(vendor, "ably") || strings.HasPrefix(vendor, "innkeeper")
+}
+
+func meansCapability(name string) bool {
 	name = strings.ToLower(name)
-	vendor := strings.TrimLeft(name, "x-_ ")
-	ours := strings.HasPrefix(vendor, "ably") || strings.HasPrefix(vendor, "innkeeper")
-	meansCapability := lacksCapability && strings.Contains(name, "capabilit")
-	return ours || meansCapability
+	return strings.Contains(name, "capab") || hasOurPrefix(name) && strings.Contains(name, "cap")
 }

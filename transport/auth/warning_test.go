@@ -4,31 +4,40 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 )
 
-func TestIneffectiveCapabilitiesAreReported(t *testing.T) {
+func TestIneffectiveCapabilitiesAreRefused(t *testing.T) {
 	k := tokenKeys(t)
-	var got Warning
-	k.Warn.Store(new(func(w Warning) { got = w }))
 	const capability = `{"a":["*"]}`
 	for _, c := range []struct {
-		header map[string]any
-		claim  any
-		want   string
+		inHeader string
+		claims   jwt.MapClaims
+		want     string
 	}{
-		{map[string]any{"kid": "demo.root"}, json.RawMessage("null"), "is null"},
-		{map[string]any{"kid": "demo.root", claimCapability: capability}, nil, "is in the header"},
-		{map[string]any{"kid": "demo.root", claimCapability: capability}, capability, ""},
-		{map[string]any{"kid": "demo.root"}, nil, ""},
+		{"", jwt.MapClaims{claimCapability: json.RawMessage("null")}, "is null"},
+		{claimCapability, nil, "is in the header"},
+		{"x-ably-capabilities", nil, "is in the header"},
+		{"", jwt.MapClaims{"x-ably-capabilities": capability}, `"x-ably-capabilities" limits nothing`},
+		{"", jwt.MapClaims{"X-Ably-Capability": capability}, `"X-Ably-Capability" limits nothing`},
+		{"", jwt.MapClaims{"x_ably_capibility": capability}, `"x_ably_capibility" limits nothing`},
+		{"", jwt.MapClaims{"capability": capability}, `"capability" limits nothing`},
+		{"", jwt.MapClaims{"exp": time.Now().Add(time.Hour).UnixMilli()}, "in milliseconds"},
+		{"", jwt.MapClaims{"exp": time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).Unix()}, ""},
+		{"", jwt.MapClaims{"capabilities": "another service's", claimCapability: capability}, ""},
+		{claimCapability, jwt.MapClaims{claimCapability: capability}, ""},
+		{"", jwt.MapClaims{"captcha": true, claimUser + "capabilities": "of a channel"}, ""},
+		{"", nil, ""},
 	} {
-		got = Warning{}
-		token := signWith(t, jwt.SigningMethodHS256, c.header, "secret", jwt.MapClaims{claimCapability: c.claim})
-		_, err := k.Authenticate(Credentials{Token: token})
-		warned := strings.Contains(got.Event, "all rights of its key")
-		if err != nil || warned != (c.want != "") || !strings.Contains(got.Detail, c.want) {
-			t.Errorf("header %v, claim %s: %+v, %v", c.header, c.claim, got, err)
+		header := map[string]any{"kid": "demo.root"}
+		if c.inHeader != "" {
+			header[c.inHeader] = capability
+		}
+		_, err := k.Authenticate(Credentials{Token: signWith(t, jwt.SigningMethodHS256, header, "secret", c.claims)})
+		if (err != nil) != (c.want != "") || err != nil && !strings.Contains(err.Message, c.want) {
+			t.Errorf("header %v, claims %v: got %v, want %q", header, c.claims, err, c.want)
 		}
 	}
 }

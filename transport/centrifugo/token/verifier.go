@@ -121,6 +121,8 @@ func (v *Verifier) verify(text string, now time.Time, of kind) (*claims, error) 
 	switch {
 	case c.Expires != nil && float64(*c.Expires) <= seconds:
 		return nil, &timeError{"expired at %s (claim exp)", int64(*c.Expires)}
+	case c.Expires != nil && *c.Expires >= jwks.TimeInMilliseconds:
+		return nil, errors.New("the claim exp is a time in milliseconds; write it in seconds")
 	case float64(c.NotBefore) > seconds:
 		return nil, &timeError{"is not valid before %s (claim nbf)", int64(c.NotBefore)}
 	}
