@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -15,10 +16,12 @@ type Entry struct {
 // planField is the key of the plan among the limits' names in JSON.
 const planField = "plan"
 
-// Over returns the limits that apply, given those of the plan. An own limit replaces both thresholds of the plan's.
+// Over returns the limits that apply, given those of the plan. An own limit replaces the plan's, except that a soft threshold alone
+// leaves the hard one in effect.
 func (e *Entry) Over(plan Set) Set {
 	for n, own := range e.Own {
 		if own != (Limit{}) {
+			own.Hard = cmp.Or(own.Hard, plan[n].Hard)
 			plan[n] = own
 		}
 	}

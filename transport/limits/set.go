@@ -175,6 +175,9 @@ func (s *Set) Put(name string, l Limit) *Problem {
 	return p
 }
 
+// ZeroHard is the problem of a hard threshold that is given as 0. It reads as "allow nothing", but a Limit would take it for no limit.
+const ZeroHard = "is 0, but a limit must be at least 1; for no limit, leave it out or make it empty, and to refuse everything, disable the app or suspend the account"
+
 func readLimit(n Name, b json.RawMessage) (l Limit, err error) {
 	var parts map[string]json.RawMessage
 	if json.Unmarshal(b, &parts) != nil {
@@ -197,6 +200,9 @@ func readLimit(n Name, b json.RawMessage) (l Limit, err error) {
 		if json.Unmarshal(value, to) != nil {
 			return l, &Problem{field, fmt.Sprintf("is %.60s; it must be a whole number, or null for none", value)}
 		}
+		if key == "hard" && l.Hard == 0 {
+			return l, &Problem{field, ZeroHard}
+		}
 	}
 	return l, l.check(n)
 }
@@ -217,7 +223,7 @@ func (l Limit) check(n Name) error {
 		value int64
 	}{{"soft", l.Soft}, {"hard", l.Hard}} {
 		if part.value != 0 && (part.value < low || part.value > high) {
-			return &Problem{n.String() + "." + part.name, fmt.Sprintf("is %d; it must be from %d to %d (%s), or 0 for none", part.value, max(low, 1), high, n.Unit())}
+			return &Problem{n.String() + "." + part.name, fmt.Sprintf("is %d; it must be from %d to %d (%s)", part.value, max(low, 1), high, n.Unit())}
 		}
 	}
 	switch {

@@ -54,7 +54,7 @@ func (d decoder) empty(path string, out reflect.Value) {
 	_, key := splitPath(path)
 	switch {
 	case key == "capability":
-		d.warn(path, `is empty, so this key may do everything on all ordinary channels, as {"*": ["*"]}; write what it may do, or remove the line`)
+		d.add(path, `has no value; write what the key may do, {} for nothing, or {"*": ["*"]} for everything on all ordinary channels`)
 	case out.Kind() == reflect.Struct || out.Kind() == reflect.Slice || out.Kind() == reflect.Map:
 	case display(out) != "":
 		d.warn(path, "is empty, so the default applies: %s; write a value, or remove the line", display(out))
@@ -156,8 +156,8 @@ func (d decoder) value(path string, v any, out reflect.Value) {
 		d.duration(path, v, out)
 		return
 	}
-	if _, isMap := v.(map[string]any); !isMap && out.Type() == thresholdsType {
-		d.value(path, v, out.FieldByName("Hard"))
+	if out.Type() == thresholdsType {
+		d.thresholds(path, v, out)
 		return
 	}
 	switch out.Kind() {

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,6 +19,21 @@ type Thresholds struct {
 }
 
 var thresholdsType = reflect.TypeFor[Thresholds]()
+
+// thresholds decodes a limit, and refuses a hard threshold of 0.
+func (d decoder) thresholds(path string, v any, out reflect.Value) {
+	before, hardPath := len(d.list), path
+	parts, isMap := v.(map[string]any)
+	if isMap {
+		d.section(path, parts, out)
+		v, hardPath = parts["hard"], join(path, "hard")
+	} else {
+		d.value(path, v, out.FieldByName("Hard"))
+	}
+	if v != nil && len(d.list) == before && out.FieldByName("Hard").IsZero() {
+		d.add(hardPath, "%s", limits.ZeroHard)
+	}
+}
 
 // LimitSet holds limits by their names, such as connections or messageSize.
 type LimitSet map[string]Thresholds
@@ -40,7 +56,10 @@ func (s LimitSet) String() string {
 func (a *App) inherit(plan LimitSet) {
 	if len(plan) > 0 {
 		merged := maps.Clone(plan)
-		maps.Copy(merged, a.Limits)
+		for name, own := range a.Limits {
+			own.Hard = cmp.Or(own.Hard, plan[name].Hard)
+			merged[name] = own
+		}
 		a.Limits = merged
 	}
 }

@@ -183,11 +183,10 @@ func TestAddressesForOtherHosts(t *testing.T) {
 // TestWarnings: what may mean something else than it looks like is accepted, as it always was, and said.
 func TestWarnings(t *testing.T) {
 	for text, want := range map[string]string{
-		"state_events: {vacated_delay: }" + app:               "state_events.vacated_delay: is empty, so the default applies: 5s; write a value, or remove the line",
-		"node: {join: }\nlog:\n" + app:                        "",
-		"node: {}":                                            "apps: is empty: clients connect to apps that the cluster has already",
-		"apps: [{id: demo}]":                                  `apps[0].keys: is empty: clients of app "demo" connect with keys that are made with "innkeeper keys create"`,
-		"apps: [{id: a, keys: [{key: a.b:c, capability: }]}]": "apps[0].keys[0].capability: is empty, so this key may do everything",
+		"state_events: {vacated_delay: }" + app: "state_events.vacated_delay: is empty, so the default applies: 5s; write a value, or remove the line",
+		"node: {join: }\nlog:\n" + app:          "",
+		"node: {}":                              "apps: is empty: clients connect to apps that the cluster has already",
+		"apps: [{id: demo}]":                    `apps[0].keys: is empty: clients of app "demo" connect with keys that are made with "innkeeper keys create"`,
 		"apps: [{id: a, keys: [{key: a.b:c}], namespaces: [{id: n, vacated_delay: }]}]": "apps[0].namespaces[0].vacated_delay: is empty",
 	} {
 		_, warnings, err := LoadWarned(write(t, text), nil, nil)

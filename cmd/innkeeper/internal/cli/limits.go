@@ -24,7 +24,7 @@ type LimitsCmd struct {
 	Delete limitsDeleteCmd `cmd:"" help:"Remove all limits of an app or account."`
 }
 
-const limitNamesHelp = `Set NAME.hard to reject requests above a limit. An empty value or 0 removes the limit.
+const limitNamesHelp = `Set NAME.hard to reject requests above a limit. An empty value removes the limit.
 
 Totals for the scope are channels, connections, retainedBytes (memory, such as 100MB), workerGroups, workers, assignments, the per-second rates channelRate, connectionRate, messageRate and apiRequestRate, and the quotas monthlyMessages and monthlyBytes (such as 50GB). These also accept NAME.soft, which triggers rules with the source "limits" and defaults to 80% of hard.
 
@@ -126,16 +126,6 @@ func limitValues(arguments []string) (map[string]any, error) {
 	return change, nil
 }
 
-// warnOfZeros explains that a hard threshold of 0 does not block anything. app is the app's ID, or a placeholder.
-func warnOfZeros(env terminal.Env, change map[string]any, app string) {
-	for _, name := range slices.Sorted(maps.Keys(change)) {
-		if parts, _ := change[name].(map[string]any); fmt.Sprint(parts["hard"]) == "0" {
-			fmt.Fprintf(env.Stderr, "warning: %s.hard=0 removes the limit and blocks nothing; to block an app, run: %s apps update %s --status disabled\n",
-				name, terminal.ProgramName(), terminal.Printable(app))
-		}
-	}
-}
-
 // warnOfEmptyAccount warns of a possible typo. An account exists as soon as an app or a limit names it, so any ID is valid.
 func (f controlFlags) warnOfEmptyAccount(env terminal.Env, id, problem string) {
 	var apps []json.RawMessage
@@ -206,7 +196,7 @@ type limitsUpdateCmd struct {
 }
 
 func (limitsUpdateCmd) Help() string {
-	return "SCOPE is app/ID or account/ID. plan=NAME assigns a plan, and plan= removes it. A limit that you set here replaces the plan's. " + limitNamesHelp
+	return "SCOPE is app/ID or account/ID. plan=NAME assigns a plan, and plan= removes it. A hard limit that you set here replaces the plan's. " + limitNamesHelp
 }
 
 // Run changes limits.
@@ -220,10 +210,7 @@ func (c limitsUpdateCmd) Run(env terminal.Env) error {
 		return err
 	}
 	body, err := c.steer(env, "PATCH", change, path...)
-	if app, isApp := limits.Scope(c.Scope).App(); err == nil && isApp {
-		warnOfZeros(env, change, app)
-	} else if err == nil {
-		warnOfZeros(env, change, "APP")
+	if _, isApp := limits.Scope(c.Scope).App(); err == nil && !isApp {
 		c.warnOfEmptyAccount(env, path[1], "has no apps, so these limits have no effect yet")
 	}
 	return c.showLimits(env, body, err)

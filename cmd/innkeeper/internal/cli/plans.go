@@ -88,7 +88,6 @@ func (c plansCreateCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
-	warnOfZeros(env, change, "APP")
 	change["id"] = c.Plan
 	return c.showPlans(env, "POST", change)
 }
@@ -104,7 +103,6 @@ func (c plansUpdateCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
-	warnOfZeros(env, change, "APP")
 	return c.showPlans(env, "PATCH", change, c.Plan)
 }
 
