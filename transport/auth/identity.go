@@ -119,7 +119,7 @@ func decodeBase64(s string) (string, bool) {
 // Failures that a fresh token can cure are 40141 (revoked), 40142 (expired), 40143 (unknown), 40144 (bad JWT) and 40145
 // (a token of another release). The others keep outside 40140–40149: 40101 for missing, malformed or wrong ones,
 // 40012 for an impossible clientId, 40102 for one that the token does not allow, 40400 for a JWT of an unknown
-// key, 40131 for a revoked key and 40120 for one of a disabled app, and for tokens of such keys, and 40300 for a blocked user.
+// key, 40131 for a revoked key and 40141 for its tokens, 40120 for both in a disabled app, and 40300 for a blocked user.
 func (k *Keys) Authenticate(c Credentials) (Identity, *errcode.Error) {
 	id, err := k.Reauthenticate(c)
 	if err != nil && err.Code == errcode.BadCredential {

@@ -62,7 +62,7 @@ func (k *Keys) readIssued(parts []string, header, claims map[string]any, now tim
 	if !known { // it was removed from the configuration together with its tokens
 		return nil, Key{}, errcode.New(errcode.KeyRevoked)
 	}
-	if err := key.refusal(); err != nil {
+	if err := key.tokenRefusal(); err != nil {
 		return nil, Key{}, err
 	}
 	t := &Token{KeyName: key.Name(), Whole: true, ofIssuer: true}

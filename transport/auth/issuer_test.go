@@ -139,7 +139,7 @@ func TestIssuers(t *testing.T) {
 		t.Errorf("revoked: %v", err)
 	}
 	k.Replace([]Key{{App: "demo", ID: "two", Secret: "secret", Shut: KeyRevoked}})
-	if _, err := k.Authenticate(Credentials{Token: token(nil)}); err == nil || err.Code != 40131 {
+	if _, err := k.Authenticate(Credentials{Token: token(nil)}); err == nil || err.Code != 40141 {
 		t.Errorf("with its key revoked: %v", err)
 	}
 }

@@ -156,7 +156,7 @@ func (k *Keys) signer(parts []string, header map[string]any) (Key, *errcode.Erro
 	if !ok || header["alg"] != "HS256" || jwt.SigningMethodHS256.Verify(parts[0]+"."+parts[1], []byte(signature), []byte(key.Secret)) != nil {
 		return Key{}, badJWT("the signature does not match the key (HS256)")
 	}
-	return key, key.refusal()
+	return key, key.tokenRefusal()
 }
 
 // readCarrier reads the token that a JWT carries.

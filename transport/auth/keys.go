@@ -51,6 +51,19 @@ func (k *Key) refusal() *errcode.Error {
 	return nil
 }
 
+// tokenRefusal is refusal for the holder of one of the key's tokens. Error 40131 would fail its connection permanently, whereas after 40141
+// its SDK keeps requesting new tokens, and returns when the backend has a new secret.
+func (k *Key) tokenRefusal() *errcode.Error {
+	if k.Shut == KeyRevoked {
+		return revokedWithKey()
+	}
+	return k.refusal()
+}
+
+func revokedWithKey() *errcode.Error {
+	return errcode.Errorf(errcode.TokenRevoked, "token revoked: its key was revoked or removed; request a new token")
+}
+
 // Unmatchable takes the place of a revoked secret in a dialect's settings, where an empty one could mean that none is needed. It is random,
 // and never leaves the process.
 var Unmatchable = RandomText(32)

@@ -16,8 +16,8 @@ func secretFingerprint(secret string) uint32 {
 	return max(uint32(maphash.String(secretSeed, secret)), 1)
 }
 
-// Lapsed returns why an identity's key no longer admits it, or nil. After a change of the key's secret, the holder of a token gets
-// 40141, so that its SDK requests a new token.
+// Lapsed returns why an identity's key no longer admits it, or nil. After a change of the key's secret or its revocation, the holder
+// of a token gets 40141, so that its SDK requests a new token.
 func (k *Keys) Lapsed(id *Identity) *errcode.Error {
 	if id.KeyName == "" {
 		return nil
@@ -25,7 +25,12 @@ func (k *Keys) Lapsed(id *Identity) *errcode.Error {
 	key, open := k.LookupName(id.KeyName)
 	switch {
 	case !open:
-		return k.Refusal(id.KeyName)
+		refusal := k.Refusal(id.KeyName)
+		replaceable := id.Token != nil && k.HasApp(id.App)
+		if replaceable && refusal != nil && refusal.Code == errcode.KeyRevoked {
+			return revokedWithKey()
+		}
+		return refusal
 	case id.secret == 0 || id.secret == key.secret:
 		return nil
 	case id.Token != nil:

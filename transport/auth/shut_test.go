@@ -54,10 +54,14 @@ func TestShutKeys(t *testing.T) {
 			}
 		}
 		for what, offer := range map[string]Credentials{"the key": {Key: "shop.k:secret"}, "its token": {Token: d.Token}, "its JWT": {Token: good}} {
+			code := c.code
+			if c.shut == KeyRevoked && offer.Token != "" {
+				code = errcode.TokenRevoked
+			}
 			_, err := keys.Authenticate(offer)
-			is(what, err, c.code)
+			is(what, err, code)
 			_, err = keys.AuthenticateREST(offer)
-			is(what+" over REST", err, c.code)
+			is(what+" over REST", err, code)
 		}
 		_, err := keys.AuthenticateREST(Credentials{Key: "shop.k:wrong"})
 		is("a wrong secret", err, errcode.Unauthorized)

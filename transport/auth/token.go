@@ -109,7 +109,7 @@ func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// readToken reads a token of ours: 40005 when it cannot be one, 40143 when its key is unknown or did not seal it, 40131 or
+// readToken reads a token of ours: 40005 when it cannot be one, 40143 when its key is unknown or did not seal it, 40141 or
 // 40120 when its key is shut.
 func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	app, rest, _ := strings.Cut(text, ".")
@@ -131,7 +131,7 @@ func (k *Keys) readToken(text string) (*Token, Key, *errcode.Error) {
 	if err != nil {
 		return nil, Key{}, errcode.Errorf(errcode.TokenUnknown, "token unrecognised: it was not issued by its key")
 	}
-	if err := key.refusal(); err != nil {
+	if err := key.tokenRefusal(); err != nil {
 		return nil, Key{}, err
 	}
 	t := &Token{KeyName: key.Name()}

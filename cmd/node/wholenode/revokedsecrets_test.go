@@ -40,7 +40,7 @@ func TestRevokedKeyOfAFile(t *testing.T) {
 
 		a.Expect(a.Change("POST", "/keys/web/revoke", ""), `"revoked"`, `"configuration"`)
 		a.wantRefused(leakedKey)
-		withToken.Expect("40131")
+		withToken.Expect("40141")
 		withKey.Expect("40131")
 		a.Expect(a.AwaitStatus("secret_revoked", true), "web of app demo", "configuration file")
 

@@ -82,7 +82,7 @@ var rules = []rule{
 	{"Centrifugo's publish proxy", "OOrO xxx rrr BB OOO", publishThroughProxy, `"code":403`},
 
 	{"token expiry", "xxxx xxx xxx KK sss", outliveToken, `4014\d|3005`},
-	{"key revocation", "xxxx OOO OOO OO OOO", interrupt(revokeKey), `40131`},
+	{"key revocation", "xxxx OOO OOO OO OOO", interrupt(revokeKey), `40141`},
 	{"keys update, with a token", "xxxx OOO OOO OO OOO", loseAccess(nodetest.Ann, narrowKey), `40160`},
 	{"keys update, with a token's own capability", "xxxx OOO OOO OO OOO", loseAccess(annWithCapability, narrowKey), `40160`},
 	{"keys update, with the key", "xxxx OOO OOO OO OOO", loseAccess(nodetest.User{ID: "ann", WithKey: true}, narrowKey), `40160`},

@@ -426,10 +426,11 @@ func authFailures() (list []check) {
 		what         string
 		shut, open   func(*shop)
 		code, status int64
+		tokenCode    int64
 	}{
-		{"a revoked key", func(s *shop) { s.e.steer(0, "POST", "/apps/"+s.id+"/keys/"+s.keyID()+"/revoke", nil) }, nil, 40131, 401},
+		{"a revoked key", func(s *shop) { s.e.steer(0, "POST", "/apps/"+s.id+"/keys/"+s.keyID()+"/revoke", nil) }, nil, 40131, 401, 40141},
 		{"a disabled app", func(s *shop) { s.e.steer(1, "PATCH", "/apps/"+s.id, m{"status": "disabled"}) },
-			func(s *shop) { s.e.steer(2, "PATCH", "/apps/"+s.id, m{"status": "enabled"}) }, 40120, 403},
+			func(s *shop) { s.e.steer(2, "PATCH", "/apps/"+s.id, m{"status": "enabled"}) }, 40120, 403, 40120},
 	} {
 		list = append(list, check{section: "9.7", name: row.what + ", for connections that live and for who comes anew", run: func(e *env) {
 			s := e.shop(e.account())
@@ -441,16 +442,24 @@ func authFailures() (list []check) {
 				all = append(all, s.connect(node), e.connect(node, "access_token="+token))
 			}
 			row.shut(s)
-			for _, c := range all {
-				f := c.expect(failed)
+			for i, c := range all {
+				action, code := int64(failed), row.code
+				if hasToken := i%2 == 1; hasToken && row.tokenCode != row.code {
+					action, code = disconnected, row.tokenCode
+				}
+				f := c.expect(action)
 				e.ok("of the whole connection", !f.has("channel"))
-				e.fails(f.obj("error"), row.code, row.status)
+				e.fails(f.obj("error"), code, row.status)
 				c.ends()
 			}
 			for node := range 3 {
 				for arg, header := range map[string]string{s.connectByKey: basic(s.key), "access_token=" + token: bearer(token), "access_token=" + signed: bearer(signed)} {
-					e.fails(e.refused(node, arg), row.code, row.status)
-					e.refuses(e.rest(node, "GET", channelPath("x"), nil, "Authorization: "+header), row.code, row.status)
+					code := row.tokenCode
+					if arg == s.connectByKey {
+						code = row.code
+					}
+					e.fails(e.refused(node, arg), code, row.status)
+					e.refuses(e.rest(node, "GET", channelPath("x"), nil, "Authorization: "+header), code, row.status)
 				}
 				e.refuses(e.rest(node, "POST", path, m{}, "Authorization: "+basic(s.key)), row.code, row.status)
 				e.fails(e.refused(node, "key="+s.keyName()+":wrong"), 40101, 401)

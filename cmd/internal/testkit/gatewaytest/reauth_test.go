@@ -389,7 +389,11 @@ func TestKeyThatIsGoneEndsConnections(t *testing.T) {
 		token := w.connect(withToken(format, issue("demo.root", "", 0, "")))
 		w.g.Config().Auth.Replace(tokenKeys[1:])
 		w.g.CredentialsChanged()
-		for _, c := range []*client{basic, token} {
+		if pm := token.expect(wire.ActionDisconnected); pm.Error.Code != 40141 {
+			t.Errorf("the holder of a token got %v", pm.Error)
+		}
+		token.ends()
+		for _, c := range []*client{basic} {
 			if pm := c.expect(wire.ActionError); pm.Error.Code != 40131 || pm.Error.StatusCode != 401 || pm.HasChannel {
 				t.Errorf("error %v", pm.Error)
 			}

@@ -154,7 +154,7 @@ func (s keyOps) revokeKey(r *control.Request, app *definition.App) (any, error) 
 	}
 	secret := definition.Secret{Name: id, Value: k.Secret()}
 	if k.Row == nil {
-		revoked, err := s.revoke(r.Context(), app, secret)
+		revoked, err := s.revoke(r.Context(), app, secret, revocationsMax)
 		return showKey(revoked, id), err
 	}
 	shown, err := s.edit(r, func(app *definition.App) error {
@@ -165,7 +165,7 @@ func (s keyOps) revokeKey(r *control.Request, app *definition.App) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.revoke(r.Context(), app, secret); err != nil {
+	if _, err := s.revoke(r.Context(), app, secret, routineMax); err != nil {
 		shown.Warning = "the key is revoked, but a file or a new key could still use its secret; to prevent that, repeat this later: " + err.Error()
 	}
 	return shown, nil

@@ -13,8 +13,13 @@ import (
 	"innkeeper/transport/web/redact"
 )
 
-// revocationsMax keeps the revocations of an app within one row of the partition log.
-const revocationsMax = 1000
+const (
+	// revocationsMax keeps the revocations of an app within one row of the partition log.
+	revocationsMax = 1250
+	// routineMax is the part of that which keys of the control API can use. Their own flag revokes them too, whereas a secret from a file
+	// has no other way, so the rest is reserved for it.
+	routineMax = 1000
+)
 
 // unusedSecretMax bounds a secret that the app does not have. A longer text is probably the wrong file.
 const unusedSecretMax = 4096
@@ -110,7 +115,7 @@ func (s revocationOps) create(r *control.Request, app *definition.App) (any, err
 	if err != nil {
 		return nil, err
 	}
-	app, err = s.revoke(r.Context(), app, secret)
+	app, err = s.revoke(r.Context(), app, secret, revocationsMax)
 	if err != nil {
 		return nil, err
 	}
@@ -122,11 +127,11 @@ func (s revocationOps) create(r *control.Request, app *definition.App) (any, err
 }
 
 // revoke records a secret's fingerprint, and returns the resulting app when all nodes have applied that.
-func (s *store) revoke(ctx context.Context, app *definition.App, secret definition.Secret) (*definition.App, error) {
+func (s *store) revoke(ctx context.Context, app *definition.App, secret definition.Secret, most int) (*definition.App, error) {
 	return s.changeRevocations(ctx, app, func(current definition.Revocations) (definition.Revocations, error) {
 		next := current.With(secret, s.c.Clock.Now().UnixMilli())
-		if len(next.List) > revocationsMax {
-			return next, control.Conflict("the app has %d revoked secrets, which is the maximum; undo some that no file or backup contains, with: innkeeper keys unrevoke", revocationsMax)
+		if len(next.List) > max(most, len(current.List)) {
+			return next, control.Conflict("the app has %d revoked secrets, which is the maximum; undo some that no file or backup contains, with: innkeeper keys unrevoke", len(current.List))
 		}
 		return next, nil
 	})
