@@ -35,7 +35,10 @@ var meterRows = map[string]int{"minute": 60, "hour": 48, "day": 31, "month": 12}
 // A node that cannot know of the newest refuses; with consistency=stale one that is cut off tells what it has, and says so.
 func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	warnings := queryparams.Warn(w.Header(), q, []string{"unit", "app", "account", "scope", "consistency"})
+	if err := queryparams.Check(q, "unit", "app", "account", "scope", "consistency"); err != nil {
+		refuse(w, http.StatusBadRequest, "%v", err)
+		return
+	}
 	unit := q.Get("unit")
 	limit, ok := meterRows[unit]
 	if !ok {
@@ -78,9 +81,6 @@ func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	}
 	if stale != "" {
 		answer["stale"] = stale
-	}
-	if len(warnings) > 0 {
-		answer["warnings"] = warnings
 	}
 	respond(w, answer)
 }

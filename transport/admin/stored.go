@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/internal/queryparams"
 )
@@ -41,7 +40,6 @@ type FoundMessages struct {
 
 // StoredPage is the answer to GET /messages.
 type StoredPage struct {
-	control.Warned
 	Node      string      `json:"node"`
 	DiskBytes uint64      `json:"disk_bytes"`
 	Lacking   int         `json:"partitions_lacking"` // of which messages are still fetched from other nodes
@@ -99,8 +97,11 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	if err := queryparams.Check(r.URL.Query(), "node", "app", "channels", "largest", "limit", "after", "search"); err != nil {
+		refuse(w, http.StatusBadRequest, "%v", err)
+		return
+	}
 	page := StoredPage{Node: h.Stored.Node, Messages: []StoredSum{}}
-	page.Warnings = queryparams.Warn(w.Header(), r.URL.Query(), []string{"node", "app", "channels", "largest", "limit", "after", "search"})
 	if channels > 0 {
 		var err error
 		if page.Largest, err = h.Stored.Largest(channels); err != nil {

@@ -130,9 +130,8 @@ const openAPIPath = "/openapi.json"
 // route is an operation of the document.
 type route struct {
 	Route
-	id string
-	// parameters has the query parameters of an operation with x-warns-of-parameters, and is otherwise nil.
-	parameters []string
+	id         string
+	parameters []string // the names of its query parameters
 }
 
 // auditTraits are the values of an operation's x-audit.
@@ -158,7 +157,6 @@ func routes(document []byte) ([]route, error) {
 				Role        string `json:"x-role"`
 				Audit       string `json:"x-audit"`
 				Index       string `json:"x-index"`
-				Warns       bool   `json:"x-warns-of-parameters"`
 				Parameters  []parameter
 			}
 			err := json.Unmarshal(doc.Paths[path][method], &op)
@@ -170,10 +168,7 @@ func routes(document []byte) ([]route, error) {
 			if err = cmp.Or(err, roleErr); err != nil {
 				return nil, fmt.Errorf("control: openapi.json: %s %s: %w", method, path, err)
 			}
-			var parameters []string
-			if op.Warns {
-				parameters = queryNames(op.Parameters, doc.Components.Parameters)
-			}
+			parameters := queryNames(op.Parameters, doc.Components.Parameters)
 			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index}, op.OperationID, parameters})
 		}
 	}
@@ -232,9 +227,9 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 				return
 			}
 		}
-		var warnings []string
-		if route.parameters != nil {
-			warnings = queryparams.Warn(w.Header(), r.URL.Query(), route.parameters)
+		if err := queryparams.Check(r.URL.Query(), route.parameters...); err != nil {
+			h.fail(w, Invalid(Problem{Message: err.Error()}))
+			return
 		}
 		var answer any
 		var err error
@@ -246,7 +241,6 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 		}
 		if err == nil {
 			paging.Link(w.Header(), r.URL.Query(), request.next)
-			SetWarnings(answer, warnings)
 		}
 		h.answer(w, answer, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"innkeeper/cmd/internal/testkit/nodetest"
 )
 
-func TestUsageRoutesNameUnknownParameters(t *testing.T) {
+func TestUsageRoutesRefuseUnknownParameters(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App()}
 		a.signUp(`"name":"Acme"`, "shop")
@@ -26,24 +26,21 @@ func TestUsageRoutesNameUnknownParameters(t *testing.T) {
 			defer response.Body.Close()
 			text, err := io.ReadAll(response.Body)
 			a.Must(err)
-			a.Expect(response.Status+string(text), "200 OK")
-			return response.Header.Get("X-Innkeeper-Warning"), string(text)
+			return response.Header.Get("X-Innkeeper-Warning"), response.Status + string(text)
 		}
 		for _, url := range []string{
 			admin + "/usage?month=2000-01", admin + "/usage?progress=true", admin + "/usage?format=csv", admin + "/statements?month=2000-01&limit=5",
 			admin + "/statements/feed?cursor=", admin + "/accounts/acme/statements?rows=account", admin + "/accounts/acme/stats?by=day",
 			admin + "/apps/shop/stats?unit=day", a.URL("/account/usage?timezone=UTC"), a.URL("/account/statements?limit=1"),
-			a.URL("/account/stats?unit=day"), a.URL("/stats?v=6&key=" + a.Key),
+			a.URL("/account/stats?unit=day"), a.URL("/account/limits?"), admin + "/apps?limit=1", admin + "/apps/shop?",
 			listener + "/meter?unit=day&account=acme&consistency=stale", listener + "/messages?app=shop&channels=1&largest=1&limit=1",
 		} {
-			if warning, body := get(url); warning != "" || strings.Contains(body, `"warning`) {
-				c.T.Errorf("%s has a warning: %s %s", url, warning, body)
-			}
-			warning, body := get(url + "&period=2026-11")
-			a.Expect(url+warning, `the unknown parameter "period" was ignored`)
-			if strings.HasPrefix(body, "{") {
-				a.Expect(url+body, `"warnings"`, `\"period\"`)
-			}
+			_, body := get(url)
+			a.Expect(url+body, "200 OK")
+			_, body = get(url + "&period=2026-11")
+			a.Expect(url+body, "400 Bad Request", `the parameter \"period\" is unknown`)
 		}
+		warning, body := get(a.URL("/stats?v=6&period=2026-11&key=" + a.Key))
+		a.Expect(warning+body, "200 OK", `the unknown parameter "period" was ignored`)
 	})
 }

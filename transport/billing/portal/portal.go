@@ -28,7 +28,7 @@ const Prefix = "/account/"
 // The requests that one account may make to one node. Loading the page takes four, and one more for each region.
 const requestsPerSecond, requestBurst = 5, 50
 
-// parameters has the query parameters of the operations that warn of others.
+// parameters has the query parameters of the operations. All others are refused.
 var parameters = map[string][]string{
 	"usage":      {"month", "start", "end", "timezone", "format", "progress"},
 	"stats":      {"unit", "by", "start", "end", "limit", "direction", "region"},
@@ -92,15 +92,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: 42910, Message: "the account has made too many requests for its usage; retry in a second"})
 		return
 	}
+	if err := queryparams.Check(r.URL.Query(), parameters[name]...); err != nil {
+		control.Refuse(w, &control.Error{Status: http.StatusBadRequest, Code: 40000, Message: err.Error()})
+		return
+	}
 	answer, err := op(&control.Request{Request: r}, account)
 	if _, refused := errors.AsType[*control.Error](err); err != nil && !refused { // its text is about the cluster
 		h.Logger.Warn("cannot read the usage of an account", "account", account.ID, "err", err)
 		err = &control.Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: "the usage cannot be read at the moment; retry later"}
-	}
-	if known := parameters[name]; known != nil && err == nil {
-		w.Header().Add("Access-Control-Expose-Headers", queryparams.Header)
-		warnings := queryparams.Warn(w.Header(), r.URL.Query(), known)
-		control.SetWarnings(answer, warnings)
 	}
 	control.Answer(w, answer, err)
 }

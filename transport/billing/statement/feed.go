@@ -22,7 +22,6 @@ const (
 
 // Feed is a page of the statements that were issued or revised after a position.
 type Feed struct {
-	control.Warned
 	Statements []Statement `json:"statements"`
 	// Cursor continues after this page.
 	Cursor string `json:"cursor"`

@@ -21,7 +21,6 @@ import (
 	"innkeeper/transport/billing/coverage"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/usage"
-	"innkeeper/transport/control"
 	"innkeeper/transport/limits"
 )
 
@@ -89,7 +88,6 @@ func (s *stored) supersededBy(corrections []coverage.Gap) bool {
 
 // List is a page of statements.
 type List struct {
-	control.Warned
 	Statements []Statement `json:"statements"`
 	// Next is the value of after for the next page, or "".
 	Next string `json:"next,omitempty"`

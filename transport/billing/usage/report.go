@@ -15,12 +15,10 @@ import (
 	"time"
 
 	"innkeeper/transport/billing/meter"
-	"innkeeper/transport/control"
 )
 
 // Report is the answer to GET /v1/usage.
 type Report struct {
-	control.Warned
 	Start time.Time `json:"start"`
 	End   time.Time `json:"end"` // excluded
 	// InProgress reports that the figures can still change.

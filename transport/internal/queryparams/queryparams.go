@@ -1,4 +1,4 @@
-// Package queryparams reports unknown query parameters on routes that cannot refuse them, because released clients may send some.
+// Package queryparams finds unknown query parameters. Innkeeper's own routes refuse them, and those of other vendors can only warn.
 package queryparams
 
 import (
@@ -16,17 +16,31 @@ const Header = "X-Innkeeper-Warning"
 // maxWarnings keeps the response's headers within the buffer of a proxy.
 const maxWarnings = 4
 
-// Warn returns a warning for each unknown parameter, and adds it to a response's headers. It omits the values, which may be secrets.
+// Check returns an error that names the first unknown parameter. Ignoring it could select other data than the caller has meant.
+func Check(query url.Values, known ...string) error {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		if slices.Contains(known, name) {
+			continue
+		}
+		if len(known) == 0 {
+			return fmt.Errorf("the parameter %+.32q is unknown; this route has no parameters", name)
+		}
+		return fmt.Errorf("the parameter %+.32q is unknown; the parameters are %s", name, strings.Join(known, ", "))
+	}
+	return nil
+}
+
+// Warn adds a warning for each unknown parameter to a response's headers. It omits the values, which may be secrets.
 // The parameters in unlisted are accepted, but not suggested.
-func Warn(h http.Header, query url.Values, known []string, unlisted ...string) (warnings []string) {
+func Warn(h http.Header, query url.Values, known []string, unlisted ...string) {
+	warnings := 0
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		accepted := slices.Contains(known, name) || slices.Contains(unlisted, name)
-		if accepted || len(warnings) == maxWarnings {
+		if accepted || warnings == maxWarnings {
 			continue
 		}
 		warning := fmt.Sprintf("the unknown parameter %+.32q was ignored; the parameters are %s", name, strings.Join(known, ", "))
 		h.Add(Header, warning)
-		warnings = append(warnings, warning)
+		warnings++
 	}
-	return warnings
 }
