@@ -88,16 +88,24 @@ func (s site) serveAged(t *testing.T, options aged.Options) (*process, *aged.His
 	return s.serve(t).ready(s), history
 }
 
+// hasMessageFile reports whether a release's recorded backup has its messages in a second file.
+func hasMessageFile(release string) bool {
+	return slices.Contains(strings.Fields("0.2 0.3 0.4 0.5 0.6 0.7 0.8 0.9 0.10"), release)
+}
+
 func recordRelease(t *testing.T, version, program string) {
 	s, path := storingSite(t), "testdata/backups/"+version
-	args := []string{"backup", path + ".backup", "--messages", path + ".messages"}
+	args := []string{"backup", path + ".backup"}
+	if hasMessageFile(version) {
+		args = append(args, "--messages", path+".messages")
+	}
 	if version == "0.1" { // it stores no messages
-		s, args = newSite(t, s.dir), args[:2]
+		s = newSite(t, s.dir)
 	}
 	launch(t, exec.Command(program, "serve", "--config", s.file)).ready(s)
 	if version == "0.5" || version == "0.6" { // their backups do not wait until the apps of the file are recorded
 		until(t, "record of the apps", func() bool {
-			_, backup, _ := command("backup", "-", "--admin", s.admin)
+			_, backup, _ := command("backup", "-", "--without-messages", "--admin", s.admin)
 			return strings.Contains(backup, "incarnations")
 		})
 	}
@@ -118,10 +126,15 @@ func TestBackupsOfEveryRelease(t *testing.T) {
 	for _, backup := range backups {
 		t.Run(filepath.Base(backup), func(t *testing.T) {
 			t.Parallel()
-			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channel occupied", "contains no stored messages")
+			release := strings.TrimSuffix(filepath.Base(backup), ".backup")
+			messages := "1 stored publish on"
+			if release == "0.1" || hasMessageFile(release) {
+				messages = "contains no stored messages"
+			}
+			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channel occupied", messages)
 			s := storingSite(t)
-			args, withMessages := []string{"restore", backup, "--data-dir", s.dir}, filepath.Base(backup) != "0.1.backup"
-			if withMessages {
+			args, withMessages := []string{"restore", backup, "--data-dir", s.dir}, release != "0.1"
+			if hasMessageFile(release) {
 				args = append(args, "--messages", strings.TrimSuffix(backup, "backup")+"messages")
 			}
 			if said := succeeds(t, args...); strings.Contains(said, "warning") == withMessages {
@@ -136,12 +149,26 @@ func TestBackupsOfEveryRelease(t *testing.T) {
 	}
 }
 
+func TestBackupIncludesMessagesByDefault(t *testing.T) {
+	t.Parallel()
+	s := storingSite(t)
+	s.serve(t).ready(s)
+	s.populate(t)
+	for flags, want := range map[string]string{
+		"": "restored 1 publish on", "--all": "restored 1 publish on", "--stale": "restored 1 publish on", "--without-messages": "contains no stored messages",
+	} {
+		backup := filepath.Join(t.TempDir(), "backup")
+		succeeds(t, append([]string{"backup", backup, "--admin", s.admin}, strings.Fields(flags)...)...)
+		wantParts(t, "backup "+flags, succeeds(t, "restore", backup, "--data-dir", t.TempDir()), want)
+	}
+}
+
 func TestAlteredArchivesAreRefused(t *testing.T) {
 	t.Parallel()
 	s, again := storingSite(t), storingSite(t)
 	s.serve(t).ready(s)
 	s.populate(t)
-	code, archive, errs := command("backup", "--all", "-", "--admin", s.admin)
+	code, archive, errs := command("backup", "-", "--admin", s.admin)
 	if code != terminal.ExitOK {
 		t.Fatal(errs)
 	}
@@ -173,14 +200,14 @@ func TestBackupsWithoutMessagesAndWithDamagedUsage(t *testing.T) {
 	dir := t.TempDir()
 	s := newSite(t, dir+"/data")
 	s.serveAged(t, aged.Options{Customers: aged.Busy("old%d", 1), Minutes: time.Hour, Hours: 24 * time.Hour})
-	wantParts(t, "two files", succeeds(t, "backup", dir+"/state", "--messages", dir+"/messages", "--admin", s.admin), "contains no messages")
-	wantParts(t, "two files", succeeds(t, "restore", dir+"/state", "--messages", dir+"/messages", "--data-dir", t.TempDir()), "restored 0 publishes")
+	wantParts(t, "no message store", succeeds(t, "backup", dir+"/state", "--admin", s.admin), "0 stored publishes")
+	wantParts(t, "no message store", succeeds(t, "restore", dir+"/state", "--data-dir", t.TempDir()), "restored 0 publishes")
 
 	files, _ := filepath.Glob(s.dir + "/usage/*-*")
 	damaged := files[len(files)-1]
 	writeText(t, damaged, "x"+read(t, damaged)[1:])
 	again, name := newSite(t, dir+"/restored"), filepath.Base(damaged)
-	wantParts(t, "backup", exitsWith(t, terminal.ExitRefused, "backup", "--all", dir+"/all", "--admin", s.admin), "can be restored", name)
+	wantParts(t, "backup", exitsWith(t, terminal.ExitRefused, "backup", dir+"/all", "--admin", s.admin), "can be restored", name)
 	wantParts(t, "restore", succeeds(t, "restore", dir+"/all", "--data-dir", again.dir), "warning", name)
 	wantParts(t, "recover", succeeds(t, "recover", "--dry-run", "--data-dir", again.dir), name)
 	again.serve(t).ready(again)
@@ -188,14 +215,15 @@ func TestBackupsWithoutMessagesAndWithDamagedUsage(t *testing.T) {
 	again.awaitStatus(t, name)
 	again.expectOutput(t, name, "backup", "--accept-loss")
 	again.expectOutput(t, "no usage file", "backup", "--accept-loss")
-	succeeds(t, "backup", "--all", dir+"/accepted", "--admin", again.admin)
+	succeeds(t, "backup", dir+"/accepted", "--admin", again.admin)
 }
 
 func TestBackupFlagMistakes(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"": "<file>", "x --keep 3": "needs --every", "x --every 0s": "at least 1s", "x --every 1h --keep 0": "at least 1", "- --every 1h": "name a directory",
-		"x --all --messages y": "remove --messages", "x --every 1h --stale": "remove --stale", "x --forget-schedule": "without a file",
+		"x --messages y": "remove --messages", "x --all --without-messages": "remove one", "x --every 1h --without-messages": "remove --without-messages",
+		"x --every 1h --stale": "remove --stale", "x --forget-schedule": "without a file",
 		"x --accept-loss": "takes no backup", "- --every 1d": "name a directory", "x --every daily": "2m or 1d",
 	} {
 		wantParts(t, line, exitsWith(t, terminal.ExitUsage, strings.Fields("backup "+line)...), want)

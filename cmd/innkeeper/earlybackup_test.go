@@ -51,7 +51,7 @@ func TestEarlyBackupIsTakenAgain(t *testing.T) {
 		args         string
 		early, files int // the number of early backups that the node returns, and of the resulting files
 	}{
-		{"DIR/b --all --stale", 1, 1}, {"DIR/b --messages DIR/m", 1, 2}, {"- --all", 1, 0}, {"- --messages DIR/m", 1, 1}, {"DIR/b --all", 1000, 1},
+		{"DIR/b --stale", 1, 1}, {"-", 1, 0}, {"DIR/b", 1000, 1},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

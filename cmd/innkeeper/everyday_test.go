@@ -160,12 +160,9 @@ func TestEverydayCommands(t *testing.T) {
 		}
 	}
 
-	var out string
-	until(t, "the warning about stored messages", func() bool {
-		out, errs = run(s.reach(), "", terminal.ExitOK, "backup", "-")
-		return strings.Contains(errs, "add --all")
-	})
-	run(nil, out, terminal.ExitOK, "restore", "-", "--dry-run")
+	out, _ := run(s.reach(), "", terminal.ExitOK, "backup", "-")
+	verified, _ := run(nil, out, terminal.ExitOK, "restore", "-", "--dry-run")
+	wantParts(t, "the backup", verified, "stored publish", "on 1 channel")
 	run(nil, out[:len(out)-1], terminal.ExitRefused, "restore", "-", "--dry-run")
 
 	operator := []string{"INNKEEPER_ADMIN=" + s.admin}

@@ -17,7 +17,7 @@ var examples = map[string]string{
 	"version": "innkeeper version\ninnkeeper version --json",
 	"health":  "innkeeper health\ninnkeeper health --admin 10.0.0.2:8180",
 	"audit":   "innkeeper audit --limit 20\ninnkeeper audit --important --contains shop",
-	"backup":  "innkeeper backup --all innkeeper.backup\ninnkeeper backup ./backups --every 24h --keep 7",
+	"backup":  "innkeeper backup innkeeper.backup\ninnkeeper backup ./backups --every 24h --keep 7",
 
 	"cluster status":          "innkeeper cluster status || echo 'the cluster needs attention'",
 	"cluster members":         "innkeeper cluster members --admin 10.0.0.2:8180",

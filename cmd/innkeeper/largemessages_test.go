@@ -302,15 +302,15 @@ func TestLargeMessagesEndToEnd(t *testing.T) {
 	mu.Unlock()
 
 	dir := t.TempDir()
-	state, messages := filepath.Join(dir, "state"), filepath.Join(dir, "messages")
-	if code, _, errs := command("backup", state, "--messages", messages, "--admin", n.admin); code != terminal.ExitOK {
+	backup := filepath.Join(dir, "backup")
+	if code, _, errs := command("backup", backup, "--admin", n.admin); code != terminal.ExitOK {
 		t.Fatalf("backup: code %d, %s", code, errs)
 	}
 	n.process.kill()
 	if err := os.RemoveAll(n.dir); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := command("restore", state, "--messages", messages, "--data-dir", n.dir); code != terminal.ExitOK {
+	if code, _, errs := command("restore", backup, "--data-dir", n.dir); code != terminal.ExitOK {
 		t.Fatalf("restore: code %d, %s", code, errs)
 	}
 	n.start()

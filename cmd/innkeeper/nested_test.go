@@ -16,7 +16,7 @@ func TestNestedDataDirectories(t *testing.T) {
 	}
 	inner, backup := newSite(t, volume+"/node"), t.TempDir()+"/backup"
 	inner.serve(t).ready(inner)
-	succeeds(t, "backup", "--all", backup, "--admin", inner.admin)
+	succeeds(t, "backup", backup, "--admin", inner.admin)
 	for dir, relation := range map[string]string{volume: "contains ", inner.dir + "/data": "lies within "} {
 		newSite(t, dir).serve(t).refused(terminal.ExitRefused, relation+inner.dir, "INNKEEPER_NODE_DATA_DIR to "+inner.dir)
 		wantParts(t, dir, exitsWith(t, terminal.ExitRefused, "restore", backup, "--data-dir", dir), "restore into "+inner.dir)

@@ -78,8 +78,8 @@ func TestDamagedBackup(t *testing.T) {
 	}
 }
 
-// TestBackupIsBothFilesOrNone: when the messages are refused, the command can be repeated as it is.
-func TestBackupIsBothFilesOrNone(t *testing.T) {
+// TestBackupIsCompleteOrAbsent: when the messages are refused, the command can be repeated as it is.
+func TestBackupIsCompleteOrAbsent(t *testing.T) {
 	text, err := os.ReadFile("../../raftstore/testdata/backup.hex")
 	if err != nil {
 		t.Fatal(err)
@@ -102,14 +102,16 @@ func TestBackupIsBothFilesOrNone(t *testing.T) {
 	}))
 	defer server.Close()
 	dir := t.TempDir()
-	args := []string{"backup", filepath.Join(dir, "state"), "--messages", filepath.Join(dir, "messages"), "--admin", server.URL}
+	args := []string{"backup", filepath.Join(dir, "backup"), "--admin", server.URL}
 	code, out, errs := command(args...)
 	if left, err := os.ReadDir(dir); code != terminal.ExitRefused || out != "" || !strings.Contains(errs, "still being fetched") || len(left) > 0 || err != nil {
 		t.Errorf("refused: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
+	wantParts(t, "the remedy", errs, "with --without-messages")
+	succeeds(t, "backup", filepath.Join(t.TempDir(), "backup"), "--without-messages", "--admin", server.URL)
 	refuse = false
 	code, out, errs = command(args...)
-	if left, err := os.ReadDir(dir); code != terminal.ExitOK || len(left) != 2 || err != nil {
+	if left, err := os.ReadDir(dir); code != terminal.ExitOK || len(left) != 1 || err != nil {
 		t.Errorf("again: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
 }

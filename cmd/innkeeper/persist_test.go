@@ -103,9 +103,9 @@ func (s site) deletes(t *testing.T, first, second int) {
 func (s site) restores(t *testing.T, said []string) {
 	t.Helper()
 	dir := t.TempDir()
-	state, messages := filepath.Join(dir, "state"), filepath.Join(dir, "messages")
+	backup := filepath.Join(dir, "backup")
 	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) { // nodes still fetch from one another
-		code, _, errs := command("backup", state, "--messages", messages, "--admin", s.admin)
+		code, _, errs := command("backup", backup, "--admin", s.admin)
 		if code == terminal.ExitOK {
 			break
 		}
@@ -114,7 +114,7 @@ func (s site) restores(t *testing.T, said []string) {
 		}
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", state, "--messages", messages, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "publishes on 6 channels") {
+	if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "publishes on 6 channels") {
 		t.Fatalf("restore: code %d, %s%s", code, out, errs)
 	}
 	text := fmt.Sprintf(`node: {data_dir: %q, listen: %q, admin_listen: %q, cluster_listen: %q, gossip_listen: %q}

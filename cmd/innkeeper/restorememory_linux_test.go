@@ -56,7 +56,7 @@ func TestRestoreMemory(t *testing.T) {
 			t.Errorf("%s must stay below 170 MiB with at least 1 GB", what)
 		}
 	}
-	check("backup", program(t, "backup", "--all", archive, "--admin", s.admin).peakUntilExit())
+	check("backup", program(t, "backup", archive, "--admin", s.admin).peakUntilExit())
 	original.kill()
 	check("restore", program(t, "restore", archive, "--data-dir", again.dir).peakUntilExit())
 
@@ -75,6 +75,6 @@ func TestRestoreMemory(t *testing.T) {
 	for start, row := range history.Months["old0"] {
 		again.expectOutput(t, fmt.Sprint(row.Counters.Messages()), "usage", "--account", "account-of-old0", "--month", meter.Month.ID(start), "--json")
 	}
-	succeeds(t, "backup", "--all", archive+".again", "--admin", again.admin) // reads every file
+	succeeds(t, "backup", archive+".again", "--admin", again.admin) // reads every file
 	check("the restored node", restored.peakResident())
 }

@@ -542,6 +542,7 @@ paths:
     get:
       operationId: backup
       summary: Download a backup of the partition log
+      description: It contains everything except the stored messages. The command innkeeper backup saves both in one file.
       parameters:
       - name: consistency
         in: query

@@ -1,4 +1,4 @@
-// Package backupfile reads and writes the archive of innkeeper backup --all, in one pass and with constant memory.
+// Package backupfile reads and writes the archive of innkeeper backup, in one pass and with constant memory.
 //
 // An archive is a magic string followed by chunks: those of the partition log's backup, those of the stored messages if there are any,
 // and one with the manifest. A chunk is

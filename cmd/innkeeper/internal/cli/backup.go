@@ -12,7 +12,6 @@ import (
 
 	"innkeeper/actor/std/durable"
 	"innkeeper/actor/std/plural"
-	"innkeeper/cluster"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
 	"innkeeper/cmd/node"
@@ -22,10 +21,11 @@ import (
 
 type BackupCmd struct {
 	apiclient.OperatorFlags
-	File     string `arg:"" optional:"" help:"Backup file to create, or - for standard output. The file must not exist. With --every, a directory."`
-	All      bool   `help:"Write one archive that also contains the stored messages."`
-	Stale    bool   `help:"Back up this node's state without contacting the leader, for example after a loss of quorum."`
-	Messages string `filled:"" placeholder:"FILE" help:"Write the stored messages to this second file. Prefer --all, which writes a single archive."`
+	File            string `arg:"" optional:"" help:"Backup file to create, or - for standard output. The file must not exist. With --every, a directory."`
+	WithoutMessages bool   `help:"Leave out the stored messages. A cluster that is restored from this backup has none."`
+	All             bool   `help:"Include the stored messages, which is the default."`
+	Stale           bool   `help:"Back up this node's state without contacting the leader, for example after a loss of quorum."`
+	Messages        string `hidden:"" filled:"" placeholder:"FILE" help:"Refused, with an error that names the replacement."`
 
 	Every          *time.Duration `placeholder:"DURATION" help:"Keep running, and write an archive into the directory at this interval, such as 24h."`
 	Keep           *int           `placeholder:"N" help:"With --every, the number of this cluster's archives to keep. Default: 7."`
@@ -36,7 +36,7 @@ type BackupCmd struct {
 }
 
 func (BackupCmd) Help() string {
-	return `A backup contains occupied channels, retained events, rule cursors, apps, keys, rules, limits and usage. Use --all to include stored messages. A file appears only when it is complete. If the cluster has lost a usage file, the command saves everything else and exits with code 1. Backups contain secrets, so protect them accordingly. See docs/operate/backups.md.`
+	return `A backup contains occupied channels, retained events, rule cursors, apps, keys, rules, limits, usage and stored messages. A file appears only when it is complete. If the cluster has lost a usage file, the command saves everything else and exits with code 1. Backups contain secrets, so protect them accordingly. See docs/operate/backups.md.`
 }
 
 func (c BackupCmd) checkFlags(env terminal.Env) error {
@@ -46,9 +46,13 @@ func (c BackupCmd) checkFlags(env terminal.Env) error {
 	case c.AcceptLoss && (c.File != "" || scheduled || c.ForgetSchedule):
 		return errors.New("--accept-loss takes no backup; use it without a file, --every and --forget-schedule")
 	case c.File == "" && !c.ForgetSchedule && !c.AcceptLoss:
-		return errors.New(`expected "<file>"; for example, run: innkeeper backup --all innkeeper.backup`)
-	case c.Messages != "" && (c.All || scheduled):
-		return errors.New("an archive already contains the stored messages; remove --messages")
+		return errors.New(`expected "<file>"; for example, run: innkeeper backup innkeeper.backup`)
+	case c.Messages != "":
+		return errors.New("a backup is one file, which includes the stored messages; remove --messages, here and when you restore this backup")
+	case c.WithoutMessages && c.All:
+		return errors.New("--all includes the stored messages, and --without-messages leaves them out; remove one of them")
+	case c.WithoutMessages && scheduled:
+		return errors.New("--every would replace complete backups with partial ones; remove --without-messages")
 	case c.Keep != nil && !scheduled:
 		return errors.New("--keep needs --every, such as --every 24h")
 	case c.Keep != nil && *c.Keep < 1:
@@ -59,8 +63,6 @@ func (c BackupCmd) checkFlags(env terminal.Env) error {
 		return errors.New("--every cannot write to standard output; name a directory")
 	case scheduled && c.Stale:
 		return errors.New("--every would replace current backups with stale ones; remove --stale")
-	case c.Messages == "-":
-		return errors.New("--messages must name a file; use --all to write everything to standard output")
 	case c.File == "-" && terminal.IsTerminal(env.Stdout):
 		return errors.New("a backup is binary, and standard output is a terminal; redirect it to a file")
 	}
@@ -79,13 +81,12 @@ func (c BackupCmd) Run(env terminal.Env) error {
 	if err != nil {
 		return err
 	}
-	for _, path := range []*string{&c.File, &c.Messages} {
-		if *path, err = config.ExpandHome(*path); err != nil {
-			return err
-		}
-		if _, err := os.Lstat(*path); c.Every == nil && *path != "" && *path != "-" && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%s already exists", *path)
-		}
+	c.File, err = config.ExpandHome(c.File)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Lstat(c.File); c.Every == nil && c.File != "" && c.File != "-" && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s already exists", c.File)
 	}
 	if err := c.CheckToken(env); err != nil {
 		return err
@@ -98,54 +99,24 @@ func (c BackupCmd) Run(env terminal.Env) error {
 	case c.Every != nil:
 		return c.runSchedule(ctx, env)
 	}
-	return c.runOnce(ctx, env, backupClient{env: env, base: base, all: c.All, stale: c.Stale})
+	return c.runOnce(ctx, env, backupClient{env: env, base: base, withoutMessages: c.WithoutMessages, stale: c.Stale})
 }
 
-// runOnce names the files only when all are complete, so that the same command can be repeated after a failure.
+// runOnce names the file only when it is complete, so that the same command can be repeated after a failure.
 func (c BackupCmd) runOnce(ctx context.Context, env terminal.Env, client backupClient) error {
-	taken, err := client.take(ctx, c.File, c.Messages)
+	taken, err := client.take(ctx, c.File)
 	if err != nil {
 		return err
 	}
 	defer taken.remove()
-	state, saved := taken.state, taken.contents
-	if c.File == "-" {
-		env.Stdout = env.Stderr
-	}
-	if c.Messages != "" {
-		if err := name(taken.messages, c.Messages); err != nil {
-			return err
-		}
-		_ = durable.SyncDir(filepath.Dir(c.Messages)) // some network file systems cannot sync directories
-		saved.CoversMessages = false                  // they get their own line
-	}
-	if state != "" {
-		if err := name(state, c.File); err != nil {
-			os.Remove(c.Messages)
+	if c.File != "-" {
+		if err := name(taken.file, c.File); err != nil {
 			return err
 		}
 		_ = durable.SyncDir(filepath.Dir(c.File)) // some network file systems cannot sync directories
-		fmt.Fprintf(env.Stdout, "%s: %s\n", c.File, describeBackup(saved))
+		fmt.Fprintf(env.Stdout, "%s: %s\n", c.File, describeBackup(taken.contents))
 	}
-	if c.Messages != "" {
-		fmt.Fprintf(env.Stdout, "%s: stored messages\n", c.Messages)
-	} else if !c.All && c.clusterStoresMessages(ctx, env) {
-		fmt.Fprintln(env.Stderr, "innkeeper: warning: the cluster has stored messages, which this backup does not contain; add --all to save them")
-	}
-	return missingUsage(saved)
-}
-
-// clusterStoresMessages reports whether a node that answers in time has messages on disk.
-func (c BackupCmd) clusterStoresMessages(ctx context.Context, env terminal.Env) bool {
-	ctx, cancel := context.WithTimeout(ctx, sideQueryTimeout)
-	defer cancel()
-	_, err := eachNode(ctx, env, c.OperatorFlags, func(m cluster.MemberStatus, at apiclient.Client) error {
-		if page, _ := storedOn(ctx, at, m.Node, 0); len(page.Messages) > 0 {
-			return errFound
-		}
-		return nil
-	})
-	return errors.Is(err, errFound)
+	return missingUsage(taken.contents)
 }
 
 func contents(i raftstore.BackupInfo) string {

@@ -29,23 +29,20 @@ const (
 
 // takenBackup is a verified backup.
 type takenBackup struct {
-	state, messages string // temporary files, or ""
-	contents        node.BackupContents
+	file     string // temporary, or "" for standard output
+	contents node.BackupContents
 }
 
-func (t takenBackup) remove() {
-	os.Remove(t.state)
-	os.Remove(t.messages)
-}
+func (t takenBackup) remove() { os.Remove(t.file) }
 
-// take writes temporary files beside path and, unless it is "", beside messages. The path "-" is standard output. It repeats a backup
+// take writes a temporary file beside path. The path "-" is standard output. It repeats a backup
 // that has messages without an owner, because nodes serve an app shortly before they record it.
-func (c backupClient) take(ctx context.Context, path, messages string) (takenBackup, error) {
+func (c backupClient) take(ctx context.Context, path string) (takenBackup, error) {
 	for began := time.Now(); ; {
 		started := time.Now()
 		stdout := &notingWriter{to: terminal.Raw(c.env.Stdout)}
 		held := bufio.NewWriterSize(stdout, heldBytes)
-		taken, err := c.attempt(ctx, path, messages, held)
+		taken, err := c.attempt(ctx, path, held)
 		repeatable := !stdout.written && started.Sub(began) < retakePeriod && time.Since(started) < quickBackup
 		if err == nil && taken.contents.Messages.Unowned > 0 && repeatable {
 			taken.remove()
@@ -67,64 +64,40 @@ func (c backupClient) take(ctx context.Context, path, messages string) (takenBac
 	}
 }
 
-// attempt takes one backup. The caller removes its files, also after an error.
-func (c backupClient) attempt(ctx context.Context, path, messages string, stdout io.Writer) (takenBackup, error) {
+// attempt takes one backup. The caller removes its file, also after an error.
+func (c backupClient) attempt(ctx context.Context, path string, stdout io.Writer) (takenBackup, error) {
 	if path == "-" {
-		return c.stream(ctx, stdout, messages)
+		return c.stream(ctx, stdout)
 	}
-	return c.save(ctx, path, messages)
+	return c.save(ctx, path)
 }
 
-// save verifies the files by reading them again.
-func (c backupClient) save(ctx context.Context, path, messages string) (t takenBackup, err error) {
-	t.state, err = writeTemporary(path, func(to io.Writer) error { return c.write(ctx, to) })
+// save verifies the file by reading it again.
+func (c backupClient) save(ctx context.Context, path string) (t takenBackup, err error) {
+	t.file, err = writeTemporary(path, func(to io.Writer) error { return c.write(ctx, to) })
 	if err != nil {
 		return t, err
 	}
-	state, err := os.Open(t.state)
+	f, err := os.Open(t.file)
 	if err != nil {
 		return t, err
 	}
-	defer state.Close()
-	source := node.BackupSource{Name: path, MessagesName: messages}
-	if messages != "" {
-		t.messages, err = writeTemporary(messages, func(to io.Writer) error { return c.writeMessageFile(ctx, to, messages) })
-		if err != nil {
-			return t, err
-		}
-		f, err := os.Open(t.messages)
-		if err != nil {
-			return t, err
-		}
-		defer f.Close()
-		source.Messages = withProgress(c.env, "verifying stored messages", f)
-	}
-	source.Backup = withProgress(c.env, "verifying", state)
-	t.contents, err = node.VerifyBackup(ctx, source)
+	defer f.Close()
+	t.contents, err = node.VerifyBackup(ctx, node.BackupSource{Name: path, Backup: withProgress(c.env, "verifying", f)})
 	return t, err
 }
 
 // stream verifies a backup while it writes it.
-func (c backupClient) stream(ctx context.Context, stdout io.Writer, messages string) (t takenBackup, _ error) {
-	stateFrom, stateTo := io.Pipe()
-	messagesFrom, messagesTo := io.Pipe()
-	source := node.BackupSource{Name: "from " + c.base.Host, Backup: stateFrom, MessagesName: messages}
-	if messages != "" {
-		source.Messages = messagesFrom
-	}
+func (c backupClient) stream(ctx context.Context, stdout io.Writer) (t takenBackup, _ error) {
+	from, to := io.Pipe()
 	var invalid error
 	var verifying sync.WaitGroup
 	verifying.Go(func() {
-		t.contents, invalid = node.VerifyBackup(ctx, source)
-		stateFrom.CloseWithError(invalid)
-		messagesFrom.CloseWithError(invalid)
+		t.contents, invalid = node.VerifyBackup(ctx, node.BackupSource{Name: "from " + c.base.Host, Backup: from})
+		from.CloseWithError(invalid)
 	})
-	err := c.write(ctx, io.MultiWriter(stdout, stateTo))
-	stateTo.CloseWithError(err)
-	if err == nil && messages != "" {
-		t.messages, err = writeTemporary(messages, func(to io.Writer) error { return c.writeMessageFile(ctx, io.MultiWriter(to, messagesTo), messages) })
-	}
-	messagesTo.CloseWithError(err)
+	err := c.write(ctx, io.MultiWriter(stdout, to))
+	to.CloseWithError(err)
 	verifying.Wait()
 	return t, cmp.Or(err, invalid)
 }

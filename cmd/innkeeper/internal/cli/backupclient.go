@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 
-	"innkeeper/archive/dump"
 	"innkeeper/archive/stored"
 	"innkeeper/cmd/innkeeper/internal/apiclient"
 	"innkeeper/cmd/innkeeper/internal/terminal"
@@ -17,24 +16,26 @@ import (
 
 // backupClient downloads and verifies backups. It assembles an archive from two responses.
 type backupClient struct {
-	env        terminal.Env
-	base       apiclient.Client
-	all, stale bool
+	env                    terminal.Env
+	base                   apiclient.Client
+	withoutMessages, stale bool
 }
 
 func (c backupClient) write(ctx context.Context, to io.Writer) error {
-	if !c.all {
+	if c.withoutMessages {
 		return c.writeState(ctx, to)
 	}
 	archive := backupfile.NewWriter(to)
 	if err := c.writeState(ctx, archive.Section(backupfile.State)); err != nil {
 		return err
 	}
-	switch err := c.writeMessages(ctx, archive.Section(backupfile.Messages)); {
+	err := c.writeMessages(ctx, archive.Section(backupfile.Messages))
+	_, refused := errors.AsType[*apiclient.Refusal](err)
+	switch {
 	case err == nil || errors.Is(err, stored.ErrNoneStored):
 		return archive.Close()
-	case c.stale:
-		return fmt.Errorf("%w\nto save everything except the stored messages, remove --all", err)
+	case refused || c.stale:
+		return fmt.Errorf("%w\nto save everything except the stored messages, take a single backup with --without-messages", err)
 	default:
 		return err
 	}
@@ -66,18 +67,4 @@ func (c backupClient) writeMessages(ctx context.Context, to io.Writer) error {
 	}
 	defer resp.Body.Close()
 	return copyResponse(to, withProgress(c.env, "saving stored messages", resp.Body), "backup")
-}
-
-// writeMessageFile writes the separate file of messages, which is empty if the cluster stores none.
-func (c backupClient) writeMessageFile(ctx context.Context, to io.Writer, path string) error {
-	err := c.writeMessages(ctx, to)
-	if !errors.Is(err, stored.ErrNoneStored) {
-		return err
-	}
-	fmt.Fprintf(c.env.Stderr, "innkeeper: warning: %s contains no messages, because no namespace sets persist\n", path)
-	empty, err := dump.NewWriter(to)
-	if err != nil {
-		return err
-	}
-	return empty.Close()
 }

@@ -101,9 +101,9 @@ func (c scheduledCluster) ID(ctx context.Context) (id string, err error) {
 
 func (c scheduledCluster) Save(ctx context.Context, beside string) (saved schedule.Saved, err error) {
 	err = c.withClient(func(base apiclient.Client) error {
-		taken, err := backupClient{env: c.env, base: base, all: true}.take(ctx, beside, "")
+		taken, err := backupClient{env: c.env, base: base}.take(ctx, beside)
 		contents := taken.contents
-		saved = schedule.Saved{File: taken.state, Cluster: contents.Info.ClusterID, Contents: describeBackup(contents), Incomplete: missingUsage(contents)}
+		saved = schedule.Saved{File: taken.file, Cluster: contents.Info.ClusterID, Contents: describeBackup(contents), Incomplete: missingUsage(contents)}
 		return err
 	})
 	return saved, err

@@ -18,7 +18,7 @@ import (
 type RestoreCmd struct {
 	File     string `arg:"" help:"Backup to restore, or - for standard input."`
 	DataDir  string `filled:"" placeholder:"DIR" help:"Data directory to create; it must be empty or not exist. Required without --dry-run."`
-	Messages string `filled:"" placeholder:"FILE" help:"Also restore the stored messages in this file of backup --messages."`
+	Messages string `filled:"" placeholder:"FILE" help:"Also restore the stored messages in this file, if the backup has them in a second file."`
 	Copy     bool   `help:"Create a copy for a drill or for staging, which connects only to the hosts in outbound.allow_in_copy."`
 	DryRun   bool   `help:"Only verify the backup, and show its contents and the hosts that it would contact."`
 }
@@ -144,7 +144,7 @@ func (c RestoreCmd) printDestinations(env terminal.Env, found node.BackupContent
 
 func (c RestoreCmd) warnAboutMessages(env terminal.Env, found node.BackupContents) {
 	if !found.CoversMessages {
-		fmt.Fprintln(env.Stderr, "innkeeper: warning: this backup contains no stored messages; if a namespace sets persist, add --messages FILE, or use an archive of backup --all")
+		fmt.Fprintln(env.Stderr, "innkeeper: warning: this backup contains no stored messages; if a namespace sets persist, use a complete backup, or pass this one's second file as --messages FILE")
 	}
 	n := found.Messages
 	if n.Skipped > 0 {

@@ -20,8 +20,8 @@ type archive struct {
 	settings settings
 }
 
-// backup has a node back its cluster up.
-func backup(ctx context.Context, p *proc, bin string) (a archive, err error) {
+// backup has a node back its cluster up. It leaves out the stored messages, which nodes may still be copying.
+func (u *upgrade) backup(ctx context.Context, p *proc, bin string) (a archive, err error) {
 	a = archive{file: filepath.Join(filepath.Dir(p.Dir), filepath.Base(bin)+".backup"), by: bin}
 	if a.events, err = pull(p); err != nil {
 		return a, err
@@ -29,9 +29,16 @@ func backup(ctx context.Context, p *proc, bin string) (a archive, err error) {
 	if a.settings, err = p.settings(ctx); err != nil {
 		return a, err
 	}
-	_, err = output(ctx, "", bin, "backup", "--admin", p.Admin, a.file)
+	line := []string{bin, "backup", "--admin", p.Admin, a.file}
+	if u.hasCurrentFlags(bin) {
+		line = append(line, "--without-messages")
+	}
+	_, err = output(ctx, "", line...)
 	return a, err
 }
+
+// hasCurrentFlags reports whether a binary has the flags that backup and restore gained in 0.11.
+func (u *upgrade) hasCurrentFlags(bin string) bool { return bin != u.older || u.from.Level >= 11 }
 
 // reopen has all data directories of the older version opened by the newer one at once, and each version restore the backup
 // of the other.

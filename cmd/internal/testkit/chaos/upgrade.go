@@ -81,7 +81,7 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	if err := u.checkStored(ctx, "after the upgrade"); err != nil {
 		return err
 	}
-	after, err := backup(ctx, s.ps.procs[0], u.newer)
+	after, err := u.backup(ctx, s.ps.procs[0], u.newer)
 	if err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (u *upgrade) run(ctx context.Context, s *stage) error {
 	if err := u.checkStored(ctx, "after the rollback"); err != nil {
 		return err
 	}
-	before, err := backup(ctx, s.ps.procs[0], u.older)
+	before, err := u.backup(ctx, s.ps.procs[0], u.older)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (u *upgrade) keepData(ctx context.Context, s *stage) error {
 		return err
 	}
 	silence()
-	before, err := backup(ctx, first, u.older)
+	before, err := u.backup(ctx, first, u.older)
 	if err != nil {
 		return err
 	}

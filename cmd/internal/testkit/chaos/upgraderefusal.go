@@ -39,7 +39,7 @@ func (u *upgrade) refuseOlderRelease(ctx context.Context, s *stage) error {
 	}
 	p := order[0]
 	id := p.id
-	before, err := backup(ctx, p, u.older)
+	before, err := u.backup(ctx, p, u.older)
 	if err != nil {
 		return err
 	}
