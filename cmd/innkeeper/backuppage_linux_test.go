@@ -121,7 +121,7 @@ func TestBackupPage(t *testing.T) {
 	os.RemoveAll(s.dir)
 	os.Remove(s.file)
 	output, restored := page.run("Restore")
-	wantParts(t, "the restore", output, address, "with --copy instead")
+	wantParts(t, "the restore", output, address, "with --replace will contact")
 	s.checkPopulated(t, true)
 	restored.until("vacated event", func() bool { return strings.Contains(received.String(), "vacated") })
 

@@ -133,7 +133,7 @@ func TestBackupsOfEveryRelease(t *testing.T) {
 			}
 			wantParts(t, "the dry run", succeeds(t, "restore", backup, "--dry-run"), "is intact", "1 channel occupied", messages)
 			s := storingSite(t)
-			args, withMessages := []string{"restore", backup, "--data-dir", s.dir}, release != "0.1"
+			args, withMessages := []string{"restore", backup, "--replace", "--data-dir", s.dir}, release != "0.1"
 			if hasMessageFile(release) {
 				args = append(args, "--messages", strings.TrimSuffix(backup, "backup")+"messages")
 			}
@@ -159,8 +159,24 @@ func TestBackupIncludesMessagesByDefault(t *testing.T) {
 	} {
 		backup := filepath.Join(t.TempDir(), "backup")
 		succeeds(t, append([]string{"backup", backup, "--admin", s.admin}, strings.Fields(flags)...)...)
-		wantParts(t, "backup "+flags, succeeds(t, "restore", backup, "--data-dir", t.TempDir()), want)
+		wantParts(t, "backup "+flags, succeeds(t, "restore", backup, "--replace", "--data-dir", t.TempDir()), want)
 	}
+}
+
+func TestRestoreRequiresCopyOrReplace(t *testing.T) {
+	t.Parallel()
+	const backup = "testdata/backups/0.10.backup"
+	dir := filepath.Join(t.TempDir(), "data")
+	for _, flags := range [][]string{nil, {"--copy", "--replace"}} {
+		said := exitsWith(t, terminal.ExitUsage, append([]string{"restore", backup, "--data-dir", dir}, flags...)...)
+		wantParts(t, fmt.Sprint(flags), said, "--copy", "for a drill", "--replace", "delivers to its backends")
+	}
+	succeeds(t, "restore", backup, "--data-dir", dir, "--dry-run")
+	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+		t.Fatalf("the data directory was created: %v", err)
+	}
+	wantParts(t, "--copy", succeeds(t, "restore", backup, "--copy", "--data-dir", dir), "is a copy")
+	wantParts(t, "--replace", succeeds(t, "restore", backup, "--replace", "--data-dir", t.TempDir()), "will contact")
 }
 
 func TestAlteredArchivesAreRefused(t *testing.T) {
@@ -173,7 +189,7 @@ func TestAlteredArchivesAreRefused(t *testing.T) {
 		t.Fatal(errs)
 	}
 	restore := func(content string, flags ...string) *process {
-		cmd := itself(t, "", append([]string{"restore", "-", "--data-dir", again.dir}, flags...)...)
+		cmd := itself(t, "", append([]string{"restore", "-", "--replace", "--data-dir", again.dir}, flags...)...)
 		cmd.Stdin = strings.NewReader(content)
 		return launch(t, cmd)
 	}
@@ -201,14 +217,14 @@ func TestBackupsWithoutMessagesAndWithDamagedUsage(t *testing.T) {
 	s := newSite(t, dir+"/data")
 	s.serveAged(t, aged.Options{Customers: aged.Busy("old%d", 1), Minutes: time.Hour, Hours: 24 * time.Hour})
 	wantParts(t, "no message store", succeeds(t, "backup", dir+"/state", "--admin", s.admin), "0 stored publishes")
-	wantParts(t, "no message store", succeeds(t, "restore", dir+"/state", "--data-dir", t.TempDir()), "restored 0 publishes")
+	wantParts(t, "no message store", succeeds(t, "restore", dir+"/state", "--replace", "--data-dir", t.TempDir()), "restored 0 publishes")
 
 	files, _ := filepath.Glob(s.dir + "/usage/*-*")
 	damaged := files[len(files)-1]
 	writeText(t, damaged, "x"+read(t, damaged)[1:])
 	again, name := newSite(t, dir+"/restored"), filepath.Base(damaged)
 	wantParts(t, "backup", exitsWith(t, terminal.ExitRefused, "backup", dir+"/all", "--admin", s.admin), "can be restored", name)
-	wantParts(t, "restore", succeeds(t, "restore", dir+"/all", "--data-dir", again.dir), "warning", name)
+	wantParts(t, "restore", succeeds(t, "restore", dir+"/all", "--replace", "--data-dir", again.dir), "warning", name)
 	wantParts(t, "recover", succeeds(t, "recover", "--dry-run", "--data-dir", again.dir), name)
 	again.serve(t).ready(again)
 	s.awaitStatus(t, name)

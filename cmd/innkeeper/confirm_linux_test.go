@@ -82,7 +82,7 @@ func TestDestructiveCommandsShowTheirImpact(t *testing.T) {
 	})
 	dir, settings := t.TempDir(), file(t, "apps: [{id: shop, keys: [{key: 'shop.root:a-secret-that-is-long-enough'}]}]")
 	stopped := t.TempDir()
-	succeeds(t, "restore", "testdata/backups/0.6.backup", "--data-dir", stopped)
+	succeeds(t, "restore", "testdata/backups/0.6.backup", "--replace", "--data-dir", stopped)
 	for line, want := range map[string]string{
 		"cluster remove n2":                  "removes node fra-n2 (n2) from the cluster, which continues with 1 running node.",
 		"backup --accept-loss":               "gives up the lost usage files",

@@ -21,7 +21,7 @@ func TestEarlyBackupIsServedOnlyWithItsOwnApps(t *testing.T) {
 	t.Parallel()
 	for _, same := range []bool{true, false} {
 		s := storingSite(t)
-		succeeds(t, "restore", earlyBackup+".backup", "--messages", earlyBackup+".messages", "--data-dir", s.dir)
+		succeeds(t, "restore", earlyBackup+".backup", "--messages", earlyBackup+".messages", "--replace", "--data-dir", s.dir)
 		original := read(t, s.file)
 		if !same {
 			writeText(t, s.file, strings.Replace(original, "id: demo,", "id: demo, account: other,", 1))

@@ -12,7 +12,7 @@ var examples = map[string]string{
 	"context use":    "innkeeper context use prod\ninnkeeper context use          # this machine again",
 	"context remove": "innkeeper context remove prod",
 
-	"restore": "innkeeper restore innkeeper.backup --data-dir ./data\ninnkeeper restore innkeeper.backup --copy --data-dir ./drill\ninnkeeper restore innkeeper.backup --dry-run",
+	"restore": "innkeeper restore innkeeper.backup --replace --data-dir ./data\ninnkeeper restore innkeeper.backup --copy --data-dir ./drill\ninnkeeper restore innkeeper.backup --dry-run",
 	"status":  "innkeeper status\ninnkeeper status --admin 10.0.0.2:8180 --json",
 	"version": "innkeeper version\ninnkeeper version --json",
 	"health":  "innkeeper health\ninnkeeper health --admin 10.0.0.2:8180",

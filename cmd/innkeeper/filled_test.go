@@ -36,7 +36,7 @@ func TestEmptyArguments(t *testing.T) {
 		{"token", "create", "--capability", ""},
 		{"token", "create", "--client-id", ""},
 		{"backup", filepath.Join(dir, "backup"), "--messages", ""},
-		{"restore", filepath.Join(dir, "backup"), "--data-dir", filepath.Join(dir, "data"), "--messages", ""},
+		{"restore", filepath.Join(dir, "backup"), "--replace", "--data-dir", filepath.Join(dir, "data"), "--messages", ""},
 		{"context", "add", "prod", "--url", "n1.example:8080", "--token", ""},
 		{"context", "add", "prod", "--url", "n1.example:8080", "--token-file", empty},
 		{"context", "use", ""},

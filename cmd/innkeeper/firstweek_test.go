@@ -80,7 +80,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 	for input, want := range map[io.Reader]string{nil: "redirect a backup", strings.NewReader("text"): "on standard input"} {
 		var out buffer
 		dir := t.TempDir()
-		code := run([]string{"restore", "-", "--data-dir", dir}, terminal.Env{Stdin: input, Stdout: &out, Stderr: &out})
+		code := run([]string{"restore", "-", "--replace", "--data-dir", dir}, terminal.Env{Stdin: input, Stdout: &out, Stderr: &out})
 		if left, _ := os.ReadDir(dir); code == terminal.ExitOK || !strings.Contains(out.String(), want) || len(left) > 0 {
 			t.Errorf("exit code %d, %d files: %s", code, len(left), out.String())
 		}

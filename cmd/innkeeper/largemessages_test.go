@@ -310,7 +310,7 @@ func TestLargeMessagesEndToEnd(t *testing.T) {
 	if err := os.RemoveAll(n.dir); err != nil {
 		t.Fatal(err)
 	}
-	if code, _, errs := command("restore", backup, "--data-dir", n.dir); code != terminal.ExitOK {
+	if code, _, errs := command("restore", backup, "--replace", "--data-dir", n.dir); code != terminal.ExitOK {
 		t.Fatalf("restore: code %d, %s", code, errs)
 	}
 	n.start()

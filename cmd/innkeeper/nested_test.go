@@ -19,7 +19,7 @@ func TestNestedDataDirectories(t *testing.T) {
 	succeeds(t, "backup", backup, "--admin", inner.admin)
 	for dir, relation := range map[string]string{volume: "contains ", inner.dir + "/data": "lies within "} {
 		newSite(t, dir).serve(t).refused(terminal.ExitRefused, relation+inner.dir, "INNKEEPER_NODE_DATA_DIR to "+inner.dir)
-		wantParts(t, dir, exitsWith(t, terminal.ExitRefused, "restore", backup, "--data-dir", dir), "restore into "+inner.dir)
+		wantParts(t, dir, exitsWith(t, terminal.ExitRefused, "restore", backup, "--replace", "--data-dir", dir), "restore into "+inner.dir)
 	}
 	if entries, err := os.ReadDir(volume); len(entries) != 1 {
 		t.Errorf("the refused commands left %v, %v", entries, err)
@@ -27,7 +27,7 @@ func TestNestedDataDirectories(t *testing.T) {
 
 	// Earlier versions created such directories, which may have been in use since.
 	elsewhere := t.TempDir() + "/node"
-	succeeds(t, "restore", backup, "--data-dir", elsewhere)
+	succeeds(t, "restore", backup, "--replace", "--data-dir", elsewhere)
 	existing := newSite(t, inner.dir+"/data")
 	if err := os.Rename(elsewhere, existing.dir); err != nil {
 		t.Fatal(err)

@@ -36,11 +36,11 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("into a directory that is not there: code %d, %s", code, errs)
 	}
 	p.kill()
-	if code, _, errs := command("restore", file, "--data-dir", s.dir); code != terminal.ExitRefused || !strings.Contains(errs, "not empty") {
+	if code, _, errs := command("restore", file, "--replace", "--data-dir", s.dir); code != terminal.ExitRefused || !strings.Contains(errs, "not empty") {
 		t.Errorf("into the old directory: code %d, %s", code, errs)
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", file, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "of the new cluster") {
+	if code, out, errs := command("restore", file, "--replace", "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "of the new cluster") {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	again.serve(t).ready(again)
@@ -71,7 +71,7 @@ func TestDamagedBackup(t *testing.T) {
 		if err := os.WriteFile(file, []byte(body), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		code, _, errs = command("restore", file, "--data-dir", filepath.Join(dir, "data"))
+		code, _, errs = command("restore", file, "--replace", "--data-dir", filepath.Join(dir, "data"))
 		if entries, _ := os.ReadDir(dir); code != terminal.ExitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 1 {
 			t.Errorf("restore %s: code %d, %s, left %v", name, code, errs, entries)
 		}

@@ -114,7 +114,7 @@ func (s site) restores(t *testing.T, said []string) {
 		}
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "publishes on 6 channels") {
+	if code, out, errs := command("restore", backup, "--replace", "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "publishes on 6 channels") {
 		t.Fatalf("restore: code %d, %s%s", code, out, errs)
 	}
 	text := fmt.Sprintf(`node: {data_dir: %q, listen: %q, admin_listen: %q, cluster_listen: %q, gossip_listen: %q}

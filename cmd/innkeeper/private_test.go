@@ -53,7 +53,7 @@ func TestFilesArePrivate(t *testing.T) {
 	}
 
 	restored := newSite(t, filepath.Join(t.TempDir(), "data"))
-	withoutUmask(t, "restore", backup, "--data-dir", restored.dir).refused(terminal.ExitOK)
+	withoutUmask(t, "restore", backup, "--replace", "--data-dir", restored.dir).refused(terminal.ExitOK)
 	if open, files := openToOthers(t, restored.dir); files < 7 || len(open) > 0 { // with the two of a snapshot
 		t.Errorf("others may use %q of %d files", open, files)
 	}

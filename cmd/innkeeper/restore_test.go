@@ -60,7 +60,7 @@ func TestRestoredNodeTakesUpItsFile(t *testing.T) {
 	} {
 		again := newSite(t, filepath.Join(t.TempDir(), "restored"))
 		again.appsAre(t, c.keys...)
-		if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK {
+		if code, out, errs := command("restore", backup, "--replace", "--data-dir", again.dir); code != terminal.ExitOK {
 			t.Fatalf("code %d, %s%s", code, out, errs)
 		}
 		p := again.serve(t).ready(again)
@@ -96,7 +96,7 @@ func TestRestoredUsage(t *testing.T) {
 	p.kill()
 
 	again := newSite(t, filepath.Join(t.TempDir(), "restored"))
-	if code, out, errs := command("restore", backup, "--data-dir", again.dir); code != terminal.ExitOK {
+	if code, out, errs := command("restore", backup, "--replace", "--data-dir", again.dir); code != terminal.ExitOK {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	again.serve(t).ready(again)

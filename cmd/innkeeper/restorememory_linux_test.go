@@ -58,7 +58,7 @@ func TestRestoreMemory(t *testing.T) {
 	}
 	check("backup", program(t, "backup", archive, "--admin", s.admin).peakUntilExit())
 	original.kill()
-	check("restore", program(t, "restore", archive, "--data-dir", again.dir).peakUntilExit())
+	check("restore", program(t, "restore", archive, "--replace", "--data-dir", again.dir).peakUntilExit())
 
 	// A small history would not show in the memory of a process, but it does in the snapshot that the node loads.
 	files, _ := filepath.Glob(again.dir + "/snapshots/*/*")

@@ -22,7 +22,7 @@ func TestBackupAndRestorePaths(t *testing.T) {
 		t.Errorf("left beside the backup: %v %v", left, err)
 	}
 	t.Setenv("HOME", dir)
-	if code, said := asOperator("NO=token", "restore", "~/backup", "--data-dir=~/restored"); code != terminal.ExitOK || !strings.Contains(said, dir+"/restored holds node") {
+	if code, said := asOperator("NO=token", "restore", "~/backup", "--replace", "--data-dir=~/restored"); code != terminal.ExitOK || !strings.Contains(said, dir+"/restored holds node") {
 		t.Errorf("code %d: %s", code, said)
 	}
 
@@ -31,7 +31,7 @@ func TestBackupAndRestorePaths(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(volume, "lost+found"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := asOperator("NO=token", "restore", file, "--data-dir", volume); code != terminal.ExitOK || !strings.Contains(said, "holds node") {
+	if code, said := asOperator("NO=token", "restore", file, "--replace", "--data-dir", volume); code != terminal.ExitOK || !strings.Contains(said, "holds node") {
 		t.Errorf("code %d: %s", code, said)
 	}
 	restored := newSite(t, volume)

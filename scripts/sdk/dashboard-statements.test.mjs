@@ -35,7 +35,7 @@ async function openAsCustomer(period) {
 
 before(async () => {
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-statements-'));
-  await innkeeper('restore', join(import.meta.dirname, 'testdata', 'statements.backup'), '--data-dir', dir);
+  await innkeeper('restore', join(import.meta.dirname, 'testdata', 'statements.backup'), '--replace', '--data-dir', dir);
   node = await serve({ node: { data_dir: dir }, meter: { months: '876000h' } });
   await command('usage', '--statements', '--month', '2025-03', '--final');
   await command('accounts', 'create', 'zeta', '--name', hostile, '--timezone', 'Asia/Kolkata', '--billing-day', '15');

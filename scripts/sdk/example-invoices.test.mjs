@@ -22,7 +22,7 @@ let dir, original, restored, changing;
 /** @param {string} name */
 async function restore(name) {
   const data = join(dir, name);
-  await run(binary, ['restore', join(import.meta.dirname, 'testdata', `invoices-${name}.backup`), '--data-dir', data]);
+  await run(binary, ['restore', join(import.meta.dirname, 'testdata', `invoices-${name}.backup`), '--replace', '--data-dir', data]);
   return serve({ node: { data_dir: data }, meter: { months: '876000h' }, admin: { access: [{ name: 'billing', token, role: 'viewer' }] } });
 }
 

@@ -136,7 +136,7 @@ export async function serve(count, args = [], rules = [], settings = {}) {
     // restore replaces all nodes with a new cluster that starts from the backup.
     async restore() {
       await wipe();
-      await promisify(execFile)(binary, ['restore', join(dir, 'backup'), '--data-dir', join(dir, 'n0')]);
+      await promisify(execFile)(binary, ['restore', join(dir, 'backup'), '--replace', '--data-dir', join(dir, 'n0')]);
       await startAll(aroundFirst);
     },
     // copyDisks does what a provider's snapshots of running machines do.

@@ -73,7 +73,7 @@ function checkPeriods(csv, expected, source) {
 
 before(async () => {
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-cycles-'));
-  await run(binary, ['restore', join(import.meta.dirname, 'testdata', 'invoices-cycles.backup'), '--data-dir', dir]);
+  await run(binary, ['restore', join(import.meta.dirname, 'testdata', 'invoices-cycles.backup'), '--replace', '--data-dir', dir]);
   node = await serve({
     node: { data_dir: dir }, meter: { months: '876000h' },
     admin: { access: [{ name: 'accountant', token, role: 'viewer' }, { name: 'operator', token: adminToken, role: 'admin' }] },

@@ -268,7 +268,7 @@ story('the disk is full', async (s, a, b, c) => {
 // refound goes on from a backup as the runbook says: one restored node, the others empty.
 async function refound(s, file, [first, ...others]) {
   for (const m of s.machines) if (existsSync(m.data)) await rename(m.data, m.data + '.old');
-  await run(binary, ['restore', file, '--data-dir', first.data]);
+  await run(binary, ['restore', file, '--replace', '--data-dir', first.data]);
   await first.start({ bootstrap_expect: 1, join: [] });
   await first.ready();
   for (const m of others) {

@@ -144,7 +144,7 @@ export class Cluster {
       await rm(node.data, { recursive: true });
       node.peers = node === first ? {} : { join: [first.gossip] };
     }
-    await this.#command('restore', backup, '--data-dir', first.data);
+    await this.#command('restore', backup, '--replace', '--data-dir', first.data);
     await this.#startNodes([first]);
     await this.#startNodes(others);
   }

@@ -20,18 +20,27 @@ type RestoreCmd struct {
 	DataDir  string `filled:"" placeholder:"DIR" help:"Data directory to create; it must be empty or not exist. Required without --dry-run."`
 	Messages string `filled:"" placeholder:"FILE" help:"Also restore the stored messages in this file, if the backup has them in a second file."`
 	Copy     bool   `help:"Create a copy for a drill or for staging, which connects only to the hosts in outbound.allow_in_copy."`
+	Replace  bool   `help:"Take the place of the original cluster, which must have stopped: deliver to its backends and consume its outboxes."`
 	DryRun   bool   `help:"Only verify the backup, and show its contents and the hosts that it would contact."`
 }
 
 func (RestoreCmd) Help() string {
-	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Without --copy, the new cluster delivers to the original's backends and consumes its outboxes. See docs/operate/backups.md.`
+	return `Creates the first node of a new cluster with the backup's state and a new cluster ID. Start a node on this data directory, and join the others with empty directories. When run as root, the command gives the files to the directory's owner. Either --copy or --replace is required, except with --dry-run. See docs/operate/backups.md.`
 }
+
+const restoreModes = `
+  --copy     for a drill or staging; the new cluster connects only to the hosts in outbound.allow_in_copy
+  --replace  if the original cluster has stopped; the new one delivers to its backends and consumes its outboxes`
 
 // Run restores or verifies the backup.
 func (c RestoreCmd) Run(env terminal.Env) (err error) {
 	switch {
 	case c.DataDir == "" && !c.DryRun:
 		return terminal.UsageError(errors.New("missing flags: --data-dir=DIR; to only verify the backup, pass --dry-run"))
+	case c.Copy && c.Replace:
+		return terminal.UsageError(errors.New("--copy and --replace exclude each other; pass one of them:" + restoreModes))
+	case !c.Copy && !c.Replace && !c.DryRun:
+		return terminal.UsageError(errors.New("pass either --copy or --replace:" + restoreModes))
 	case c.Messages == "-":
 		return terminal.UsageError(errors.New("--messages must name a file; only the first backup can come from standard input"))
 	case c.File == "-" && (env.Stdin == nil || terminal.IsTerminal(env.Stdin)):
@@ -135,11 +144,10 @@ func (c RestoreCmd) printDestinations(env terminal.Env, found node.BackupContent
 	if hidden := len(lines) - destinationsShown; hidden > 0 && !c.DryRun {
 		lines = append(lines[:destinationsShown], fmt.Sprintf("%d more, which --dry-run lists", hidden))
 	}
-	fmt.Fprintln(env.Stdout, "When it starts, the restored cluster will contact:")
+	fmt.Fprintln(env.Stdout, "When it starts, a cluster that is restored with --replace will contact:")
 	for _, line := range append(lines, "any hosts in its configuration file") {
 		fmt.Fprintln(env.Stdout, "  "+line)
 	}
-	fmt.Fprintln(env.Stdout, "If the original cluster is still in use, restore with --copy instead.")
 }
 
 func (c RestoreCmd) warnAboutMessages(env terminal.Env, found node.BackupContents) {

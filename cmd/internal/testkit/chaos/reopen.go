@@ -108,7 +108,11 @@ func (u *upgrade) restore(ctx context.Context, s *stage, a archive, bin string) 
 		return err
 	}
 	p := ps.procs[0]
-	if _, err := output(ctx, "", bin, "restore", a.file, "--data-dir", filepath.Join(p.Dir, "data")); err != nil {
+	line := []string{bin, "restore", a.file, "--data-dir", filepath.Join(p.Dir, "data")}
+	if u.hasCurrentFlags(bin) {
+		line = append(line, "--replace")
+	}
+	if _, err := output(ctx, "", line...); err != nil {
 		return err
 	}
 	defer ps.kill9(p)
