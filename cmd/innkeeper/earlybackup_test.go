@@ -21,7 +21,7 @@ func TestEarlyBackupIsServedOnlyWithItsOwnApps(t *testing.T) {
 	t.Parallel()
 	for _, same := range []bool{true, false} {
 		s := storingSite(t)
-		succeeds(t, "restore", earlyBackup+".backup", "--messages", earlyBackup+".messages", "--data-dir", s.dir)
+		succeeds(t, "restore", earlyBackup+".backup", "--messages", earlyBackup+".messages", "--replace", "--data-dir", s.dir)
 		original := read(t, s.file)
 		if !same {
 			writeText(t, s.file, strings.Replace(original, "id: demo,", "id: demo, account: other,", 1))
@@ -51,7 +51,7 @@ func TestEarlyBackupIsTakenAgain(t *testing.T) {
 		args         string
 		early, files int // the number of early backups that the node returns, and of the resulting files
 	}{
-		{"DIR/b --all --stale", 1, 1}, {"DIR/b --messages DIR/m", 1, 2}, {"- --all", 1, 0}, {"- --messages DIR/m", 1, 1}, {"DIR/b --all", 1000, 1},
+		{"DIR/b --stale", 1, 1}, {"-", 1, 0}, {"DIR/b", 1000, 1},
 	} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()

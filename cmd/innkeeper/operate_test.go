@@ -36,11 +36,11 @@ func TestBackupAndRestore(t *testing.T) {
 		t.Errorf("into a directory that is not there: code %d, %s", code, errs)
 	}
 	p.kill()
-	if code, _, errs := command("restore", file, "--data-dir", s.dir); code != terminal.ExitRefused || !strings.Contains(errs, "not empty") {
+	if code, _, errs := command("restore", file, "--replace", "--data-dir", s.dir); code != terminal.ExitRefused || !strings.Contains(errs, "not empty") {
 		t.Errorf("into the old directory: code %d, %s", code, errs)
 	}
 	again := newSite(t, filepath.Join(dir, "restored"))
-	if code, out, errs := command("restore", file, "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "of the new cluster") {
+	if code, out, errs := command("restore", file, "--replace", "--data-dir", again.dir); code != terminal.ExitOK || !strings.Contains(out, "of the new cluster") {
 		t.Fatalf("code %d, %s%s", code, out, errs)
 	}
 	again.serve(t).ready(again)
@@ -71,15 +71,15 @@ func TestDamagedBackup(t *testing.T) {
 		if err := os.WriteFile(file, []byte(body), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		code, _, errs = command("restore", file, "--data-dir", filepath.Join(dir, "data"))
+		code, _, errs = command("restore", file, "--replace", "--data-dir", filepath.Join(dir, "data"))
 		if entries, _ := os.ReadDir(dir); code != terminal.ExitRefused || !strings.Contains(errs, "cannot be used") || len(entries) > 1 {
 			t.Errorf("restore %s: code %d, %s, left %v", name, code, errs, entries)
 		}
 	}
 }
 
-// TestBackupIsBothFilesOrNone: when the messages are refused, the command can be repeated as it is.
-func TestBackupIsBothFilesOrNone(t *testing.T) {
+// TestBackupIsCompleteOrAbsent: when the messages are refused, the command can be repeated as it is.
+func TestBackupIsCompleteOrAbsent(t *testing.T) {
 	text, err := os.ReadFile("../../raftstore/testdata/backup.hex")
 	if err != nil {
 		t.Fatal(err)
@@ -102,14 +102,16 @@ func TestBackupIsBothFilesOrNone(t *testing.T) {
 	}))
 	defer server.Close()
 	dir := t.TempDir()
-	args := []string{"backup", filepath.Join(dir, "state"), "--messages", filepath.Join(dir, "messages"), "--admin", server.URL}
+	args := []string{"backup", filepath.Join(dir, "backup"), "--admin", server.URL}
 	code, out, errs := command(args...)
 	if left, err := os.ReadDir(dir); code != terminal.ExitRefused || out != "" || !strings.Contains(errs, "still being fetched") || len(left) > 0 || err != nil {
 		t.Errorf("refused: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
+	wantParts(t, "the remedy", errs, "with --without-messages")
+	succeeds(t, "backup", filepath.Join(t.TempDir(), "backup"), "--without-messages", "--admin", server.URL)
 	refuse = false
 	code, out, errs = command(args...)
-	if left, err := os.ReadDir(dir); code != terminal.ExitOK || len(left) != 2 || err != nil {
+	if left, err := os.ReadDir(dir); code != terminal.ExitOK || len(left) != 1 || err != nil {
 		t.Errorf("again: code %d, %s%s, left %v, %v", code, out, errs, left, err)
 	}
 }

@@ -56,9 +56,9 @@ func TestRestoreMemory(t *testing.T) {
 			t.Errorf("%s must stay below 170 MiB with at least 1 GB", what)
 		}
 	}
-	check("backup", program(t, "backup", "--all", archive, "--admin", s.admin).peakUntilExit())
+	check("backup", program(t, "backup", archive, "--admin", s.admin).peakUntilExit())
 	original.kill()
-	check("restore", program(t, "restore", archive, "--data-dir", again.dir).peakUntilExit())
+	check("restore", program(t, "restore", archive, "--replace", "--data-dir", again.dir).peakUntilExit())
 
 	// A small history would not show in the memory of a process, but it does in the snapshot that the node loads.
 	files, _ := filepath.Glob(again.dir + "/snapshots/*/*")
@@ -75,6 +75,6 @@ func TestRestoreMemory(t *testing.T) {
 	for start, row := range history.Months["old0"] {
 		again.expectOutput(t, fmt.Sprint(row.Counters.Messages()), "usage", "--account", "account-of-old0", "--month", meter.Month.ID(start), "--json")
 	}
-	succeeds(t, "backup", "--all", archive+".again", "--admin", again.admin) // reads every file
+	succeeds(t, "backup", archive+".again", "--admin", again.admin) // reads every file
 	check("the restored node", restored.peakResident())
 }
