@@ -79,6 +79,7 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 	if err := b.openCluster(l); err != nil { // links, cluster time and the partition log
 		return nil, err
 	}
+	n.outbound.view.Store(b.view)
 	for _, step := range []func() error{
 		b.openStorage,     // stored messages and disk health
 		b.addApps,         // apps, keys, usage and limits

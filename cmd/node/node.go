@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"strings"
 	"sync"
@@ -93,6 +92,7 @@ type Node struct {
 	log  *slog.Logger
 
 	dialer   *egress.Dialer // to everything outside the cluster
+	outbound outboundFacts
 	copies   recovery.CopyDetector
 	keys     *secure.Keys    // of the cluster
 	issuers  *issuers.Keeper // outlives boots, so that keys are there while their address is not
@@ -182,18 +182,6 @@ func New(o Options) (*Node, error) {
 	n.findings = &findings.Set{Logger: n.log, Configured: n.configuredFindings}
 	n.checkSettings(n.cfg)
 	return n, nil
-}
-
-func (n *Node) newDialer() (*egress.Dialer, error) {
-	policy, err := n.cfg.Outbound.Policy()
-	if err != nil {
-		return nil, err
-	}
-	resolver := n.opts.Resolver
-	if resolver == nil && n.opts.Net == nil {
-		resolver = net.DefaultResolver
-	}
-	return egress.New(egress.Config{Policy: policy, Dial: n.net.Dial, Resolver: resolver, IsCopy: n.copies.IsCopy, Logger: n.log}), nil
 }
 
 // StartError says that a node could not start, as an error of New does: it has served nobody.

@@ -6,6 +6,7 @@
 //   - The kernel closes a connection whose peer has disappeared, however long its request may take (keepalive.go).
 //   - A client whose request gets no response stops using all of its connections (renewer.go).
 //   - Connections can go through an HTTP proxy (proxy.go), and private addresses can be refused (policy.go).
+//   - No connection reaches a node's listeners for operators and for other nodes (listeners.go).
 //   - Allowlists limit the destinations, and a restored copy of a cluster has none by default (allowlist.go).
 //
 // Clients receive only a [DialFunc]. What else the [Dialer] needs to know about a connection travels in the context, so that it passes
@@ -51,7 +52,11 @@ type Config struct {
 	Resolver Resolver
 	// IsCopy reports whether the node belongs to a copy of a cluster. It may block until that is known, and may be nil.
 	IsCopy func(context.Context) (bool, error)
-	Logger *slog.Logger
+	// Nodes returns the listeners that no connection may reach, whatever the policy allows. It may be nil.
+	Nodes func() []Node
+	// Interfaces returns the addresses of this machine, as net.InterfaceAddrs does. With nil, it has only loopback addresses.
+	Interfaces func() ([]net.Addr, error)
+	Logger     *slog.Logger
 }
 
 // Dialer is safe for concurrent use.
@@ -150,7 +155,7 @@ func (d *Dialer) dial(ctx context.Context, to destination, turn *turn) (net.Conn
 		}
 		ctx, cancel := context.WithTimeout(ctx, lookupTimeout+ConnectTimeout)
 		defer cancel()
-		return d.connect(ctx, net.JoinHostPort(host, to.port))
+		return d.connectDirectly(ctx, to, net.JoinHostPort(host, to.port))
 	}
 	n, addrs, err := d.resolve(ctx, host)
 	if err != nil {
@@ -223,12 +228,13 @@ func (d *Dialer) dialFirst(ctx context.Context, to destination, addrs []netip.Ad
 // dialAddress connects to the address that the policy has checked, so that a second lookup cannot yield another one (DNS rebinding).
 func (d *Dialer) dialAddress(ctx context.Context, to destination, ip netip.Addr) (net.Conn, error) {
 	proxied, err := d.cfg.route(to, ip)
-	if err != nil {
+	// The listeners come first, because the remedies of the policy's errors would not help for them.
+	if err := cmp.Or(d.checkListeners(ctx, to, ip), err); err != nil {
 		return nil, err
 	}
 	addr := net.JoinHostPort(ip.String(), to.port)
 	if proxied {
 		return d.tunnel(ctx, addr)
 	}
-	return d.connect(ctx, addr)
+	return d.connectDirectly(ctx, to, addr)
 }

@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"time"
@@ -54,6 +55,9 @@ func (d *Dialer) dialNameAtProxy(ctx context.Context, to destination) (net.Conn,
 	}
 	limited, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
+	if err := d.checkListeners(limited, to, netip.Addr{}); err != nil {
+		return nil, err
+	}
 	raw, err := d.tunnel(limited, net.JoinHostPort(to.host, to.port))
 	if err != nil {
 		return nil, err

@@ -1,0 +1,54 @@
+package wholenode
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
+)
+
+// sendSample creates a rule, and returns the outcome of its test.
+func sendSample(a *nodetest.App, id, source, url string) string {
+	a.T.Helper()
+	a.Change("POST", "/rules", fmt.Sprintf(`{"id":%q,"source":%q,"target":{"url":%q}}`, id, source, url))
+	var outcome string
+	a.Eventually("the rule is active", func() (err error) {
+		outcome, err = a.Admin("POST", "/v1/apps/"+a.ID+"/rules/"+id+"/test", `{}`)
+		return err
+	})
+	return outcome
+}
+
+func TestAppsCannotReachTheListenersOfNodes(t *testing.T) {
+	allowAll := func(cfg *config.Config) { cfg.Outbound.AllowPrivate = []string{"0.0.0.0/0", "::/0", "localhost"} }
+	nodetest.Run(t, nodetest.Options{Nodes: 3, Gateways: 1, Configure: allowAll}, func(c *nodetest.Cluster) {
+		a := c.App().Create()
+		a.Change("POST", "/rules", `{"id":"keys","source":"channel.message","target":{"url":"http://`+nodetest.NodeIP(0)+nodetest.AdminPort+`/v1/apps/demo/keys"}}`)
+		keys := mustAdmin(a, "GET", "/v1/apps/demo/keys", "")
+		a.Must(a.MustOpen("ably/websocket", nodetest.Ann, "a").Publish("a", "hello"))
+		a.AwaitStatus("node.admin_listen address", true)
+		if after := mustAdmin(a, "GET", "/v1/apps/demo/keys", ""); after != keys {
+			a.Fatalf("a message has changed the keys of another app: %s", after)
+		}
+
+		for i, target := range []struct{ addr, setting string }{
+			{nodetest.NodeIP(0) + nodetest.AdminPort, "node.admin_listen"},
+			{"localhost" + nodetest.AdminPort, "node.admin_listen"},
+			{"0.0.0.0" + nodetest.AdminPort, "node.admin_listen"},
+			{nodetest.NodeIP(1) + nodetest.AdminPort, "node.admin_listen"},
+			{nodetest.NodeIP(3) + nodetest.AdminPort, "node.admin_listen"},
+			{nodetest.NodeIP(2) + nodetest.ClusterPort, "node.cluster_listen"},
+			{c.Nodes[2].GossipAddr(), "node.gossip_listen"},
+		} {
+			for _, source := range []string{"channel.state", "channel.before_publish"} {
+				a := c.App().Create()
+				a.Expect(sendSample(a, fmt.Sprint("rule", i), source, "http://"+target.addr+"/healthz"), target.setting, "use the address of your backend")
+			}
+		}
+		if outcome := sendSample(a, "client", "channel.state", a.URL("/time")); !strings.Contains(outcome, `"status":`) {
+			a.Fatalf("the client listener has not responded: %s", outcome)
+		}
+	})
+}
