@@ -12,19 +12,12 @@ import (
 
 // checkSharedNamespaces checks that an app's protocols do not open each other's channels by accident.
 func checkSharedNamespaces(c checker, at string, app *App) {
-	options := centrifugoOptions(app)
-	switch conflict := publicConflict(app, options); {
+	switch conflict := PublicChannelsConflict(app); {
 	case conflict == "":
 	case nativePublicUse(app) != "":
 		c.bad(at+".public_channels", "%s", conflict)
 	default: // Running clusters may have such a file, and must be able to restart.
 		c.warn(at+".public_channels", "%s; until then, public channels are off", conflict)
-	}
-	for _, namespace := range []string{"private", "presence", "pusher-user"} {
-		if o := options(namespace); o != nil && (o.SubscribeForClient || o.PublishForClient) {
-			c.warn(at, "Centrifugo clients can use the channels that start with %q without a Pusher signature; "+
-				"turn off allow_subscribe_for_client and allow_publish_for_client for them, or use separate apps", namespace+":")
-		}
 	}
 }
 

@@ -16,12 +16,12 @@ import (
 	"innkeeper/transport/telemetry/console"
 )
 
-var annWithCapability = nodetest.User{ID: "ann", Claims: map[string]any{"x-ably-capability": `{"private:*":["*"]}`}}
+var annWithCapability = nodetest.User{ID: "ann", Claims: map[string]any{"x-ably-capability": `{"private:*":["*"],"lobby":["*"]}`}}
 
 // loseAccess acts while a client uses a channel. A client that is told of a loss must not receive or publish any more.
 func loseAccess(who nodetest.User, act func(*cell)) func(*cell) error {
 	return func(c *cell) error {
-		const channel = "private:a"
+		const channel = "lobby" // Centrifugo's namespaces do not open Pusher's private channels
 		s, err := c.open(who, channel)
 		c.Must(err)
 		if c.enforced {
@@ -51,7 +51,7 @@ func keyPath(a *nodetest.App) string {
 func narrowKey(c *cell) { c.Change("PATCH", keyPath(c.App), `{"capability":{"other:*":["*"]}}`) }
 
 func closeNamespace(c *cell) {
-	c.Change("PATCH", "/dialects/centrifugo", `{"channel":{"namespaces":[{"name":"private"}]}}`)
+	c.Change("PATCH", "/dialects/centrifugo", `{"channel":{"without_namespace":{"allow_subscribe_for_client":false,"allow_publish_for_client":false}}}`)
 }
 
 func blockPassive(connected bool) func(*cell) error {

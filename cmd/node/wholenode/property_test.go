@@ -22,6 +22,9 @@ var (
 
 var namespaces = []string{"public", "private", "presence", "chat", "pusher-user"}
 
+// signedChannel matches the channels for which a Pusher client needs a signature.
+var signedChannel = regexp.MustCompile(`^(private|presence|pusher-user):[\w:-]+$`)
+
 // model is what an app's accepted settings allow. It shares no code with the product.
 type model struct {
 	resources      []string        // of the Ably client's key
@@ -40,6 +43,10 @@ func (m *model) ablyMay(channel string) bool {
 }
 
 func (m *model) centrifugoMay(channel string) bool {
+	isRootName := strings.HasPrefix(channel, "private:ablyroot-") // Pusher's name for it would mean another channel
+	if m.pusher && signedChannel.MatchString(channel) && !isRootName {
+		return false
+	}
 	namespace, _, found := strings.Cut(channel, m.boundary)
 	if !found {
 		namespace = ""
@@ -152,7 +159,7 @@ func suspects(a *nodetest.App, m *model, key, signed string) (list []suspect) {
 		}})
 	}
 	if m.boundary != "" {
-		s := a.MustOpen("centrifugo/websocket", nodetest.Ann)
+		s := a.MustOpen("centrifugo/websocket", nodetest.User{ID: "ann", Claims: withoutCaps.Claims})
 		list = append(list, suspect{s, "centrifugo", m.centrifugoMay, func(name string) {
 			s.Ask(`"subscribe":`, `"error":`, `{"id":2,"subscribe":{"channel":%q}}`, name)
 			s.Publish(name, "from-centrifugo")

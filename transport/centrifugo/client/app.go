@@ -80,7 +80,8 @@ func (a *App) Update(s *settings.Settings, proxies *proxy.Set) error {
 	}
 	p.proxies, p.routes = proxies, routes(a, p)
 	if old := a.policy.Load(); old != nil {
-		if p.permissions = old.permissions; old.settings.Client.Insecure != s.Client.Insecure || !reflect.DeepEqual(old.settings.Channel, s.Channel) {
+		protects := old.settings.Protected == nil && s.Protected != nil
+		if p.permissions = old.permissions; protects || old.settings.Client.Insecure != s.Client.Insecure || !reflect.DeepEqual(old.settings.Channel, s.Channel) {
 			p.permissions++
 		}
 	}

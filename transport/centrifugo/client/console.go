@@ -31,6 +31,9 @@ var (
 		"the client may not read the presence; set allow_presence_for_subscriber or allow_presence_for_client in the namespace")
 	errMayNotReadHistory = codes.Because(codes.PermissionDenied,
 		"the client may not read the history; set allow_history_for_subscriber or allow_history_for_client in the namespace")
+	errProtected = codes.Because(codes.PermissionDenied,
+		"the channel is a private, presence or user channel of Pusher, which the options of a namespace do not open; "+
+			"grant it with a subscription token, the claim caps or a subscribe proxy, or rename the namespace")
 	errNoPresence    = codes.Because(codes.NotAvailable, "the channel has no presence; set presence in the namespace")
 	errNoHistory     = codes.Because(codes.NotAvailable, "the channel has no history; set history_size and history_ttl in the namespace")
 	errNotSubscribed = codes.Because(codes.PermissionDenied, "the client refreshed a subscription that it does not have; subscribe first")

@@ -30,7 +30,7 @@ func publish(x exchange, r *protocol.PublishRequest) error {
 	x.tasks.await(func(t *task) bool { return t.subscribes && t.channel == ch.Name })
 	sub := x.pendingOrActive(ch.Name) // the gateway orders the publish after a pending subscribe
 	if !ch.PublishProxyEnabled && !ch.MayPublish(x.client(ch.Name, sub)) {
-		return errMayNotPublish
+		return explainDenial(ch, sub, errMayNotPublish)
 	}
 	// The request names no attachment, because the permission does not depend on its modes.
 	request, draft := gateway.Request{Ref: int64(x.id), Items: 1}, gateway.Draft{Publish: &frame.Publish{

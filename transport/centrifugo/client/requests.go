@@ -17,7 +17,7 @@ func checkPresenceAccess(x exchange, channel string) error {
 	case !ch.Presence:
 		return errNoPresence
 	case !ch.MayReadPresence(x.client(channel, x.subscription(channel))):
-		return errMayNotReadPresence
+		return explainDenial(ch, x.subscription(channel), errMayNotReadPresence)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func history(x exchange, r *protocol.HistoryRequest) error {
 	case !ch.HasHistory():
 		return errNoHistory
 	case !ch.MayReadHistory(x.client(ch.Name, x.subscription(ch.Name))):
-		return errMayNotReadHistory
+		return explainDenial(ch, x.subscription(ch.Name), errMayNotReadHistory)
 	}
 	q := publication.Query{Since: r.Since, Limit: int(r.Limit), Reverse: r.Reverse}
 	if limit := x.settings.Client.HistoryMaxPublicationLimit; limit > 0 && (q.Limit < 0 || q.Limit > limit) {

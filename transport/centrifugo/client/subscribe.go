@@ -40,11 +40,19 @@ func subscribe(x exchange, r *protocol.SubscribeRequest) error {
 		subscribeThroughProxy(x, p)
 		return nil
 	case decision == permission.Deny:
-		return errMayNotSubscribe
+		return explainDenial(ch, nil, errMayNotSubscribe)
 	case p.client.Granted&capability.Subscribe != 0:
 		p.source = fromCaps
 	}
 	return attachPlanned(x, p, t)
+}
+
+// explainDenial returns err, unless the options that it recommends would not help. sub is nil if the client is not subscribed.
+func explainDenial(ch permission.Channel, sub *subscription, err error) error {
+	if sub == nil && ch.Protected() {
+		return errProtected
+	}
+	return err
 }
 
 func subscribeThroughProxy(x exchange, p subscriptionPlan) {

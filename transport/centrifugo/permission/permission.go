@@ -50,6 +50,11 @@ func ResolveForClient(s *settings.Settings, name string) (Channel, error) {
 	return ch, nil
 }
 
+// Protected reports whether only the backend can grant access to the channel. The options for all clients then apply only to subscribers.
+func (ch Channel) Protected() bool {
+	return ch.settings.Protected != nil && ch.settings.Protected(ch.Name)
+}
+
 // Client is a connection in relation to one channel.
 type Client struct {
 	User       string
@@ -70,7 +75,8 @@ const (
 // Subscribe decides on a subscribe request without a token.
 func (ch Channel) Subscribe(c Client) Decision {
 	s := ch.settings
-	userLimited := ch.UserLimitedChannels && s.IsUserLimited(ch.Name)
+	protected := ch.Protected()
+	userLimited := !protected && ch.UserLimitedChannels && s.IsUserLimited(ch.Name)
 	switch {
 	case s.Channel.PrivatePrefix != "" && strings.HasPrefix(ch.Name, s.Channel.PrivatePrefix):
 		return Deny
@@ -78,6 +84,8 @@ func (ch Channel) Subscribe(c Client) Decision {
 		return Allow
 	case !userLimited && ch.SubscribeProxyEnabled:
 		return AskProxy
+	case protected:
+		return Deny
 	case !userLimited && ch.SubscribeForClient && (c.User != "" || ch.SubscribeForAnonymous), s.Client.Insecure:
 		return Allow
 	}
@@ -100,5 +108,8 @@ func (ch Channel) MayReadPresence(c Client) bool {
 }
 
 func (ch Channel) allows(c Client, op capability.Ops, forClient, forSubscriber, forAnonymous bool) bool {
+	if !c.Subscribed && ch.Protected() {
+		return c.Granted&op != 0
+	}
 	return c.Granted&op != 0 || ch.settings.Client.Insecure || (forClient || forSubscriber && c.Subscribed) && (c.User != "" || forAnonymous)
 }

@@ -39,14 +39,17 @@ type Config struct {
 	Now         func() time.Time
 	Dial        func(ctx context.Context, address string) (net.Conn, error)
 	Logger      *slog.Logger
+	// IsPusherChannel reports whether Pusher's clients need a signature for a channel. It applies to apps with Definition.HasPusher.
+	IsPusherChannel func(channel string) bool
 }
 
 // Definition is the configuration of one app.
 type Definition struct {
-	ID       string
-	Section  map[string]any // the input of settings.Parse
-	Disabled bool           // the app keeps its routes and its history, but refuses all requests
-	Refused  []string       // keys of settings.Settings.Credentials whose values are revoked
+	ID        string
+	Section   map[string]any // the input of settings.Parse
+	Disabled  bool           // the app keeps its routes and its history, but refuses all requests
+	Refused   []string       // keys of settings.Settings.Credentials whose values are revoked
+	HasPusher bool           // the app also serves Pusher's clients
 }
 
 // Server is safe for concurrent use.
@@ -119,6 +122,9 @@ func (s *Server) start(a, old *app) error {
 	var problems []settings.Problem
 	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
 		return errors.New(problems[0].String())
+	}
+	if a.HasPusher {
+		a.settings.Protected = s.cfg.IsPusherChannel
 	}
 	revokesTokens := a.refuseSecrets(old)
 	if a.Disabled {

@@ -33,6 +33,10 @@ type Settings struct {
 	Emulation     Emulation     `key:"emulation"`
 	Health        Endpoint      `key:"health"`
 	Init          Endpoint      `key:"init"`
+
+	// Protected reports whether a channel belongs to another protocol of the app, so that only the backend can grant access to it. It is
+	// nil if the app has no such channels. Parse does not set it.
+	Protected func(channel string) bool
 }
 
 // Client configures client connections.

@@ -127,6 +127,15 @@ func Display(channel string) string {
 	return channel
 }
 
+// NeedsSignature reports whether an Innkeeper channel is one of Pusher's private, presence or user channels.
+func NeedsSignature(channel string) bool {
+	switch namespace, _, _ := strings.Cut(channel, ":"); namespace + ":" {
+	case "private:", "presence:", userNamespace:
+		return Display(channel) != channel
+	}
+	return false
+}
+
 // SearchText returns the form that a part of a Pusher name has in the name of its Innkeeper channel.
 func SearchText(text string) string {
 	text = strings.ReplaceAll(text, ";", ":")

@@ -15,10 +15,10 @@ func TestPusherAndCentrifugo(t *testing.T) {
 	const name = "presence-mixed"
 	centrifugo := func(cfg *config.Config) {
 		cfg.Apps[0].Centrifugo = map[string]any{
-			"client": map[string]any{"token": map[string]any{"hmac_secret_key": "secret"}, "allow_anonymous_connect_without_token": true},
+			"client": map[string]any{"token": map[string]any{"hmac_secret_key": "secret"}},
 			"channel": map[string]any{"namespaces": []any{map[string]any{
 				"name": "presence", "presence": true, "join_leave": true, "force_push_join_leave": true,
-				"allow_subscribe_for_client": true, "allow_subscribe_for_anonymous": true, "allow_publish_for_subscriber": true,
+				"allow_publish_for_subscriber": true,
 			}}},
 		}
 	}
@@ -44,8 +44,11 @@ func TestPusherAndCentrifugo(t *testing.T) {
 			await(c, `"id":2`, `"subscribe"`)
 			return c
 		}
-		token := sign("secret", m{"typ": "JWT", "alg": "HS256"}, m{"sub": "cora", "info": m{"n": 1}})
-		anonymous, cora, p := subscribe(""), subscribe(token), e.join(1)
+		token := func(user string) string {
+			caps := []m{{"channels": []string{"presence:mixed"}, "allow": []string{"sub"}}}
+			return sign("secret", m{"typ": "JWT", "alg": "HS256"}, m{"sub": user, "info": m{"n": 1}, "caps": caps})
+		}
+		anonymous, cora, p := subscribe(token("")), subscribe(token("cora")), e.join(1)
 		defer anonymous.CloseNow()
 		defer cora.CloseNow()
 

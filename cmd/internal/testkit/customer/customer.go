@@ -55,7 +55,7 @@ const AccountBody = `{"id":"{account}","name":"A customer","plan":"` + Plan + `"
 // KeyBody creates a key that allows everything.
 const KeyBody = `{"id":"root","revocableTokens":true,"capability":{"[*]*":["*"]}}`
 
-// The settings of the dialects. Clients of all transports can subscribe and publish to "private:…" and "presence:…".
+// The settings of the dialects. Clients of all transports can use "private:…" and "presence:…" if their credentials grant those.
 const (
 	PusherBody = `{"app_id":"1","key":"{app}","secret":"{secret}","client_events":true,"webhooks":[{"url":"{webhook}","events":["channel_occupied","channel_vacated"]}]}`
 

@@ -31,6 +31,8 @@ func centrifugoClient(transport string) func(*App, User, ...string) (*Session, e
 		claims, unidirectional := jwt.MapClaims{"sub": who.ID, "jti": "token-of-" + who.ID, "info": who.Info}, strings.HasPrefix(transport, "uni_")
 		if unidirectional {
 			claims["channels"] = channels
+		} else { // the options of a namespace do not open Pusher's channels
+			claims["caps"] = []any{map[string]any{"channels": []string{"private:*", "presence:*"}, "match": "wildcard", "allow": []string{"sub", "pub"}}}
 		}
 		connect := fmt.Sprintf(`{"token":%q}`, who.token("", a.Secret, claims))
 		if !unidirectional {

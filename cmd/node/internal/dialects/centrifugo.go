@@ -19,6 +19,7 @@ import (
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits/resources"
+	"innkeeper/transport/pusher/names"
 )
 
 // Centrifugo serves the clients and backends of Centrifugo apps.
@@ -36,7 +37,7 @@ func newCentrifugo(env *component.Env, cfg Config, count requestCounter) *Centri
 		Gateway: func() *gateway.Gateway { return cfg.Gateway }, Revocations: revocations, Nodes: c.nodes, CountRequest: count,
 		Unavailable: cfg.Health.Unavailable, Starting: func() *errcode.Error { return view.Standing().Known() },
 		InternalAPI: env.Config.Node.Centrifugo.APIListen != "",
-		Version:     env.Release, Now: view.Clock.Now, Dial: env.Dial, Logger: env.Logger,
+		Version:     env.Release, Now: view.Clock.Now, Dial: env.Dial, Logger: env.Logger, IsPusherChannel: names.NeedsSignature,
 	})
 	return c
 }
@@ -44,7 +45,7 @@ func newCentrifugo(env *component.Env, cfg Config, count requestCounter) *Centri
 func (c *Centrifugo) update(list []definition.DialectApp) {
 	definitions := make([]server.Definition, len(list))
 	for i, app := range list {
-		definitions[i] = server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting}
+		definitions[i] = server.Definition{ID: app.ID, Section: app.Centrifugo, Disabled: app.Disabled || app.Deleting, HasPusher: app.Pusher != nil}
 		for _, name := range app.Refused {
 			if path, ok := strings.CutPrefix(name, definition.CentrifugoPrefix); ok {
 				definitions[i].Refused = append(definitions[i].Refused, path)
