@@ -95,7 +95,8 @@ test('one click shows why a webhook has not arrived, and who holds the channel',
   await clickFromOverview(rejected);
   await region('Attachments to the channel').getByText('ann', { exact: true }).waitFor();
   for (const [rule, state] of Object.entries({ audit: 'delivered', billing: 'parked', search: 'waiting', chat: 'nothing to send' })) await awaitState(rule, state);
-  await delivery('billing').getByText(/Last error: .*400.*<i>unknown/).waitFor();
+  await delivery('billing').getByText(/Last error: answered 400 \(the admin role/).waitFor();
+  assert.equal(await delivery('billing').getByText('<i>unknown').count(), 0);
   await delivery('search').getByText(/Last error: .*503/).waitFor();
   // The page shows no more of an error than the viewer can read in the rule's status.
   const { rules } = await (await fetch(`${node.admin(0)}/rules`, { headers: { authorization: `Bearer ${token}` } })).json();

@@ -195,7 +195,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   await screenshots('channels');
 
   await open('targets');
-  await page.getByText(/^http:\/\/hooks:xxxxx@127\.0\.0\.1:\d+\/events$/).waitFor();
+  await page.getByText(/^http:\/\/hooks:xxxxx@127\.0\.0\.1:\d+\/xxxxx$/).waitFor();
   await screenshots('rules');
   await page.getByRole('link', { name: 'state', exact: true }).click();
   await page.getByText('Request body').first().click();

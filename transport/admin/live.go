@@ -285,7 +285,8 @@ func (h *live) summary(ctx context.Context) shared {
 	if asked.Sub(last.at) > liveEvery*3/4 { // a reader's own ticks are not exactly a second apart
 		var b bytes.Buffer
 		began := time.Now()
-		sum := h.Summary(context.WithoutCancel(ctx)) // others wait for it
+		ctx = control.WithAdmin(ctx, func() bool { return false }) // readers of all roles share it
+		sum := h.Summary(context.WithoutCancel(ctx))               // others wait for it
 		said(&b, "summary", "", sum)
 		last = shared{began, b.Bytes(), sum.Health}
 	}

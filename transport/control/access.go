@@ -190,6 +190,10 @@ func (a *Access) Guard(route Route, w http.ResponseWriter, r *http.Request) {
 		return err
 	})
 	ctx := context.WithValue(r.Context(), identityKey{}, who)
+	ctx = WithAdmin(ctx, func() bool {
+		caller, err := a.Check(r) // who is empty on a route that anonymous clients may read
+		return err == nil && caller.Role == Admin
+	})
 	if !who.Until.IsZero() {
 		var cancel func()
 		ctx, cancel = context.WithDeadline(ctx, who.Until) // ends streams as well

@@ -23,9 +23,9 @@ func TestAttemptsShowRequestsWithoutSecrets(t *testing.T) {
 
 func TestDestinationsHaveNoCredentials(t *testing.T) {
 	for url, want := range map[string]Destination{
-		"https://u:password@hooks.internal.example/events?token=abc": {"Webhook", "https://u:xxxxx@hooks.internal.example/events?token=xxxxx"},
-		"https://chat.example/services/T01/AbCdEfGh0123456789":       {"Webhook", "https://chat.example/services/xxxxx/xxxxx"},
-		"https://shop.example/v1/hooks/s3cr3t":                       {"Webhook", "https://shop.example/v1/hooks/xxxxx"},
+		"https://u:password@hooks.internal.example/events?token=abc": {"Webhook", "https://u:xxxxx@hooks.internal.example/xxxxx"},
+		"https://chat.example/services/T01/AbCdEfGh0123456789":       {"Webhook", "https://chat.example/xxxxx"},
+		"https://shop.example/v1/hooks/s3cr3t":                       {"Webhook", "https://shop.example/xxxxx"},
 		"grpc://backend:9000":                                        {"gRPC", "grpc://backend:9000"},
 	} {
 		if got := (&Rule{URL: url}).Destination(); got != want {

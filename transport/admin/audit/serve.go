@@ -14,6 +14,7 @@ import (
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
+	"innkeeper/transport/web/redact"
 )
 
 const defaultLimit = 100
@@ -57,6 +58,11 @@ func (t *Trail) Serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	page := t.page(q)
+	if !control.IsAdmin(r.Context()) {
+		for i := range page.Entries { // the refusal of a rule quotes its URL
+			page.Entries[i].Problem = redact.Paths(page.Entries[i].Problem)
+		}
+	}
 	paging.Link(w.Header(), r.URL.Query(), page.Next)
 	control.Reply(w, http.StatusOK, page)
 }

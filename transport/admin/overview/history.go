@@ -7,6 +7,7 @@ import (
 
 	"innkeeper/channel/event"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/control"
 	"innkeeper/transport/dispatch"
 )
 
@@ -17,10 +18,16 @@ func (s *Service) History(ctx context.Context, app, name string, limit int) admi
 		slices.Reverse(events)
 		return events
 	}
+	deliveries := s.askDeliveries(ctx, app, name)
+	if !control.IsAdmin(ctx) {
+		for i := range deliveries {
+			deliveries[i].LastError = dispatch.SummarizeError(deliveries[i].LastError)
+		}
+	}
 	return admin.ChannelHistory{
 		Events:     newest(aboutChannel),
 		Timeline:   newest(ofSource(dispatch.SourceChannelState)),
-		Deliveries: append(s.askDeliveries(ctx, app, name), s.c.OtherRules(app)...),
+		Deliveries: append(deliveries, s.c.OtherRules(app)...),
 
 		VacatedDelayMs: s.c.VacatedDelay(app, name).Milliseconds(),
 	}

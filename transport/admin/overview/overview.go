@@ -295,6 +295,7 @@ func (s *Service) assess(ctx context.Context) (admin.Summary, survey) {
 	s.addRaisedLimits(&sum)
 	if s.c.Diagnose != nil {
 		rules, _ := s.combine(unsettled)
+		rules = rules.shownTo(ctx)
 		sum.Health = s.c.Diagnose(&sum, rules.delivered())
 	}
 	return sum, unsettled

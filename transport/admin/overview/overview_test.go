@@ -20,6 +20,7 @@ import (
 	"innkeeper/transport/admin/overview"
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/quota"
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/gateway"
@@ -407,11 +408,12 @@ func TestRulesOfChannelOwners(t *testing.T) {
 		}
 		for _, n := range all.list {
 			var got told
-			if err := json.Unmarshal(n.Summary(t.Context()).Rules, &got); err != nil || !got.Leading || len(got.Rules) != 1 {
+			asAdmin := control.WithAdmin(t.Context(), func() bool { return true })
+			if err := json.Unmarshal(n.Summary(asAdmin).Rules, &got); err != nil || !got.Leading || len(got.Rules) != 1 {
 				t.Fatalf("%s tells %+v, %v", n.name, got, err)
 			}
 			var alone told
-			text, err := json.Marshal(n.Rules(t.Context(), admin.RulesQuery{}))
+			text, err := json.Marshal(n.Rules(asAdmin, admin.RulesQuery{}))
 			if err != nil || json.Unmarshal(text, &alone) != nil || alone.Leading != (n.name == "a") || !reflect.DeepEqual(alone.Rules, got.Rules) {
 				t.Errorf("%s tells %s alone, and %+v in the summary", n.name, text, got.Rules)
 			}

@@ -8,8 +8,10 @@ import (
 	"strings"
 
 	"innkeeper/transport/admin"
+	"innkeeper/transport/control"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/dispatch"
+	"innkeeper/transport/web/redact"
 )
 
 // Rules is dispatch.Status with the rules that all nodes serve.
@@ -82,7 +84,7 @@ func (s *Service) Rules(ctx context.Context, q admin.RulesQuery) (rules Rules) {
 	members := s.c.Cluster.Status().Members
 	if q == (admin.RulesQuery{}) {
 		all := s.survey(ctx, members, dispatch.Selection{All: true})
-		return s.combined(s.c.Rules.Select(all.selection), tapsOf(members, all.answers))
+		return s.combined(s.c.Rules.Select(all.selection), tapsOf(members, all.answers)).shownTo(ctx)
 	}
 	var page []dispatch.RuleStatus
 	var next string
@@ -105,7 +107,20 @@ func (s *Service) Rules(ctx context.Context, q admin.RulesQuery) (rules Rules) {
 	rules.Rules = slices.DeleteFunc(rules.Rules, func(r ruleStatus) bool { return !wanted[r.id()] })
 	slices.SortFunc(rules.Rules, func(a, b ruleStatus) int { return paging.Compare(a.id(), b.id()) })
 	rules.Next = next
-	return rules
+	return rules.shownTo(ctx)
+}
+
+// shownTo removes the responses of targets from the rules, unless the request has the admin role. It modifies the receiver's elements.
+func (r Rules) shownTo(ctx context.Context) Rules {
+	isAdmin := control.IsAdmin(ctx)
+	for i := range r.Rules {
+		rule := &r.Rules[i]
+		rule.Target.Address = redact.WithoutPath(rule.Target.Address) // nodes of 0.10 send parts of the path; remove in 0.12
+		if !isAdmin {
+			rule.LastError = dispatch.SummarizeError(rule.LastError)
+		}
+	}
+	return r
 }
 
 // localPage returns a page of the rules of an app, or of all apps. Every core node has the same rules, although not the same figures.
@@ -143,7 +158,7 @@ func (s *Service) addRules(ctx context.Context, sum *admin.Summary, unsettled su
 	rules, sum.RulesFrom = s.combine(s.resurvey(ctx, unsettled, appsOf(append(rules.delivered(), first...))))
 	sum.RulesSet = max(s.c.RuleIndex.Len(), len(rules.Rules))
 	rules.cut()
-	sum.Rules, _ = json.Marshal(rules) // plain data
+	sum.Rules, _ = json.Marshal(rules.shownTo(ctx)) // plain data
 }
 
 // tapsOf are the rules that each node serves for its own channels, by node: one that has restarted is listed twice for a while.

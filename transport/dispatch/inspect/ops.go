@@ -66,11 +66,19 @@ func (s *Service) withWarning(op control.Op) control.Op {
 	}
 }
 
-// hideRequest removes the request body, which can contain messages, unless the caller may read those.
-func hideRequest(r *control.Request, a *dispatch.Attempt) {
+// hideBodies removes the request, which can contain messages, and the response, which can repeat a secret path, below the admin role.
+func hideBodies(r *control.Request, a *dispatch.Attempt) {
 	if r.Role < control.Admin {
-		a.Request = ""
+		a.Request, a.Response, a.Error = "", "", dispatch.SummarizeError(a.Error)
 	}
+}
+
+// shownError returns the error of a delivery as the caller may read it.
+func shownError(r *control.Request, text string) string {
+	if r.Role < control.Admin {
+		return dispatch.SummarizeError(text)
+	}
+	return text
 }
 
 func (s *Service) attempts(r *control.Request, p *dispatch.Probe) (any, error) {
@@ -80,7 +88,7 @@ func (s *Service) attempts(r *control.Request, p *dispatch.Probe) (any, error) {
 		list = append(list, one.Attempts...)
 	}
 	for i := range list {
-		hideRequest(r, &list[i])
+		hideBodies(r, &list[i])
 	}
 	return map[string]any{"attempts": dispatch.SortAttempts(list)[:min(len(list), attemptsShown)], "unreachable": silent}, nil
 }
@@ -102,19 +110,28 @@ func (s *Service) parked(r *control.Request, p *dispatch.Probe) (any, error) {
 		return map[string]any{"channels": json.RawMessage("[]")}, nil
 	}
 	answer, err := s.askLeader(r.Context(), request{Op: opParked, App: p.Rule.App, Rule: p.Rule.ID})
-	if err != nil || !paging.Requested(r.Query()) {
-		return map[string]any{"channels": answer.Parked}, err
+	if err != nil {
+		return nil, err
 	}
-	var list []json.RawMessage
+	var list []map[string]json.RawMessage // the other fields stay as the leader has encoded them
 	if err := json.Unmarshal(answer.Parked, &list); err != nil {
 		return nil, err
 	}
-	list, err = control.Page(r, list, func(entry json.RawMessage) string {
-		var parked struct{ Channel string }
-		_ = json.Unmarshal(entry, &parked) // the leader has encoded it
-		return cmp.Or(parked.Channel, "[limits]")
-	})
+	for _, entry := range list {
+		if text := textOf(entry["last_error"]); text != "" {
+			entry["last_error"], _ = json.Marshal(shownError(r, text)) // a string
+		}
+	}
+	if paging.Requested(r.Query()) {
+		list, err = control.Page(r, list, func(entry map[string]json.RawMessage) string { return cmp.Or(textOf(entry["channel"]), "[limits]") })
+	}
 	return map[string]any{"channels": list}, err
+}
+
+// textOf returns a JSON string, or "" for any other value.
+func textOf(value json.RawMessage) (text string) {
+	_ = json.Unmarshal(value, &text)
+	return text
 }
 
 func (s *Service) retry(r *control.Request, p *dispatch.Probe) (any, error) {
@@ -169,6 +186,6 @@ func (s *Service) skip(r *control.Request, p *dispatch.Probe) (any, error) {
 func (s *Service) test(r *control.Request, p *dispatch.Probe) (any, error) {
 	a := p.Test(r.Context())
 	a.Node = s.c.Node
-	hideRequest(r, &a)
+	hideBodies(r, &a)
 	return a, nil
 }

@@ -32,6 +32,9 @@ func (s *Service) parkedOnOwners(r *control.Request, rule *dispatch.Rule) (_ any
 		list = append(list, one.Channels...)
 	}
 	list = oldestParked(list)
+	for i := range list {
+		list[i].LastError = shownError(r, list[i].LastError)
+	}
 	if paging.Requested(r.Query()) {
 		list, err = control.Page(r, list, func(c messages.ParkedChannel) string { return cmp.Or(c.Channel, "[gap]") })
 	}

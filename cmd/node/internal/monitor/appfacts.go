@@ -9,6 +9,7 @@ import (
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/cmd/node/internal/apps/tenancy"
 	"innkeeper/transport/admin"
+	"innkeeper/transport/web/redact"
 )
 
 // erasuresReported limits the pending erasures in the figures of a node.
@@ -27,7 +28,7 @@ func (m *Monitor) appFacts() diagnosis.AppFacts {
 		if r := catalog.Apps.App(p.App).Rule(p.Object.ID); p.Object.Kind == definition.KindRule && r != nil && r.Err != nil {
 			continue // it is reported as a failing rule
 		}
-		facts.Conflicts = append(facts.Conflicts, diagnosis.Conflict{App: p.App, Text: p.String()})
+		facts.Conflicts = append(facts.Conflicts, diagnosis.Conflict{App: p.App, Text: redact.Paths(p.String())})
 	}
 	refused := catalog.Apps.Refused()
 	for _, app := range slices.Sorted(maps.Keys(refused)) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
@@ -21,6 +22,31 @@ type shownDialect struct {
 
 func showDialect(app *definition.App, name string) shownDialect {
 	return shownDialect{name, app.Origin(definition.KindDialect, name), app.Dialects.ShowDialect(name)}
+}
+
+// showDialectTo is showDialect that hides the paths of webhooks and proxies below the admin role.
+func showDialectTo(r *control.Request, app *definition.App, name string) shownDialect {
+	shown := showDialect(app, name)
+	if r.Role < control.Admin {
+		hidePaths(shown.Settings)
+	}
+	return shown
+}
+
+func hidePaths(section any) {
+	switch section := section.(type) {
+	case []any:
+		for _, item := range section {
+			hidePaths(item)
+		}
+	case map[string]any:
+		for key, value := range section {
+			if url, isText := value.(string); isText && (key == "url" || strings.HasSuffix(key, "endpoint")) {
+				section[key] = redact.WithoutPath(url)
+			}
+			hidePaths(value)
+		}
+	}
 }
 
 // checkReadable fails for a stored section that is not served.
@@ -40,7 +66,7 @@ func (d dialectOps) list(r *control.Request, app *definition.App) (any, error) {
 		if err := checkReadable(app, name); err != nil {
 			return nil, err
 		}
-		list = append(list, showDialect(app, name))
+		list = append(list, showDialectTo(r, app, name))
 	}
 	return control.Page(r, list, func(one shownDialect) string { return one.ID })
 }
@@ -50,7 +76,7 @@ func (d dialectOps) get(r *control.Request, app *definition.App) (any, error) {
 	if app.Origin(d.kind, name) == "" {
 		return nil, control.NotFound("dialect", name)
 	}
-	return showDialect(app, name), checkReadable(app, name)
+	return showDialectTo(r, app, name), checkReadable(app, name)
 }
 
 func (d dialectOps) set(r *control.Request, section map[string]any) (any, error) {

@@ -29,11 +29,15 @@ const figuresOf = (r) => [
   ['Failed requests', count(r.failures)], ['Open requests', count(r.in_flight)], ['Skipped', count(r.skipped)],
 ];
 
-/** @param {any} r the status of a rule */
-function lastError(r) {
+/**
+ * @param {any} r the status of a rule
+ * @param {Attempt[]} attempts newest first; for the admin role, their errors have the details that a summary lacks
+ */
+function lastError(r, attempts) {
   if (!r.last_error) return '';
   const causes = Object.entries(r.failures_by_kind ?? {}).filter(([, n]) => n).map(([kind, n]) => `${failureKinds[kind] ?? kind}: ${count(n)}`).join(', ');
-  return `Last error, ${when(Date.parse(r.last_error_time))}: ${readableError(r.last_error)}${causes && `. Failed requests by cause: ${causes}.`}`;
+  const text = attempts.find((a) => !a.accepted && !a.test)?.error ?? r.last_error;
+  return `Last error, ${when(Date.parse(r.last_error_time))}: ${readableError(text)}${causes && `. Failed requests by cause: ${causes}.`}`;
 }
 
 /**
@@ -181,7 +185,7 @@ export function rulePage({ app = '', rule = '' }, world) {
     say(about, [r.target?.kind, `${r.format} format`, r.account && r.account !== 'default' && `account ${visible(r.account)}`].filter(Boolean).join(' · '));
     webPage.hidden = !r.web_page;
     tiles(figures, figuresOf(r));
-    say(error, lastError(r), level === 'bad' ? 'note bad' : 'note');
+    say(error, lastError(r, recentAttempts), level === 'bad' ? 'note bad' : 'note');
     say(counters, sender(r, s));
   }
 

@@ -1,0 +1,17 @@
+package control
+
+import "context"
+
+// adminKey is the context key of a function that reports whether the request has the admin role.
+type adminKey struct{}
+
+// IsAdmin reports whether the request of a context has the admin role, also on a route that needs no credentials.
+func IsAdmin(ctx context.Context) bool {
+	check, ok := ctx.Value(adminKey{}).(func() bool)
+	return ok && check()
+}
+
+// WithAdmin returns a context for which IsAdmin calls check.
+func WithAdmin(ctx context.Context, check func() bool) context.Context {
+	return context.WithValue(ctx, adminKey{}, check)
+}
