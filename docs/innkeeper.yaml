@@ -394,7 +394,7 @@ outbound:
   # proxy: http://proxy.internal:3128   # an HTTP proxy that allows CONNECT
   # no_proxy: [svc.cluster.local, 10.0.0.0/8]
   proxy_resolves: false          # send host names to the proxy instead of checked addresses
-  deny_private: false            # refuse the connections of apps to private addresses, also without a proxy
+  deny_private: false            # refuse private addresses for your own apps too, and not only for those of customers
   # allow_private: [hooks.internal, 10.1.0.0/16]
   # only: [example.com, "10.1.0.7:5432"]   # refuse all other destinations
   # allow_in_copy: [staging.example.com]   # the only destinations after innkeeper restore --copy

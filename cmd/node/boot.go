@@ -83,6 +83,7 @@ func (n *Node) start(ctx context.Context, l *listeners) (*boot, error) {
 	for _, step := range []func() error{
 		b.openStorage,     // stored messages and disk health
 		b.addApps,         // apps, keys, usage and limits
+		b.shareApps,       // with the dialer
 		b.addChannels,     // rules, the host and the gateway
 		b.addOperations,   // health, status and the operator's commands
 		b.addDialects,     // Ably, Centrifugo and Pusher

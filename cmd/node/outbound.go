@@ -4,6 +4,7 @@ import (
 	"net"
 	"sync/atomic"
 
+	"innkeeper/cmd/node/internal/apps"
 	"innkeeper/cmd/node/internal/clusterview"
 	"innkeeper/transport/egress"
 )
@@ -11,6 +12,7 @@ import (
 // outboundFacts are the parts of the latest boot that the dialer consults. The dialer outlives boots.
 type outboundFacts struct {
 	view atomic.Pointer[clusterview.View]
+	apps atomic.Pointer[apps.Index]
 }
 
 func (n *Node) newDialer() (*egress.Dialer, error) {
@@ -19,6 +21,7 @@ func (n *Node) newDialer() (*egress.Dialer, error) {
 		return nil, err
 	}
 	c := egress.Config{Policy: policy, Dial: n.net.Dial, Resolver: n.opts.Resolver, IsCopy: n.copies.IsCopy, Nodes: n.knownNodes, Logger: n.log}
+	c.IsOwn = func(app string) bool { return apps.IsOwn(n.outbound.apps.Load(), n.live.Load(), app) }
 	if n.opts.Net == nil {
 		c.Interfaces = net.InterfaceAddrs
 		if c.Resolver == nil {
@@ -26,6 +29,12 @@ func (n *Node) newDialer() (*egress.Dialer, error) {
 		}
 	}
 	return egress.New(c), nil
+}
+
+// shareApps lets the dialer look up the accounts of apps.
+func (b *boot) shareApps() error {
+	b.node.outbound.apps.Store(b.catalog.Apps)
+	return nil
 }
 
 // knownNodes returns the listeners of this node and of all members. Dead members are included, because they listen again before they rejoin.

@@ -48,6 +48,7 @@ before(async () => {
   node = await serve({
     apps: [{ id: 'demo', keys: [{ key: 'demo.a:reads-only', capability: { '*': ['subscribe'] } }, { key }], rules: [rule('site', 'page')] }],
     state_events: { vacated_delay: '2s' },
+    outbound: { allow_private: ['127.0.0.1'] },
     admin: { access: Object.entries(tokens).map(([role, token]) => ({ name: `the-${role}`, role, token })) },
   });
   for (const app of ['shop', 'keyless', ...failing]) await control('POST', `accounts/${app === 'shop' ? 'acme' : `of-${app}`}/apps`, { id: app });

@@ -28,7 +28,7 @@ func (r *Rule) Unsigned() bool {
 // SendSample calls send with a sink of its own, so that it does not interfere with deliveries, and records the attempt.
 func SendSample(c *SinkConfig, r *Rule, log *AttemptLog, send func(*Sink) error) Attempt {
 	var own AttemptLog
-	to, err := openSink(c, r, &own, r.Timeout) // an operator waits, and no later event depends on the sample
+	to, err := openSink(c.ForApp(r.App), r, &own, r.Timeout) // an operator waits, and no later event depends on the sample
 	if err == nil {
 		defer to.Close()
 		err = send(to)

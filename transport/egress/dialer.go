@@ -5,12 +5,12 @@
 //   - A name is looked up again while it has connections. A connection whose address has left the answer is replaced (conn.go).
 //   - The kernel closes a connection whose peer has disappeared, however long its request may take (keepalive.go).
 //   - A client whose request gets no response stops using all of its connections (renewer.go).
-//   - Connections can go through an HTTP proxy (proxy.go), and private addresses can be refused (policy.go).
+//   - Connections can go through an HTTP proxy (proxy.go), and those of customers reach no private address (policy.go, apps.go).
 //   - No connection reaches a node's listeners for operators and for other nodes (listeners.go).
 //   - Allowlists limit the destinations, and a restored copy of a cluster has none by default (allowlist.go).
 //
 // Clients receive only a [DialFunc]. What else the [Dialer] needs to know about a connection travels in the context, so that it passes
-// through the wrappers of client libraries; see [Trusted], [Watch] and [Rotation].
+// through the wrappers of client libraries; see [Trusted], [ForApps], [Watch] and [Rotation].
 package egress
 
 import (
@@ -52,6 +52,8 @@ type Config struct {
 	Resolver Resolver
 	// IsCopy reports whether the node belongs to a copy of a cluster. It may block until that is known, and may be nil.
 	IsCopy func(context.Context) (bool, error)
+	// IsOwn reports whether an app is the operator's, and not a customer's. With nil, all are.
+	IsOwn func(app string) bool
 	// Nodes returns the listeners that no connection may reach, whatever the policy allows. It may be nil.
 	Nodes func() []Node
 	// Interfaces returns the addresses of this machine, as net.InterfaceAddrs does. With nil, it has only loopback addresses.
@@ -117,8 +119,9 @@ func (d *Dialer) Dial(ctx context.Context, addr string) (_ net.Conn, err error) 
 	if err == nil && d.cfg.IsCopy != nil {
 		to.fromCopy, err = d.cfg.IsCopy(ctx)
 	}
+	to.ofCustomer = d.forCustomer(ctx)
 	if err == nil {
-		err = d.cfg.checkBeforeLookup(to)
+		err = cmp.Or(d.cfg.checkBeforeLookup(to), d.cfg.checkSocket(to))
 	}
 	if err != nil {
 		return nil, err

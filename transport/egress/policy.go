@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-// Policy decides which addresses may be reached, and how. The zero value connects directly to any address.
+// Policy decides which addresses may be reached, and how. The zero value connects directly, and refuses only private addresses to customers.
 type Policy struct {
 	// Proxy carries all connections except those to NoProxy and to this machine. It never carries an app's connection to a private
 	// address, unless that is in AllowPrivate. It may be nil.
@@ -17,9 +18,11 @@ type Policy struct {
 	NoProxy Hosts
 	// ProxyResolves sends host names to the proxy instead of checked addresses.
 	ProxyResolves bool
-	// DenyPrivate also refuses an app's direct connections to private addresses.
+	// DenyPrivate refuses direct connections to private addresses for all apps, and not only for those of customers.
 	DenyPrivate  bool
 	AllowPrivate Hosts
+	// AllowSockets are the clean paths of the Unix sockets that customers may connect to.
+	AllowSockets []string
 	// Only, unless nil, refuses all other destinations, including those that belong to the node.
 	Only *Allowlist
 	// AllowInCopy does the same if Config.IsCopy reports true. A destination must then be in both lists.
@@ -30,6 +33,7 @@ type Policy struct {
 type destination struct {
 	host, port string
 	trusted    bool
+	ofCustomer bool
 	socket     bool // host is the path of a Unix socket
 	fromCopy   bool
 	isProxy    bool
@@ -50,7 +54,7 @@ func (p *Policy) route(to destination, ip netip.Addr) (proxied bool, err error) 
 	}
 	local := ip.IsLoopback() || ip.IsUnspecified() || to.trusted && isMetadata(ip)
 	proxied = p.mayProxy(to) && !local && !p.NoProxy.hasAddress(ip)
-	if to.trusted || !proxied && !p.DenyPrivate || !isPrivate(ip) || p.AllowPrivate.hasName(to.host) || p.AllowPrivate.hasAddress(ip) {
+	if to.trusted || !proxied && !p.deniesPrivate(to) || !isPrivate(ip) || p.AllowPrivate.hasName(to.host) || p.AllowPrivate.hasAddress(ip) {
 		return proxied, nil
 	}
 	what := ip.String() + " is a private address"
@@ -60,7 +64,22 @@ func (p *Policy) route(to destination, ip netip.Addr) (proxied bool, err error) 
 	if p.DenyPrivate {
 		return false, fmt.Errorf("%s, which outbound.deny_private refuses; add it to outbound.allow_private to allow it", what)
 	}
+	if to.ofCustomer {
+		return false, fmt.Errorf("%s%s", what, customerRemedy)
+	}
 	return false, fmt.Errorf("%s; add it to outbound.no_proxy to connect directly, or to outbound.allow_private to use the proxy", what)
+}
+
+const customerRemedy = ", which the apps of customers may not reach; add it to outbound.allow_private, or add the account to admin.own_accounts if it is yours"
+
+func (p *Policy) deniesPrivate(to destination) bool { return p.DenyPrivate || to.ofCustomer }
+
+// checkSocket refuses a customer's connection to a Unix socket, which is as private as a loopback address.
+func (p *Policy) checkSocket(to destination) error {
+	if to.socket && to.ofCustomer && !slices.Contains(p.AllowSockets, path.Clean(to.host)) {
+		return fmt.Errorf("%s is a Unix socket%s", to.host, customerRemedy)
+	}
+	return nil
 }
 
 // mayProxy reports whether a destination uses the proxy, as far as its name tells.
@@ -75,7 +94,7 @@ func (p *Policy) proxyResolves(to destination) bool { return p.ProxyResolves && 
 
 // needsAddress reports whether route must see a name's address.
 func (p *Policy) needsAddress(to destination) bool {
-	return p.mayProxy(to) || p.DenyPrivate && !to.trusted && !p.AllowPrivate.hasName(to.host)
+	return p.mayProxy(to) || p.deniesPrivate(to) && !to.trusted && !p.AllowPrivate.hasName(to.host)
 }
 
 // explainLookup adds the remedy for a network in which only the proxy can resolve names.

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"path"
 
 	"innkeeper/transport/egress"
 )
@@ -12,8 +13,8 @@ type Outbound struct {
 	Proxy         string   `koanf:"proxy" help:"URL of an HTTP proxy, optionally with a user and password. Connections of all protocols are tunneled through it with CONNECT. Apps cannot reach private addresses through it." example:"http://proxy.internal:3128"`
 	NoProxy       []string `koanf:"no_proxy" help:"Domains, IP addresses and ranges to connect to without the proxy. A domain includes its subdomains. Loopback addresses never use the proxy." example:"[svc.cluster.local, 10.0.0.0/8]"`
 	ProxyResolves bool     `koanf:"proxy_resolves" help:"Send host names to the proxy instead of addresses that the node has looked up and checked. The proxy must then refuse names with private addresses itself."`
-	DenyPrivate   bool     `koanf:"deny_private" help:"Refuse direct connections to loopback, private and link-local addresses for the rules, hooks, token issuers, Centrifugo proxies and outboxes of apps."`
-	AllowPrivate  []string `koanf:"allow_private" help:"Domains, IP addresses and ranges that apps may connect to although they are private." example:"[hooks.internal, 10.1.0.0/16]"`
+	DenyPrivate   bool     `koanf:"deny_private" help:"Refuse direct connections to loopback, private and link-local addresses for the apps of your own accounts too. They are always refused for the apps of customers."`
+	AllowPrivate  []string `koanf:"allow_private" help:"Domains, IP addresses, ranges and Unix sockets that all apps may connect to although they are private." example:"[hooks.internal, 10.1.0.0/16]"`
 	Only          []string `koanf:"only" help:"Refuse all outgoing connections except to these domains, IP addresses, ranges and Unix sockets. An entry can have a port. An empty list refuses nothing." example:"[example.com, 10.1.0.7:5432]"`
 	AllowInCopy   []string `koanf:"allow_in_copy" help:"The only destinations of a cluster that was created by innkeeper restore --copy, in the format of outbound.only. Other clusters ignore it." example:"[staging.example.com]"`
 }
@@ -47,7 +48,15 @@ func (o *Outbound) parse(bad func(key, format string, args ...any)) egress.Polic
 		}
 		return h
 	}
-	policy.NoProxy, policy.AllowPrivate = hosts("outbound.no_proxy", o.NoProxy), hosts("outbound.allow_private", o.AllowPrivate)
+	var private []string
+	for _, entry := range o.AllowPrivate {
+		if path.IsAbs(entry) {
+			policy.AllowSockets = append(policy.AllowSockets, path.Clean(entry))
+		} else {
+			private = append(private, entry)
+		}
+	}
+	policy.NoProxy, policy.AllowPrivate = hosts("outbound.no_proxy", o.NoProxy), hosts("outbound.allow_private", private)
 	allowlist := func(key string, list []string) (l egress.Allowlist) {
 		for _, entry := range list {
 			if err := l.Add(entry); err != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"innkeeper/cmd/internal/testkit/nodetest"
 	"innkeeper/cmd/node/config"
@@ -49,6 +50,47 @@ func TestAppsCannotReachTheListenersOfNodes(t *testing.T) {
 		}
 		if outcome := sendSample(a, "client", "channel.state", a.URL("/time")); !strings.Contains(outcome, `"status":`) {
 			a.Fatalf("the client listener has not responded: %s", outcome)
+		}
+	})
+}
+
+func TestOnlyOwnAccountsReachPrivateAddresses(t *testing.T) {
+	const url = "http://" + nodetest.BackendAddr + "/hook"
+	allowNone := func(cfg *config.Config) { cfg.Outbound.AllowPrivate = nil }
+	nodetest.Run(t, nodetest.Options{Configure: allowNone}, func(c *nodetest.Cluster) {
+		c.Backend.HandleFunc("/hook", respond(`{"action":"accept","text":"internal"}`))
+		create := func(account string) *nodetest.App {
+			a := c.App()
+			mustAdmin(a, "POST", "/v1/accounts", `{"id":"`+account+`"}`)
+			mustAdmin(a, "POST", "/v1/accounts/"+account+"/apps", `{"id":"`+a.ID+`"}`)
+			return a
+		}
+		own, customer, marked := c.App().Create(), create("acme"), create("mine")
+		own.Must(c.Nodes[0].Reload(func(cfg *config.Config) { cfg.Admin.OwnAccounts = []string{"mine"} }))
+		for i, source := range []string{"channel.state", "channel.message", "channel.before_publish"} {
+			id := fmt.Sprint("rule", i)
+			own.Expect(sendSample(own, id, source, url), "internal")
+			marked.Expect(sendSample(marked, id, source, url), "internal")
+			customer.Expect(sendSample(customer, id, source, url), "10.0.1.1 is a private address", "outbound.allow_private", "admin.own_accounts")
+		}
+	})
+}
+
+func TestNoConnectionOfACustomerReachesPrivateAddresses(t *testing.T) {
+	setup := outboundSetup{outbound: config.Outbound{AllowPrivate: []string{"kafka.example.com"}}, network: "192.168.0", before: func(o *outside) {
+		apps := o.Nodes[0].Config.Apps
+		for i := 1; i < len(apps); i++ {
+			apps[i].Account = "customer"
+		}
+	}}
+	setup.run(t, func(o *outside) {
+		o.await(10 * time.Second) // only some kinds connect
+		for i, k := range o.kinds {
+			connected := false
+			o.primary[i].eachConn(func(*forgettableConn) { connected = true })
+			if want := k.ofNode || k.name == "kafka"; connected != want {
+				o.T.Errorf("%s: connected is %v, want %v", k.name, connected, want)
+			}
 		}
 	})
 }

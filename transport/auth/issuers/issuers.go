@@ -9,6 +9,7 @@ import (
 
 	"innkeeper/transport/auth"
 	"innkeeper/transport/auth/jwks"
+	"innkeeper/transport/egress"
 )
 
 // Issuer is an issuer of the configuration and where its keys are: in File, else at URL, else at the address that its
@@ -48,6 +49,11 @@ func (k *Keeper) Replace(list []Issuer) []auth.Issuer {
 	defer k.mu.Unlock()
 	before := k.sources
 	k.sources = map[place]*source{}
+	users := map[place][]string{}
+	for i := range list {
+		at := place{list[i].Name, list[i].URL}
+		users[at] = append(users[at], list[i].App)
+	}
 	out := make([]auth.Issuer, len(list))
 	for i := range list {
 		out[i] = list[i].Issuer
@@ -57,7 +63,7 @@ func (k *Keeper) Replace(list []Issuer) []auth.Issuer {
 		}
 		at := place{list[i].Name, list[i].URL}
 		if k.sources[at] == nil {
-			s := newSource(k.c, at, list[i].TLS)
+			s := newSource(Config{Dial: egress.ForApps(k.c.Dial, users[at]...), Logger: k.c.Logger}, at, list[i].TLS)
 			if old := before[at]; old != nil {
 				s.set.Store(old.set.Load())
 			}

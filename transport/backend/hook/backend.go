@@ -14,6 +14,7 @@ import (
 	"innkeeper/transport/dispatch/target"
 	"innkeeper/transport/dispatch/target/aws"
 	"innkeeper/transport/dispatch/target/webhook"
+	"innkeeper/transport/egress"
 )
 
 // backend makes one request. A response without an error has the verdict as its body.
@@ -26,12 +27,13 @@ func openBackend(c *Config, r *dispatch.Rule) (backend, error) {
 	if r.Unusable != "" {
 		return brokenBackend{errors.New(r.Unusable)}, nil
 	}
+	dial := egress.ForApps(c.Dial, r.App)
 	if r.Kind == nil {
-		w, err := dispatch.OpenWebhook(&dispatch.SinkConfig{Dial: c.Dial, Clock: c.Clock}, r)
+		w, err := dispatch.OpenWebhook(&dispatch.SinkConfig{Dial: dial, Clock: c.Clock}, r)
 		return httpBackend{w, r.Ably}, err
 	}
 	f, err := aws.NewFunction(target.Config{
-		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes, Dial: c.Dial, Logger: c.Logger,
+		App: r.App, Rule: r.ID, URL: r.URL, Settings: r.Settings, TLS: r.TLS, Timeout: r.Timeout, Lanes: r.Lanes, Dial: dial, Logger: c.Logger,
 		Now: c.Clock.Now,
 	})
 	return lambdaBackend{f}, err

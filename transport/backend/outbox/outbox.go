@@ -20,6 +20,7 @@ import (
 
 	"innkeeper/actor/std/wakeup"
 	"innkeeper/cluster/tables"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/limits/inflight"
 )
 
@@ -130,7 +131,7 @@ func (s *Set) Run(ctx context.Context) {
 }
 
 func consumeTable(ctx context.Context, cfg Config, host Host, m *monitor, memory *memory) {
-	db := openDatabase(ctx, cfg, host.Dial)
+	db := openDatabase(ctx, cfg, egress.ForApps(host.Dial, cfg.App))
 	defer db.close()
 	c := newConsumer(cfg, host, db, m, memory)
 	c.log.Info("consuming an outbox", "table", cfg.Table, "database", Describe(cfg.DSN), "partitions", cfg.Partitions)

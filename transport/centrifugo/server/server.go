@@ -19,6 +19,7 @@ import (
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/wire"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -131,8 +132,9 @@ func (s *Server) start(a, old *app) error {
 		return nil
 	}
 	gw, log := s.cfg.Gateway(), s.cfg.Logger.With("app", a.ID)
+	dial := egress.ForApps(s.cfg.Dial, a.ID)
 	proxies, err := proxy.New(a.settings, proxy.Options{
-		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return s.cfg.Dial(ctx, address) }, Now: s.cfg.Now, Logger: log,
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }, Now: s.cfg.Now, Logger: log,
 	})
 	if err != nil {
 		return err
@@ -143,7 +145,7 @@ func (s *Server) start(a, old *app) error {
 	} else {
 		id := a.ID
 		clients, err = client.New(client.Config{
-			App: id, Gateway: gw, Version: s.cfg.Version, Now: s.cfg.Now, Dial: s.cfg.Dial, Logger: s.cfg.Logger,
+			App: id, Gateway: gw, Version: s.cfg.Version, Now: s.cfg.Now, Dial: dial, Logger: s.cfg.Logger,
 			Revoked: func(user, tokenID string, issuedAt int64, channel string) *codes.Disconnect {
 				return s.cfg.Revocations.Check(id, user, tokenID, issuedAt, channel)
 			},

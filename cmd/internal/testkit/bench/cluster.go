@@ -75,6 +75,7 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 state_events: {vacated_delay: %v}
 channels: {idle_close: %v, retention: %v}
 cluster: {secrets: [%s]}
+outbound: {allow_private: [127.0.0.1]}
 log: {level: warn}
 `, served, features, key, namespaces, t.vacatedDelay, t.idleClose, t.retention, strings.Join(t.secrets, ", ")))
 	}

@@ -100,7 +100,7 @@ func (w *Worker) Wake() {
 
 // run opens the sink, and serves the rule until it is suspended or ctx ends.
 func (w *Worker) run(ctx context.Context, serve Serve) {
-	config := &w.runtime.config.Sink
+	config := w.runtime.config.Sink.ForApp(w.Rule.App)
 	sink, err := dispatch.OpenSink(config, &w.Rule, &w.attempts)
 	for err != nil {
 		config.Logger.Error("cannot open the target of a rule; retrying", "app", w.Rule.App, "rule", w.Rule.ID, "err", err)
