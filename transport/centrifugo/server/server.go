@@ -19,6 +19,7 @@ import (
 	"innkeeper/transport/centrifugo/revocation"
 	"innkeeper/transport/centrifugo/settings"
 	"innkeeper/transport/centrifugo/wire"
+	"innkeeper/transport/egress"
 	"innkeeper/transport/errcode"
 	"innkeeper/transport/gateway"
 	"innkeeper/transport/limits"
@@ -39,14 +40,17 @@ type Config struct {
 	Now         func() time.Time
 	Dial        func(ctx context.Context, address string) (net.Conn, error)
 	Logger      *slog.Logger
+	// IsPusherChannel reports whether Pusher's clients need a signature for a channel. It applies to apps with Definition.HasPusher.
+	IsPusherChannel func(channel string) bool
 }
 
 // Definition is the configuration of one app.
 type Definition struct {
-	ID       string
-	Section  map[string]any // the input of settings.Parse
-	Disabled bool           // the app keeps its routes and its history, but refuses all requests
-	Refused  []string       // keys of settings.Settings.Credentials whose values are revoked
+	ID        string
+	Section   map[string]any // the input of settings.Parse
+	Disabled  bool           // the app keeps its routes and its history, but refuses all requests
+	Refused   []string       // keys of settings.Settings.Credentials whose values are revoked
+	HasPusher bool           // the app also serves Pusher's clients
 }
 
 // Server is safe for concurrent use.
@@ -120,13 +124,17 @@ func (s *Server) start(a, old *app) error {
 	if a.settings, problems = settings.Parse(a.Section); len(problems) > 0 {
 		return errors.New(problems[0].String())
 	}
+	if a.HasPusher {
+		a.settings.Protected = s.cfg.IsPusherChannel
+	}
 	revokesTokens := a.refuseSecrets(old)
 	if a.Disabled {
 		return nil
 	}
 	gw, log := s.cfg.Gateway(), s.cfg.Logger.With("app", a.ID)
+	dial := egress.ForApps(s.cfg.Dial, a.ID)
 	proxies, err := proxy.New(a.settings, proxy.Options{
-		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return s.cfg.Dial(ctx, address) }, Now: s.cfg.Now, Logger: log,
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }, Now: s.cfg.Now, Logger: log,
 	})
 	if err != nil {
 		return err
@@ -137,7 +145,7 @@ func (s *Server) start(a, old *app) error {
 	} else {
 		id := a.ID
 		clients, err = client.New(client.Config{
-			App: id, Gateway: gw, Version: s.cfg.Version, Now: s.cfg.Now, Dial: s.cfg.Dial, Logger: s.cfg.Logger,
+			App: id, Gateway: gw, Version: s.cfg.Version, Now: s.cfg.Now, Dial: dial, Logger: s.cfg.Logger,
 			Revoked: func(user, tokenID string, issuedAt int64, channel string) *codes.Disconnect {
 				return s.cfg.Revocations.Check(id, user, tokenID, issuedAt, channel)
 			},
