@@ -42,6 +42,9 @@ type Event struct {
 
 	Left event.Departure // vacated, member_removed: when and why the last subscriber or the user left; zero in events that 0.8 or an earlier release stored
 
+	// RestatedMs is set if the target has accepted the event before, and receives it again to repair its state. It only changes the ID of a batch.
+	RestatedMs int64 `json:"-"`
+
 	Trace *frame.Trace // of a message; that of an event of the log follows from the rest
 
 	Limit string // limit.…: a JSON object that says which, and how it stands; Channel is ""

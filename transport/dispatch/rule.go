@@ -144,11 +144,14 @@ type Rule struct {
 	Linger time.Duration // negative: none
 }
 
+// RunsCode reports whether the target runs the user's code, which can outlast a request.
+func (r *Rule) RunsCode() bool { return r.Deliver == nil && (r.Kind == nil || r.Kind.RunsCode) }
+
 // Deadline returns when a delivery is abandoned. A backend would finish an abandoned request anyway, so it gets much longer than Timeout.
 // Queues and databases do not.
 func (r *Rule) Deadline() time.Duration {
 	switch {
-	case r.Deliver != nil, r.Kind != nil && !r.Kind.RunsCode:
+	case !r.RunsCode():
 		return r.Timeout
 	case IsTap(r.Source):
 		return max(MessageDeadline, 2*r.Timeout)

@@ -210,6 +210,9 @@ func (s *Sink) records(items []Item, ids []Event) []target.Record {
 		if record.ID == "" {
 			record.ID = batchID(s.rule.Cursor(), ids)
 		}
+		if i := slices.IndexFunc(ids, func(e Event) bool { return e.RestatedMs != 0 }); i >= 0 { // a receiver may ignore a known batch ID
+			record.ID = batchID(record.ID+"@"+strconv.FormatInt(ids[i].RestatedMs, 10), nil)
+		}
 		return []target.Record{record}
 	}
 	site, records := s.site(), make([]target.Record, len(items))

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -63,7 +64,7 @@ func TestExportAndSizesCoverTheRegistry(t *testing.T) {
 			for _, entry := range appdata.Registry {
 				lines, size := exported[entry.Name], sizes[entry.Name]
 				// See TestOutboxCheckpointsBelongToTheirApp, TestReportedRestoresBelongToTheirApp and TestSlowRequestsShowInTheStatusAndBelongToTheirApp.
-				testedElsewhere := entry.Name == "outbox checkpoints" || entry.Name == "reported restores" || entry.Name == "open requests of rules"
+				testedElsewhere := slices.Contains([]string{"outbox checkpoints", "reported restores", "open requests of rules", "doubts of rules"}, entry.Name)
 				if !testedElsewhere && (len(lines) == 0 || size.Bytes == 0) {
 					t.Errorf("node %d exports %d %s, of %d bytes", i, len(lines), entry.Name, size.Bytes)
 				}

@@ -198,7 +198,7 @@ func (a tenant) published() map[string]int {
 func TestRecreatedAppStartsEmpty(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 3}, func(c *nodetest.Cluster) {
 		t := c.T
-		var leaked, delayed atomic.Bool
+		var leaked, delayed, doubted atomic.Bool
 		c.Backend.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			if r.URL.Path == "/second" && strings.Contains(string(body), former) {
@@ -207,6 +207,9 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 				w.WriteHeader(http.StatusBadRequest)
 			} else if strings.Contains(string(body), "-slow") && !delayed.Swap(true) {
 				time.Sleep(12 * time.Second) // an open request is recorded for the rule's next sender
+			} else if strings.Contains(string(body), "-late") && strings.Contains(string(body), "occupied") && !doubted.Swap(true) {
+				time.Sleep(2500 * time.Millisecond) // the rule stores a doubt
+				w.WriteHeader(http.StatusGatewayTimeout)
 			}
 		})
 		a, neighbor := tenant{c.App()}, tenant{c.App()}
@@ -217,6 +220,9 @@ func TestRecreatedAppStartsEmpty(t *testing.T) {
 		neighbor.must(neighbor.rest("POST", "/channels/private:room/messages", `{"data":"stays"}`))
 		neighbor.Change("PUT", "/blocks/bob", "")
 		a.fill()
+		time.Sleep(time.Second)
+		a.MustOpen("ably/websocket", nodetest.Ann, "private:"+former+"-late")
+		time.Sleep(4 * time.Second)
 		a.MustOpen("ably/websocket", nodetest.Ann, "private:"+former+"-slow")
 		time.Sleep(10 * time.Second) // the meter commits
 

@@ -13,7 +13,10 @@ import (
 // cleanupInterval is how often the leader checks whether the cursors that Config.Keep has protected are still needed.
 const cleanupInterval = time.Minute
 
-// cleanUp drops the cursors and parked events of rules that no longer exist, because a cursor keeps the log from discarding events.
+// ruleTables have rows that belong to a cursor.
+var ruleTables = []string{ParkedTable, DoubtsTable}
+
+// cleanUp drops the cursors and rows of rules that no longer exist, because a cursor keeps the log from discarding events.
 func (t *term) cleanUp() {
 	if !t.awaitRules() {
 		return
@@ -22,9 +25,11 @@ func (t *term) cleanUp() {
 		t.dropUnused(name)
 	}
 	if t.config.Parked != nil {
-		rows, _ := t.config.Parked.Rows(ParkedTable)
-		for _, row := range rows {
-			t.dropUnused(row.Key)
+		for _, table := range ruleTables {
+			rows, _ := t.config.Parked.Rows(table)
+			for _, row := range rows {
+				t.dropUnused(row.Key)
+			}
 		}
 	}
 	for runner.Sleep(t.Ctx, cleanupInterval) {
@@ -48,7 +53,7 @@ func (t *term) serves(cursor string) bool {
 	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Cursor() == cursor })
 }
 
-// dropUnused drops a cursor and then its parked events, unless they are needed. It checks that before each attempt.
+// dropUnused drops a cursor and then its rows, unless they are needed. It checks that before each attempt.
 func (t *term) dropUnused(name string) {
 	c := t.config
 	c.retry(t.Ctx, "drop cursor", func(ctx context.Context) error {
@@ -65,15 +70,14 @@ func (t *term) dropUnused(name string) {
 		}
 		return err
 	})
-	if c.Parked == nil {
-		return
+	for _, table := range ruleTables {
+		c.retry(t.Ctx, "drop a row of a removed rule", func(ctx context.Context) error {
+			row, exists := c.row(table, name)
+			if _, hasCursor := c.Log.Cursor(name); !exists || hasCursor || t.serves(name) {
+				return nil
+			}
+			_, err := c.Parked.Swap(ctx, tables.Put{Table: table, Key: name}, row.Version, true)
+			return err
+		})
 	}
-	c.retry(t.Ctx, "drop parked events", func(ctx context.Context) error {
-		row, exists := c.Parked.Row(ParkedTable, name)
-		if _, hasCursor := c.Log.Cursor(name); !exists || hasCursor || t.serves(name) {
-			return nil
-		}
-		_, err := c.Parked.Swap(ctx, tables.Put{Table: ParkedTable, Key: name}, row.Version, true)
-		return err
-	})
 }

@@ -24,7 +24,7 @@ import (
 // Config holds the dependencies and settings of a Dispatcher. Only Log is required.
 type Config struct {
 	Log    dispatch.EventLog
-	Parked tables.Log      // without it, parked events hold back their rule's cursor, and neither restores nor open requests are recorded
+	Parked tables.Log      // without it, parked events hold back their rule's cursor, and nothing else is recorded for the next leader
 	Rules  []dispatch.Rule // the initial ones; see Dispatcher.Replace
 	// Settled returns when every rule that was created on any node before the call has been passed to Replace. No cursor is dropped before.
 	Settled func(ctx context.Context) error
@@ -89,6 +89,14 @@ func (c *Config) runtime() *runner.Runtime {
 			Dial: c.Dial, Client: c.Client, Site: c.Site, Counts: c.Counts, Occupied: c.Occupied, Console: c.Console, Tracer: c.Tracer, Clock: c.Clock, Logger: c.Logger,
 		},
 	})
+}
+
+// row returns a row of the store, if there is one.
+func (c *Config) row(table, key string) (tables.Row, bool) {
+	if c.Parked == nil {
+		return tables.Row{}, false
+	}
+	return c.Parked.Row(table, key)
 }
 
 // retry calls an operation on the log until it succeeds or ctx ends.

@@ -30,12 +30,10 @@ func originOf(rule *dispatch.Rule) origin {
 // run before its next event. A rule with a Kind always runs, because its target may have background work.
 func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 	cursor, exists := t.config.Log.Cursor(rule.Cursor())
-	parked := false
-	if t.config.Parked != nil {
-		_, parked = t.config.Parked.Row(ParkedTable, rule.Cursor())
-	}
+	_, parked := t.config.row(ParkedTable, rule.Cursor())
+	_, doubts := t.config.row(DoubtsTable, rule.Cursor())
 	_, restored := t.config.restores().Due(rule)
-	if exists && !restored && !parked && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
+	if exists && !restored && !parked && !doubts && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
 		return origin{after: max(rule.After, cursor), current: true}, false
 	}
 	from = originOf(rule)
@@ -73,14 +71,18 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	}
 	q := newQueue(limits{
 		lanes: rule.Lanes, batch: rule.Batch, window: c.Window, timeout: rule.Timeout, deadline: rule.Deadline(), linger: max(rule.Linger, 0),
-		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach,
+		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach, restates: rule.RunsCode(),
 	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
 	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
-	q.parking.durable = c.Parked != nil
+	q.selects, q.parking.durable = rule.Matches, c.Parked != nil
 	d.restore, d.restoreDue = c.restores().Due(rule)
 	if from.mayBeInFlight && !created {
 		q.takeover = d.awaitPredecessor(cursor)
 	}
+	if !created && !from.replayed {
+		q.inherited = inherited{last: d.term.doubtedUpTo, events: c.Window}
+	}
+	d.loadDoubts(time.Now(), created || d.restoreDue)
 	d.InheritEstimate(health.Later(time.Now(), q.takeover.until))
 	if missed.To > 0 {
 		q.gap.open(time.Now(), missed, rule.App)
@@ -94,7 +96,7 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 			q.parking.dirty = d.row.saved != nil
 			return nil
 		}
-		q.restoreParked(time.Now(), channels, rule.Matches)
+		q.restoreParked(time.Now(), channels, q.selects)
 		return err
 	})
 }
@@ -150,6 +152,9 @@ func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed di
 // close performs a requested replay, now that no commit is in flight, and returns where the next session begins.
 func (d *driver) close(idle bool, missed dispatch.Event) origin {
 	q, next := d.queue, originOf(&d.Rule)
+	if d.term.Ctx.Err() == nil { // otherwise the next leader doubts all that this one may have sent
+		d.config.retry(d.term.Ctx, "store doubts", d.doubtsWrite())
+	}
 	switch {
 	case idle:
 		return origin{after: max(next.after, q.committed), current: true, takeover: q.takeover}

@@ -48,7 +48,7 @@ func (q *queue) delivery(now time.Time, e *dispatch.Event, began, knownAfter uin
 	if c == nil {
 		c = q.channels[totalOrder]
 	}
-	queued := c != nil && c.seqAt(0) <= e.Seq
+	queued := c != nil && c.size() > 0 && c.seqAt(0) <= e.Seq
 	unread := e.Seq > max(q.position(), began)
 	pending := queued || unread
 	channelParked := c != nil && c.parked != nil && c.parked.name == e.Channel

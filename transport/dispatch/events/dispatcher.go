@@ -28,9 +28,10 @@ type term struct {
 	config  *Config
 	runtime *runner.Runtime
 
-	started    chan struct{} // closed, with Dispatcher.mu held, when the previous term has ended and the rules are running
-	sweepBelow atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
-	kept       sync.Map      // the names of cursors without a rule that Config.Keep has protected
+	started     chan struct{} // closed, with Dispatcher.mu held, when the previous term has ended and the rules are running
+	doubtedUpTo uint64        // the previous leader may have sent the events up to here without recording it
+	sweepBelow  atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
+	kept        sync.Map      // the names of cursors without a rule that Config.Keep has protected
 
 	sessions            sync.Map     // the set of each *runner.Session that is running
 	pauseSlow, pauseAll atomic.Int32 // calls of Dispatcher.HandOver that have paused the rules with slow targets, and all rules
@@ -134,6 +135,9 @@ func (d *Dispatcher) run(t *term) {
 	defer t.Close()
 	current := t.catchUp()
 	_, last, _ := d.config.Log.Read(dispatch.AllApps, 0, 0)
+	if _, handedOver := d.config.row(DoubtsTable, handoverKey); !handedOver {
+		t.doubtedUpTo = last
+	}
 	var due []*runner.Worker
 	d.mu.Lock()
 	if d.term == t {

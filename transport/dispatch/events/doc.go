@@ -17,6 +17,13 @@
 // A batch ID is derived from the events in the batch. A retry may gain or lose events, and a new leader may cut batches differently, so only
 // the IDs of events identify duplicates reliably.
 //
+// # Restating
+//
+// A target may apply a request after it has failed, and after newer events. No wait covers every handler, so such a request creates a doubt
+// about the state of each of its events (doubts.go). While the latest event of that channel or member has the opposite state, it is sent
+// again a few times (restate.go). A commit stores the doubts before it moves the cursor (doubtrow.go), and after a crash the next leader also doubts all
+// events that may have been in flight.
+//
 // # Failures
 //
 // Events are retried without end, as package schedule decides. A channel that keeps failing while the target accepts others is parked.

@@ -31,10 +31,11 @@ type driver struct {
 	queue  *queue
 	row    parkedRow // used by the one commit in flight
 
-	unread    bool   // the app may have events after the queue's position
-	advanceTo uint64 // the position may move here although the app has no event here
-	skip      uint64 // events up to here belong to a gap of which nothing is sent
-	exhausted bool   // a full parked set has been logged
+	unread     bool   // the app may have events after the queue's position
+	advanceTo  uint64 // the position may move here although the app has no event here
+	skip       uint64 // events up to here belong to a gap of which nothing is sent
+	exhausted  bool   // a full parked set has been logged
+	overflowed bool   // so has a full set of doubts
 
 	knownAfter uint64 // events up to here may have been skipped, or passed by an earlier leader or version of the rule
 
@@ -78,6 +79,11 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 			"channels", progress.ParkedChannels, "events", progress.ParkedEvents)
 	}
 	d.exhausted = progress.ParkedFull
+	if q.doubts.full && !d.overflowed {
+		d.Warn("too many requests have an unknown outcome, so some channels may not be restated; make the target respond before its gateway or the deadline ends a request",
+			"states", len(q.doubts.byState))
+	}
+	d.overflowed = q.doubts.full
 	deadline := q.deadline(now)
 	if d.term.pauseAll.Load() == 0 { // an estimate must not replace the record of a handover
 		deadline = health.Sooner(deadline, d.RecordSlowRequests(now, progress.Timing))
@@ -88,7 +94,7 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 // chargeMemory charges the queue to its app, and restricts it if the app holds too much.
 func (d *driver) chargeMemory() {
 	q := d.queue
-	bytes := waitingEventBytes*q.prefix.held() + channelBytes*len(q.channels) + parkedEventBytes*q.parking.events
+	bytes := waitingEventBytes*q.prefix.held() + channelBytes*len(q.channels) + parkedEventBytes*q.parking.events + q.doubts.bytes
 	q.scheduler.Throttled, q.crowded = d.SetWaitingBytes(bytes)
 }
 
@@ -112,6 +118,8 @@ func (d *driver) send(batch []dispatch.Event, done func(now time.Time, err error
 		d.AddInFlightBytes(-bytes)
 		if err == nil || d.Ctx.Err() == nil {
 			done(now, err)
+		} else {
+			d.queue.doubt(now, batch...)
 		}
 	})
 }
@@ -188,7 +196,7 @@ func (d *driver) report(now time.Time, err error) {
 	}
 }
 
-// commit saves the parked set and then moves the cursor, so that the stored set is never older than the cursor.
+// commit saves the doubts and the parked set, and then moves the cursor, so that the rows are never older than the cursor.
 func (d *driver) commit(seq uint64) {
 	k := &d.queue.parking
 	var row []byte
@@ -196,9 +204,14 @@ func (d *driver) commit(seq uint64) {
 	if save {
 		row, k.dirty = k.encode(), false
 	}
+	hadDoubts := d.queue.doubts.dirty
+	saveDoubts := d.doubtsWrite()
 	d.Go(func() error {
 		// The end of the session does not cancel it, because it must not take effect after a replay has moved the cursor back.
 		return bounded(d.Parent, func(ctx context.Context) error {
+			if err := saveDoubts(ctx); err != nil {
+				return err
+			}
 			if err := d.row.save(ctx, row, save); err != nil {
 				return err
 			}
@@ -207,6 +220,7 @@ func (d *driver) commit(seq uint64) {
 	}, func(now time.Time, err error) {
 		d.queue.commitDone(now, seq, err, d.config.Rand())
 		k.dirty = k.dirty || save && err != nil
+		d.queue.doubts.dirty = d.queue.doubts.dirty || hadDoubts && err != nil
 		d.stale = errors.Is(err, errRowChanged)
 		if errors.Is(err, dispatch.ErrNoCursor) {
 			d.dropped = seq

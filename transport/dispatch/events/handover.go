@@ -2,9 +2,13 @@ package events
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch/internal/runner"
 )
 
@@ -15,7 +19,9 @@ const (
 	quickResponse = 250 * time.Millisecond
 	// handoverRecordTimeout bounds the recording of the requests that are still open.
 	handoverRecordTimeout = 500 * time.Millisecond
-	handoverPoll          = 5 * time.Millisecond
+	// handoverSettles is how long a leader may take to notice that its transfer has succeeded.
+	handoverSettles = time.Second
+	handoverPoll    = 5 * time.Millisecond
 )
 
 // HandOver prepares a planned change of the leader. It pauses the rules, waits up to patience for their open requests, and records those that
@@ -31,12 +37,72 @@ func (d *Dispatcher) HandOver(ctx context.Context, patience time.Duration) (resu
 	t.eachSession(ctx, patience, awaitRequests)
 	t.pauseAll.Add(1)
 	t.eachSession(ctx, quickResponse, awaitRequests)
-	t.eachSession(ctx, handoverRecordTimeout, recordOpenRequests)
+	version := t.recordHandover(ctx)
 	return func() {
+		if version > 0 {
+			t.Go(func() { t.withdrawHandover(version) })
+		}
 		t.pauseAll.Add(-1)
 		t.pauseSlow.Add(-1)
 		for s := range t.sessions.Range {
 			s.(*runner.Session).Wake()
+		}
+	}
+}
+
+// handoverKey is a row of DoubtsTable which says that the last leader has stored a doubt for each of its open requests. Its successor
+// then need not doubt what it inherits. No cursor has that name, so the successor's cleanup drops the row.
+const handoverKey = "handover"
+
+// recordHandover stores the open requests of all rules, which are paused. It returns the version of the row handoverKey, or 0.
+func (t *term) recordHandover(ctx context.Context) (version uint64) {
+	ctx, cancel := context.WithTimeout(ctx, handoverRecordTimeout)
+	defer cancel()
+	var incomplete atomic.Bool
+	t.eachSession(ctx, handoverRecordTimeout, func(ctx context.Context, w *runner.Worker) {
+		recordOpenRequests(ctx, w)
+		if !storeOpenDoubts(ctx, w) {
+			incomplete.Store(true)
+		}
+	})
+	restates := slices.ContainsFunc(t.runtime.All(), func(w *runner.Worker) bool { return w.Rule.RunsCode() })
+	if incomplete.Load() || !restates || t.config.Parked == nil {
+		return 0
+	}
+	expiry := t.config.Clock.Now().Add(doubtsLifetime).UnixMilli()
+	version, _ = t.config.Parked.Put(ctx, tables.Put{Table: DoubtsTable, Key: handoverKey, Value: []byte{doubtsVersion}, ExpireMs: expiry})
+	return version // without the row, the successor only restates more than it has to
+}
+
+// withdrawHandover deletes the row handoverKey if the transfer has failed, so that this node continues to deliver.
+func (t *term) withdrawHandover(version uint64) {
+	if !runner.Sleep(t.Ctx, handoverSettles) {
+		return
+	}
+	t.config.retry(t.Ctx, "withdraw a handover", func(ctx context.Context) error {
+		_, err := t.config.Parked.Swap(ctx, tables.Put{Table: DoubtsTable, Key: handoverKey}, version, true)
+		if errors.Is(err, tables.ErrExists) { // another handover has begun
+			return nil
+		}
+		return err
+	})
+}
+
+// storeOpenDoubts doubts the open requests of a paused rule, and reports whether all its doubts were committed before ctx ended.
+func storeOpenDoubts(ctx context.Context, w *runner.Worker) (stored bool) {
+	for first := true; ; first = false {
+		err := w.Do(ctx, func(running runner.Driver) error {
+			q := running.(*driver).queue
+			if first {
+				for r := range q.open {
+					q.doubt(time.Now(), r.events...)
+				}
+			}
+			stored = !q.doubts.dirty && !q.committing
+			return nil
+		})
+		if err != nil || stored || !runner.Sleep(ctx, handoverPoll) {
+			return stored
 		}
 	}
 }

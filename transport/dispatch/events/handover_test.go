@@ -108,26 +108,6 @@ func TestHandoverRecordsRequestsThatStayOpen(t *testing.T) {
 	})
 }
 
-func TestHandoverRecordsRequestsThatAGatewayHasGivenUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newTakeoverWorld(t, 0)
-		w.sink.set(func(*http.Request, []received) (*http.Response, error) {
-			time.Sleep(4 * time.Second)
-			return reply(http.StatusServiceUnavailable, ""), nil
-		})
-		w.log.occupy("chat:1")
-		rest(5 * time.Second)
-		w.sink.set(nil)
-		w.handOver()
-		rest(10 * time.Second)
-		early := w.sent()
-		rest(2 * time.Second)
-		if early != 0 || w.sent() != 1 {
-			t.Errorf("the new leader has sent %d events after 15 s and %d after 17 s, want 0 and 1", early, w.sent())
-		}
-	})
-}
-
 // A stuck request holds back the cursor, so the next leader would repeat all events that were accepted after it.
 func TestHandoverDoesNotRepeatEventsBehindAStuckRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

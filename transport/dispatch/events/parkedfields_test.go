@@ -12,6 +12,8 @@ var notParked = map[string]string{
 	"Trace": "only messages have one",
 	"From":  "only gap markers have it, and they are created when they are sent",
 	"To":    "as From",
+
+	"RestatedMs": "restatements are never parked",
 }
 
 // fillFields gives every field of a struct its own value, which is not zero.

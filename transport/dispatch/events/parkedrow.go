@@ -85,6 +85,8 @@ var parkedKinds = []event.Kind{
 	8: event.MemberAdded, 9: event.MemberRemoved, 10: event.RegionActive, 11: event.RegionInactive,
 }
 
+func parkedKind(kind event.Kind) uint64 { return uint64(slices.Index(parkedKinds, kind)) }
+
 func readParkedKind(r *wire.Reader) (kind event.Kind, hasDeparture bool) {
 	flags := r.Uvarint()
 	number := flags &^ parkedDeparture
@@ -128,15 +130,18 @@ func (c *parkedChannel) appendTo(dst []byte) []byte {
 }
 
 func (c *parkedChannel) appendEvent(dst []byte, i int) []byte {
-	e, previous := &c.events[i], &dispatch.Event{}
-	if i > 0 {
-		previous = &c.events[i-1]
+	if i == 0 {
+		return appendParkedEvent(dst, &c.events[0], &dispatch.Event{})
 	}
+	return appendParkedEvent(dst, &c.events[i], &c.events[i-1])
+}
+
+func appendParkedEvent(dst []byte, e, previous *dispatch.Event) []byte {
 	id := e.ID
 	if id == followingID(previous, e.Seq) {
 		id = ""
 	}
-	kind := uint64(slices.Index(parkedKinds, e.Kind))
+	kind := parkedKind(e.Kind)
 	if !e.Left.IsZero() {
 		kind |= parkedDeparture
 	}
@@ -151,6 +156,21 @@ func (c *parkedChannel) appendEvent(dst []byte, i int) []byte {
 		return dst
 	}
 	return binary.AppendVarint(append(dst, byte(e.Left.Reason)), e.TimeMs-e.Left.TimeMs)
+}
+
+func readParkedEvent(r *wire.Reader, app, channel string, previous *dispatch.Event) dispatch.Event {
+	kind, hasDeparture := readParkedKind(r)
+	e := dispatch.Event{App: app, Channel: channel, Kind: kind, Seq: previous.Seq + r.Uvarint(), TimeMs: previous.TimeMs + int64(r.Uvarint())}
+	if distance := r.Uvarint(); distance != 0 {
+		e.Ends = e.Seq - distance
+	}
+	if e.ID, e.Limit, e.User = r.Text(), r.Text(), r.Text(); e.ID == "" {
+		e.ID = followingID(previous, e.Seq)
+	}
+	if hasDeparture {
+		e.Left = readParkedDeparture(r, e.TimeMs)
+	}
+	return e
 }
 
 // followingID returns the ID of the event at seq, assuming that it has the same series as an earlier event.
@@ -192,17 +212,7 @@ func decodeParked(row []byte, app string) (channels []*parkedChannel, err error)
 			r.Fail(errParkedRow)
 		}
 		for previous := (dispatch.Event{}); uint64(len(c.events)) < count && r.Err == nil; {
-			kind, hasDeparture := readParkedKind(&r)
-			e := dispatch.Event{App: app, Channel: c.name, Kind: kind, Seq: previous.Seq + r.Uvarint(), TimeMs: previous.TimeMs + int64(r.Uvarint())}
-			if distance := r.Uvarint(); distance != 0 {
-				e.Ends = e.Seq - distance
-			}
-			if e.ID, e.Limit, e.User = r.Text(), r.Text(), r.Text(); e.ID == "" {
-				e.ID = followingID(&previous, e.Seq)
-			}
-			if hasDeparture {
-				e.Left = readParkedDeparture(&r, e.TimeMs)
-			}
+			e := readParkedEvent(&r, app, c.name, &previous)
 			c.events, previous = append(c.events, e), e
 		}
 		c.skipped = int(skipped)

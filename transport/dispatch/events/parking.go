@@ -179,6 +179,9 @@ func (q *queue) restoreParked(now time.Time, row []*parkedChannel, wanted func(*
 		c := &channel{Channel: schedule.Channel{Name: p.name}, parked: p}
 		q.channels[p.name], q.waiting = c, q.waiting+len(p.events)
 		k.channels, k.events, k.bytes = append(k.channels, c), k.events+len(p.events), k.bytes+p.storedSize()
+		if p.events[0].Seq <= q.inherited.last {
+			q.doubt(now, p.events[:min(len(p.events), q.limits.batch)]...)
+		}
 		q.scheduler.Restore(now, &c.Channel)
 		q.enqueue(now, c)
 	}

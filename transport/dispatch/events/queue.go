@@ -22,6 +22,7 @@ type limits struct {
 	commitEvery time.Duration // least time between two commits of the cursor,
 	commitAfter uint64        // unless this many events are finished
 	reach       uint64        // how far a sent event may be ahead of the committed cursor
+	restates    bool          // the target runs code, which can outlast a request
 }
 
 // crowdedChannelsMax is how many channels that are not parked may wait in a crowded queue.
@@ -30,12 +31,15 @@ const crowdedChannelsMax = 256
 // totalOrder is the name of the one channel that has all events of a rule with one lane. No real channel has it.
 const totalOrder = "\x00"
 
-// channel is a channel with undelivered events. Those in parked.events precede those in seqs.
+// channel is a channel with undelivered events. Those in parked.events precede those in seqs, and restatements precede both.
 type channel struct {
 	schedule.Channel
 	seqs   []uint64       // the events stay in the log
 	parked *parkedChannel // nil unless it is in the parked set
 	busy   bool           // it is in flight, or in queue.blocked
+
+	restated  []dispatch.Event // accepted events that are due again; see restate.go
+	restating int              // how many of them were in its last request
 }
 
 // stored returns the leading events that are in the parked row.
@@ -71,22 +75,32 @@ type takeover struct {
 	mayHave func(channel string) bool
 }
 
+// inherited describes the events that an earlier leader may have sent, with an unknown outcome.
+type inherited struct {
+	last   uint64 // it knew no later event
+	events int    // how many more of them can have been in its window
+}
+
 // queue is the undelivered work of one rule: which events were read, which channel they wait in, and how far the cursor may go. Its scheduler
 // decides what is sent when. It is pure. The driver passes in the time and the results, and performs the requests and commits that it returns.
 type queue struct {
 	limits    limits
 	lookup    func(seqs []uint64) ([]dispatch.Event, bool)
+	selects   func(*dispatch.Event) bool
 	lost      bool // the log no longer has a queued event, so the queue must be replaced
 	crowded   bool // the queues of the app hold too much memory
 	scheduler *schedule.Scheduler
 	takeover  takeover
+	inherited inherited
 
 	prefix   prefix
 	channels map[string]*channel
-	waiting  int        // events in the channels
-	blocked  []*channel // see mustWait
+	waiting  int               // events in the channels
+	blocked  []*channel        // see mustWait
+	open     map[*request]bool // with events
 	parking  parking
 	gap      gap
+	doubts   doubts
 	head     dispatch.Event // a cache of firstOpen
 
 	committed     uint64 // the cursor in the log
@@ -98,10 +112,12 @@ type queue struct {
 
 // newQueue starts after the committed cursor.
 func newQueue(l limits, cursor uint64, lookup func(seqs []uint64) ([]dispatch.Event, bool)) *queue {
-	return &queue{
-		limits: l, lookup: lookup, prefix: prefix{read: cursor}, channels: map[string]*channel{}, committed: cursor,
+	q := &queue{
+		limits: l, lookup: lookup, prefix: prefix{read: cursor}, channels: map[string]*channel{}, open: map[*request]bool{}, committed: cursor,
 		scheduler: schedule.New(health.Limits{Lanes: l.lanes, Batch: l.batch, Timeout: l.timeout, Deadline: l.deadline, MaxPause: health.MaxEventPause}),
 	}
+	q.scheduler.Restates = true
+	return q
 }
 
 // decode returns queued events. If it fails, the queue is lost.
@@ -145,7 +161,21 @@ func (q *queue) reach() uint64 { return q.committed + q.limits.reach }
 func (q *queue) take(now time.Time, e dispatch.Event) {
 	q.prefix.add(e.Seq)
 	q.waiting++
-	key := q.keyOf(&e)
+	if e.Seq <= q.inherited.last && q.inherited.events > 0 {
+		q.inherited.events--
+		q.doubt(now, e)
+	}
+	c := q.channelOf(now, &e)
+	c.seqs = append(c.seqs, e.Seq)
+	if c.Parked() {
+		q.store(now, c)
+	}
+	q.enqueue(now, c)
+}
+
+// channelOf returns the channel in which an event waits, and creates it if necessary.
+func (q *queue) channelOf(now time.Time, e *dispatch.Event) *channel {
+	key := q.keyOf(e)
 	c := q.channels[key]
 	if c == nil {
 		c = &channel{Channel: schedule.Channel{Name: key}}
@@ -154,21 +184,28 @@ func (q *queue) take(now time.Time, e dispatch.Event) {
 			q.scheduler.LingerUntil = now.Add(q.limits.linger)
 		}
 	}
-	c.seqs = append(c.seqs, e.Seq)
-	if c.Parked() {
-		q.store(now, c)
-	}
-	q.enqueue(now, c)
+	return c
 }
 
-// enqueue passes a channel to the scheduler, or updates it there.
+// enqueue passes a channel to the scheduler, updates it there, or removes it if it has nothing to send.
 func (q *queue) enqueue(now time.Time, c *channel) {
+	if c.busy {
+		return
+	}
+	q.dropSuperseded(now, c)
+	c.Events, c.Solo = len(c.restatements())+c.size(), c.parked != nil && c.parked.skipped > 0
 	switch {
-	case c.busy:
+	case c.Events == 0:
+		q.scheduler.Forget(&c.Channel)
+		delete(q.channels, c.Name)
 	case q.mustWait(now, c):
+		q.scheduler.Withdraw(&c.Channel)
 		c.busy, q.blocked = true, append(q.blocked, c)
 	default:
-		c.Order, c.Events, c.Solo = c.seqAt(0), c.size(), c.parked != nil && c.parked.skipped > 0
+		c.Order = q.position() // restatements do not pass waiting events
+		if c.size() > 0 {
+			c.Order = c.seqAt(0)
+		}
 		q.scheduler.Enqueue(now, &c.Channel)
 	}
 }
@@ -176,13 +213,13 @@ func (q *queue) enqueue(now time.Time, c *channel) {
 // mustWait reports whether a predecessor may still have events of a channel in flight, or whether a total order begins with stored events
 // from a time when the rule had several lanes.
 func (q *queue) mustWait(now time.Time, c *channel) bool {
-	inherited := len(c.stored()) > 0 || c.seqAt(0) <= q.takeover.last
+	inherited := len(c.stored()) > 0 || c.size() > 0 && c.seqAt(0) <= q.takeover.last
 	mayBeOpen := inherited && now.Before(q.takeover.until) && (c.Name == totalOrder || q.takeover.mayHave(c.Name))
 	return mayBeOpen || c.Name == totalOrder && q.parking.events > 0
 }
 
 // openChannels returns the channels for which the target may be working on a request, and the time until the last one has ended. Those
-// include the requests of a predecessor, and those that a gateway has given up.
+// include the requests of a predecessor.
 func (q *queue) openChannels(now time.Time) (names []string, wait time.Duration) {
 	if now.Before(q.takeover.until) {
 		wait = q.takeover.until.Sub(now)
@@ -194,11 +231,6 @@ func (q *queue) openChannels(now time.Time) (names []string, wait time.Duration)
 		wait = max(wait, q.limits.deadline-now.Sub(r.SentAt()))
 		for _, p := range r.Parts {
 			names = append(names, p.Channel.Name)
-		}
-	}
-	for _, c := range q.channels {
-		if held := c.HeldUntil().Sub(now); held > 0 {
-			names, wait = append(names, c.Name), max(wait, held)
 		}
 	}
 	return names, wait
@@ -228,34 +260,40 @@ func (q *queue) drop(seq uint64) {
 // next returns a request that is due, or nil. It is in flight until done is called.
 func (q *queue) next(now time.Time) *request {
 	q.unblock(now)
+	q.restate(now)
 	scheduled := q.scheduler.Next(now)
 	if scheduled == nil {
 		return nil
 	}
 	r := &request{Request: scheduled}
-	var stored []dispatch.Event
+	var copies []dispatch.Event
 	seqs := make([]uint64, 0, len(r.Parts))
 	for _, p := range r.Parts {
 		c := q.channels[p.Channel.Name]
-		c.busy = true
+		c.busy, c.restating = true, min(p.Events, len(c.restatements()))
 		if c.Solo {
 			r.skip = c.beginSkip()
 			return r
 		}
-		n := min(p.Events, len(c.stored()))
-		stored, seqs = append(stored, c.stored()[:n]...), append(seqs, c.seqs[:p.Events-n]...)
+		own := p.Events - c.restating
+		stored := min(own, len(c.stored()))
+		copies = append(append(copies, c.restated[:c.restating]...), c.stored()[:stored]...)
+		seqs = append(seqs, c.seqs[:own-stored]...)
 	}
 	slices.Sort(seqs)
 	events, ok := q.decode(seqs)
 	if !ok {
 		return nil
 	}
-	r.events = append(events, stored...)
-	if len(stored) > 0 {
-		slices.SortFunc(r.events, func(a, b dispatch.Event) int { return cmp.Compare(a.Seq, b.Seq) })
+	r.events = append(events, copies...)
+	if len(copies) > 0 {
+		slices.SortFunc(r.events, bySeq)
 	}
+	q.open[r] = true
 	return r
 }
+
+func bySeq(a, b dispatch.Event) int { return cmp.Compare(a.Seq, b.Seq) }
 
 // outcome is what the result of a request has changed.
 type outcome struct {
@@ -267,9 +305,16 @@ type outcome struct {
 
 // done records the result of a request. After an error, the target may have accepted a part; see dispatch.Accepted.
 func (q *queue) done(now time.Time, r *request, err error, jitter float64) (o outcome) {
+	delete(q.open, r)
 	q.countAccepted(r, err)
+	q.noteOutcome(now, r, err)
+	anyAccepted := false
 	for _, p := range r.Parts {
-		c, n := q.channels[p.Channel.Name], p.Accepted
+		c := q.channels[p.Channel.Name]
+		restated := min(p.Accepted, c.restating)
+		q.finishRestated(now, c, restated)
+		anyAccepted = anyAccepted || p.Accepted > 0
+		n := p.Accepted - restated
 		if n == 0 {
 			continue
 		}
@@ -283,20 +328,20 @@ func (q *queue) done(now time.Time, r *request, err error, jitter float64) (o ou
 	}
 	size, took := max(len(r.events), 1), now.Sub(r.SentAt())
 	result := schedule.Result{Err: err, Failed: health.Request{Events: size, Divisible: size > 1, Took: took}}
-	if silent := r.skip != nil && r.skip.silent; o.accepted > 0 && !silent {
+	if silent := r.skip != nil && r.skip.silent; anyAccepted && !silent {
 		result.Accepted = []health.Request{{Events: size, Full: r.Full && err == nil, Took: took}}
 	}
 	o.Verdict = q.scheduler.Done(now, r.Request, result, jitter)
 	if o.Culprit != nil {
-		q.failedAlone(now, q.channels[o.Culprit.Name], r, err)
+		if c := q.channels[o.Culprit.Name]; c.restating > 0 {
+			o.Explained, o.NewlyParked = q.restatementFailed(now, c, err), false
+		} else {
+			q.failedAlone(now, c, r, err)
+		}
 	}
 	for _, p := range r.Parts {
 		c := q.channels[p.Channel.Name]
 		c.busy = false
-		if c.size() == 0 {
-			delete(q.channels, c.Name)
-			continue
-		}
 		q.enqueue(now, c)
 		if skippedMeanwhile := c.Solo && r.skip == nil; skippedMeanwhile {
 			q.scheduler.Expedite(now, &c.Channel)
@@ -312,7 +357,7 @@ func (q *queue) countAccepted(r *request, err error) {
 		accepted = map[string]int{}
 		for i := range r.events {
 			key := r.events[i].Channel
-			if q.ordered() && r.events[i].Seq > q.prefix.cursor() {
+			if r.Parts[0].Channel.Name == totalOrder {
 				key = totalOrder
 			}
 			if partial[i] {
@@ -357,13 +402,13 @@ func (q *queue) resetBackoff(now time.Time) {
 	}
 }
 
-// commit returns the cursor that is due, which is unchanged if only the parked set has to be saved. It is in flight until commitDone.
+// commit returns the cursor that is due, which is unchanged if only rows have to be saved. It is in flight until commitDone.
 func (q *queue) commit(now time.Time) (seq uint64, ok bool) {
 	seq = q.prefix.cursor()
-	if q.committing || seq <= q.committed && !q.parking.dirty {
+	if q.committing || seq <= q.committed && !q.dirty() {
 		return 0, false
 	}
-	handingOver := q.scheduler.Paused && q.delivered
+	handingOver := q.scheduler.Paused && (q.delivered || q.doubts.dirty)
 	urgent := q.commitBackoff.Failures == 0 && (handingOver || q.finished >= q.limits.commitAfter || seq > q.committed && q.position() >= q.reach())
 	if !urgent && now.Before(q.commitDue()) {
 		return 0, false
@@ -372,9 +417,12 @@ func (q *queue) commit(now time.Time) (seq uint64, ok bool) {
 	return seq, true
 }
 
+// dirty reports whether a stored row is out of date.
+func (q *queue) dirty() bool { return q.parking.dirty || q.doubts.dirty }
+
 // commitDue is the time of the next commit. It is later if the cursor has passed only unselected events, which are cheap to read again.
 func (q *queue) commitDue() time.Time {
-	if q.delivered || q.parking.dirty || q.commitBackoff.Failures > 0 {
+	if q.delivered || q.dirty() || q.commitBackoff.Failures > 0 {
 		return q.commitBackoff.Until
 	}
 	return q.commitBackoff.Until.Add(q.limits.commitEvery)
@@ -392,14 +440,14 @@ func (q *queue) commitDone(now time.Time, seq uint64, err error, jitter float64)
 
 // deadline returns when a request or a commit becomes due, or zero if none is scheduled.
 func (q *queue) deadline(now time.Time) time.Time {
-	at := q.scheduler.Deadline()
+	at := health.Sooner(q.scheduler.Deadline(), q.doubts.deadline())
 	if len(q.blocked) > 0 && now.Before(q.takeover.until) {
 		at = health.Sooner(at, q.takeover.until)
 	}
 	if q.gap.waiting() && !q.scheduler.Paused {
 		at = health.Sooner(at, q.scheduler.Target.Pause.Earliest(q.gap.backoff.Until, q.scheduler.InFlight()))
 	}
-	if !q.committing && (q.prefix.cursor() > q.committed || q.parking.dirty) {
+	if !q.committing && (q.prefix.cursor() > q.committed || q.dirty()) {
 		at = health.Sooner(at, q.commitDue())
 	}
 	return at
@@ -407,7 +455,8 @@ func (q *queue) deadline(now time.Time) time.Time {
 
 // idle reports whether a new queue at the committed cursor could replace this one.
 func (q *queue) idle() bool {
-	return q.waiting == 0 && q.prefix.cursor() == q.committed && q.gap.marker == nil && !q.scheduler.Target.Pause.Open && !q.parking.dirty
+	empty := q.waiting == 0 && len(q.doubts.byState) == 0 && q.gap.marker == nil
+	return empty && q.prefix.cursor() == q.committed && !q.scheduler.Target.Pause.Open && !q.dirty()
 }
 
 // failing reports whether the last attempt of some request has failed, and no channel is known to be the cause.

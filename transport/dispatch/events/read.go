@@ -51,7 +51,9 @@ func (d *driver) readOnce(now time.Time, limit int) {
 		end, d.unread = beyond[0].Seq-1, true
 	}
 	for i := range events {
-		if e := &events[i]; e.Seq > d.skip && d.Rule.Matches(e) {
+		e := &events[i]
+		q.doubts.observe(e)
+		if e.Seq > d.skip && q.selects(e) {
 			q.take(now, *e)
 		} else {
 			q.drop(e.Seq)

@@ -40,3 +40,10 @@
   run: TestHandoverRecordsRequestsThatStayOpen
   in: ./transport/dispatch/events
   says: overtook an open request
+- name: a new leader ignores the stored doubts
+  file: cursor.go
+  old: 'created || d.restoreDue'
+  new: 'true'
+  run: TestDoubtsSurviveAChangeOfTheSender
+  in: ./transport/dispatch/events
+  says: in a wrong state

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"testing"
 
+	"innkeeper/transport/dispatch"
 	"innkeeper/transport/dispatch/internal/failuretest"
 )
 
@@ -86,6 +87,24 @@ func RunCases(t *testing.T, source string, start StartSender) {
 		d.emit(0, 0.1, 400, 100)
 		expect(t, d, nil, 6)
 	})
+
+	t.Run("a quarter of the requests fail after 5 s", func(t *testing.T) {
+		d := &draw{fixed: 1, errorRate: 0.25, errorTakes: 5, errorStatus: http.StatusServiceUnavailable}
+		d.emit(0, 1.0/60, 6900, 1500)
+		expect(t, d, nil, 70)
+	})
+
+	if source == dispatch.SourceChannelState {
+		for name, d := range map[string]*draw{
+			"a request is applied after 80 s":            {fixed: 0.005, stallTo: 1, stallFor: 80},
+			"a gateway gives up 40 s before its handler": {fixed: 0.005, stallTo: 1, stallFor: 50, gateway: 10, gatewayStatus: http.StatusGatewayTimeout},
+		} {
+			t.Run(name, func(t *testing.T) {
+				d.emit(0, 2, 2, 1)
+				expect(t, d, nil, 61)
+			})
+		}
+	}
 
 	for _, f := range failuretest.Throwing {
 		t.Run("a handler throws for 94 s/"+f.Name, func(t *testing.T) {

@@ -47,6 +47,7 @@ type draw struct {
 
 	errorRate   float64 // the share of requests that fail at random
 	errorStatus int
+	errorTakes  float64 // such a request occupies no worker, and nothing of it is applied
 
 	limit, depth float64
 	limitStatus  int
@@ -103,6 +104,9 @@ func newDraw(seed uint64, source string) *draw {
 	r.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	if r.Float64() < 0.08 && kinds[1] != "kill" { // this kind has three classes
 		kinds[0] = "kill"
+	}
+	if rand.New(rand.NewPCG(seed, 115)).Float64() < 0.05 { // another generator, so that the other seeds keep their receivers
+		kinds[0] = "late-errors"
 	}
 	for _, kind := range kinds[:pick(r, 0, 0, 0, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 2)] {
 		d.classes = append(d.classes, d.complicate(r, kind))
@@ -163,6 +167,8 @@ func (d *draw) complicate(r *rand.Rand, kind string) string {
 		return fmt.Sprintf("kill-%.0fs", d.killAfter)
 	case "random":
 		d.errorRate, d.errorStatus = logUniform(r, 0.01, 0.33), pick(r, 500, 502, 503)
+	case "late-errors":
+		d.errorRate, d.errorStatus, d.errorTakes = logUniform(r, 0.03, 0.3), pick(r, 500, 502, 503, 504), uniform(r, 3.1, 9)
 	case "settings":
 		d.lanes, d.batch, d.timeout = pick(r, 1, 2, 8, 32, 128), pick(r, 1, 10, 100, 1000), pick(r, 1.0, 3, 10)
 	case "restart":
@@ -199,7 +205,7 @@ func (d *draw) capacity() (best float64) {
 		if n > 1 && takes > longest {
 			break
 		}
-		requests := min(lanes/(takes+d.tail*4), cmp.Or(d.limit, math.Inf(1)))
+		requests := min(lanes/(takes+d.tail*4+d.errorRate*d.errorTakes), cmp.Or(d.limit, math.Inf(1)))
 		if d.retryAfter { // each refusal costs a second
 			requests = min(requests, d.depth)
 		}
@@ -279,6 +285,7 @@ func (d *draw) String() string {
 	add(d.bad > 0, "bad=%d/%d", d.bad, d.badStatus)
 	add(d.killAfter > 0, "kill=%.0fs/%d/%t", d.killAfter, d.killStatus, d.rollsBack)
 	add(d.errorRate > 0, "errors=%.2f/%d", d.errorRate, d.errorStatus)
+	add(d.errorTakes > 0, "after=%.1fs", d.errorTakes)
 	add(d.timeout > 0, "lanes=%d batch=%d timeout=%.0fs", d.lanes, d.batch, d.timeout)
 	add(d.restartAt > 0, "restart=%.0f/%t", d.restartAt, d.planned)
 	return text

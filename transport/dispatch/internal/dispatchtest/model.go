@@ -21,6 +21,7 @@ type model struct {
 	runs     int
 	missing  int
 	requests int
+	states   bool // the events of a channel are its two states in turn, so an older event may have the right one
 }
 
 // reply is a response and its time. The backend works until finished.
@@ -69,7 +70,7 @@ func (m *model) behindGateway(at float64, events []int) (r reply) {
 	case m.body > 0 && m.bytes(events) > m.body:
 		return reply{status: m.bodyStatus, at: at + refusalTakes}
 	case m.errorRate > 0 && m.random.Float64() < m.errorRate:
-		return reply{status: m.errorStatus, at: at + refusalTakes}
+		return reply{status: m.errorStatus, at: at + cmp.Or(m.errorTakes, refusalTakes)}
 	}
 	if i := slices.IndexFunc(events, func(i int) bool { return m.events[i].bad }); i >= 0 {
 		events, r.status = events[:i], m.badStatus
@@ -148,16 +149,19 @@ type score struct {
 	events  int     // of working channels
 	repeats int     // further runs of the handler for those events
 	lost    int     // events that have expired, or have not arrived by giveUpAt
-	wrong   int     // channels whose last event was applied before an older one
+	wrong   int     // channels that end with an older message, or in the opposite of their last state
 }
 
 // score counts events that have not been applied by the end as lost, and as late until then.
 func (m *model) score(end float64) (s score) {
 	newest, final := map[string]int{}, map[string]int{}
+	place, count := make([]int, len(m.events)), map[string]int{} // in its channel
 	for i, e := range m.events {
 		if e.bad {
 			continue
 		}
+		place[i] = count[e.channel]
+		count[e.channel]++
 		applied, since := m.first[i], e.at
 		if applied == 0 || applied > end {
 			applied = end
@@ -173,7 +177,11 @@ func (m *model) score(end float64) (s score) {
 		}
 	}
 	for channel, i := range newest {
-		if final[channel] != i && m.first[i] != 0 {
+		behind := place[i] - place[final[channel]]
+		if m.states {
+			behind %= 2
+		}
+		if behind != 0 && m.first[i] != 0 {
 			s.wrong++
 		}
 	}

@@ -30,6 +30,8 @@ const (
 	fixedDraws = 300
 	// giveUpAt is when undelivered events count as lost.
 	giveUpAt = 400
+	// watchUntil is when the final states of a state rule are compared. Its last restatement follows a failure after 795 s.
+	watchUntil = giveUpAt + 800
 	// Retention is how long the messages of a simulated engine are kept.
 	Retention = 2 * time.Minute
 )
@@ -84,6 +86,7 @@ func RunPopulation(t *testing.T, source string, start StartSender, bounds Bounds
 func simulate(t *testing.T, d *draw, source string, start StartSender, failure error) (s score) {
 	synctest.Test(t, func(t *testing.T) {
 		p := &drawnTarget{model: newModel(d), began: time.Now(), failure: failure, indexes: map[string]int{}, errors: map[int]error{}}
+		p.model.states = source == dispatch.SourceChannelState
 		rule := dispatch.Rule{
 			ID: "r", App: "demo", Source: source, URL: "simulated://", Kind: &target.Kind{Open: p.open, RunsCode: true},
 			Lanes: d.lanes, Batch: d.batch, Timeout: seconds(d.timeout),
@@ -131,6 +134,9 @@ func (p *drawnTarget) run(sender Sender) {
 		settled := p.model.bad > 0 || time.Since(p.sentAt) > dispatch.EventDeadline // bad channels are retried forever
 		done = p.model.missing == 0 && settled
 		p.mu.Unlock()
+	}
+	if p.model.states {
+		time.Sleep(seconds(watchUntil) - time.Since(p.began))
 	}
 }
 

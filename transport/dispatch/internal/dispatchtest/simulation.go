@@ -109,6 +109,7 @@ type simulation struct {
 	mu       sync.Mutex
 	timeout  time.Duration // after which the rule abandons a request
 	received int
+	latest   map[string]string // the ID that each channel has delivered last
 	byID     map[string]*arrival
 	applied  []application // including those that are still to come
 	respond  func(call) response
@@ -126,7 +127,7 @@ func newSimulation(t *testing.T, row receiver, a app, source string) *simulation
 	s := &simulation{
 		t: t, row: row, began: time.Now(), end: row.outage + time.Minute, respond: row.backend(),
 		random: rand.New(rand.NewPCG(*receiverSeed, 2)), errors: map[response]error{}, waiting: map[string][]*arrival{},
-		badSince: map[string]time.Duration{}, byID: map[string]*arrival{},
+		badSince: map[string]time.Duration{}, latest: map[string]string{}, byID: map[string]*arrival{},
 	}
 	rate := cmp.Or(row.rate, 100)
 	if a.quiet {
@@ -338,6 +339,10 @@ func (s *simulation) deliver(record *target.Record) {
 	if isBad(record.Channel) {
 		return
 	}
+	if restated := record.Source == dispatch.SourceChannelState && s.latest[record.Channel] == record.ID; restated {
+		return
+	}
+	s.latest[record.Channel] = record.ID
 	waiting := s.waiting[record.Channel]
 	if len(waiting) == 0 || waiting[0].id != record.ID {
 		s.t.Errorf("event %s of channel %s is a duplicate or out of order", record.ID, record.Channel)

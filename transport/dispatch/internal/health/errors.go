@@ -19,6 +19,11 @@ func MayReject(err error) bool {
 // Unreachable reports whether a request has failed before the target could see its events.
 func Unreachable(err error) bool { return target.Classify(err).Stage == target.Connect }
 
+// Declined reports whether a target has not begun to work on a request, or has finished with it, however late the error is.
+func Declined(err error) bool {
+	return Rejects(err) || Unreachable(err) || target.Classify(err).Throttled
+}
+
 // Pauses reports whether a target has responded with Retry-After or 410.
 func Pauses(err error) bool { return target.Classify(err).RetryAfter > 0 }
 

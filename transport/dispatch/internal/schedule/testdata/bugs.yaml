@@ -48,18 +48,18 @@
   want: 'cases\.go:\d+'
   says: events are lost
 - name: a late 429 counts as a gateway that has given up
-  file: result.go
-  old: ' || target.Classify(result.Err).Throttled'
+  file: ../health/errors.go
+  old: ' || target.Classify(err).Throttled'
   new: ''
   run: TestCases/a_rate_limit_holds_requests_for_4_s_before_it_refuses_them
-  in: ./transport/dispatch/events
+  in: ./transport/dispatch/messages
   want: 'cases\.go:\d+'
   says: want at most 6 s
 - name: channels do not wait for a backend whose gateway has given up
   file: result.go
-  old: 'h.retryAt = health.Later(h.retryAt, h.heldUntil)'
-  new: ''
+  old: 'unfinished && !s.Restates && !h.waited'
+  new: 'unfinished && !s.Restates && h.waited'
   run: TestCases
-  in: ./transport/dispatch/events
+  in: ./transport/dispatch/messages
   want: 'cases\.go:\d+'
   says: 1 channels have a wrong final state
