@@ -14,7 +14,7 @@ import (
 const cleanupInterval = time.Minute
 
 // ruleTables have rows that belong to a cursor.
-var ruleTables = []string{ParkedTable, DoubtsTable}
+var ruleTables = []string{ParkedTable, DoubtsTable, FiltersTable}
 
 // cleanUp drops the cursors and rows of rules that no longer exist, because a cursor keeps the log from discarding events.
 func (t *term) cleanUp() {

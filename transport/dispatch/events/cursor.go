@@ -33,7 +33,10 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 	_, parked := t.config.row(ParkedTable, rule.Cursor())
 	_, doubts := t.config.row(DoubtsTable, rule.Cursor())
 	_, restored := t.config.restores().Due(rule)
-	if exists && !restored && !parked && !doubts && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
+	filters, stored := t.config.storedFilters(rule)
+	refiltered := stored && filters.Current != filterOf(rule)
+	unfinished := restored || parked || doubts || refiltered
+	if exists && !unfinished && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
 		return origin{after: max(rule.After, cursor), current: true}, false
 	}
 	from = originOf(rule)
@@ -69,12 +72,16 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	if err != nil {
 		return missed, err
 	}
+	filters, err := d.recordFilter(created)
+	if err != nil {
+		return missed, err
+	}
 	q := newQueue(limits{
 		lanes: rule.Lanes, batch: rule.Batch, window: c.Window, timeout: rule.Timeout, deadline: rule.Deadline(), linger: max(rule.Linger, 0),
 		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach, restates: rule.RunsCode(),
 	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
 	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
-	q.selects, q.parking.durable = rule.Matches, c.Parked != nil
+	q.selects, q.parking.durable = filters.selector(rule), c.Parked != nil
 	d.restore, d.restoreDue = c.restores().Due(rule)
 	if from.mayBeInFlight && !created {
 		q.takeover = d.awaitPredecessor(cursor)

@@ -155,8 +155,8 @@ func (q *queue) unpark(now time.Time, c *channel, n int) {
 	}
 }
 
-// restoreParked adds the channels of the stored row. It drops events that the rule no longer selects, and those after the cursor, which
-// are read from the log again.
+// restoreParked adds the channels of the stored row. It drops events that the rule no longer selects, with the events that end them,
+// and those after the cursor, which are read from the log again.
 func (q *queue) restoreParked(now time.Time, row []*parkedChannel, wanted func(*dispatch.Event) bool) {
 	k := &q.parking
 	for _, p := range row {
@@ -165,7 +165,16 @@ func (q *queue) restoreParked(now time.Time, row []*parkedChannel, wanted func(*
 			lastSkipped = p.events[p.skipped-1].Seq
 		}
 		stored := len(p.events)
-		p.events = slices.DeleteFunc(p.events, func(e dispatch.Event) bool { return e.Seq > q.committed || !wanted(&e) })
+		var kept []dispatch.Event
+		dropped := map[uint64]bool{}
+		for _, e := range p.events {
+			if e.Seq > q.committed || !wanted(&e) || dropped[e.Ends] {
+				dropped[e.Seq] = true
+			} else {
+				kept = append(kept, e)
+			}
+		}
+		p.events = kept
 		k.dirty = k.dirty || len(p.events) < stored
 		if len(p.events) == 0 {
 			continue

@@ -70,6 +70,7 @@ var Registry = []Entry{
 	table("used quotas", quota.TableLevels, keyFormat{before: string(limits.AppScope("")), separator: "/"}),
 	{Name: "rule cursors", Covers: []string{"frame:frameHead", "frame:frameRewound"}, remove: (*remover).cursors, read: (*reader).cursors},
 	table("parked events", events.ParkedTable, prefixed("/")),
+	table("filters of rules", events.FiltersTable, prefixed("/")),
 	table("doubts of rules", events.DoubtsTable, prefixed("/")),
 	table("open requests of rules", dispatch.OpenRequestsTable, prefixed("/")),
 	table("reported restores", event.RestoreTable, prefixed("/")),

@@ -18,7 +18,7 @@ import (
 // Unmirrored lists the tables that gateway nodes do not receive: those that are large or change often, and that only core nodes read.
 // Every other table is mirrored, so a new one is correct by default.
 var Unmirrored = []string{
-	audit.Table, authority.TableNonces, events.ParkedTable, events.DoubtsTable, dispatch.OpenRequestsTable, replicas.Name,
+	audit.Table, authority.TableNonces, events.ParkedTable, events.DoubtsTable, events.FiltersTable, dispatch.OpenRequestsTable, replicas.Name,
 	meter.TableState, meter.TableRows, meter.TablePacks, meter.TableBlocks, attribution.Table, accounts.TokenTable,
 }
 
