@@ -282,7 +282,7 @@ func TestRuleGetsAnotherSource(t *testing.T) {
 	n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Events().Cursors()) == 0 })
 }
 
-// A rule that is switched on again sends what comes, nothing that it sent before, and says what it missed.
+// A rule that is switched off and on again continues where it stopped.
 func TestRuleOffAndOn(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
@@ -292,28 +292,19 @@ func TestRuleOffAndOn(t *testing.T) {
 		t.Helper()
 		n.steer("PATCH", "/apps/demo/rules/hook", fmt.Sprintf(`{"enabled":%v}`, enabled), 200, nil)
 	}
-	gone := func() {
-		t.Helper()
-		n.until("no cursor", func() bool { return len(n.boot.Load().view.Store.Events().Cursors()) == 0 })
-	}
 	n.occupy("a")
 	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Events().Cursors()["demo/hook"] == 1 })
 	set(false)
-	gone()
 	set(true) // nothing was missed
 	n.occupy("b")
 	n.until("the cursor", func() bool { return n.boot.Load().view.Store.Events().Cursors()["demo/hook"] == 2 })
 	set(false)
-	gone()
-	n.occupy("meanwhile", "meanwhile too")
+	n.occupy("meanwhile")
 	set(true)
 	n.occupy("after")
-	n.until("what came then", func() bool { return slices.Contains(hook.got(), "occupied after") })
-	if got := hook.got(); !slices.Equal(got, []string{"occupied a", "occupied b", "gap <nil>", "occupied after"}) {
+	n.until("what came then", func() bool { return len(hook.got()) >= 4 })
+	if got := slices.Sorted(slices.Values(hook.got())); !slices.Equal(got, []string{"occupied a", "occupied after", "occupied b", "occupied meanwhile"}) {
 		t.Errorf("got %q", got)
-	}
-	if gap := hook.events[2]; gap["from"] != 3.0 || gap["to"] != 4.0 {
-		t.Errorf("%v", gap)
 	}
 }
 

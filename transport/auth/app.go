@@ -161,8 +161,8 @@ type Rule struct {
 	CreatedMs  int64           `json:"created"`
 	ModifiedMs int64           `json:"modified,omitempty"`
 	Disabled   bool            `json:"disabled,omitempty"`
-	After      uint64          `json:"after"`             // seq of the last event before it was made, or switched on again
-	GapFrom    uint64          `json:"gapFrom,omitempty"` // seq of the first event that it did not send when it was switched off; 0: it never was
+	After      uint64          `json:"after"`             // seq after which it begins if it has no cursor
+	GapFrom    uint64          `json:"gapFrom,omitempty"` // of a disabled rule, the first event that it has not sent; of an enabled one, see dispatch.Rule
 	ResumedMs  int64           `json:"resumed,omitempty"` // see dispatch.Rule.Resumed
 	Config     json.RawMessage `json:"config"`
 }

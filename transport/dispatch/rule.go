@@ -125,8 +125,8 @@ type Rule struct {
 
 	// After is where a rule begins that has no cursor yet: behind this seq, or with the oldest event there is if that is later.
 	After uint64
-	// GapFrom, when not 0, is where the rule was switched off before it was switched on again behind After: the sink is told of a
-	// gap from here to After, and sent nothing of it, before anything else. It is not above After.
+	// GapFrom, when not 0, is the first event that the rule has skipped while it was disabled. Releases up to 0.10 have stored such rules. The
+	// target first receives a marker for the gap from here to After, and nothing of it. It is not above After.
 	GapFrom uint64
 	// Since is for messages what After is for events: when a rule was made at run time, in Unix ms. Its target is sent nothing older; 0: all that is
 	// kept and untold.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -33,11 +34,20 @@ func (t *term) cleanUp() {
 		}
 	}
 	for runner.Sleep(t.Ctx, cleanupInterval) {
-		for name := range t.kept.Range {
-			if name := name.(string); t.serves(name) || !t.config.Keep(name) && t.awaitRules() {
-				t.kept.Delete(name)
-				t.dropUnused(name)
-			}
+		for app := range t.kept.Range {
+			t.reviewKept(app.(string))
+		}
+	}
+}
+
+// reviewKept drops the cursors of an app that Config.Keep no longer protects.
+func (t *term) reviewKept(app string) {
+	names, _ := t.kept.LoadOrStore(app, &sync.Map{})
+	for key := range names.(*sync.Map).Range {
+		name := key.(string)
+		if t.serves(name) || !t.config.Keep(name) && t.awaitRules() {
+			names.(*sync.Map).Delete(name)
+			t.dropUnused(name)
 		}
 	}
 }
@@ -61,7 +71,9 @@ func (t *term) dropUnused(name string) {
 			return nil
 		}
 		if c.Keep != nil && c.Keep(name) {
-			t.kept.Store(name, nil)
+			app, _, _ := strings.Cut(name, "/")
+			names, _ := t.kept.LoadOrStore(app, &sync.Map{})
+			names.(*sync.Map).Store(name, nil)
 			return nil
 		}
 		err := c.Log.DropCursor(ctx, name)

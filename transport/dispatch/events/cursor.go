@@ -99,7 +99,7 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	}
 	return missed, c.retry(d.Parent, "read parked events", func(context.Context) error {
 		channels, err := d.row.load(rule.App)
-		if created { // the row is left over from before the rule was disabled or deleted
+		if created { // the row is left over from before the rule was deleted
 			q.parking.dirty = d.row.saved != nil
 			return nil
 		}

@@ -31,7 +31,7 @@ type term struct {
 	started     chan struct{} // closed, with Dispatcher.mu held, when the previous term has ended and the rules are running
 	doubtedUpTo uint64        // the previous leader may have sent the events up to here without recording it
 	sweepBelow  atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
-	kept        sync.Map      // the names of cursors without a rule that Config.Keep has protected
+	kept        sync.Map      // by app, a *sync.Map with the names of cursors without a rule that Config.Keep has protected
 
 	sessions            sync.Map     // the set of each *runner.Session that is running
 	pauseSlow, pauseAll atomic.Int32 // calls of Dispatcher.HandOver that have paused the rules with slow targets, and all rules
@@ -82,6 +82,9 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 			t.start(w, predecessor, originOf(&w.Rule))
 			w.Wake()
 		}
+	}
+	if _, hasKept := t.kept.Load(app); hasKept { // a new rule must not inherit the cursor of a deleted one
+		t.Go(func() { t.reviewKept(app) })
 	}
 	for _, w := range before {
 		if runner.Find(after, w.Rule.ID) == nil {

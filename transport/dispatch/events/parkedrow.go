@@ -195,7 +195,7 @@ func (c *parkedChannel) storedSize() (size int) {
 	return size
 }
 
-var errParkedRow = errors.New("the stored parked events cannot be decoded; disable and re-enable the rule to discard them")
+var errParkedRow = errors.New("the stored parked events cannot be decoded; delete the rule and create it again to discard them")
 
 func decodeParked(row []byte, app string) (channels []*parkedChannel, err error) {
 	if len(row) == 0 {

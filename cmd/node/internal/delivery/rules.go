@@ -73,8 +73,11 @@ func (s *ruleSource) retained(id string, app *definition.App) bool {
 
 // keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
 func (s *ruleSource) keepsCursor(cursor string) bool {
-	id, _, _ := strings.Cut(cursor, "/")
+	id, ruleID, _ := strings.Cut(cursor, "/")
 	app := s.catalog.Apps.App(id) // it may have returned, and its rules are about to be served
+	if r := app.Rule(ruleID); r != nil && !r.Enabled() && !dispatch.OnEveryNode(r.Source) {
+		return true
+	}
 	rules, _ := terms.ServedRules(app, s.webhooks.Rules(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
 	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
 }

@@ -267,7 +267,7 @@ func TestAppThatTheConfigurationDropped(t *testing.T) {
 	}
 }
 
-// A rule that is switched off and on again begins with what comes, and its target is notified of what it missed.
+// A rule that is switched off and on again continues where it stopped, even if its cursor is gone.
 func TestRuleSwitchedOffAndOn(t *testing.T) {
 	w := newWorld(t)
 	w.log.last = 10
@@ -279,8 +279,14 @@ func TestRuleSwitchedOffAndOn(t *testing.T) {
 	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":false}`, 200)
 	w.log.last = 30
 	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":true}`, 200)
-	if r := w.app("demo").Rules[0]; r.After != 30 || r.GapFrom != 16 {
-		t.Errorf("after: %d, gap from %d; want 30 and 16", r.After, r.GapFrom)
+	if r := w.app("demo").Rules[0]; r.After != 10 || r.GapFrom != 0 {
+		t.Errorf("after: %d, gap from %d; want 10 and 0", r.After, r.GapFrom)
+	}
+	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":false}`, 200)
+	delete(w.log.cursors, "demo/hook")
+	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":true}`, 200)
+	if r := w.app("demo").Rules[0]; r.After != 15 || r.GapFrom != 0 {
+		t.Errorf("without a cursor, after: %d, gap from %d; want 15 and 0", r.After, r.GapFrom)
 	}
 }
 

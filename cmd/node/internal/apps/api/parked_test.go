@@ -7,7 +7,7 @@ import (
 	"innkeeper/transport/dispatch/events"
 )
 
-func TestTheGapOfADisabledRuleCoversItsParkedEvents(t *testing.T) {
+func TestADisabledRuleWithoutACursorContinuesBeforeItsParkedEvents(t *testing.T) {
 	w := newWorld(t)
 	w.ask("POST", "/apps/demo/rules", `{"id":"hook","source":"channel.state","target":{"url":"http://127.0.0.1:1"}}`, 201)
 	occupiedAtSeq12 := []byte{1, 1, 'c', 0, 0, 1, 1, 12, 0, 0, 0, 0, 0}
@@ -16,8 +16,9 @@ func TestTheGapOfADisabledRuleCoversItsParkedEvents(t *testing.T) {
 	}
 	w.log.cursors["demo/hook"], w.log.last = 20, 20
 	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":false}`, 200)
+	delete(w.log.cursors, "demo/hook")
 	w.ask("PATCH", "/apps/demo/rules/hook", `{"enabled":true}`, 200)
-	if r := w.app("demo").Rules[0]; r.GapFrom != 12 || r.After != 20 {
-		t.Errorf("the gap is from %d to %d, want 12 to 20", r.GapFrom, r.After)
+	if r := w.app("demo").Rules[0]; r.GapFrom != 0 || r.After != 11 {
+		t.Errorf("after: %d, gap from %d; want 11 and 0", r.After, r.GapFrom)
 	}
 }

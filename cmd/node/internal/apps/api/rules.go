@@ -174,8 +174,8 @@ func (s ruleOps) updateRule(r *control.Request, change map[string]any) (any, err
 	})
 }
 
-// followOn sets where a changed rule continues in the events. A disabled rule loses its cursor; enabled again, it starts with
-// new events, and its target is notified of the gap.
+// followOn sets where a changed rule continues in the events. A disabled rule keeps its cursor. GapFrom has its position
+// too, because the cursor may not have been created yet, or a leader of 0.10 may drop it. A rule that has never run starts with the next event.
 func (s ruleOps) followOn(app string, was, is *auth.Rule) {
 	is.After, is.GapFrom = was.After, was.GapFrom
 	switch off, on := !followsEvents(was), followsEvents(is); {
@@ -188,14 +188,16 @@ func (s ruleOps) followOn(app string, was, is *auth.Rule) {
 			is.GapFrom = done + 1
 		}
 		row, _ := s.c.Log.Row(events.ParkedTable, app+"/"+is.ID)
-		if parked := events.OldestParked(row.Value); parked != 0 { // these events are dropped with the cursor
+		if parked := events.OldestParked(row.Value); parked != 0 {
 			is.GapFrom = min(is.GapFrom, parked)
 		}
-	case off && on:
+	case off && on && is.GapFrom == 0:
 		is.After = s.c.Log.LastSeq()
-		if is.GapFrom > is.After {
-			is.GapFrom = 0
+	case off && on && is.GapFrom > is.After: // otherwise its target has not learned of a stored gap yet
+		if _, _, kept := s.c.Log.RuleProgress(app, is.ID); !kept {
+			is.After = is.GapFrom - 1
 		}
+		is.GapFrom = 0
 	}
 }
 

@@ -127,8 +127,9 @@ func (a *App) resolveRules(file *config.App, row *auth.App) {
 	}
 	a.Lifecycle, a.MemberEvents = file.Lifecycle, file.MemberEvents
 	for _, r := range a.Rules {
-		a.Lifecycle = a.Lifecycle || r.Enabled() && r.Source == dispatch.SourceChannelLifecycle
-		a.MemberEvents = a.MemberEvents || r.Enabled() && r.Source == dispatch.SourceChannelMembers
+		continues := r.Enabled() || r.Row.GapFrom > 0 // a disabled rule that has run gets these events when it is enabled again
+		a.Lifecycle = a.Lifecycle || continues && r.Source == dispatch.SourceChannelLifecycle
+		a.MemberEvents = a.MemberEvents || continues && r.Source == dispatch.SourceChannelMembers
 		if key := r.Target.SigningKey; r.Err != nil && key != "" && a.Key(key) == nil {
 			a.report(Object{KindRule, r.ID}, "target.signing_key", fmt.Sprintf(
 				"needs the key %q; keep that key, or first run: innkeeper rules update %s %s target.signing_key=KEY", key, a.ID, r.ID))

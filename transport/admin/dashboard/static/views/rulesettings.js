@@ -22,7 +22,7 @@ const fields = [
   { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo for state events over gRPC.' },
   { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
   { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },
-  { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'Events that occur while a rule is disabled are not delivered later, except for messages and presence changes that are still retained.' },
+  { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'When a rule is enabled again, it continues where it stopped, as far as its events are still retained.' },
 ];
 
 /**
