@@ -20,7 +20,9 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits // with ClosedWaits, the app has not asked for Lifecycle
 		s.ClosedWaits = s.RuleSources&channel.SourceOccupancy != 0
-		if r.cfg.Catalog.Apps.App(app).Deleting || r.cfg.Catalog.Incarnations.Of(app).State == tenancy.Removing {
+		defined, state := r.cfg.Catalog.Apps.App(app), r.cfg.Catalog.Incarnations.Of(app).State
+		leftTheFile := state == tenancy.Retained && !defined.Exists() // its rules run only a little longer
+		if defined.Deleting || leftTheFile || state == tenancy.Removing {
 			s.VacateDelay, s.IdleClose, s.NoReturn = 0, 0, true
 		}
 		return s

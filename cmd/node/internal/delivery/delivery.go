@@ -54,10 +54,11 @@ type Delivery struct {
 	Dispatcher *events.Dispatcher
 	Inspector  *inspect.Service
 
-	env    *component.Env
-	cfg    Config
-	source *ruleSource
-	local  localChannels
+	env        *component.Env
+	cfg        Config
+	source     *ruleSource
+	local      localChannels
+	eventRules *eventRules
 
 	deletionsSeen uint64 // the version up to which ApplyDeletions has acted
 }
@@ -99,6 +100,7 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 	if err != nil {
 		return err
 	}
+	d.eventRules = &eventRules{dispatcher: d.Dispatcher, leaving: map[string]*time.Timer{}}
 	var configured []string // the reconciler adds the stored apps
 	for _, app := range env.Live.Apps() {
 		configured = append(configured, app.ID)
@@ -121,8 +123,8 @@ func (d *Delivery) Bind(plane *channels.Plane) error {
 
 // Close stops all deliveries.
 func (d *Delivery) Close() {
-	if d.Dispatcher != nil {
-		d.Dispatcher.Close()
+	if d.eventRules != nil {
+		d.eventRules.close()
 	}
 	d.Messages.Close()
 	d.Hooks.Close()

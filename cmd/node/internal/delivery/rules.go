@@ -149,15 +149,15 @@ func (e engines) Replace(app string, rules []dispatch.Rule) error {
 	}
 	usable := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return r.Unusable != "" })
 	e.d.Index.set(app, len(usable)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
-	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
+	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.eventRules.replace(app, events))
 }
 
-// Pause removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
+// Pause soon removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
 func (e engines) Pause(app string) {
 	e.d.Index.set(app, 0)
 	e.d.Hooks.Replace(app, nil)
 	e.d.Messages.Pause(app)
-	e.d.Dispatcher.Replace(app, nil)
+	e.d.eventRules.removeLater(app)
 }
 
 // NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
