@@ -297,6 +297,11 @@ func (s *schemaTour) deliver() {
 			POST /apps/{app}/rules/{rule}/retry {"channel":"chat:poison0"}
 			PATCH /apps/{app}/rules/{rule} {"enabled":true}`)
 	}
+	s.call("POST /apps/{app}/rules", fmt.Sprintf(`{"id":"brief","source":"channel.state","target":{"url":%q}}`, schemaBackend))
+	time.Sleep(time.Second)
+	s.values["{rule}"] = "brief"
+	s.call("DELETE /apps/{app}/rules/{rule}?report=true", "") // it abandons an occupied channel
+	s.values["{rule}"] = "message"
 	s.calls(`
 		GET /apps/{app}/rules?dialects=true
 		GET /apps/{app}/limits

@@ -91,6 +91,7 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 			t.Go(func() {
 				w.Wait() // it may still be creating its cursor
 				if t.awaitRules() {
+					t.warnOfAbandoned(&w.Rule)
 					t.dropUnused(w.Rule.Cursor())
 				}
 			})

@@ -531,12 +531,17 @@ type partDeleteCmd struct {
 // Run deletes one.
 func (c partDeleteCmd) Run(env terminal.Env, k Kind) error {
 	impact := "This deletes namespace %s of app %s. Its settings, including persist, no longer apply to its channels."
+	var query url.Values
 	if k == "rules" {
+		query = url.Values{"report": {"true"}}
 		impact = "This deletes rule %s of app %s. Events that it has not delivered yet are not sent."
 	}
 	if err := c.confirm(env, impactf(impact, terminal.Printable(c.ID), terminal.Printable(c.App))); err != nil {
 		return err
 	}
-	_, err := c.steer(env, "DELETE", nil, "apps", c.App, string(k), c.ID)
+	answer, err := c.request(env, "DELETE", query, nil, "apps", c.App, string(k), c.ID)
+	if err == nil {
+		warnOfAbandoned(env.Stderr, c.ID, answer)
+	}
 	return deleted(env, c.ID, err)
 }

@@ -18,6 +18,7 @@ import (
 	"innkeeper/transport/billing/statement"
 	"innkeeper/transport/billing/usage"
 	"innkeeper/transport/control"
+	"innkeeper/transport/dispatch/events"
 )
 
 // Config holds the dependencies of an API.
@@ -35,6 +36,8 @@ type Config struct {
 	Reload func() (changed, restart []string, err error)
 	// Undelivered implements api.Config.Undelivered.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
+	// Dispatcher counts what deleting a rule abandons.
+	Dispatcher *events.Dispatcher
 	// WebhookRules implements api.Config.WebhookRules.
 	WebhookRules func(*definition.App) []terms.WebhookRule
 }
@@ -80,7 +83,7 @@ func (a *API) resources() api.Config {
 		Features: view.Log, KeptLimits: a.keptLimits, Retention: a.cfg.Accounting.Retention,
 		Blocks:   a.cfg.Catalog.Keys.Blocks,
 		Cluster:  func() string { return store.View().ClusterID },
-		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered, WebhookRules: a.cfg.WebhookRules,
+		Occupied: store.Channels().HasAny, Undelivered: a.cfg.Undelivered, WebhookRules: a.cfg.WebhookRules, Abandons: a.cfg.Dispatcher.Abandons,
 		Directory: func() api.Directory { return a.cfg.Catalog.Apps.Directory() },
 	}
 }

@@ -23,6 +23,8 @@ import (
 	"innkeeper/transport/billing/meter"
 	"innkeeper/transport/billing/quota"
 	"innkeeper/transport/control"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/events"
 	"innkeeper/transport/limits"
 )
 
@@ -93,6 +95,8 @@ type Config struct {
 	Logger   *slog.Logger
 	// Undelivered counts what waits for each rule of an app; see undelivered. complete is false if a node did not respond.
 	Undelivered func(ctx context.Context, app string) (byRule map[string]int, complete bool)
+	// Abandons counts what deleting a rule about the partition log would abandon.
+	Abandons func(context.Context, *dispatch.Rule) (events.Abandoned, error)
 	// WebhookRules returns the rules of an app's Pusher webhooks.
 	WebhookRules func(*definition.App) []terms.WebhookRule
 }
@@ -162,7 +166,7 @@ func Ops(c Config) map[string]control.Op {
 		"createRule":          with(body, rules.createRule),
 		"getRule":             with(s.appInPath, rules.getRule),
 		"updateRule":          with(body, rules.updateRule),
-		"deleteRule":          rules.remove,
+		"deleteRule":          rules.deleteRule,
 		"listDialects":        with(s.appInPath, dialects.list),
 		"getDialect":          with(s.appInPath, dialects.get),
 		"setDialect":          converted(dialects.fromResponse, with(body, dialects.set)),
