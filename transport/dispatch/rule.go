@@ -120,13 +120,16 @@ type Rule struct {
 	Settings target.Settings
 	Hook     HookPolicy
 
+	// Members, if not nil, makes a state rule send member events too, in one order with the state events of their channel.
+	Members *Members
+
 	// Unusable is why the rule cannot run, or "". Every request then fails with it, without contacting the target.
 	Unusable string
 
 	// After is where a rule begins that has no cursor yet: behind this seq, or with the oldest event there is if that is later.
 	After uint64
-	// GapFrom, when not 0, is where the rule was switched off before it was switched on again behind After: the sink is told of a
-	// gap from here to After, and sent nothing of it, before anything else. It is not above After.
+	// GapFrom, when not 0, is the first event that the rule has skipped while it was disabled. Releases up to 0.10 have stored such rules. The
+	// target first receives a marker for the gap from here to After, and nothing of it. It is not above After.
 	GapFrom uint64
 	// Since is for messages what After is for events: when a rule was made at run time, in Unix ms. Its target is sent nothing older; 0: all that is
 	// kept and untold.
@@ -144,11 +147,35 @@ type Rule struct {
 	Linger time.Duration // negative: none
 }
 
+// Members describes the member events of a rule for state events. They have a cursor of their own, as if they belonged to another rule.
+type Members struct {
+	ID    string
+	After uint64 // see Rule.After
+}
+
+// MemberPart returns the rule that would send only the member events. Members must not be nil.
+func (r *Rule) MemberPart() *Rule {
+	part := *r
+	part.ID, part.After, part.Source, part.Members = r.Members.ID, r.Members.After, SourceChannelMembers, nil
+	return &part
+}
+
+// Cursors returns the name of the rule's cursor, and that of its member events if they have one.
+func (r *Rule) Cursors() []string {
+	if r.Members == nil {
+		return []string{r.Cursor()}
+	}
+	return []string{r.Cursor(), r.App + "/" + r.Members.ID}
+}
+
+// RunsCode reports whether the target runs the user's code, which can outlast a request.
+func (r *Rule) RunsCode() bool { return r.Deliver == nil && (r.Kind == nil || r.Kind.RunsCode) }
+
 // Deadline returns when a delivery is abandoned. A backend would finish an abandoned request anyway, so it gets much longer than Timeout.
 // Queues and databases do not.
 func (r *Rule) Deadline() time.Duration {
 	switch {
-	case r.Deliver != nil, r.Kind != nil && !r.Kind.RunsCode:
+	case !r.RunsCode():
 		return r.Timeout
 	case IsTap(r.Source):
 		return max(MessageDeadline, 2*r.Timeout)
@@ -184,6 +211,9 @@ func (r *Rule) Matches(e *Event) bool {
 		return r.Deliver != nil && r.Source == SourceChannelLifecycle
 	}
 	kinds := kindsOf[r.Source]
+	if r.Members != nil && (e.Kind == MemberAdded || e.Kind == MemberRemoved) {
+		kinds = kindsOf[SourceChannelMembers]
+	}
 	if r.Deliver == nil && e.App != r.App || e.Kind != kinds[0] && e.Kind != kinds[1] {
 		return false
 	}

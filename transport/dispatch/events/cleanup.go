@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"innkeeper/cluster/tables"
@@ -13,7 +14,10 @@ import (
 // cleanupInterval is how often the leader checks whether the cursors that Config.Keep has protected are still needed.
 const cleanupInterval = time.Minute
 
-// cleanUp drops the cursors and parked events of rules that no longer exist, because a cursor keeps the log from discarding events.
+// ruleTables have rows that belong to a cursor.
+var ruleTables = []string{ParkedTable, DoubtsTable, FiltersTable}
+
+// cleanUp drops the cursors and rows of rules that no longer exist, because a cursor keeps the log from discarding events.
 func (t *term) cleanUp() {
 	if !t.awaitRules() {
 		return
@@ -22,18 +26,41 @@ func (t *term) cleanUp() {
 		t.dropUnused(name)
 	}
 	if t.config.Parked != nil {
-		rows, _ := t.config.Parked.Rows(ParkedTable)
-		for _, row := range rows {
-			t.dropUnused(row.Key)
+		for _, table := range ruleTables {
+			rows, _ := t.config.Parked.Rows(table)
+			for _, row := range rows {
+				t.dropUnused(row.Key)
+			}
 		}
 	}
 	for runner.Sleep(t.Ctx, cleanupInterval) {
-		for name := range t.kept.Range {
-			if name := name.(string); t.serves(name) || !t.config.Keep(name) && t.awaitRules() {
-				t.kept.Delete(name)
-				t.dropUnused(name)
-			}
+		for app := range t.kept.Range {
+			t.reviewKept(app.(string))
 		}
+	}
+}
+
+// reviewKept drops the cursors of an app that Config.Keep no longer protects.
+func (t *term) reviewKept(app string) {
+	names, _ := t.kept.LoadOrStore(app, &sync.Map{})
+	for key := range names.(*sync.Map).Range {
+		name := key.(string)
+		if t.serves(name) || !t.config.Keep(name) && t.awaitRules() {
+			names.(*sync.Map).Delete(name)
+			t.dropUnused(name)
+		}
+	}
+}
+
+// retire drops the cursors of a stopped worker that no rule has taken over.
+func (t *term) retire(w *runner.Worker) {
+	w.Wait() // it may still be creating them
+	if !t.awaitRules() {
+		return
+	}
+	t.warnOfAbandoned(&w.Rule)
+	for _, name := range w.Rule.Cursors() {
+		t.dropUnused(name)
 	}
 }
 
@@ -45,10 +72,10 @@ func (t *term) awaitRules() bool {
 // serves reports whether a rule has a cursor of that name.
 func (t *term) serves(cursor string) bool {
 	app, _, _ := strings.Cut(cursor, "/")
-	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Cursor() == cursor })
+	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return slices.Contains(w.Rule.Cursors(), cursor) })
 }
 
-// dropUnused drops a cursor and then its parked events, unless they are needed. It checks that before each attempt.
+// dropUnused drops a cursor and then its rows, unless they are needed. It checks that before each attempt.
 func (t *term) dropUnused(name string) {
 	c := t.config
 	c.retry(t.Ctx, "drop cursor", func(ctx context.Context) error {
@@ -56,7 +83,9 @@ func (t *term) dropUnused(name string) {
 			return nil
 		}
 		if c.Keep != nil && c.Keep(name) {
-			t.kept.Store(name, nil)
+			app, _, _ := strings.Cut(name, "/")
+			names, _ := t.kept.LoadOrStore(app, &sync.Map{})
+			names.(*sync.Map).Store(name, nil)
 			return nil
 		}
 		err := c.Log.DropCursor(ctx, name)
@@ -65,15 +94,14 @@ func (t *term) dropUnused(name string) {
 		}
 		return err
 	})
-	if c.Parked == nil {
-		return
+	for _, table := range ruleTables {
+		c.retry(t.Ctx, "drop a row of a removed rule", func(ctx context.Context) error {
+			row, exists := c.row(table, name)
+			if _, hasCursor := c.Log.Cursor(name); !exists || hasCursor || t.serves(name) {
+				return nil
+			}
+			_, err := c.Parked.Swap(ctx, tables.Put{Table: table, Key: name}, row.Version, true)
+			return err
+		})
 	}
-	c.retry(t.Ctx, "drop parked events", func(ctx context.Context) error {
-		row, exists := c.Parked.Row(ParkedTable, name)
-		if _, hasCursor := c.Log.Cursor(name); !exists || hasCursor || t.serves(name) {
-			return nil
-		}
-		_, err := c.Parked.Swap(ctx, tables.Put{Table: ParkedTable, Key: name}, row.Version, true)
-		return err
-	})
 }

@@ -30,12 +30,17 @@ func originOf(rule *dispatch.Rule) origin {
 // run before its next event. A rule with a Kind always runs, because its target may have background work.
 func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 	cursor, exists := t.config.Log.Cursor(rule.Cursor())
-	parked := false
-	if t.config.Parked != nil {
-		_, parked = t.config.Parked.Row(ParkedTable, rule.Cursor())
-	}
+	_, parked := t.config.row(ParkedTable, rule.Cursor())
+	_, doubts := t.config.row(DoubtsTable, rule.Cursor())
 	_, restored := t.config.restores().Due(rule)
-	if exists && !restored && !parked && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
+	filters, stored := t.config.storedFilters(rule)
+	refiltered := stored && filters.Current != filterOf(rule)
+	unfinished := restored || parked || doubts || refiltered
+	if rule.Members != nil {
+		_, membersWait := t.inherit(rule.MemberPart())
+		unfinished = unfinished || membersWait
+	}
+	if exists && !unfinished && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
 		return origin{after: max(rule.After, cursor), current: true}, false
 	}
 	from = originOf(rule)
@@ -47,7 +52,7 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 func (t *term) start(w, predecessor *runner.Worker, from origin) {
 	knownAfter := uint64(math.MaxUint64)
 	w.Start(t.Group, predecessor, func(s *runner.Session) (idle bool) {
-		d := &driver{Session: s, config: t.config, term: t, row: parkedRow{store: t.config.Parked, key: s.Rule.Cursor()}}
+		d := &driver{Session: s, config: t.config, term: t}
 		t.sessions.Store(s, nil)
 		defer t.sessions.Delete(s)
 		missed, err := d.open(from)
@@ -67,20 +72,37 @@ func (t *term) start(w, predecessor *runner.Worker, from origin) {
 // none. It fails only if the worker is stopped.
 func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	c, rule := d.config, &d.Rule
-	cursor, created, missed, err := d.findCursor(from)
+	cursor, created, missed, err := d.findCursor(rule, from)
+	if err != nil {
+		return missed, err
+	}
+	d.rows = []parkedRow{{store: c.Parked, key: rule.Cursor(), leftOver: created}}
+	if rule.Members != nil {
+		membersAt, membersCreated, err := d.openMembers(from)
+		if err != nil {
+			return missed, err
+		}
+		cursor = min(cursor, membersAt)
+		d.rows = append(d.rows, parkedRow{store: c.Parked, key: rule.MemberPart().Cursor(), leftOver: membersCreated})
+	}
+	filters, err := d.recordFilter(created)
 	if err != nil {
 		return missed, err
 	}
 	q := newQueue(limits{
 		lanes: rule.Lanes, batch: rule.Batch, window: c.Window, timeout: rule.Timeout, deadline: rule.Deadline(), linger: max(rule.Linger, 0),
-		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach,
+		commitEvery: c.CommitEvery, commitAfter: uint64(c.CommitAfter), reach: dispatch.Reach, restates: rule.RunsCode(),
 	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
 	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
-	q.parking.durable = c.Parked != nil
+	q.selects, q.parking.durable = filters.selector(rule), c.Parked != nil
 	d.restore, d.restoreDue = c.restores().Due(rule)
 	if from.mayBeInFlight && !created {
 		q.takeover = d.awaitPredecessor(cursor)
 	}
+	if !created && !from.replayed {
+		q.inherited = inherited{last: d.term.doubtedUpTo, events: c.Window}
+	}
+	d.loadDoubts(time.Now(), created || d.restoreDue)
 	d.InheritEstimate(health.Later(time.Now(), q.takeover.until))
 	if missed.To > 0 {
 		q.gap.open(time.Now(), missed, rule.App)
@@ -89,12 +111,8 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 		d.skip = missed.To
 	}
 	return missed, c.retry(d.Parent, "read parked events", func(context.Context) error {
-		channels, err := d.row.load(rule.App)
-		if created { // the row is left over from before the rule was disabled or deleted
-			q.parking.dirty = d.row.saved != nil
-			return nil
-		}
-		q.restoreParked(time.Now(), channels, rule.Matches)
+		channels, err := d.loadParked()
+		q.restoreParked(time.Now(), channels, q.selects)
 		return err
 	})
 }
@@ -118,8 +136,8 @@ func (d *driver) awaitPredecessor(cursor uint64) takeover {
 // findCursor returns the rule's cursor, which it creates if there is none, and the gap that the target must learn of first.
 //
 // Until the target has accepted the marker, the cursor stands one event before the end of the gap. That is how the next leader knows of it.
-func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed dispatch.Event, err error) {
-	name, log, after := d.Rule.Cursor(), d.config.Log, from.after
+func (d *driver) findCursor(rule *dispatch.Rule, from origin) (cursor uint64, created bool, missed dispatch.Event, err error) {
+	name, log, after := rule.Cursor(), d.config.Log, from.after
 	if from.gapFrom > 0 {
 		after--
 	}
@@ -150,6 +168,9 @@ func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed di
 // close performs a requested replay, now that no commit is in flight, and returns where the next session begins.
 func (d *driver) close(idle bool, missed dispatch.Event) origin {
 	q, next := d.queue, originOf(&d.Rule)
+	if d.term.Ctx.Err() == nil { // otherwise the next leader doubts all that this one may have sent
+		d.config.retry(d.term.Ctx, "store doubts", d.doubtsWrite())
+	}
 	switch {
 	case idle:
 		return origin{after: max(next.after, q.committed), current: true, takeover: q.takeover}
@@ -159,7 +180,12 @@ func (d *driver) close(idle bool, missed dispatch.Event) origin {
 			next.after, next.gapFrom = missed.To, missed.From
 		}
 		d.replay.done <- bounded(d.Parent, func(ctx context.Context) error {
-			return d.config.Log.RewindCursor(ctx, d.Rule.Cursor(), d.replay.cursor)
+			for _, name := range d.Rule.Cursors() {
+				if err := d.config.Log.RewindCursor(ctx, name, d.replay.cursor); err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 	case d.dropped > next.after:
 		next = origin{after: d.dropped}

@@ -28,9 +28,10 @@ type term struct {
 	config  *Config
 	runtime *runner.Runtime
 
-	started    chan struct{} // closed, with Dispatcher.mu held, when the previous term has ended and the rules are running
-	sweepBelow atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
-	kept       sync.Map      // the names of cursors without a rule that Config.Keep has protected
+	started     chan struct{} // closed, with Dispatcher.mu held, when the previous term has ended and the rules are running
+	doubtedUpTo uint64        // the previous leader may have sent the events up to here without recording it
+	sweepBelow  atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
+	kept        sync.Map      // by app, a *sync.Map with the names of cursors without a rule that Config.Keep has protected
 
 	sessions            sync.Map     // the set of each *runner.Session that is running
 	pauseSlow, pauseAll atomic.Int32 // calls of Dispatcher.HandOver that have paused the rules with slow targets, and all rules
@@ -82,14 +83,12 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 			w.Wake()
 		}
 	}
+	if _, hasKept := t.kept.Load(app); hasKept { // a new rule must not inherit the cursor of a deleted one
+		t.Go(func() { t.reviewKept(app) })
+	}
 	for _, w := range before {
-		if runner.Find(after, w.Rule.ID) == nil {
-			t.Go(func() {
-				w.Wait() // it may still be creating its cursor
-				if t.awaitRules() {
-					t.dropUnused(w.Rule.Cursor())
-				}
-			})
+		if next := runner.Find(after, w.Rule.ID); next == nil || w.Rule.Members != nil && next.Rule.Members == nil {
+			t.Go(func() { t.retire(w) })
 		}
 	}
 	return err
@@ -134,6 +133,9 @@ func (d *Dispatcher) run(t *term) {
 	defer t.Close()
 	current := t.catchUp()
 	_, last, _ := d.config.Log.Read(dispatch.AllApps, 0, 0)
+	if _, handedOver := d.config.row(DoubtsTable, handoverKey); !handedOver {
+		t.doubtedUpTo = last
+	}
 	var due []*runner.Worker
 	d.mu.Lock()
 	if d.term == t {
@@ -186,7 +188,9 @@ func (d *Dispatcher) Wants(app, id string) (want func(*dispatch.Event) bool, ok 
 
 // HasMemberRule reports whether an app has a rule for member events.
 func (d *Dispatcher) HasMemberRule(app string) bool {
-	return slices.ContainsFunc(d.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Source == dispatch.SourceChannelMembers })
+	return slices.ContainsFunc(d.runtime.Workers(app), func(w *runner.Worker) bool {
+		return w.Rule.Source == dispatch.SourceChannelMembers || w.Rule.Members != nil
+	})
 }
 
 // Memory returns the bytes that are charged to each app.

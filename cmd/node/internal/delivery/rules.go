@@ -73,10 +73,15 @@ func (s *ruleSource) retained(id string, app *definition.App) bool {
 
 // keepsCursor reports whether the rule of a cursor may be served again, although this node does not serve it now.
 func (s *ruleSource) keepsCursor(cursor string) bool {
-	id, _, _ := strings.Cut(cursor, "/")
+	id, ruleID, _ := strings.Cut(cursor, "/")
 	app := s.catalog.Apps.App(id) // it may have returned, and its rules are about to be served
+	if r := app.Rule(ruleID); r != nil && !r.Enabled() && !dispatch.OnEveryNode(r.Source) {
+		return true
+	}
 	rules, _ := terms.ServedRules(app, s.webhooks.Rules(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
-	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
+	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool {
+		return slices.Contains(r.Cursors(), cursor) && !dispatch.OnEveryNode(r.Source)
+	})
 }
 
 // keepsCounts reports whether an app has rules that may be served again, although this node does not serve them now.
@@ -146,15 +151,15 @@ func (e engines) Replace(app string, rules []dispatch.Rule) error {
 	}
 	usable := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return r.Unusable != "" })
 	e.d.Index.set(app, len(usable)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
-	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
+	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.eventRules.replace(app, events))
 }
 
-// Pause removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
+// Pause soon removes the app's event rules, whose cursors ruleSource.keepsCursor protects. Removing rules cannot fail.
 func (e engines) Pause(app string) {
 	e.d.Index.set(app, 0)
 	e.d.Hooks.Replace(app, nil)
 	e.d.Messages.Pause(app)
-	e.d.Dispatcher.Replace(app, nil)
+	e.d.eventRules.removeLater(app)
 }
 
 // NodeRules are the rules that every node serves: message, presence and occupancy rules, and before-publish hooks.
