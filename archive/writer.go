@@ -21,6 +21,10 @@ type Entry struct {
 	Aside   bool     // it is no message, so that it does not count as the newest one
 	Sent    bool     // no publish: Usage.Sent is at least At
 	Trimmed bool     // no publish: Usage.Trimmed is at least At
+
+	// These two are not part of a backup.
+	InitialSent Serial `msgpack:"-"` // becomes Usage.Sent if that is zero
+	ClearsSent  bool   `msgpack:"-"` // no rule delivers the publish, so Usage.Sent becomes zero
 }
 
 // op is something to be written.
@@ -75,6 +79,9 @@ func (s *Store) SetMark(name string, value []byte, done func(error)) error {
 	return s.enqueue(op{mark: name, value: value, done: done})
 }
 
+// isLazy reports whether an op only advances Usage.Sent. It then shares the next commit, or waits for Options.Every.
+func (o *op) isLazy() bool { return o.done == nil && len(o.entries) == 1 && o.entries[0].Sent }
+
 // opCost is what an op takes beside its data.
 const opCost = 256
 
@@ -93,7 +100,9 @@ func (s *Store) enqueue(o op) error {
 	}
 	s.queue = append(s.queue, o)
 	s.waiting += o.size
-	s.wake.Raise()
+	if !o.isLazy() {
+		s.wake.Raise()
+	}
 	return nil
 }
 
@@ -394,6 +403,11 @@ func (w *writer) apply(o *op) error {
 	if o.mark != "" {
 		return w.setMark(o.mark, o.value)
 	}
+	if o.isLazy() && w.rows[string(channelKey(o.channel))] == nil {
+		if _, found, err := w.number(o.channel); err != nil || !found {
+			return err // a channel without publishes has no row, and needs no commit
+		}
+	}
 	r, err := w.row(o.channel, o.keep)
 	if err != nil {
 		return err
@@ -524,6 +538,11 @@ func (w *writer) entry(r *row, e *Entry) error {
 	case e.Trimmed:
 		r.Trimmed = later(r.Trimmed, e.At)
 		return nil
+	}
+	if e.ClearsSent {
+		r.Sent = Serial{}
+	} else if r.Sent == (Serial{}) {
+		r.Sent = e.InitialSent
 	}
 	key := entryKey(r.number, e.At)
 	var u Usage

@@ -11,6 +11,7 @@ import (
 
 var (
 	_ channel.Archive       = (*Messages)(nil)
+	_ channel.Backlog       = (*Messages)(nil)
 	_ history.MergingSource = (*Messages)(nil)
 )
 
@@ -81,15 +82,20 @@ func (m *Messages) Write(c frame.Position, keep channel.Persist, list []channel.
 	entries := make([]archive.Entry, len(list))
 	for i, one := range list {
 		entries[i] = entryOf(one)
+		entries[i].ClearsSent = one.Rules == history.NoRule
+		if one.Rules == history.ForRules {
+			entries[i].InitialSent = m.initialCursor(channelOf(c), one.Prev)
+		}
 	}
-	m.check(s.Write(channelOf(c), m.keepOnDisk(channelOf(c), keep), m.replaceRetried(channelOf(c), entries), m.answer(done)))
+	answer := m.answer(done)
+	if done == nil && len(list) == 1 && list[0].Sent {
+		answer = nil // a cursor then needs no commit of its own
+	}
+	m.check(s.Write(channelOf(c), m.keepOnDisk(channelOf(c), keep), m.replaceRetried(channelOf(c), entries), answer))
 }
 
 // Trimmed implements channel.Archive.
 func (m *Messages) Trimmed(c frame.Position) channel.Stamp { return stampOf(m.usage(c).Trimmed) }
-
-// Sent implements channel.Archive.
-func (m *Messages) Sent(c frame.Position) channel.Stamp { return stampOf(m.usage(c).Sent) }
 
 func (m *Messages) usage(c frame.Position) archive.Usage {
 	s := m.store.Load()

@@ -4,6 +4,7 @@
 //   - messages.go: what Messages are made of, their start and end.
 //   - env.go, catalog.go: what the parts of Messages share, and what the disk has of each partition.
 //   - channel.go: what channels write.
+//   - undelivered.go: the cursors of rules, and the channels that are behind them.
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
 //   - coverage.go: which nodes can stand in for one that is down. Pure.

@@ -24,7 +24,19 @@ type Stored struct {
 	Of   []serial.Stamp // the publishes that it changes
 	Data []byte         // nil removes it
 	Sent bool           // this is not a publish, but records that rules have delivered all messages up to At
+
+	Rules Selection
+	Prev  serial.Stamp // the position before the publish; set with ForRules
 }
+
+// Selection says whether rules have to deliver a publish. The zero value leaves the channel's cursor as it is.
+type Selection uint8
+
+// The values of Selection.
+const (
+	ForRules Selection = iota + 1 // a channel without a cursor gets one before the publish
+	NoRule                        // the channel loses its cursor, so that a later rule does not receive the publish
+)
 
 // StoredRange selects publishes of a channel. The zero value selects all.
 type StoredRange struct {

@@ -377,8 +377,8 @@ func (a *activation) Stopped() {
 	}
 	p.mu.Unlock()
 	a.mu.Lock()
-	if a.disk != nil && !a.disk.over && a.progress != nil && !a.progress.delivered.IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
-		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.progress.delivered), nil)
+	if a.disk != nil && !a.disk.over && !a.ruleCursor().IsZero() && p.host.keepsOnDisk(&a.state.Profile().Settings) {
+		p.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(nil, a.ruleCursor()), nil)
 	}
 	a.mu.Unlock()
 	a.retire()

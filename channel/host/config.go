@@ -75,6 +75,8 @@ type Config struct {
 	MinReplicas int
 	// Archive stores the messages of persisted channels. Optional.
 	Archive channel.Archive
+	// Backlog describes the same disk. Without it, a new owner finds undelivered publishes only when their channel is used.
+	Backlog channel.Backlog
 	Lease   Lease
 	Clock   *clock.Clock // source of serials and timestamps; nil: the local clock
 	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.

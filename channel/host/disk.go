@@ -355,14 +355,17 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 	late := int32(0)
 	for i := range effects {
 		if e := &effects[i]; e.Replicas&place != 0 {
-			one := history.Encode(e.Message.(*frame.Delivery))
+			d := e.Message.(*frame.Delivery)
 			if e.Backlog || e.Kind == channel.Erase {
 				late = 1
 			}
-			if e.Kind == channel.Erase {
-				one.Data = nil
+			if e.Kind != channel.Erase {
+				list = appendStored(list, d, &a.state.Profile().Settings)
+				continue
 			}
-			list = append(list, one)
+			removal := history.Encode(d)
+			removal.Data = nil
+			list = append(list, removal)
 		}
 	}
 	if len(list) == 0 {
@@ -375,9 +378,7 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 		return // saveRest has written what the next term inherits
 	}
 	a.disk.given = serial.Max(a.disk.given, upTo)
-	if a.progress != nil {
-		list = withSent(list, a.progress.delivered)
-	}
+	list = withSent(list, a.ruleCursor())
 	a.disk.late.Add(late)
 	a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
 		a.disk.late.Add(-late)
@@ -390,11 +391,9 @@ func (a *activation) saveRest() {
 	a.disk.over = true
 	var list []channel.Stored
 	for e := range a.state.History().Entries(a.disk.given) {
-		list = append(list, history.Encode(e.Delivery))
+		list = appendStored(list, e.Delivery, &a.state.Profile().Settings)
 	}
-	if a.progress != nil {
-		list = withSent(list, a.progress.delivered)
-	}
+	list = withSent(list, a.ruleCursor())
 	if len(list) > 0 {
 		a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, nil)
 	}

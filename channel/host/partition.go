@@ -344,6 +344,9 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 		a.Offer(channel.Input{Kind: channel.InBarrierPassed, HistoryRestored: content != nil && !content.outdated, Failover: failover}, actor.NoLimit)
 		return true
 	})
+	if cfg := &p.host.cfg; cfg.Backlog != nil && cfg.Archive != nil && cfg.RuleNotifier != nil {
+		p.host.readers.run(func() { t.resumeRules(0) })
+	}
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
 		"occupied", len(log.occupied), "channels", p.channels.n, "took", time.Since(p.since))
 	for _, in := range p.waiting {

@@ -41,12 +41,12 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	var list []channel.Stored
 	if !c.stored && !m.Old { // the channel has just become persisted, so its earlier publishes are written too
 		for e := range c.History().Entries(channel.Stamp{}) {
-			list = append(list, history.Encode(e.Delivery))
+			list = appendStored(list, e.Delivery, &settings)
 		}
 	} else {
 		for _, d := range m.Deliveries {
 			if d.Serial != "" && !history.IsRetained(d) {
-				list = append(list, history.Encode(d))
+				list = appendStored(list, d, &settings)
 			}
 		}
 	}
@@ -54,7 +54,10 @@ func (h *replicaHistory) Store(m *frame.CopyPart, done func()) bool {
 	if len(list) == 0 {
 		return false
 	}
-	h.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, withSent(list, c.told), done)
+	if isWatched(&settings) {
+		list = withSent(list, c.told)
+	}
+	h.host.cfg.Archive.Write(positionOf(m.App, m.Name), settings.Persist, list, done)
 	return true
 }
 
@@ -97,9 +100,10 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *replicaChannel, aft
 }
 
 func (h *replicaHistory) SetCursor(app, name string, cursor replication.Offset) {
-	if c := h.channels[replicaKey{app, name}]; c != nil { // otherwise nothing is left that could be delivered again
+	if c := h.channels[replicaKey{app, name}]; c != nil {
 		c.told = serial.Max(c.told, serial.Parse(cursor))
 	}
+	h.host.saveCursor(app, name, serial.Parse(cursor))
 }
 
 func (h *replicaHistory) Channel(key replication.Key) replication.Channel {
@@ -129,11 +133,8 @@ func (h *replicaHistory) Clear() {
 // Expire saves the rule cursor of each persisted channel that leaves memory.
 func (h *replicaHistory) Expire() {
 	h.sweep(h.host.elapsed(), h.host.cfg.Clock.Now().UnixMilli(), func(key replicaKey, c *replicaChannel) {
-		if !c.stored || c.told.IsZero() {
-			return
-		}
-		if settings := h.host.cfg.Settings(key.app, key.name); h.host.keepsOnDisk(&settings) {
-			h.host.cfg.Archive.Write(positionOf(key.app, key.name), settings.Persist, withSent(nil, c.told), nil)
+		if c.stored && !c.told.IsZero() {
+			h.host.saveCursor(key.app, key.name, c.told)
 		}
 	})
 }

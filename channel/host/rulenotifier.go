@@ -159,10 +159,23 @@ func (a *activation) notifyRules(n Change) {
 
 // Delivered advances and replicates the rules' cursor of a channel. It never blocks, and does nothing under another epoch.
 func (h *Host) Delivered(part uint32, epoch uint64, app, name, text string) {
-	h.withProgress(part, epoch, app, name, func(p *partition, a *activation) (then func()) {
+	h.withProgress(part, epoch, app, name, func(_ *partition, a *activation) (then func()) {
 		a.progress.delivered = serial.Max(a.progress.delivered, serial.Parse(text))
-		return func() { p.term.routes.Load().sendCursor(app, name, text) }
+		return nil
 	})
+	p, owned := h.layout.Load().part(part), false
+	if p == nil {
+		return
+	}
+	p.locked(func() { // the channel may have left memory while its target was down
+		owned = p.owns(epoch)
+		if owned {
+			p.term.routes.Load().sendCursor(app, name, text)
+		}
+	})
+	if owned {
+		h.saveCursor(app, name, serial.Parse(text))
+	}
 }
 
 // Counted reports the latest counts that all rules have accepted. A closed channel stays in the log until they are its final counts. It never

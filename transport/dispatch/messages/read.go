@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -145,9 +146,14 @@ func (j *job) findCursor(ctx context.Context, t *task) error {
 	if err != nil {
 		return err
 	}
-	t.cursor = t.origin.prev
-	if len(r.Deliveries) > 0 && frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began {
-		t.cursor = j.cfg.Source.SentOnDisk(j.Rule.App, t.channel)
+	stored := j.cfg.Source.SentOnDisk(j.Rule.App, t.channel)
+	switch {
+	case len(r.Deliveries) == 0:
+		t.cursor = cmp.Or(stored, t.origin.prev)
+	case frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began:
+		t.cursor = stored
+	default: // the disk can be a second behind
+		t.cursor = max(stored, t.origin.prev)
 	}
 	j.app.mu.Lock()
 	defer j.app.mu.Unlock()

@@ -105,7 +105,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 		Gateways: traces.Gateways(shedder), Multicaster: shedder.Multicaster(), Hosts: router, Congested: congested(view.Cluster, env.Resources),
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, RestartGraceUntil: view.RestartGraceEnd, RestartGrace: c.StateEvents.RestartGrace,
-		Archive: cfg.Storage.Archive(), Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
+		Archive: cfg.Storage.Archive(), Backlog: cfg.Storage.Messages, Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
 		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
 
 		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient, Wakes: wakes{jobs.log},

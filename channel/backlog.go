@@ -1,0 +1,14 @@
+package channel
+
+// Backlog describes the stored publishes that rules have not delivered. Its methods may be called from any goroutine.
+type Backlog interface {
+	// Undelivered yields the channels of a partition that have publishes after the rules' cursor on this disk. It blocks. complete is false
+	// while other nodes may have more.
+	Undelivered(layout uint64, part uint32, parts int, yield func(Undelivered)) (complete bool)
+}
+
+// Undelivered is a stored channel that is behind its cursor.
+type Undelivered struct {
+	App, Name      string
+	Cursor, Latest Stamp
+}
