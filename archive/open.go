@@ -138,6 +138,9 @@ func loadDatabase(s *Store, e *engine, inherited map[string][]byte) (_ *writer, 
 		return nil, err
 	}
 	w := newWriter(s, e)
+	s.mu.Lock()
+	s.held = map[uint64]heldChannel{}
+	s.mu.Unlock()
 	defer func() {
 		if err != nil {
 			_ = w.close() // the first error explains more

@@ -34,6 +34,8 @@ type Options struct {
 	Now   func() int64  // Unix time in ms; nil: the clock's
 	Every time.Duration // how often is looked for what is too old; 0: a second
 	Log   *slog.Logger  // nil: none
+	// SentFor is the age up to which the channels of BacklogGroup keep publishes that were sent; 0: Keep.Age.
+	SentFor time.Duration
 	// Kind says what a publish is that was written; nil: a message. Keep.Count and Keep.Last need it.
 	Kind func(data []byte) Kind
 	// Appends is optional.
@@ -81,8 +83,9 @@ type Store struct {
 	queue   []op
 	waiting int64 // bytes in queue
 	closed  bool
-	groups  map[string]Usage  // by groupKey
-	marks   map[string][]byte // as committed
+	groups  map[string]Usage       // by groupKey
+	marks   map[string][]byte      // as committed
+	held    map[uint64]heldChannel // by channel number
 
 	replacing   bool     // the current database is damaged
 	quarantined []string // directories that remain to be salvaged, the oldest first

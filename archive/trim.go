@@ -17,7 +17,10 @@ const (
 )
 
 // ageMs is after how long a publish is looked for.
-func (w *writer) ageMs(r *row) int64 { return (r.keep.Age + r.keep.Age/slack).Milliseconds() }
+func (w *writer) ageMs(r *row) int64 {
+	age := w.opt.ageLimit(&r.keep)
+	return (age + age/slack).Milliseconds()
+}
 
 // due says when a channel has something that is too old; 0: never.
 func (w *writer) due(r *row, ms int64) {
@@ -94,7 +97,7 @@ func (w *writer) trim(r *row) error {
 	}
 	oldest := int64(0)
 	if r.keep.Age > 0 {
-		oldest = w.opt.Now() - r.keep.Age.Milliseconds()
+		oldest = w.opt.Now() - w.opt.ageLimit(&r.keep).Milliseconds()
 	}
 	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{After: r.gone}, r.number)) // this batch may have removed some already
 	if err != nil {
@@ -102,10 +105,10 @@ func (w *writer) trim(r *row) error {
 	}
 	var gone Usage
 	var end []byte // behind what is removed
-	due := int64(0)
+	due, held := int64(0), false
 	for iter.First(); iter.Valid(); iter.Next() {
 		at := serialAt(iter.Key()[9:])
-		if r.keeps(at, oldest, gone) {
+		if r.keeps(at, oldest, gone) && !r.isDropped(at) {
 			if r.keep.Age > 0 {
 				due = at.Ms + w.ageMs(r)
 			}
@@ -115,8 +118,12 @@ func (w *writer) trim(r *row) error {
 		if end := r.newest.Ms + r.keep.Last.Milliseconds(); end >= w.opt.Now() && !at.Less(r.newest) {
 			due = end + 1
 			if r.hasGrown(r.Count - gone.Count) {
-				err = w.thin(r, iter, oldest, gone)
+				held, err = w.thin(r, iter, oldest, gone)
 			}
+			break
+		}
+		if r.awaitsRules(at, w.opt.Now()) {
+			due, held = w.heldUntil(r, at), true
 			break
 		}
 		if gone.Count == trimMax {
@@ -139,6 +146,7 @@ func (w *writer) trim(r *row) error {
 		return err
 	}
 	w.due(r, due)
+	w.setHeld(r, held)
 	if gone.Count == 0 {
 		return nil
 	}
@@ -168,8 +176,8 @@ const thinFrom = 1000
 func (r *row) hasGrown(count int64) bool { return count > 2*r.thinned+thinFrom }
 
 // thin removes what stands behind the newest message, belongs to no message and is beyond the bounds: who came and left since may be far
-// more than the message itself.
-func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) error {
+// more than the message itself. held is set if it has stopped at a publish that awaits rules.
+func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) (held bool, err error) {
 	var thinned Usage
 	written := r.written()
 	for ; iter.Valid(); iter.Next() {
@@ -179,6 +187,10 @@ func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) e
 		}
 		at, value := serialAt(iter.Key()[9:]), iter.Value()
 		if r.keeps(at, oldest, gone) {
+			break
+		}
+		if r.awaitsRules(at, w.opt.Now()) {
+			held = true
 			break
 		}
 		if written[at] || w.opt.Kind(value) != Aside {
@@ -193,16 +205,16 @@ func (w *writer) thin(r *row, iter *pebble.Iterator, oldest int64, gone Usage) e
 		r.fresh = append(r.fresh, sized{at: at})
 		w.discard(r, at, at, size)
 		if err := w.batch.Delete(iter.Key(), nil); err != nil {
-			return err
+			return false, err
 		}
 	}
 	r.Count -= thinned.Count
 	r.Bytes -= thinned.Bytes
-	if thinned.Count < trimMax {
+	if thinned.Count < trimMax && !held {
 		r.thinned = r.Count - (gone.Count - thinned.Count)
 	}
 	w.sum(r, thinned, -1)
-	return nil
+	return held, nil
 }
 
 // written are the publishes that this batch writes or removes: what is read is as it was before.

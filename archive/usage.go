@@ -45,7 +45,7 @@ func (s *Store) SumsOf(wanted func(app string) bool) []Sum {
 			list = append(list, Sum{app, string(group), u})
 		}
 	}
-	return list
+	return s.withHeld(list)
 }
 
 // HasGroup reports whether a group of an app has channels.

@@ -22,7 +22,8 @@ type Entry struct {
 	Sent    bool     // no publish: Usage.Sent is at least At
 	Trimmed bool     // no publish: Usage.Trimmed is at least At
 
-	// These two are not part of a backup.
+	// These are not part of a backup.
+	Dropped     bool   `msgpack:"-"` // no publish: those up to At no longer wait for rules
 	InitialSent Serial `msgpack:"-"` // becomes Usage.Sent if that is zero
 	ClearsSent  bool   `msgpack:"-"` // no rule delivers the publish, so Usage.Sent becomes zero
 }
@@ -147,7 +148,8 @@ type row struct {
 	fresh []sized // publishes that it writes
 	gone  Serial  // it removes those up to here
 
-	thinned int64 // how many were left when it was within its bounds, or thinned out
+	dropped Serial // see Entry.Dropped
+	thinned int64  // how many were left when it was within its bounds, or thinned out
 }
 
 // sized is a publish and what it takes; 0: it was removed.
@@ -435,7 +437,7 @@ func (w *writer) apply(o *op) error {
 			return err
 		}
 	}
-	if k := r.keep; k.Count > 0 && r.counted() > k.Count+k.Count/slack || k.Bytes > 0 && r.limitedBytes() > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
+	if r.exceedsLimits() || r.keep.Last > 0 && r.hasGrown(r.Count) {
 		w.isOver(r)
 	}
 	return nil
@@ -514,12 +516,13 @@ func (w *writer) sum(r *row, v Usage, sign int64) {
 
 // regroup changes what a channel keeps.
 func (w *writer) regroup(r *row, keep Keep) (err error) {
+	previousAge := w.opt.ageLimit(&r.keep)
 	if r.stored && keep.Group != r.keep.Group {
 		w.sum(r, r.Usage, -1)
 		r.keep.Group = keep.Group
 		w.sum(r, r.Usage, 1)
 	}
-	if (r.keep.Age != keep.Age || r.keep.Last != keep.Last) && r.stored {
+	if (previousAge != w.opt.ageLimit(&keep) || r.keep.Last != keep.Last || w.isHeld(r)) && r.stored {
 		w.due(r, max(w.opt.Now(), 1))
 	}
 	if r.keep.Last == 0 && keep.Last > 0 {
@@ -533,7 +536,13 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 func (w *writer) entry(r *row, e *Entry) error {
 	switch { // of a channel without messages nothing is written
 	case e.Sent:
-		r.Sent = later(r.Sent, e.At)
+		w.advanceSent(r, e.At)
+		return nil
+	case e.Dropped:
+		if r.stored {
+			r.dropped = later(r.dropped, e.At)
+			w.due(r, max(w.opt.Now(), 1))
+		}
 		return nil
 	case e.Trimmed:
 		r.Trimmed = later(r.Trimmed, e.At)
@@ -541,6 +550,9 @@ func (w *writer) entry(r *row, e *Entry) error {
 	}
 	if e.ClearsSent {
 		r.Sent = Serial{}
+		if w.isHeld(r) {
+			w.due(r, max(w.opt.Now(), 1))
+		}
 	} else if r.Sent == (Serial{}) {
 		r.Sent = e.InitialSent
 	}
@@ -645,6 +657,7 @@ func (w *writer) name(r *row) error {
 func (w *writer) store(r *row) error {
 	key := numberKey(rowState, r.number)
 	overhead := w.settleOverhead(r)
+	w.setHeld(r, w.isHeld(r))
 	w.committed.checksum -= r.summed
 	if r.summed = 0; r.Count > 0 {
 		r.summed = r.Digest

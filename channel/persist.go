@@ -24,7 +24,7 @@ func (s *State) StreamNeedsDisk(now Moment) bool {
 // ReadForEdit returns what must be read before a publish can change its messages, or nil if nothing must. p may be nil. Nothing is read
 // once the channel is no longer persisted, because the disk does not have later edits.
 func (s *State) ReadForEdit(p *frame.Publish) *history.Read {
-	if p == nil || !s.profile.Mutable && p.Receipt == nil || s.profile.Persist == (Persist{}) {
+	if p == nil || !s.profile.Mutable && p.Receipt == nil || !s.profile.Persist.Readable() {
 		return nil
 	}
 	return s.history.ReadForEdit(p)

@@ -49,8 +49,9 @@ type RuleSources uint8
 
 // The things that rules can watch.
 const (
-	SourceHistory   RuleSources = 1 << iota // publishes and presence events
-	SourceOccupancy                         // counts
+	SourceHistory     RuleSources = 1 << iota // publishes and presence events
+	SourceOccupancy                           // counts
+	SourceClientsOnly                         // with SourceHistory: the rules deliver only the messages that realtime clients publish
 )
 
 // HistoryConfig returns the settings that concern the history, without the channel's name and the series.

@@ -121,11 +121,11 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 	if !d.same {
 		pieces, err = differingPieces(ctx, into, from, d.Channel, p)
 	}
-	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep}
+	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep, sent: d.theirs.Sent}
 	for i := 0; i < len(pieces) && err == nil; i++ {
 		err = t.piece(from, pieces[i])
 	}
-	t.batch = append(t.batch, archive.Entry{At: d.theirs.Sent, Sent: true}, archive.Entry{At: d.theirs.Trimmed, Trimmed: true})
+	t.batch = append(t.batch, archive.Entry{At: d.theirs.Trimmed, Trimmed: true})
 	if err == nil {
 		err = t.flush()
 	}
@@ -168,6 +168,7 @@ type transfer struct {
 	into    *archive.Store
 	channel archive.Channel
 	keep    archive.Keep
+	sent    archive.Serial // is part of every write, because it keeps undelivered publishes from being trimmed
 
 	batch []archive.Entry
 	bytes int // in batch
@@ -221,6 +222,7 @@ func (t *transfer) flush() error {
 	if len(t.batch) == 0 {
 		return nil
 	}
+	t.batch = append(t.batch, archive.Entry{At: t.sent, Sent: true})
 	done := make(chan error, 1)
 	for {
 		err := t.into.Write(t.channel, t.keep, t.batch, func(err error) { done <- err })

@@ -70,6 +70,9 @@ func entryAt(at archive.Serial, data []byte) (archive.Entry, error) {
 // keepOf are the bounds of a channel. Usage is summed by namespace.
 func keepOf(name string, keep channel.Persist) archive.Keep {
 	namespace, _, _ := strings.Cut(name, ":")
+	if keep.UntilSent {
+		namespace = archive.BacklogGroup
+	}
 	return archive.Keep{Age: keep.Age, Count: keep.Count, Bytes: keep.Bytes, Last: keep.Last, Group: namespace}
 }
 
@@ -86,6 +89,9 @@ func (m *Messages) Write(c frame.Position, keep channel.Persist, list []channel.
 		if one.Rules == history.ForRules {
 			entries[i].InitialSent = m.initialCursor(channelOf(c), one.Prev)
 		}
+	}
+	if keep.UntilSent && m.room.none.Load() {
+		entries = m.withoutPublishes(c.App, entries)
 	}
 	answer := m.answer(done)
 	if done == nil && len(list) == 1 && list[0].Sent {

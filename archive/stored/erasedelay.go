@@ -145,7 +145,21 @@ func (rs *retentions) load(s *archive.Store) error {
 
 // keepOnDisk is keepOf with the previous limits, for as long as those are kept.
 func (en *env) keepOnDisk(c archive.Channel, limits channel.Persist) archive.Keep {
+	if limits.UntilSent {
+		return keepOf(c.Name, cmp.Or(en.formerLimits(c), limits))
+	}
 	return keepOf(c.Name, Widest(en.retentions.of(c).Kept, limits))
+}
+
+// formerLimits returns the limits of a channel's namespace if that no longer stores messages, but may still have some. Storing the channel
+// only for rules would remove them.
+func (en *env) formerLimits(c archive.Channel) channel.Persist {
+	ofWholeApp := en.retentions.of(archive.Channel{App: c.App})
+	r := cmp.Or(en.retentions.of(c), ofWholeApp)
+	if r.Removed && r.outlived(en.Clock.Now().UnixMilli()) {
+		return channel.Persist{}
+	}
+	return r.Kept
 }
 
 func (en *env) eraseDelay() time.Duration {
@@ -193,6 +207,9 @@ func (en *env) saveRetention(s *archive.Store, g group, r retention) {
 
 // adoptLimits protects the messages of a channel that is stored with some limits. Call it before the channel is written with other ones.
 func (en *env) adoptLimits(s *archive.Store, app string, keep archive.Keep) {
+	if keep.Group == archive.BacklogGroup {
+		return
+	}
 	found := channel.Persist{Age: keep.Age, Count: keep.Count, Bytes: keep.Bytes, Last: keep.Last}
 	en.retentions.mu.Lock()
 	defer en.retentions.mu.Unlock()

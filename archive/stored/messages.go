@@ -5,6 +5,7 @@
 //   - env.go, catalog.go: what the parts of Messages share, and what the disk has of each partition.
 //   - channel.go: what channels write.
 //   - undelivered.go: the cursors of rules, and the channels that are behind them.
+//   - backlog.go, backlogplan.go: the limit on the undelivered messages of an app.
 //   - part.go: what a disk has of a partition, and which nodes have the rest. Pure.
 //   - ask.go, fetch.go: what nodes ask one another, and how a disk gets what it lacks.
 //   - coverage.go: which nodes can stand in for one that is down. Pure.
@@ -72,6 +73,10 @@ type Config struct {
 	EraseDelay func() time.Duration
 	// AppBytes is how much an app may have on disk; 0: no limit.
 	AppBytes func() int64
+	// BacklogBytes is how much an app may have on disk only because rules have not delivered it. nil means no limit.
+	BacklogBytes func() int64
+	// Selected reports whether a message or presence rule selects a channel. BacklogBytes needs it.
+	Selected func(app, name string) bool
 	// Patience is for how long messages are looked for that only nodes have which are down; 0: until they are back or removed.
 	Patience func() time.Duration
 	// Quoted reports whether this node may still hold quotations of what a version of TableDeletions has deleted. It may be nil.
@@ -118,6 +123,7 @@ type Messages struct {
 	*spaceMonitor
 	*maintainer
 	*boundsFollower
+	*backlogKeeper
 	*backupWriter
 
 	end context.CancelFunc // ends life
@@ -148,6 +154,7 @@ func newMessages(c Config) *Messages {
 	m.spaceMonitor = &spaceMonitor{env: en}
 	m.maintainer = &maintainer{env: en, space: m.spaceMonitor}
 	m.boundsFollower = &boundsFollower{env: en, changed: wakeup.New(), bounds: map[string]Bounds{}}
+	m.backlogKeeper = &backlogKeeper{env: en, space: m.spaceMonitor, dropped: map[string]archive.Serial{}}
 	m.backupWriter = &backupWriter{env: en, eraser: m.eraser, catalog: m.catalog, client: m.peerClient, verifier: m.verifier, guard: m.damageGuard}
 	return m
 }
@@ -179,6 +186,9 @@ func (m *Messages) Prepare(keep channel.Persist) {
 	}
 }
 
+// IsOpen reports whether channels can write.
+func (m *Messages) IsOpen() bool { return m.store.Load() != nil }
+
 func (m *Messages) ensureOpen() {
 	if m.Dir == "" || m.store.Load() != nil {
 		return
@@ -201,7 +211,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
-		Appends: archiveAppends, Provisional: m.Provisional,
+		Appends: archiveAppends, Provisional: m.Provisional, SentFor: max(m.Retention, m.IDRetention),
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { m.repair.wake.Raise() },
 	})
 	if err != nil {
@@ -219,6 +229,7 @@ func (m *Messages) openArchive() error {
 	}
 	m.running.Go(func() { m.watchRoom(s) })
 	m.running.Go(func() { m.followBounds(s) })
+	m.running.Go(func() { m.boundBacklogs(s) })
 	m.running.Go(func() { m.repairDamage(s) })
 	m.running.Go(func() { m.eraseDeleted(s) })
 	m.running.Go(func() { m.removeSurplus(s) })

@@ -167,7 +167,9 @@ func (sm *spaceMonitor) watchApps(s *archive.Store) {
 	}
 	bytes, full := map[string]int64{}, fullApps{}
 	for _, sum := range s.Sums() {
-		bytes[sum.App] += sum.Bytes
+		if sum.Group != archive.BacklogGroup { // that has its own limit, which refuses nothing
+			bytes[sum.App] += sum.Bytes
+		}
 	}
 	was := sm.room.apps.Load()
 	for app, n := range bytes {

@@ -79,6 +79,9 @@ func (m *Messages) Undelivered(layout uint64, part uint32, parts int, yield func
 	complete = complete && len(m.unmerged(at)) == 0
 	m.catalog.mu.RUnlock()
 	err := s.Channels(ring.First(part, parts), ring.Last(part, parts), archive.Channel{}, func(c archive.Channel, u archive.Usage) bool {
+		if u.Sent == (archive.Serial{}) && u.Keep.Group == archive.BacklogGroup {
+			u.Sent = fromStart // a salvage has lost the cursor
+		}
 		if u.Sent == (archive.Serial{}) {
 			return m.life.Err() == nil
 		}

@@ -121,6 +121,8 @@ type History struct {
 	// Losses changes the meaning of HistoryResult.Complete on the last page of a query without After: the owner knows of no message
 	// that has expired or was removed to meet a limit.
 	Losses bool
+	// ForRule includes what is stored only for rules. It is not encoded, because a rule reads only the channels that its node owns.
+	ForRule bool
 }
 
 // Of says what kind of publishes a History is about.

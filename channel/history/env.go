@@ -32,6 +32,11 @@ type Persist struct {
 	Count int64
 	Bytes int64
 	Last  time.Duration // the latest message and its edits are kept up to this age, regardless of the other limits
+
+	// UntilSent keeps publishes only until rules have delivered them, and only rules read them from disk. Age bounds the wait.
+	UntilSent bool `json:"-"`
+	// ClientsOnly restricts UntilSent to the messages that realtime clients publish.
+	ClientsOnly bool `json:"-"`
 }
 
 // StreamConfig configures a channel's stream: its messages, numbered by offset within an epoch. The channel has one if Size and TTL are above 0.
@@ -42,4 +47,4 @@ type StreamConfig struct {
 }
 
 // KeepsSeveral reports whether more than a channel's latest message is stored.
-func (p Persist) KeepsSeveral() bool { return p != Persist{} && p.Count != 1 }
+func (p Persist) KeepsSeveral() bool { return p.Readable() && p.Count != 1 }

@@ -9,7 +9,8 @@ import (
 
 // An append takes far more memory than its text. Before a full buffer evicts messages, it therefore folds the appends that a later
 // keyframe contains: they keep only their position, IDs and receipt. A client that has missed them receives the keyframe, without a gap.
-// Persisted channels never fold, because their entries can still be written to disks, whose copies must be equal.
+// Persisted channels never fold, because their entries can still be written to disks, whose copies must be equal. A channel that
+// is stored only for rules does fold, because clients have nothing but its memory.
 
 const (
 	// A keyframe follows at least keyframeAppends appends, and adds at most keyframeShare bytes for each of them.

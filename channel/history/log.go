@@ -136,7 +136,7 @@ func (l *Log) Expire(env *Env) {
 		return
 	}
 	if b.loaded != nil {
-		if env.Persist == (Persist{}) {
+		if !env.Persist.Readable() {
 			b.stopPersisting()
 		}
 		b.expireLoaded(env.Since - loadedLifetime)

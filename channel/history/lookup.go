@@ -8,7 +8,7 @@ func (l *Log) Lookup(env *Env, request *frame.Lookup, page *Page) (*frame.Histor
 	if page != nil {
 		page.catchUp(env, b)
 		b, q.After = page.buf, q.After-page.skipped
-	} else if e, _ := b.findMessage(q.Serial); e == nil && env.Disk != nil {
+	} else if e, _ := b.findMessage(q.Serial); e == nil && env.readableDisk() != nil {
 		return nil, &Read{lookup: request, upTo: l.readable()}
 	}
 	return b.lookup(&q, &frame.HistoryResult{Req: q.Req, Serial: l.highWatermark.Format(env.Series), Complete: true}), nil

@@ -124,7 +124,7 @@ func (l *Log) Append(env *Env, d *frame.Delivery, ephemeral bool, from Publisher
 		l.buf = &buffer{first: 1}
 	}
 	b := l.buf
-	b.persisted = env.Disk != nil
+	b.persisted = env.readableDisk() != nil
 	l.completeAfter = serial.Max(l.completeAfter, b.add(l.last, env.Since, d))
 	last := len(b.entries) - 1
 	switch {

@@ -16,6 +16,9 @@ const (
 
 // Query answers a history request. If it needs the disk, it returns a Read instead, and must be called again with the resulting page.
 func (l *Log) Query(env *Env, q *frame.History, page *Page) (*frame.HistoryResult, *Read) {
+	if !q.ForRule {
+		env = env.forClients()
+	}
 	if q.ReceiptOf != "" {
 		return l.findReceipt(env, q, page)
 	}
@@ -56,7 +59,7 @@ func (l *Log) Query(env *Env, q *frame.History, page *Page) (*frame.HistoryResul
 // fromMemory picks from the visible entries, and from the older messages that survivors or the stream still have.
 func (p *picker) fromMemory(env *Env, b *buffer) {
 	q := p.q
-	p.buf, p.stored = b, env.Disk != nil
+	p.buf, p.stored = b, env.readableDisk() != nil
 	var older []entry
 	if !q.Raw && !p.stored {
 		older = b.surviving()

@@ -25,7 +25,7 @@ func (l *Log) Recover(env *Env, recent []*frame.Delivery, stored *StoredStream, 
 func (l *Log) rebuild(env *Env, list []*frame.Delivery, write func(Write)) {
 	last := serial.Parse(list[len(list)-1].Serial)
 	l.last, l.highWatermark = serial.Max(l.last, last), serial.Max(l.highWatermark, last)
-	r := &Replica{buf: buffer{persisted: true}}
+	r := &Replica{buf: buffer{persisted: !env.Persist.UntilSent}}
 	for _, d := range list {
 		stamp, age := serial.Parse(d.Serial), max(time.Duration(env.UnixMs-d.TimeMs)*time.Millisecond, 0)
 		if e := l.buf.at(stamp); e != nil {

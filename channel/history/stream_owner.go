@@ -47,7 +47,7 @@ func (l *Log) mark(env *Env, d *frame.Delivery) {
 		d.Epoch = strconv.FormatUint(xxhash.Sum64String(fmt.Sprintln(env.Series, l.last, env.UnixMs, env.App, env.Name)), 36)
 	}
 	m.Key, m.Floor = "", env.floor(&m)
-	m.Durable, m.ForgetMs = env.Disk != nil, env.UnixMs+env.epochLifetime().Milliseconds()
+	m.Durable, m.ForgetMs = env.readableDisk() != nil, env.UnixMs+env.epochLifetime().Milliseconds()
 	d.Mark = &m
 }
 
@@ -202,7 +202,7 @@ func (v streamView) query(q *frame.OffsetQuery) *frame.HistoryResult {
 // current returns the latest delivery of the epoch, or nil if a new epoch must begin. A durable epoch ends when the channel is no longer
 // persisted, because its last mark on disk would be out of date. st may be nil.
 func (st *stream) current(env *Env) *frame.Delivery {
-	if st.trusted() && (env.Disk != nil || !st.tip.d.Mark.Durable) {
+	if st.trusted() && (env.readableDisk() != nil || !st.tip.d.Mark.Durable) {
 		return st.tip.d
 	}
 	return nil

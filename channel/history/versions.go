@@ -238,7 +238,7 @@ func (b *buffer) keepEdit(env *Env) *frame.Delivery {
 	}
 	is := &r.versions[len(r.versions)-1].message
 	live := withWhole(e.delivery(), is)
-	onlyInMemory := env.Disk == nil || !b.isLoaded(e.delivery().Messages[0].Edit.Serial)
+	onlyInMemory := env.readableDisk() == nil || !b.isLoaded(e.delivery().Messages[0].Edit.Serial)
 	if onlyInMemory && (r.needsKeyframe() || b.expiresSoon(r.whole, env.Since-env.Retention/keyframes)) {
 		b.keepWhole(e, is)
 		r.whole, r.appends = b.first+uint64(i), 0

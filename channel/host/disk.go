@@ -36,6 +36,8 @@ type stored struct {
 	recovered channel.Stamp
 	// late counts the running writes of inherited publishes, which are visible before they are on this disk.
 	late atomic.Int32
+	// writing counts the running writes.
+	writing atomic.Int32
 	// damaged is set while reads fail with ErrDamaged.
 	damaged atomic.Bool
 	// missing is the error of the last read, if it could not locate the messages.
@@ -113,6 +115,12 @@ func inTurn[T any](r *readers, read func() (T, error)) (T, error) {
 	}
 }
 
+// needsOperator reports whether a read has failed because its messages are damaged, or only on nodes that are down.
+func needsOperator(err error) bool {
+	missing, unlocated := errors.AsType[*channel.UnlocatedError](err)
+	return errors.Is(err, channel.ErrDamaged) || unlocated && missing.Down != nil && missing.Down()
+}
+
 // keepsOnDisk reports whether a channel with these settings is persisted.
 func (h *Host) keepsOnDisk(of *channel.Settings) bool {
 	return of.Persist != (channel.Persist{}) && h.cfg.Archive != nil
@@ -160,6 +168,9 @@ func (a *activation) admit(now channel.Moment, batch []channel.Input) (ready []c
 		var read func()
 		read = func() {
 			list, err := inTurn(&host.readers, func() ([]*frame.Delivery, error) { return history.ReadRecent(host.cfg.Archive, a.position(), known) })
+			if settings.Persist.UntilSent && needsOperator(err) {
+				list, err = nil, nil // clients do not depend on the disk of such a channel
+			}
 			var stream *history.StoredStream
 			if err == nil && needsStream {
 				stream, err = inTurn(&host.readers, func() (*history.StoredStream, error) {
@@ -186,7 +197,7 @@ func (a *activation) admit(now channel.Moment, batch []channel.Input) (ready []c
 		read := a.state.ReadForEdit(d.held[0].Publish)
 		a.onceWritten(func() {
 			host.readers.run(func() {
-				p, err := inTurn(&host.readers, func() (*history.Page, error) { return read.Run(host.cfg.Archive, a.position()) })
+				p, err := inTurn(&host.readers, func() (*history.Page, error) { return host.readPage(read, a.position()) })
 				var refused []channel.Input
 				a.found(nil, func() {
 					switch {
@@ -331,6 +342,9 @@ func (a *activation) withDisk(now *channel.Moment, to *routes, effects []channel
 	} else if now.Disk.Refusal == frame.StorageLimit {
 		now.Disk.Overdraft = archive.Overdraft(a.state.App())
 	}
+	if a.state.Profile().Persist.UntilSent && now.Disk.Refusal != frame.DiskBehind {
+		now.Disk.Refusal = frame.Accepted // nobody has asked for storage, so the archive drops what has no room
+	}
 	if since := now.Disk.Since; !since.IsZero() {
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.UnixMs())*time.Millisecond)
 	}
@@ -352,10 +366,12 @@ func (f *routes) full(archive channel.Archive) bool {
 // write performs the effects for the disk. It is confirmed like a replica.
 func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 	var list []channel.Stored
+	var upTo channel.Stamp
 	late := int32(0)
 	for i := range effects {
 		if e := &effects[i]; e.Replicas&place != 0 {
 			d := e.Message.(*frame.Delivery)
+			upTo = serial.Parse(d.Serial)
 			if e.Backlog || e.Kind == channel.Erase {
 				late = 1
 			}
@@ -368,22 +384,27 @@ func (a *activation) write(effects []channel.Effect, place history.ReplicaSet) {
 			list = append(list, removal)
 		}
 	}
-	if len(list) == 0 {
+	if upTo.IsZero() {
 		return
 	}
-	upTo := list[len(list)-1].At
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.disk.over {
 		return // saveRest has written what the next term inherits
 	}
 	a.disk.given = serial.Max(a.disk.given, upTo)
-	list = withSent(list, a.ruleCursor())
 	a.disk.late.Add(late)
-	a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, list, func() {
+	first := a.disk.writing.Add(1) == 1
+	confirm := func() {
 		a.disk.late.Add(-late)
 		a.Offer(channel.Input{Kind: channel.InReplicated, Stream: history.DiskStream, UpTo: upTo}, actor.NoLimit)
-	})
+		a.disk.writing.Add(-1)
+	}
+	if len(list) == 0 && first { // these publishes are not stored, and no earlier one waits for the disk
+		confirm()
+		return
+	}
+	a.term.partition.host.cfg.Archive.Write(a.position(), a.state.Profile().Persist, withSent(list, a.ruleCursor()), confirm)
 }
 
 // saveRest writes the publishes that the next term inherits and assumes to be on disk. Nothing is written afterwards. a.mu is held.
@@ -431,7 +452,7 @@ func (a *activation) read(e *channel.Effect) {
 	}
 	if !host.readers.answer(a.onceWritten, func() {
 		var err error
-		in.Page, err = inTurn(&host.readers, func() (*history.Page, error) { return r.Run(host.cfg.Archive, a.position()) })
+		in.Page, err = inTurn(&host.readers, func() (*history.Page, error) { return host.readPage(r, a.position()) })
 		if err != nil {
 			a.unreadable(err)
 			refuse(a.disk.refusal())

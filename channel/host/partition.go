@@ -386,7 +386,9 @@ func (p *partition) activate(pos frame.Position, prepare func(*channel.State)) *
 	}
 	if p.host.keepsOnDisk(&a.state.Profile().Settings) {
 		// Retries may refer to publishes that were not inherited.
-		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.term.since.UnixMs() < a.state.Profile().IDRetention().Milliseconds()}
+		settings := a.state.Profile().HistoryConfig()
+		mayBeRetried := p.host.cfg.Clock.Now().UnixMilli()-p.term.since.UnixMs() < settings.IDRetention.Milliseconds()
+		a.disk = &stored{fresh: settings.Persist.Readable(), cold: mayBeRetried && settings.RecoversMemory()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {

@@ -47,7 +47,7 @@ func (r *replica) add(m *frame.CopyPart, settings channel.Settings, now time.Dur
 		c = &replicaChannel{Replica: channel.NewReplica(&settings)}
 		r.channels[key] = c
 	}
-	c.History().SetPersisted(settings.Persist != channel.Persist{})
+	c.History().SetPersisted(settings.Persist.Readable())
 	r.floor = c.Apply(m, &settings, r.floor, input.Time{Since: now, UnixMs: unixMs})
 	r.charge(m.App, c, c.Footprint())
 	return c

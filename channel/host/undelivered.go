@@ -21,6 +21,9 @@ func isWatched(s *channel.Settings) bool { return s.RuleSources&channel.SourceHi
 
 // appendStored adds a publish to a write, and notes whether rules have to deliver it.
 func appendStored(list []channel.Stored, d *frame.Delivery, s *channel.Settings) []channel.Stored {
+	if !s.Persist.Stores(d) {
+		return list
+	}
 	one := history.Encode(d)
 	one.Rules = history.NoRule
 	if isWatched(s) {
@@ -42,6 +45,18 @@ func (h *Host) saveCursor(app, name string, sent channel.Stamp) {
 	if settings := h.cfg.Settings(app, name); h.keepsOnDisk(&settings) && isWatched(&settings) {
 		h.cfg.Archive.Write(positionOf(app, name), settings.Persist, withSent(nil, sent), nil)
 	}
+}
+
+// readPage performs a read. Only rules see the publishes that are stored only for them.
+func (h *Host) readPage(r *history.Read, c frame.Position) (*history.Page, error) {
+	switch {
+	case h.cfg.Backlog == nil:
+	case r.ForRule():
+		r.MayLack(h.cfg.Backlog.Dropped(c.App))
+	default:
+		return r.Run(history.Hiding(h.cfg.Archive, h.cfg.Backlog.BeyondLimits(c)), c)
+	}
+	return r.Run(h.cfg.Archive, c)
 }
 
 // resumeRules reports the channels that earlier terms have left undelivered. They are not in memory, so nothing else would report them

@@ -73,6 +73,14 @@ func (p Problem) String() string {
 	return p.Summary + ": " + p.Detail + "; " + p.Remedy
 }
 
+// Backlog is the size of an app's undelivered messages on the disk of a node.
+type Backlog struct {
+	App      string `json:"app"`
+	Bytes    int64  `json:"bytes"`
+	Limit    int64  `json:"limit"`
+	Dropping bool   `json:"dropping,omitempty"`
+}
+
 // Conditions are facts about a node that only the node itself knows.
 type Conditions struct {
 	NoLease      bool              `json:"no_lease,omitempty"`
@@ -82,6 +90,7 @@ type Conditions struct {
 	Overloaded   bool              `json:"overloaded,omitempty"` // it has just rejected publishes or skipped deliveries, or keeps deferring reads
 	Repaired     bool              `json:"repaired,omitempty"`   // it has recently found damaged or outdated data
 	Unrepairable int               `json:"unrepairable,omitempty"`
+	Backlogs     []Backlog         `json:"backlogs,omitempty"`
 	Outboxes     []OutboxFailure   `json:"failing_outboxes,omitempty"`
 	Stalls       []OutboxStall     `json:"stalled_outboxes,omitempty"`
 

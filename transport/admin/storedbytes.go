@@ -16,10 +16,17 @@ const storedBytesTimeout = 2 * time.Second
 // singleApps is the number of apps up to which StoredBytes asks for each of them, instead of all apps together.
 const singleApps = 32
 
+// UndeliveredNamespace is the StoredSum.Namespace of messages that are stored only for rules.
+const UndeliveredNamespace = ":undelivered"
+
 // StoredBytes adds up the stored messages of at least some apps, on this node and the given other nodes. complete is false if a node did not answer.
 func (rl *Relay) StoredBytes(ctx context.Context, others, apps []string) (byApp map[string]int64, complete bool) {
 	byApp = map[string]int64{}
-	return byApp, rl.EachStoredSum(ctx, others, apps, func(sum StoredSum) { byApp[sum.App] += sum.Bytes - sum.AppendOverhead })
+	return byApp, rl.EachStoredSum(ctx, others, apps, func(sum StoredSum) {
+		if sum.Namespace != UndeliveredNamespace { // the app has not asked for that storage
+			byApp[sum.App] += sum.Bytes - sum.AppendOverhead
+		}
+	})
 }
 
 // EachStoredSum passes the sums that StoredBytes adds up to visit, one at a time. The app "" stands for all apps.

@@ -57,6 +57,7 @@ var (
 	unowned            = kind{"partitions_unowned", admin.Error, ""}
 	ruleFailing        = kind{"rule_failing", admin.Error, "rules are failing"}
 	rulePaused         = kind{"rule_paused", admin.Error, "rules are paused"}
+	backlogFull        = kind{"backlog_full", admin.Error, "apps lose undelivered messages"}
 	appWithheld        = kind{"app_withheld", admin.Error, "apps are not served"}
 	outboxFailing      = kind{"outbox_failing", admin.Error, "outboxes are failing"}
 	outboxStalled      = kind{"outbox_stalled", admin.Error, "outboxes are stalled"}
@@ -87,6 +88,7 @@ var (
 	secretRevoked       = kind{"secret_revoked", admin.Warning, "keys or settings have revoked secrets"}
 	reloadFailed        = kind{"reload_failed", admin.Warning, "nodes could not reload their configuration"}
 	ruleDegraded        = kind{"rule_degraded", admin.Warning, "rules are degraded"}
+	backlogLarge        = kind{"backlog_large", admin.Warning, "apps have many undelivered messages"}
 	workersLacking      = kind{"workers_lacking", admin.Warning, "worker groups lack capacity"}
 	workersFailing      = kind{"workers_failing", admin.Warning, "worker groups have failing jobs"}
 	backupOverdue       = kind{"backup_overdue", admin.Warning, ""}

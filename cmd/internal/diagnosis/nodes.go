@@ -167,6 +167,7 @@ func (a *assessment) member(m *cluster.MemberStatus) {
 func (a *assessment) figures(id string, f *admin.Figures, links *linkFindings) {
 	node := a.node(id)
 	a.conditions(id, &f.Conditions, links)
+	a.backlogs(id, &f.Conditions, links)
 	if len(f.Short) > 0 {
 		a.add(lowResources, admin.Problem{
 			Node: id, Summary: node + " is low on " + strings.Join(f.Short, " and "), Detail: "it refuses clients", Remedy: "raise its limits, or add nodes",

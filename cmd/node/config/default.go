@@ -38,7 +38,7 @@ func Default() Config {
 			VacatedDelay: 5 * time.Second, RestartGrace: 75 * time.Second,
 			Retention: 1_000_000, RetentionMax: 4_000_000, RetentionMaxBytes: 512 << 20,
 		},
-		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1), EraseDelay: time.Hour},
+		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1), BacklogBytes: 1 << 30, EraseDelay: time.Hour},
 		WebSocket: WebSocket{CompressionLevel: 1, CompressionMinSize: 256},
 		Admin:     Admin{Anonymous: "viewer"},
 		Limits:    Limits{NewApps: map[string]map[string]int{}, Plans: map[string]LimitSet{}},

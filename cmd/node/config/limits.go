@@ -89,6 +89,9 @@ func (c checker) limits() {
 		c.id("limits.plans", name, "plan")
 		c.limitSet("limits.plans."+name, c.cfg.Limits.Plans[name])
 	}
+	if n := c.cfg.Channels.BacklogBytes; n < 0 {
+		c.bad("channels.backlog_bytes", "%d is negative; give a number of bytes, such as 10GB, or 0 to keep undelivered messages only in memory", n)
+	}
 	if n := c.cfg.Channels.PersistAppBytes; n < 0 {
 		c.bad("channels.persist_app_bytes", "%d is negative; give a number of bytes, such as 10GB, or 0 for no limit", n)
 	}

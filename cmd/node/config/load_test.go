@@ -122,7 +122,7 @@ log: {level: debug, format: json}
 			}},
 		}},
 		StateEvents: StateEvents{VacatedDelay: 6 * time.Second, RestartGrace: 31 * time.Second, ReconnectGrace: new(32 * time.Second), LossGrace: 33 * time.Second, Retention: 5000, RetentionMax: 6000, RetentionMaxBytes: 7_000_000, RetentionAge: 8 * time.Hour},
-		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1, EraseDelay: 2 * time.Hour},
+		Channels:    Channels{IdleClose: 61 * time.Second, OccupancyInterval: 2 * time.Second, PresenceMembers: 300, PerConnection: 5000, Retention: 3 * time.Minute, Replicas: new(2), MinReplicas: 1, BacklogBytes: 1 << 30, EraseDelay: 2 * time.Hour},
 		Admin: Admin{Tokens: []string{"a-token-that-is-long"}, Access: []AdminAccess{{"grafana", "viewer", "a-token-to-look-with"}}, Anonymous: "metrics", OwnAccounts: []string{"acme"}, OIDC: AdminOIDC{
 			Issuer: "https://login.example", ClientID: "innkeeper", ClientSecret: "a-secret-of-the-client", URL: "https://ops.example/x", Claim: "groups", Values: []string{"sre"}, Scopes: []string{"groups"},
 		}},

@@ -38,7 +38,7 @@ func (b *inbox) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusBadRequest)
 	default:
 		b.texts = append(b.texts, testMessage.FindAllString(string(body), -1)...)
-		b.gaps += strings.Count(string(body), `channel.gap"`)
+		b.gaps += strings.Count(string(body), `"type":"gap"`)
 	}
 }
 

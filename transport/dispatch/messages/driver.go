@@ -84,7 +84,16 @@ func (r *rule) watches(sources channel.RuleSources, name string) bool {
 	if r.Rule.Format == dispatch.Pusher && r.source == channel.SourceOccupancy && !r.Rule.Pusher.Wants(webhook.SubscriptionCount, name) {
 		return false
 	}
+	if r.deliversClientEvents() && !r.Rule.Pusher.Wants(webhook.ClientEvent, name) {
+		return false
+	}
 	return r.source&sources != 0 && (r.Rule.Channels == nil || r.Rule.Channels.MatchString(name))
+}
+
+// deliversClientEvents reports whether the rule is that of Pusher's client_event webhook.
+func (r *rule) deliversClientEvents() bool {
+	events := r.Rule.Pusher.Events
+	return r.Rule.Format == dispatch.Pusher && r.source == channel.SourceHistory && events.Has(webhook.ClientEvent) && !events.Has(webhook.CacheMiss)
 }
 
 // driver starts the jobs of a rule's queue, and passes their results back.

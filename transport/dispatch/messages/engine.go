@@ -143,13 +143,26 @@ func (e *Engine) withApp(id string, f func(*app)) {
 // Wants returns what the rules watch in a channel.
 func (e *Engine) Wants(id, name string) (sources channel.RuleSources) {
 	e.withApp(id, func(a *app) {
+		clientsOnly := true
 		for _, r := range a.rules {
 			if r.watches(r.source, name) {
 				sources |= r.source
+				clientsOnly = clientsOnly && (r.source != channel.SourceHistory || r.deliversClientEvents())
 			}
+		}
+		if clientsOnly && sources&channel.SourceHistory != 0 {
+			sources |= channel.SourceClientsOnly
 		}
 	})
 	return sources
+}
+
+// ReadsHistory reports whether an app has a message or presence rule.
+func (e *Engine) ReadsHistory(id string) (found bool) {
+	e.withApp(id, func(a *app) {
+		found = slices.ContainsFunc(a.rules, func(r *rule) bool { return r.source == channel.SourceHistory })
+	})
+	return found
 }
 
 // Changed implements host.RuleNotifier.

@@ -11,7 +11,7 @@ import (
 // would wait until the item expires, which can take days. The wait gives an operator time to raise the limit of a proxy.
 const (
 	oversizedTimes = 3
-	oversizedFor   = 10 * time.Minute
+	oversizedFor   = rejectedFor
 	// An item waits for at most 1/oversizedPart of its channel's retention, so that later messages do not expire meanwhile.
 	oversizedPart = 3
 )

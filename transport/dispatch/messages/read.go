@@ -51,7 +51,7 @@ func readError(refusal frame.Refusal, err error) error {
 }
 
 func (j *job) history(ctx context.Context, t *task, q frame.History) (frame.HistoryResult, error) {
-	q.Raw = true
+	q.Raw, q.ForRule = true, true
 	r, err := j.cfg.Source.History(ctx, j.Rule.App, t.channel, q)
 	return r, readError(r.Refusal, err)
 }

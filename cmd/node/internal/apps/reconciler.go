@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/actor/std/wakeup"
@@ -33,6 +34,8 @@ type Rules struct {
 	Lifecycle *rules.Lifecycle
 	// Tapped returns what rules want to receive from a channel.
 	Tapped func(app, name string) channel.RuleSources
+	// ReadsHistory reports whether an app has a message or presence rule.
+	ReadsHistory func(app string) bool
 	// HasMemberRule reports whether an app has an enabled rule for member events.
 	HasMemberRule func(app string) bool
 }
@@ -69,6 +72,9 @@ type Reconciler struct {
 	onConfig     []func()
 
 	configuring sync.Mutex // held while the configuration is applied
+
+	backlogsSupported atomic.Bool // see membersStoreBacklogs
+	backlogsRefused   atomic.Bool // a channel may have settings from before that
 
 	updatingRules sync.Mutex
 	trimming      sync.Mutex // keeps older retention limits from replacing newer ones
@@ -130,6 +136,7 @@ func (r *Reconciler) followConfig(ctx context.Context) {
 		select {
 		case <-r.reloaded:
 		case <-check.C:
+			r.followBacklogSupport()
 			r.trimMessages(r.cfg.Messages.DueApps())
 			if files.Changed(append(rotation.Files(cfg.Apps), r.env.Live.TargetCAFiles()...)) {
 				r.reloadIssuers()

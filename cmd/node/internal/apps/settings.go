@@ -17,6 +17,9 @@ func (r *Reconciler) setChannelSettings(cfg *config.Config) {
 	withDialects := r.cfg.Dialects.ChannelSettings(native)
 	r.cfg.Settings.Set(func(app, name string) channel.Settings {
 		s := withDialects(app, name)
+		if s.Persist == (channel.Persist{}) {
+			s.Persist = r.storedForRules(cfg, app, name, &s)
+		}
 		s.MemberEvents = !s.Meta && r.MemberEvents.Enabled(app)
 		s.RegionEvents = s.Lifecycle && !s.ClosedWaits // with ClosedWaits, the app has not asked for Lifecycle
 		s.ClosedWaits = s.RuleSources&channel.SourceOccupancy != 0

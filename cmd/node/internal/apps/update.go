@@ -93,5 +93,6 @@ func (r *Reconciler) updateRules(ids []string) (affected []string) {
 	if err != nil {
 		r.env.Logger.Error("some rules could not be activated", "err", err) // a TLS file is missing
 	}
+	r.prepareBacklogs(ids)
 	return append(affected, r.MemberEvents.Refresh(ids)...)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
@@ -130,7 +131,7 @@ func (d *Delivery) Close() {
 
 // ForReconciler returns what the reconciler needs to change the rules. Call it after Bind.
 func (d *Delivery) ForReconciler() apps.Rules {
-	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, HasMemberRule: d.Dispatcher.HasMemberRule}
+	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, ReadsHistory: d.Messages.ReadsHistory, HasMemberRule: d.Dispatcher.HasMemberRule}
 }
 
 // Memory returns the bytes that deliveries charge to each app.
@@ -142,11 +143,11 @@ func (d *Delivery) Memory() map[string]int64 {
 	return apps
 }
 
-// retention returns how long a channel keeps messages for rules. Zero means as long as there is room.
+// retention returns how long a channel keeps messages for rules.
 func (d *Delivery) retention(app, name string) time.Duration {
 	s := d.cfg.Settings.Of(app, name)
 	if s.Persist != (channel.Persist{}) {
-		return s.Persist.Age
+		return max(s.Persist.Age, archive.BacklogAge)
 	}
 	return s.Retention
 }

@@ -95,6 +95,7 @@ func (m *Monitor) conditions() admin.Conditions {
 	c.StatementsDelayed = m.cfg.Accounting.StatementDelay.Cause()
 	c.Unlinked, c.Relays = diagnosis.BrokenLinks(links.Status().Members)
 	_, c.Unrepairable = m.cfg.Storage.Messages.Damage()
+	c.Backlogs = m.cfg.Storage.LargeBacklogs()
 	c.Unavailable, c.UnavailableOn = m.cfg.Storage.Messages.Unavailable()
 	lost := m.cfg.Accounting.PastUsage.Lost()
 	c.LostUsageFiles, c.LostUsage = len(lost), lost[:min(len(lost), lostUsageReported)]

@@ -65,11 +65,13 @@ func Open(env *component.Env, cfg Config) (*Storage, error) {
 	s := &Storage{env: env, view: view, Replicas: replicas.New(view.Log, view.Table), JobErrors: &JobErrorEraser{view: view, logger: env.Logger}}
 	c := stored.Config{
 		Node: env.NodeID, Cluster: holders{view}, Log: view.Log, Spread: view.Tables.Spread, Known: view.Lease.Held,
-		Persist:    func(app, name string) channel.Persist { return cfg.Settings.Of(app, name).Persist },
-		EraseDelay: func() time.Duration { return env.Live.Load().Channels.EraseDelay },
-		AppBytes:   func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
-		Patience:   func() time.Duration { return env.Live.Load().Channels.PersistWait },
-		Forget:     s.forget, CountInMemory: s.countInMemory, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
+		Persist:      func(app, name string) channel.Persist { return cfg.Settings.Of(app, name).Persist },
+		EraseDelay:   func() time.Duration { return env.Live.Load().Channels.EraseDelay },
+		AppBytes:     func() int64 { return int64(env.Live.Load().Channels.PersistAppBytes) },
+		BacklogBytes: func() int64 { return int64(env.Live.Load().Channels.BacklogBytes) },
+		Selected:     func(app, name string) bool { return cfg.Settings.Of(app, name).RuleSources&channel.SourceHistory != 0 },
+		Patience:     func() time.Duration { return env.Live.Load().Channels.PersistWait },
+		Forget:       s.forget, CountInMemory: s.countInMemory, Quoted: s.JobErrors.pending, Recovered: s.recovered, InSync: s.inSyncNodes,
 		Retention: env.Config.Channels.Retention, IDRetention: gateway.ResendsFor, Replicas: *env.Config.Channels.Replicas,
 		Provisional: func() bool { return view.Store.View().Level < raftstore.LevelOldest },
 		Fail:        env.Fail, Logger: env.Logger, Clock: view.Clock, FS: archive.TimedFS(cfg.FS, cfg.Record.Writes.BeginWrite),

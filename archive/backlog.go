@@ -1,0 +1,221 @@
+package archive
+
+import (
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// The publishes after Usage.Sent are a channel's backlog. They outlast the channel's limits for up to BacklogAge, unless an Entry drops
+// them. None of this changes the format of a row.
+
+const (
+	// BacklogGroup is the Keep.Group of channels that are stored only for rules. Their limit is Options.SentFor. No namespace has a colon.
+	BacklogGroup = ":undelivered"
+	// BacklogAge is how long a publish waits for rules.
+	BacklogAge = 72 * time.Hour
+	// heldRecheck is how often a held channel is trimmed. That restores Store.held after a start.
+	heldRecheck = 10 * time.Minute
+)
+
+// heldChannel is a channel of a namespace whose oldest publish is beyond its limits and has not been sent.
+type heldChannel struct {
+	Channel
+	group string
+	usage Usage
+}
+
+// ageLimit returns the age beyond which publishes that were sent are removed, or 0.
+func (o *Options) ageLimit(k *Keep) time.Duration {
+	if k.Group == BacklogGroup && o.SentFor > 0 {
+		return o.SentFor
+	}
+	return k.Age
+}
+
+// awaitsRules reports whether a publish must stay although it is beyond the channel's limits.
+func (r *row) awaitsRules(at Serial, nowMs int64) bool {
+	selected := r.Sent != (Serial{}) || r.keep.Group == BacklogGroup
+	return selected && r.Sent.Less(at) && r.dropped.Less(at) && at.Ms >= nowMs-BacklogAge.Milliseconds()
+}
+
+// isDropped reports whether a publish must go although it is within the channel's limits.
+func (r *row) isDropped(at Serial) bool { return r.keep.Group == BacklogGroup && !r.dropped.Less(at) }
+
+// heldUntil returns when a channel is trimmed again whose oldest publish awaits rules, unless Usage.Sent advances earlier.
+func (w *writer) heldUntil(r *row, oldest Serial) int64 {
+	expires := oldest.Ms + BacklogAge.Milliseconds() + 1
+	if r.keep.Group == BacklogGroup {
+		return expires
+	}
+	return min(expires, w.opt.Now()+heldRecheck.Milliseconds())
+}
+
+// advanceSent raises Usage.Sent, and schedules the removal of what that releases.
+func (w *writer) advanceSent(r *row, to Serial) {
+	if !r.Sent.Less(to) {
+		return
+	}
+	r.Sent = to
+	switch {
+	case !r.stored:
+	case r.keep.Group == BacklogGroup:
+		w.due(r, min(r.dueMs, w.opt.Now()+w.ageMs(r)))
+	case w.isHeld(r):
+		w.due(r, max(w.opt.Now(), 1))
+	}
+}
+
+// isHeld needs no lock, because only the writer changes Store.held.
+func (w *writer) isHeld(r *row) bool {
+	_, found := w.held[r.number]
+	return found
+}
+
+// setHeld records whether a channel is held, and its current size.
+func (w *writer) setHeld(r *row, held bool) {
+	held = held && r.Count > 0 && r.keep.Group != BacklogGroup
+	if !held && !w.isHeld(r) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !held {
+		delete(w.held, r.number)
+		return
+	}
+	c, _ := parseChannel(r.key) // made by channelKey
+	w.held[r.number] = heldChannel{c, r.keep.Group, Usage{Count: r.Count, Bytes: r.Bytes, Overhead: r.Overhead}}
+}
+
+// withHeld moves the publishes of held channels from the sums of their namespaces to BacklogGroup. s.mu is held.
+func (s *Store) withHeld(list []Sum) []Sum {
+	if len(s.held) == 0 {
+		return list
+	}
+	index := make(map[[2]string]int, len(list))
+	for i, sum := range list {
+		index[[2]string{sum.App, sum.Group}] = i
+	}
+	for _, c := range s.held {
+		from, listed := index[[2]string{c.App, c.group}]
+		if !listed {
+			continue
+		}
+		backlog := [2]string{c.App, BacklogGroup}
+		if _, found := index[backlog]; !found {
+			index[backlog], list = len(list), append(list, Sum{App: c.App, Group: BacklogGroup})
+		}
+		list[from].add(c.usage, -1)
+		list[index[backlog]].add(c.usage, 1)
+	}
+	return list
+}
+
+// BacklogBytes returns the size of BacklogGroup in each app, as in Sums. It includes the publishes that were sent recently.
+func (s *Store) BacklogBytes() map[string]int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	byApp := map[string]int64{}
+	for key, u := range s.groups {
+		if strings.HasSuffix(key, BacklogGroup) {
+			app, _, _ := cutText([]byte(key[1:])) // made by groupKey
+			byApp[app] += u.Bytes
+		}
+	}
+	for _, c := range s.held {
+		byApp[c.App] += c.usage.Bytes
+	}
+	return byApp
+}
+
+// BacklogChannels returns the channels that BacklogBytes counts for some apps. It looks at all channels.
+func (s *Store) BacklogChannels(wanted func(app string) bool) (list []ChannelUsage, err error) {
+	held := map[Channel]bool{}
+	s.mu.Lock()
+	for _, c := range s.held {
+		held[c.Channel] = true
+	}
+	s.mu.Unlock()
+	err = s.Channels(0, 1<<64-1, Channel{}, func(c Channel, u Usage) bool {
+		if wanted(c.App) && (u.Keep.Group == BacklogGroup || held[c]) {
+			list = append(list, ChannelUsage{c, u})
+		}
+		return true
+	})
+	return list, err
+}
+
+// Sizes is like Read, but gives only what each publish adds to Usage.Bytes.
+func (s *Store) Sizes(c Channel, r Range, yield func(at Serial, bytes int64)) error {
+	return readPublishes(s, c, r, func(iter *pebble.Iterator) error {
+		for ok := iter.First(); ok; ok = iter.Next() {
+			value := iter.LazyValue()
+			yield(serialAt(iter.Key()[9:]), int64(len(iter.Key())+value.Len()))
+		}
+		return nil
+	})
+}
+
+// BeyondLimits returns the newest publish of a channel that its limits would have removed if rules had sent it, or zero. It reads at most as
+// much as those limits allow.
+func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
+	err = s.use(func(e *engine) error {
+		number, found, err := e.number(c)
+		if err != nil || !found {
+			return err
+		}
+		st, _, err := e.state(number)
+		if err != nil || st.Sent == (Serial{}) {
+			return err
+		}
+		iter, err := pebbleDB(e).NewIter(rangeBounds(Range{}, number))
+		if err != nil {
+			return err
+		}
+		if iter.SeekLT(entryKey(number, s.opt.visibleFrom(&st, iter))) {
+			newest = serialAt(iter.Key()[9:])
+		}
+		return iter.Close()
+	})
+	return newest, err
+}
+
+// visibleFrom returns the serial from which a channel's publishes are within its limits, including their slack. It moves iter.
+func (o *Options) visibleFrom(st *state, iter *pebble.Iterator) (from Serial) {
+	k, nowMs := &st.keep, o.Now()
+	if k.Age > 0 {
+		from.Ms = max(nowMs-(k.Age+k.Age/slack).Milliseconds(), 0)
+	}
+	var kept state
+	kept.keep, kept.appends, kept.others, kept.overhead = *k, noneCounted, noneCounted, noneCounted
+	for ok := st.exceedsLimits() && iter.Last(); ok; ok = iter.Prev() {
+		at := serialAt(iter.Key()[9:])
+		kept.add(Usage{Count: 1, Bytes: int64(len(iter.Key()) + len(iter.Value()))}, 1)
+		kept.noteClass(o.weigh(iter.Value()), at, 1)
+		if kept.exceedsLimits() || at.Less(from) {
+			from = later(from, at.next())
+			break
+		}
+	}
+	if keepsNewest := k.Last > 0 && st.newest.Ms+k.Last.Milliseconds() >= nowMs; keepsNewest && st.newest.Less(from) {
+		return st.newest
+	}
+	return from
+}
+
+// exceedsLimits reports whether a channel has more messages or bytes than its limits and their slack allow.
+func (s *state) exceedsLimits() bool {
+	k := &s.keep
+	tooMany := k.Count > 0 && s.counted() > k.Count+k.Count/slack
+	tooLarge := k.Bytes > 0 && s.limitedBytes() > k.Bytes+k.Bytes/slack
+	return tooMany || tooLarge
+}
+
+func (s Serial) next() Serial {
+	if s.N == last.N {
+		return Serial{Ms: s.Ms + 1}
+	}
+	return Serial{Ms: s.Ms, N: s.N + 1}
+}
