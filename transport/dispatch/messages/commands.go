@@ -59,7 +59,7 @@ func (e *Engine) Skip(app, id string, name *string) (events int) {
 
 func (e *Engine) eachParked(id, ruleID string, only *string, f func(*rule, *entry)) {
 	e.withApp(id, func(a *app) {
-		r := a.rule(ruleID)
+		r := a.enabledRule(ruleID)
 		if r == nil {
 			return
 		}

@@ -23,6 +23,7 @@ type rule struct {
 	queue      *queue // guarded by app.mu
 	countStore *countStore
 	marker     marker // guarded by app.mu
+	resumed    bool   // it has been enabled again, and its backoffs remain to be reset; guarded by app.mu
 
 	overflowed bool // dropped channels have been logged during this outage; belongs to the worker's goroutine
 }
@@ -64,6 +65,8 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	})
 	if inherited {
 		r.queue.limits.takeover = l.takeover
+	}
+	if inherited || r.isDisabled() {
 		w.Wake()
 	}
 	return r
@@ -113,6 +116,15 @@ func (d *driver) Step(now time.Time, _ bool) runner.Next {
 		q.delayInherited(now, wait)
 	}
 	q.scheduler.Throttled, _ = d.session.SetWaitingBytes(waitingChannelBytes * len(q.entries))
+	if until := d.holdsUntil(now); !until.IsZero() {
+		d.app.mu.Unlock()
+		return d.hold(now, until)
+	}
+	if d.resumed {
+		d.resumed = false
+		q.resetBackoff(now)
+		d.countStore.wake(d.Rule.App) // the rule may owe a marker
+	}
 	for b := q.next(now); b != nil; b = q.next(now) {
 		j := &job{driver: d, batch: b, until: now.Add(min(d.cfg.LeaseTTL-d.Rule.Timeout, d.Rule.Timeout/3))}
 		d.session.Touch(now)
@@ -130,6 +142,15 @@ func (d *driver) Step(now time.Time, _ bool) runner.Next {
 		d.reportDropped(dropped)
 	}
 	return runner.Next{Deadline: deadline, Idle: true}
+}
+
+// hold is the step of a disabled rule.
+func (d *driver) hold(now, until time.Time) runner.Next {
+	if now.Before(until) {
+		return runner.Next{Deadline: until, Idle: true}
+	}
+	d.cfg.Expired(d.Rule.App)
+	return runner.Next{Deadline: now.Add(time.Second), Idle: true} // in case the rule is still served
 }
 
 func (d *driver) reportDropped(channels int) {

@@ -48,6 +48,9 @@ type Config struct {
 	Keeps    func(app, channel string) time.Duration
 	Debounce time.Duration // least time between two deliveries of a channel's occupancy; 1 s when zero
 
+	// Expired is called when a disabled rule has reached the end of its time. It should call Replace. Only SetDisabled needs it.
+	Expired func(app string)
+
 	// CountStore is optional. Without it, undelivered counts exist only in memory, and slow requests are not recorded.
 	CountStore *CountStoreConfig
 
@@ -118,7 +121,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 		e.apps.Delete(id)
 	}
 	a.mu.Unlock()
-	if counted || started || e.countStore.owesRestore(next) {
+	if counted || started || e.countStore.mayOweMarker(next) {
 		e.countStore.wake(id)
 	}
 	if counted && started && e.countStore != nil { // for an app's first such rule, the channels report when their settings change
@@ -194,7 +197,7 @@ func (e *Engine) TermEnded(part uint32, epoch uint64) {
 // Retry ends the backoffs and pauses of a rule on this node. It reports whether the rule exists.
 func (e *Engine) Retry(id, ruleID string) (found bool) {
 	e.withApp(id, func(a *app) {
-		if r := a.rule(ruleID); r != nil {
+		if r := a.enabledRule(ruleID); r != nil {
 			r.queue.resetBackoff(time.Now())
 			r.Wake()
 			found = true
@@ -210,7 +213,7 @@ func (e *Engine) Status() []dispatch.RuleStatus { return e.Select(dispatch.Selec
 func (e *Engine) Select(sel dispatch.Selection) []dispatch.RuleStatus {
 	return e.runtime.Select(sel, func(w *runner.Worker) (status dispatch.RuleStatus, found bool) {
 		e.withApp(w.Rule.App, func(a *app) {
-			if r := a.rule(w.Rule.ID); r != nil {
+			if r := a.enabledRule(w.Rule.ID); r != nil {
 				status, found = r.Status(r.queue.progress(time.Now())), true
 			}
 		})
@@ -230,6 +233,7 @@ type app struct {
 	mu       sync.Mutex // guards the rules and their queues; the host calls in with its own locks held
 	rules    []*rule
 	finals   finals
+	disabled map[string]time.Time // by rule ID; see SetDisabled
 }
 
 // changed queues a channel for the rules that watch it, and reports whether there are any.

@@ -18,7 +18,8 @@ import (
 // An occupancy rule that has missed counts sends one gap marker for all channels, after which its receiver forgets them. The node that sends
 // the marker records its acceptance, and every node then repeats the counts of its channels. The counts therefore follow the marker.
 //
-// After a restore, message and presence rules send such a marker too. dispatch.Restores records it.
+// After a restore, message and presence rules send such a marker too. dispatch.Restores records it. They also send one if they were
+// disabled for longer than their messages wait.
 
 // allChannels is the name under which a marker is queued. No channel has it, but it has an owner as they do.
 const allChannels = ""
@@ -46,11 +47,11 @@ type marker struct {
 
 func (l *countStore) restores() dispatch.Restores { return dispatch.Restores{Log: l.Log} }
 
-// owesRestore reports whether one of the rules has to report a restore.
-func (l *countStore) owesRestore(rules []*rule) bool {
+// mayOweMarker reports whether one of the rules has to report a restore, or may have to report that it was disabled for too long.
+func (l *countStore) mayOweMarker(rules []*rule) bool {
 	return l != nil && slices.ContainsFunc(rules, func(r *rule) bool {
 		_, due := l.restores().Due(&r.Rule)
-		return due
+		return due || r.source == channel.SourceHistory && r.Rule.Resumed != 0
 	})
 }
 
@@ -92,7 +93,7 @@ func (k *countSync) writeMarker(ctx context.Context, r *rule, m markerRow, was u
 }
 
 func (k *countSync) rules() (rules []*rule) {
-	k.app.locked(func() { rules = slices.Clone(k.app.rules) })
+	k.app.locked(func() { rules = slices.DeleteFunc(slices.Clone(k.app.rules), (*rule).isDisabled) })
 	return rules
 }
 
@@ -146,7 +147,7 @@ func (k *countSync) sendMarker(ctx context.Context, r *rule) error {
 	if counts && (local.repeatedMs != m.AcceptedMs || local.repeatedRestore != reported) {
 		k.Owner().RepeatCounts(k.id)
 	}
-	nowMs, resumed, lost := k.engine.cfg.Clock.Now().UnixMilli(), counts && r.Rule.Resumed > m.Resumed, counts && m.Losses > m.Reported
+	nowMs, resumed, lost := k.engine.cfg.Clock.Now().UnixMilli(), r.Rule.Resumed > m.Resumed, counts && m.Losses > m.Reported
 	restore, restored := k.restores().Due(&r.Rule)
 	k.unfinished = k.unfinished || resumed || lost || restored
 	switch {

@@ -8,10 +8,12 @@ import (
 	"innkeeper/transport/dispatch"
 )
 
-// Probe returns nil if there is no such rule.
-func (e *Engine) Probe(app, id string) *dispatch.Probe {
-	w := e.runtime.Worker(app, id)
-	if w == nil {
+// Probe returns nil if there is no such rule, or if it is disabled.
+func (e *Engine) Probe(appID, id string) *dispatch.Probe {
+	w := e.runtime.Worker(appID, id)
+	var disabled bool
+	e.withApp(appID, func(a *app) { disabled = a.enabledRule(id) == nil })
+	if w == nil || disabled {
 		return nil
 	}
 	return w.Probe(func(ctx context.Context, to *dispatch.Sink) error {

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
@@ -24,6 +26,9 @@ func (j *job) read(t *task) ([]dispatch.Item, error) {
 	case j.source == channel.SourceHistory && t.channel == allChannels:
 		j.app.mu.Lock()
 		defer j.app.mu.Unlock()
+		if j.marker.restore == (event.Restore{}) {
+			return []dispatch.Item{j.session.Sink.Gap("", strconv.FormatInt(j.Rule.Resumed, 10), "the rule was disabled for too long")}, nil
+		}
 		return []dispatch.Item{j.session.Sink.RestoreGap(j.marker.restore)}, nil
 	case j.source == channel.SourceHistory && t.skip:
 		return j.readSkipped(t), nil

@@ -79,7 +79,8 @@ func New(env *component.Env, cfg Config) *Delivery {
 		CountStore: &messages.CountStoreConfig{
 			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts,
 		},
-		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
+		Expired: func(app string) { d.serveAgain([]string{app}) },
+		Source:  &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})

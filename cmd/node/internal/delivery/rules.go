@@ -38,6 +38,10 @@ func (s *ruleSource) rulesOf(id string) (list []dispatch.Rule, retained bool) {
 		return nil, true
 	}
 	list, unread := terms.ServedRules(app, s.webhooks.Serve(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
+	if holding := s.withHoldingRules(app); holding != nil {
+		disabled, _ := terms.ServedRules(holding, nil, s.env.Live.TargetTLS) // they need no files until they are enabled
+		list = append(list, disabled...)
+	}
 	if unread != nil {
 		s.env.Logger.Error("a rule cannot deliver: this node cannot read the rule's files; copy them to this node and send SIGHUP", "app", id, "err", unread)
 	}
@@ -144,7 +148,9 @@ func (e engines) Replace(app string, rules []dispatch.Rule) error {
 			events = append(events, r)
 		}
 	}
-	usable := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return r.Unusable != "" })
+	disabled := e.d.source.disabledAmong(app, messages)
+	e.d.Messages.SetDisabled(app, disabled)
+	usable := slices.DeleteFunc(slices.Clone(rules), func(r dispatch.Rule) bool { return r.Unusable != "" || !disabled[r.ID].IsZero() })
 	e.d.Index.set(app, len(usable)+len(e.d.source.ignoredRules(dispatch.OfApps(app))))
 	return errors.Join(e.d.Hooks.Replace(app, hooks), e.d.Messages.Replace(app, messages), e.d.Dispatcher.Replace(app, events))
 }

@@ -5,7 +5,9 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"time"
 
+	"innkeeper/archive"
 	"innkeeper/cmd/node/config"
 	"innkeeper/cmd/node/internal/apps/definition"
 	"innkeeper/transport/auth"
@@ -199,13 +201,18 @@ func (s ruleOps) followOn(app string, was, is *auth.Rule) {
 	}
 }
 
-// resumedAt returns ResumedMs for a changed rule. It increases if the target of an occupancy rule may have counts that nothing would correct.
+// resumedAt returns ResumedMs for a changed rule. It increases if the target of an occupancy rule may have counts that nothing would correct,
+// or if the messages of a disabled rule have stopped waiting for it.
 func resumedAt(was, is *auth.Rule) int64 {
 	var before, after struct {
 		Source   string
 		Channels any
 	}
 	unreadable := json.Unmarshal(was.Config, &before) != nil
+	disabledFor := time.Duration(is.ModifiedMs-max(was.CreatedMs, was.ModifiedMs)) * time.Millisecond
+	if was.Disabled && dispatch.ReadsHistory(before.Source) && disabledFor >= archive.BacklogAge {
+		return is.ModifiedMs
+	}
 	if is.Disabled || json.Unmarshal(is.Config, &after) != nil || after.Source != dispatch.SourceChannelOccupancy {
 		return was.ResumedMs
 	}
