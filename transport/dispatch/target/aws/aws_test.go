@@ -113,6 +113,8 @@ func TestErrorClasses(t *testing.T) {
 		{&SQS, queueURL, reply{400, "", `{"__type":"com.amazonaws.sqs#QueueDoesNotExist"}`}, target.Setup},
 		{&SQS, queueURL, reply{400, "", `{"__type":"com.amazonaws.sqs#RequestThrottled"}`}, target.Retry},
 		{&SQS, queueURL, reply{200, "", `{"Failed":[{"Id":"0","Code":"InvalidMessageContents","SenderFault":true}]}`}, target.Refused},
+		{&SQS, queueURL, reply{200, "", `{"Failed":[{"Id":"0","Code":"InvalidParameterValue","SenderFault":true,` +
+			`"Message":"One or more parameters cannot be validated. Reason: Message must be shorter than 1024 bytes."}]}`}, target.TooLarge},
 		{&SQS, queueURL, reply{200, "", `{"Failed":[{"Id":"0","Code":"InternalError"}]}`}, target.Retry},
 		{&SQS, queueURL, reply{200, "", `{}`}, target.Retry},
 		{&SQS, queueURL, reply{200, "", `<html>`}, target.Retry},
