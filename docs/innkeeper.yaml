@@ -162,7 +162,7 @@ apps:
     mutable_messages: true
     # Send updates and appends to Pusher and Centrifugo clients, as the messages NAME.update and NAME.append.
     forward_edits: false
-    # Store messages on disk for this long, so that they survive a restart of all nodes. Default: in memory only, for channels.retention.
+    # Store messages on disk for this long, so that they survive a restart of all nodes. 0s keeps them only in memory. Default: on disk only until rules have delivered them.
     persist: 72h
     # Store approximately this many messages per channel on disk. If persist is also set, the stricter limit applies.
     persist_messages: 100000
@@ -312,6 +312,9 @@ channels:
   # Maximum uncompressed size of one app's stored messages on a node. Further messages are rejected until older ones expire or are deleted.
   # 0 means no limit.
   persist_app_bytes: 0
+  # Maximum uncompressed size of one app's messages that wait on a node's disk for message and presence rules. Beyond it, the oldest are
+  # dropped. 0 keeps them only in memory.
+  backlog_bytes: 1073741824
   # If all nodes that store a channel's messages are down, the channel is unavailable. After this long, the messages are discarded, and
   # returning clients are notified of the gap. 0s waits until a node returns or all of them are removed with "innkeeper cluster remove".
   persist_wait: 0s
