@@ -7,7 +7,7 @@ import (
 
 // This file decides how large the backlog of an app may be, and which part of it is dropped. It is pure.
 
-// backlogLimit returns the bound of each app's backlog. Together, the backlogs take at most half of the room that they could have. If they
+// backlogLimit returns the bound of each app's backlog. Together, the backlogs take at most half of the disk space that they could have. If they
 // exceed that, the largest ones shrink, and an app within an equal share loses nothing.
 func backlogLimit(configured, spare int64, byApp map[string]int64) int64 {
 	sizes, room := slices.Sorted(maps.Values(byApp)), spare

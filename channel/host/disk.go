@@ -343,7 +343,7 @@ func (a *activation) withDisk(now *channel.Moment, to *routes, effects []channel
 		now.Disk.Overdraft = archive.Overdraft(a.state.App())
 	}
 	if a.state.Profile().Persist.UntilSent && now.Disk.Refusal != frame.DiskBehind {
-		now.Disk.Refusal = frame.Accepted // nobody has asked for storage, so the archive drops what has no room
+		now.Disk.Refusal = frame.Accepted // the app has not asked for storage, so the archive drops what does not fit
 	}
 	if since := now.Disk.Since; !since.IsZero() {
 		now.Age = max(now.Age, time.Duration(now.UnixMs-since.UnixMs())*time.Millisecond)
