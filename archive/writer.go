@@ -21,6 +21,11 @@ type Entry struct {
 	Aside   bool     // it is no message, so that it does not count as the newest one
 	Sent    bool     // no publish: Usage.Sent is at least At
 	Trimmed bool     // no publish: Usage.Trimmed is at least At
+
+	// These are not part of a backup.
+	Dropped     bool   `msgpack:"-"` // no publish: those up to At no longer wait for rules
+	InitialSent Serial `msgpack:"-"` // becomes Usage.Sent if that is zero
+	ClearsSent  bool   `msgpack:"-"` // no rule delivers the publish, so Usage.Sent becomes zero
 }
 
 // op is something to be written.
@@ -75,6 +80,9 @@ func (s *Store) SetMark(name string, value []byte, done func(error)) error {
 	return s.enqueue(op{mark: name, value: value, done: done})
 }
 
+// isLazy reports whether an op only advances Usage.Sent. It then shares the next commit, or waits for Options.Every.
+func (o *op) isLazy() bool { return o.done == nil && len(o.entries) == 1 && o.entries[0].Sent }
+
 // opCost is what an op takes beside its data.
 const opCost = 256
 
@@ -93,7 +101,9 @@ func (s *Store) enqueue(o op) error {
 	}
 	s.queue = append(s.queue, o)
 	s.waiting += o.size
-	s.wake.Raise()
+	if !o.isLazy() {
+		s.wake.Raise()
+	}
 	return nil
 }
 
@@ -138,7 +148,8 @@ type row struct {
 	fresh []sized // publishes that it writes
 	gone  Serial  // it removes those up to here
 
-	thinned int64 // how many were left when it was within its bounds, or thinned out
+	dropped Serial // see Entry.Dropped
+	thinned int64  // how many were left when it was within its bounds, or thinned out
 }
 
 // sized is a publish and what it takes; 0: it was removed.
@@ -394,6 +405,11 @@ func (w *writer) apply(o *op) error {
 	if o.mark != "" {
 		return w.setMark(o.mark, o.value)
 	}
+	if o.isLazy() && w.rows[string(channelKey(o.channel))] == nil {
+		if _, found, err := w.number(o.channel); err != nil || !found {
+			return err // a channel without publishes has no row, and needs no commit
+		}
+	}
 	r, err := w.row(o.channel, o.keep)
 	if err != nil {
 		return err
@@ -421,7 +437,7 @@ func (w *writer) apply(o *op) error {
 			return err
 		}
 	}
-	if k := r.keep; k.Count > 0 && r.counted() > k.Count+k.Count/slack || k.Bytes > 0 && r.limitedBytes() > k.Bytes+k.Bytes/slack || k.Last > 0 && r.hasGrown(r.Count) {
+	if r.exceedsLimits() || r.keep.Last > 0 && r.hasGrown(r.Count) {
 		w.isOver(r)
 	}
 	return nil
@@ -500,12 +516,13 @@ func (w *writer) sum(r *row, v Usage, sign int64) {
 
 // regroup changes what a channel keeps.
 func (w *writer) regroup(r *row, keep Keep) (err error) {
+	previousAge := w.opt.ageLimit(&r.keep)
 	if r.stored && keep.Group != r.keep.Group {
 		w.sum(r, r.Usage, -1)
 		r.keep.Group = keep.Group
 		w.sum(r, r.Usage, 1)
 	}
-	if (r.keep.Age != keep.Age || r.keep.Last != keep.Last) && r.stored {
+	if (previousAge != w.opt.ageLimit(&keep) || r.keep.Last != keep.Last || w.isHeld(r)) && r.stored {
 		w.due(r, max(w.opt.Now(), 1))
 	}
 	if r.keep.Last == 0 && keep.Last > 0 {
@@ -519,11 +536,25 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 func (w *writer) entry(r *row, e *Entry) error {
 	switch { // of a channel without messages nothing is written
 	case e.Sent:
-		r.Sent = later(r.Sent, e.At)
+		w.advanceSent(r, e.At)
+		return nil
+	case e.Dropped:
+		if r.stored {
+			r.dropped = later(r.dropped, e.At)
+			w.due(r, max(w.opt.Now(), 1))
+		}
 		return nil
 	case e.Trimmed:
 		r.Trimmed = later(r.Trimmed, e.At)
 		return nil
+	}
+	if e.ClearsSent {
+		r.Sent = Serial{}
+		if w.isHeld(r) {
+			w.due(r, max(w.opt.Now(), 1))
+		}
+	} else if r.Sent == (Serial{}) {
+		r.Sent = e.InitialSent
 	}
 	key := entryKey(r.number, e.At)
 	var u Usage
@@ -626,6 +657,7 @@ func (w *writer) name(r *row) error {
 func (w *writer) store(r *row) error {
 	key := numberKey(rowState, r.number)
 	overhead := w.settleOverhead(r)
+	w.setHeld(r, w.isHeld(r))
 	w.committed.checksum -= r.summed
 	if r.summed = 0; r.Count > 0 {
 		r.summed = r.Digest

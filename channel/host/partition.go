@@ -344,6 +344,9 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 		a.Offer(channel.Input{Kind: channel.InBarrierPassed, HistoryRestored: content != nil && !content.outdated, Failover: failover}, actor.NoLimit)
 		return true
 	})
+	if cfg := &p.host.cfg; cfg.Backlog != nil && cfg.Archive != nil && cfg.RuleNotifier != nil {
+		p.host.readers.run(func() { t.resumeRules(0) })
+	}
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
 		"occupied", len(log.occupied), "channels", p.channels.n, "took", time.Since(p.since))
 	for _, in := range p.waiting {
@@ -383,7 +386,9 @@ func (p *partition) activate(pos frame.Position, prepare func(*channel.State)) *
 	}
 	if p.host.keepsOnDisk(&a.state.Profile().Settings) {
 		// Retries may refer to publishes that were not inherited.
-		a.disk = &stored{fresh: true, cold: p.host.cfg.Clock.Now().UnixMilli()-p.term.since.UnixMs() < a.state.Profile().IDRetention().Milliseconds()}
+		settings := a.state.Profile().HistoryConfig()
+		mayBeRetried := p.host.cfg.Clock.Now().UnixMilli()-p.term.since.UnixMs() < settings.IDRetention.Milliseconds()
+		a.disk = &stored{fresh: settings.Persist.Readable(), cold: mayBeRetried && settings.RecoversMemory()}
 	}
 	a.Init(p.host.sys, a)
 	if prepare != nil {

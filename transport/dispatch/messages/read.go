@@ -1,12 +1,15 @@
 package messages
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"innkeeper/channel"
+	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
 	"innkeeper/transport/dispatch"
@@ -23,6 +26,9 @@ func (j *job) read(t *task) ([]dispatch.Item, error) {
 	case j.source == channel.SourceHistory && t.channel == allChannels:
 		j.app.mu.Lock()
 		defer j.app.mu.Unlock()
+		if j.marker.restore == (event.Restore{}) {
+			return []dispatch.Item{j.session.Sink.Gap("", strconv.FormatInt(j.Rule.Resumed, 10), "the rule was disabled for too long")}, nil
+		}
 		return []dispatch.Item{j.session.Sink.RestoreGap(j.marker.restore)}, nil
 	case j.source == channel.SourceHistory && t.skip:
 		return j.readSkipped(t), nil
@@ -50,7 +56,7 @@ func readError(refusal frame.Refusal, err error) error {
 }
 
 func (j *job) history(ctx context.Context, t *task, q frame.History) (frame.HistoryResult, error) {
-	q.Raw = true
+	q.Raw, q.ForRule = true, true
 	r, err := j.cfg.Source.History(ctx, j.Rule.App, t.channel, q)
 	return r, readError(r.Refusal, err)
 }
@@ -145,9 +151,14 @@ func (j *job) findCursor(ctx context.Context, t *task) error {
 	if err != nil {
 		return err
 	}
-	t.cursor = t.origin.prev
-	if len(r.Deliveries) > 0 && frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began {
-		t.cursor = j.cfg.Source.SentOnDisk(j.Rule.App, t.channel)
+	stored := j.cfg.Source.SentOnDisk(j.Rule.App, t.channel)
+	switch {
+	case len(r.Deliveries) == 0:
+		t.cursor = cmp.Or(stored, t.origin.prev)
+	case frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began:
+		t.cursor = stored
+	default: // the disk can be a second behind
+		t.cursor = max(stored, t.origin.prev)
 	}
 	j.app.mu.Lock()
 	defer j.app.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
@@ -79,7 +80,8 @@ func New(env *component.Env, cfg Config) *Delivery {
 		CountStore: &messages.CountStoreConfig{
 			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts,
 		},
-		Source: &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
+		Expired: func(app string) { d.serveAgain([]string{app}) },
+		Source:  &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})
@@ -132,7 +134,7 @@ func (d *Delivery) Close() {
 
 // ForReconciler returns what the reconciler needs to change the rules. Call it after Bind.
 func (d *Delivery) ForReconciler() apps.Rules {
-	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, HasMemberRule: d.Dispatcher.HasMemberRule}
+	return apps.Rules{Set: d.Rules, Lifecycle: d.Lifecycle, Tapped: d.Messages.Wants, ReadsHistory: d.Messages.ReadsHistory, HasMemberRule: d.Dispatcher.HasMemberRule}
 }
 
 // Memory returns the bytes that deliveries charge to each app.
@@ -144,11 +146,11 @@ func (d *Delivery) Memory() map[string]int64 {
 	return apps
 }
 
-// retention returns how long a channel keeps messages for rules. Zero means as long as there is room.
+// retention returns how long a channel keeps messages for rules.
 func (d *Delivery) retention(app, name string) time.Duration {
 	s := d.cfg.Settings.Of(app, name)
 	if s.Persist != (channel.Persist{}) {
-		return s.Persist.Age
+		return max(s.Persist.Age, archive.BacklogAge)
 	}
 	return s.Retention
 }
