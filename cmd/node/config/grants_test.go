@@ -8,9 +8,9 @@ import (
 func TestMistakesThatWouldGrantMoreAreRefused(t *testing.T) {
 	const key = "keys: [{key: a.b:c}]"
 	for text, want := range map[string]string{
-		"apps: [{id: a, keys: [{key: a.b:c, capability: }]}]":                      "apps[0].keys[0].capability: has no value",
-		"apps: [{id: a, " + key + ", limits: {connections: 0}}]":                   "limits[connections]: is 0",
-		"apps: [{id: a, " + key + ", limits: {channels: {soft: 5, hard: '0'}}}]":   "hard: is 0",
+		"apps: [{id: a, keys: [{key: a.b:c, capability: }]}]":                        "apps[0].keys[0].capability: has no value",
+		"apps: [{id: a, " + key + ", limits: {connections: 0}}]":                     "limits[connections]: is 0",
+		"apps: [{id: a, " + key + ", limits: {channels: {soft: 5, hard: '0'}}}]":     "hard: is 0",
 		"apps: [{id: a, " + key + "}]\nlimits: {plans: {free: {monthlyBytes: 0KB}}}": "is 0",
 		"apps: [{id: a, " + key + "}]\nlimits: {new_apps: {channels: {hard: 0}}}":    "channels.hard: is 0",
 	} {
