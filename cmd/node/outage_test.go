@@ -319,8 +319,10 @@ func TestReceiverDownBeyondTheBound(t *testing.T) {
 		o.pass()
 		o.check()
 		t.Logf("%d events folded, %d kB", o.folded, o.events>>10)
-		// What the sink may know, the ends of the 500 rooms in that, and those that are occupied.
-		if o.folded == 0 || o.folded > raftstore.CursorReach+2*500 || o.events > 50*(o.folded+6*1024) {
+		// What the sink may know, the ends of the 500 rooms in that, and those that are occupied. The figure also includes the app's
+		// backlog, which has the part of the bound that the shared log leaves.
+		const backlog = 4000 - 2000
+		if o.folded <= backlog || o.folded > raftstore.CursorReach+2*500+backlog || o.events > 50*(o.folded+6*1024) {
 			t.Errorf("%d events folded, %d bytes", o.folded, o.events)
 		}
 		r := o.receiver

@@ -25,9 +25,9 @@
   run: TestCalm
   want: G1
 - name: a full log drops the oldest events of all apps
-  file: trim.go
-  old: 't.full && l.foldHurtsSmallerApp(t.UpTo)'
-  new: 't.full && false'
+  file: retention.go
+  old: 'len(list) > 0 && size(list[0]) <= budget/len(list)'
+  new: 'budget = 0; false;'
   run: TestTenants/0
   want: G12
 - name: a snapshot of the log has no backlogs
