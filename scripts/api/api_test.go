@@ -50,12 +50,26 @@ func checkout(t *testing.T, commit string) string {
 	return dir
 }
 
+// isAnnounced reports whether a change removes a name that the newest section of the changelog lists, such as `Rule.Level3Feature`.
+func isAnnounced(t *testing.T, change string) bool {
+	t.Helper()
+	changelog, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest, parts := strings.Split(string(changelog), "\n## ")[1], strings.Split(change, ": ")
+	name := strings.NewReplacer("(*", "", ")", "").Replace(parts[1])
+	return parts[len(parts)-1] == "removed" && strings.Contains(newest, "`"+name+"`")
+}
+
 func TestReleasedAPIIsKept(t *testing.T) {
 	withAliases := public
 	withAliases.Packages = append(slices.Clone(public.Packages), "innkeeper/transport/protocol")
 	current := load(t, withAliases, root)
 	for _, change := range withAliases.Breaks(load(t, withAliases, previousRelease(t)), current) {
-		t.Errorf("incompatible with the previous release: %s", change)
+		if !isAnnounced(t, change) {
+			t.Errorf("incompatible with the previous release: %s", change)
+		}
 	}
 
 	page, err := os.ReadFile(filepath.Join(root, "docs/reference/go-api.md"))
