@@ -306,12 +306,19 @@ func TestAccountTokenReadsNothingOfOtherAccounts(t *testing.T) {
 			describedRoutes(t, "control", "transport/control/openapi.json", admin+"/v1", values),
 		) {
 			time.Sleep(time.Second) // for the limits on failed sign-ins
-			response, err := a.Do(route.method, route.url+"?account=hidden-account&app=hidden-app&split=&unit=month", "{}", "Authorization", "Bearer "+token)
-			a.Must(err)
-			body, _ := io.ReadAll(response.Body)
-			response.Body.Close()
+			ask := func(query string) (int, []byte) {
+				response, err := a.Do(route.method, route.url+query, "{}", "Authorization", "Bearer "+token)
+				a.Must(err)
+				defer response.Body.Close()
+				body, _ := io.ReadAll(response.Body)
+				return response.StatusCode, body
+			}
+			status, body := ask("?account=hidden-account&app=hidden-app&split=&unit=month")
 			own := strings.HasPrefix(route.name, "client GET /account/")
-			switch status := response.StatusCode; {
+			if own && status == http.StatusBadRequest { // it has refused the parameters that select another account
+				status, body = ask(map[bool]string{true: "?unit=month"}[strings.HasSuffix(route.name, "/stats")])
+			}
+			switch {
 			case own && status != http.StatusOK, !own && status < http.StatusBadRequest && uncheckedRoutes[route.name] == "":
 				t.Errorf("%s: status %d: %.200s", route.name, status, body)
 			case status == http.StatusOK && strings.HasSuffix(route.name, "/"): // a static page

@@ -118,7 +118,7 @@ func TestFeedContinuesAfterARestore(t *testing.T) {
 		if february[0].Complete || !february[2].Complete {
 			a.Fatalf("the restore concerns only the accounts that existed: %+v", february)
 		}
-		for query, want := range map[string]string{"cursor=x": "is not a cursor", "cursor=e30": "is not a cursor", "after=x": "use cursor", "limit=0": "from 1 to 1000"} {
+		for query, want := range map[string]string{"cursor=x": "is not a cursor", "cursor=e30": "is not a cursor", "after=x": "the parameters are cursor", "limit=0": "from 1 to 1000"} {
 			_, err := a.Admin("GET", "/v1/statements/feed?"+query, "")
 			a.Refused(err, want)
 		}

@@ -82,9 +82,6 @@ func (s *Service) Feed(r *control.Request) (any, error) {
 	if err := cmp.Or(pageErr, rowsErr, cursorErr); err != nil {
 		return nil, err
 	}
-	if page.After != "" { // ignoring it would deliver everything again
-		return nil, invalid("after", "is not a parameter of the feed; use cursor")
-	}
 	if err := s.Usage.Log.ReadIndex(r.Context()); err != nil { // the cursor may be from a node that is further ahead
 		return nil, err
 	}

@@ -16,6 +16,8 @@ var withoutCounterpart = map[string]string{
 	"Trace":   "only messages have one",
 	"From":    "see gapOf",
 	"To":      "see gapOf",
+
+	"RestatedMs": "the dispatcher sets it when it sends an event again",
 }
 
 // fillFields gives every field of a struct its own value, which is not zero.
