@@ -37,8 +37,6 @@ type Config struct {
 	Linked func(node string) Level
 	// Peers lists the linked core nodes. Nil: there are none.
 	Peers func() []string
-	// Advertise has no effect, because nodes find each other by id. It remains so that existing programs compile.
-	Advertise string
 
 	// Mirror makes this the store of a gateway node, which Mirroring.Update feeds. It never joins the Raft group.
 	Mirror bool
