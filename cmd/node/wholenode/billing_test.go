@@ -316,7 +316,11 @@ func TestAccountTokenReadsNothingOfOtherAccounts(t *testing.T) {
 			status, body := ask("?account=hidden-account&app=hidden-app&split=&unit=month")
 			own := strings.HasPrefix(route.name, "client GET /account/")
 			if own && status == http.StatusBadRequest { // it has refused the parameters that select another account
-				status, body = ask(map[bool]string{true: "?unit=month"}[strings.HasSuffix(route.name, "/stats")])
+				query := ""
+				if strings.HasSuffix(route.name, "/stats") {
+					query = "?unit=month"
+				}
+				status, body = ask(query)
 			}
 			switch {
 			case own && status != http.StatusOK, !own && status < http.StatusBadRequest && uncheckedRoutes[route.name] == "":
