@@ -19,7 +19,8 @@ func (r *receiver) rank(epoch uint64, record *Record) (rank uint64, inSync bool)
 	if !ok {
 		return 0, false
 	}
-	if rank = own.stream; rank == 0 {
+	rank = own.stream
+	if rank == 0 {
 		rank = ownerRank
 	}
 	if record.Epoch == epoch {

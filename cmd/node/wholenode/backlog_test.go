@@ -22,7 +22,8 @@ func storedUsage(a *nodetest.App) string {
 }
 
 func expectVisible(a *nodetest.App, name string, want ...string) {
-	if a.T.Helper(); !slices.Equal(visibleTexts(a, name), want) {
+	a.T.Helper()
+	if !slices.Equal(visibleTexts(a, name), want) {
 		a.Fatalf("the history of %s is %v, want %v", name, visibleTexts(a, name), want)
 	}
 }

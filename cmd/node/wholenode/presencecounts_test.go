@@ -25,7 +25,8 @@ func TestPresenceCountsOfALargeChannel(t *testing.T) {
 			before := c.Network.Sent(nodetest.NodeIP(0), nodetest.NodeIP(1))
 			requests()
 			sent := c.Network.Sent(nodetest.NodeIP(0), nodetest.NodeIP(1)) - before
-			if t.Logf("%s: %d bytes", what, sent); sent > maxBytes {
+			t.Logf("%s: %d bytes", what, sent)
+			if sent > maxBytes {
 				t.Errorf("%s: the owner sent %d bytes, want at most %d", what, sent, maxBytes)
 			}
 		}

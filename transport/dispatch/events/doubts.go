@@ -60,7 +60,8 @@ type doubts struct {
 func (s *doubts) add(now time.Time, e *dispatch.Event) {
 	d := s.byState[stateOf(e)]
 	if d == nil {
-		if d = s.insert(stateOf(e), now); d == nil {
+		d = s.insert(stateOf(e), now)
+		if d == nil {
 			return
 		}
 		d.latest = *e
@@ -130,7 +131,8 @@ func (s *doubts) nextRound(now time.Time, d *doubt) {
 		return
 	}
 	delete(s.byState, d.state)
-	if s.bytes -= d.bytes(); s.bytes == 0 {
+	s.bytes -= d.bytes()
+	if s.bytes == 0 {
 		*s = doubts{dirty: true}
 	}
 }

@@ -26,7 +26,8 @@ func (u *upgrade) keepData(ctx context.Context, s *stage) error {
 	silence := crowd.talk(ctx)
 	defer silence()
 	if u.from.Level >= firstStoringLevel {
-		if u.stored, err = startStoredLoad(ctx, s.ps); err != nil {
+		u.stored, err = startStoredLoad(ctx, s.ps)
+		if err != nil {
 			return err
 		}
 		defer u.stored.Stop()

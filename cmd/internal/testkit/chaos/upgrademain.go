@@ -117,7 +117,8 @@ func (u upgrade) playFrom(ctx context.Context, sources []version.Release, scenar
 	runs := slices.Repeat([]upgrade{u}, len(sources))
 	for i, r := range sources {
 		runs[i].from = r
-		if runs[i].older, err = releaseBinary(ctx, r); err != nil {
+		runs[i].older, err = releaseBinary(ctx, r)
+		if err != nil {
 			return err
 		}
 	}

@@ -27,7 +27,8 @@ func (u *upgrade) refuseOlderRelease(ctx context.Context, s *stage) error {
 		return err
 	}
 	defer leave()
-	if u.stored, err = startStoredLoad(ctx, s.ps); err != nil {
+	u.stored, err = startStoredLoad(ctx, s.ps)
+	if err != nil {
 		return err
 	}
 	defer u.stored.Stop()
