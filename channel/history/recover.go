@@ -14,7 +14,10 @@ import (
 func (l *Log) Recover(env *Env, recent []*frame.Delivery, stored *StoredStream, write func(Write)) {
 	inherited := l.stream()
 	now := serial.At(env.UnixMs, 0) // everything on disk is older
-	l.last, l.highWatermark = serial.Max(l.last, now), serial.Max(l.highWatermark, now)
+	l.last = serial.Max(l.last, now)
+	if len(recent) > 0 || len(l.buf.visible()) == 0 { // otherwise it stays at the last entry: no rule or client could continue from now
+		l.highWatermark = serial.Max(l.highWatermark, now)
+	}
 	if len(recent) > 0 {
 		l.rebuild(env, env.removeRetries(env.mergeInherited(l.buf.visible(), recent, write), write), write)
 	}
