@@ -113,6 +113,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 			started = started || next[i].source == channel.SourceOccupancy
 		}
 	}
+	released := a.releasedBy(next)
 	a.rules = next
 	if started {
 		a.finals.requeue()
@@ -121,6 +122,9 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 		e.apps.Delete(id)
 	}
 	a.mu.Unlock()
+	for _, name := range released {
+		e.catchUp(id, a, name)
+	}
 	if counted || started || e.countStore.mayOweMarker(next) {
 		e.countStore.wake(id)
 	}
