@@ -22,7 +22,7 @@ const fields = [
   { name: 'target.format', label: 'Format', kind: 'choice', options: [['', 'default'], ['innkeeper'], ['cloudevents'], ['centrifugo'], ['ably']], about: 'By default innkeeper, and centrifugo for state events over gRPC.' },
   { name: 'target.secrets', label: 'Signing secrets', kind: 'lines', hint: 'whsec_…, one per line', about: 'Secrets are never displayed. Leave this empty to keep the current ones.' },
   { name: 'target.headers', label: 'Headers', kind: 'json', merged: true, hint: '{"Authorization": "Bearer …"}' },
-  { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'When a rule is enabled again, it continues where it stopped, as far as its events are still retained.' },
+  { name: 'enabled', label: 'Enabled', kind: 'check', start: true, about: 'Events and messages wait while a rule is disabled, within the retention limits. When it is enabled again, it continues where it stopped. An occupancy rule sends the current counts instead.' },
 ];
 
 /**
