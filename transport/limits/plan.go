@@ -17,11 +17,14 @@ type Entry struct {
 const planField = "plan"
 
 // Over returns the limits that apply, given those of the plan. An own limit replaces the plan's, except that a soft threshold alone
-// leaves the hard one in effect.
+// leaves the hard one in effect. The soft threshold is then at most the hard one, because Set.UnmarshalJSON refuses any other result.
 func (e *Entry) Over(plan Set) Set {
 	for n, own := range e.Own {
 		if own != (Limit{}) {
 			own.Hard = cmp.Or(own.Hard, plan[n].Hard)
+			if own.Hard > 0 {
+				own.Soft = min(own.Soft, own.Hard)
+			}
 			plan[n] = own
 		}
 	}
