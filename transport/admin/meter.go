@@ -35,7 +35,7 @@ var meterRows = map[string]int{"minute": 60, "hour": 48, "day": 31, "month": 12}
 // A node that cannot know of the newest refuses; with consistency=stale one that is cut off tells what it has, and says so.
 func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	if err := queryparams.Check(q, "unit", "app", "account", "scope", "consistency"); err != nil {
+	if err := queryparams.Check(r.URL, "unit", "app", "account", "scope", "consistency"); err != nil {
 		refuse(w, http.StatusBadRequest, "%v", err)
 		return
 	}

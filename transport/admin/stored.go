@@ -97,7 +97,7 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	if err := queryparams.Check(r.URL.Query(), "node", "app", "channels", "largest", "limit", "after", "search"); err != nil {
+	if err := queryparams.Check(r.URL, "node", "app", "channels", "largest", "limit", "after", "search"); err != nil {
 		refuse(w, http.StatusBadRequest, "%v", err)
 		return
 	}

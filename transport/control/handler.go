@@ -227,7 +227,7 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 				return
 			}
 		}
-		if err := queryparams.Check(r.URL.Query(), route.parameters...); err != nil {
+		if err := queryparams.Check(r.URL, route.parameters...); err != nil {
 			h.fail(w, Invalid(Problem{Message: err.Error()}))
 			return
 		}

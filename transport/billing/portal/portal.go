@@ -92,7 +92,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		control.Refuse(w, &control.Error{Status: http.StatusTooManyRequests, Code: 42910, Message: "the account has made too many requests for its usage; retry in a second"})
 		return
 	}
-	if err := queryparams.Check(r.URL.Query(), parameters[name]...); err != nil {
+	if err := queryparams.Check(r.URL, parameters[name]...); err != nil {
 		control.Refuse(w, &control.Error{Status: http.StatusBadRequest, Code: 40000, Message: err.Error()})
 		return
 	}

@@ -16,8 +16,12 @@ const Header = "X-Innkeeper-Warning"
 // maxWarnings keeps the response's headers within the buffer of a proxy.
 const maxWarnings = 4
 
-// Check returns an error that names the first unknown parameter. Ignoring it could select other data than the caller has meant.
-func Check(query url.Values, known ...string) error {
+// Check returns an error for the first unknown or malformed parameter. Ignoring it could select other data than the caller has meant.
+func Check(u *url.URL, known ...string) error {
+	query, err := url.ParseQuery(u.RawQuery) // URL.Query drops malformed parameters
+	if err != nil {
+		return fmt.Errorf("the query is malformed (%w); separate its parameters with &, and percent-encode their values", err)
+	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		if slices.Contains(known, name) {
 			continue
