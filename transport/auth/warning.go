@@ -76,5 +76,6 @@ func hasOurPrefix(name string) bool {
 
 func meansCapability(name string) bool {
 	name = strings.ToLower(name)
-	return strings.Contains(name, "capab") || hasOurPrefix(name) && strings.Contains(name, "cap")
+	resembles := strings.Contains(name, "cap") || strings.Contains(name, "bilit")
+	return strings.Contains(name, "capabil") || resembles && hasOurPrefix(name)
 }

@@ -23,12 +23,13 @@ func TestIneffectiveCapabilitiesAreRefused(t *testing.T) {
 		{"", jwt.MapClaims{"x-ably-capabilities": capability}, `"x-ably-capabilities" limits nothing`},
 		{"", jwt.MapClaims{"X-Ably-Capability": capability}, `"X-Ably-Capability" limits nothing`},
 		{"", jwt.MapClaims{"x_ably_capibility": capability}, `"x_ably_capibility" limits nothing`},
+		{"", jwt.MapClaims{"x-ably-cpability": capability}, `"x-ably-cpability" limits nothing`},
 		{"", jwt.MapClaims{"capability": capability}, `"capability" limits nothing`},
 		{"", jwt.MapClaims{"exp": time.Now().Add(time.Hour).UnixMilli()}, "in milliseconds"},
 		{"", jwt.MapClaims{"exp": time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC).Unix()}, ""},
 		{"", jwt.MapClaims{"capabilities": "another service's", claimCapability: capability}, ""},
 		{claimCapability, jwt.MapClaims{claimCapability: capability}, ""},
-		{"", jwt.MapClaims{"captcha": true, claimUser + "capabilities": "of a channel"}, ""},
+		{"", jwt.MapClaims{"captcha": true, "escapable": true, claimUser + "capabilities": "of a channel"}, ""},
 		{"", nil, ""},
 	} {
 		header := map[string]any{"kid": "demo.root"}
