@@ -55,6 +55,11 @@ func (s *Service) Get(r *control.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	for _, name := range []string{"account", "app", "month"} {
+		if r.Query().Has(name) && r.Query().Get(name) == "" { // as from an unset variable
+			return nil, control.Invalid(control.Problem{Field: name, Message: "is empty; give it a value, or omit it"})
+		}
+	}
 	return s.answer(r, Selection{Account: r.Query().Get("account"), App: r.Query().Get("app"), Page: page, ByAccount: split != ""})
 }
 

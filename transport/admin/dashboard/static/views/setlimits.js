@@ -17,7 +17,7 @@ export function setLimits(kind, id) {
 
   function show(got, plans, texts) {
     rows = Object.entries(texts).map(([name, about]) => {
-      const was = (got.own ?? got.limits)[name] ?? {}, planned = (!was.soft && !was.hard && got.limits[name]) || {}, now = got.now[name];
+      const was = (got.own ?? got.limits)[name] ?? {}, planned = (!was.hard && got.limits[name]) || {}, now = got.now[name];
       const sized = isByteLimit(name), exact = sized ? exactBytes : String, rounded = sized ? bytes : String;
       const input = (which) => {
         const fallback = planned[which] ?? (which === 'soft' && defaultSoft(name, got.limits[name]?.hard));
