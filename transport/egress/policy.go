@@ -70,6 +70,19 @@ func (p *Policy) route(to destination, ip netip.Addr) (proxied bool, err error) 
 	return false, fmt.Errorf("%s; add it to outbound.no_proxy to connect directly, or to outbound.allow_private to use the proxy", what)
 }
 
+// CheckForCustomer returns the refusal that a customer's app gets for a host, as far as that is known without a lookup.
+func (p *Policy) CheckForCustomer(host string) error {
+	ip, err := netip.ParseAddr(host)
+	if canonical(host) == "localhost" {
+		ip, err = netip.AddrFrom4([4]byte{127, 0, 0, 1}), nil
+	}
+	ip = ip.Unmap().WithZone("")
+	if err != nil || !isPrivate(ip) || p.AllowPrivate.hasName(canonical(host)) || p.AllowPrivate.hasAddress(ip) {
+		return nil
+	}
+	return fmt.Errorf("%s is a private address%s", host, customerRemedy)
+}
+
 const customerRemedy = ", which the apps of customers may not reach; add it to outbound.allow_private, or add the account to admin.own_accounts if it is yours"
 
 func (p *Policy) deniesPrivate(to destination) bool { return p.DenyPrivate || to.ofCustomer }

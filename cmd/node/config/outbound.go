@@ -28,7 +28,7 @@ func (o *Outbound) Policy() (egress.Policy, error) {
 	return policy, failure
 }
 
-func (c checker) outbound() { c.cfg.Outbound.parse(c.bad) }
+func (c checker) outbound() { c.customerTargets(new(c.cfg.Outbound.parse(c.bad))) }
 
 func (o *Outbound) parse(bad func(key, format string, args ...any)) egress.Policy {
 	policy := egress.Policy{ProxyResolves: o.ProxyResolves, DenyPrivate: o.DenyPrivate}

@@ -76,6 +76,19 @@ func TestOnlyOwnAccountsReachPrivateAddresses(t *testing.T) {
 	})
 }
 
+func TestFirstCustomerLeavesTheAppsOfTheFileConnected(t *testing.T) {
+	oneAccount := func(cfg *config.Config) { cfg.Outbound.AllowPrivate, cfg.Apps[0].Account = nil, "mycorp" }
+	nodetest.Run(t, nodetest.Options{Configure: oneAccount}, func(c *nodetest.Cluster) {
+		c.Backend.HandleFunc("/hook", respond(`{"text":"internal"}`))
+		own, customer := c.Demo(), c.App()
+		mustAdmin(customer, "POST", "/v1/accounts", `{"id":"acme"}`)
+		mustAdmin(customer, "POST", "/v1/accounts/acme/apps", `{"id":"`+customer.ID+`"}`)
+		const url = "http://" + nodetest.BackendAddr + "/hook"
+		own.Expect(sendSample(own, "state", "channel.state", url), "internal")
+		customer.Expect(sendSample(customer, "state", "channel.state", url), "is a private address")
+	})
+}
+
 func TestNoConnectionOfACustomerReachesPrivateAddresses(t *testing.T) {
 	setup := outboundSetup{outbound: config.Outbound{AllowPrivate: []string{"kafka.example.com"}}, network: "192.168.0", before: func(o *outside) {
 		apps := o.Nodes[0].Config.Apps
