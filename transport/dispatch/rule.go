@@ -120,9 +120,6 @@ type Rule struct {
 	Settings target.Settings
 	Hook     HookPolicy
 
-	// Members, if not nil, makes a state rule send member events too, in one order with the state events of their channel.
-	Members *Members
-
 	// Unusable is why the rule cannot run, or "". Every request then fails with it, without contacting the target.
 	Unusable string
 
@@ -145,27 +142,6 @@ type Rule struct {
 	Lanes  int
 	Batch  int
 	Linger time.Duration // negative: none
-}
-
-// Members describes the member events of a rule for state events. They have a cursor of their own, as if they belonged to another rule.
-type Members struct {
-	ID    string
-	After uint64 // see Rule.After
-}
-
-// MemberPart returns the rule that would send only the member events. Members must not be nil.
-func (r *Rule) MemberPart() *Rule {
-	part := *r
-	part.ID, part.After, part.Source, part.Members = r.Members.ID, r.Members.After, SourceChannelMembers, nil
-	return &part
-}
-
-// Cursors returns the name of the rule's cursor, and that of its member events if they have one.
-func (r *Rule) Cursors() []string {
-	if r.Members == nil {
-		return []string{r.Cursor()}
-	}
-	return []string{r.Cursor(), r.App + "/" + r.Members.ID}
 }
 
 // RunsCode reports whether the target runs the user's code, which can outlast a request.
@@ -211,9 +187,6 @@ func (r *Rule) Matches(e *Event) bool {
 		return r.Deliver != nil && r.Source == SourceChannelLifecycle
 	}
 	kinds := kindsOf[r.Source]
-	if r.Members != nil && (e.Kind == MemberAdded || e.Kind == MemberRemoved) {
-		kinds = kindsOf[SourceChannelMembers]
-	}
 	if r.Deliver == nil && e.App != r.App || e.Kind != kinds[0] && e.Kind != kinds[1] {
 		return false
 	}

@@ -52,18 +52,6 @@ func (t *term) reviewKept(app string) {
 	}
 }
 
-// retire drops the cursors of a stopped worker that no rule has taken over.
-func (t *term) retire(w *runner.Worker) {
-	w.Wait() // it may still be creating them
-	if !t.awaitRules() {
-		return
-	}
-	t.warnOfAbandoned(&w.Rule)
-	for _, name := range w.Rule.Cursors() {
-		t.dropUnused(name)
-	}
-}
-
 // awaitRules waits until this node knows all existing rules. It returns false if the term ends first.
 func (t *term) awaitRules() bool {
 	return t.config.Settled == nil || t.config.retry(t.Ctx, "know all rules", t.config.Settled) == nil
@@ -72,7 +60,7 @@ func (t *term) awaitRules() bool {
 // serves reports whether a rule has a cursor of that name.
 func (t *term) serves(cursor string) bool {
 	app, _, _ := strings.Cut(cursor, "/")
-	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return slices.Contains(w.Rule.Cursors(), cursor) })
+	return slices.ContainsFunc(t.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Cursor() == cursor })
 }
 
 // dropUnused drops a cursor and then its rows, unless they are needed. It checks that before each attempt.

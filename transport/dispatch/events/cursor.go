@@ -36,10 +36,6 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 	filters, stored := t.config.storedFilters(rule)
 	refiltered := stored && filters.Current != filterOf(rule)
 	unfinished := restored || parked || doubts || refiltered
-	if rule.Members != nil {
-		_, membersWait := t.inherit(rule.MemberPart())
-		unfinished = unfinished || membersWait
-	}
 	if exists && !unfinished && rule.GapFrom == 0 && rule.Kind == nil && !t.behind(rule.App, cursor) {
 		return origin{after: max(rule.After, cursor), current: true}, false
 	}
@@ -52,7 +48,7 @@ func (t *term) inherit(rule *dispatch.Rule) (from origin, hasWork bool) {
 func (t *term) start(w, predecessor *runner.Worker, from origin) {
 	knownAfter := uint64(math.MaxUint64)
 	w.Start(t.Group, predecessor, func(s *runner.Session) (idle bool) {
-		d := &driver{Session: s, config: t.config, term: t}
+		d := &driver{Session: s, config: t.config, term: t, row: parkedRow{store: t.config.Parked, key: s.Rule.Cursor()}}
 		t.sessions.Store(s, nil)
 		defer t.sessions.Delete(s)
 		missed, err := d.open(from)
@@ -72,18 +68,9 @@ func (t *term) start(w, predecessor *runner.Worker, from origin) {
 // none. It fails only if the worker is stopped.
 func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	c, rule := d.config, &d.Rule
-	cursor, created, missed, err := d.findCursor(rule, from)
+	cursor, created, missed, err := d.findCursor(from)
 	if err != nil {
 		return missed, err
-	}
-	d.rows = []parkedRow{{store: c.Parked, key: rule.Cursor(), leftOver: created}}
-	if rule.Members != nil {
-		membersAt, membersCreated, err := d.openMembers(from)
-		if err != nil {
-			return missed, err
-		}
-		cursor = min(cursor, membersAt)
-		d.rows = append(d.rows, parkedRow{store: c.Parked, key: rule.MemberPart().Cursor(), leftOver: membersCreated})
 	}
 	filters, err := d.recordFilter(created)
 	if err != nil {
@@ -111,7 +98,11 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 		d.skip = missed.To
 	}
 	return missed, c.retry(d.Parent, "read parked events", func(context.Context) error {
-		channels, err := d.loadParked()
+		channels, err := d.row.load(rule.App)
+		if created { // the row is left over from before the rule was deleted
+			q.parking.dirty = d.row.saved != nil
+			return nil
+		}
 		q.restoreParked(time.Now(), channels, q.selects)
 		return err
 	})
@@ -136,8 +127,8 @@ func (d *driver) awaitPredecessor(cursor uint64) takeover {
 // findCursor returns the rule's cursor, which it creates if there is none, and the gap that the target must learn of first.
 //
 // Until the target has accepted the marker, the cursor stands one event before the end of the gap. That is how the next leader knows of it.
-func (d *driver) findCursor(rule *dispatch.Rule, from origin) (cursor uint64, created bool, missed dispatch.Event, err error) {
-	name, log, after := rule.Cursor(), d.config.Log, from.after
+func (d *driver) findCursor(from origin) (cursor uint64, created bool, missed dispatch.Event, err error) {
+	name, log, after := d.Rule.Cursor(), d.config.Log, from.after
 	if from.gapFrom > 0 {
 		after--
 	}
@@ -180,12 +171,7 @@ func (d *driver) close(idle bool, missed dispatch.Event) origin {
 			next.after, next.gapFrom = missed.To, missed.From
 		}
 		d.replay.done <- bounded(d.Parent, func(ctx context.Context) error {
-			for _, name := range d.Rule.Cursors() {
-				if err := d.config.Log.RewindCursor(ctx, name, d.replay.cursor); err != nil {
-					return err
-				}
-			}
-			return nil
+			return d.config.Log.RewindCursor(ctx, d.Rule.Cursor(), d.replay.cursor)
 		})
 	case d.dropped > next.after:
 		next = origin{after: d.dropped}

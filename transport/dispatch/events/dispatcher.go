@@ -87,8 +87,14 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 		t.Go(func() { t.reviewKept(app) })
 	}
 	for _, w := range before {
-		if next := runner.Find(after, w.Rule.ID); next == nil || w.Rule.Members != nil && next.Rule.Members == nil {
-			t.Go(func() { t.retire(w) })
+		if runner.Find(after, w.Rule.ID) == nil {
+			t.Go(func() {
+				w.Wait() // it may still be creating its cursor
+				if t.awaitRules() {
+					t.warnOfAbandoned(&w.Rule)
+					t.dropUnused(w.Rule.Cursor())
+				}
+			})
 		}
 	}
 	return err
@@ -188,9 +194,7 @@ func (d *Dispatcher) Wants(app, id string) (want func(*dispatch.Event) bool, ok 
 
 // HasMemberRule reports whether an app has a rule for member events.
 func (d *Dispatcher) HasMemberRule(app string) bool {
-	return slices.ContainsFunc(d.runtime.Workers(app), func(w *runner.Worker) bool {
-		return w.Rule.Source == dispatch.SourceChannelMembers || w.Rule.Members != nil
-	})
+	return slices.ContainsFunc(d.runtime.Workers(app), func(w *runner.Worker) bool { return w.Rule.Source == dispatch.SourceChannelMembers })
 }
 
 // Memory returns the bytes that are charged to each app.

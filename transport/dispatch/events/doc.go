@@ -34,8 +34,6 @@
 // [dispatch.Gap], followed by the events that bring each channel to its current state. Folding relies on no event being sent more than
 // [dispatch.Reach] ahead of the committed cursor. After a restore, each rule begins with a marker too (restore.go).
 //
-// One rule can send both the state and the member events of a Pusher webhook (members.go).
-//
 // A rule whose filter was narrowed still ends the states that it has begun (narrowing.go).
 //
 // The leader drops the cursor and the parked events of a rule that it does not have, unless [Config].Keep protects them (cleanup.go).

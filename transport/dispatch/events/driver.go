@@ -29,15 +29,13 @@ type driver struct {
 	config *Config
 	term   *term
 	queue  *queue
-	rows   []parkedRow // one for each cursor; used by the one commit in flight
+	row    parkedRow // used by the one commit in flight
 
 	unread     bool   // the app may have events after the queue's position
 	advanceTo  uint64 // the position may move here although the app has no event here
 	skip       uint64 // events up to here belong to a gap of which nothing is sent
 	exhausted  bool   // a full parked set has been logged
 	overflowed bool   // so has a full set of doubts
-
-	stateAfter, membersAfter uint64 // see precedesItsPart
 
 	knownAfter uint64 // events up to here may have been skipped, or passed by an earlier leader or version of the rule
 
@@ -201,10 +199,10 @@ func (d *driver) report(now time.Time, err error) {
 // commit saves the doubts and the parked set, and then moves the cursor, so that the rows are never older than the cursor.
 func (d *driver) commit(seq uint64) {
 	k := &d.queue.parking
-	var rows [][]byte
+	var row []byte
 	save := k.dirty
 	if save {
-		rows, k.dirty = d.encodeParked(), false
+		row, k.dirty = k.encode(), false
 	}
 	hadDoubts := d.queue.doubts.dirty
 	saveDoubts := d.doubtsWrite()
@@ -214,7 +212,10 @@ func (d *driver) commit(seq uint64) {
 			if err := saveDoubts(ctx); err != nil {
 				return err
 			}
-			return d.commitParts(ctx, rows, seq)
+			if err := d.row.save(ctx, row, save); err != nil {
+				return err
+			}
+			return d.config.Log.SetCursor(ctx, d.Rule.Cursor(), seq)
 		})
 	}, func(now time.Time, err error) {
 		d.queue.commitDone(now, seq, err, d.config.Rand())

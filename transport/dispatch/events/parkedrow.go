@@ -23,10 +23,9 @@ var errRowChanged = errors.New("the parked events were changed by an earlier wri
 
 // parkedRow reads and writes the row of one rule during one session. It is not safe for concurrent use.
 type parkedRow struct {
-	store    tables.Log // nil: nothing is stored
-	key      string
-	leftOver bool   // the cursor is new, so the row belongs to a deleted rule
-	saved    []byte // the expected value; nil if there is no row
+	store tables.Log // nil: nothing is stored
+	key   string
+	saved []byte // the expected value; nil if there is no row
 }
 
 func (r *parkedRow) load(app string) ([]*parkedChannel, error) {

@@ -53,7 +53,7 @@ func (d *driver) readOnce(now time.Time, limit int) {
 	for i := range events {
 		e := &events[i]
 		q.doubts.observe(e)
-		if e.Seq > d.skip && !d.precedesItsPart(e) && q.selects(e) {
+		if e.Seq > d.skip && q.selects(e) {
 			q.take(now, *e)
 		} else {
 			q.drop(e.Seq)

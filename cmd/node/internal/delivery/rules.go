@@ -83,9 +83,7 @@ func (s *ruleSource) keepsCursor(cursor string) bool {
 		return true
 	}
 	rules, _ := terms.ServedRules(app, s.webhooks.Rules(id, app.Dialects.Pusher), s.env.Live.TargetTLS)
-	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool {
-		return slices.Contains(r.Cursors(), cursor) && !dispatch.OnEveryNode(r.Source)
-	})
+	return s.retained(id, app) || s.unserved(cursor) || slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.Cursor() == cursor && !dispatch.OnEveryNode(r.Source) })
 }
 
 // keepsCounts reports whether an app has rules that may be served again, although this node does not serve them now.

@@ -184,5 +184,5 @@ func rulesOf(p *config.Pusher, identities []identity) []terms.WebhookRule {
 		rule, w := &rules[i], identities[rules[i].Webhook]
 		rule.ID, rule.After, rule.SinceMs = w.Prefix+rule.Suffix, w.Starts[rule.Suffix].After, w.Starts[rule.Suffix].SinceMs
 	}
-	return terms.JoinMemberRules(rules)
+	return rules
 }

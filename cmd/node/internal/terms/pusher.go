@@ -92,7 +92,6 @@ type WebhookRule struct {
 	SinceMs int64
 
 	endpoint webhook.Endpoint
-	members  *dispatch.Members
 }
 
 // WebhookRules returns the rules that a Pusher section generates. p may be nil. Package pusherhooks decides their final IDs and
@@ -113,22 +112,6 @@ func WebhookRules(p *config.Pusher) (rules []WebhookRule) {
 		}
 	}
 	return rules
-}
-
-// JoinMemberRules lets the state rule of each webhook send its member events too, so that one receiver gets them in one order. The rules
-// have their final IDs and starts, and are in the order of WebhookRules.
-func JoinMemberRules(rules []WebhookRule) (joined []WebhookRule) {
-	for _, r := range rules {
-		last := len(joined) - 1
-		followsState := last >= 0 && joined[last].Webhook == r.Webhook && joined[last].Source == dispatch.SourceChannelState
-		if r.Source != dispatch.SourceChannelMembers || !followsState {
-			joined = append(joined, r)
-			continue
-		}
-		joined[last].members = &dispatch.Members{ID: r.ID, After: r.After}
-		joined[last].endpoint.Events |= r.endpoint.Events
-	}
-	return joined
 }
 
 // WithPusher adds what Pusher's special channels need to the settings of the apps that serve its protocol.
