@@ -22,8 +22,9 @@ const (
 // heldChannel is a channel of a namespace whose oldest publish is beyond its limits and has not been sent.
 type heldChannel struct {
 	Channel
-	group string
-	usage Usage
+	group  string
+	usage  Usage // the part of the namespace's sum that is excess
+	excess excess
 }
 
 // ageLimit returns the age beyond which publishes that were sent are removed, or 0.
@@ -73,9 +74,12 @@ func (w *writer) isHeld(r *row) bool {
 	return found
 }
 
-// setHeld records whether a channel is held, and its current size.
+// setHeld records whether a channel is held, and its current excess.
 func (w *writer) setHeld(r *row, held bool) {
 	held = held && r.Count > 0 && r.keep.Group != BacklogGroup
+	if !held {
+		r.excess = excess{}
+	}
 	if !held && !w.isHeld(r) {
 		return
 	}
@@ -86,10 +90,25 @@ func (w *writer) setHeld(r *row, held bool) {
 		return
 	}
 	c, _ := parseChannel(r.key) // made by channelKey
-	w.held[r.number] = heldChannel{c, r.keep.Group, Usage{Count: r.Count, Bytes: r.Bytes, Overhead: r.Overhead}}
+	usage := r.excess.Usage
+	usage.Overhead = min(usage.Overhead, r.Overhead)
+	w.held[r.number] = heldChannel{c, r.keep.Group, usage, r.excess}
 }
 
-// withHeld moves the publishes of held channels from the sums of their namespaces to BacklogGroup. s.mu is held.
+// recountExcess makes the next trim of the channels of a failed batch count their excess from the start.
+func (w *writer) recountExcess() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for r := range w.touched {
+		r.excess = excess{}
+		if c, found := w.held[r.number]; found {
+			c.excess = excess{}
+			w.held[r.number] = c
+		}
+	}
+}
+
+// withHeld moves the excess of held channels from the sums of their namespaces to BacklogGroup. s.mu is held.
 func (s *Store) withHeld(list []Sum) []Sum {
 	if len(s.held) == 0 {
 		return list
@@ -100,7 +119,7 @@ func (s *Store) withHeld(list []Sum) []Sum {
 	}
 	for _, c := range s.held {
 		from, listed := index[[2]string{c.App, c.group}]
-		if !listed {
+		if !listed || c.usage.Count == 0 {
 			continue
 		}
 		backlog := [2]string{c.App, BacklogGroup}
@@ -130,17 +149,28 @@ func (s *Store) BacklogBytes() map[string]int64 {
 	return byApp
 }
 
+// BacklogChannel is a channel that BacklogBytes counts. In a namespace, Bytes is that of its excess only.
+type BacklogChannel struct {
+	ChannelUsage
+	End Serial // of the excess; zero if the whole channel counts
+}
+
 // BacklogChannels returns the channels that BacklogBytes counts for some apps. It looks at all channels.
-func (s *Store) BacklogChannels(wanted func(app string) bool) (list []ChannelUsage, err error) {
-	held := map[Channel]bool{}
+func (s *Store) BacklogChannels(wanted func(app string) bool) (list []BacklogChannel, err error) {
+	held := map[Channel]excess{}
 	s.mu.Lock()
 	for _, c := range s.held {
-		held[c.Channel] = true
+		held[c.Channel] = c.excess
 	}
 	s.mu.Unlock()
 	err = s.Channels(0, 1<<64-1, Channel{}, func(c Channel, u Usage) bool {
-		if wanted(c.App) && (u.Keep.Group == BacklogGroup || held[c]) {
-			list = append(list, ChannelUsage{c, u})
+		switch x := held[c]; {
+		case !wanted(c.App):
+		case u.Keep.Group == BacklogGroup:
+			list = append(list, BacklogChannel{ChannelUsage: ChannelUsage{c, u}})
+		case x.Count > 0:
+			u.Bytes = x.Bytes
+			list = append(list, BacklogChannel{ChannelUsage{c, u}, x.end})
 		}
 		return true
 	})

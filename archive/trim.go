@@ -116,17 +116,18 @@ func (w *writer) trim(r *row) error {
 			break
 		}
 		if end := r.newest.Ms + r.keep.Last.Milliseconds(); end >= w.opt.Now() && !at.Less(r.newest) {
-			due = end + 1
+			due, r.excess = end+1, excess{}
 			if r.hasGrown(r.Count - gone.Count) {
 				held, err = w.thin(r, iter, oldest, gone)
 			}
 			break
 		}
 		if r.awaitsRules(at, w.opt.Now()) {
-			due, held = w.heldUntil(r, at), true
+			due, held = min(w.heldUntil(r, at), w.extendExcess(r, iter, oldest, gone)), true
 			break
 		}
 		if gone.Count == trimMax {
+			held = w.isHeld(r)
 			if due = max(w.opt.Now(), 1); r.keep.Age == 0 {
 				w.isOver(r)
 			}
@@ -138,6 +139,9 @@ func (w *writer) trim(r *row) error {
 		value := iter.LazyValue()
 		gone.Count++
 		size := int64(len(iter.Key()) + value.Len())
+		if !r.excess.end.Less(at) {
+			r.excess.note(at, size, w.opt.weigh(iter.Value()), -1)
+		}
 		gone.Bytes += size
 		gone.Digest += digest(at, size)
 		end = append(append(end[:0], iter.Key()...), 0)
@@ -276,7 +280,7 @@ func (w *writer) erase(r *row) error {
 	w.sum(r, Usage{Count: r.Count, Bytes: r.Bytes}, -1)
 	w.discard(r, Serial{}, last, r.Bytes)
 	r.Count, r.Bytes, r.Digest, r.gone, r.fresh = 0, 0, 0, last, nil
-	r.appends, r.others, r.overhead = noneCounted, noneCounted, noneCounted
+	r.appends, r.others, r.overhead, r.excess = noneCounted, noneCounted, noneCounted, excess{}
 	return errors.Join(
 		w.removeRuns(r, Serial{}, last),
 		w.batch.DeleteRange(numberKey(rowEntry, r.number), upTo(numberKey(rowEntry, r.number)), nil),

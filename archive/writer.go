@@ -150,6 +150,7 @@ type row struct {
 
 	dropped Serial // see Entry.Dropped
 	thinned int64  // how many were left when it was within its bounds, or thinned out
+	excess  excess
 }
 
 // sized is a publish and what it takes; 0: it was removed.
@@ -278,6 +279,7 @@ func (w *writer) commit(ops []op, late bool) error {
 	}
 	if err != nil {
 		clear(w.rows) // they say what was to be
+		w.recountExcess()
 		w.committed = before
 		return fmt.Errorf("writing to the message store: %w", err)
 	}
@@ -487,6 +489,7 @@ func (w *writer) loadRow(r *row) error {
 		return fmt.Errorf("%w: channel %d has no state", errKey, r.number)
 	}
 	r.state, r.stored, r.summed = st, true, st.Digest
+	r.excess = w.held[r.number].excess
 	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{}, r.number))
 	if err != nil {
 		return err
@@ -528,7 +531,7 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 	if r.keep.Last == 0 && keep.Last > 0 {
 		r.newest, err = w.newestBefore(r, last)
 	}
-	r.keep = keep
+	r.keep, r.excess = keep, excess{}
 	return err
 }
 
@@ -567,6 +570,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 		if was := old.size; was > 0 {
 			u = Usage{Count: -1, Bytes: -was}
 			r.Digest -= digest(e.At, was)
+			r.excess.note(e.At, was, old.weight, -1)
 			w.discard(r, e.At, e.At, was)
 		}
 	}
@@ -595,6 +599,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 			r.changes = true
 		}
 		r.noteClass(of, e.At, 1)
+		r.excess.note(e.At, size, of, 1)
 		w.runs.note(r.number, e, appends && w.opt.Appends.Merge != nil && !w.opt.Provisional())
 		r.fresh = append(r.fresh, sized{e.At, size, message, of})
 		if r.last.Less(e.At) {

@@ -132,7 +132,7 @@ func (bk *backlogKeeper) logChange(was, is Backlog) {
 	}
 }
 
-// waitingChannel is a channel that counts toward a backlog.
+// waitingChannel is a channel that counts toward a backlog, with its publishes from first to last.
 type waitingChannel struct {
 	archive.ChannelUsage
 	first, last archive.Serial
@@ -149,7 +149,7 @@ func backlogChannels(s *archive.Store, apps map[string]int64) (map[string][]wait
 		last, lastErr := edgeOf(s, c.Channel, true)
 		err = cmp.Or(err, firstErr, lastErr)
 		if last != (archive.Serial{}) {
-			byApp[c.App] = append(byApp[c.App], waitingChannel{c, first, last})
+			byApp[c.App] = append(byApp[c.App], waitingChannel{c.ChannelUsage, first, cmp.Or(c.End, last)})
 		}
 	}
 	return byApp, err
@@ -160,7 +160,10 @@ func (c *waitingChannel) undeliveredBytes(s *archive.Store) (n int64, err error)
 	if c.Sent.Less(c.first) {
 		return c.Bytes, nil
 	}
-	err = s.Sizes(c.Channel, archive.Range{After: c.Sent}, func(_ archive.Serial, bytes int64) { n += bytes })
+	if !c.Sent.Less(c.last) {
+		return 0, nil
+	}
+	err = s.Sizes(c.Channel, archive.Range{After: c.Sent, Until: c.last}, func(_ archive.Serial, bytes int64) { n += bytes })
 	return n, err
 }
 
@@ -222,6 +225,8 @@ func (bk *backlogKeeper) dropOldest(s *archive.Store, channels []waitingChannel,
 		upTo := end
 		if sparesNewest && !end.Less(c.last) {
 			upTo = serialOf(stampOf(c.last).Prev())
+		} else if c.last.Less(end) {
+			upTo = c.last
 		}
 		if !upTo.Less(c.first) {
 			bk.drop(s, &c, upTo)
