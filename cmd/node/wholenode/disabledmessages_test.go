@@ -2,6 +2,8 @@ package wholenode
 
 import (
 	"fmt"
+	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,4 +39,29 @@ func TestDisabledMessageRuleLosesNothing(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRuleThatNeverRanCausesNoRepeats(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Nodes: 1}, func(cluster *nodetest.Cluster) {
+		a, target := cluster.App().Create(), &inbox{}
+		var requests atomic.Int64
+		cluster.Backend.Handle("/inbox", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			requests.Add(1)
+			target.ServeHTTP(w, r)
+		}))
+		rest := `"source":"channel.message","target":{"url":"` + messageRule.Target.URL + `"}}`
+		a.Change("POST", "/rules", `{"id":"healthy",`+rest)
+		a.Change("POST", "/rules", `{"id":"draft","enabled":false,`+rest)
+		a.Change("POST", "/rules", `{"id":"edited","enabled":false,`+rest)
+		a.Change("PATCH", "/rules/edited", `{"channels":"^chat"}`)
+		time.Sleep(nodetest.Spread)
+		target.await(a, publishTexts(a, "once", 50, 2))
+		time.Sleep(5 * time.Second)
+		before := requests.Load()
+		restartAll(a, false)
+		time.Sleep(time.Minute)
+		if repeated := requests.Load() - before; repeated != 0 {
+			a.Fatalf("the healthy rule made %d requests after the restart, want none", repeated)
+		}
+	})
 }

@@ -8,10 +8,10 @@ import (
 	"innkeeper/transport/dispatch"
 )
 
-// holdsUntil returns until when the messages of a disabled message or presence rule wait for it. It is zero for any other rule. The
-// time is limited because the rules of an app share each channel's cursor.
+// holdsUntil returns until when the messages of a disabled message or presence rule wait for it. It is zero for any other rule, and
+// for one that never ran. The time is limited because the rules of an app share each channel's cursor.
 func holdsUntil(r *definition.Rule) time.Time {
-	if r.Enabled() || !dispatch.ReadsHistory(r.Source) {
+	if r.Enabled() || !dispatch.ReadsHistory(r.Source) || definition.NeverRan(r.Row) {
 		return time.Time{}
 	}
 	return time.UnixMilli(max(r.Row.CreatedMs, r.Row.ModifiedMs)).Add(archive.BacklogAge)

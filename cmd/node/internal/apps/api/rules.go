@@ -204,7 +204,7 @@ func (s ruleOps) followOn(app string, was, is *auth.Rule) {
 }
 
 // resumedAt returns ResumedMs for a changed rule. It increases if the target of an occupancy rule may have counts that nothing would correct,
-// or if the messages of a disabled rule have stopped waiting for it.
+// or if the messages of a disabled rule have stopped waiting for it. See also definition.NeverResumed.
 func resumedAt(was, is *auth.Rule) int64 {
 	var before, after struct {
 		Source   string
@@ -212,11 +212,14 @@ func resumedAt(was, is *auth.Rule) int64 {
 	}
 	unreadable := json.Unmarshal(was.Config, &before) != nil
 	disabledFor := time.Duration(is.ModifiedMs-max(was.CreatedMs, was.ModifiedMs)) * time.Millisecond
-	if was.Disabled && dispatch.ReadsHistory(before.Source) && disabledFor >= archive.BacklogAge {
+	if definition.NeverRan(was) && is.Disabled && dispatch.ReadsHistory(before.Source) {
+		return definition.NeverResumed
+	}
+	if was.Disabled && !definition.NeverRan(was) && dispatch.ReadsHistory(before.Source) && disabledFor >= archive.BacklogAge {
 		return is.ModifiedMs
 	}
 	if is.Disabled || json.Unmarshal(is.Config, &after) != nil || after.Source != dispatch.SourceChannelOccupancy {
-		return was.ResumedMs
+		return max(was.ResumedMs, 0)
 	}
 	if was.Disabled || unreadable || !reflect.DeepEqual(before, after) {
 		return max(is.ModifiedMs, was.ResumedMs+1)
