@@ -33,9 +33,10 @@ type credential struct {
 }
 
 // mark appears in everything that a credential's clients write. A message also has the time at which it was sent.
-var mark = regexp.MustCompile(`by-(\d+)-(?:at-(\d+))?`)
+// It is long enough not to occur by chance in an ID, which is base64.
+var mark = regexp.MustCompile(`written-by-(\d+)-(?:at-(\d+))?`)
 
-func (c *credential) mark() string { return fmt.Sprintf("by-%d-", c.index) }
+func (c *credential) mark() string { return fmt.Sprintf("written-by-%d-", c.index) }
 
 // accessRun runs the clients of apps that change, and records what they are allowed to do.
 type accessRun struct {
