@@ -77,7 +77,7 @@
   file: followup.go
   old: 't.Unsaved || t.Unanswered && g.Reads'
   new: 't.Unsaved'
-  run: TestJobsWhileUsersLeave/1
+  run: TestJobsWhileUsersLeave
   in: ./cmd/node/wholenode
   says: 'G15: '
 - name: a worker does not learn that the user has returned
