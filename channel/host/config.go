@@ -77,8 +77,10 @@ type Config struct {
 	Archive channel.Archive
 	// Backlog describes the same disk. Without it, a new owner finds undelivered publishes only when their channel is used.
 	Backlog channel.Backlog
-	Lease   Lease
-	Clock   *clock.Clock // source of serials and timestamps; nil: the local clock
+	// RulesCurrent reports whether RuleNotifier has the rules that are in this node's copy of the partition log. Optional.
+	RulesCurrent func() bool
+	Lease        Lease
+	Clock        *clock.Clock // source of serials and timestamps; nil: the local clock
 	// CheckFence is Fences.CheckFence for the owner of an epoch. If it is nil, all publishes with a fencing token are refused.
 	CheckFence func(app, name string, epoch, token uint64) frame.Refusal
 	// WritesAsClient is Fences.WritesAsClient. If it is nil, no job does.

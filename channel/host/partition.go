@@ -345,7 +345,7 @@ func (p *partition) open(t *term, log obligations) (left []channel.Input) {
 		return true
 	})
 	if cfg := &p.host.cfg; cfg.Backlog != nil && cfg.Archive != nil && cfg.RuleNotifier != nil {
-		p.host.readers.run(func() { t.resumeRules(0) })
+		p.host.readers.run(func() { t.resumeRules(0, true) })
 	}
 	p.host.log.Debug("partition is served", "partition", p.id, "epoch", t.epoch,
 		"occupied", len(log.occupied), "channels", p.channels.n, "took", time.Since(p.since))

@@ -60,19 +60,20 @@ func (h *Host) readPage(r *history.Read, c frame.Position) (*history.Page, error
 }
 
 // resumeRules reports the channels that earlier terms have left undelivered. They are not in memory, so nothing else would report them
-// before their next publish. pause is 0 for the first scan of a term.
-func (t *term) resumeRules(pause time.Duration) {
+// before their next publish. mayBeInFlight is set until the first scan of a term.
+func (t *term) resumeRules(pause time.Duration, mayBeInFlight bool) {
 	p, h := t.partition, t.partition.host
 	if t.over.Load() {
 		return
 	}
 	h.readers.room <- struct{}{}
-	rulesKnown := h.cfg.Lease.Held()
-	complete := rulesKnown && h.cfg.Backlog.Undelivered(p.of.began, p.id, len(p.of.parts), func(c channel.Undelivered) { t.reportUndelivered(c, pause == 0) })
+	// While a starting node replays the log, it can have the rules of an earlier configuration, which would ignore the channels.
+	rulesKnown := h.cfg.Lease.Held() && (h.cfg.RulesCurrent == nil || h.cfg.RulesCurrent())
+	complete := rulesKnown && h.cfg.Backlog.Undelivered(p.of.began, p.id, len(p.of.parts), func(c channel.Undelivered) { t.reportUndelivered(c, mayBeInFlight) })
 	<-h.readers.room
 	if !complete {
 		pause = backoff.Next(pause, rescanFirst, rescanMost)
-		time.AfterFunc(pause, func() { h.readers.run(func() { t.resumeRules(pause) }) })
+		time.AfterFunc(pause, func() { h.readers.run(func() { t.resumeRules(pause, mayBeInFlight && !rulesKnown) }) })
 	}
 }
 

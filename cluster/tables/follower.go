@@ -152,6 +152,13 @@ func (f *Follower) Invalidate(table string) {
 	f.invalidations[table]++
 }
 
+// HasApplied reports whether the handler of a table has seen a version. It does not block.
+func (f *Follower) HasApplied(table string, version uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.seen[table] >= version
+}
+
 // Wait returns when this node has applied a version of a table. A table without a handler only has to be here.
 func (f *Follower) Wait(ctx context.Context, table string, version uint64) error {
 	if !slices.ContainsFunc(f.Handlers, func(h Handler) bool { return h.Table == table }) {

@@ -38,6 +38,8 @@ const slowClientBytes = 64 << 10
 
 // Config holds the dependencies of the data plane.
 type Config struct {
+	RulesCurrent func() bool // see host.Config
+
 	View      *clusterview.View
 	Regional  *routing.Regional
 	Storage   *storage.Storage
@@ -106,7 +108,7 @@ func newHost(env *component.Env, cfg Config, router *routing.Router, p *Plane) *
 		Log: traces.Log(cfg.Log), Expedite: view.Store.Channels().Expedite, Members: view.Store.Channels().Members, Regions: view.Store.Channels().Regions,
 		Lease: lease{view.Cluster}, Clock: view.Clock, RestartGraceUntil: view.RestartGraceEnd, RestartGrace: c.StateEvents.RestartGrace,
 		Archive: cfg.Storage.Archive(), Backlog: cfg.Storage.Messages, Records: cfg.Storage.Replicas, RuleNotifier: cfg.Rules, Settings: cfg.Settings.Of,
-		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(),
+		Incarnation: cfg.Storage.Messages.Incarnation, Floor: cfg.Storage.Messages.Floor(), RulesCurrent: cfg.RulesCurrent,
 
 		CheckFence: jobs.check, WritesAsClient: jobs.writesAsClient, Wakes: wakes{jobs.log},
 		Admission: admission{cfg.Limits, cfg.Budget, env.Resources}, Budget: cfg.Budget, OpenChanged: cfg.Limits.Limiters.UsageChanged,
