@@ -25,7 +25,15 @@ type inbox struct {
 	gaps    int
 }
 
-var testMessage = regexp.MustCompile(`\bm-[\w-]+`)
+// testMessage includes the name of the field, because a random ID can contain "m-" too.
+var testMessage = regexp.MustCompile(`"data":\s*"(m-[\w-]+)`)
+
+func testMessagesIn(body string) (texts []string) {
+	for _, match := range testMessage.FindAllStringSubmatch(body, -1) {
+		texts = append(texts, match[1])
+	}
+	return texts
+}
 
 func (b *inbox) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body) // a broken request has no messages
@@ -37,7 +45,7 @@ func (b *inbox) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case b.rejects != "" && strings.Contains(string(body), b.rejects):
 		w.WriteHeader(http.StatusBadRequest)
 	default:
-		b.texts = append(b.texts, testMessage.FindAllString(string(body), -1)...)
+		b.texts = append(b.texts, testMessagesIn(string(body))...)
 		b.gaps += strings.Count(string(body), `"type":"gap"`)
 	}
 }
@@ -55,12 +63,17 @@ func (b *inbox) received() (texts []string, gaps int) {
 	return slices.Sorted(slices.Values(b.texts)), b.gaps
 }
 
-// await waits until the target has accepted each of some messages once, and no other message or gap item.
+// await waits until the target has accepted each of some messages once, and no other message or gap item. On several nodes, a message can
+// repeat, because partitions move while the nodes stop and start.
 func (b *inbox) await(a *nodetest.App, want []string) {
 	a.T.Helper()
 	want = slices.Sorted(slices.Values(want))
 	check := func() error {
-		if got, gaps := b.received(); !slices.Equal(got, want) || gaps > 0 {
+		got, gaps := b.received()
+		if len(a.Nodes) > 1 {
+			got = slices.Compact(got)
+		}
+		if !slices.Equal(got, want) || gaps > 0 {
 			return fmt.Errorf("the target has %d gap items and %v, want %v", gaps, got, want)
 		}
 		return nil
@@ -107,7 +120,7 @@ func visibleTexts(a *nodetest.App, name string) []string {
 	a.T.Helper()
 	body, err := a.Call("GET", a.URL("/channels/"+name+"/messages?key="+a.Key), "")
 	a.Must(err)
-	return testMessage.FindAllString(body, -1)
+	return testMessagesIn(body)
 }
 
 // restartAll ends all nodes, and starts them again.
