@@ -113,7 +113,10 @@ func TestPostponedDeletionIsCompleted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runOnDirectory(t, "deleted-app-level-4", afterRecording, nil, nil, func(c *nodetest.Cluster) {
 				a := tenant{recordedShop(c)}
-				a.must(a.Admin("POST", request[0], request[1]))
+				a.Eventually("the request is accepted", func() error { // it can conflict with the leader's first review of the record
+					_, err := a.Admin("POST", request[0], request[1])
+					return err
+				})
 				a.awaitAdmin("/backup/messages", former, false)
 			})
 		})
