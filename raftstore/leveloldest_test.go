@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -112,6 +113,7 @@ func TestNodeThatIsNotAServerMayJoinOnceTheLevelIsAccepted(t *testing.T) {
 		c.open("n1")
 		_, leader := c.leader()
 		must(t, leader.Membership().Remove(t.Context(), "n2", ""))
+		time.Sleep(15 * time.Second) // of the bubble, in which Raft makes a last attempt to send the log to the removed server
 
 		removed := c.open("n2")
 		levels := removed.Levels()
