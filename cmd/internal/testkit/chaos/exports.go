@@ -21,9 +21,11 @@ type measuredUsage struct {
 
 // recordUsage waits until the release has committed the current minute, and reads its exports of the period from start.
 func recordUsage(ctx context.Context, procs []*proc, start time.Time) (m measuredUsage, err error) {
-	m.period = exportedPeriod{start.Truncate(time.Minute), time.Now().Add(5 * time.Second).Truncate(time.Minute).Add(time.Minute)}
+	// If the level rises in a cluster's first minute, a leader of 0.10 takes that for the founding, and calls all usage exact.
+	wait := max(5*time.Second, time.Until(start.Add(time.Minute)))
+	m.period = exportedPeriod{start.Truncate(time.Minute), time.Now().Add(wait).Truncate(time.Minute).Add(time.Minute)}
 	next := exportedPeriod{m.period.end, m.period.end.Add(time.Minute)}
-	if !poll(ctx, 2*time.Minute, func() bool { return next.begun(ctx, procs) }) {
+	if !poll(ctx, 3*time.Minute, func() bool { return next.begun(ctx, procs) }) {
 		return m, errors.New("the release does not commit the end of a minute")
 	}
 	if m.exported, err = m.period.read(ctx, procs[0]); err != nil {
