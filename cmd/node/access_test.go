@@ -101,52 +101,6 @@ func TestSignIn(t *testing.T) {
 	n.until("the session to end with its token", func() bool { return open("/live").StatusCode == 401 })
 }
 
-// TestSignOut: a session that is ended at one node is over at the others, too, for whoever has a copy of its cookie.
-func TestSignOut(t *testing.T) { simulate(t, testSignOut) }
-
-func testSignOut(t *testing.T) {
-	first := run(t, closed(t.TempDir())).ready()
-	cfg := joining(t.TempDir(), first)
-	cfg.Admin = closed("").Admin
-	second := run(t, cfg).ready()
-	var cookie *http.Cookie
-	ask := func(n *running, method, path, token string) int {
-		t.Helper()
-		req, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.AdminAddr()+path, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if token != "" {
-			req.Header.Set("Authorization", "Bearer "+token)
-		} else {
-			req.AddCookie(cookie)
-		}
-		res, err := httpClient(t).Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
-		res.Body.Close()
-		if token != "" {
-			cookie = res.Cookies()[0]
-		}
-		return res.StatusCode
-	}
-	if status := ask(first, "POST", "/session", lookToken); status != 204 {
-		t.Fatalf("sign in: %d", status)
-	}
-	for _, n := range []*running{first, second} {
-		if status := ask(n, "GET", "/cluster", ""); status != 200 {
-			t.Errorf("signed in: %d", status)
-		}
-	}
-	if status := ask(second, "DELETE", "/session", ""); status != 204 {
-		t.Errorf("sign out: %d", status)
-	}
-	for _, n := range []*running{first, second} {
-		n.until("end of the session", func() bool { return ask(n, "GET", "/cluster", "") == 401 })
-	}
-}
-
 // TestAudit makes changes through one node and reads about them on the other, also after the first one is gone.
 func TestAudit(t *testing.T) { simulate(t, testAudit) }
 

@@ -33,6 +33,7 @@ import (
 	"innkeeper/cmd/node/internal/routing"
 	"innkeeper/cmd/node/internal/server"
 	"innkeeper/cmd/node/internal/shutdown"
+	"innkeeper/cmd/node/internal/signouts"
 	"innkeeper/cmd/node/internal/storage"
 	"innkeeper/cmd/node/internal/workergroups"
 	"innkeeper/raftstore"
@@ -226,10 +227,15 @@ func (b *boot) addTenancy() error {
 func (b *boot) addServer() error {
 	n := b.node
 	n.certs.StartACME(b.env, b.view, &b.group, b.observer.OnLease)
+	signedOut, err := signouts.Open(b.view.Log, b.view.Standing, b.view.Clock.Now, b.env.Config.Node.DataDir)
+	if err != nil {
+		return err
+	}
+	b.group.Go(signedOut.Run)
 	b.server = server.New(b.env, server.Config{
 		View: b.view, Health: b.health, Storage: b.storage, Keys: b.catalog.Keys, Gateway: b.plane.Gateway, Brake: &b.brake.Brake,
 		Dialects: b.dialects, Monitor: b.monitor, Operator: b.operator, Certs: n.certs, Security: n.security, TrustAdmin: n.opts.TrustAdmin,
-		HasApp: b.catalog.Apps.HasApp,
+		HasApp: b.catalog.Apps.HasApp, SignedOut: signedOut,
 	})
 	controlAPI := controlapi.New(b.env, controlapi.Config{
 		View: b.view, Catalog: b.catalog, Accounting: b.accounting, Monitor: b.monitor, Tenancy: b.tenancy, Undelivered: b.delivery.Inspector.Undelivered,

@@ -28,6 +28,8 @@ type Access struct {
 	People, SignOn string
 	// SignedOut are the sessions that were ended before their time. Nil: sessions end by themselves only.
 	SignedOut SignedOut
+	// LocalKey is a secret of this boot, for the sessions that start while SignedOut is not current.
+	LocalKey string
 	// Trusted lets everybody in where there are no tokens: whoever gets here has shown a certificate. For simulations as well.
 	Trusted bool
 	// Clock is the time by which sessions expire; nil is the local clock.
@@ -51,6 +53,7 @@ type Identity struct {
 
 	session string // id of the session by which it is known, "" for none
 	proven  bool   // the request has the proof of its session
+	local   bool   // no other node accepts its session
 }
 
 // HasTokens reports whether clients can show a token at all.
@@ -89,8 +92,10 @@ func (a *Access) Check(r *http.Request) (Identity, error) {
 	}
 	token := TokenOf(r)
 	if token == "" {
-		if id, ok := a.session(r, a.Clock.Now()); ok {
+		if id, ok := a.session(r, a.Clock.Now()); ok && a.confirms(id) {
 			return id, nil
+		} else if ok {
+			return Identity{}, errUnconfirmed
 		}
 		return Identity{}, &Error{Status: http.StatusUnauthorized, Code: 40101, Message: "no token: send one of admin.tokens or admin.access of the node's configuration, as Authorization: Bearer TOKEN"}
 	}
@@ -199,7 +204,7 @@ func (a *Access) Guard(route Route, w http.ResponseWriter, r *http.Request) {
 		ctx, cancel = context.WithDeadline(ctx, who.Until) // ends streams as well
 		defer cancel()
 		if a.SignedOut != nil && route.Has(Stream) {
-			defer a.watch(ctx, cancel, who.session)()
+			defer a.watch(ctx, cancel, who)()
 		}
 	}
 	route.Handler(w, r.WithContext(ctx))

@@ -121,6 +121,8 @@ func (e *endedSessions) Has(session string) bool {
 	return slices.Contains(e.list, session)
 }
 
+func (*endedSessions) Current() bool { return true }
+
 func (e *endedSessions) Add(_ context.Context, session string, _ time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()

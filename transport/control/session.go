@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"crypto/hmac"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -25,10 +26,17 @@ const (
 	sessionForm   = 4 << 10   // bytes of a request
 )
 
-// A session is the time of its end, the name of a person who has signed in without a token, and an HMAC of both. Its key is the token,
-// or Access.People. So every node with this key accepts it, none has to keep it, and it ends when the key is removed.
+// A session is the time of its end, the name of a person who has signed in without a token, a random ID, and an HMAC of these. Its key is
+// the token, or Access.People. So every node with this key accepts it, none has to keep it, and it ends when the key is removed.
+//
+// A node that is not in touch with the cluster cannot know whether such a session was signed out elsewhere, and refuses it. It starts local
+// sessions instead, whose key also has Access.LocalKey. No other node accepts those, so only this one can sign them out.
 func newSession(key, person string, end time.Time) string {
-	text := strconv.FormatInt(end.Unix(), 10) + "." + base64.RawURLEncoding.EncodeToString([]byte(person))
+	return signed(key, strconv.FormatInt(end.Unix(), 10)+"."+base64.RawURLEncoding.EncodeToString([]byte(person))+"."+rand.Text())
+}
+
+// signed appends the HMAC to the text of a session.
+func signed(key, text string) string {
 	mac := hmac.New(sha256.New, []byte(key))
 	mac.Write([]byte("innkeeper dashboard session " + text))
 	return text + "." + base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
@@ -47,7 +55,9 @@ func proofOf(token, cookie string) string {
 // SignedOut knows the sessions that somebody has signed out of, for all nodes. They are named by a hash.
 type SignedOut interface {
 	Has(session string) bool
-	// Add ends a session, which would end by itself at a time.
+	// Current reports whether Has knows what was signed out at other nodes.
+	Current() bool
+	// Add ends a session, which would end by itself at a time. An error says why other nodes may still accept it.
 	Add(ctx context.Context, session string, until time.Time) error
 }
 
@@ -55,13 +65,13 @@ type SignedOut interface {
 const lookEvery = 5 * time.Second
 
 // watch cancels a request when its session is ended. The function that it returns ends that, and waits for it.
-func (a *Access) watch(ctx context.Context, cancel func(), session string) (end func()) {
+func (a *Access) watch(ctx context.Context, cancel func(), who Identity) (end func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		tick := time.NewTicker(lookEvery)
 		defer tick.Stop()
-		for !a.SignedOut.Has(session) {
+		for !a.SignedOut.Has(who.session) && a.confirms(who) {
 			select {
 			case <-tick.C:
 			case <-ctx.Done():
@@ -82,19 +92,29 @@ func nameOf(cookie string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// session is who has signed in with a browser. The cookie alone only reads, because browsers send cookies without being asked to.
-// Together with its proof, it has the role of the token.
+// errUnconfirmed refuses a session that may have been signed out at another node.
+var errUnconfirmed = &Error{Status: http.StatusUnauthorized, Code: 40101,
+	Message: "this node is not in touch with the cluster, so it cannot know whether the session was signed out; sign in again, or wait"}
+
+// inTouch reports whether this node knows all sessions that were signed out.
+func (a *Access) inTouch() bool { return a.SignedOut == nil || a.SignedOut.Current() }
+
+// confirms reports whether this node would know if a session had been signed out.
+func (a *Access) confirms(who Identity) bool { return who.local || a.inTouch() }
+
+// session is who has signed in with a browser, also if this node cannot confirm it. The cookie alone only reads, because browsers send
+// cookies without being asked to. Together with its proof, it has the role of the token.
 func (a *Access) session(r *http.Request, now time.Time) (Identity, bool) {
 	for _, cookie := range r.CookiesNamed(sessionCookie) {
 		person, end, current := a.parseSession(cookie.Value, now)
 		if !current {
 			continue
 		}
-		signer, valid := a.signerOf(cookie.Value, person, end)
-		if !valid {
+		signer, local := a.signerOf(cookie.Value, person)
+		if signer.Token == "" {
 			continue
 		}
-		who := Identity{Name: signer.Name, Role: Viewer, Until: end, session: nameOf(cookie.Value)}
+		who := Identity{Name: signer.Name, Role: Viewer, Until: end, session: nameOf(cookie.Value), local: local}
 		who.proven = person == "" && hmac.Equal([]byte(proofOf(signer.Token, cookie.Value)), []byte(r.Header.Get(proofHeader)))
 		if who.proven {
 			who.Role = signer.Role
@@ -112,25 +132,31 @@ func (a *Access) parseSession(cookie string, now time.Time) (person string, end 
 	unix, err := strconv.ParseInt(text, 10, 64)
 	end = time.Unix(unix, 0)
 	inTime := now.Before(end) && !end.After(now.Add(sessionLength+time.Minute))
-	return string(decoded), end, err == nil && inTime && !a.signedOut(cookie)
+	signedOut := a.SignedOut != nil && a.SignedOut.Has(nameOf(cookie))
+	return string(decoded), end, err == nil && inTime && strings.Count(cookie, ".") == 3 && !signedOut
 }
 
-func (a *Access) signedOut(cookie string) bool {
-	return a.SignedOut != nil && a.SignedOut.Has(nameOf(cookie))
-}
-
-// signerOf returns the credential that has signed a cookie. For a person, its token is Access.People.
-func (a *Access) signerOf(cookie, person string, end time.Time) (Credential, bool) {
+// signerOf returns the credential that has signed a cookie, or the zero value. For a person, its token is Access.People.
+func (a *Access) signerOf(cookie, person string) (signer Credential, local bool) {
 	candidates := a.credentials()
 	if person != "" {
 		candidates = []Credential{{Name: person, Role: Viewer, Token: a.People}}
 	}
 	for _, known := range candidates {
-		if known.Token != "" && hmac.Equal([]byte(newSession(known.Token, person, end)), []byte(cookie)) {
+		switch {
+		case known.Token == "":
+		case isSignedWith(known.Token, cookie):
+			return known, false
+		case isSignedWith(known.Token+a.LocalKey, cookie):
 			return known, true
 		}
 	}
 	return Credential{}, false
+}
+
+func isSignedWith(key, cookie string) bool {
+	text := cookie[:max(0, strings.LastIndexByte(cookie, '.'))]
+	return hmac.Equal([]byte(signed(key, text)), []byte(cookie))
 }
 
 // SessionAttempts yields each session cookie of a request that has not expired, and the secret that has signed it, or "" if none has.
@@ -144,7 +170,7 @@ func (a *Access) SessionAttempts(r *http.Request) iter.Seq2[string, string] {
 			if !now.Before(end) {
 				continue
 			}
-			signer, _ := a.signerOf(cookie.Value, person, end)
+			signer, _ := a.signerOf(cookie.Value, person)
 			if !yield(cookie.Value, signer.Token) {
 				return
 			}
@@ -164,14 +190,29 @@ func WithoutSessions(r *http.Request) *http.Request {
 	return stripped
 }
 
-// startSession returns the cookie of a new session. Cookies differ only in their second of expiry, so it ends earlier if the same cookie
-// was just signed out.
-func (a *Access) startSession(key, person string) string {
-	end := a.Clock.Now().Add(sessionLength)
-	for a.signedOut(newSession(key, person, end)) {
-		end = end.Add(-time.Second)
+// sessionKey returns the key of the sessions that start now with a token, or with Access.People.
+func (a *Access) sessionKey(token string) string {
+	if a.inTouch() {
+		return token
 	}
-	return newSession(key, person, end)
+	return token + a.LocalKey
+}
+
+// startSession returns the cookie of a new session.
+func (a *Access) startSession(token, person string) string {
+	return newSession(a.sessionKey(token), person, a.Clock.Now().Add(sessionLength))
+}
+
+// endSession ends the session of a request, if it has one, so that no copy of its cookie is accepted.
+func (a *Access) endSession(r *http.Request) error {
+	who, signedIn := a.session(r, a.Clock.Now())
+	if !signedIn || a.SignedOut == nil {
+		return nil
+	}
+	if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil && !(who.local && a.SignedOut.Has(who.session)) {
+		return err
+	}
+	return nil
 }
 
 // Session is the handler of SessionPath. POST with a token, in a form or as a Bearer token, signs in, DELETE signs out, and GET says
@@ -185,8 +226,8 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 	value, age := "", -time.Second
 	switch r.Method {
 	case http.MethodGet, http.MethodHead:
-		who, _ := a.session(r, a.Clock.Now())
-		Reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn,
+		who, signedIn := a.session(r, a.Clock.Now())
+		Reply(w, http.StatusOK, map[string]any{"name": who.Name, "reads": a.MayRead(r), "signOn": a.SignOn, "unconfirmed": signedIn && !a.confirms(who),
 			"role": a.roleOf(r).String(), "tokens": a.HasTokens()})
 		return
 	case http.MethodPost:
@@ -204,13 +245,11 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(proofHeader, proofOf(token, value))
 	case http.MethodDelete:
 		// The browser forgets the session in any case. Another copy of the cookie is of no use any more, either.
-		if who, ok := a.session(r, a.Clock.Now()); ok && a.SignedOut != nil {
-			if err := a.SignedOut.Add(r.Context(), who.session, who.Until); err != nil {
-				setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
-				Refuse(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
-					"this browser is signed out, but the cluster could not record it: a copy of its cookie is valid until %s (%v)", who.Until.UTC().Format(time.RFC3339), err)})
-				return
-			}
+		if err := a.endSession(r); err != nil {
+			setSession(w, "", age, r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://"))
+			Refuse(w, &Error{Status: http.StatusServiceUnavailable, Code: 50003, Message: fmt.Sprintf(
+				"this browser is signed out, but other nodes accept a copy of its cookie until the cluster has recorded that (%v)", err)})
+			return
 		}
 	default:
 		w.Header().Set("Allow", "GET, HEAD, POST, DELETE")
@@ -223,15 +262,17 @@ func (a *Access) Session(w http.ResponseWriter, r *http.Request) {
 }
 
 // sessionFor returns the cookie for signing in with a token, and its lifetime. It keeps a session of the same token: all ports of a host
-// share the cookie but store their own proofs, so a new cookie would invalidate the proofs for the other nodes on that host.
+// share the cookie but store their own proofs, so a new cookie would invalidate the proofs for the other nodes on that host. Any other session
+// of the browser ends.
 func (a *Access) sessionFor(r *http.Request, token string) (cookie string, age time.Duration) {
 	now := a.Clock.Now()
-	current, signedIn := a.session(r, now)
-	cookie, age = newSession(token, "", current.Until), current.Until.Sub(now)
-	sameToken := signedIn && current.session == nameOf(cookie)
-	if sameToken && age >= sessionReuse {
-		return cookie, age
+	for _, held := range r.CookiesNamed(sessionCookie) {
+		person, end, current := a.parseSession(held.Value, now)
+		if age = end.Sub(now); current && person == "" && age >= sessionReuse && isSignedWith(a.sessionKey(token), held.Value) {
+			return held.Value, age
+		}
 	}
+	_ = a.endSession(r) // recording it can take until the cluster has a quorum, which must not keep the operator out
 	return a.startSession(token, ""), sessionLength
 }
 

@@ -76,23 +76,24 @@ func TestOutdatedCookieDoesNotLockOutItsBrowser(t *testing.T) {
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		}))
-		get := func(signer string) int {
+		get := func(cookie *http.Cookie) int {
 			r, w := httptest.NewRequest(http.MethodGet, "/dashboard/", nil), httptest.NewRecorder()
-			r.AddCookie(cookieOf(signer))
+			r.AddCookie(cookie)
 			r.AddCookie(&http.Cookie{Name: "other", Value: "1"})
 			h.ServeHTTP(w, r)
 			return w.Code
 		}
+		outdated := cookieOf("removed-token")
 		for range 2 * GuessBurst {
-			get("removed-token")
+			get(outdated)
 		}
 		if n := l.Stats()["sign_ins"]; n > 0 {
 			t.Errorf("polling with one outdated cookie has exceeded the limit %d times", n)
 		}
 		for i := range GuessBurst {
-			get(fmt.Sprint("guess", i))
+			get(cookieOf(fmt.Sprint("guess", i)))
 		}
-		if status := get("another-removed-token"); status != http.StatusOK {
+		if status := get(cookieOf("another-removed-token")); status != http.StatusOK {
 			t.Errorf("the sign-in page has the status %d while others at the address are throttled", status)
 		}
 	})

@@ -12,7 +12,6 @@ import (
 
 	"innkeeper/cluster"
 	"innkeeper/cmd/node/config"
-	"innkeeper/cmd/node/internal/logadapter"
 	"innkeeper/transport/admin"
 	"innkeeper/transport/admin/dashboard"
 	"innkeeper/transport/admin/overview"
@@ -35,8 +34,8 @@ func (s *Server) RebuildAdmin() {
 	settings := s.env.Live.Load().Admin
 	mutualTLS := s.env.Config.Node.AdminTLS.ClientCAFile != ""
 	access := AccessOf(settings)
-	access.Clock, access.SignedOut, access.Trusted = s.cfg.View.Clock, logadapter.SignedOut{Log: s.cfg.View.Log}, s.cfg.TrustAdmin || mutualTLS
-	access.Current = s.access.Load
+	access.Clock, access.SignedOut, access.Trusted = s.cfg.View.Clock, s.cfg.SignedOut, s.cfg.TrustAdmin || mutualTLS
+	access.Current, access.LocalKey = s.access.Load, s.localKey
 
 	table, err := control.NewTable(s.allRoutes(access, settings), s.elsewhere)
 	if err != nil {

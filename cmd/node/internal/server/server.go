@@ -3,6 +3,7 @@ package server
 
 import (
 	"context"
+	"crypto/rand"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -50,6 +51,8 @@ type Config struct {
 	Certs    tlscerts.Set
 	Security func() admin.Security
 	HasApp   func(app string) bool
+
+	SignedOut control.SignedOut
 	// TrustAdmin opens the control API to every address while no tokens are configured.
 	TrustAdmin bool
 }
@@ -66,6 +69,7 @@ type Server struct {
 	proxies    forwarded.Trusted
 	perAddress *peraddress.Limiter
 	audit      *audit.Trail
+	localKey   string // see control.Access
 
 	clientRoutes []clientRoute
 	adminRoutes  []control.Route
@@ -87,7 +91,7 @@ type clientRoute struct {
 // New returns a Server with the routes of the dialects and of the admin API.
 func New(env *component.Env, cfg Config) *Server {
 	unchanged := func(h http.Handler) http.Handler { return h }
-	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged}
+	s := &Server{env: env, cfg: cfg, Metrics: admin.NewRegistry(), wrapNative: unchanged, localKey: rand.Text()}
 	s.proxies = env.Config.Node.Proxies()
 	s.perAddress = peraddress.NewLimiter(peraddress.Config{
 		Trusted: s.proxies.Include, Health: health.ClientPath, Connects: cfg.Dialects.Connects, Wrong: s.wrongKey, Logger: env.Logger,

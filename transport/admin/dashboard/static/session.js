@@ -15,9 +15,10 @@ const plainName = (name) => name.replace(/^admin\.tokens\[\d+\]$/, 'Administrato
 export async function session(signedInHere = false) {
   const answer = await fetch('../session', { headers: proofHeaders() }).catch(() => null); // the node is gone: the banner reports that
   if (!answer?.ok) return;
-  const { name, reads, role, tokens } = await answer.json();
+  const { name, reads, role, tokens, unconfirmed } = await answer.json();
   const before = !signedInHere && sessionStorage.getItem(place);
-  if (!reads || (before && before !== name)) {
+  // A node without a quorum accepts the session again later, so the page stays. Meanwhile it offers to sign in.
+  if (!(reads || unconfirmed) || (before && before !== name)) {
     sessionStorage.clear();
     return location.reload(); // the node sends those who may not read to the page to sign in
   }
