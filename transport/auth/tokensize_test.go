@@ -81,6 +81,16 @@ func FuzzCompressedResources(f *testing.F) {
 	})
 }
 
+func TestAssignmentTokenCausesNoWarning(t *testing.T) {
+	k := tokenKeys(t)
+	k.Warn.Store(new(func(w Warning) { t.Errorf("warning %+v", w) }))
+	everyField := Assignment{Channel: "a", Fence: 1, Group: "g", FloorMs: 1, UnservedMs: 1, Blocked: 1, AfterMs: 1, SinceMs: 2}
+	token := AssignmentToken(&Key{App: "demo", ID: "root", Secret: "secret"}, everyField, time.Now())
+	if _, err := k.Authenticate(Credentials{Token: token}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestMisspelledClaimsAreReported(t *testing.T) {
 	k := tokenKeys(t)
 	var got Warning
