@@ -91,8 +91,10 @@ func TestControlCommands(t *testing.T) {
 		{[]string{"plans", "update", "2026", "channels.hard=0"}, terminal.ExitRefused, []string{"channels.hard", "must be at least 1"}},
 		{[]string{"apps", "update", "shop", "--account", "a b"}, terminal.ExitRefused, []string{"not a valid account id"}},
 		{[]string{"apps", "update", "demo", "--account", "acme"}, terminal.ExitRefused, []string{"change the file"}},
-		{[]string{"apps", "update", "shop", "--account", "acme"}, terminal.ExitOK, []string{`account "acme" is new`, "Shop  acme"}},
-		{[]string{"limits", "update", "account/acmee", "channels.hard=5"}, terminal.ExitOK, []string{`"acmee" has no apps`, `nearest account with apps is "acme"`}},
+		{[]string{"apps", "update", "shop", "--account", "acme"}, terminal.ExitRefused, []string{`"acme" does not exist`, "innkeeper accounts create acme"}},
+		{[]string{"accounts", "create", "acme"}, terminal.ExitOK, []string{"acme"}},
+		{[]string{"apps", "update", "shop", "--account", "acme"}, terminal.ExitOK, []string{"Shop  acme"}},
+		{[]string{"limits", "update", "account/acmee", "channels.hard=5"}, terminal.ExitRefused, []string{`"acmee" does not exist`}},
 		{[]string{"namespaces", "create", "shop", "kept", "persist=1h"}, terminal.ExitOK, []string{"PERSIST", "1h"}},
 		{[]string{"limits", "delete", "app/shop"}, terminal.ExitOK, []string{"limits of app/shop are deleted"}},
 		{[]string{"plans", "delete", "2026"}, terminal.ExitOK, []string{"plan 2026 is deleted"}},
@@ -139,6 +141,7 @@ func TestMovedAppLeavesItsPastUsage(t *testing.T) {
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	s.serve(t).ready(s)
 	operate := func(args ...string) string { return begin(t, nil, nil, append(args, "--admin", s.admin)...).done() }
+	operate("accounts", "create", "old")
 	operate("apps", "create", "shop", "--account", "old")
 	var made struct{ Key string }
 	json.Unmarshal([]byte(operate("keys", "create", "shop", "--json")), &made)
@@ -164,6 +167,7 @@ func TestMovedAppLeavesItsPastUsage(t *testing.T) {
 		})
 	}
 	expect("old/=1 old/shop=1")
+	operate("accounts", "create", "new")
 	operate("limits", "update", "account/new", "messageSize.hard=1024")
 	operate("apps", "update", "shop", "--account", "new")
 	expect("new/=1 new/shop=2 old/=1")

@@ -147,6 +147,8 @@ func TestLimitsCreateAListedAccount(t *testing.T) {
 			t.Errorf("accounts %s lists %q, want %q", flags, got, want)
 		}
 	}
+	do("accounts create ghost")
+	do("accounts create acme")
 	for _, scope := range []string{"account/ghost", "--account acme", "--account default", "--app demo"} {
 		do("limits update " + scope + " channels.hard=5")
 	}

@@ -44,6 +44,7 @@ func TestListsHistoryAndRemedies(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, filepath.Join(t.TempDir(), "data"))
 	s.serve(t, "--node.name", "fra-1").ready(s)
+	succeeds(t, "accounts", "create", "acme", "--admin", s.admin)
 	for _, app := range []string{"shop-a", "shop-b", "blog"} {
 		if code, _, errs := command("apps", "create", app, "--account", "acme", "--admin", s.admin); code != terminal.ExitOK {
 			t.Fatal(errs)

@@ -158,6 +158,7 @@ func (w worstInput) answered(path string) {
 func (w worstInput) adminBodies() {
 	const size, app = 256 * kb, "admin:/v1/apps/made"
 	for _, c := range []struct{ path, body string }{
+		{"admin:/v1/accounts", `{"id":"made"}`},
 		{"admin:/v1/accounts/made/apps", `{"id":"made","name":"made"}`},
 		{app + "/keys", `{"id":"a","name":"a","capability":{"*":["*"]}}`},
 		{app + "/namespaces", `{"id":"a"}`},

@@ -43,6 +43,7 @@ func TestRequestsOfAblysCommandLine(t *testing.T) {
 
 	expect("GET", "/apps/demo", "", "created", 0.0)
 	expect("GET", "/apps/demo/keys/root", "", "created", 0.0)
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	expect("POST", "/accounts/acme/apps", `{"id":"shop","tlsOnly":false}`, "tlsOnly", false)
 	for status, path := range map[int]string{400: "/apps/shop", 404: "/apps/absent"} {
 		type fields struct {

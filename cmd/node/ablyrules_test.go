@@ -12,6 +12,7 @@ import (
 func TestRulesInAblysShape(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
 	const (
 		keys      = `"region":"eu-west-1","authentication":{"authenticationMode":"credentials","accessKeyId":"AKIA","secretAccessKey":"s"}`
@@ -70,6 +71,7 @@ func TestRulesInAblysShape(t *testing.T) {
 func TestRuleUpdatesKeepHiddenCredentials(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
 	for i, c := range []struct{ ruleType, more, given, shown, storedURL, storedPassword string }{
 		{"http", "", "http://u:p@127.0.0.1:1/?token=t", "http://u:xxxxx@127.0.0.1:1/?token=xxxxx", "http://u:p@127.0.0.1:1/?token=t", ""},

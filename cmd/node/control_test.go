@@ -88,6 +88,7 @@ func TestAppsAndKeysAtRunTime(t *testing.T) {
 	t.Parallel()
 	n := run(t, settings(t.TempDir())).ready()
 	var app struct{ ID, Name, AccountID, Status, KeptIn string }
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop","name":"Shop"}`, 201, &app)
 	if app.ID != "shop" || app.AccountID != "acme" || app.KeptIn != "log" {
 		t.Errorf("%+v", app)
@@ -314,6 +315,7 @@ func TestDisabledAppTellsItsSinks(t *testing.T) {
 	n := run(t, settings(t.TempDir())).ready()
 	hook := newSink(t)
 	var key struct{ Key string }
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
 	n.steer("POST", "/apps/shop/keys", `{"id":"web"}`, 201, &key)
 	n.steer("POST", "/apps/shop/rules", fmt.Sprintf(`{"id":"hook","source":"channel.state","target":{"url":%q}}`, hook.URL), 201, nil)

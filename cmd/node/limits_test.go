@@ -63,6 +63,7 @@ func TestLimitsOfNewApps(t *testing.T) {
 		return fmt.Sprint(shown.Limits)
 	}
 	var key struct{ Key string }
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
 	n.steer("POST", "/apps/shop/keys", `{}`, 201, &key)
 	c := n.connect("format=json&key=" + url.QueryEscape(key.Key))

@@ -78,6 +78,7 @@ func TestMetricsArePublished(t *testing.T) {
 	other.Node.TLS.CertFile, other.Node.TLS.KeyFile = certstest.Root(t, "root").Issue(t, "server").Write(t, t.TempDir())
 	second := run(t, other).ready()
 	n.steer("PATCH", "/apps/demo/limits", `{"channels":{"hard":100}}`, 200, nil)
+	n.steer("POST", "/accounts", `{"id":"acme"}`, 201, nil)
 	n.steer("POST", "/accounts/acme/apps", `{"id":"shop"}`, 201, nil)
 	n.steer("POST", "/apps/shop/rules", `{"id":"state","source":"channel.state","target":{"url":"postgres://user:password@127.0.0.1:1/shop","postgres":{"occupied_table":"occupied"}}}`, 201, nil)
 	n.occupy("chat:a")

@@ -51,6 +51,7 @@ before(async () => {
     outbound: { allow_private: ['127.0.0.1'] },
     admin: { access: Object.entries(tokens).map(([role, token]) => ({ name: `the-${role}`, role, token })) },
   });
+  for (const id of ['acme', ...['keyless', ...failing].map((app) => `of-${app}`)]) await control('POST', 'accounts', { id });
   for (const app of ['shop', 'keyless', ...failing]) await control('POST', `accounts/${app === 'shop' ? 'acme' : `of-${app}`}/apps`, { id: app });
   for (const app of ['shop', ...failing]) keys[app] = (await control('POST', `apps/${app}/keys`, {})).key;
   for (const app of failing) {

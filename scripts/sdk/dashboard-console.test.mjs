@@ -171,6 +171,7 @@ test('the other pages describe clients, rules and customers, and fit a phone', a
   const row = (...texts) => texts.reduce((found, hasText) => found.filter({ hasText }), page.locator('tbody tr')).first();
   for (const [method, path, body] of [
     ['POST', '/v1/plans', { id: 'starter', connections: { hard: 100 } }],
+    ['POST', '/v1/accounts', { id: 'acme' }],
     ['POST', '/v1/accounts/acme/apps', { id: 'storefront' }],
     ['PATCH', '/v1/accounts/acme/limits', { plan: 'starter' }],
     ['PATCH', '/v1/apps/demo/limits', { monthlyBytes: { hard: 50 * 2 ** 30 }, channelMessageRate: { hard: 1000 } }],

@@ -33,6 +33,7 @@ async function control(method, path, body) {
 }
 
 async function signUp(app, port) {
+  await control('POST', 'accounts', { id: `of-${app}` });
   await control('POST', `accounts/of-${app}/apps`, { id: app, name: `The ${app.replace('-', ' ')} company` });
   await control('PATCH', `accounts/of-${app}/limits`, { connections: { hard: 1000 } });
   await control('POST', `apps/${app}/rules`, { id: 'state', source: 'channel.state', target: { url: `http://127.0.0.1:${backend.address().port}/` } });

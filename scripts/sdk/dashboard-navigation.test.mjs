@@ -164,6 +164,7 @@ test('a window loses its role when the session expires, or another window signs 
 });
 
 test('the switcher finds an app with the keyboard, and the choice stays in the address', async () => {
+  await control('POST', 'accounts', { id: 'acme' });
   await Promise.all(Array.from({ length: 12 }, (_, i) => control('POST', 'accounts/acme/apps', { id: `acme-${i}` })));
   await control('POST', 'accounts/default/apps', { id: 'shop', name: hostile });
   await control('PATCH', 'accounts/acme', { name: hostile });

@@ -164,6 +164,7 @@ test('flooding: a connection that publishes far beyond its rate fails with 42920
 test('an account: its apps share what it may have', async () => {
   const control = (method, path, body) => fetch(`${cluster.admin(0)}/v1${path}`, { method, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) });
   const apps = [];
+  assert.equal((await control('POST', '/accounts', { id: 'shared' })).status, 201);
   for (const id of ['one', 'two']) {
     assert.equal((await control('POST', '/accounts/shared/apps', { id })).status, 201);
     apps.push((await (await control('POST', `/apps/${id}/keys`, {})).json()).key);

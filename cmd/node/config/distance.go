@@ -24,9 +24,6 @@ func nearest(unknown string, known []string) string {
 	return best
 }
 
-// Nearest returns the name that is most like an unknown one, or "" if there are none.
-func Nearest(unknown string, names []string) string { return nearest(unknown, names) }
-
 // alike says whether somebody may have meant known who wrote key.
 func alike(key, known string) bool { return distance(key, known) <= max(2, len(key)/3) }
 

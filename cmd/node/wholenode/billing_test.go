@@ -214,7 +214,8 @@ func TestNextAccountInheritsNothing(t *testing.T) {
 		refused("POST", "/accounts", `{"id":"acme","plan":"free"}`, "400", "innkeeper plans create")
 		refused("GET", "/accounts/acme", "", "404")
 		refused("POST", "/apps", `{}`, "405", "/v1/accounts/{account}/apps")
-		a.Expect(a.control("POST", "/accounts/acmee/apps", `{}`), "warning", "is new")
+		refused("POST", "/accounts/acmee/apps", `{}`, "404", "innkeeper accounts create acmee")
+		refused("PATCH", "/accounts/acmee/limits", `{"channels":{"hard":1}}`, "404", "innkeeper accounts create acmee")
 		a.control("POST", "/plans", `{"id":"free","monthlyMessages":{"hard":3}}`)
 		signUp()
 		refused("POST", "/accounts", `{"id":"acme"}`, "409", "already exists")
@@ -367,6 +368,7 @@ func TestUsageHasPages(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App()}
 		for _, id := range []string{"a", "a-b", "b"} {
+			a.control("POST", "/accounts", `{"id":"`+id+`"}`)
 			a.control("POST", "/accounts/"+id+"/apps", `{"id":"of-`+id+`"}`)
 		}
 		a.control("POST", "/accounts", `{"id":"c"}`)

@@ -82,6 +82,7 @@ func (a tenant) awaitREST(path, text string, present bool) {
 func (a tenant) create(account string) {
 	a.T.Helper()
 	a.Eventually("the ID is free", func() error {
+		_, _ = a.Admin("POST", "/v1/accounts", `{"id":"`+account+`"}`) // it may exist
 		_, err := a.Admin("POST", "/v1/accounts/"+account+"/apps", `{"id":"`+a.ID+`"}`)
 		return err
 	})

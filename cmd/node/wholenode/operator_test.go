@@ -30,6 +30,7 @@ func mustAdmin(a *nodetest.App, method, path, body string) string {
 func signUpWithRules(c *nodetest.Cluster, id string) *nodetest.App {
 	a := c.App()
 	a.ID = id
+	mustAdmin(a, "POST", "/v1/accounts", `{"id":"of-`+id+`"}`)
 	mustAdmin(a, "POST", "/v1/accounts/of-"+id+"/apps", `{"id":"`+id+`","name":"The `+id+` company"}`)
 	a.Key = a.CreateKey(`{"*":["*"]}`)
 	for rule, source := range map[string]string{"state": "channel.state", "messages": "channel.message", "hook": "channel.before_publish"} {

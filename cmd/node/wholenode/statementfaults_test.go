@@ -103,8 +103,7 @@ func TestInterruptedSignUpCanBeRepeated(t *testing.T) {
 			a.Expect(a.control("GET", fmt.Sprint("/accounts/new", writes), ""), `"Acme"`, `"free"`)
 		}
 
-		a.control("PATCH", "/accounts/implicit/limits", `{"plan":"free"}`)
-		_, err := a.Admin("POST", "/v1/accounts", `{"id":"implicit","plan":"free"}`)
+		_, err := a.Admin("POST", "/v1/accounts", `{"id":"default","plan":"free"}`)
 		a.Refused(err, "apps or limits name it")
 	})
 }

@@ -242,11 +242,6 @@ func (c appsUpdateCmd) Run(env terminal.Env) error {
 			return err
 		}
 	}
-	if c.Account != nil {
-		if _, err := c.request(env, "GET", nil, nil, "accounts", *c.Account); err != nil {
-			c.warnOfEmptyAccount(env, *c.Account, "is new")
-		}
-	}
 	return c.show(env, appColumns, "PATCH", present(map[string]*string{"name": c.Name, "status": c.Status, "accountId": c.Account}), "apps", c.App)
 }
 

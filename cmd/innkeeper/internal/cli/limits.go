@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -126,31 +125,6 @@ func limitValues(arguments []string) (map[string]any, error) {
 	return change, nil
 }
 
-// warnOfEmptyAccount warns of a possible typo. An account exists as soon as an app or a limit names it, so any ID is valid.
-func (f controlFlags) warnOfEmptyAccount(env terminal.Env, id, problem string) {
-	var apps []json.RawMessage
-	if body, err := f.request(env, "GET", url.Values{"limit": {"1"}}, nil, "accounts", id, "apps"); err != nil || json.Unmarshal(body, &apps) != nil || len(apps) > 0 {
-		return // the command's own request reports an error
-	}
-	var accounts []struct {
-		ID   string
-		Apps []string
-	}
-	if body, err := f.request(env, "GET", url.Values{"limit": {"1000"}}, nil, "accounts"); err == nil {
-		_ = json.Unmarshal(body, &accounts) // they only supply a suggestion
-	}
-	var inUse []string
-	for _, a := range accounts {
-		if len(a.Apps) > 0 {
-			inUse = append(inUse, a.ID)
-		}
-	}
-	if near := config.Nearest(id, inUse); near != "" {
-		problem += fmt.Sprintf("; the nearest account with apps is %q", near)
-	}
-	fmt.Fprintf(env.Stderr, "warning: account %q %s\n", id, problem)
-}
-
 // scopePath is where the limits of app/ID or account/ID are.
 func scopePath(scope string) ([]string, error) {
 	what, id, _ := strings.Cut(scope, "/")
@@ -210,9 +184,6 @@ func (c limitsUpdateCmd) Run(env terminal.Env) error {
 		return err
 	}
 	body, err := c.steer(env, "PATCH", change, path...)
-	if _, isApp := limits.Scope(c.Scope).App(); err == nil && !isApp {
-		c.warnOfEmptyAccount(env, path[1], "has no apps, so these limits have no effect yet")
-	}
 	return c.showLimits(env, body, err)
 }
 

@@ -19,16 +19,18 @@ type shop struct {
 	connectByKey string
 }
 
-// account is the name of an account that no other check uses.
-func (e *env) account() string { return "acc-" + e.format + e.name("") }
+// account creates an account that no other check uses, on a cluster at rest.
+func (e *env) account() string {
+	time.Sleep(settling - time.Since(e.began))
+	return e.steer(0, "POST", "/accounts", m{"id": "acc-" + e.format + e.name("")}).str("id")
+}
 
 // settling is how long a cluster has moved its partitions about for the first time. While a channel changes its owner those
 // who wait for it are let in, whatever the limit.
 const settling = 20 * time.Second
 
-// shop makes an app of an account, on a cluster at rest.
+// shop makes an app of an account.
 func (e *env) shop(account string) *shop {
-	time.Sleep(settling - time.Since(e.began))
 	s := &shop{e: e, id: strings.Trim(e.format+e.name(""), "-"), account: account}
 	e.steer(0, "POST", "/accounts/"+account+"/apps", m{"id": s.id})
 	s.key = e.steer(1, "POST", "/apps/"+s.id+"/keys", m{"capability": m{"[*]*": []string{"*"}}}).str("key")

@@ -147,6 +147,7 @@ func (a *changingApp) create() {
 	a.exists, a.capability = true, wholeCapability
 	a.pusher, a.centrifugo = a.newSecret("Pusher secret", ""), a.newSecret("Centrifugo secret", "")
 	if a.backend = a.pusher; !a.inFile { // the operator's requests need no key
+		a.request("POST", "/v1/accounts", `{"id":"`+a.account()+`"}`, "already exists")
 		a.request("POST", "/v1/accounts/"+a.account()+"/apps", `{"id":"`+a.id+`"}`, "already exists")
 		a.request("POST", a.path()+"/namespaces", a.namespace(), "already exists")
 		a.request("PUT", a.path()+"/dialects/pusher", a.pusherSettings(), "")

@@ -150,6 +150,11 @@ func (r *custodyRun) nextCustomer(h *holding, s standing, sameAccount, sameKey b
 	r.note("app %s: customer %d of %s", h.id, h.customer, h.account)
 }
 
+// ensureAccount creates an account, unless it exists. One that only the file names would end with its last app.
+func (r *custodyRun) ensureAccount(h *holding) {
+	r.request(h, "POST", "/v1/accounts", `{"id":"`+h.account+`"}`, "already exists")
+}
+
 func (r *custodyRun) newKey(h *holding) string {
 	var created struct{ Key string }
 	if answer := r.request(h, "POST", h.path()+"/keys", `{}`, ""); json.Unmarshal([]byte(answer), &created) != nil {
@@ -165,6 +170,7 @@ func (r *custodyRun) create(h *holding) bool {
 		return false
 	}
 	r.nextCustomer(h, atRunTime, r.chance(), false)
+	r.ensureAccount(h)
 	r.request(h, "POST", "/v1/accounts/"+h.account+"/apps", `{"id":"`+h.id+`"}`, "already exists")
 	r.request(h, "POST", h.path()+"/namespaces", `{"id":"private","persist":"24h"}`, "already exists")
 	h.key = r.newKey(h)
@@ -178,7 +184,7 @@ func (r *custodyRun) addToFile(h *holding) bool {
 	case h.standing == kept:
 		h.standing = inFile
 	case h.standing == unowned:
-		r.request(h, "PATCH", "/v1/accounts/"+h.account+"/limits", `{"channels":{"hard":10000}}`, "") // this creates the account
+		r.ensureAccount(h)
 		r.request(h, "POST", h.path()+"/assign", `{"accountId":"`+h.account+`"}`, "")
 		h.standing = inFile
 	default:

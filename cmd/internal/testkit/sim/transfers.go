@@ -70,7 +70,7 @@ func (s *Sim) checkWrites(when string) {
 	nodes := s.Core()
 	var err error
 	for try := 0; ctx.Err() == nil; try++ {
-		err = s.changeUnusedLimit(ctx, nodes[try%len(nodes)])
+		err = s.createUnusedPlan(ctx, nodes[try%len(nodes)])
 		if err == nil {
 			return
 		}
@@ -79,11 +79,11 @@ func (s *Sim) checkWrites(when string) {
 	s.violate("availability", "the cluster accepts no write for %v %s: %v", writesResumeLimit, when, err)
 }
 
-// changeUnusedLimit gives a new value to a limit of an account without apps.
-func (s *Sim) changeUnusedLimit(ctx context.Context, n *Node) error {
-	url := fmt.Sprintf("http://%s:%d/v1/accounts/write-probe/limits", n.IP, adminPort)
-	body := fmt.Sprintf(`{"connections":{"hard":%d}}`, time.Since(s.began).Milliseconds())
-	request, err := http.NewRequestWithContext(ctx, http.MethodPatch, url, strings.NewReader(body))
+// createUnusedPlan writes to the log without an effect on any app.
+func (s *Sim) createUnusedPlan(ctx context.Context, n *Node) error {
+	url := fmt.Sprintf("http://%s:%d/v1/plans", n.IP, adminPort)
+	body := fmt.Sprintf(`{"id":"write-probe-%d-%d"}`, n.Index, time.Since(s.began).Nanoseconds())
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (s *Sim) changeUnusedLimit(ctx context.Context, n *Node) error {
 		return err
 	}
 	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
+	if response.StatusCode != http.StatusCreated {
 		return fmt.Errorf("node %d answers %s", n.Index, response.Status)
 	}
 	return nil

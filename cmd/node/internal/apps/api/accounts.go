@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"net/http"
 	"slices"
 	"time"
 
@@ -94,7 +95,7 @@ func beingDeleted(id string) error {
 	return control.Conflict("account %q is being deleted; finish that with: innkeeper accounts delete %[1]s", id)
 }
 
-// admitToAccount must succeed before an app joins an account. It returns a warning if the app creates that account.
+// admitToAccount must succeed before an app joins an account. It returns a warning if the app will be suspended.
 func (s accountOps) admitToAccount(id string) (warning string, err error) {
 	r, _, err := accounts.Read(s.c.Log, id)
 	switch {
@@ -105,9 +106,16 @@ func (s accountOps) admitToAccount(id string) (warning string, err error) {
 	case r.State == accounts.Suspended:
 		return fmt.Sprintf("account %q is suspended, so the app refuses all clients", id), nil
 	case !s.accountExists(id, r):
-		return fmt.Sprintf("account %q is new, and has no plan or limits; if that is a typo, move the app with: innkeeper apps update APP --account ID", id), nil
+		return "", unknownAccount(id)
 	}
 	return "", nil
+}
+
+// unknownAccount refuses an app or a limit for an account that does not exist. If that created the account, a misspelled ID would put the
+// app outside its customer's bill and limits.
+func unknownAccount(id string) error {
+	return &control.Error{Status: http.StatusNotFound, Code: 40400, Message: fmt.Sprintf(
+		"account %q does not exist; check its ID, or create it with: innkeeper accounts create %[1]s", id)}
 }
 
 // accountInput is the body that creates or changes an account.

@@ -185,7 +185,7 @@ func Ops(c Config) map[string]control.Op {
 		"updateAppLimits":     converted(limitOps{s}.limitsFromResponse, with(limitOps{s}.appScope, limitOps{s}.updateLimits)),
 		"deleteAppLimits":     with(limitOps{s}.appScope, limitOps{s}.deleteLimits),
 		"getAccountLimits":    with(limitOps{s}.accountScope, limitOps{s}.getLimits),
-		"updateAccountLimits": converted(limitOps{s}.limitsFromResponse, with(limitOps{s}.accountScope, limitOps{s}.updateLimits)),
+		"updateAccountLimits": converted(limitOps{s}.limitsFromResponse, with(limitOps{s}.existingAccountScope, limitOps{s}.updateLimits)),
 		"deleteAccountLimits": with(limitOps{s}.accountScope, limitOps{s}.deleteLimits),
 		"createAccount":       converted(accountFromResponse, s.current(with(accountOps{s}.readAccountInput, accountOps{s}.createAccount))),
 		"getAccount":          accountOps{s}.getAccount,

@@ -164,7 +164,9 @@ func newWorld(t *testing.T) *world {
 	}
 	access := &control.Access{Trusted: true}
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { access.Guard(table.Find(r), w, r) })
-	return &world{t, log, handler}
+	w := &world{t, log, handler}
+	w.ask("POST", "/accounts", `{"id":"acme"}`, 201)
+	return w
 }
 
 // ask sends a request and returns the answer, whose status must be as expected.

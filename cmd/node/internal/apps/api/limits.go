@@ -25,6 +25,18 @@ func (s limitOps) accountScope(r *control.Request) (limits.Scope, error) {
 	return limits.AccountScope(id), nil
 }
 
+// existingAccountScope is accountScope for a request that would otherwise create the account.
+func (s limitOps) existingAccountScope(r *control.Request) (limits.Scope, error) {
+	scope, err := s.accountScope(r)
+	if err != nil {
+		return "", err
+	}
+	if _, _, err = accountOps(s).findAccount(scope.ID()); control.IsNotFound(err) {
+		err = unknownAccount(scope.ID())
+	}
+	return scope, err
+}
+
 // shownLimits are the limits of one scope and how much of them is used.
 type shownLimits struct {
 	Scope  string                 `json:"scope"` // app or account
