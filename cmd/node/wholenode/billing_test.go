@@ -170,6 +170,7 @@ func TestAccountOfAFileAppChangesDuringARestart(t *testing.T) {
 func TestSuspensionAppliesToEveryEntry(t *testing.T) {
 	nodetest.Run(t, nodetest.Options{Nodes: 1, Gateways: 1}, func(c *nodetest.Cluster) {
 		a := billedApp{c.App().CreateWithAllDialects().On(1)}
+		billedApp{a.On(0)}.control("POST", "/accounts", `{"id":"acme"}`)
 		a.Change("PATCH", "", `{"accountId":"acme"}`)
 		var sessions []*nodetest.Session
 		for _, e := range nodetest.Entries {
@@ -292,6 +293,7 @@ func TestAccountTokenReadsNothingOfOtherAccounts(t *testing.T) {
 			app.send("hidden-prefix:", 7)
 		}
 		time.Sleep(70 * time.Second) // the channels close
+		a.control("POST", "/accounts", `{"id":"mine"}`)
 		a.Change("PATCH", "", `{"accountId":"mine"}`)
 		time.Sleep(nodetest.Spread)
 		a.send("own:", 2)

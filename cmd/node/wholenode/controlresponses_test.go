@@ -409,7 +409,7 @@ func (s *schemaTour) remove() {
 		DELETE /apps/{app}/keys/{key}
 		DELETE /apps/{app}?report=true
 		GET /removals`)
-	s.values["{account}"], s.values["{app}"] = "unlisted", "short"
+	s.values["{account}"], s.values["{app}"] = "default", "short"
 	s.calls(`
 		POST /accounts/{account}/apps {"id":"short"}
 		GET /accounts/{account}
