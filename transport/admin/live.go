@@ -222,13 +222,13 @@ func LiveRoutes(c LiveConfig) []control.Route {
 	h := &live{LiveConfig: c, latest: make(chan shared, 1)}
 	h.latest <- shared{}
 	return []control.Route{
-		{Method: "GET", Path: "/live", Role: control.Viewer, Traits: control.Stream, Handler: h.stream,
+		{Method: "GET", Path: "/live", Role: control.Viewer, Traits: control.Stream, Handler: h.stream, Query: "app after",
 			Summary: "a summary of the cluster each second, and events as they happen, as server-sent events; parameter app adds the problems, limits and traffic of that app"},
-		{Method: "GET", Path: "/channel", Role: control.Viewer, Handler: h.channel,
+		{Method: "GET", Path: "/channel", Role: control.Viewer, Handler: h.channel, Query: "app channel attached present",
 			Summary: "one channel: who is attached and present, and its last events; parameters app, channel, and for further pages attached and present"},
-		{Method: "GET", Path: "/meter", Role: control.Viewer, Handler: h.meter,
+		{Method: "GET", Path: "/meter", Role: control.Viewer, Handler: h.meter, Query: "unit app account scope consistency",
 			Summary: "usage in recent intervals; parameters unit (minute, hour, day or month), one of app, account and scope=cluster, and consistency: stale to read this node's copy without a quorum"},
-		{Method: "GET", Path: "/recent", Role: control.Viewer, Handler: h.recent,
+		{Method: "GET", Path: "/recent", Role: control.Viewer, Handler: h.recent, Query: "app channel",
 			Summary: "open channels, connections and messages per second of the last ten minutes; with parameter app, and optionally channel, the newest events instead"},
 	}
 }

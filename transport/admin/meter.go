@@ -2,8 +2,6 @@ package admin
 
 import (
 	"net/http"
-
-	"innkeeper/transport/internal/queryparams"
 )
 
 // MeterRow is what was open in one interval.
@@ -35,10 +33,6 @@ var meterRows = map[string]int{"minute": 60, "hour": 48, "day": 31, "month": 12}
 // A node that cannot know of the newest refuses; with consistency=stale one that is cut off tells what it has, and says so.
 func (h *live) meter(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	if err := queryparams.Check(r.URL, "unit", "app", "account", "scope", "consistency"); err != nil {
-		refuse(w, http.StatusBadRequest, "%v", err)
-		return
-	}
 	unit := q.Get("unit")
 	limit, ok := meterRows[unit]
 	if !ok {

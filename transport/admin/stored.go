@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"innkeeper/transport/control/paging"
-	"innkeeper/transport/internal/queryparams"
 )
 
 // Stored is what an operator can ask about messages on disk, and have deleted.
@@ -95,10 +94,6 @@ func (h *handler) stored(w http.ResponseWriter, r *http.Request) {
 	}
 	largest, ok := largestCount(w, r, "largest")
 	if !ok {
-		return
-	}
-	if err := queryparams.Check(r.URL, "node", "app", "channels", "largest", "limit", "after", "search"); err != nil {
-		refuse(w, http.StatusBadRequest, "%v", err)
 		return
 	}
 	page := StoredPage{Node: h.Stored.Node, Messages: []StoredSum{}}

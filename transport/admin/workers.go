@@ -24,7 +24,7 @@ type Workers struct {
 
 // Route returns GET /workers.
 func (h Workers) Route() control.Route {
-	return control.Route{Method: "GET", Path: "/workers", Role: control.Viewer, Traits: control.No405, Handler: h.list,
+	return control.Route{Method: "GET", Path: "/workers", Role: control.Viewer, Traits: control.No405, Handler: h.list, Query: "app group channel search limit after",
 		Summary: "the worker groups of all apps; parameters app, search, limit, after; with the parameters app and group, one group in detail, and with channel, only that channel of it"}
 }
 

@@ -20,7 +20,6 @@ import (
 	"innkeeper/cluster/protocol"
 	"innkeeper/transport/control/paging"
 	"innkeeper/transport/internal/jsonscan"
-	"innkeeper/transport/internal/queryparams"
 )
 
 // Op does one operation. What it returns is the answer's body, with status 200 unless it is a Created or NoContent. Errors
@@ -130,8 +129,7 @@ const openAPIPath = "/openapi.json"
 // route is an operation of the document.
 type route struct {
 	Route
-	id         string
-	parameters []string // the names of its query parameters
+	id string
 }
 
 // auditTraits are the values of an operation's x-audit.
@@ -168,8 +166,8 @@ func routes(document []byte) ([]route, error) {
 			if err = cmp.Or(err, roleErr); err != nil {
 				return nil, fmt.Errorf("control: openapi.json: %s %s: %w", method, path, err)
 			}
-			parameters := queryNames(op.Parameters, doc.Components.Parameters)
-			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index}, op.OperationID, parameters})
+			query := strings.Join(queryNames(op.Parameters, doc.Components.Parameters), " ")
+			list = append(list, route{Route{Method: strings.ToUpper(method), Path: Prefix + path, Role: role, Traits: Private | Coded | audit, Summary: op.Index, Query: query}, op.OperationID})
 		}
 	}
 	return list, nil
@@ -226,10 +224,6 @@ func (h *handler) serve(route route, op Op) http.HandlerFunc {
 			case <-r.Context().Done():
 				return
 			}
-		}
-		if err := queryparams.Check(r.URL, route.parameters...); err != nil {
-			h.fail(w, Invalid(Problem{Message: err.Error()}))
-			return
 		}
 		var answer any
 		var err error

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"innkeeper/transport/internal/queryparams"
 	"innkeeper/transport/web/redact"
 )
 
@@ -18,6 +19,7 @@ type Route struct {
 	Traits  Traits
 	Handler http.HandlerFunc // nil if this node's configuration disables the route
 	Summary string           // GET / lists the routes that have one
+	Query   string           // the names of its query parameters, separated by spaces; others are refused, unless the route is Public
 }
 
 // Traits are the ways in which a route differs from the default: only core nodes serve it, admin.anonymous applies to it, and the audit
@@ -37,6 +39,7 @@ const (
 	AuditedStart                    // its GET is audited when the response begins, because the response may last for hours
 	Coded                           // its errors have a code, as those of the control API do
 	No405                           // other methods on its path get status 404 instead of 405
+	AnyQuery                        // it does not refuse unknown query parameters, because other software adds its own
 )
 
 // Has reports whether the route has a trait.
@@ -105,7 +108,7 @@ func (t *Table) Find(r *http.Request) Route {
 		return route
 	case matched >= 0 && nearest.Handler != nil:
 		route = nearest
-		route.Handler = t.mux.ServeHTTP
+		route.Handler = route.knownQuery(t.mux.ServeHTTP)
 	case !canonical:
 		route.Handler = t.mux.ServeHTTP // it redirects
 		return route
@@ -118,6 +121,20 @@ func (t *Table) Find(r *http.Request) Route {
 		route.Handler = route.sameOrigin(route.Handler)
 	}
 	return route
+}
+
+// knownQuery refuses unknown query parameters. If a misspelled filter were ignored, the request would read or delete more than was meant.
+func (r Route) knownQuery(next http.HandlerFunc) http.HandlerFunc {
+	if r.Role == Public || r.Has(AnyQuery) {
+		return next
+	}
+	return func(w http.ResponseWriter, request *http.Request) {
+		if err := queryparams.Check(request.URL, strings.Fields(r.Query)...); err != nil {
+			r.refuse(w, http.StatusBadRequest, err.Error())
+			return
+		}
+		next(w, request)
+	}
 }
 
 // sameOrigin refuses cross-origin changes. Credentials are optional, so any page in an operator's browser could otherwise make them.

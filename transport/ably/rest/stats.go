@@ -12,7 +12,7 @@ import (
 var (
 	statsParameters = []string{"unit", "start", "end", "limit", "direction"}
 	// implicitParameters are added by SDKs and by the links between pages.
-	implicitParameters = []string{"by", "begin", "v", "format", "envelope", "key", "access_token", "accessToken", "clientId", "request_id", "rnd", "agent"}
+	implicitParameters = []string{"by", "begin"}
 )
 
 // statsAPI authorizes requests for usage statistics.

@@ -15,10 +15,13 @@ func TestRequestForAnotherClusterIsRefused(t *testing.T) {
 		if got := get[struct{ Cluster string }](t, route, "cluster=c1", 200); got.Cluster != "c1" {
 			t.Errorf("the cluster is %q", got.Cluster)
 		}
-		// The seq is ahead of this cluster, as after a restore.
-		if got := get[errorBody](t, route, "cluster=c0&after=99", 400); got.Error.Code != 40011 {
+		if got := get[errorBody](t, route, "cluster=c0", 400); got.Error.Code != 40011 {
 			t.Errorf("got %+v", got)
 		}
+	}
+	// The seq is ahead of this cluster, as after a restore.
+	if got := get[errorBody](t, h.Events, "cluster=c0&after=99", 400); got.Error.Code != 40011 {
+		t.Errorf("got %+v", got)
 	}
 	r, w := httptest.NewRequest("GET", "/events?cluster=c0", nil), httptest.NewRecorder()
 	r.Header = http.Header{"App": {"demo"}, "Accept": {"text/event-stream"}, "Last-Event-Id": {"99"}}

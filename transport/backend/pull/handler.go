@@ -12,6 +12,7 @@ import (
 
 	"innkeeper/transport/dispatch"
 	"innkeeper/transport/errcode"
+	"innkeeper/transport/internal/queryparams"
 	"innkeeper/transport/internal/cors"
 	"innkeeper/transport/web/standing"
 )
@@ -69,20 +70,20 @@ func (h *Handler) Events(w http.ResponseWriter, r *http.Request) {
 		h.serveStream(w, r)
 		return
 	}
-	h.serve(w, r, h.events)
+	h.serve(w, r, eventsParameters, h.events)
 }
 
 // Occupied serves GET /occupied?limit=N&cursor=CURSOR&prefix=PREFIX&rule=ID&consistency=leader.
 func (h *Handler) Occupied(w http.ResponseWriter, r *http.Request) {
 	if !cors.Serve(w, r) {
-		h.serve(w, r, h.occupied)
+		h.serve(w, r, occupiedParameters, h.occupied)
 	}
 }
 
 // Members serves GET /members?limit=N&cursor=CURSOR&channel=NAME&prefix=PREFIX&consistency=leader.
 func (h *Handler) Members(w http.ResponseWriter, r *http.Request) {
 	if !cors.Serve(w, r) {
-		h.serve(w, r, h.listMembers)
+		h.serve(w, r, membersParameters, h.listMembers)
 	}
 }
 
@@ -105,17 +106,32 @@ func explain(ctx context.Context, err error) error {
 
 func readOnly(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
+// The query parameters of each route.
+var (
+	eventsParameters   = []string{"after", "limit", "wait", "types", "rule", "consistency", "cluster", "timeline"}
+	occupiedParameters = []string{"prefix", "limit", "cursor", "rule", "consistency", "cluster", "timeline"}
+	membersParameters  = []string{"channel", "prefix", "limit", "cursor", "consistency", "cluster", "timeline"}
+)
+
+// admit returns the app of a request that is authorized, has only known parameters, and is meant for this cluster.
+func (h *Handler) admit(r *http.Request, parameters []string) (app string, err error) {
+	if app, err = h.authorize(r); err != nil {
+		return "", err
+	}
+	if err := queryparams.CheckREST(r.URL, parameters...); err != nil {
+		return "", errcode.Errorf(errcode.BadParamValue, "%v", err)
+	}
+	return app, h.checkCluster(r)
+}
+
 // serve checks who asks, answers, and turns an error into one that clients know.
-func (h *Handler) serve(w http.ResponseWriter, r *http.Request, answer func(r *http.Request, app string) (any, error)) {
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request, parameters []string, answer func(r *http.Request, app string) (any, error)) {
 	if !readOnly(r) {
 		w.Header().Set("Allow", "GET, HEAD")
 		refuse(w, errcode.Errorf(errcode.MethodNotAllowed, "method %s is not allowed here; use GET", r.Method))
 		return
 	}
-	app, err := h.authorize(r)
-	if err == nil {
-		err = h.checkCluster(r)
-	}
+	app, err := h.admit(r, parameters)
 	var v any
 	if err == nil {
 		ctx, done := h.inTouch(r)

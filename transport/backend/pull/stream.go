@@ -54,11 +54,8 @@ type stream struct {
 
 // openStream checks a request for a stream. Its errors go out as for any other request.
 func (h *Handler) openStream(w http.ResponseWriter, r *http.Request) (*stream, error) {
-	app, err := h.authorize(r)
+	app, err := h.admit(r, eventsParameters)
 	if err != nil {
-		return nil, err
-	}
-	if err := h.checkCluster(r); err != nil {
 		return nil, err
 	}
 	q := r.URL.Query()

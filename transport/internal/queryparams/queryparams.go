@@ -16,14 +16,22 @@ const Header = "X-Innkeeper-Warning"
 // maxWarnings keeps the response's headers within the buffer of a proxy.
 const maxWarnings = 4
 
+// fromSDKs are the credentials of a REST request, and the parameters that Ably's SDKs add to it.
+var fromSDKs = []string{"key", "access_token", "accessToken", "clientId", "v", "format", "envelope", "request_id", "rnd", "agent"}
+
 // Check returns an error for the first unknown or malformed parameter. Ignoring it could select other data than the caller has meant.
-func Check(u *url.URL, known ...string) error {
+func Check(u *url.URL, known ...string) error { return check(u, known, nil) }
+
+// CheckREST is Check for a route on the client listener, which Ably's SDKs can request too.
+func CheckREST(u *url.URL, known ...string) error { return check(u, known, fromSDKs) }
+
+func check(u *url.URL, known, unlisted []string) error {
 	query, err := url.ParseQuery(u.RawQuery) // URL.Query drops malformed parameters
 	if err != nil {
 		return fmt.Errorf("the query is malformed (%w); separate its parameters with &, and percent-encode their values", err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		if slices.Contains(known, name) {
+		if slices.Contains(known, name) || slices.Contains(unlisted, name) {
 			continue
 		}
 		if len(known) == 0 {
@@ -39,7 +47,7 @@ func Check(u *url.URL, known ...string) error {
 func Warn(h http.Header, query url.Values, known []string, unlisted ...string) {
 	warnings := 0
 	for _, name := range slices.Sorted(maps.Keys(query)) {
-		accepted := slices.Contains(known, name) || slices.Contains(unlisted, name)
+		accepted := slices.Contains(known, name) || slices.Contains(unlisted, name) || slices.Contains(fromSDKs, name)
 		if accepted || warnings == maxWarnings {
 			continue
 		}

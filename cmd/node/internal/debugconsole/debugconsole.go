@@ -58,11 +58,11 @@ func Register(env *component.Env, cfg Config) {
 	// The console shows messages, so it needs the same role as their backup.
 	const traits = control.Private | control.No405
 	cfg.Server.HandleAdmin(
-		control.Route{Method: "GET", Path: "/console", Role: control.Admin, Traits: traits | control.AuditedStart, Handler: s.Stream,
+		control.Route{Method: "GET", Path: "/console", Role: control.Admin, Traits: traits | control.AuditedStart, Handler: s.Stream, Query: "app channel user connection type",
 			Summary: "the debug console of one app, as lines of JSON; parameters app, channel, user, connection, type"},
-		control.Route{Method: "POST", Path: "/console/publish", Role: control.Admin, Traits: traits | control.Routine, Handler: s.SendTestEvent,
+		control.Route{Method: "POST", Path: "/console/publish", Role: control.Admin, Traits: traits | control.Routine, Handler: s.SendTestEvent, Query: "app channel",
 			Summary: "publish a test event; parameters app, channel"},
-		control.Route{Method: "POST", Path: "/console/token", Role: control.Admin, Traits: traits, Handler: cfg.issueToken,
+		control.Route{Method: "POST", Path: "/console/token", Role: control.Admin, Traits: traits, Handler: cfg.issueToken, Query: "app channel client_id",
 			Summary: "a client token for one channel; parameters app, channel, client_id"})
 }
 

@@ -108,7 +108,7 @@ func pageRoutes(access *control.Access) []control.Route {
 	pages := dashboard.SignIn(dashboardPath, access.MayRead, dashboard.New(dashboardPath)).ServeHTTP
 	return []control.Route{
 		{Method: "GET", Path: dashboardPath, Role: control.Public, Handler: pages, Summary: "the dashboard"},
-		{Path: dashboardPath, Role: control.Operator, Handler: pages}, // the handler refuses other methods
+		{Path: dashboardPath, Role: control.Operator, Traits: control.AnyQuery, Handler: pages}, // the handler refuses other methods
 		{Path: "/dashboard", Role: control.Public, Handler: addSlash},
 	}
 }
@@ -121,8 +121,8 @@ func (s *Server) browserRoutes(access *control.Access, settings config.Admin) []
 		start, finish = provider.Start, provider.Finish
 	}
 	return []control.Route{
-		{Method: "GET", Path: ClientAPIPath, Role: control.Viewer, Traits: control.No405, Handler: clients},
-		{Method: "GET", Path: ClientAPIPath + "time", Role: control.Viewer, Traits: control.No405, Handler: clients,
+		{Method: "GET", Path: ClientAPIPath, Role: control.Viewer, Traits: control.No405 | control.AnyQuery, Handler: clients},
+		{Method: "GET", Path: ClientAPIPath + "time", Role: control.Viewer, Traits: control.No405 | control.AnyQuery, Handler: clients,
 			Summary: "below " + ClientAPIPath + ", the client API (WebSocket and reads) for the dashboard; needs a key or token"},
 		{Path: control.SessionPath, Role: control.Public, Traits: control.Unaudited, Handler: access.Session,
 			Summary: "the dashboard session; POST with a token signs in, DELETE signs out"},
@@ -132,7 +132,7 @@ func (s *Server) browserRoutes(access *control.Access, settings config.Admin) []
 }
 
 // profiling are the traits of the profiles. go tool pprof uses POST to look up symbols.
-const profiling = control.Gateway | control.Unaudited
+const profiling = control.Gateway | control.Unaudited | control.AnyQuery
 
 var profileRoutes = []control.Route{
 	{Path: "/debug/pprof/", Role: control.Operator, Traits: profiling, Handler: pprof.Index, Summary: "profiles of this process"},

@@ -111,7 +111,7 @@ func New(env *component.Env, cfg Config) *Server {
 		exchange.Exempt(r.Context())
 		cfg.Health.ServeHTTP(w, r)
 	}))
-	s.HandleAdmin(control.Route{Method: "GET", Path: "/audit", Role: control.Viewer, Traits: control.Private | control.No405, Handler: s.audit.Serve,
+	s.HandleAdmin(control.Route{Method: "GET", Path: "/audit", Role: control.Viewer, Traits: control.Private | control.No405, Handler: s.audit.Serve, Query: "important contains search limit after",
 		Summary: "the audit log, newest entry first; parameters important, contains, limit, after"})
 	return s
 }
