@@ -8,7 +8,7 @@ import (
 )
 
 // The publishes after Usage.Sent are a channel's backlog. They outlast the channel's limits for up to BacklogAge, unless an Entry drops
-// them. None of this changes the format of a row.
+// them.
 
 const (
 	// BacklogGroup is the Keep.Group of channels that are stored only for rules. Their limit is Options.SentFor. No namespace has a colon.
@@ -58,7 +58,7 @@ func (w *writer) advanceSent(r *row, to Serial) {
 	if !r.Sent.Less(to) {
 		return
 	}
-	r.Sent = to
+	r.Sent, r.Ahead = to, r.Ahead.after(to)
 	switch {
 	case !r.stored:
 	case r.keep.Group == BacklogGroup:
@@ -188,8 +188,8 @@ func (s *Store) Sizes(c Channel, r Range, yield func(at Serial, bytes int64)) er
 	})
 }
 
-// BeyondLimits returns the newest publish of a channel that its limits would have removed if rules had sent it, or zero. It reads at most as
-// much as those limits allow.
+// BeyondLimits returns up to where the publishes of a channel are hidden, or would have been removed for its limits if rules had sent them. It is
+// zero if there are none. It reads at most as much as those limits allow.
 func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
 	err = s.use(func(e *engine) error {
 		number, found, err := e.number(c)
@@ -197,7 +197,8 @@ func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
 			return err
 		}
 		st, _, err := e.state(number)
-		if err != nil || st.Sent == (Serial{}) {
+		st.Keep = st.keep
+		if newest = s.HiddenUpTo(st.Usage); err != nil || st.Sent == (Serial{}) {
 			return err
 		}
 		iter, err := pebbleDB(e).NewIter(rangeBounds(Range{}, number))
@@ -205,7 +206,7 @@ func (s *Store) BeyondLimits(c Channel) (newest Serial, err error) {
 			return err
 		}
 		if iter.SeekLT(entryKey(number, s.opt.visibleFrom(&st, iter))) {
-			newest = serialAt(iter.Key()[9:])
+			newest = later(newest, serialAt(iter.Key()[9:]))
 		}
 		return iter.Close()
 	})

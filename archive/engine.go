@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"
@@ -33,7 +34,8 @@ type engine struct {
 	life context.Context
 	end  context.CancelCauseFunc
 
-	garbage garbage
+	garbage  garbage
+	hasNotes atomic.Bool // a channel may have notes
 }
 
 // pebbleDB returns the database of an engine.
@@ -230,7 +232,9 @@ func (e *engine) state(number uint64) (st state, found bool, err error) {
 	if err != nil || !found {
 		return st, false, err
 	}
-	st, err = decodeState(b)
+	if st, err = decodeState(b); err == nil {
+		err = e.readNotes(number, &st.Usage)
+	}
 	return st, err == nil, err
 }
 

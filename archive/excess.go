@@ -52,7 +52,7 @@ func (w *writer) extendExcess(r *row, iter *pebble.Iterator, oldest int64, gone 
 				return never
 			}
 			return at.Ms + w.ageMs(r)
-		case protected >= w.opt.Now() && !at.Less(r.newest):
+		case protected >= w.opt.Now() && !at.Less(r.newest) && !r.Hides(at):
 			return protected + 1
 		case n == trimMax:
 			w.isOver(r) // the rest follows

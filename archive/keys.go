@@ -11,6 +11,7 @@ import (
 //	c hash app name         → number of the channel, and what it was given that it keeps
 //	s number                → how much it has (state)
 //	n number                → its c key
+//	p number                → its notes, if it has any
 //	l number serial         → the run of appends that ends at serial
 //	m number serial         → a publish
 //	r number target serial  → nothing: the publish at serial changes one at target
@@ -23,6 +24,7 @@ const (
 	rowChannel = 'c'
 	rowState   = 's'
 	rowName    = 'n'
+	rowNotes   = 'p'
 	rowRun     = 'l'
 	rowEntry   = 'm'
 	rowChange  = 'r'

@@ -21,6 +21,7 @@ type remains struct {
 
 	names     map[uint64]Channel // by number; each name is stored in two rows
 	states    map[uint64]record
+	notes     map[uint64]record
 	marks     map[string]record
 	commit    commitRow
 	truncated bool // commits are missing from the WAL
@@ -47,7 +48,8 @@ func numberOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
 func readRemains(opt *Options, dir string) (*remains, error) {
 	r := &remains{
 		files: opt.FS, options: readerOptions(opt),
-		names: map[uint64]Channel{}, states: map[uint64]record{}, marks: map[string]record{}, deletions: map[uint64][]rangeDeletion{},
+		names: map[uint64]Channel{}, states: map[uint64]record{}, notes: map[uint64]record{}, marks: map[string]record{},
+		deletions: map[uint64][]rangeDeletion{},
 	}
 	paths, err := listFiles(r.files, dir, tableSuffix)
 	if err != nil {
@@ -80,7 +82,7 @@ func readRemains(opt *Options, dir string) (*remains, error) {
 
 func (r *remains) addTable(path string, t *tableReader) {
 	table := &remainingTable{path: path, onlyEntries: true}
-	for _, kind := range []byte{rowChannel, rowMark, rowName, rowCommit, rowState} {
+	for _, kind := range []byte{rowChannel, rowMark, rowName, rowNotes, rowCommit, rowState} {
 		for row := range t.records([]byte{kind}, []byte{kind + 1}) {
 			table.onlyEntries = false
 			r.addRow(row)
@@ -133,6 +135,8 @@ func (r *remains) addRow(row record) {
 		}
 	case rowState:
 		keepNewest(r.states, numberOf(row.key), row)
+	case rowNotes:
+		keepNewest(r.notes, numberOf(row.key), row)
 	case rowMark:
 		keepNewest(r.marks, string(row.key[1:]), row)
 	case rowCommit:
@@ -155,6 +159,7 @@ func (r *remains) state(number uint64) (state, bool) {
 		return state{}, false
 	}
 	st, err := decodeState(row.value)
+	_ = st.decodeNotes(r.notes[number].value) // most channels have none
 	return st, err == nil
 }
 

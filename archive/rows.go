@@ -35,6 +35,10 @@ type Usage struct {
 	Digest uint64
 	// Sent is up to where rules have sent the messages of a channel to their targets, as far as this archive knows. It is not in sums.
 	Sent Serial
+	// Ahead has the positions of the rules that have sent more than that. It is not in sums.
+	Ahead Positions
+	// Hidden is the newest publish that only rules may read, or zero; see hidden.go. It is not in sums.
+	Hidden Serial
 	// Trimmed is the last publish that was removed for its age or because there were too many; zero: none, or unknown. It is not in sums.
 	Trimmed Serial
 	// Keep are the bounds of a channel. Only Channels gives them.

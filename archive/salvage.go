@@ -174,6 +174,9 @@ func (v *salvage) write(ctx context.Context) error {
 	if !known {
 		st.keep = v.plan.Keep(c)
 	}
+	for i := range v.batch {
+		v.batch[i].Hidden = st.Hides(v.batch[i].At)
+	}
 	o := op{channel: c, keep: st.keep, entries: v.batch, salvaged: true}
 	before := v.unsaved
 	v.unsaved += v.bytes + opCost*(1+len(v.batch)/4)
@@ -189,6 +192,7 @@ func (v *salvage) advance(ctx context.Context, next uint64) error {
 	if v.found.Count > 0 {
 		st, _ := v.remains.state(v.number)
 		v.batch = append(v.batch, Entry{At: st.Sent, Sent: true}, Entry{At: st.Trimmed, Trimmed: true})
+		v.batch = append(v.batch, st.Ahead.Entries()...)
 		if err := v.write(ctx); err != nil {
 			return err
 		}

@@ -36,6 +36,8 @@ type Options struct {
 	Log   *slog.Logger  // nil: none
 	// SentFor is the age up to which the channels of BacklogGroup keep publishes that were sent; 0: Keep.Age.
 	SentFor time.Duration
+	// Expired returns the newest serial that clients can no longer read unless its channel is stored for them. nil hides nothing.
+	Expired func() Serial
 	// Kind says what a publish is that was written; nil: a message. Keep.Count and Keep.Last need it.
 	Kind func(data []byte) Kind
 	// Appends is optional.

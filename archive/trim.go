@@ -115,7 +115,7 @@ func (w *writer) trim(r *row) error {
 			r.thinned = r.Count - gone.Count
 			break
 		}
-		if end := r.newest.Ms + r.keep.Last.Milliseconds(); end >= w.opt.Now() && !at.Less(r.newest) {
+		if end := r.newest.Ms + r.keep.Last.Milliseconds(); end >= w.opt.Now() && !at.Less(r.newest) && !r.Hides(at) {
 			due, r.excess = end+1, excess{}
 			if r.hasGrown(r.Count - gone.Count) {
 				held, err = w.thin(r, iter, oldest, gone)
@@ -170,7 +170,7 @@ func (r *row) keeps(at Serial, oldest int64, gone Usage) bool {
 	// An incomplete count is too high, so nothing is removed because of it.
 	withinCount := r.keep.Count == 0 || count <= r.keep.Count || !r.classesCounted()
 	withinBytes := r.keep.Bytes == 0 || bytes <= r.keep.Bytes || !r.overhead.complete()
-	return at.Ms >= oldest && withinCount && withinBytes
+	return at.Ms >= oldest && withinCount && withinBytes && !r.Hides(at)
 }
 
 // thinFrom is how many publishes are no reason to thin a channel out.

@@ -21,8 +21,10 @@ type Entry struct {
 	Aside   bool     // it is no message, so that it does not count as the newest one
 	Sent    bool     // no publish: Usage.Sent is at least At
 	Trimmed bool     // no publish: Usage.Trimmed is at least At
+	Hidden  bool     // the publish is copied from an archive in which only rules may read it
 
 	// These are not part of a backup.
+	Rule        uint64 `msgpack:"-"` // with Sent: only this rule has reached At; see Usage.Ahead
 	Dropped     bool   `msgpack:"-"` // no publish: those up to At no longer wait for rules
 	InitialSent Serial `msgpack:"-"` // becomes Usage.Sent if that is zero
 	ClearsSent  bool   `msgpack:"-"` // no rule delivers the publish, so Usage.Sent becomes zero
@@ -151,6 +153,8 @@ type row struct {
 	dropped Serial // see Entry.Dropped
 	thinned int64  // how many were left when it was within its bounds, or thinned out
 	excess  excess
+
+	storedNotes notes
 }
 
 // sized is a publish and what it takes; 0: it was removed.
@@ -489,7 +493,7 @@ func (w *writer) loadRow(r *row) error {
 		return fmt.Errorf("%w: channel %d has no state", errKey, r.number)
 	}
 	r.state, r.stored, r.summed = st, true, st.Digest
-	r.excess = w.held[r.number].excess
+	r.excess, r.storedNotes = w.held[r.number].excess, st.notes()
 	iter, err := pebbleDB(w.engine).NewIter(rangeBounds(Range{}, r.number))
 	if err != nil {
 		return err
@@ -521,6 +525,9 @@ func (w *writer) sum(r *row, v Usage, sign int64) {
 func (w *writer) regroup(r *row, keep Keep) (err error) {
 	previousAge := w.opt.ageLimit(&r.keep)
 	if r.stored && keep.Group != r.keep.Group {
+		if r.keep.Group == BacklogGroup {
+			w.hideBacklog(r)
+		}
 		w.sum(r, r.Usage, -1)
 		r.keep.Group = keep.Group
 		w.sum(r, r.Usage, 1)
@@ -538,6 +545,9 @@ func (w *writer) regroup(r *row, keep Keep) (err error) {
 // entry writes one publish, in place of what is at its serial.
 func (w *writer) entry(r *row, e *Entry) error {
 	switch { // of a channel without messages nothing is written
+	case e.Sent && e.Rule != 0:
+		r.Ahead = r.Ahead.with(e.Rule, e.At).after(r.Sent)
+		return nil
 	case e.Sent:
 		w.advanceSent(r, e.At)
 		return nil
@@ -552,7 +562,7 @@ func (w *writer) entry(r *row, e *Entry) error {
 		return nil
 	}
 	if e.ClearsSent {
-		r.Sent = Serial{}
+		r.Sent, r.Ahead = Serial{}, ""
 		if w.isHeld(r) {
 			w.due(r, max(w.opt.Now(), 1))
 		}
@@ -586,6 +596,11 @@ func (w *writer) entry(r *row, e *Entry) error {
 			}
 		}
 	} else {
+		if isNew := u.Count == 0; isNew {
+			if err := w.adjustHidden(r, e); err != nil {
+				return err
+			}
+		}
 		if err := w.batch.Set(key, e.Data, nil); err != nil {
 			return err
 		}
@@ -660,6 +675,9 @@ func (w *writer) name(r *row) error {
 
 // store writes the state of a channel, or removes its rows when nothing is left.
 func (w *writer) store(r *row) error {
+	if err := w.storeNotes(r); err != nil {
+		return err
+	}
 	key := numberKey(rowState, r.number)
 	overhead := w.settleOverhead(r)
 	w.setHeld(r, w.isHeld(r))
@@ -691,7 +709,7 @@ func (w *writer) loadRows() (marks map[string][]byte, groups map[string]Usage, e
 	commit, _, err := w.get([]byte{rowCommit})
 	w.committed.number = decodeCommit(commit).number
 	marks, groups = map[string][]byte{}, map[string]Usage{}
-	return marks, groups, errors.Join(err,
+	return marks, groups, errors.Join(err, w.findNotes(),
 		w.each(rowGroup, func(key, value []byte) (err error) {
 			groups[string(key)], err = decodeUsage(value)
 			return err

@@ -25,6 +25,7 @@ type item struct {
 	Channel *archive.Channel
 	Keep    archive.Keep
 	Sent    archive.Serial // archive.Usage.Sent
+	Ahead   archive.Positions
 	Entry   archive.Entry
 }
 
@@ -54,9 +55,9 @@ func NewWriter(to io.Writer) (*Writer, error) {
 }
 
 // Channel begins a channel.
-func (w *Writer) Channel(c archive.Channel, keep archive.Keep, sent archive.Serial) error {
+func (w *Writer) Channel(c archive.Channel, keep archive.Keep, sent archive.Serial, ahead archive.Positions) error {
 	w.Channels++
-	return w.enc.Encode(&item{Channel: &c, Keep: keep, Sent: sent})
+	return w.enc.Encode(&item{Channel: &c, Keep: keep, Sent: sent, Ahead: ahead})
 }
 
 // Publish adds a publish to the channel.
@@ -85,6 +86,7 @@ func Load(from io.Reader, into *archive.Store, skip func(archive.Channel, archiv
 	var at archive.Channel
 	var keep archive.Keep
 	var sent archive.Serial
+	var ahead archive.Positions
 	var batch []archive.Entry
 	bytes := 0
 	flush := func() error {
@@ -92,6 +94,7 @@ func Load(from io.Reader, into *archive.Store, skip func(archive.Channel, archiv
 			return nil
 		}
 		batch = append(batch, archive.Entry{At: sent, Sent: true})
+		batch = append(batch, ahead.Entries()...)
 		done := make(chan error, 1)
 		for {
 			err := into.Write(at, keep, batch, func(err error) { done <- err })
@@ -118,7 +121,7 @@ func Load(from io.Reader, into *archive.Store, skip func(archive.Channel, archiv
 			if err := flush(); err != nil {
 				return n, err
 			}
-			at, keep, sent = *next.Channel, next.Keep, next.Sent
+			at, keep, sent, ahead = *next.Channel, next.Keep, next.Sent, next.Ahead
 			n.Channels++
 			continue
 		}

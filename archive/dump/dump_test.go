@@ -23,7 +23,7 @@ func TestNamesInTheFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := archive.Serial{Ms: 5, N: 6}
-	err = errors.Join(w.Channel(archive.Channel{Hash: 1, App: "a", Name: "c"}, archive.Keep{Age: 1, Count: 2, Bytes: 3, Last: 4, Group: "g"}, archive.Serial{Ms: 7}),
+	err = errors.Join(w.Channel(archive.Channel{Hash: 1, App: "a", Name: "c"}, archive.Keep{Age: 1, Count: 2, Bytes: 3, Last: 4, Group: "g"}, archive.Serial{Ms: 7}, ""),
 		w.Publish(archive.Entry{At: at, Of: []archive.Serial{{Ms: 5}}, Data: []byte("x"), Aside: true}), w.Close())
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestDumpAndLoad(t *testing.T) {
 	keep := archive.Keep{Age: time.Hour, Group: "chat"}
 	channels := []archive.Channel{{Hash: 1, App: "demo", Name: "chat:a"}, {Hash: 9, App: "demo", Name: "chat:b"}}
 	for _, c := range channels {
-		if err := w.Channel(c, keep, archive.Serial{Ms: 2}); err != nil {
+		if err := w.Channel(c, keep, archive.Serial{Ms: 2}, ""); err != nil {
 			t.Fatal(err)
 		}
 		for n := range uint16(30) {

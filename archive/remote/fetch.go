@@ -102,7 +102,7 @@ func differing(ctx context.Context, into *archive.Store, from Source, first, las
 			return ctx.Err() == nil
 		}
 		same := has.Count == u.Count && has.Bytes == u.Bytes && has.Digest == u.Digest
-		if !same || has.Sent.Less(u.Sent) || has.Trimmed.Less(u.Trimmed) {
+		if !same || has.LacksProgress(&u) || has.Trimmed.Less(u.Trimmed) {
 			list = append(list, difference{c, u, same, max(u.Bytes-has.Bytes, 0)})
 		}
 		mine, has, more = next()
@@ -121,7 +121,8 @@ func fetchChannel(ctx context.Context, into *archive.Store, from Source, d diffe
 	if !d.same {
 		pieces, err = differingPieces(ctx, into, from, d.Channel, p)
 	}
-	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep, sent: d.theirs.Sent}
+	t := transfer{ctx: ctx, plan: p, into: into, channel: d.Channel, keep: keep, theirs: d.theirs}
+	t.theirs.Hidden = into.HiddenUpTo(d.theirs)
 	for i := 0; i < len(pieces) && err == nil; i++ {
 		err = t.piece(from, pieces[i])
 	}
@@ -168,7 +169,7 @@ type transfer struct {
 	into    *archive.Store
 	channel archive.Channel
 	keep    archive.Keep
-	sent    archive.Serial // is part of every write, because it keeps undelivered publishes from being trimmed
+	theirs  archive.Usage // its Sent is part of every write, because it keeps undelivered publishes from being trimmed
 
 	batch []archive.Entry
 	bytes int // in batch
@@ -198,6 +199,7 @@ func (t *transfer) piece(from Source, r archive.Range) error {
 			if t.plan.Merge && !has && e.Data != nil {
 				t.dispute.Copied = append(t.dispute.Copied, at)
 			}
+			e.Hidden = t.theirs.Hides(at)
 			t.batch = append(t.batch, e)
 			if t.bytes += len(data); t.bytes >= batchBytes {
 				failed = t.flush()
@@ -222,7 +224,8 @@ func (t *transfer) flush() error {
 	if len(t.batch) == 0 {
 		return nil
 	}
-	t.batch = append(t.batch, archive.Entry{At: t.sent, Sent: true})
+	t.batch = append(t.batch, archive.Entry{At: t.theirs.Sent, Sent: true})
+	t.batch = append(t.batch, t.theirs.Ahead.Entries()...)
 	done := make(chan error, 1)
 	for {
 		err := t.into.Write(t.channel, t.keep, t.batch, func(err error) { done <- err })

@@ -10,7 +10,6 @@ import (
 
 	"innkeeper/archive"
 	"innkeeper/channel"
-	"innkeeper/channel/frame"
 )
 
 // Each node bounds the undelivered messages of each app on its own disk. Publishes are never refused for them: the oldest are dropped, and
@@ -59,17 +58,6 @@ func (bk *backlogKeeper) noteDropped(app string, upTo archive.Serial) {
 	bk.backlogMu.Lock()
 	defer bk.backlogMu.Unlock()
 	bk.dropped[app] = later(bk.dropped[app], upTo)
-}
-
-// BeyondLimits implements channel.Backlog.
-func (bk *backlogKeeper) BeyondLimits(c frame.Position) channel.Stamp {
-	s := bk.store.Load()
-	if s == nil {
-		return channel.Stamp{}
-	}
-	newest, err := s.BeyondLimits(channelOf(c))
-	bk.check(err)
-	return stampOf(newest)
 }
 
 // withoutPublishes replaces the publishes of a write with a record that they are missing. A channel that is stored only for rules then

@@ -44,7 +44,7 @@ func (bw *backupWriter) Backup(ctx context.Context) (func(io.Writer) error, erro
 		if err != nil {
 			return err
 		}
-		if err := walk(func(c ownedChannel) error { return bw.backUpChannel(ctx, w, c) }); err != nil {
+		if err := walk(func(c ownedChannel) error { return bw.backUpChannel(ctx, s, w, c) }); err != nil {
 			return err
 		}
 		bw.Logger.Info("message backup written", "channels", w.Channels, "publishes", w.Publishes)
@@ -130,15 +130,19 @@ func (bw *backupWriter) visitChannels(ctx context.Context, from remote.Source, f
 	return ctx.Err()
 }
 
-func (bw *backupWriter) backUpChannel(ctx context.Context, w *dump.Writer, c ownedChannel) error {
+func (bw *backupWriter) backUpChannel(ctx context.Context, s *archive.Store, w *dump.Writer, c ownedChannel) error {
 	keep := c.Keep // of a namespace that lost persist, whose messages are there when it is back
 	if now := bw.Persist(c.App, c.Name); now != (channel.Persist{}) {
 		keep = bw.keepOnDisk(c.Channel, now)
 	}
-	if err := w.Channel(c.Channel, keep, c.Sent); err != nil {
+	if err := w.Channel(c.Channel, keep, c.Sent, c.Ahead); err != nil {
 		return err
 	}
-	return c.read(ctx, w.Publish)
+	c.Hidden = s.HiddenUpTo(c.Usage)
+	return c.read(ctx, func(e archive.Entry) error {
+		e.Hidden = c.Hides(e.At)
+		return w.Publish(e)
+	})
 }
 
 // read yields the publishes that have not been deleted, oldest first.

@@ -57,7 +57,8 @@ func (bf *boundsFollower) affectsStored(s *archive.Store) bool {
 	bf.pending = nil
 	bf.boundsMu.Unlock()
 	for _, g := range pending {
-		if g.namespace == "" || s.HasGroup(g.app, g.namespace) { // "" applies to the whole app
+		// "" applies to the whole app. Channels that were stored only for rules may belong to the namespace.
+		if g.namespace == "" || s.HasGroup(g.app, g.namespace) || s.HasGroup(g.app, archive.BacklogGroup) {
 			return true
 		}
 	}

@@ -211,7 +211,7 @@ func (m *Messages) openArchive() error {
 	}
 	s, err := archive.Open(archive.Options{
 		Dir: m.Dir, FS: m.FS, Queue: 1 << 62, Kind: kindOf, Now: m.expiryMs, Log: m.Logger, Fatal: m.onDiskFailure,
-		Appends: archiveAppends, Provisional: m.Provisional, SentFor: max(m.Retention, m.IDRetention),
+		Appends: archiveAppends, Provisional: m.Provisional, SentFor: max(m.Retention, m.IDRetention), Expired: m.expiredInMemory,
 		WaitForSpace: true, Filter: m.erasure.filter, OnDamage: func() { m.repair.wake.Raise() },
 	})
 	if err != nil {

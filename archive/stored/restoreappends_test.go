@@ -28,12 +28,12 @@ func streamedBackup(t *testing.T, appends int) *bytes.Buffer {
 		}
 		err = errors.Join(err, w.Publish(entryOf(history.Encode(d))))
 	}
-	err = w.Channel(channelOf(lobby), archive.Keep{Count: 4, Bytes: 1000}, archive.Serial{})
+	err = w.Channel(channelOf(lobby), archive.Keep{Count: 4, Bytes: 1000}, archive.Serial{}, "")
 	publish(0, 1, nil)
 	for n := range appends {
 		publish(1+n, 1, &frame.Edit{Action: frame.MessageAppend, Serial: fmt.Sprintf("%014d-000@x:000", began)})
 	}
-	err = errors.Join(err, w.Channel(archive.Channel{App: "demo", Name: "large"}, archive.Keep{Age: time.Hour}, archive.Serial{}))
+	err = errors.Join(err, w.Channel(archive.Channel{App: "demo", Name: "large"}, archive.Keep{Age: time.Hour}, archive.Serial{}, ""))
 	for n := range 200 {
 		publish(n, 60_000, nil)
 	}

@@ -1,7 +1,9 @@
 package stored
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
 	"innkeeper/archive"
 	"innkeeper/channel"
@@ -68,6 +70,44 @@ func (m *Messages) Sent(c frame.Position) channel.Stamp {
 	return cursor
 }
 
+// SaveRulePosition implements channel.Backlog.
+func (m *Messages) SaveRulePosition(c frame.Position, keep channel.Persist, rule channel.RuleKey, at channel.Stamp) {
+	if s := m.store.Load(); s != nil {
+		m.check(s.Write(channelOf(c), m.keepOnDisk(channelOf(c), keep), []archive.Entry{{At: serialOf(at), Sent: true, Rule: uint64(rule)}}, nil))
+	}
+}
+
+// RulePosition implements channel.Backlog. It includes the nodes from which this one still has to copy the channel.
+func (m *Messages) RulePosition(c frame.Position, rule channel.RuleKey) (_ channel.Stamp, err error) {
+	nodes := m.readPeers(c.Hash)
+	for _, span := range m.catalog.spans(c.Hash, archive.Serial{}) {
+		node, unlocated := m.catalog.locate(span.source)
+		if err = cmp.Or(err, unlocated); node != "" && !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	at := m.usage(c).Ahead.Of(uint64(rule)) // read after locate, because a source that has been copied is not asked
+	for _, node := range nodes {
+		theirs, failure := usageOn(m.reader.client.archiveOf(node), channelOf(c))
+		at, err = later(at, theirs.Ahead.Of(uint64(rule))), cmp.Or(err, failure)
+	}
+	return stampOf(at), err
+}
+
+// rulePositions implements channel.RulePositions.
+type rulePositions archive.Positions
+
+func (p rulePositions) Of(rule channel.RuleKey) channel.Stamp {
+	return stampOf(archive.Positions(p).Of(uint64(rule)))
+}
+
+func positionsOf(stored archive.Positions) channel.RulePositions {
+	if stored == "" {
+		return nil
+	}
+	return rulePositions(stored)
+}
+
 // Undelivered implements channel.Backlog.
 func (m *Messages) Undelivered(layout uint64, part uint32, parts int, yield func(channel.Undelivered)) (complete bool) {
 	s, at := m.store.Load(), place{layout, part}
@@ -90,7 +130,7 @@ func (m *Messages) Undelivered(layout uint64, part uint32, parts int, yield func
 		if errors.Join(cursorErr, latestErr) != nil {
 			complete = false
 		} else if cursor.Less(stampOf(latest)) {
-			yield(channel.Undelivered{App: c.App, Name: c.Name, Cursor: cursor, Latest: stampOf(latest)})
+			yield(channel.Undelivered{App: c.App, Name: c.Name, Cursor: cursor, Latest: stampOf(latest), Ahead: positionsOf(u.Ahead)})
 		}
 		return m.life.Err() == nil
 	})

@@ -42,7 +42,7 @@ func (rd *reader) Read(c frame.Position, r channel.StoredRange, yield func(chann
 			return rd.readSpans(c, r, func(at channel.Stamp, data []byte) bool { return yield(row{at: serialOf(at), data: data}) })
 		},
 		func(peer remote.Source, yield func(row) bool) error {
-			return peer.Read(channelOf(c), all, func(at archive.Serial, data []byte) bool { return yield(row{at: at, data: data}) })
+			return rd.readOn(peer, channelOf(c), all, r.ForClients, func(at archive.Serial, data []byte) bool { return yield(row{at: at, data: data}) })
 		},
 		func(r row) bool { return yield(stampOf(r.at), r.data) })
 }
@@ -252,8 +252,12 @@ func (rd *reader) readSpans(c frame.Position, r channel.StoredRange, yield func(
 			return err
 		}
 		more, redact := true, rd.eraser.erasure.redactor(channelOf(c), node != "")
-		read := rd.at(s, node).Read
-		if node == "" && r.SkipAppends {
+		read := s.Read
+		if node != "" {
+			read = func(c archive.Channel, part archive.Range, yield func(archive.Serial, []byte) bool) error {
+				return rd.readOn(rd.client.archiveOf(node), c, part, r.ForClients, yield)
+			}
+		} else if r.SkipAppends {
 			read = s.ReadWithoutRuns
 		}
 		err = read(channelOf(c), part, func(at archive.Serial, data []byte) bool {

@@ -47,6 +47,8 @@ type StoredRange struct {
 	Complete bool
 	// SkipAppends allows the source to omit appends.
 	SkipAppends bool
+	// ForClients omits the publishes that other nodes store only for rules.
+	ForClients bool
 }
 
 // Encode returns the stored form of a publish. It omits the channel, which is part of the key.

@@ -100,6 +100,10 @@ func (h *replicaHistory) truncateOnDisk(app, name string, c *replicaChannel, aft
 }
 
 func (h *replicaHistory) SetCursor(app, name string, cursor replication.Offset) {
+	if rule, at, ok := parseRuleOffset(cursor); ok {
+		h.host.saveRulePosition(app, name, rule, at)
+		return
+	}
 	if c := h.channels[replicaKey{app, name}]; c != nil {
 		c.told = serial.Max(c.told, serial.Parse(cursor))
 	}

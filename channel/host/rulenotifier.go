@@ -37,6 +37,12 @@ type Change struct {
 	Began string
 	// MayBeInFlight is set at the start of a term, when the previous owner may still have been delivering the same change.
 	MayBeInFlight bool
+	// Stored is set if the publishes are on disk, where Host.ReportUndelivered finds them.
+	Stored bool
+	// RulesMayBeAhead is set if a rule may have a stored position beyond Delivered; see Host.RulePosition.
+	RulesMayBeAhead bool
+	// Ahead has such positions, if the change was found on disk. It may be nil.
+	Ahead channel.RulePositions
 
 	closing bool // RuleNotifier.Closing is due
 }
@@ -48,6 +54,7 @@ type ruleProgress struct {
 	shown     channel.Stamp       // the latest publish that was reported as a Change
 	sum       frame.Counts        // the latest counts that were reported as a Change
 	begun     bool
+	reported  bool // a Change has reported stored publishes
 	closing   bool // RuleNotifier.Closing was called, and the channel has not been used since
 	inherited bool // the channel comes from a takeover, and change has not run yet
 }
@@ -141,6 +148,9 @@ func (a *activation) notifyRules(n Change) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if began != "" {
+		n.Stored, n.RulesMayBeAhead, a.progress.reported = true, !a.progress.reported, true
+	}
 	if delivered := a.progress.delivered; !delivered.IsZero() {
 		n.Delivered = delivered.Position()
 	} else {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"time"
 
 	"innkeeper/actor/std/backoff"
@@ -54,7 +55,7 @@ func (h *Host) readPage(r *history.Read, c frame.Position) (*history.Page, error
 	case r.ForRule():
 		r.MayLack(h.cfg.Backlog.Dropped(c.App))
 	default:
-		return r.Run(history.Hiding(h.cfg.Archive, h.cfg.Backlog.BeyondLimits(c)), c)
+		return r.Run(h.cfg.Backlog.ForClients(c), c)
 	}
 	return r.Run(h.cfg.Archive, c)
 }
@@ -69,12 +70,46 @@ func (t *term) resumeRules(pause time.Duration, mayBeInFlight bool) {
 	h.readers.room <- struct{}{}
 	// While a starting node replays the log, it can have the rules of an earlier configuration, which would ignore the channels.
 	rulesKnown := h.cfg.Lease.Held() && (h.cfg.RulesCurrent == nil || h.cfg.RulesCurrent())
-	complete := rulesKnown && h.cfg.Backlog.Undelivered(p.of.began, p.id, len(p.of.parts), func(c channel.Undelivered) { t.reportUndelivered(c, mayBeInFlight) })
+	complete := rulesKnown && h.cfg.Backlog.Undelivered(p.of.began, p.id, len(p.of.parts), func(c channel.Undelivered) {
+		t.reportUndelivered(c, mayBeInFlight)
+	})
 	<-h.readers.room
 	if !complete {
 		pause = backoff.Next(pause, rescanFirst, rescanMost)
 		time.AfterFunc(pause, func() { h.readers.run(func() { t.resumeRules(pause, mayBeInFlight && !rulesKnown) }) })
 	}
+}
+
+// ReportUndelivered reports a Change for each stored channel of an app that is behind its cursor, in the partitions that this node serves. It blocks.
+// The result is false if it may have missed one.
+func (h *Host) ReportUndelivered(ctx context.Context, app string) (complete bool) {
+	flushed := make(chan struct{})
+	h.cfg.Archive.Flush(func() { close(flushed) }) // positions wait for the next commit
+	select {
+	case <-flushed:
+	case <-ctx.Done():
+		return false
+	}
+	complete = true
+	l := h.layout.Load()
+	for i := range l.parts {
+		var t *term
+		p := &l.parts[i]
+		p.locked(func() {
+			if p.at == serving { // otherwise the next term scans the partition
+				t = p.term
+			}
+		})
+		if t == nil || ctx.Err() != nil {
+			continue
+		}
+		complete = h.cfg.Backlog.Undelivered(p.of.began, p.id, len(l.parts), func(c channel.Undelivered) {
+			if c.App == app {
+				t.reportUndelivered(c, false)
+			}
+		}) && complete
+	}
+	return complete && ctx.Err() == nil
 }
 
 // reportUndelivered passes a channel to the rules, unless its cursor in memory shows that they have delivered it meanwhile.
@@ -94,6 +129,7 @@ func (t *term) reportUndelivered(c channel.Undelivered, mayBeInFlight bool) {
 		p.host.cfg.RuleNotifier.Changed(Change{
 			Part: p.id, Epoch: t.epoch, App: c.App, Name: c.Name, What: channel.SourceHistory,
 			Delivered: c.Cursor.Position(), Latest: c.Latest, MayBeInFlight: mayBeInFlight,
+			Stored: true, RulesMayBeAhead: true, Ahead: c.Ahead,
 		})
 	}
 }

@@ -18,6 +18,7 @@ import (
 //
 //	APP/final/DIGEST   the name of a closed channel whose final counts some rule has not accepted; see finals.go
 //	APP/marker/RULE    whether the rule's target needs a gap marker; see marker.go
+//	APP/starts         when the message and presence rules of its file began; see starts.go
 const CountTable = "pending-counts"
 
 const (
@@ -56,7 +57,11 @@ type countStore struct {
 func (e *Engine) CountStoreChanged(changes tables.Changes) {
 	for _, row := range changes.Written {
 		id, _, _ := strings.Cut(row.Key, "/")
-		e.countStore.wake(id)
+		if row.Key == startsKey(id) {
+			e.starts.wake(id)
+		} else {
+			e.countStore.wake(id)
+		}
 	}
 }
 

@@ -19,7 +19,9 @@ type rule struct {
 	cfg        *Config
 	app        *app
 	source     channel.RuleSources
-	since      int64  // see sinceOf
+	key        channel.RuleKey
+	start      *ruleStart
+	group      *runner.Group
 	queue      *queue // guarded by app.mu
 	countStore *countStore
 	marker     marker // guarded by app.mu
@@ -33,7 +35,7 @@ type rule struct {
 // The new version takes over the queue immediately. If it seemed to have nothing to deliver even briefly, the app's other rules would advance
 // the stored positions past its messages.
 func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
-	r := &rule{Worker: w, cfg: &e.cfg, countStore: e.countStore, app: a, source: channel.SourceHistory, since: sinceOf(&w.Rule, time.Now())}
+	r := &rule{Worker: w, cfg: &e.cfg, countStore: e.countStore, group: e.group, app: a, source: channel.SourceHistory, key: keyOf(&w.Rule)}
 	l := limits{
 		lanes: w.Rule.Lanes, batch: w.Rule.Batch, channels: waitingChannelsMax, timeout: w.Rule.Timeout, linger: w.Rule.Linger,
 		deadline: w.Rule.Deadline(), takeover: health.TakeoverDelay(w.Rule.Timeout, e.cfg.LeaseTTL),
@@ -41,6 +43,8 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 	if w.Rule.Source == dispatch.SourceChannelOccupancy {
 		r.source, l.debounce = channel.SourceOccupancy, e.cfg.Debounce
 	}
+	l.canSpill = r.source == channel.SourceHistory && e.cfg.Backlog != nil
+	r.start = e.starts.startOf(r)
 	r.queue = newQueue(l)
 	var predecessor *runner.Worker
 	inherited := previous != nil && previous.Rule.Source == w.Rule.Source
@@ -49,7 +53,7 @@ func (e *Engine) start(a *app, w *runner.Worker, previous *rule) *rule {
 		r.marker.restore = previous.marker.restore // its marker may be in the queue
 		r.queue.lost = r.queue.lost || needsMarker(&previous.Rule, &w.Rule)
 		if previous.Rule.Since == w.Rule.Since {
-			r.since = previous.since // Since may have been ahead of the clock then; see sinceOf
+			r.start = previous.start // Since may have been ahead of the clock then; see sinceOf
 		}
 	}
 	reconfigure := inherited
@@ -130,6 +134,7 @@ func (d *driver) Step(now time.Time, _ bool) runner.Next {
 		d.session.Touch(now)
 		d.session.Go(j.run, func(now time.Time, err error) { d.finish(now, b, err) })
 	}
+	d.refillLater()
 	deadline, dropped, lost := q.deadline(), q.dropped, q.lost
 	q.dropped = 0
 	timing := q.scheduler.Timing()

@@ -4,7 +4,8 @@
 //
 // [Engine] receives the host's notifications. A rule has a queue of channels, which is pure (queue.go, rejections.go and oversize.go), and
 // a driver, which starts a job for each batch of channels (driver.go, job.go and read.go). The count store keeps what occupancy rules still have to
-// deliver in the partition log (countstore.go, finals.go and marker.go).
+// deliver in the partition log (countstore.go, finals.go and marker.go). starts.go records when the rules of a file began, and backlog.go has what
+// only stored channels need.
 package messages
 
 import (
@@ -20,6 +21,7 @@ import (
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/serial"
 	"innkeeper/cluster/clock"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/dispatch"
@@ -44,6 +46,8 @@ type ChannelSource interface {
 // Config holds the dependencies and settings of an Engine. Only Source is required.
 type Config struct {
 	Source ChannelSource
+	// Backlog is optional. Without it, a new owner starts all rules at the position of the slowest one, and a full queue drops channels.
+	Backlog Backlog
 	// Keeps returns how long a channel retains messages. Zero means longer than an oversized message waits.
 	Keeps    func(app, channel string) time.Duration
 	Debounce time.Duration // least time between two deliveries of a channel's occupancy; 1 s when zero
@@ -73,8 +77,9 @@ type Engine struct {
 	cfg        Config
 	runtime    *runner.Runtime
 	group      *runner.Group
-	countStore *countStore // may be nil
-	apps       sync.Map    // app ID → *app
+	countStore *countStore  // may be nil
+	starts     *startKeeper // may be nil
+	apps       sync.Map     // app ID → *app
 }
 
 // New returns an Engine without rules.
@@ -94,6 +99,7 @@ func New(c Config) *Engine {
 	})}
 	if c.CountStore != nil {
 		e.countStore = &countStore{CountStoreConfig: c.CountStore, engine: e, active: map[string]bool{}}
+		e.starts = &startKeeper{CountStoreConfig: c.CountStore, engine: e, apps: map[string]startState{}}
 	}
 	return e
 }
@@ -115,6 +121,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 	}
 	released := a.releasedBy(next)
 	a.rules = next
+	readsHistory := slices.ContainsFunc(next, func(r *rule) bool { return r.source == channel.SourceHistory })
 	if started {
 		a.finals.requeue()
 	}
@@ -122,6 +129,7 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 		e.apps.Delete(id)
 	}
 	a.mu.Unlock()
+	e.starts.rulesChanged(id, readsHistory)
 	for _, name := range released {
 		e.catchUp(id, a, name)
 	}
@@ -135,7 +143,10 @@ func (e *Engine) Replace(id string, rules []dispatch.Rule) error {
 }
 
 // Pause stops the rules of an app until the next Replace. Their queues remain, and its channels keep their positions.
-func (e *Engine) Pause(id string) { e.runtime.Replace(id, nil) }
+func (e *Engine) Pause(id string) {
+	e.starts.paused(id)
+	e.runtime.Replace(id, nil)
+}
 
 // withApp calls f with the lock of an app, if it has rules.
 func (e *Engine) withApp(id string, f func(*app)) {
@@ -231,26 +242,40 @@ func (e *Engine) Memory() map[string]int64 { return e.runtime.Memory() }
 // Close cancels all requests and waits for them.
 func (e *Engine) Close() { e.group.Close() }
 
-// app holds the rules of one app. A channel has one stored position, so they must agree on how far it was delivered.
+// app holds the rules of one app. A channel's cursor is the position of the slowest one.
 type app struct {
 	counting sync.Mutex // taken before mu; it keeps the calls of ChannelSource.Counted in order
 	mu       sync.Mutex // guards the rules and their queues; the host calls in with its own locks held
 	rules    []*rule
 	finals   finals
 	disabled map[string]time.Time // by rule ID; see SetDisabled
+	// spilledTo is the latest publish of the channels that have spilled. With an earlier cursor, a rule may be ahead without having an entry.
+	spilledTo channel.Stamp
 }
 
 // changed queues a channel for the rules that watch it, and reports whether there are any.
 func (a *app) changed(c *host.Change) (watched bool) {
+	if c.Stored && !a.spilledTo.IsZero() && c.Delivered < a.spilledTo.Position() {
+		c.RulesMayBeAhead = true
+	}
+	// If all rules have delivered the change, their jobs only advance the cursor.
+	needed := c.Ahead != nil && slices.ContainsFunc(a.rules, func(r *rule) bool { return r.watches(c.What, c.Name) && !r.hasDelivered(c) })
+	var removed []string
 	for _, r := range a.rules {
 		if !r.watches(c.What, c.Name) {
 			continue
 		}
-		for _, dropped := range r.queue.add(time.Now(), c) {
-			a.forget(dropped)
-		}
-		r.Wake()
 		watched = true
+		if needed && r.hasDelivered(c) {
+			r.queue.remember(c, c.Ahead.Of(r.key).Position())
+			continue
+		}
+		removed = append(removed, r.queue.add(time.Now(), c)...)
+		a.spilledTo = serial.Max(a.spilledTo, r.queue.spilledTo)
+		r.Wake()
+	}
+	for _, name := range removed {
+		a.forget(name)
 	}
 	return watched
 }
@@ -277,10 +302,15 @@ func (a *app) delivered(source channel.RuleSources, name string) bool {
 	return !slices.ContainsFunc(a.rules, func(r *rule) bool { return r.source == source && !r.queue.upToDate(name) })
 }
 
-// position returns how far all rules have delivered a channel's history, given that one has reached a position.
+// position returns how far all rules have delivered a channel's history, given that one has reached a position. It is "" if that is unknown.
 func (a *app) position(name, reached string) string {
 	for _, r := range a.rules {
-		if e := r.queue.entries[name]; e != nil && r.source == channel.SourceHistory && r.watches(r.source, name) {
+		e := r.queue.entries[name]
+		switch {
+		case e == nil && r.queue.spills == 0, !r.watches(channel.SourceHistory, name):
+		case e == nil: // the channel may have spilled, and only its cursor keeps its messages for this rule
+			return ""
+		default:
 			reached = min(reached, e.cursor)
 		}
 	}

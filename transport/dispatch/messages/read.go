@@ -62,27 +62,32 @@ func (j *job) history(ctx context.Context, t *task, q frame.History) (frame.Hist
 }
 
 func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error) {
+	since, err := j.start.await(ctx)
+	if err != nil {
+		return nil, err
+	}
 	if err := j.findCursor(ctx, t); err != nil {
 		return nil, err
 	}
+	j.findOwnPosition(t)
 	q, sink := frame.History{After: t.cursor, Limit: readMax, Of: frame.OnlyMessages}, j.session.Sink
 	if j.Rule.Source == dispatch.SourceChannelPresence {
 		q.Of = frame.OnlyPresence
 	}
-	if j.predates(t.cursor) {
-		q.StartMs = j.since
+	if predates(t.cursor, since) {
+		q.StartMs = since
 	}
 	r, err := j.history(ctx, t, q)
 	if err != nil {
 		return nil, err
 	}
 	gap := !r.Complete && t.cursor != ""
-	if gap && j.predates(t.cursor) {
-		oldest, err := j.history(ctx, t, frame.History{StartMs: j.since, Limit: 1})
+	if gap && predates(t.cursor, since) {
+		oldest, err := j.history(ctx, t, frame.History{StartMs: since, Limit: 1})
 		if err != nil {
 			return nil, err
 		}
-		gap = j.missed(&oldest)
+		gap = missed(&oldest, since)
 	}
 	first, last := r.Serial, r.Serial
 	if n := len(r.Deliveries); n > 0 {
@@ -127,7 +132,10 @@ func (j *job) readSkipped(t *task) []dispatch.Item {
 
 // origin says where the undelivered messages of a persisted channel begin if its owner has no position. See host.Change for the fields.
 // The zero origin is the oldest retained message.
-type origin struct{ prev, began string }
+type origin struct {
+	prev, began string
+	spilled     bool // the channel may have left the queue with undelivered messages
+}
 
 // firstPosition begins at the stored position, or else with the messages in memory. For a persisted channel, findCursor decides.
 func firstPosition(c *host.Change) position {
@@ -137,7 +145,7 @@ func firstPosition(c *host.Change) position {
 	case c.Began == "":
 		return position{cursor: c.Prev}
 	}
-	return position{origin: origin{c.Prev, c.Began}}
+	return position{origin: origin{prev: c.Prev, began: c.Began}}
 }
 
 // findCursor resolves an origin. If the last message before those in memory was published in this ownership term, it was delivered, or the
@@ -155,7 +163,7 @@ func (j *job) findCursor(ctx context.Context, t *task) error {
 	switch {
 	case len(r.Deliveries) == 0:
 		t.cursor = cmp.Or(stored, t.origin.prev)
-	case frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began:
+	case t.origin.spilled && stored != "", frame.SerialPosition(r.Deliveries[0].Serial) <= t.origin.began:
 		t.cursor = stored
 	default: // the disk can be a second behind
 		t.cursor = max(stored, t.origin.prev)
@@ -176,12 +184,12 @@ func sinceOf(r *dispatch.Rule, now time.Time) int64 {
 }
 
 // predates reports whether a position is from before the rule was created. It is then the position of other rules.
-func (r *rule) predates(position string) bool { return position < fmt.Sprintf("%014d", r.since) }
+func predates(position string, since int64) bool { return position < fmt.Sprintf("%014d", since) }
 
 // missed reports whether publishes since the creation of the rule have expired, given the oldest one that is left.
-func (r *rule) missed(oldest *frame.HistoryResult) bool {
+func missed(oldest *frame.HistoryResult, since int64) bool {
 	if len(oldest.Deliveries) > 0 {
-		return !r.predates(oldest.Deliveries[0].Prev)
+		return !predates(oldest.Deliveries[0].Prev, since)
 	}
-	return oldest.Serial == "" || !r.predates(oldest.Serial)
+	return oldest.Serial == "" || !predates(oldest.Serial, since)
 }

@@ -81,7 +81,8 @@ func New(env *component.Env, cfg Config) *Delivery {
 			Log: view.Log, Owner: func() messages.Owner { return d.local.host }, Settled: d.source.settled, Keep: d.source.keepsCounts,
 		},
 		Expired: func(app string) { d.serveAgain([]string{app}) },
-		Source:  &d.local, Keeps: d.retention, Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
+		Source:  &d.local, Backlog: &d.local, Keeps: d.retention,
+		Debounce: env.Config.Channels.OccupancyInterval, Report: d.Lifecycle.ReportRule,
 		Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Tracer: env.Tracer, Logger: env.Logger,
 	})
 	d.Hooks = hook.NewSet(hook.Config{Dial: env.Dial, Site: view.Site, Clock: view.Clock, Console: cfg.Console, Logger: env.Logger})
@@ -168,6 +169,18 @@ func (c *localChannels) counts(ctx context.Context, app, name string) (frame.Cou
 
 func (c *localChannels) Delivered(part uint32, epoch uint64, app, name, serial string) {
 	c.host.Delivered(part, epoch, app, name, serial)
+}
+
+func (c *localChannels) DeliveredBy(part uint32, epoch uint64, app, name string, rule channel.RuleKey, position string) {
+	c.host.DeliveredBy(part, epoch, app, name, rule, position)
+}
+
+func (c *localChannels) RulePosition(app, name string, rule channel.RuleKey) string {
+	return c.host.RulePosition(app, name, rule)
+}
+
+func (c *localChannels) ReportUndelivered(ctx context.Context, app string) bool {
+	return c.host.ReportUndelivered(ctx, app)
 }
 
 func (c *localChannels) SentOnDisk(app, name string) string { return c.host.SentOnDisk(app, name) }

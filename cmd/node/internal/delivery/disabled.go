@@ -9,7 +9,7 @@ import (
 )
 
 // holdsUntil returns until when the messages of a disabled message or presence rule wait for it. It is zero for any other rule, and
-// for one that never ran. The time is limited because the rules of an app share each channel's cursor.
+// for one that never ran. The time is that of the backlog's age limit.
 func holdsUntil(r *definition.Rule) time.Time {
 	if r.Enabled() || !dispatch.ReadsHistory(r.Source) || definition.NeverRan(r.Row) {
 		return time.Time{}

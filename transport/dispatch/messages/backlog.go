@@ -1,0 +1,103 @@
+package messages
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"time"
+
+	"innkeeper/actor/std/backoff"
+	"innkeeper/channel"
+	"innkeeper/channel/host"
+	"innkeeper/transport/dispatch"
+	"innkeeper/transport/dispatch/internal/runner"
+)
+
+// A queue has a bounded number of channels. Beyond it, those whose messages are stored spill: they leave the queue, and their cursors stay
+// where they are. When the queue has room again, a scan of the disk finds them.
+
+// The pauses between two scans for the same app.
+const (
+	refillPauseFirst = time.Second
+	refillPauseMost  = time.Minute
+)
+
+// Backlog is the part of host.Host that keeps the progress of individual rules in stored channels.
+type Backlog interface {
+	DeliveredBy(part uint32, epoch uint64, app, name string, rule channel.RuleKey, position string)
+	RulePosition(app, name string, rule channel.RuleKey) string
+	ReportUndelivered(ctx context.Context, app string) (complete bool)
+}
+
+// keyOf returns the key of a rule's stored positions. Its algorithm is part of the stored format.
+func keyOf(r *dispatch.Rule) channel.RuleKey {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%s\x00%s", r.ID, r.Source)
+	return channel.RuleKey(max(h.Sum64(), 1))
+}
+
+// hasDelivered reports whether the disk shows that the rule has delivered a change.
+func (r *rule) hasDelivered(c *host.Change) bool {
+	return c.Ahead != nil && !c.Ahead.Of(r.key).Less(c.Latest)
+}
+
+// findOwnPosition advances a task to the stored position of its rule.
+func (j *job) findOwnPosition(t *task) {
+	if !t.mayBeAhead || j.cfg.Backlog == nil {
+		return
+	}
+	t.mayBeAhead = false
+	if own := j.cfg.Backlog.RulePosition(j.Rule.App, t.channel, j.key); own > t.cursor {
+		t.cursor, t.lastItem = own, ""
+	}
+}
+
+// needsRefill reports whether channels have spilled, and there is room for them.
+func (q *queue) needsRefill() bool { return q.spills > 0 && q.waiting <= q.limits.channels/2 }
+
+// refillLater starts the scans for a rule's spilled channels if they are due. app.mu is held.
+func (r *rule) refillLater() {
+	if q := r.queue; q.needsRefill() && !q.refilling {
+		q.refilling = true
+		r.group.Go(func() { r.refill(r.group.Ctx) })
+	}
+}
+
+// refill scans the disk until the queue is full, or has all of its channels. Later versions of the rule have the same queue.
+func (r *rule) refill(ctx context.Context) {
+	a, q := r.app, r.queue
+	for pause := refillPauseFirst; ; {
+		var spills int
+		a.locked(func() {
+			spills, q.refilling = q.spills, q.needsRefill() && a.serves(q)
+			if !q.refilling {
+				spills = 0
+			}
+		})
+		if spills == 0 {
+			return
+		}
+		complete := r.cfg.Backlog.ReportUndelivered(ctx, r.Rule.App)
+		a.locked(func() {
+			if complete && q.spills == spills { // otherwise a channel may have spilled after the scan had passed it
+				q.spills = 0
+			}
+		})
+		if !runner.Sleep(ctx, pause) {
+			return
+		}
+		if pause = backoff.Next(pause, refillPauseFirst, refillPauseMost); complete {
+			pause = refillPauseFirst
+		}
+	}
+}
+
+// serves reports whether a rule of the app has a queue. a.mu is held.
+func (a *app) serves(q *queue) bool {
+	for _, r := range a.rules {
+		if r.queue == q {
+			return true
+		}
+	}
+	return false
+}
