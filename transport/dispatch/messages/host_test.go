@@ -14,6 +14,7 @@ import (
 	"innkeeper/channel/event"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
+	"innkeeper/channel/serial"
 	"innkeeper/transport/dispatch"
 )
 
@@ -28,7 +29,8 @@ type hostWorld struct {
 	req     uint64
 	answers map[uint64]chan frame.ToGateway
 	disk    map[frame.Position][]channel.Stored
-	sent    channel.Stamp // of the only channel
+	sent    map[frame.Position]channel.Stamp
+	ahead   map[frame.Position]positionMap
 	since   channel.Stamp
 }
 
@@ -36,12 +38,17 @@ var hostGateway = frame.GatewayID{Node: "n", Boot: "b"}
 
 func newHostWorld(t *testing.T, persist channel.Persist, rules ...dispatch.Rule) *hostWorld {
 	w := &hostWorld{tapWorld: newTapWorld(t), answers: map[uint64]chan frame.ToGateway{}, disk: map[frame.Position][]channel.Stored{}}
-	w.served = New(Config{Source: w, Client: &http.Client{Transport: w.tapWorld}})
+	w.sent, w.ahead = map[frame.Position]channel.Stamp{}, map[frame.Position]positionMap{}
+	var backlog channel.Backlog
+	if persist.UntilSent {
+		backlog = diskBacklog{w}
+	}
+	w.served = New(Config{Source: w, Backlog: w, Client: &http.Client{Transport: w.tapWorld}})
 	if err := w.served.Replace("demo", rules); err != nil {
 		t.Fatal(err)
 	}
 	w.host = host.New(host.Config{
-		Log: w, Gateways: w, Lease: w, Archive: w, RuleNotifier: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
+		Log: w, Gateways: w, Lease: w, Archive: w, Backlog: backlog, RuleNotifier: w.served, Partitions: 1, Series: "s", Workers: 2, Mailbox: 100,
 		Settings: func(string, string) channel.Settings {
 			return channel.Settings{IdleClose: time.Minute, Retention: 2 * time.Minute, Known: 3 * time.Minute, RuleSources: channel.SourceHistory, Persist: persist}
 		},
@@ -85,8 +92,13 @@ func (w *hostWorld) request(ctx context.Context, ask func(req uint64) frame.ToOw
 
 func (w *hostWorld) say(text string) {
 	w.t.Helper()
+	w.sayIn("room", text)
+}
+
+func (w *hostWorld) sayIn(name, text string) {
+	w.t.Helper()
 	m, err := w.request(w.t.Context(), func(req uint64) frame.ToOwner {
-		return &frame.Publish{App: "demo", Name: "room", Req: req, ID: text, MsgSerial: frame.NoSerial, Messages: []frame.Message{{Kind: frame.StringData, Data: []byte(text)}}}
+		return &frame.Publish{App: "demo", Name: name, Req: req, ID: text, MsgSerial: frame.NoSerial, Messages: []frame.Message{{Kind: frame.StringData, Data: []byte(text)}}}
 	})
 	if p, ok := m.(*frame.Published); err != nil || !ok || p.Refusal != frame.Accepted {
 		w.t.Fatalf("%s: %+v, %v", text, m, err)
@@ -248,10 +260,10 @@ func (w *hostWorld) CompleteSince(layout uint64, part uint32) channel.Stamp {
 }
 
 // Sent implements channel.Archive.
-func (w *hostWorld) Sent(frame.Position) channel.Stamp {
+func (w *hostWorld) Sent(c frame.Position) channel.Stamp {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.sent
+	return w.sent[c]
 }
 
 // SetSince implements channel.Archive. What was there before is there still.
@@ -267,12 +279,15 @@ func (w *hostWorld) SetSince(_ uint64, _ uint32, since channel.Stamp, _ []channe
 }
 
 // Write implements channel.Archive.
-func (w *hostWorld) Write(c frame.Position, _ channel.Persist, list []channel.Stored, done func()) {
+func (w *hostWorld) Write(c frame.Position, keep channel.Persist, list []channel.Stored, done func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, s := range list {
+		if keep.UntilSent && !s.Sent && w.sent[c].IsZero() {
+			w.sent[c] = s.Prev
+		}
 		if s.Sent {
-			w.sent = s.At
+			w.sent[c] = serial.Max(w.sent[c], s.At)
 		} else {
 			w.disk[c] = append(w.disk[c][:len(w.disk[c]):len(w.disk[c])], s)
 		}

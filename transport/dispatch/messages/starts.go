@@ -167,19 +167,19 @@ func (k *startKeeper) run(ctx context.Context, id string) {
 	}
 }
 
-// plan is the next row of an app.
-type plan struct {
+// startsPlan is the next row of an app.
+type startsPlan struct {
 	row     starts
 	version uint64 // of the row that it replaces
 	changes bool
 	unknown map[string]*ruleStart // the rules that wait for their start
 }
 
-func (k *startKeeper) plan(id string, prune bool) plan {
+func (k *startKeeper) plan(id string, prune bool) startsPlan {
 	row, exists := k.Log.Row(CountTable, startsKey(id))
 	var recorded starts
 	readable := exists && json.Unmarshal(row.Value, &recorded) == nil
-	p, proposed, readsHistory := plan{version: row.Version, unknown: map[string]*ruleStart{}}, starts{}, false
+	p, proposed, readsHistory := startsPlan{version: row.Version, unknown: map[string]*ruleStart{}}, starts{}, false
 	k.engine.withApp(id, func(a *app) {
 		for _, r := range a.rules {
 			readsHistory = readsHistory || r.source == channel.SourceHistory
