@@ -14,7 +14,7 @@ import (
 )
 
 // A queue has a bounded number of channels. Beyond it, those whose messages are stored spill: they leave the queue, and their cursors stay
-// where they are. When the queue has room again, a scan of the disk finds them.
+// where they are. When half of the queue is free, a scan of the disk finds them.
 
 // The pauses between two scans for the same app.
 const (

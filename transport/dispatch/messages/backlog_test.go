@@ -18,8 +18,8 @@ import (
 )
 
 func TestSpilledChannelsAreDeliveredFromDisk(t *testing.T) {
-	for _, newTerm := range []bool{false, true} {
-		t.Run(fmt.Sprint("newTerm=", newTerm), func(t *testing.T) {
+	for _, c := range []struct{ newTerm, bothDown bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+		t.Run(fmt.Sprintf("%+v", c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const limit = 4
 				rules := []dispatch.Rule{tapRule("well", dispatch.SourceChannelMessage), tapRule("down", dispatch.SourceChannelMessage)}
@@ -39,6 +39,7 @@ func TestSpilledChannelsAreDeliveredFromDisk(t *testing.T) {
 					}
 				}
 				refuse(math.MaxInt)
+				w.down(c.bothDown)
 				for round, quiet := range []time.Duration{0, 10 * time.Minute, 10 * time.Minute} { // the channels leave memory
 					for i := range 30 - 10*round {
 						want = append(want, fmt.Sprintf("%d-%02d", round, i))
@@ -46,10 +47,11 @@ func TestSpilledChannelsAreDeliveredFromDisk(t *testing.T) {
 					}
 					rest(quiet)
 				}
-				if newTerm {
+				if c.newTerm {
 					w.own()
-					rest(time.Minute)
 				}
+				w.down(false)
+				rest(5 * time.Minute)
 				expect("/well")
 				if held := w.served.Status()[1].Held; held > 3*limit {
 					t.Errorf("the queue has %d channels, and its limit is %d", held, limit)

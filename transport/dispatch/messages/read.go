@@ -81,7 +81,8 @@ func (j *job) readHistory(ctx context.Context, t *task) ([]dispatch.Item, error)
 	if err != nil {
 		return nil, err
 	}
-	gap := !r.Complete && t.cursor != ""
+	atEnd := t.cursor == frame.SerialPosition(r.Serial) // a channel that was loaded from disk cannot confirm that position, but nothing follows it
+	gap := !r.Complete && t.cursor != "" && !atEnd
 	if gap && predates(t.cursor, since) {
 		oldest, err := j.history(ctx, t, frame.History{StartMs: since, Limit: 1})
 		if err != nil {

@@ -107,7 +107,8 @@ func TestNewOwnerWaitsForASlowTarget(t *testing.T) {
 		w, log := newTapWorld(t), tablestest.New()
 		w.slow["/slow"] = 5 * time.Second
 		own := func() {
-			w.taps = New(Config{Source: w, Client: &http.Client{Transport: w}, CountStore: &CountStoreConfig{Log: log}})
+			store := &CountStoreConfig{Log: log, Settled: log.ReadIndex, Keep: func(string) bool { return false }}
+			w.taps = New(Config{Source: w, Client: &http.Client{Transport: w}, CountStore: store})
 			t.Cleanup(w.taps.Close)
 			if err := w.taps.Replace("demo", []dispatch.Rule{tapRule("slow", dispatch.SourceChannelMessage)}); err != nil {
 				t.Fatal(err)

@@ -31,3 +31,10 @@
   new: 'if local.repeatedMs < 0 {'
   run: TestOccupancyRules/disabled
   want: G16
+- name: a rule advances the cursor of a channel that has spilled from another queue
+  file: engine.go
+  old: 'case e == nil && r.queue.spills == 0, !r.watches(channel.SourceHistory, name):'
+  new: 'case e == nil, !r.watches(channel.SourceHistory, name):'
+  run: TestSpilledChannelsAreDeliveredFromDisk
+  in: ./transport/dispatch/messages
+  says: has received
