@@ -120,6 +120,9 @@ type Rule struct {
 	Settings target.Settings
 	Hook     HookPolicy
 
+	// Receiver is the same for a state rule and a member rule of one app whose events must arrive in one order per channel, and otherwise "".
+	Receiver string
+
 	// Unusable is why the rule cannot run, or "". Every request then fails with it, without contacting the target.
 	Unusable string
 

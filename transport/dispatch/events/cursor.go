@@ -82,6 +82,9 @@ func (d *driver) open(from origin) (missed dispatch.Event, err error) {
 	}, cursor, func(seqs []uint64) ([]dispatch.Event, bool) { return c.Log.Lookup(rule.App, seqs) })
 	d.queue, d.advanceTo, q.takeover = q, missed.To, from.takeover
 	q.selects, q.parking.durable = filters.selector(rule), c.Parked != nil
+	if q.holding.side = d.term.join(rule); q.holding.side != nil {
+		q.holding.side.setPartner(d.term.partnerOf(rule))
+	}
 	d.restore, d.restoreDue = c.restores().Due(rule)
 	if from.mayBeInFlight && !created {
 		q.takeover = d.awaitPredecessor(cursor)

@@ -32,6 +32,7 @@ type term struct {
 	doubtedUpTo uint64        // the previous leader may have sent the events up to here without recording it
 	sweepBelow  atomic.Uint64 // a rule with a lower cursor advances it past the events of other apps
 	kept        sync.Map      // by app, a *sync.Map with the names of cursors without a rule that Config.Keep has protected
+	pairs       sync.Map      // by pairKey, a *pair
 
 	sessions            sync.Map     // the set of each *runner.Session that is running
 	pauseSlow, pauseAll atomic.Int32 // calls of Dispatcher.HandOver that have paused the rules with slow targets, and all rules
@@ -88,6 +89,7 @@ func (d *Dispatcher) Replace(app string, rules []dispatch.Rule) error {
 	}
 	for _, w := range before {
 		if runner.Find(after, w.Rule.ID) == nil {
+			t.leave(&w.Rule, after)
 			t.Go(func() {
 				w.Wait() // it may still be creating its cursor
 				if t.awaitRules() {

@@ -17,6 +17,8 @@
 // A batch ID is derived from the events in the batch. A retry may gain or lose events, and a new leader may cut batches differently, so only
 // the IDs of events identify duplicates reliably.
 //
+// The state rule and the member rule of one receiver also keep each channel's order between them (pair.go and holding.go).
+//
 // # Restating
 //
 // A target may apply a request after it has failed, and after newer events. No wait covers every handler, so such a request creates a doubt

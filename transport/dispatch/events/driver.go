@@ -33,6 +33,7 @@ type driver struct {
 
 	unread     bool   // the app may have events after the queue's position
 	advanceTo  uint64 // the position may move here although the app has no event here
+	readAll    uint64 // the app has no unread event up to here
 	skip       uint64 // events up to here belong to a gap of which nothing is sent
 	exhausted  bool   // a full parked set has been logged
 	overflowed bool   // so has a full set of doubts
@@ -57,7 +58,13 @@ func (d *driver) Step(now time.Time, woken bool) runner.Next {
 	}
 	q.scheduler.Paused = d.paused(now)
 	d.openRestoreGap(now)
+	if side := q.holding.side; side != nil {
+		side.setPartner(d.term.partnerOf(&d.Rule))
+	}
 	d.read(now, woken)
+	if side := q.holding.side; side != nil {
+		side.setPosition(max(q.position(), d.readAll))
+	}
 	if marker := q.nextGap(now); marker != nil {
 		d.sendGap(*marker)
 	}

@@ -38,6 +38,11 @@ type channel struct {
 	parked *parkedChannel // nil unless it is in the parked set
 	busy   bool           // it is in flight, or in queue.blocked
 
+	// See holding.go.
+	held      bool      // it is in holding.channels
+	heldSince time.Time // since when its first event has been out of turn
+	rejected  bool      // the target has rejected its last request
+
 	restated  []dispatch.Event // accepted events that are due again; see restate.go
 	restating int              // how many of them were in its last request
 }
@@ -99,6 +104,7 @@ type queue struct {
 	blocked  []*channel        // see mustWait
 	open     map[*request]bool // with events
 	parking  parking
+	holding  holding
 	gap      gap
 	doubts   doubts
 	head     dispatch.Event // a cache of firstOpen
@@ -189,12 +195,17 @@ func (q *queue) channelOf(now time.Time, e *dispatch.Event) *channel {
 
 // enqueue passes a channel to the scheduler, updates it there, or removes it if it has nothing to send.
 func (q *queue) enqueue(now time.Time, c *channel) {
+	q.publishHead(now, c)
 	if c.busy {
 		return
 	}
 	q.dropSuperseded(now, c)
-	c.Events, c.Solo = len(c.restatements())+c.size(), c.parked != nil && c.parked.skipped > 0
+	c.Solo = c.parked != nil && c.parked.skipped > 0
+	sendable, _ := q.sendable(now, c)
+	c.Events = len(c.restatements()) + sendable
 	switch {
+	case c.Events == 0 && c.size() > 0:
+		q.hold(c)
 	case c.Events == 0:
 		q.scheduler.Forget(&c.Channel)
 		delete(q.channels, c.Name)
@@ -261,6 +272,7 @@ func (q *queue) drop(seq uint64) {
 func (q *queue) next(now time.Time) *request {
 	q.unblock(now)
 	q.restate(now)
+	q.release(now)
 	scheduled := q.scheduler.Next(now)
 	if scheduled == nil {
 		return nil
@@ -308,6 +320,7 @@ func (q *queue) done(now time.Time, r *request, err error, jitter float64) (o ou
 	delete(q.open, r)
 	q.countAccepted(r, err)
 	q.noteOutcome(now, r, err)
+	q.recordTurn(now, r, err)
 	anyAccepted := false
 	for _, p := range r.Parts {
 		c := q.channels[p.Channel.Name]
@@ -440,7 +453,7 @@ func (q *queue) commitDone(now time.Time, seq uint64, err error, jitter float64)
 
 // deadline returns when a request or a commit becomes due, or zero if none is scheduled.
 func (q *queue) deadline(now time.Time) time.Time {
-	at := health.Sooner(q.scheduler.Deadline(), q.doubts.deadline())
+	at := health.Sooner(health.Sooner(q.scheduler.Deadline(), q.doubts.deadline()), q.holding.due)
 	if len(q.blocked) > 0 && now.Before(q.takeover.until) {
 		at = health.Sooner(at, q.takeover.until)
 	}

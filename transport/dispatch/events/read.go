@@ -50,6 +50,9 @@ func (d *driver) readOnce(now time.Time, limit int) {
 	if len(beyond) > 0 { // the cursor must be committed before the next event may be sent
 		end, d.unread = beyond[0].Seq-1, true
 	}
+	if !d.unread {
+		d.readAll = last
+	}
 	for i := range events {
 		e := &events[i]
 		q.doubts.observe(e)

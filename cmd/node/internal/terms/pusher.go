@@ -3,6 +3,7 @@ package terms
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"innkeeper/channel"
@@ -92,6 +93,14 @@ type WebhookRule struct {
 	SinceMs int64
 
 	endpoint webhook.Endpoint
+}
+
+// receiver returns dispatch.Rule.Receiver, which is the part of the ID that the rules of one webhook share.
+func (r *WebhookRule) receiver() string {
+	if dispatch.OnEveryNode(r.Source) {
+		return ""
+	}
+	return strings.TrimSuffix(r.ID, r.Suffix)
 }
 
 // WebhookRules returns the rules that a Pusher section generates. p may be nil. Package pusherhooks decides their final IDs and

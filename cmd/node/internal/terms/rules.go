@@ -97,6 +97,7 @@ func ServedRules(app *definition.App, webhooks []WebhookRule, read func(config.T
 		if !slices.ContainsFunc(rules, func(r dispatch.Rule) bool { return r.ID == w.ID }) {
 			out, err := dispatchRule(&signers, w.Rule, fmt.Sprintf("pusher webhook %s of app %s: ", redact.URL(w.Target.URL), app.ID), read)
 			out.Format, out.Pusher, out.After, out.Since = dispatch.Pusher, w.endpoint, w.After, w.SinceMs
+			out.Receiver = w.receiver()
 			rules, unread = append(rules, out), errors.Join(unread, err)
 		}
 	}
