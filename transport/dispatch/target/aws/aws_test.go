@@ -120,6 +120,13 @@ func TestErrorClasses(t *testing.T) {
 		{&SQS, queueURL, reply{200, "", `<html>`}, target.Retry},
 		{&Kinesis, "kinesis://s", reply{400, "", `{"__type":"AccessDeniedException"}`}, target.Setup},
 		{&Kinesis, "kinesis://s", reply{400, "", `{"__type":"ValidationException"}`}, target.Refused},
+		{&Kinesis, "kinesis://s", reply{400, "", `{"__type":"ValidationException","message":"Value at 'records.1.member.data' ` +
+			`failed to satisfy constraint: Member must have length less than or equal to 1024"}`}, target.TooLarge},
+		{&Kinesis, "kinesis://s", reply{400, "", `{"__type":"InvalidArgumentException","message":"Records size exceeds 5 MB limit"}`}, target.TooLarge},
+		{&Kinesis, "kinesis://s", reply{400, "", `{"__type":"InvalidArgumentException","message":"The stream is being updated"}`}, target.Retry},
+		{&Kinesis, "kinesis://s", reply{413, "", ""}, target.TooLarge},
+		{&Lambda, "lambda://f", reply{413, "X-Amzn-ErrorType: RequestEntityTooLargeException", ""}, target.TooLarge},
+		{&SQS, queueURL, reply{400, "", `{"__type":"com.amazonaws.sqs#InvalidParameterValueException","message":"Message must be shorter than 1024 bytes."}`}, target.TooLarge},
 		{&Kinesis, "kinesis://s", reply{500, "", ""}, target.Retry},
 		{&Kinesis, "kinesis://s", reply{200, "", `{}`}, target.Retry},
 	} {

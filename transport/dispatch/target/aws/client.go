@@ -151,6 +151,19 @@ func throttles(name string) bool {
 	return strings.Contains(name, "Throttl") || strings.Contains(name, "ThroughputExceeded") || strings.HasPrefix(name, "LimitExceeded")
 }
 
+// sizeErrors are the errors that report a size only in their message. The first is from SQS, and the others from Kinesis.
+var sizeErrors = map[string]*regexp.Regexp{
+	"InvalidParameterValue": regexp.MustCompile(`must be shorter than`),
+	"InvalidArgument":       regexp.MustCompile(`(?i)size.*exceed|exceed.*size`),
+	"Validation":            regexp.MustCompile(`data' failed to satisfy constraint: Member must have length less`),
+}
+
+// exceedsSize reports whether the error of a request, or of one of its entries, is about a limit on sizes.
+func exceedsSize(name, message string) bool {
+	pattern := sizeErrors[strings.TrimSuffix(name, "Exception")]
+	return pattern != nil && pattern.MatchString(message)
+}
+
 // rejection classifies an error response.
 func (c *client) rejection(resp *http.Response, answer []byte) error {
 	var body struct {
@@ -165,6 +178,8 @@ func (c *client) rejection(resp *http.Response, answer []byte) error {
 	short := strings.TrimSuffix(name, "Exception")
 	class, known := c.classes[short]
 	switch {
+	case exceedsSize(name, body.Message):
+		class = target.TooLarge
 	case known, throttles(name):
 	case resp.StatusCode == http.StatusRequestEntityTooLarge:
 		class = target.TooLarge

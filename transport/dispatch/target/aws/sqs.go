@@ -47,11 +47,6 @@ var sqsErrors = map[string]target.Class{
 	"QueueDoesNotExist": target.Setup, "KmsAccessDenied": target.Setup, "KmsNotFound": target.Setup, "KmsDisabled": target.Setup,
 }
 
-// exceedsQueueLimit reports whether an entry of a batch has failed because of the queue's MaximumMessageSize, for which SQS has no code.
-func exceedsQueueLimit(code, message string) bool {
-	return strings.HasPrefix(code, "InvalidParameterValue") && strings.Contains(message, "must be shorter than")
-}
-
 var (
 	queuePath = regexp.MustCompile(`^\d{12}/[A-Za-z0-9_-]{1,80}(\.fifo)?$`)
 	groupID   = regexp.MustCompile(`^[!-~]{1,128}$`)
@@ -146,7 +141,7 @@ func (q *queue) sendBatch(ctx context.Context, entries []sqsEntry, records []*ta
 			if !known && f.SenderFault && !throttles(f.Code) {
 				class = target.Refused
 			}
-			if exceedsQueueLimit(f.Code, f.Message) {
+			if exceedsSize(f.Code, f.Message) {
 				class = target.TooLarge
 			}
 			e := target.Rejection(class, "200 "+f.Code, nil, fmt.Errorf("sqs rejected a message with %s: %s", f.Code, f.Message))

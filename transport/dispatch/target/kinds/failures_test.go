@@ -55,11 +55,18 @@ func TestTargetsClassifyFailuresAlike(t *testing.T) {
 		{"a proxy limits the rate", each(status(http.StatusTooManyRequests), overHTTP...), meaning{throttled: true}},
 		{"the server limits the rate", each(code(codes.ResourceExhausted, "quota"), grpc), meaning{throttled: true}},
 		{"a proxy limits the size", each(status(http.StatusRequestEntityTooLarge), overHTTP...), meaning{class: target.TooLarge}},
-		{"the server limits the size", each(code(codes.ResourceExhausted, "message larger than max"), grpc), meaning{class: target.TooLarge}},
+		{"the server limits the size", slices.Concat(
+			each(code(codes.ResourceExhausted, "grpc: received message larger than max (2000 vs. 1000)"), grpc),                       // Go, C++ and Node.js
+			each(code(codes.ResourceExhausted, "gRPC message exceeds maximum size 1000: 2000"), grpc),                                 // Java
+			each(code(codes.ResourceExhausted, "Received message exceeds the maximum configured message size."), grpc),                // .NET
+			each(code(codes.ResourceExhausted, "message size 2000 is larger than configured readMaxBytes 1000"), grpc),                // Connect
+			each(code(codes.OutOfRange, "Error, decoded message length too large: found 2000 bytes, the limit is: 1000 bytes"), grpc), // tonic
+		), meaning{class: target.TooLarge}},
 		{"the handler throws", failuretest.Throwing, meaning{class: target.Refused, internal: true}},
 		{"the event is rejected", slices.Concat(
 			each(status(http.StatusBadRequest), web, grpc),
 			each(code(codes.InvalidArgument, "no such room"), grpc),
+			each(code(codes.OutOfRange, "no such seat"), grpc),
 			each(failuretest.Header(http.StatusBadRequest, "X-Amzn-Errortype", "InvalidRequestContentException"), failuretest.Lambda),
 		), meaning{class: target.Refused}},
 	} {

@@ -46,6 +46,9 @@ const (
 	codeStoreFailed     jetstream.ErrorCode = 10077 // also for a full stream that discards new messages
 )
 
+// storeLimit matches the error of a stream's storage for a message that it cannot hold. Some servers misspell it.
+var storeLimit = regexp.MustCompile(`message too? large`)
+
 var literalSubject = regexp.MustCompile(`^[^.*>\s\x00]+(\.[^.*>\s\x00]+)*$`)
 
 type stream struct {
@@ -207,6 +210,9 @@ func (s *stream) classify(err error, r *target.Record) error {
 		code := strconv.Itoa(int(e.ErrorCode))
 		if e.ErrorCode == codeMessageTooLarge || e.ErrorCode == codeHeaderTooLarge {
 			return target.Rejection(target.TooLarge, code, r, fmt.Errorf("%w; raise the stream's max_msg_size", err))
+		}
+		if e.ErrorCode == codeStoreFailed && storeLimit.MatchString(e.Description) {
+			return target.Rejection(target.TooLarge, code, r, err)
 		}
 		full := e.ErrorCode == codeStoreFailed && !strings.Contains(e.Description, "per subject") // that limit concerns one channel
 		if full || e.ErrorCode == codeNoResources || e.ErrorCode == codeAccountFull || e.Code == http.StatusTooManyRequests {
