@@ -94,6 +94,16 @@ func RunCases(t *testing.T, source string, start StartSender) {
 		expect(t, d, nil, 70)
 	})
 
+	// These backends have one worker, which needs 7 to 9 s per request. A sender that keeps them overloaded never catches up.
+	for _, seed := range []uint64{910187, 910578, 910853, 920807} {
+		t.Run(fmt.Sprint("one slow worker, seed ", seed), func(t *testing.T) {
+			s := simulate(t, newDraw(seed, source), source, start, nil)
+			if wrongState := source == dispatch.SourceChannelState && s.wrong > 0; s.missing > 0 || wrongState {
+				t.Errorf("%d of %d events never arrive, and %d channels have a wrong final state", s.missing, s.events, s.wrong)
+			}
+		})
+	}
+
 	if source == dispatch.SourceChannelState {
 		for name, d := range map[string]*draw{
 			"a request is applied after 80 s":            {fixed: 0.005, stallTo: 1, stallFor: 80},
