@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/archive"
 	"innkeeper/channel"
 	"innkeeper/channel/frame"
 	"innkeeper/channel/host"
@@ -21,7 +22,7 @@ import (
 )
 
 func TestPopulation(t *testing.T) {
-	dispatchtest.RunPopulation(t, dispatch.SourceChannelMessage, newSimulatedOwner, dispatchtest.Bounds{Regret: 1.72, Lost: 7, Wrong: 3})
+	dispatchtest.RunPopulation(t, dispatch.SourceChannelMessage, newSimulatedOwner, dispatchtest.Bounds{Regret: 1.72, Lost: 2, Wrong: 2})
 }
 
 // simulatedOwner owns all channels. It implements dispatchtest.Sender and ChannelSource.
@@ -40,7 +41,7 @@ type simulatedOwner struct {
 }
 
 func newSimulatedOwner(t *testing.T, rule dispatch.Rule, random func() float64) dispatchtest.Sender {
-	return startOwner(t, rule, Config{Rand: random}, dispatchtest.Retention)
+	return startOwner(t, rule, Config{Rand: random}, archive.BacklogAge) // no draw comes near the bound on bytes
 }
 
 func startOwner(t *testing.T, rule dispatch.Rule, config Config, retention time.Duration) *simulatedOwner {

@@ -149,6 +149,7 @@ type score struct {
 	events  int     // of working channels
 	repeats int     // further runs of the handler for those events
 	lost    int     // events that have expired, or have not arrived by giveUpAt
+	missing int     // those of them that have not arrived when the run ends
 	wrong   int     // channels that end with an older message, or in the opposite of their last state
 }
 
@@ -185,7 +186,7 @@ func (m *model) score(end float64) (s score) {
 			s.wrong++
 		}
 	}
-	s.repeats = m.runs - (s.events - m.missing)
+	s.missing, s.repeats = m.missing, m.runs-(s.events-m.missing)
 	return s
 }
 

@@ -28,11 +28,11 @@ var (
 
 const (
 	fixedDraws = 300
-	// giveUpAt is when undelivered events count as lost.
+	// giveUpAt is when undelivered events count as lost, even if they arrive later.
 	giveUpAt = 400
-	// watchUntil is when the final states of a state rule are compared. Its last restatement follows a failure after 795 s.
+	// watchUntil is when the final states are compared. The last restatement of a state rule follows a failure after 795 s.
 	watchUntil = giveUpAt + 800
-	// Retention is how long the messages of a simulated engine are kept.
+	// Retention is how long messages stay in memory. Releases up to 0.10 then lose them.
 	Retention = 2 * time.Minute
 )
 
@@ -63,7 +63,8 @@ func RunPopulation(t *testing.T, source string, start StartSender, bounds Bounds
 		d := newDraw(seed, source)
 		s, best := simulate(t, d, source, start, nil), reference(d)
 		if *printDraws {
-			fmt.Printf("draw\t%s\t%d\t%s\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%s\n", source, seed, d.class(), s.worst, best.worst, s.events, s.repeats, s.lost, s.wrong, d)
+			fmt.Printf("draw\t%s\t%d\t%s\t%.2f\t%.2f\t%d\t%d\t%d\t%d\t%d\t%s\n",
+				source, seed, d.class(), s.worst, best.worst, s.events, s.repeats, s.lost, s.wrong, s.missing, d)
 			continue
 		}
 		deliverable := best.lost == 0 && best.worst < Retention.Seconds()
@@ -128,7 +129,7 @@ func (p *drawnTarget) run(sender Sender) {
 		p.indexes[sender.Emit(e.channel, e.payload)] = i
 		p.mu.Unlock()
 	}
-	for done := false; !done && time.Since(p.began) < seconds(giveUpAt); {
+	for done := false; !done && time.Since(p.began) < seconds(watchUntil); {
 		time.Sleep(time.Second)
 		p.mu.Lock()
 		settled := p.model.bad > 0 || time.Since(p.sentAt) > dispatch.EventDeadline // bad channels are retried forever
