@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import process from 'node:process';
 import { json } from 'node:stream/consumers';
+import WebSocket from 'ws';
 import { launchChromium } from './chromium.mjs';
 import { pageFaults } from './dashboard-checks.mjs';
 import { key, queue, serve } from './server.mjs';
@@ -69,9 +70,11 @@ test('an unused app is not credited with the rules of another, or with the time 
 });
 
 test('one click shows why a channel that has closed was vacated late', async () => {
-  const stream = await fetch(`${node.url(0)}/sse?v=1.2&channels=phone:1&key=${key}`);
+  const phone = new WebSocket(`ws://127.0.0.1:${node.port(0)}/?v=5&key=${key}`);
+  await once(phone, 'message');
+  phone.send(JSON.stringify({ action: 10, channel: 'phone:1' }));
   await accepted.until((e) => e.type === 'occupied', 30_000);
-  await stream.body.cancel(); // the end of a stream is a loss
+  phone.terminate(); // without a close frame, this is a loss
   const vacated = await accepted.until((e) => e.type === 'vacated', (grace + 30) * 1000);
 
   await clickFromOverview('phone:1');

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Ably from 'ably';
 import { chromium } from 'playwright-core';
+import WebSocket from 'ws';
 import { ablyAddress } from './ably-address.mjs';
 import { headlessPath as executablePath } from './chromium.mjs';
 
@@ -195,11 +196,13 @@ test('a channel appears, fills and empties, and its own page follows', async () 
 });
 
 test('the page of a channel that waits for a client says when and why it will be vacated', async () => {
-  const stream = await fetch(`http://${at(nodes[1].client)}/sse?v=1.2&channels=phone:1&key=${key}`);
+  const phone = new WebSocket(`ws://${at(nodes[1].client)}/?v=5&key=${key}`);
+  await once(phone, 'message');
+  phone.send(JSON.stringify({ action: 10, channel: 'phone:1' }));
   await open('channels');
   await row('phone:1').getByRole('link').click();
   await page.getByText('App demo: open, occupied for').waitFor();
-  await stream.body.cancel(); // the end of a stream is a loss
+  phone.terminate(); // without a close frame, this is a loss
   const due = page.getByText(/^It will be vacated in (9|10)\s*m.* unless a subscriber attaches: 1 client lost the connection and may return/);
   await due.waitFor();
   const returned = realtime(2);

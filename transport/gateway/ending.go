@@ -16,9 +16,9 @@ const (
 type ending struct {
 	reason      CloseReason
 	closeFrame  bool          // the client has sent a WebSocket close frame
-	goingAway   bool          // that frame may have come from the proxy instead; see proxyKind.maySend
+	hungUp      bool          // the client has closed its HTTP stream or its long poll, which is all that a closed tab does
+	goingAway   bool          // the close frame may have come from the proxy instead; see proxyKind.maySend
 	proxyFailed bool          // a proxyFailure covers the ending
-	unverified  bool          // the proxy may have sent that frame, and has too few connections to show whether it has failed
 	pongOverdue bool          // the client's script has had time to answer the latest heartbeat, and has not
 	socketAlive bool          // the client's WebSocket has answered since that heartbeat
 	keptWaiting bool          // the node has no lease, or was slow to answer an attach
@@ -47,7 +47,7 @@ func (e ending) wait(reconnectGrace time.Duration) returnWait {
 			return returnWait{grace: reconnectGrace, lost: true}
 		}
 		// An SDK that has timed out also sends a close frame, but has then missed a heartbeat. Ably's send DISCONNECT first.
-		goodbye := e.closeFrame && !e.pongOverdue && !e.unverified
+		goodbye := (e.closeFrame || e.hungUp) && !e.pongOverdue
 		return returnWait{lost: e.reason == CloseLeft || !goodbye}
 	case CloseNoPong:
 		return returnWait{lost: !e.socketAlive, elapsed: e.silence} // a browser answers WebSocket pings for a cached page
@@ -79,8 +79,13 @@ func endingOf(c *Conn) ending {
 		keptWaiting: c.g.hub.fenced.Load() || now.Sub(time.Unix(int64(c.slowAttachAt.Load()), 0)) < slowAttachBlame,
 		silence:     c.heardAt.age(now),
 	}
-	if l, ok := c.link.(*socketLink); ok {
+	switch l := c.link.(type) {
+	case *socketLink:
 		e.socketAlive = l.socket.Received()
+	case *streamLink:
+		e.hungUp = e.reason == CloseGone // a lost network closes nothing, and ends as CloseSilent, CloseNoPong or CloseLifetime
+	case *pollLink:
+		e.hungUp = l.hungUp.Load()
 	}
 	if e.reason == CloseSilent { // pongs of the transport are signs of life too
 		e.silence = min(e.silence, c.liveness.silenceAtDeath())

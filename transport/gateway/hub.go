@@ -203,7 +203,7 @@ func (h *hub) leaveProxy(c *Conn, end ending) *abruptEnd {
 	if p == nil {
 		return nil
 	}
-	now, failed, tooSmall := h.proxies.remove(h.cfg, c, end.abrupt())
+	now, failed := h.proxies.remove(h.cfg, c, end.abrupt())
 	if !end.abrupt() {
 		return nil
 	}
@@ -213,14 +213,13 @@ func (h *hub) leaveProxy(c *Conn, end ending) *abruptEnd {
 			s.queue.push(command{payload: extendWaits})
 		}
 	}
-	return &abruptEnd{proxy: p, openedMs: c.openedMs, at: now, unverified: tooSmall && c.proxyKind == closingProxy}
+	return &abruptEnd{proxy: p, openedMs: c.openedMs, at: now}
 }
 
 // removeClosed removes a shard's attachments of a closed connection. It reads the proxy's failure on the shard, so a failure is either
 // seen here or reaches proxyDepartures after these attachments.
 func removeClosed(s *shard, cfg *Config, list []*attachment, end ending, abrupt *abruptEnd) {
 	end.proxyFailed = abrupt != nil && abrupt.coveredBy(abrupt.proxy.failure())
-	end.unverified = abrupt != nil && abrupt.unverified
 	wait := end.wait(cfg.ReconnectGrace)
 	left := event.Departure{TimeMs: end.leftMs, Reason: end.cause()}
 	exact := abrupt != nil || end.unnoticedFor() > 0

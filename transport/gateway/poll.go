@@ -49,10 +49,14 @@ func (r *Relay) Poll(ctx context.Context, session string, respond func(output []
 	if err == nil && ctx.Err() == nil && respond(output) == nil {
 		outcome = opConfirm
 	}
+	var failed []byte
+	if err != nil && ctx.Err() == nil {
+		failed = []byte{1}
+	}
 	if err != ErrNoSession {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), relayTimeout)
 		defer cancel()
-		r.call(ctx, outcome, session, nil) // if this fails, the connection times out
+		r.call(ctx, outcome, session, failed) // if this fails, the connection times out
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"innkeeper/transport/ws"
@@ -25,6 +26,8 @@ type pollLink struct {
 	transport string
 	remote    string
 	session   string // constant once the connection is open
+
+	hungUp atomic.Bool // the connection has ended because the client cancelled a poll
 
 	mu          sync.Mutex
 	output      []byte
@@ -126,11 +129,15 @@ func (l *pollLink) confirm() {
 }
 
 // abandon closes the connection soon, but not at once: a client that closes it properly cancels its poll at the same moment.
-func (l *pollLink) abandon() {
+// failed says that the poll has ended for another reason than the client's cancellation.
+func (l *pollLink) abandon(failed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.abandoned == nil && !l.ended {
-		l.abandoned = time.AfterFunc(pollLinger, func() { l.conn.Close(Closure{Reason: CloseGone}) })
+		l.abandoned = time.AfterFunc(pollLinger, func() {
+			l.hungUp.Store(!failed)
+			l.conn.Close(Closure{Reason: CloseGone})
+		})
 	}
 }
 

@@ -4,8 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,19 +56,15 @@ type proxyKind uint8
 
 const (
 	relayingProxy proxyKind = iota
-	unknownProxy            // it may do so
-	closingProxy
+	closingProxy            // it may do so
 )
 
 // proxyKindOf classifies the proxies that a request has passed. A client that forges the headers delays only its own events.
 func proxyKindOf(h http.Header) proxyKind {
 	// Caddy has no Via header before version 2.10. Traefik and ingress-nginx also report the host, but add the port.
 	likeOldCaddy := h["X-Forwarded-Host"] != nil && h["X-Forwarded-Port"] == nil
-	switch {
-	case slices.ContainsFunc(h["Via"], func(hops string) bool { return strings.Contains(hops, "Caddy") }):
+	if h["Via"] != nil || likeOldCaddy {
 		return closingProxy
-	case h["Via"] != nil || likeOldCaddy:
-		return unknownProxy
 	}
 	return relayingProxy
 }
@@ -85,14 +79,12 @@ func (k proxyKind) maySend(status uint16) bool {
 	return status >= internalError && status <= badGateway
 }
 
-// remove counts the end of a connection with a proxy. It returns that time, whether this ending reveals a failure of the proxy, and
-// whether the proxy had too few connections for that.
-func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, failed, tooSmall bool) {
+// remove counts the end of a connection with a proxy. It returns that time, and whether this ending reveals a failure of the proxy.
+func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, failed bool) {
 	p, e := c.proxy, proxyEndingOf(c, abrupt)
 	t.mu.Lock()
 	now = time.Now() // under the lock, so that the tally sees the times in order
 	e.atMs = now.UnixMilli()
-	tooSmall = p.tally.tooSmall()
 	alreadyKnown := p.tally.failure.covers(e.openedMs, e.atMs)
 	failed = p.tally.ended(e)
 	p.failedAt.Store(p.tally.failure.atMs)
@@ -111,7 +103,7 @@ func (t *proxyTable) remove(cfg *Config, c *Conn, abrupt bool) (now time.Time, f
 	if mustLog {
 		cfg.Logger.Info("most connections through a proxy have ended; their channels wait for the clients", "proxy", p.addr, "reconnect_grace", cfg.ReconnectGrace)
 	}
-	return now, failed, tooSmall
+	return now, failed
 }
 
 // proxyEndingOf describes a closed connection for its proxy's tally, except for the time. c.input is held.

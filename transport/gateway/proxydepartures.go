@@ -21,8 +21,6 @@ type abruptEnd struct {
 	openedMs int64
 	at       time.Time
 	leftMs   int64 // see ending
-
-	unverified bool // see ending
 }
 
 func (e abruptEnd) coveredBy(f proxyFailure) bool { return f.covers(e.openedMs, e.at.UnixMilli()) }

@@ -125,9 +125,6 @@ type proxyTally struct {
 
 func (t *proxyTally) opened() { t.open++ }
 
-// tooSmall reports whether the open connections are too few to reveal a failure.
-func (t *proxyTally) tooSmall() bool { return t.open < proxyMinEndings }
-
 // ended counts the end of a connection, and reports whether it reveals a failure. While the remaining connections of a failed proxy end,
 // it can report that failure again with a later time.
 func (t *proxyTally) ended(e proxyEnding) (failed bool) {

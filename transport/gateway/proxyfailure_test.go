@@ -142,8 +142,8 @@ func TestWhichProxiesMayCloseForTheirClients(t *testing.T) {
 	}{
 		"nginx or HAProxy":   {http.Header{"X-Forwarded-For": {"203.0.113.5"}, "X-Forwarded-Proto": {"https"}}, relayingProxy},
 		"Traefik":            {http.Header{"X-Forwarded-Host": {"example.com"}, "X-Forwarded-Port": {"443"}}, relayingProxy},
-		"Caddy 2.9":          {http.Header{"X-Forwarded-Host": {"example.com"}}, unknownProxy},
-		"another with a Via": {http.Header{"Via": {"1.1 edge"}}, unknownProxy},
+		"Caddy 2.9":          {http.Header{"X-Forwarded-Host": {"example.com"}}, closingProxy},
+		"another with a Via": {http.Header{"Via": {"1.1 edge"}}, closingProxy},
 		"Caddy 2.10":         {http.Header{"Via": {"1.1 edge", "1.1 Caddy"}}, closingProxy},
 	} {
 		kind := proxyKindOf(c.header)

@@ -37,7 +37,7 @@ const (
 	opTake        = 3 // a session, then the boot tag of the node that waits for its output
 	opWake        = 4 // a session that has output; sent to the node that waits for it
 	opConfirm     = 5 // a session whose last output has been written to its client
-	opAbandon     = 6 // a session whose client has given up a poll
+	opAbandon     = 6 // a session whose client has given up a poll, then one byte if the node has ended the poll instead
 	opSendStream  = 7 // a session, the SHA-256 of a Scope, then a message
 
 	opCountConnections = 18 // an app ID; the answer is a decimal number.
@@ -149,7 +149,7 @@ func (r *Relay) perform(op byte, session string, payload []byte) ([]byte, error)
 	case op == opConfirm:
 		l.confirm()
 	case op == opAbandon:
-		l.abandon()
+		l.abandon(len(payload) > 0)
 	default:
 		return nil, fmt.Errorf("unknown operation %d on a session", op)
 	}

@@ -61,7 +61,7 @@ func TestLossGraceAppliesOnlyToLosses(t *testing.T) {
 			events.expect("member_removed", fmt.Sprint("presence:lost", i), began, grace, grace)
 		}
 		events.expect("vacated", "presence:frozen", began, 20*time.Second, 38*time.Second)
-		events.expect("vacated", "presence:stream", began, grace, grace)
+		events.expect("vacated", "presence:stream", began, defaultVacateDelay, defaultVacateDelay)
 		events.expect("vacated", "presence:cached", began, 30*time.Second, 43*time.Second)
 	})
 }

@@ -224,7 +224,7 @@ func (v viaCaddy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return v.RoundTripper.RoundTrip(r)
 }
 
-func TestLossGraceCoversACaddyWithFewClients(t *testing.T) {
+func TestTabsClosedBehindACaddyWithFewClientsAreNoLoss(t *testing.T) {
 	const lossGrace = 30 * time.Second
 	nodetest.Run(t, nodetest.Options{}, func(c *nodetest.Cluster) {
 		app := c.App().CreateWithAllDialects()
@@ -248,7 +248,7 @@ func TestLossGraceCoversACaddyWithFewClients(t *testing.T) {
 		}
 		events.expect("vacated", "private:busy", began, defaultVacateDelay, defaultVacateDelay)
 		events.expect("vacated", "private:nginx", began, defaultVacateDelay, defaultVacateDelay)
-		events.expect("vacated", "private:first", began, lossGrace, lossGrace)
-		events.expect("vacated", "private:second", began, lossGrace, lossGrace)
+		events.expect("vacated", "private:first", began, defaultVacateDelay, defaultVacateDelay)
+		events.expect("vacated", "private:second", began, defaultVacateDelay, defaultVacateDelay)
 	})
 }
