@@ -278,9 +278,9 @@ state_events:
   restart_grace: 75s
   # How long channels and members wait for the clients of a node that drains, crashes or hangs. The default is restart_grace.
   # reconnect_grace: 2m
-  # How long they wait for a client whose connection breaks or goes silent. The default, 0s, applies only vacated_delay. In production, use
-  # 75s, which covers a restarted proxy and a phone that changes its network.
-  loss_grace: 0s
+  # How long they wait for a client whose connection breaks or goes silent, such as a phone that changes its network. A closed tab does
+  # not wait. With 0s, only vacated_delay applies.
+  loss_grace: 75s
   # Number of events retained for GET /events and for replay.
   retention: 1000000
   # While a target is behind, more events are retained until one of these limits is reached. After that, the target receives a gap marker and

@@ -149,7 +149,7 @@ func newSite(t *testing.T, dir string) site {
 	s := site{filepath.Join(t.TempDir(), "n.yaml"), dir, free[0], free[1], free[2], free[3], nil}
 	text := fmt.Sprintf(`node: {data_dir: %q, listen: %q, admin_listen: %q, cluster_listen: %q, gossip_listen: %q}
 apps: [{id: demo, keys: [{key: "demo.root:geheim", capability: {"[*]*": ["*"]}}]}]
-state_events: {vacated_delay: 200ms, restart_grace: 25s}
+state_events: {vacated_delay: 200ms, loss_grace: 0s, restart_grace: 25s}
 cluster: {partitions: 8}
 log: {level: warn}
 `, dir, s.client, s.admin, s.cluster, s.gossip)

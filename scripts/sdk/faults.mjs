@@ -94,7 +94,7 @@ export async function serve(count, args = [], rules = [], settings = {}) {
     const child = spawn(binary, ['serve', '--config', config, '--node.data_dir', join(dir, `n${i}`), '--log.level', 'warn',
       '--node.listen', `127.0.0.1:${port(i, 0)}`, '--node.admin_listen', `127.0.0.1:${port(i, 1)}`,
       '--node.cluster_listen', `127.0.0.1:${port(i, 2)}`, '--node.gossip_listen', `127.0.0.1:${port(i, 3)}`,
-      ...founding, ...args], { stdio: ['ignore', 'inherit', 'inherit'] });
+      '--state_events.loss_grace', '0s', ...founding, ...args], { stdio: ['ignore', 'inherit', 'inherit'] });
     nodes[i] = { child, exited: once(child, 'exit') };
   };
   const ready = async (i) => {

@@ -25,7 +25,7 @@ before(async () => {
     keys: [{ key }, { key: agentKey, passive: true }],
     namespaces: [{ id: 'conversations', mutable_messages: true }],
     pusher: { app_id: '1', key: 'demo', secret: 'secret' },
-  }, () => ({ state_events: { reconnect_grace: '0s' } }));
+  }, () => ({ state_events: { reconnect_grace: '0s', loss_grace: '0s' } }));
   backend = new PusherServer({ appId: '1', key: 'demo', secret: 'secret', host: '127.0.0.1', port: cluster.port(2) });
 });
 after(async () => {

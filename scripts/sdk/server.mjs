@@ -70,7 +70,7 @@ function isFree(port) {
 // start runs a cluster until stop() and resolves once every node is ready.
 export async function start({ nodes = 1, args = [] } = {}) {
   const base = await freeBase(Array.from({ length: nodes }, (_, i) => [i, 100 + i]).flat());
-  return run(nodes, base, (dir) => ['dev', '--nodes', String(nodes), '--listen', `127.0.0.1:${base}`, '--data-dir', dir, ...args]);
+  return run(nodes, base, (dir) => ['dev', '--nodes', String(nodes), '--listen', `127.0.0.1:${base}`, '--data-dir', dir, '--state_events.loss_grace', '0s', ...args]);
 }
 
 // serve runs one node as in production, on a configuration of the test's own, until stop(). Addresses and the data directory are
@@ -81,7 +81,7 @@ export async function serve(config, program = binary) {
   return run(1, base, async (dir) => {
     const node = { data_dir: join(dir, 'data'), listen: at(0), admin_listen: at(100), cluster_listen: at(200), gossip_listen: at(300), ...config.node };
     const file = join(dir, 'innkeeper.yaml');
-    await writeFile(file, JSON.stringify({ ...config, node })); // JSON is YAML
+    await writeFile(file, JSON.stringify({ ...config, node, state_events: { loss_grace: '0s', ...config.state_events } })); // JSON is YAML
     return ['serve', '--config', file];
   }, program);
 }

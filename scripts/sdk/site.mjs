@@ -55,7 +55,7 @@ export class Site {
 
   /**
    * Starts everything. If there are gateway nodes, which follow the core nodes, the proxies use only those. only selects one kind of
-   * proxy, which can then be reloaded. Without lossGrace, state_events has its defaults.
+   * proxy, which can then be reloaded. Without lossGrace, channels do not wait for lost clients.
    */
   async start({ cores = 3, gateways = 0, leaseMs, only, lossGrace = true, worker = true }) {
     const dir = (this.dir = await mkdtemp(join(tmpdir(), 'innkeeper-site-')));
@@ -76,7 +76,7 @@ export class Site {
           join: Array.from({ length: cores }, (_, core) => at(core, 3)), trusted_proxies: ['127.0.0.1'],
           ...(i < cores ? { data_dir: join(dir, `n${i}`), bootstrap_expect: cores } : { role: 'gateway' }),
         },
-        state_events: lossGrace ? { loss_grace: recommended('loss_grace') } : undefined, log: { level: 'error' },
+        state_events: lossGrace ? undefined : { loss_grace: '0s' }, log: { level: 'error' },
         apps: [{
           id: 'demo', keys: [{ key }], rules, pusher: { app_id: '1', key: 'demo', secret },
           centrifugo: { client: { token: { hmac_secret_key: secret } }, channel: { namespaces: [{ name: 'presence', presence: true }] } },

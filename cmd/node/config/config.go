@@ -171,7 +171,7 @@ type StateEvents struct {
 	VacatedDelay   time.Duration  `koanf:"vacated_delay" help:"How long a channel stays occupied after its last subscriber leaves. A subscriber that attaches in that time causes no event." reload:"yes"`
 	RestartGrace   time.Duration  `koanf:"restart_grace" help:"How long channels stay occupied after a full restart or a loss of quorum, so that clients can reconnect."`
 	ReconnectGrace *time.Duration `koanf:"reconnect_grace" help:"How long channels and members wait for the clients of a node that drains, crashes or hangs. With 0s, only vacated_delay applies. Default: restart_grace." example:"2m"`
-	LossGrace      time.Duration  `koanf:"loss_grace" help:"How long channels and members wait for a client whose connection breaks or goes silent, from its last sign of life. With 0s, only vacated_delay applies. 75s covers the official SDKs." reload:"yes"`
+	LossGrace      time.Duration  `koanf:"loss_grace" help:"How long channels and members wait for a client whose connection breaks or goes silent, from its last sign of life. The default covers the official SDKs. With 0s, only vacated_delay applies." reload:"yes"`
 	Retention      int            `koanf:"retention" help:"Number of state events retained for GET /events and for replay."`
 	// Bounds of what is kept while a sink is behind. Beyond them events are folded for it.
 	RetentionMax      int           `koanf:"retention_max" help:"Maximum number of state events retained while a target is behind."`

@@ -35,7 +35,7 @@ func Default() Config {
 			DrainSpread:     3 * time.Second,
 		},
 		StateEvents: StateEvents{
-			VacatedDelay: 5 * time.Second, RestartGrace: 75 * time.Second,
+			VacatedDelay: 5 * time.Second, RestartGrace: 75 * time.Second, LossGrace: 75 * time.Second,
 			Retention: 1_000_000, RetentionMax: 4_000_000, RetentionMaxBytes: 512 << 20,
 		},
 		Channels:  Channels{IdleClose: time.Minute, OccupancyInterval: time.Second, PresenceMembers: 200, PerConnection: 200, Retention: 2 * time.Minute, Replicas: new(1), BacklogBytes: 1 << 30, EraseDelay: time.Hour},

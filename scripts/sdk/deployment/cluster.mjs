@@ -68,7 +68,7 @@ export class Cluster {
         data_dir: node.data, listen: node.client, admin_listen: node.admin, cluster_listen: node.link, gossip_listen: node.gossip,
         stream_lifetime: recommended('stream_lifetime'), trusted_proxies: ['127.0.0.1'], ...node.peers,
       },
-      state_events: { loss_grace: recommended('loss_grace') },
+      state_events: { loss_grace: '75s' }, // the default only since 0.11
       apps: [{
         id: 'demo', account, keys: [key, ...this.keys].map((key) => ({ key })), namespaces: [{ id: 'presence', persist: '72h' }],
         rules: ['state', 'members'].map((id) => ({ id, source: `channel.${id}`, target: { url: this.receiverURL, secrets: [secret] } })),

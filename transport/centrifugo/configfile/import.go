@@ -142,6 +142,7 @@ func (c *conversion) convert(appID string, app *settings.Settings, srv *server) 
 		native["limits"] = map[string]any{"messageSize": c.messageSize}
 	}
 	c.Config = map[string]any{"apps": []any{native}}
+	put(c.Config, "state_events.loss_grace", "0s") // Centrifugo treats a lost connection like any other departure
 	c.nodeSettings(app, srv)
 }
 

@@ -313,7 +313,7 @@ func TestStateEventsBecomeARule(t *testing.T) {
 	    "proxy": {"state": {"endpoint": "grpc://backend:1", "timeout": "3s", "grpc": {"credentials_key": "auth", "credentials_value": "v"}}},
 	    "namespaces": [{"name": "a.b", "state_proxy_enabled": true}, {"name": "quiet"}]
 	  }}`)
-	r.expect(t, "app.centrifugo.channel.vacated_event_delay", `"0s"`, "app.rules", `[{"channels":"^(?:\\$)?(?:a\\.b):","id":"centrifugo-state","source":"channel.state",`+
+	r.expect(t, "state_events.loss_grace", `"0s"`, "app.centrifugo.channel.vacated_event_delay", `"0s"`, "app.rules", `[{"channels":"^(?:\\$)?(?:a\\.b):","id":"centrifugo-state","source":"channel.state",`+
 		`"target":{"format":"centrifugo","headers":{"auth":"v"},"lanes":16,"timeout":"3s","url":"grpc://backend:1"}}]`)
 	if !reflect.DeepEqual(r.Storage, []string{"engine"}) || len(r.Warnings) > 0 {
 		t.Errorf("storage %v, warnings %v", r.Storage, r.Warnings)

@@ -72,7 +72,7 @@ func startCluster(ctx context.Context, bin, dir string, n int, t tuning) (*clust
 	}
 	if err == nil {
 		err = process.Configure(c.nodes, fmt.Sprintf(`%sapps: [{id: demo, %skeys: [{key: %q, capability: {"[*]*": ["*"]}}], namespaces: [%s]}]
-state_events: {vacated_delay: %v}
+state_events: {vacated_delay: %v, loss_grace: 0s}
 channels: {idle_close: %v, retention: %v}
 cluster: {secrets: [%s]}
 outbound: {allow_private: [127.0.0.1]}

@@ -69,7 +69,7 @@ func newProcesses(bin string, nodes []*process.Node, webhook string, delay, grac
 - id: demo
   keys:
   - {key: %q, capability: {"[*]*": ["*"]}}
-%sstate_events: {vacated_delay: %s, restart_grace: %s}
+%sstate_events: {vacated_delay: %s, loss_grace: 0s, restart_grace: %s}
 `, demoKey, rules, delay, grace))
 }
 

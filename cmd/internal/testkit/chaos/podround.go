@@ -65,7 +65,7 @@ const podConfig = `node:
   rules: [{id: state, source: channel.state, target: {url: %q, format: innkeeper}}]
 - id: talk
   keys: [{key: %q}]
-state_events: {vacated_delay: %s, restart_grace: %s}
+state_events: {vacated_delay: %s, loss_grace: 0s, restart_grace: %s}
 `
 
 // podMembers is the settings that tell a pod of the others. A cluster that one pod founds names itself alone.

@@ -101,6 +101,7 @@ func (m *machine) config() config.Config {
 	cfg.Apps = []config.App{{ID: "demo", Keys: []config.Key{{Key: "demo.root:secret", Capability: map[string][]string{"[*]*": {"*"}}}}, Issuers: loginIssuers}}
 	cfg.Auth.AppsAPI = true
 	cfg.Cluster.Partitions = 16
+	cfg.StateEvents.LossGrace = 0 // tests cut connections to end them
 	if m.w.tune != nil {
 		m.w.tune(&cfg)
 	}

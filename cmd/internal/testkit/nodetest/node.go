@@ -51,6 +51,7 @@ func newNode(c *Cluster, index int) *Node {
 	cfg.Node.Listen, cfg.Node.AdminListen, cfg.Node.ClusterListen, cfg.Node.GossipListen = ip+ClientPort, ip+AdminPort, ip+ClusterPort, ip+gossipPort
 	cfg.Node.Centrifugo.GRPCListen = ip + grpcPort
 	cfg.Cluster.Partitions = 8
+	cfg.StateEvents.LossGrace = 0                      // tests cut connections to end them
 	cfg.Outbound.AllowPrivate = []string{"10.0.0.0/8"} // the backends of customers
 	if cores+c.options.Gateways > 1 {
 		cfg.Node.BootstrapExpect = cores

@@ -136,6 +136,7 @@ func (n *Node) config() config.Config {
 	cfg.StateEvents.VacatedDelay = o.VacateDelay
 	cfg.StateEvents.RestartGrace = o.RestartGrace
 	cfg.StateEvents.ReconnectGrace = &o.ReconnectGrace
+	cfg.StateEvents.LossGrace = 0 // a grace would hide a false vacated
 	cfg.StateEvents.Retention = cmp.Or(o.Retention, cfg.StateEvents.Retention)
 	if o.Replicas > 0 {
 		cfg.Channels.Replicas = &o.Replicas

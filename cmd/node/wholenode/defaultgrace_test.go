@@ -1,0 +1,69 @@
+package wholenode
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"innkeeper/cmd/internal/testkit/nodetest"
+	"innkeeper/cmd/node/config"
+)
+
+const defaultLossGrace = 75 * time.Second
+
+// withDefaultGraces restores the settings that nodetest shortens.
+func withDefaultGraces(cfg *config.Config) { cfg.StateEvents = config.Default().StateEvents }
+
+func TestByDefaultOnlyLostClientsAreAwaited(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Configure: withDefaultGraces}, func(c *nodetest.Cluster) {
+		app := c.App().CreateWithAllDialects()
+		events, reasons, began := watchEndings(app), watchReasons(c.App().CreateWithAllDialects()), time.Now()
+		reasons.app.MustOpen("ably/websocket", nodetest.Ann, "presence:billed").Close()
+		reasons.app.MustOpen("centrifugo/sse", nodetest.Ann, "presence:closed").Close()
+		lost := time.Now()
+		for i, entry := range socketEntries {
+			app.MustOpen(entry, nodetest.Ann, fmt.Sprint("private:lost", i), fmt.Sprint("private:back", i)).Close()
+			app.MustOpen(entry, nodetest.Ann, fmt.Sprint("private:tab", i)).GoAway()
+		}
+		streams := []string{"ably/sse", "centrifugo/sse", "centrifugo/http_stream", "centrifugo/uni_sse", "centrifugo/uni_http_stream"}
+		for i, entry := range streams {
+			app.MustOpen(entry, nodetest.Ann, fmt.Sprint("private:stream", i)).Close()
+		}
+		page := app.On(0)
+		var closeTab context.CancelFunc
+		page.Context, closeTab = context.WithCancel(app.Context)
+		page.MustOpen("ably/comet", nodetest.Ann, "private:poll")
+		time.Sleep(100 * time.Millisecond) // the next poll is open
+		closeTab()
+
+		time.Sleep(16 * time.Second) // as ably-js does after a failed attempt
+		for i, entry := range socketEntries {
+			app.MustOpen(entry, nodetest.Ann, fmt.Sprint("private:back", i))
+		}
+		events.expect("vacated", "private:poll", began, defaultVacateDelay, 7*time.Second)
+		for i := range streams {
+			events.expect("vacated", fmt.Sprint("private:stream", i), began, defaultVacateDelay, defaultVacateDelay)
+		}
+		for i := range socketEntries {
+			events.expect("vacated", fmt.Sprint("private:tab", i), began, defaultVacateDelay, defaultVacateDelay)
+			events.expect("vacated", fmt.Sprint("private:lost", i), began, defaultLossGrace, defaultLossGrace)
+		}
+		reasons.expect("presence:billed", "connection_lost", began, lost) // left_ms excludes the wait
+		reasons.expect("presence:closed", "goodbye", began, lost)
+		time.Sleep(defaultLossGrace)
+		for i := range socketEntries {
+			events.expectNone("vacated", fmt.Sprint("private:back", i))
+		}
+	})
+}
+
+// expectNone checks that a channel has had no event of a type so far.
+func (e *endings) expectNone(kind, channel string) {
+	e.app.T.Helper()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if at := e.at[kind+" "+channel]; !at.IsZero() {
+		e.app.T.Errorf("%s on %s came %v ago, want no such event", kind, channel, time.Since(at))
+	}
+}
