@@ -3,7 +3,7 @@ package gateway
 import "time"
 
 const (
-	// streamRenewalGrace replaces a longer Config.ReconnectGrace for a stream that has reached its lifetime. Such a client reconnects
+	// streamRenewalGrace is the least time for which channels wait for a stream that has reached its lifetime. Such a client reconnects
 	// immediately, with the credentials that it has, and the lifetime exists to find the clients that do not.
 	streamRenewalGrace = 10 * time.Second
 	// slowAttach is after how long without an answer an SDK may soon give up its connection. centrifuge-js does so after 5 seconds.
@@ -41,7 +41,7 @@ func (e ending) wait(reconnectGrace time.Duration) returnWait {
 	case CloseDrained, CloseFenced, CloseContinuity, CloseRecalled, CloseRotated:
 		return returnWait{grace: reconnectGrace}
 	case CloseLifetime:
-		return returnWait{grace: min(reconnectGrace, streamRenewalGrace), lost: true, elapsed: e.silence}
+		return returnWait{grace: streamRenewalGrace, lost: true, elapsed: e.silence}
 	case CloseGone, CloseLeft:
 		if e.keptWaiting || e.proxyFailed {
 			return returnWait{grace: reconnectGrace, lost: true}

@@ -42,7 +42,7 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	stop := context.AfterFunc(ctx, func() { l.conn.Close(Closure{Reason: CloseGone}) }) // also interrupts a login that waits
 	defer stop()
 	l.conn.open(&h, r)
-	if lifetime := g.cfg.StreamLifetime; lifetime > 0 && h.Ping.Timeout == 0 && !h.NoLifetime {
+	if lifetime := streamLifetime(&g.cfg, &h, r); lifetime > 0 {
 		// A proxy acknowledges data for a client that is long gone, so only a reconnect shows that the client is still there. The jitter
 		// spreads out clients that have connected together.
 		renewal := time.AfterFunc(lifetime-rand.N(lifetime/10+1), func() { l.conn.disconnect(CloseLifetime, nil) })
@@ -51,6 +51,27 @@ func (g *Gateway) ServeStream(ctx context.Context, r *http.Request, d Dialect, s
 	<-ctx.Done()
 	l.conn.release()
 	return nil
+}
+
+// proxiedStreamLifetime is the default lifetime behind a proxy. The loss grace counts from the start of a stream, so a lost client still
+// has at least 45 of its default 75 seconds.
+const proxiedStreamLifetime = 30 * time.Second
+
+// streamLifetime returns how long a stream may stay open, or 0 for no limit.
+func streamLifetime(cfg *Config, h *Handshake, r *http.Request) time.Duration {
+	answersPings := h.Ping.Timeout > 0
+	switch {
+	case answersPings || h.NoLifetime:
+		return 0
+	case cfg.StreamLifetime != nil:
+		return *cfg.StreamLifetime
+	case h.NoResume: // the client would miss the messages that are published while it reconnects
+		return 0
+	}
+	if _, proxied := cfg.TrustedProxies.Proxy(r, SocketOf(r.Context())); proxied {
+		return proxiedStreamLifetime
+	}
+	return 0
 }
 
 // enterRequest counts the connection of an HTTP request, and lets it wait in the lobby if the node has no lease. It returns false if the

@@ -240,8 +240,8 @@ func (c checker) durations() {
 	if s.ReconnectGrace != nil {
 		c.delay("state_events.reconnect_grace", *s.ReconnectGrace)
 	}
-	if d := c.cfg.Node.StreamLifetime; d != 0 && (d < time.Second || d > 24*time.Hour) {
-		c.bad("node.stream_lifetime", "%v is out of range; it must be from 1s to 24h, or 0s for no limit", d)
+	if d := c.cfg.Node.StreamLifetime; d != nil && *d != 0 && (*d < time.Second || *d > 24*time.Hour) {
+		c.bad("node.stream_lifetime", "%v is out of range; it must be from 1s to 24h, or 0s for no limit", *d)
 	}
 	c.delay("channels.idle_close", ch.IdleClose)
 	c.delay("channels.persist_wait", ch.PersistWait)
