@@ -237,7 +237,7 @@ func (w worstInput) adminBodies() {
 
 // actions sends a frame of the largest size for each action of Ably's protocol, including those that only a server sends.
 func (w worstInput) actions() {
-	for action := wire.ActionHeartbeat; action <= wire.ActionAnnotation+1; action++ {
+	for action := wire.ActionHeartbeat; action <= wire.ActionPong+1; action++ {
 		frame := sized(worstFrame, fmt.Sprintf(`{"action":%d,"msgSerial":0,"channel":"`, action), `"}`)
 		got := w.send(ablySocket, frame, `{"action":0,"id":"next"}`, `"next"`)
 		w.check(fmt.Sprint("action ", action), fmt.Sprint(strings.Contains(got, `"next"`) || strings.HasPrefix(got, "closed with 1"), " ", got), "true ")
@@ -277,7 +277,7 @@ func (w worstInput) complete() {
 			require(entry.ReplaceAllString(text, table.input))
 		}
 	}
-	if n := strings.Count(w.source("transport/ably/wire/action.go"), " Action = "); n != int(wire.ActionAnnotation)+1 {
+	if n := strings.Count(w.source("transport/ably/wire/action.go"), " Action = "); n != int(wire.ActionPong)+1 {
 		w.t.Errorf("there are %d actions; extend the loop in actions", n)
 	}
 }

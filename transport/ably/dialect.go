@@ -75,6 +75,7 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 		Login:         login,
 		IdleInterval:  parseIdleInterval(query.Get("heartbeatInterval")),
 		Heartbeats:    d.Comet || needsHeartbeats(query, r.Header),
+		Bounce:        !d.Comet && query.Get("heartbeats") == "bounce", // a poll already needs a running script
 		PresenceGrace: grace,
 	}
 }

@@ -1,6 +1,7 @@
 package ably
 
 import (
+	"math/rand/v2"
 	"strconv"
 
 	"innkeeper/channel/frame"
@@ -125,8 +126,11 @@ func (e *encoder) AppendResults(dst []byte, run []gateway.Result) []byte {
 }
 
 func (e *encoder) AppendNotice(dst []byte, n gateway.Notice) []byte {
-	if n == gateway.NoticeRenewToken {
+	switch n {
+	case gateway.NoticeRenewToken:
 		return wire.AppendAuth(dst, e.format)
+	case gateway.NoticePing:
+		return wire.AppendPing(dst, e.format, strconv.FormatUint(rand.Uint64(), 36))
 	}
 	return wire.AppendHeartbeat(dst, e.format, "")
 }

@@ -45,6 +45,7 @@ func (h *handler) Receive(c *gateway.Conn, message []byte) {
 		c.Close(gateway.Closure{Reason: gateway.CloseProtocol, Err: errcode.From(err)})
 		return
 	}
+	c.Pong() // like PONG, every other frame shows that the client's script is running
 	switch pm.Action {
 	case wire.ActionHeartbeat:
 		c.Send(func(dst []byte) []byte { return wire.AppendHeartbeat(dst, h.format, pm.ID) })

@@ -98,7 +98,7 @@ func (c *Conn) handshake(d Dialect, r *http.Request) Handshake {
 		c.graceMs = 1 // owners take 0 for their default
 	}
 	c.liveness = newLiveness(h.IdleInterval, h.Heartbeats)
-	c.liveness.ownLoginTimeout = h.LoginTimeout > 0
+	c.liveness.ownLoginTimeout, c.liveness.bounce = h.LoginTimeout > 0, h.Bounce
 	return h
 }
 

@@ -28,6 +28,7 @@ type Handshake struct {
 
 	IdleInterval  time.Duration // longest silence that the client expects; 0 selects DefaultIdleInterval
 	Heartbeats    bool          // send NoticeHeartbeat, because the client cannot see WebSocket pings
+	Bounce        bool          // with Heartbeats, send NoticePing instead, and close with CloseNoPong unless Conn.Pong is called before the next one
 	PresenceGrace time.Duration // how long members stay present after the connection breaks
 
 	// NoLifetime exempts a stream from Config.StreamLifetime. It is for streams that keep no channel occupied.
@@ -236,4 +237,5 @@ type Notice uint8
 const (
 	NoticeHeartbeat  Notice = iota // see Handshake.Heartbeats
 	NoticeRenewToken               // the token will end soon, and the client should present a new one
+	NoticePing                     // see Handshake.Bounce
 )

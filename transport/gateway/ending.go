@@ -81,7 +81,7 @@ func endingOf(c *Conn) ending {
 	}
 	switch l := c.link.(type) {
 	case *socketLink:
-		e.socketAlive = l.socket.Received()
+		e.socketAlive = l.socket.Received() || c.liveness.bounce // bounce gives up only on a socket that has answered
 	case *streamLink:
 		e.hungUp = e.reason == CloseGone // a lost network closes nothing, and ends as CloseSilent, CloseNoPong or CloseLifetime
 	case *pollLink:

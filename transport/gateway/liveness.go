@@ -33,6 +33,7 @@ type liveness struct {
 	quietVisits uint16
 
 	ownLoginTimeout bool      // constant; see loginDeadlines
+	bounce          bool      // constant; see Handshake.Bounce
 	pong            pongState // see PingPolicy; cleared by the read loop
 }
 
@@ -98,15 +99,31 @@ func checkLiveness(c *Conn, b *ws.Batch) {
 	if !readyForPing(c) {
 		return
 	}
-	dead, heartbeat := c.liveness.visit(c.link.alive() || c.wait.Load() != nil || c.window.recentlyDelayed(sweepRound)) // pongs are not read while a publish waits
+	alive := c.link.alive()
+	dead, heartbeat := c.liveness.visit(alive || c.wait.Load() != nil || c.window.recentlyDelayed(sweepRound)) // pongs are not read while a publish waits
 	if dead {
 		c.Close(Closure{Reason: CloseSilent})
 		return
 	}
 	c.link.ping(b)
-	if heartbeat {
+	switch {
+	case heartbeat && c.liveness.bounce:
+		bounce(c, b, alive)
+	case heartbeat:
 		c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticeHeartbeat))
 	}
+}
+
+// bounce closes a connection whose socket answers although its script does not, and otherwise sends the next ping. A silent socket is
+// left to liveness.visit, because that is a lost network and no cached page.
+func bounce(c *Conn, b *ws.Batch, socketAlive bool) {
+	unanswered := !c.liveness.pong.expect()
+	excused := c.link.backlogged() || inputDelayed(c) // the ping or its answer may still be queued
+	if unanswered && socketAlive && !excused {
+		c.disconnect(CloseNoPong, errNoPong)
+		return
+	}
+	c.sendIn(b, c.format.Encoder.AppendNotice(b.Buffer(), NoticePing))
 }
 
 // readyForPing reports whether a connection is open and accepted: clients take the first message for the answer to their login. It

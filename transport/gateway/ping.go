@@ -16,7 +16,7 @@ var (
 	errLoginTimeout = errcode.Errorf(errcode.Unauthorized, "the client did not authenticate in time")
 )
 
-// Pong records the client's answer to a heartbeat of its PingPolicy. It reports whether one was unanswered.
+// Pong records the client's answer to a heartbeat of its PingPolicy, or to a NoticePing. It reports whether one was unanswered.
 func (c *Conn) Pong() (expected bool) { return c.liveness.pong.receive() }
 
 // ticks returns the policy in sweeper ticks.

@@ -65,12 +65,14 @@ const (
 	ActionObject       Action = 19
 	ActionObjectSync   Action = 20
 	ActionAnnotation   Action = 21
+	ActionPing         Action = 22
+	ActionPong         Action = 23
 )
 
 var actionNames = [...]string{
 	"HEARTBEAT", "ACK", "NACK", "CONNECT", "CONNECTED", "DISCONNECT", "DISCONNECTED", "CLOSE", "CLOSED", "ERROR",
 	"ATTACH", "ATTACHED", "DETACH", "DETACHED", "PRESENCE", "MESSAGE", "SYNC", "AUTH", "ACTIVATE", "OBJECT",
-	"OBJECT_SYNC", "ANNOTATION",
+	"OBJECT_SYNC", "ANNOTATION", "PING", "PONG",
 }
 
 // String names the action for logs.

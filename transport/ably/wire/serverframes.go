@@ -88,6 +88,13 @@ func AppendHeartbeat(dst []byte, f Format, id string) []byte {
 	return w.end(outer)
 }
 
+// AppendPing appends a PING frame, which the client answers with a PONG that has the same id.
+func AppendPing(dst []byte, f Format, id string) []byte {
+	w, outer := begin(dst, f, ActionPing)
+	w.optStr("id", id)
+	return w.end(outer)
+}
+
 // AppendDisconnected appends a DISCONNECTED frame: the client reconnects.
 func AppendDisconnected(dst []byte, f Format, err *errcode.Error) []byte {
 	w, outer := begin(dst, f, ActionDisconnected)

@@ -74,7 +74,12 @@ func connections() []check {
 				c := e.connect(0, arg)
 				for range 4 {
 					before := time.Now()
-					c.expect(heartbeat)
+					if arg == "heartbeats=bounce" {
+						const ping, pong = 22, 23
+						c.send(m{"action": pong, "id": c.expect(ping)["id"]})
+					} else {
+						c.expect(heartbeat)
+					}
 					e.ok("in time", time.Since(before) <= maxIdleInterval)
 				}
 			}

@@ -277,7 +277,13 @@ func TestIdleConnectionsAreKept(t *testing.T) {
 			c := w.connect(format + "&" + says)
 			last := time.Now()
 			for range 20 {
-				c.expect(wire.ActionHeartbeat)
+				if says == "heartbeats=bounce" {
+					c.expect(wire.ActionPing)
+					c.send(wire.AppendHeartbeat(nil, c.f, "answer")) // any frame counts
+					c.expect(wire.ActionHeartbeat)
+				} else {
+					c.expect(wire.ActionHeartbeat)
+				}
 				if silence := time.Since(last); silence > gateway.DefaultIdleInterval {
 					t.Errorf("%s: silent for %v", says, silence)
 				}
