@@ -7,6 +7,9 @@ package protocol
 // that depends only on the receiver of a frame is checked with SupportedBy. The levels of encodings are declared with the encodings:
 // in kinds.go, in package frame and in package fsm.
 
+// RecoveryClaims lets a node refuse to release a connection that another client has recovered; see gateway.Claim.
+var RecoveryClaims = Feature{"telling a resumed connection from a recovered one", Level11}
+
 // AppSetting is a feature that an app uses by giving a setting any value but its zero value.
 type AppSetting struct {
 	Path string // below apps[] in the configuration, without brackets

@@ -65,6 +65,7 @@ func (d Dialect) Open(r *http.Request) gateway.Handshake {
 	} else {
 		login = Authenticate(d.Keys, r, query)
 		login.ResumeKey = cmp.Or(query.Get("resume"), query.Get("recover"))
+		login.Recover = login.ResumeKey != query.Get("resume")
 	}
 	agent := gateway.SDKName(cmp.Or(query.Get("agent"), query.Get("Ably-Agent"), r.Header.Get("Ably-Agent"), query.Get("lib")), "")
 	h := &handler{keys: d.Keys, format: format, noEcho: query.Get("echo") == "false", sdk: version != 0, agent: unique.Make(agent), rollup: rollup}

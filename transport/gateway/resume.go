@@ -17,6 +17,21 @@ type Whereabouts struct {
 	Fate Fate
 	Ago  time.Duration // for Dropped: how long it has had no socket
 	Boot uint64        // for Moved: the auth.BootTag of the node that took it over
+
+	// For Dropped. Both are 0 if they are unknown.
+	Era          uint64 // of its latest socket
+	RecoveredEra uint64 // of the socket that last recovered it
+}
+
+// Claim is a client's request to continue a connection.
+//
+// A resume comes from the client that has had the connection. A recovery comes from a new client that was given the key, such as a
+// reloaded page. The previous client may still be running, as when a tab is duplicated. It must not take the connection back, or the two
+// would displace each other without end. A recovery therefore invalidates all earlier keys for resumes.
+type Claim struct {
+	ID      string
+	Era     uint64 // of the socket that was given the client's key
+	Recover bool
 }
 
 // Fate is the state of a connection on the node that last had it.
@@ -28,12 +43,13 @@ const (
 	Dropped               // released, so it may continue elsewhere
 	Closed                // ended permanently
 	Moved                 // resumed on another node
+	Recovered             // by another client after the claim's key was issued, so it was not released
 )
 
 // Peers reaches the gateways of other nodes.
 type Peers interface {
 	// Release calls Gateway.Release on the node with the given boot tag. If that boot has ended, the connection is Dropped since then.
-	Release(ctx context.Context, boot uint64, id string) (Whereabouts, error)
+	Release(ctx context.Context, boot uint64, claim Claim) (Whereabouts, error)
 }
 
 const (
@@ -60,25 +76,30 @@ type session struct {
 }
 
 // Release gives up a connection because the boot with the tag to resumes it, and reports what this gateway knows about it.
-func (g *Gateway) Release(id string, to uint64) Whereabouts { return g.sessions.release(id, to) }
+func (g *Gateway) Release(claim Claim, to uint64) Whereabouts { return g.sessions.release(claim, to) }
 
-// open resumes the session of resumeKey if it can, and starts a new one otherwise. The error explains a failed resume.
-func (t *sessionTable) open(id *auth.Identity, resumeKey string) (session, *errcode.Error) {
-	var previous auth.ConnectionKey
-	var err *errcode.Error
-	if resumeKey != "" {
-		previous, err = t.claim(id, resumeKey)
+// open resumes the session of resumeKey if it can, and starts a new one otherwise. It also returns the session's
+// Whereabouts.RecoveredEra. The error explains a failed resume.
+func (t *sessionTable) open(id *auth.Identity, resumeKey string, recovers bool) (session, uint64, *errcode.Error) {
+	if resumeKey == "" {
+		return t.succeed(id, auth.ConnectionKey{}, 0), 0, nil
 	}
-	return t.succeed(id, previous), err
+	previous, w, err := t.claim(id, resumeKey, recovers)
+	if err != nil || !recovers {
+		return t.succeed(id, previous, 0), w.RecoveredEra, err
+	}
+	s := t.succeed(id, previous, w.Era) // the recovery key may be older than the key of the client that it displaces
+	return s, s.era, nil
 }
 
-// succeed returns the session that continues a key's connection, or a new one for the zero key.
-func (t *sessionTable) succeed(id *auth.Identity, previous auth.ConnectionKey) session {
+// succeed returns the session that continues a key's connection, or a new one for the zero key. Its era is above both that of the key and
+// latestEra.
+func (t *sessionTable) succeed(id *auth.Identity, previous auth.ConnectionKey, latestEra uint64) session {
 	s := session{id: previous.ID, resumed: previous.ID != "", previousEra: uint64(previous.MadeMs)}
 	if !s.resumed {
 		s.id = auth.NewConnectionID()
 	}
-	now := time.UnixMilli(max(t.cfg.Auth.Clock.Now().UnixMilli(), previous.MadeMs+1)) // the era increases even if the nodes' clocks disagree
+	now := time.UnixMilli(max(t.cfg.Auth.Clock.Now().UnixMilli(), previous.MadeMs+1, int64(latestEra)+1)) // the era increases even if the nodes' clocks disagree
 	key := auth.ConnectionKey{ID: s.id, Boot: t.bootTag, ClientID: id.ClientID}
 	s.era, s.key = uint64(now.UnixMilli()), key.Text(t.cfg.Auth, id.KeyName, now)
 	return s
@@ -93,44 +114,47 @@ func (t *sessionTable) verify(id *auth.Identity, resumeKey string) (*auth.Connec
 	return key, err
 }
 
-// claim verifies a resume key and takes its connection over. It returns the zero key on failure.
-func (t *sessionTable) claim(id *auth.Identity, resumeKey string) (auth.ConnectionKey, *errcode.Error) {
+// claim verifies a resume key and takes its connection over. It returns zero values on failure.
+func (t *sessionTable) claim(id *auth.Identity, resumeKey string, recovers bool) (auth.ConnectionKey, Whereabouts, *errcode.Error) {
 	key, err := t.verify(id, resumeKey)
-	if err == nil {
-		err = t.takeOver(key.ID, key.Boot)
-	}
 	if err != nil {
-		return auth.ConnectionKey{}, err
+		return auth.ConnectionKey{}, Whereabouts{}, err
 	}
-	return *key, nil
+	w, err := t.takeOver(Claim{ID: key.ID, Era: uint64(key.MadeMs), Recover: recovers}, key.Boot)
+	if err != nil {
+		return auth.ConnectionKey{}, Whereabouts{}, err
+	}
+	return *key, w, nil
 }
 
-// takeOver follows a connection from the boot that issued its key, and makes its last holder release it.
-func (t *sessionTable) takeOver(id string, boot uint64) *errcode.Error {
+// takeOver follows a connection from the boot that issued its key, and makes its last holder release it. It returns that holder's answer.
+func (t *sessionTable) takeOver(claim Claim, boot uint64) (Whereabouts, *errcode.Error) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	for range maxReleaseHops {
 		w := Whereabouts{Fate: Dropped}
 		if boot == t.bootTag {
-			w = t.release(id, t.bootTag)
+			w = t.release(claim, t.bootTag)
 		} else if t.cfg.Peers != nil {
 			var err error
-			if w, err = t.cfg.Peers.Release(ctx, boot, id); err != nil {
-				t.cfg.Logger.Debug("previous node did not respond; resuming the connection anyway", "connection", id, "err", err)
-				return nil
+			if w, err = t.cfg.Peers.Release(ctx, boot, claim); err != nil {
+				t.cfg.Logger.Debug("previous node did not respond; resuming the connection anyway", "connection", claim.ID, "err", err)
+				return Whereabouts{}, nil
 			}
 		}
 		switch ttl := t.cfg.ConnectionStateTTL; {
 		case w.Fate == Dropped && w.Ago > ttl:
-			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was disconnected for longer than %v", ttl)
+			return w, errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it was disconnected for longer than %v", ttl)
 		case w.Fate == Closed:
-			return errcode.Errorf(errcode.ConnectionClosed, "the connection cannot be resumed: it was closed")
+			return w, errcode.Errorf(errcode.ConnectionClosed, "the connection cannot be resumed: it was closed")
 		case w.Fate == Forgotten:
-			return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it is unknown or has expired")
+			return w, errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it is unknown or has expired")
+		case w.Fate == Recovered:
+			return w, errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: another client, such as a duplicated tab, has recovered it")
 		case w.Fate == Dropped || w.Boot == boot:
-			return nil
+			return w, nil
 		}
 		boot = w.Boot
 	}
-	return errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it kept moving between nodes")
+	return Whereabouts{}, errcode.Errorf(errcode.NoConnection, "the connection cannot be resumed: it kept moving between nodes")
 }

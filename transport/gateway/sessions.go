@@ -12,21 +12,26 @@ type sessionTable struct {
 	cfg     *Config
 	bootTag uint64
 
-	mu       sync.Mutex
-	byID     map[string]*Conn
-	departed departureLog
+	mu        sync.Mutex
+	byID      map[string]*Conn
+	recovered map[string]uint64 // Whereabouts.RecoveredEra of the connections in byID that have one
+	departed  departureLog
 }
 
 func (t *sessionTable) init(cfg *Config) {
 	t.cfg, t.bootTag, t.byID = cfg, auth.BootTag(cfg.Boot), map[string]*Conn{}
+	t.recovered = map[string]uint64{}
 	t.departed = departureLog{ttl: cfg.ConnectionStateTTL, byID: map[string]departure{}}
 }
 
 // register makes c the holder of its ID, and closes the previous holder.
-func (t *sessionTable) register(c *Conn) {
+func (t *sessionTable) register(c *Conn, recoveredEra uint64) {
 	t.mu.Lock()
 	previous := t.byID[c.session.id]
 	t.byID[c.session.id] = c
+	if recoveredEra > 0 {
+		t.recovered[c.session.id] = recoveredEra
+	}
 	delete(t.departed.byID, c.session.id)
 	t.mu.Unlock()
 	if previous != nil {
@@ -46,27 +51,33 @@ func (t *sessionTable) closed(c *Conn, now time.Time) {
 	if c.closeReason().resumable() {
 		fate = Dropped
 	}
-	t.departed.add(c.session.id, departure{at: now, fate: fate})
+	t.departed.add(c.session.id, departure{at: now, fate: fate, era: c.session.era, recoveredEra: t.recovered[c.session.id]})
+	delete(t.recovered, c.session.id)
 }
 
 // release hands an ID over to a boot, which may be this one, and closes the connection that held it.
-func (t *sessionTable) release(id string, to uint64) Whereabouts {
-	w, holder := t.handOver(id, to, time.Now())
+func (t *sessionTable) release(claim Claim, to uint64) Whereabouts {
+	w, holder := t.handOver(claim, to, time.Now())
 	if holder != nil {
 		holder.Close(Closure{Reason: CloseSuperseded})
 	}
 	return w
 }
 
-func (t *sessionTable) handOver(id string, to uint64, now time.Time) (Whereabouts, *Conn) {
+func (t *sessionTable) handOver(claim Claim, to uint64, now time.Time) (Whereabouts, *Conn) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w, holder := Whereabouts{Fate: Dropped}, t.byID[id]
-	if holder == nil {
-		w = t.departed.lookup(id, now)
+	id := claim.ID
+	w, holder := t.departed.lookup(id, now), t.byID[id]
+	if holder != nil {
+		w = Whereabouts{Fate: Dropped, Era: holder.session.era, RecoveredEra: t.recovered[id]}
+	}
+	if !claim.Recover && claim.Era < w.RecoveredEra {
+		return Whereabouts{Fate: Recovered}, nil
 	}
 	if w.Fate == Dropped && w.Ago <= t.departed.ttl && to != t.bootTag { // a local resume registers the ID again in a moment
 		delete(t.byID, id)
+		delete(t.recovered, id)
 		t.departed.add(id, departure{at: now, fate: Moved, to: to})
 	}
 	return w, holder
@@ -87,6 +98,8 @@ type departure struct {
 	at   time.Time
 	fate Fate
 	to   uint64 // for Moved
+
+	era, recoveredEra uint64 // see Whereabouts
 }
 
 type departureRef struct {
@@ -121,7 +134,7 @@ func (l *departureLog) lookup(id string, now time.Time) Whereabouts {
 	d, known := l.byID[id]
 	switch {
 	case known && d.fate == Dropped:
-		return Whereabouts{Fate: Dropped, Ago: now.Sub(d.at)}
+		return Whereabouts{Fate: Dropped, Ago: now.Sub(d.at), Era: d.era, RecoveredEra: d.recoveredEra}
 	case known:
 		return Whereabouts{Fate: d.fate, Boot: d.to}
 	case !l.evicted.IsZero() && now.Sub(l.evicted) < l.ttl:

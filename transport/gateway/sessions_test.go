@@ -19,12 +19,12 @@ func TestFatesOfConnections(t *testing.T) {
 	held := func(h *sessionTable, id string) *Conn {
 		c := &Conn{session: session{id: id}}
 		c.closed.Store(uint32(CloseSuperseded)) // so that closing it again does nothing
-		h.register(c)
+		h.register(c, 0)
 		return c
 	}
 	asks := func(t *testing.T, h *sessionTable, to uint64, s int, want Whereabouts, had *Conn) {
 		t.Helper()
-		if got, c := h.handOver("x", to, at(s)); got != want || c != had {
+		if got, c := h.handOver(Claim{ID: "x"}, to, at(s)); got != want || c != had {
 			t.Errorf("after %d s: %+v, %p; want %+v, %p", s, got, c, want, had)
 		}
 	}

@@ -13,7 +13,7 @@ func standBy(c *Conn, l *Login) {
 		c.disconnect(CloseRefused, err)
 		return
 	}
-	c.session = c.g.sessions.succeed(&l.Identity, *previous)
+	c.session = c.g.sessions.succeed(&l.Identity, *previous, 0)
 	c.limiter.gate = c.g.cfg.Limiters.Of(l.Identity.App)
 	c.Send(func(dst []byte) []byte {
 		return c.format.Encoder.AppendAccepted(dst, describeAs(c, &l.Identity, l.Ref))
@@ -23,7 +23,8 @@ func standBy(c *Conn, l *Login) {
 // activate takes the connection over from the client's other transport. The client already believes that its session continues, so it
 // must reconnect if that fails.
 func activate(c *Conn, l *Login) bool {
-	_, err := c.g.sessions.claim(&l.Identity, l.ResumeKey)
+	_, w, err := c.g.sessions.claim(&l.Identity, l.ResumeKey, false)
+	l.recoveredEra = w.RecoveredEra
 	if err != nil {
 		c.disconnect(CloseRefused, errcode.Errorf(errcode.Disconnected, "%s; reconnect", err.Message))
 	}

@@ -3,12 +3,15 @@
 package peers
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"innkeeper/cluster/protocol"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/gateway"
@@ -17,10 +20,22 @@ import (
 // formerMax is how many former boots are remembered.
 const formerMax = 1000
 
+// A question has the boot tags of the receiver and the sender, a connection ID, claimSeparator, the kind of the claim, and its era.
+const (
+	claimSeparator = ':' // no connection ID contains it
+	resumeClaim    = 0
+	recoverClaim   = 1
+	claimBytes     = 1 + 8
+
+	answerBytes      = 1 + 4*8
+	shortAnswerBytes = 1 + 2*8 // the answer to a question that ends after the ID; remove in 0.12
+)
+
 // Directory knows the boots of all nodes. It implements gateway.Peers and is safe for concurrent use.
 type Directory struct {
 	boot  string
 	ask   Ask
+	gate  protocol.Gate
 	began time.Time
 
 	mu     sync.Mutex
@@ -32,8 +47,8 @@ type Directory struct {
 type Ask func(ctx context.Context, node string, question []byte) ([]byte, error)
 
 // New makes a Directory for a boot.
-func New(boot string, ask Ask) *Directory {
-	return &Directory{boot: boot, ask: ask, began: time.Now(), live: map[uint64]string{}, former: map[uint64]time.Time{}}
+func New(boot string, ask Ask, gate protocol.Gate) *Directory {
+	return &Directory{boot: boot, ask: ask, gate: gate, began: time.Now(), live: map[uint64]string{}, former: map[uint64]time.Time{}}
 }
 
 // Members sets the live members.
@@ -65,7 +80,7 @@ func (d *Directory) Members(live []tables.Member) {
 }
 
 // Release implements gateway.Peers. An unknown boot had ended before this one began.
-func (d *Directory) Release(ctx context.Context, tag uint64, id string) (gateway.Whereabouts, error) {
+func (d *Directory) Release(ctx context.Context, tag uint64, claim gateway.Claim) (gateway.Whereabouts, error) {
 	d.mu.Lock()
 	node, live := d.live[tag]
 	over, known := d.former[tag]
@@ -77,7 +92,14 @@ func (d *Directory) Release(ctx context.Context, tag uint64, id string) (gateway
 		return gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Since(over)}, nil
 	}
 	question := binary.BigEndian.AppendUint64(nil, tag)
-	question = append(binary.BigEndian.AppendUint64(question, auth.BootTag(d.boot)), id...)
+	question = append(binary.BigEndian.AppendUint64(question, auth.BootTag(d.boot)), claim.ID...)
+	if d.gate.Check(protocol.RecoveryClaims).Usable() {
+		kind := byte(resumeClaim)
+		if claim.Recover {
+			kind = recoverClaim
+		}
+		question = binary.BigEndian.AppendUint64(append(question, claimSeparator, kind), claim.Era)
+	}
 	answer, err := d.ask(ctx, node, question)
 	if err != nil {
 		return gateway.Whereabouts{}, err
@@ -86,29 +108,43 @@ func (d *Directory) Release(ctx context.Context, tag uint64, id string) (gateway
 }
 
 // Answer answers the question of another node's boot. release lets go of a connection for a boot.
-func (d *Directory) Answer(from string, question []byte, release func(id string, to uint64) gateway.Whereabouts) ([]byte, error) {
+func (d *Directory) Answer(from string, question []byte, release func(claim gateway.Claim, to uint64) gateway.Whereabouts) ([]byte, error) {
 	if len(question) < 16 {
 		return nil, fmt.Errorf("a question about a connection has %d bytes", len(question))
 	}
-	tag, to, id := binary.BigEndian.Uint64(question), binary.BigEndian.Uint64(question[8:]), string(question[16:])
+	tag, to := binary.BigEndian.Uint64(question), binary.BigEndian.Uint64(question[8:])
 	if tag != auth.BootTag(d.boot) || to != auth.BootTag(from) {
 		return nil, fmt.Errorf("a question about a connection is from or for another start of a node")
 	}
-	return appendWhereabouts(nil, release(id, to)), nil
+	id, rest, hasClaim := bytes.Cut(question[16:], []byte{claimSeparator})
+	if !hasClaim { // without an era, the connection is always released; remove in 0.12
+		return appendWhereabouts(nil, release(gateway.Claim{ID: string(id), Recover: true}, to))[:shortAnswerBytes], nil
+	}
+	if len(rest) != claimBytes {
+		return nil, fmt.Errorf("the claim to a connection has %d bytes instead of %d", len(rest), claimBytes)
+	}
+	claim := gateway.Claim{ID: string(id), Recover: rest[0] == recoverClaim, Era: binary.BigEndian.Uint64(rest[1:])}
+	return appendWhereabouts(nil, release(claim, to)), nil
 }
 
 func appendWhereabouts(dst []byte, w gateway.Whereabouts) []byte {
 	dst = append(dst, byte(w.Fate))
 	dst = binary.BigEndian.AppendUint64(dst, uint64(w.Ago))
-	return binary.BigEndian.AppendUint64(dst, w.Boot)
+	dst = binary.BigEndian.AppendUint64(dst, w.Boot)
+	dst = binary.BigEndian.AppendUint64(dst, w.Era)
+	return binary.BigEndian.AppendUint64(dst, w.RecoveredEra)
 }
 
 func readWhereabouts(b []byte) (gateway.Whereabouts, error) {
-	if len(b) != 1+8+8 || b[0] > byte(gateway.Moved) {
+	if len(b) == shortAnswerBytes {
+		b = slices.Concat(b, make([]byte, answerBytes-shortAnswerBytes))
+	}
+	if len(b) != answerBytes || b[0] > byte(gateway.Recovered) {
 		return gateway.Whereabouts{}, fmt.Errorf("an answer about a connection cannot be read: %x", b)
 	}
 	return gateway.Whereabouts{
 		Fate: gateway.Fate(b[0]), Ago: time.Duration(binary.BigEndian.Uint64(b[1:])), Boot: binary.BigEndian.Uint64(b[9:]),
+		Era: binary.BigEndian.Uint64(b[17:]), RecoveredEra: binary.BigEndian.Uint64(b[25:]),
 	}, nil
 }
 

@@ -6,17 +6,19 @@ import (
 	"testing"
 	"time"
 
+	"innkeeper/cluster/protocol"
+	"innkeeper/cluster/protocol/protocoltest"
 	"innkeeper/cluster/tables"
 	"innkeeper/transport/auth"
 	"innkeeper/transport/gateway"
 )
 
 func TestBootsThatAreOver(t *testing.T) {
-	d := New("self", nil)
+	d := New("self", nil, nil)
 	d.began = time.Now().Add(-time.Hour)
 	peer := func(boot string) tables.Member { return tables.Member{Node: "n-" + boot, Boot: boot} }
 	ago := func(boot string) time.Duration {
-		w, err := d.Release(t.Context(), auth.BootTag(boot), "x")
+		w, err := d.Release(t.Context(), auth.BootTag(boot), gateway.Claim{ID: "x"})
 		if err != nil || w.Fate != gateway.Dropped {
 			t.Errorf("%s: %+v, %v", boot, w, err)
 		}
@@ -42,22 +44,38 @@ func TestBootsThatAreOver(t *testing.T) {
 }
 
 func TestReleaseOnAnotherNode(t *testing.T) {
-	b := New("b-boot", nil)
+	gate := new(protocoltest.Gate)
+	b := New("b-boot", nil, gate)
+	var received gateway.Claim
+	var answer gateway.Whereabouts
 	a := New("a-boot", func(_ context.Context, node string, question []byte) ([]byte, error) {
 		if node != "b" {
 			t.Errorf("asks %s", node)
 		}
-		return b.Answer("a-boot", question, func(id string, to uint64) gateway.Whereabouts {
-			if id != "x" || to != auth.BootTag("a-boot") {
-				t.Errorf("releases %s to %d", id, to)
+		return b.Answer("a-boot", question, func(claim gateway.Claim, to uint64) gateway.Whereabouts {
+			if received = claim; to != auth.BootTag("a-boot") {
+				t.Errorf("releases the connection to %d", to)
 			}
-			return gateway.Whereabouts{Fate: gateway.Moved, Boot: 7}
+			return answer
 		})
-	})
-	a.Members([]tables.Member{{Node: "b", Boot: "b-boot"}, {Node: "c", Boot: "c-boot"}})
-	if w, err := a.Release(t.Context(), auth.BootTag("b-boot"), "x"); err != nil || w.Fate != gateway.Moved || w.Boot != 7 {
-		t.Errorf("%+v, %v", w, err)
+	}, gate)
+	a.Members([]tables.Member{{Node: "b", Boot: "b-boot"}})
+	exchange := func(claim, wantClaim gateway.Claim, given, want gateway.Whereabouts) {
+		t.Helper()
+		answer = given
+		if w, err := a.Release(t.Context(), auth.BootTag("b-boot"), claim); err != nil || w != want || received != wantClaim {
+			t.Errorf("the claim %+v has arrived as %+v, and its answer is %+v, %v", claim, received, w, err)
+		}
 	}
+	resume, recovery := gateway.Claim{ID: "x", Era: ':'}, gateway.Claim{ID: "x", Era: 5, Recover: true}
+	dropped := gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Second, Era: 9, RecoveredEra: 8}
+	for _, w := range []gateway.Whereabouts{dropped, {Fate: gateway.Moved, Boot: 7}, {Fate: gateway.Recovered}} {
+		exchange(resume, resume, w, w)
+		exchange(recovery, recovery, w, w)
+	}
+	gate.SetOlder(protocol.LevelOldest)
+	exchange(resume, gateway.Claim{ID: "x", Recover: true}, dropped, gateway.Whereabouts{Fate: gateway.Dropped, Ago: time.Second})
+
 	question := binary.BigEndian.AppendUint64(nil, auth.BootTag("former"))
 	question = binary.BigEndian.AppendUint64(question, auth.BootTag("a-boot"))
 	if _, err := b.Answer("a-boot", question, nil); err == nil {
@@ -71,7 +89,7 @@ func FuzzWhereabouts(f *testing.F) {
 	f.Add([]byte{9})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		w, err := readWhereabouts(b)
-		if err == nil && string(appendWhereabouts(nil, w)) != string(b) {
+		if err == nil && string(appendWhereabouts(nil, w)[:len(b)]) != string(b) {
 			t.Errorf("%x reads as %+v", b, w)
 		}
 	})

@@ -131,7 +131,7 @@ func TestResumeFails(t *testing.T) {
 // silent are nodes that answer nobody.
 type silent struct{}
 
-func (silent) Release(ctx context.Context, _ uint64, _ string) (gateway.Whereabouts, error) {
+func (silent) Release(ctx context.Context, _ uint64, _ gateway.Claim) (gateway.Whereabouts, error) {
 	<-ctx.Done()
 	return gateway.Whereabouts{}, ctx.Err()
 }
@@ -167,8 +167,8 @@ func TestResume(t *testing.T) {
 		defer elsewhere.close()
 		a := w.open(format + "&clientId=alice")
 		first := a.expect(wire.ActionConnected)
-		for i, at := range []*world{w, elsewhere, w} {
-			for _, param := range []string{"resume", "recover"} {
+		for _, param := range []string{"resume", "recover"} { // after a recovery, the first key no longer resumes
+			for i, at := range []*world{w, elsewhere, w} {
 				b := at.open(format + "&clientId=alice&" + param + "=" + first.Details.ConnectionKey)
 				if pm := b.expect(wire.ActionConnected); pm.Error != nil || pm.ConnectionID != first.ConnectionID {
 					t.Errorf("%d: %+v, error %v", i, pm, pm.Error)

@@ -76,7 +76,7 @@ type Plane struct {
 func New(env *component.Env, cfg Config) *Plane {
 	view, router := cfg.View, routing.New(env, cfg.View)
 	cfg.Regional.Bind(router)
-	p := &Plane{Hops: hops.New(env.Tracer), Peers: peers.New(env.BootID, view.Requester(protocol.KindWhereabouts))}
+	p := &Plane{Hops: hops.New(env.Tracer), Peers: peers.New(env.BootID, view.Requester(protocol.KindWhereabouts), view.Log)}
 	p.Shedder = newShedder(cfg)
 	p.Gateway = newGateway(env, cfg, router, p.Peers)
 	p.Gateway.Fence(false)
