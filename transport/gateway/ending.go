@@ -89,6 +89,9 @@ func endingOf(c *Conn) ending {
 	}
 	if e.reason == CloseSilent { // pongs of the transport are signs of life too
 		e.silence = min(e.silence, c.liveness.silenceAtDeath())
+		if l, ok := c.link.(*streamLink); ok {
+			e.silence = l.unacknowledgedFor(e.silence)
+		}
 	}
 	e.leftMs = clusterTimeMs(&c.g.cfg, e.unnoticedFor())
 	return e

@@ -34,6 +34,7 @@ type liveness struct {
 
 	ownLoginTimeout bool      // constant; see loginDeadlines
 	bounce          bool      // constant; see Handshake.Bounce
+	silentTicks     uint16    // set by a pingWheel that finds the connection dead
 	pong            pongState // see PingPolicy; cleared by the read loop
 }
 
@@ -49,6 +50,9 @@ func (l *liveness) fast() bool { return int64(l.idleMs) < DefaultIdleInterval.Mi
 
 // silenceAtDeath returns how long ago a dead connection was sent the last ping that it has answered.
 func (l *liveness) silenceAtDeath() time.Duration {
+	if l.silentTicks > 0 {
+		return time.Duration(l.silentTicks) * sweepEvery
+	}
 	if l.fast() {
 		return (fastPings + 1) * fastSlots * sweepEvery
 	}

@@ -109,6 +109,7 @@ func (w *pingWheel) ping(c *Conn, b *ws.Batch) {
 		if c.link.alive() || c.handling() {
 			l.unanswered = 0
 		} else if l.unanswered++; int(l.unanswered-1)*len(w.slots) >= slowSlots {
+			l.silentTicks = uint16((int(l.unanswered) + 1) * len(w.slots))
 			c.Close(Closure{Reason: CloseSilent})
 			return
 		}

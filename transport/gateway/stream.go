@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"math/rand/v2"
 	"net/http"
+	"sort"
 	"time"
 
 	"innkeeper/transport/errcode"
@@ -124,4 +125,11 @@ func (l *streamLink) alive() bool {
 		return progressed
 	}
 	return l.stream.Acknowledged(sweepRound + sweepEvery)
+}
+
+// unacknowledgedFor returns for how long the client has acknowledged nothing, in whole seconds and up to limit. On a busy channel, that
+// is less than the time since the last ping that it has received.
+func (l *streamLink) unacknowledgedFor(limit time.Duration) time.Duration {
+	seconds := sort.Search(int(limit/time.Second), func(s int) bool { return l.stream.Acknowledged(time.Duration(s+1) * time.Second) })
+	return time.Duration(seconds) * time.Second
 }

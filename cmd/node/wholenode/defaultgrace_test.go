@@ -67,3 +67,22 @@ func (e *endings) expectNone(kind, channel string) {
 		e.app.T.Errorf("%s on %s came %v ago, want no such event", kind, channel, time.Since(at))
 	}
 }
+
+func TestTheLossGraceOfAUnidirectionalClientCountsFromItsLastPong(t *testing.T) {
+	nodetest.Run(t, nodetest.Options{Configure: withDefaultGraces}, func(c *nodetest.Cluster) {
+		const interval = 25 * time.Second
+		app := c.App().CreateWithAllDialects()
+		app.Change("PATCH", "/dialects/centrifugo", `{"client":{"ping_interval":"25s"}}`)
+		events := watchReasons(app)
+		phone, _ := from(app, "10.9.0.1", false)
+		phone.MustOpen("centrifugo/uni_websocket", nodetest.Ann, "presence:phone")
+		time.Sleep(3 * interval)
+		lost := time.Now()
+		c.Network.SetBreakAfter(15 * time.Minute) // as TCP does on Linux
+		c.Network.Isolate("10.9.0.1")
+		events.expect("presence:phone", "connection_lost", lost.Add(-interval), lost)
+		if took := time.Since(lost); took > defaultLossGrace+defaultVacateDelay+time.Second {
+			t.Errorf("vacated came after %v", took)
+		}
+	})
+}
