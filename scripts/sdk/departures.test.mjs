@@ -33,6 +33,12 @@ const unidirectional = (type, scheme, path) => `new ${type}(${scheme} + '/connec
 const clients = {
   'ably-js, WebSocket': ably({ transports: ['web_socket'] }),
   'ably-js, WebSocket, `closeOnUnload: false`': ably({ transports: ['web_socket'], closeOnUnload: false }),
+  'Ably, WebSocket, `heartbeats=bounce`': `Object.assign(new WebSocket(ws + '/?' + new URLSearchParams({ v: 5, key, heartbeats: 'bounce' })), {
+    onmessage({ data }) {
+      const { action, id } = JSON.parse(data), answer = { 4: { action: 10, channel }, 22: { action: 23, id } }[action];
+      if (answer) this.send(JSON.stringify(answer));
+    },
+  })`,
   'ably-js, long polling': ably({ transports: ['xhr_polling'] }),
   '`EventSource` on `/sse`': `Object.assign(new EventSource(http + '/sse?' + new URLSearchParams({ v: '1.2', key, channels: channel })),
     { onmessage: (e) => received.push(JSON.parse(e.data).data), onopen: () => opens++ })`,
@@ -48,6 +54,8 @@ const clients = {
   'pusher-js': `new Pusher('demo', { cluster: 'none', wsHost: host, wsPort: port, wssPort: port, forceTLS: tls, enabledTransports: ['ws'] }).subscribe(id)`,
 };
 const everyClient = Object.keys(clients), eventSource = '`EventSource` on `/sse`', longPolling = 'ably-js, long polling';
+// Behind a proxy, the loss of these clients is only noticed if node.stream_lifetime is set.
+const needLifetime = everyClient.filter((name) => /unidirectional (SSE|HTTP)/.test(name));
 
 // The columns of the table.
 const dropPackets = (page) => ['-s', '-d'].forEach((side) => execFileSync('iptables', ['-A', 'INPUT', side, page.hosts.join(), '-j', 'DROP']));
@@ -61,12 +69,11 @@ const departures = {
   },
 };
 
-/** Returns the seconds that the manual promises. A cell has one figure, or "direct / behind nginx". */
-async function promised(client, departure, route) {
+/** Returns the seconds that the manual promises. */
+async function promised(client, departure) {
   const row = (await manual('concepts', 'departures.md')).split('\n').find((line) => line.startsWith(`| ${client} |`));
   assert.ok(row, `the manual has no row for ${client}`);
-  const figures = row.split('|')[2 + Object.keys(departures).indexOf(departure)].match(/\d+/g);
-  return Number(route === 'nginx' ? figures.at(-1) : figures[0]);
+  return parseInt(row.split('|')[2 + Object.keys(departures).indexOf(departure)], 10);
 }
 
 // A script that counts the heartbeats in the responses to long polls.
@@ -82,8 +89,8 @@ const libraries = { Ably: 'ably/build/ably.min.js', Centrifuge: 'centrifuge/dist
 const pages = new Map(); // HTML by path
 const events = new Map(); // the times of each channel's events, by "TYPE CHANNEL"
 const timesOf = (type, channel) => events.get(`${type} ${channel}`) ?? [];
-const routes = {}, bystanders = [];
-let dir, site, browser, nginx, lastID = 0;
+const routes = {}, bystanders = [], proxies = [];
+let dir, site, browser, lastID = 0;
 
 async function application(request, response) {
   if (request.url === '/webhook') {
@@ -99,6 +106,8 @@ async function startNode(settings) {
   const enabled = { enabled: true };
   const node = await serve({
     node: settings,
+    // The full run measures the default. On a busy machine, a late pong can make a closed tab count as lost, so the short run has no grace.
+    state_events: { loss_grace: all ? undefined : '0s' },
     cluster: { partitions: 8 },
     apps: [{
       id: 'demo', keys: [{ key }],
@@ -115,16 +124,16 @@ async function startNode(settings) {
 
 // startNginx runs the manual's configuration in front of a node.
 async function startNginx(upstream) {
-  const port = await freeBase([0]), file = (name) => join(dir, name);
+  const port = await freeBase([0]), home = await mkdtemp(join(dir, 'nginx-')), file = (name) => join(home, name);
   execFileSync('openssl', ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '1', '-subj', '/CN=localhost',
     '-keyout', file('site.key'), '-out', file('site.crt')], { stdio: 'pipe' });
-  const recipe = printed('nginx').replace('listen 443 ', `listen ${all ? '' : '127.0.0.1:'}${port} `).replaceAll('/etc/nginx', dir)
+  const recipe = printed('nginx').replace('listen 443 ', `listen ${all ? '' : '127.0.0.1:'}${port} `).replaceAll('/etc/nginx', home)
     .replace('10.0.0.1:8080', `127.0.0.1:${upstream}`).replace(/server 10\.0\.0\.2.*/, '');
   const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map((kind) => `${kind}_temp_path ${file(kind)};`).join(' ');
   await writeFile(file('nginx.conf'), `daemon off; master_process off; pid ${file('nginx.pid')}; error_log stderr crit; events {}
     http { access_log off; ${temporary} ${recipe} }`);
   const child = spawn('nginx', ['-c', file('nginx.conf')], { stdio: 'inherit', env: { PATH: `${process.env.PATH}:/usr/sbin` } });
-  nginx = { child, exited: once(child, 'exit') };
+  proxies.push({ child, exited: once(child, 'exit') });
   await eventually('nginx listens', true, () => {
     const socket = connect(port, '127.0.0.1');
     return once(socket, 'connect').then(() => true, () => false).finally(() => socket.destroy());
@@ -142,6 +151,13 @@ async function addBystanders(port) {
   }
 }
 
+/** @param {string} name @param {object} settings of the node */
+async function addProxiedRoute(name, settings) {
+  routes[name] = await startNode({ ...settings, trusted_proxies: ['127.0.0.1'] });
+  Object.assign(routes[name], { port: await startNginx(routes[name].port), tls: true });
+  await addBystanders(routes[name].port);
+}
+
 before(async () => {
   if (all) assert.doesNotMatch(execFileSync('ip', ['route'], { encoding: 'utf8' }), /\S/, 'this is not an isolated network; use scripts/departures');
   dir = await mkdtemp(join(tmpdir(), 'innkeeper-departures-'));
@@ -150,9 +166,8 @@ before(async () => {
   const listen = all ? { listen: `0.0.0.0:${await freeBase([0])}` } : {}; // each client has an address of its own
   routes.direct = await startNode(listen);
   if (all) routes.direct.port = Number(listen.listen.split(':')[1]);
-  routes.nginx = await startNode({ stream_lifetime: printed('yaml').match(/stream_lifetime: (\S+)/)[1], trusted_proxies: ['127.0.0.1'] });
-  Object.assign(routes.nginx, { port: await startNginx(routes.nginx.port), tls: true });
-  await addBystanders(routes.nginx.port);
+  await addProxiedRoute('nginx', {});
+  if (all) await addProxiedRoute('nginx with stream_lifetime', { stream_lifetime: printed('yaml').match(/stream_lifetime: (\S+)/)[1] });
   routes.brief = await startNode({ stream_lifetime: '1s' });
   browser = await launchBrowser('--ignore-certificate-errors', '--enable-features=IntensiveWakeUpThrottling:grace_period_seconds/10');
 });
@@ -160,8 +175,8 @@ before(async () => {
 after(async () => {
   await browser?.close();
   for (const socket of bystanders) socket.terminate();
-  nginx?.child.kill('SIGKILL');
-  await nginx?.exited;
+  for (const { child } of proxies) child.kill('SIGKILL');
+  await Promise.all(proxies.map((proxy) => proxy.exited));
   await Promise.all(Object.values(routes).map((r) => r.node.stop()));
   site?.closeAllConnections();
   site?.close();
@@ -194,12 +209,14 @@ async function openPage(route, names) {
 
 let latestVisit = Promise.resolve();
 
-/** Calls openPage when the earlier pages have started. Starting a page is the only part that needs much CPU time. */
-function visit(route, names) {
-  const page = latestVisit.then(() => openPage(route, names));
+/** Calls open when the earlier pages have started. Starting a page is the only part that needs much CPU time. */
+function inTurn(open) {
+  const page = latestVisit.then(open);
   latestVisit = page.catch(() => {}); // its test reports the error
   return page;
 }
+
+const visit = (route, names) => inTurn(() => openPage(route, names));
 
 // A node cannot see a tab close between a response and the next poll, so the table's times need an open poll. Heartbeats end a poll every
 // 14 seconds, and the first can come at any time. The person therefore leaves soon after one.
@@ -217,8 +234,8 @@ async function awaitOpenPoll(route) {
 }
 
 function measure(route, departure, names) {
-  test(`${route}: ${names.length > 1 ? 'a page with every client' : names[0]} ${departure}`, async (t) => {
-    const page = await visit(route, names), limits = await Promise.all(names.map((name) => promised(name, departure, route)));
+  test(`${route}: ${names.length > 1 ? `a page with ${names.length} clients` : names[0]} ${departure}`, async (t) => {
+    const page = await visit(route, names), limits = await Promise.all(names.map((name) => promised(name, departure)));
     const polls = names.includes(longPolling);
     if (polls) await awaitHeartbeat(page, page.channels[names.indexOf(longPolling)]);
     if (all) await delay(17_000); // the connections become idle, and the next heartbeat passes
@@ -250,6 +267,33 @@ describe('departures', { concurrency: true }, () => {
     await page.close();
   });
 
+  test('a duplicated tab and its original settle, and both are counted', async () => {
+    const { node, port } = routes.brief, host = '127.0.0.1';
+    const options = { key, endpoint: host, port, tls: false, transports: ['web_socket'], disableConnectivityCheck: true,
+      wsConnectivityCheckUrl: `ws://${host}:${port}/`, disconnectedRetryTimeout: 1000 };
+    pages.set('/duplicated', `<!doctype html><script src="/Ably"></script><script>
+      var client = new Ably.Realtime({ ...${JSON.stringify(options)}, recover: sessionStorage.recoveryKey }), channel = client.channels.get('duplicated');
+      var firstID, received = [];
+      client.connection.on('connected', () => {
+        firstID ??= client.connection.id;
+        sessionStorage.recoveryKey = client.connection.createRecoveryKey();
+      });
+      channel.subscribe((message) => received.push(message.data));
+    </script>`);
+    const tab = await inTurn(() => browser.open(`http://duplicated.test:${site.address().port}/duplicated`));
+    await eventually('the first tab', 'attached', () => tab.evaluate('channel.state'), 120_000);
+    await tab.evaluate('void (window.copy = open(location.href))'); // like a duplicated tab, it gets a copy of sessionStorage
+    const settled = `copy.firstID === firstID && copy.client.connection.id !== client.connection.id
+      && [window, copy].every((w) => w.client.connection.state === 'connected' && w.channel.state === 'attached')`;
+    await eventually('the tabs have settled', true, () => tab.evaluate(settled), 60_000);
+    const channel = node.rest(0).channels.get('duplicated');
+    await eventually('the subscribers', 2, async () => (await channel.status()).status.occupancy.metrics.subscribers, 30_000);
+    await channel.publish('count', 'both');
+    await eventually('the messages', [['both'], ['both']], () => tab.evaluate('[received, copy.received]'), 30_000);
+    await tab.evaluate('copy.close()');
+    await tab.close();
+  });
+
   if (!all) return;
   // The longest cases start first. Each has a page of its own, because one client can keep a page out of the back/forward cache.
   const cachedLongest = (name) => /closeOnUnload|unidirectional WebSocket/.test(name);
@@ -259,8 +303,10 @@ describe('departures', { concurrency: true }, () => {
   }
   measure('direct', 'closes the tab', everyClient);
   for (const route of ['direct', 'nginx']) {
-    measure(route, 'loses the network', everyClient);
-    measure(route, 'sleeps', everyClient);
+    for (const departure of ['loses the network', 'sleeps']) {
+      measure(route, departure, everyClient.filter((name) => route === 'direct' || !needLifetime.includes(name)));
+      if (route === 'nginx') measure('nginx with stream_lifetime', departure, needLifetime);
+    }
 
     test(`${route}: a background tab with throttled timers has not left`, async (t) => {
       const page = await visit(route, everyClient);
